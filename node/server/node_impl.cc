@@ -56,9 +56,10 @@ NodeImpl::NodeImpl(NodeOptions options)
   drained_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   start_ended_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   PCHECK(drained_fd_ >= 0 && start_ended_fd_ >= 0);
-  if (!options_.open_data) options_.open_data = [](storage::DataSetOptions o) { return storage::DataSet::Open(o); };
+  if (!options_.open_data)
+    options_.open_data = [](const storage::DataSetOptions& o) { return storage::DataSet::Open(o); };
   if (!options_.start_bus) {
-    options_.start_bus = [](bus::BusOptions o, bus::BusCallbacks c) { return bus::Bus::Start(o, std::move(c)); };
+    options_.start_bus = [](const bus::BusOptions& o, bus::BusCallbacks c) { return bus::Bus::Start(o, std::move(c)); };
   }
   start_time_ms_ = ReadClockNanos(CLOCK_REALTIME) / 1'000'000;
   run_id_ = RandomId();
@@ -151,7 +152,7 @@ void NodeImpl::OnAcks(uint32_t on_loop) {
 }
 
 void NodeImpl::CheckAcks(std::function<void()> done) {
-  PostToAll([this](LoopReplication& flows) { loop(flows.index()).waits().CheckAcks(); }, std::move(done));
+  PostToAll([this](LoopReplication& flows) { loop(flows.index()).waits().CheckAcks(); }, done);
 }
 
 void NodeImpl::NoteReplicaOf(std::vector<std::string> words) {
@@ -163,7 +164,7 @@ void NodeImpl::NoteReplicaOf(std::vector<std::string> words) {
 
 // ---- The bus -------------------------------------------------------------------------------------------------------
 
-void NodeImpl::Publish(bus::TopologyPtr topology) {
+void NodeImpl::Publish(const bus::TopologyPtr& topology) {
   {
     std::lock_guard<std::mutex> lock(mutex_);
     topology_ = topology;
@@ -271,8 +272,9 @@ absl::Status NodeImpl::ChangeConfig(const std::vector<std::pair<std::string, std
     tls_context_ = *std::move(made);
   }
   if (Names(pairs, "requirepass")) shared_.acl.SetRequirepass(next->requirepass);
-  Spread(std::move(next));
+  Spread(next);
   std::vector<std::string> names;
+  names.reserve(pairs.size());
   for (const auto& [name, value] : pairs) names.push_back(name);
   for (const std::string& note : NoEffectNotes(names)) LOG(INFO) << "CONFIG SET: " << note;
   if (new_secrets) {
@@ -318,7 +320,7 @@ absl::Status NodeImpl::ReloadCertificates() {
   return absl::OkStatus();
 }
 
-void NodeImpl::Spread(ConfigPtr next) {
+void NodeImpl::Spread(const ConfigPtr& next) {
   const ConfigPtr before = config();
   loops().SetConfig(next);
   limiter_.set_limit(next->maxclients);
@@ -333,7 +335,7 @@ void NodeImpl::Spread(ConfigPtr next) {
                              next->cluster_replica_validity_factor, next->cluster_migration_barrier,
                              next->cluster_allow_replica_migration, next->write_commit == WriteCommit::kQuorum,
                              MinReplicas(*next), QuorumTimeoutMs(*next)},
-        [](bus::OperatorReply) {});
+        [](const bus::OperatorReply&) {});
     if (next->bus_io_threads != before->bus_io_threads)
       b->SetIoThreads(next->bus_io_threads.value_or(bus::kAutoIoThreads));
     if (next->protected_mode != before->protected_mode) b->SetProtectedMode(next->protected_mode);
@@ -349,9 +351,9 @@ void NodeImpl::Spread(ConfigPtr next) {
           bus::AnnounceCommand{o.announce_ip, o.announce_hostname, o.port, o.tls_port,
                                o.announce_bus_port != 0 ? o.announce_bus_port : b->bus_port(), o.announce_human_name,
                                o.preferred_endpoint, o.availability_zone, o.announce_client},
-          [](bus::OperatorReply) {});
+          [](const bus::OperatorReply&) {});
     }
-    if (o.seeds != was.seeds) b->Submit(bus::SeedsCommand{o.seeds}, [](bus::OperatorReply) {});
+    if (o.seeds != was.seeds) b->Submit(bus::SeedsCommand{o.seeds}, [](const bus::OperatorReply&) {});
   }
   // What this client asks next sees it.
   if (EventLoop* const here = EventLoop::Current()) here->RefreshConfig();

@@ -184,11 +184,11 @@ class NodeImpl final : public ReplicationHost {
   // Serves the connection as a client of loop 0.
   void ServeOwn(int fd);
   void TakeData(std::unique_ptr<storage::DataSet>* data);
-  void Publish(bus::TopologyPtr topology);
+  void Publish(const bus::TopologyPtr& topology);
   void DataPlane(bus::DataPlane* data_plane);
   // failover.cc
   void OnFreeze(int64_t until_mono_ms);
-  void Spread(ConfigPtr config);
+  void Spread(const ConfigPtr& next);
   absl::Status ChangeConfig(const std::vector<std::pair<std::string, std::string>>& pairs, bool switched);
   // Moves the client sockets, or changes nothing. `tls`: the certificates that go with `next`.
   absl::Status Rebind(const Config& before, const Config& next, const bus::TlsContextPtr& tls);

@@ -114,7 +114,7 @@ void SaveRun::Pump() {
         OnChunk(part, std::move(event.chunk));
         break;
       case SaveQueue::Event::Kind::kEnd:
-        OnEnd(part, std::move(event.status));
+        OnEnd(part, event.status);
         break;
       case SaveQueue::Event::Kind::kInterrupt:
         break;
@@ -188,7 +188,7 @@ void SaveRun::OnChunk(Part& part, std::unique_ptr<SnapshotChunk> chunk) {
   Encode(part, *chunk);
 }
 
-void SaveRun::OnEnd(Part& part, absl::Status status) {
+void SaveRun::OnEnd(Part& part, const absl::Status& status) {
   Close(part);
   if (part.status.ok() && !status.ok()) return Fail(part, status);
   if (part.status.ok() && !rdb()) {

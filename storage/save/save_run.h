@@ -199,7 +199,7 @@ class SaveRun {
   void Pump();
   void OnBegun(Part& part, SaveQueue::Begun begun);
   void OnChunk(Part& part, std::unique_ptr<SnapshotChunk> chunk);
-  void OnEnd(Part& part, absl::Status status);
+  void OnEnd(Part& part, const absl::Status& status);
   void TellBegun();
   absl::Status Head(Output& output, const Part* part);
   void EncodeEarly(Part& part);

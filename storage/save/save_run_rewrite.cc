@@ -59,7 +59,7 @@ absl::Status SaveRun::FinishRewrite(Part& part) {
   if (plan_.queue->interrupted()) return absl::CancelledError("cancelled");
   // From here on the manifest on disk may list the base, whatever is answered: it stays.
   part.output.reset();
-  const absl::Status status = env_.logs->InstallBase(part.shard, part.base, lsn, part.first_incr);
+  absl::Status status = env_.logs->InstallBase(part.shard, part.base, lsn, part.first_incr);
   part.done = status.ok();
   return status;
 }

@@ -107,6 +107,8 @@ void ReplyNode(const TopologyNode& node, const EndpointView& view, ReplyWriter* 
   ReplyZone(node, reply);
 }
 
+NodeIndex CountOf(const Topology& topology) { return static_cast<NodeIndex>(topology.nodes.size()); }
+
 // So that all nodes give the same reply.
 void SortById(const Topology& topology, std::vector<NodeIndex>* nodes) {
   std::ranges::sort(*nodes, {}, [&](NodeIndex i) -> const std::string& { return topology.nodes[i].id(); });
@@ -115,7 +117,7 @@ void SortById(const Topology& topology, std::vector<NodeIndex>* nodes) {
 // The replicas of each primary.
 std::map<NodeIndex, std::vector<NodeIndex>> Replicas(const Topology& topology) {
   std::map<NodeIndex, std::vector<NodeIndex>> replicas;
-  for (NodeIndex i = 0; i < topology.nodes.size(); ++i) {
+  for (NodeIndex i = 0; i < CountOf(topology); ++i) {
     const TopologyNode& node = topology.nodes[i];
     if (!node.primary && node.primary_index != bus::kNobody) replicas[node.primary_index].push_back(i);
   }
@@ -129,13 +131,13 @@ std::map<NodeIndex, std::vector<NodeIndex>> ShardMembers(const Topology& topolog
   const std::vector<TopologyNode>& nodes = topology.nodes;
   const auto rank = [&](NodeIndex i) { return std::pair(!nodes[i].slots.empty(), nodes[i].config_epoch); };
   std::map<std::string_view, NodeIndex> current;  // by shard ID
-  for (NodeIndex i = 0; i < nodes.size(); ++i) {
+  for (NodeIndex i = 0; i < CountOf(topology); ++i) {
     if (!nodes[i].primary) continue;
     NodeIndex& best = current.try_emplace(nodes[i].shard_id(), i).first->second;
     if (rank(i) > rank(best)) best = i;
   }
   std::map<NodeIndex, std::vector<NodeIndex>> shards;
-  for (NodeIndex i = 0; i < nodes.size(); ++i) {
+  for (NodeIndex i = 0; i < CountOf(topology); ++i) {
     NodeIndex primary = nodes[i].primary || nodes[i].primary_index == bus::kNobody ? i : nodes[i].primary_index;
     if (nodes[primary].slots.empty()) {
       const auto found = current.find(nodes[primary].shard_id());
@@ -227,7 +229,7 @@ std::string NodeLine(const Topology& topology, NodeIndex index, const EndpointVi
 
 std::string NodesText(const Topology& topology, const EndpointView& view) {
   std::string text;
-  for (NodeIndex i = 0; i < topology.nodes.size(); ++i) text += NodeLine(topology, i, view, /*with_slots=*/true);
+  for (NodeIndex i = 0; i < CountOf(topology); ++i) text += NodeLine(topology, i, view, /*with_slots=*/true);
   return text;
 }
 
@@ -238,7 +240,7 @@ void ReplySlots(const Topology& topology, const EndpointView& view, ReplyWriter*
     NodeIndex owner;
   };
   std::vector<Row> rows;
-  for (NodeIndex i = 0; i < topology.nodes.size(); ++i) {
+  for (NodeIndex i = 0; i < CountOf(topology); ++i) {
     for (const SlotRange& range : topology.nodes[i].slots) rows.push_back({range, i});
   }
   std::sort(rows.begin(), rows.end(), [](const Row& a, const Row& b) { return a.range.first < b.range.first; });
