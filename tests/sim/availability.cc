@@ -38,8 +38,8 @@ class OutageRun {
     return static_cast<double>(recovered - began) / kTimeoutMs;
   }
   const std::string& failure() const { return world_.failure(); }
-  // The successor of a crashed primary is elected before it can know of the other crashes, so its epoch may collide.
-  int needless_epoch_changes() const { return std::max(0, epoch_changes_ - crashed_primaries_); }
+  // The successor of a silent primary is elected before it suspects the others, so its epoch may collide once.
+  int needless_epoch_changes() const { return std::max(0, epoch_changes_ - silent_primaries_); }
 
  private:
   static constexpr int64_t kTimeoutMs = 5000, kGiveUpMs = 10 * kTimeoutMs, kProbeMs = 100, kFormingPersistMs = 150;
@@ -73,9 +73,8 @@ class OutageRun {
   }
 
   void Lose(int n) {
-    if (silent_) return world_.Freeze(n);
-    world_.Crash(n);
-    crashed_primaries_ += n < shards_;
+    silent_ ? world_.Freeze(n) : world_.Crash(n);
+    silent_primaries_ += silent_ && n < shards_;
   }
 
   // `count` of the first `among` nodes, from different shards.
@@ -135,7 +134,7 @@ class OutageRun {
   QuorumCluster cluster_;
   World& world_ = cluster_.world();
   int cut_off_ = -1;
-  int crashed_primaries_ = 0;
+  int silent_primaries_ = 0;
   int epoch_changes_ = 0;
 };
 

@@ -23,7 +23,7 @@ struct Recoveries {
   // reported the cluster as up, for good. Ascending.
   std::vector<double> timeouts;
   std::vector<uint64_t> down;      // the seeds of the other runs
-  int needless_epoch_changes = 0;  // decisions that were needed only because two primaries had the same epoch
+  int needless_epoch_changes = 0;  // decisions caused by equal epochs, beyond one for each silent primary
   std::string failure;             // a violated invariant, or ""
 };
 
