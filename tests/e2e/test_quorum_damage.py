@@ -242,7 +242,9 @@ def test_a_repair_does_not_fetch_the_flush_of_a_reset(make_node: MakeNode) -> No
     await_that(lambda: "fetching missing records" in primary.log_text(), primary.log_text)
     await_that(lambda: replica.call("CLUSTER", "RESET"), replica.log_text)
     wires[1].held = None
-    await_that(lambda: int(replication(primary)["master_repl_offset"]) >= replicated, primary.log_text)
+    # The repair is abandoned if the bus reports the reset before the records arrive.
+    await_that(lambda: int(replication(primary)["master_repl_offset"]) >= replicated or
+               "has lost records" in primary.log_text().rpartition("fetching missing records")[2], primary.log_text)
     assert primary.info("keyspace").get("db0", "").startswith("keys=2,")
 
 
