@@ -111,7 +111,8 @@ struct TopologyNode {
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;  // CLUSTER DRAIN NODE
   bool witness = false;  // cluster-witness
-  bool older = false;    // it runs a release before 0.3.0
+  // Its release: before 0.3.0, 0.3.0 or later, or certainly 0.4.0 or later, which is known only within a shard.
+  enum class Release : uint8_t { kBefore03, kFrom03, kFrom04 } release = Release::kFrom04;
   bool loading = false;  // a replica whose data is not whole: it answers no reads
   bool link_up = false;  // outbound link connected
   bool reachable() const { return link_up && !pfail && !fail; }

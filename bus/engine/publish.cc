@@ -89,7 +89,9 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.stage = r.stage;
   t.leaving = r.leaving;
   t.witness = r.witness;
-  t.older = !node.self && !r.checks_copies;
+  if (!node.self && !node.disk_faults.has_value()) {
+    t.release = r.checks_copies ? TopologyNode::Release::kFrom03 : TopologyNode::Release::kBefore03;
+  }
   t.replaced_lost_shard = !r.replaced_shard.empty();
   t.link_up = node.self || node.out.state == OutLink::kBound;
   t.config_epoch = r.config_epoch;

@@ -30,11 +30,6 @@ void NoteAnswer(OutLink* out, int64_t now_ms) {
   out->asked_ms = 0;
   out->answered_ms = now_ms;
 }
-
-void TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
-  from->disk_faults.reset();
-  if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
-}
 }  // namespace
 
 void Heartbeats::ExcuseSilence() {
@@ -191,6 +186,13 @@ void Heartbeats::TakeStall(Node* from, uint64_t ms) {
 
 void Heartbeats::TakeLoading(Node* from, bool loading) {
   if (std::exchange(from->loading, loading) != loading && !from->record().primary()) dirty_.publish = true;
+}
+
+// Whether they are stated also shows the sender's release (TopologyNode::release).
+void Heartbeats::TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
+  dirty_.publish |= from->disk_faults.has_value() != heartbeat.has_disk_faults();
+  from->disk_faults.reset();
+  if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
 }
 
 // Its group ranks it by them, and every node of an unsharded cluster reports them to Sentinel clients.

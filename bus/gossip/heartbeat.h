@@ -77,6 +77,7 @@ class Heartbeats : private HeartbeatsParts {
   void FillDiskFaults(const Node& to, proto::Heartbeat* heartbeat) const;
   void TakeStall(Node* from, uint64_t ms);
   void TakeLoading(Node* from, bool loading);
+  void TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat);
   void OnView(Node* from, const proto::View& view, bool may_sync);
   void TakeAges(Node* from, const proto::View& view);
 

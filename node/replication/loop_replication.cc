@@ -65,21 +65,22 @@ void LoopReplication::ShareUseHints() {
 }
 
 void LoopReplication::OnTopology(const bus::Topology& topology) {
-  const bool older = std::ranges::any_of(topology.nodes, [&](const bus::TopologyNode& node) {
-    return node.older && node.shard_id() == topology.me().shard_id();
-  });
-  if (std::exchange(has_older_member_, older) != older) SetLevels();
+  Release oldest = Release::kFrom04;
+  for (const bus::TopologyNode& node : topology.nodes) {
+    if (node.shard_id() == topology.me().shard_id()) oldest = std::min(oldest, node.release);
+  }
+  if (std::exchange(oldest_member_, oldest) != oldest) SetLevels();
 }
 
 // An older member also counts while it is disconnected, as after a restart or a failover, so that it can return. One
 // that has joined after the first newer key is refused instead.
 uint8_t LoopReplication::LevelOfMembers() const {
-  constexpr uint8_t kOlderLevel = 3;
-  bool restricts = has_older_member_;
+  if (oldest_member_ == Release::kFrom04) return storage::kEffectLevel;
+  bool restricts = oldest_member_ == Release::kBefore03;
   for (uint32_t i = 0; restricts && i < node_->shards().count(); ++i) {
-    restricts = node_->shards().at(i).needed_level() <= kOlderLevel;
+    restricts = node_->shards().at(i).needed_level() <= kLevelOf02;
   }
-  return restricts ? kOlderLevel : storage::kEffectLevel;
+  return restricts ? kLevelOf02 : kLevelOf03;
 }
 
 void LoopReplication::SetLevels() {
@@ -93,11 +94,12 @@ void LoopReplication::SetLevels() {
     const ShardGuard guard(locks_, host);
     reap_ = reap_ || !guard;
     if (!guard || level == host->shard()->level()) continue;
+    const bool refused = host->shard()->level() < kLevelOf03, refuses = level < kLevelOf03;
     host->shard()->set_level(level);
-    LOG(INFO) << "shard " << host->index
-              << (level < storage::kEffectLevel
-                      ? ": a replica runs an older version: newer features are refused until it is upgraded"
-                      : ": all replicas support the features of this version");
+    LOG_IF(INFO, refuses != refused)
+        << "shard " << host->index
+        << (refuses ? ": a replica runs an older version: newer features are refused until it is upgraded"
+                    : ": all replicas support the features of this version");
   }
 }
 
@@ -307,7 +309,7 @@ void LoopReplication::Tick() {
     }
     status.backlog_bytes.store(backlog == nullptr ? 0 : backlog->bytes(), std::memory_order_relaxed);
   }
-  if (reap_ || has_older_member_) Reap();
+  if (reap_ || oldest_member_ == Release::kBefore03) Reap();
 }
 
 void LoopReplication::NoteOrigins() {

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "bus/api/topology.h"
 #include "node/replication/host.h"
 #include "node/replication/receive/flow_receiver.h"
 #include "node/replication/receive/local_copy.h"
@@ -134,7 +135,9 @@ class LoopReplication final : public LogFollowers {
   std::vector<uint64_t> again_;
   std::map<uint32_t, std::optional<storage::Lsn>> told_;  // by shard: what rewrites know of replicas
   bool reap_ = false;
-  bool has_older_member_ = false;  // in this node's shard of the cluster
+  using Release = bus::TopologyNode::Release;
+  static constexpr uint8_t kLevelOf02 = 3, kLevelOf03 = 4;  // the record levels that these releases read
+  Release oldest_member_ = Release::kFrom04;  // in this node's shard of the cluster
   int64_t drain_until_ms_ = 0;
 };
 

@@ -18,6 +18,8 @@ struct EffectCommand {
   std::array<std::string_view, 2> words;
 };
 constexpr EffectCommand kEffectCommands[] = {
+    {"BITSTORE", {"bitop"}},
+    {"SORTSTORE", {"sort"}},
     {"HSETKEEP", {"hset"}},
     {"LIBSET", {"function", "load"}},
     {"LIBRESET", {"function", "flush"}},

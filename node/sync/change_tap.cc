@@ -13,7 +13,7 @@ namespace {
 constexpr char kDataReplaced[] = "this node has replaced its data";
 
 // Whether the effect is sent as a new payload. That of a RESTORE effect may have an encoding that the client lacks, and
-// a restored string is logged uncompressed.
+// a restored string is reported uncompressed.
 bool IsWholeValue(storage::Verb verb, std::string_view event, ChangeText::Words words) {
   if (verb == storage::Verb::kSet) return event == "restore" && words[1].size() >= storage::kCompressInRecords.min_size;
   return storage::RowOf(verb).name == "RESTORE";

@@ -46,6 +46,14 @@ void AddHashSetKeep(const KeyEffect& e, ChangeText* out) {
   }
 }
 
+// Valkey, and Redis before 8.2, have only these operations.
+bool AddBitOperation(const KeyEffect& e, ChangeText* out) {
+  const std::string_view name = e.words[0];
+  if (name != "AND" && name != "OR" && name != "XOR" && name != "NOT") return false;
+  out->Add(e.db, {"BITOP", name, e.key}, e.words.subspan(1));
+  return true;
+}
+
 bool AddModuleCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* out) {
   const storage::EffectRow& row = storage::RowOf(e.verb);
   const std::string_view before = e.before == nullptr ? std::string_view() : storage::ModuleEntry::BytesOf(*e.before);
@@ -90,6 +98,16 @@ bool AddCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* out) {
       if (dialect.version < storage::kRdbVersionOfTimedFields) return true;  // no field has a TTL
       out->Add(e.db, {"HPERSIST", e.key, "FIELDS", std::to_string(e.words.size())}, e.words);
       return true;
+    case Verb::kBitOperation:
+      return AddBitOperation(e, out);
+    case Verb::kSort:
+      out->Add(e.db, {"SORT", e.words[0], "STORE", e.key}, e.words.subspan(1));
+      return true;
+    case Verb::kSortedSetUnion:
+    case Verb::kSortedSetIntersection:
+      if (e.words.back() == "COUNT") return false;  // only Redis 8.8 has this aggregate
+      out->Add(e.db, {storage::RowOf(e.verb).name, e.key}, e.words);
+      return true;
     case Verb::kMove:
     case Verb::kCopy:
       out->NoteDatabase(static_cast<uint32_t>(NumberInEffect(e.words[e.verb == Verb::kMove ? 0 : 2])));
@@ -115,6 +133,12 @@ bool AddCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* out) {
     case Verb::kSortedSetAdd:
     case Verb::kSortedSetRemove:
     case Verb::kSortedSetRemoveRange:
+    case Verb::kSetUnion:
+    case Verb::kSetIntersection:
+    case Verb::kSetDifference:
+    case Verb::kSortedSetDifference:
+    case Verb::kSortedSetRange:
+    case Verb::kHllUnion:
       out->Add(e.db, {storage::RowOf(e.verb).name, e.key}, e.words);
       return true;
     default:

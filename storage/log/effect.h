@@ -17,7 +17,9 @@ namespace skein::storage {
 //   2  function libraries; streams
 //   3  consumer groups; idempotent producers
 //   4  JSON documents; Bloom filters
-inline constexpr uint8_t kEffectLevel = 4;
+//   5  formulas; compressed strings. No key needs this level: it only shortens records
+inline constexpr uint8_t kEffectLevel = 5;
+inline constexpr uint8_t kFormulaLevel = 5;
 
 // The keys that need a level from 3 on, for messages.
 constexpr std::string_view KeysOfLevel(uint8_t level) {

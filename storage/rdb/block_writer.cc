@@ -66,11 +66,11 @@ void WriteIntset(const Set& set, CompressionLuck* luck, RdbWriter* writer) {
 // Values with these encodings are not trees, so a snapshot can read them more than once.
 bool SuitsBlock(const Entry& entry) {
   if (entry.type() == ValueType::kSet) {
-    return entry.encoding() == Encoding::kIntSet && Set(entry).size() >= kMinBlockElements;
+    return entry.encoding() == Encoding::kIntSet && GainsFromBlock(Set(entry).size(), /*bytes=*/0);
   }
   if (entry.encoding() != Encoding::kListPack) return false;
   const uint64_t size = entry.type() == ValueType::kHash ? Hash(entry).size() : SortedSet(entry).size();
-  return size >= kMinBlockElements &&
+  return GainsFromBlock(size, entry.memory_usage() - entry.key().size()) &&
          (entry.memory_usage() <= kMaxBlockElement || LongestElement(entry) <= kMaxBlockElement);
 }
 

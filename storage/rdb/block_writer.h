@@ -3,6 +3,7 @@
 #ifndef SKEIN_STORAGE_RDB_BLOCK_WRITER_H_
 #define SKEIN_STORAGE_RDB_BLOCK_WRITER_H_
 
+#include <cstddef>
 #include <cstdint>
 
 #include "storage/keyspace/entry.h"
@@ -10,8 +11,9 @@
 
 namespace skein::storage {
 
-// Collections with fewer elements gain too little for the time that compression takes.
-inline constexpr uint64_t kMinBlockElements = 16;
+// Whether the elements of a collection can gain enough from being compressed together. Redis writes a smaller one as a
+// block too, whose header and back lengths cost about as much as they save.
+inline bool GainsFromBlock(uint64_t elements, size_t bytes) { return elements >= 16 || (elements >= 2 && bytes > 128); }
 
 // For a hash, set or sorted set: whether to write it as rdb::kTypeHashListpack, kTypeSetIntset or
 // kTypeSortedSetListpack.

@@ -40,8 +40,9 @@ class NodeCounter {
 
 }  // namespace
 
-bool SuitsQuicklist(const List& list) {
-  if (list.size() < kMinBlockElements) return false;
+bool SuitsQuicklist(const Entry& entry) {
+  const List list(entry);
+  if (!GainsFromBlock(list.size(), entry.memory_usage() - entry.key().size())) return false;
   bool fits = true;
   list.ForEachBackwards(0, list.size(), [&fits](const ListElement& element) {
     fits = MaxListpackBytes(element) <= kQuicklistNodeBytes;

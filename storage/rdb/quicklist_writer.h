@@ -9,7 +9,7 @@
 namespace skein::storage {
 
 // Whether the list is long enough to gain from it, and each element fits in a node.
-bool SuitsQuicklist(const List& list);
+bool SuitsQuicklist(const Entry& entry);
 // For such a list. `pause`: see WriteValue.
 void WriteQuicklist(const List& list, CompressionLuck* luck, RdbWriter* writer, absl::FunctionRef<void()> pause);
 

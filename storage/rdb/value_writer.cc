@@ -98,7 +98,7 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times, bool bl
       if (Hash(*item.entry).NextExpiry() == kNoExpiry) return rdb::kTypeHash;
       return valkey ? rdb::kTypeValkeyHashTimed : rdb::kTypeHashTimed;
     case ValueType::kList:
-      return blocks && SuitsQuicklist(List(*item.entry)) ? rdb::kTypeListQuicklist2 : rdb::kTypeList;
+      return blocks && SuitsQuicklist(*item.entry) ? rdb::kTypeListQuicklist2 : rdb::kTypeList;
     case ValueType::kSet:
       return blocks && SuitsBlock(*item.entry) ? rdb::kTypeSetIntset : rdb::kTypeSet;
     case ValueType::kSortedSet:

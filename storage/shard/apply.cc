@@ -1,4 +1,5 @@
 // Applying the body of a record: RESP arrays, each one effect. The whole body is checked before anything changes.
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -153,6 +154,7 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
       const AppliedEffect effect{e.db, e.key, parsed.WordsOf(e), e.event};
       TouchForEffect(*e.row, effect);
       e.row->Apply(*this, effect);
+      highest_level_ = std::max(highest_level_, e.row->level);
       if (on_applied) on_applied(*e.row, effect);
     }
     if (!listeners_.empty()) EndListenersRecord();

@@ -10,6 +10,7 @@
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/stream.h"
+#include "storage/shard/formula_effects.h"
 #include "storage/shard/module_effects.h"
 #include "storage/shard/shard.h"
 #include "storage/values/sorted_block.h"
@@ -290,15 +291,14 @@ constexpr EffectRow kRows[] = {
      [](Shard& s, const AppliedEffect& e) { s.Delete(e.db, e.key, e.event, /*lazy=*/true); }},
     {"PEXPIREAT", "expire", 0, 1, 1, 1, CheckTime,
      [](Shard& s, const AppliedEffect& e) { s.SetExpiry(e.db, e.key, Number(e.words[0])); }},
-    {"PERSIST", "persist", 0, 1, 0, 0, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.ClearExpiry(e.db, e.key, e.event); }},
+    {"PERSIST", "persist", 0, 1, 0, 0, nullptr, [](Shard& s, const AppliedEffect& e) { s.ClearExpiry(e.db, e.key); }},
     {"RENAME", "", 0, 2, 1, 1, nullptr,
      [](Shard& s, const AppliedEffect& e) { s.Rename(e.db, e.key, Key(e.words[0])); }},
     {"MOVE", "", 0, 1, 1, 1, CheckMove,
      [](Shard& s, const AppliedEffect& e) { s.Move(e.db, e.key, static_cast<uint32_t>(Number(e.words[0]))); }},
     {"COPY", "", 0, 2, 4, 4, CheckCopy,
      [](Shard& s, const AppliedEffect& e) {
-       s.Copy(e.db, e.key, static_cast<uint32_t>(Number(e.words[2])), Key(e.words[0]), e.event);
+       s.Copy(e.db, e.key, static_cast<uint32_t>(Number(e.words[2])), Key(e.words[0]));
      }},
     {"RESTORE", "restore", 1, 1, 2, 2, CheckTime, ApplyRestore},
     {"FLUSHDB", "", 0, 0, 0, 0, nullptr, [](Shard& s, const AppliedEffect& e) { s.FlushDb(e.db, /*lazy=*/true); }},
@@ -384,6 +384,24 @@ constexpr EffectRow kRows[] = {
         const AppliedEffect& e) { s.ProducersRecord(e.db, e.key, {e.words[0], e.words[1]}, Id(e.words[2])); }},
     {"XIDMPEXPIRE", "", kGroupLevel, 1, 2, 2, CheckCounts,
      [](Shard& s, const AppliedEffect& e) { s.ProducersExpire(e.db, e.key, Number(e.words[0]), Count(e.words[1])); }},
+    // RESTORE again, of a compressed string.
+    {"RESTORE", "restore", kFormulaLevel, 1, 2, 2, CheckTime, ApplyRestore},
+    {"SUNIONSTORE", "sunionstore", kFormulaLevel, 1, 1, EffectRow::kAny, nullptr,
+     [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kUnion); }},
+    {"SINTERSTORE", "sinterstore", kFormulaLevel, 1, 1, EffectRow::kAny, nullptr,
+     [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kIntersection); }},
+    {"SDIFFSTORE", "sdiffstore", kFormulaLevel, 1, 1, EffectRow::kAny, nullptr,
+     [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kDifference); }},
+    {"ZUNIONSTORE", "zunionstore", kFormulaLevel, 1, 2, EffectRow::kAny, CheckSortedSetCombination,
+     [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kUnion); }},
+    {"ZINTERSTORE", "zinterstore", kFormulaLevel, 1, 2, EffectRow::kAny, CheckSortedSetCombination,
+     [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kIntersection); }},
+    {"ZDIFFSTORE", "zdiffstore", kFormulaLevel, 1, 2, EffectRow::kAny, CheckSortedSetCombination,
+     [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kDifference); }},
+    {"ZRANGESTORE", "zrangestore", kFormulaLevel, 1, 3, 3, CheckSortedSetRange, ApplySortedSetRange},
+    {"BITSTORE", "set", kFormulaLevel, 1, 2, EffectRow::kAny, CheckBitOperation, ApplyBitOperation},
+    {"PFMERGE", "pfadd", kFormulaLevel, 1, 0, EffectRow::kAny, nullptr, ApplyHllUnion},
+    {"SORTSTORE", "sortstore", kFormulaLevel, 1, 5, 6, CheckSort, ApplySort},
 };
 
 }  // namespace

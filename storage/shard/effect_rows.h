@@ -72,6 +72,17 @@ enum class Verb : uint8_t {
   kProducersSet,
   kProducersRecord,
   kProducersExpire,
+  kRestoreString,
+  kSetUnion,
+  kSetIntersection,
+  kSetDifference,
+  kSortedSetUnion,
+  kSortedSetIntersection,
+  kSortedSetDifference,
+  kSortedSetRange,
+  kBitOperation,
+  kHllUnion,
+  kSort,
   kFirstOfModules = 128,  // storage/shard/module_effects.h numbers the rest
 };
 

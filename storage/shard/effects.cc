@@ -10,11 +10,11 @@
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/log.h"
 #include "storage/shard/decimal.h"
-#include "storage/shard/difference.h"
 #include "storage/shard/effect_listener.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/slot_export.h"
+#include "storage/shard/string_runs.h"
 
 namespace skein::storage {
 namespace {
@@ -23,6 +23,22 @@ namespace {
 uint16_t CommonSlot(const Key& a, const Key& b) { return a.slot == b.slot ? a.slot : kNoSlot; }
 
 }  // namespace
+
+// A shorter value takes about as much space as a formula, and less time to apply.
+bool Shard::Shortens(size_t size) const {
+  constexpr size_t kMaxLoggedValue = 256;
+  return size > kMaxLoggedValue && level_ >= kFormulaLevel;
+}
+
+// The target of a migration may lack the sources. Replay would read a key that has expired but could not be deleted.
+bool Shard::LogsFormula(uint32_t db, const Key& key, size_t size, const Formula* formula) const {
+  if (formula == nullptr || !Shortens(size) || export_ != nullptr) return false;
+  const auto is_overdue = [&](std::string_view name) {
+    const Entry* const entry = Raw(db, Key(name));
+    return entry != nullptr && IsExpired(*entry);
+  };
+  return !is_overdue(key.bytes) && std::ranges::none_of(formula->sources, is_overdue);
+}
 
 bool Shard::BeginEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words words,
                         LoggedEffect::Words rest) {
@@ -105,28 +121,22 @@ void Shard::SetString(uint32_t db, const Key& key, std::string_view value, UnixM
   if (expire_at != kNoExpiry && event == "set") Announce(db, key.slot, key.bytes, "expire", true);
 }
 
-void Shard::RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool disposable) {
-  if (StoreSparseString(*this, {db, key, {}, "restore", expire_at}, value)) {
-    if (disposable) Discard(value);
-    return;
-  }
-  const Decimal expiry(expire_at);
-  const std::string_view all[] = {key.bytes, value, "PXAT", expiry.text()};
-  const LoggedEffect::Words words(all, expire_at == kNoExpiry ? 2 : 4);
-  if (!BeginEffect(db, key.slot, Verb::kSet, "restore", words)) return;
-  PutText(db, key, value, expire_at, /*keep_expiry=*/false);
-  LogEffect(db, key.slot, Verb::kSet, "restore", words, {}, disposable);
-  Announce(db, key.slot, key.bytes, "restore", true);
-}
-
 void Shard::SetComputedString(uint32_t db, const Key& key, size_t size, absl::FunctionRef<void(char*)> compute,
-                              std::string_view event, std::span<const std::string_view> sources) {
+                              const Formula& formula) {
+  const std::string_view event = RowOf(formula.verb).event;
+  const bool logs_formula = LogsFormula(db, key, size, &formula);
+  const auto append = [&](std::string_view value) {
+    return logs_formula ? Append(db, key.slot, formula.verb, event, {key.bytes}, formula.words)
+                        : Append(db, key.slot, Verb::kSet, event, {key.bytes, value});
+  };
   // A short string may be a number, and a long one is stored in pieces while the log needs it in one.
   if (size <= kEmbedLimit || size > kBlobLimit) {
     const auto text = std::make_unique_for_overwrite<char[]>(size);
     compute(text.get());
-    if (StoreStringAsDifference(*this, {db, key, sources, event}, {text.get(), size})) return;
-    return SetString(db, key, {text.get(), size}, kNoExpiry, event);
+    const std::string_view value(text.get(), size);
+    if ((!logs_formula && StoreSparseString(*this, db, key, value, kNoExpiry, event)) || !append(value)) return;
+    PutText(db, key, value, kNoExpiry, /*keep_expiry=*/false);
+    return Announce(db, key.slot, key.bytes, event, true);
   }
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
@@ -134,7 +144,7 @@ void Shard::SetComputedString(uint32_t db, const Key& key, size_t size, absl::Fu
   char* data;
   EntryPtr fresh(EntryOps::NewUnwrittenString(key.bytes, size, AccessNow(access_rule_.counts ? old : nullptr), &data));
   compute(data);
-  if (!Append(db, key.slot, Verb::kSet, event, {key.bytes, {data, size}})) return;
+  if (!append({data, size})) return;
   if (old == nullptr) {
     database.Insert(key, fresh.release());
   } else {
@@ -152,8 +162,12 @@ void Shard::SetInteger(uint32_t db, const Key& key, int64_t value, std::string_v
   Announce(db, key.slot, key.bytes, event, true);
 }
 
-void Shard::SetStringKeepExpiry(uint32_t db, const Key& key, std::string_view value, std::string_view event) {
-  if (!Append(db, key.slot, Verb::kSet, event, {key.bytes, value, "KEEPTTL"})) return;
+void Shard::SetStringKeepExpiry(uint32_t db, const Key& key, std::string_view value, std::string_view event,
+                                const Formula* formula) {
+  const bool allowed = formula != nullptr && LogsFormula(db, key, value.size(), formula)
+                           ? Append(db, key.slot, formula->verb, event, {key.bytes}, formula->words)
+                           : Append(db, key.slot, Verb::kSet, event, {key.bytes, value, "KEEPTTL"});
+  if (!allowed) return;
   PutText(db, key, value, kNoExpiry, /*keep_expiry=*/true);
   Announce(db, key.slot, key.bytes, event, true);
 }
@@ -232,12 +246,12 @@ void Shard::SetExpiry(uint32_t db, const Key& key, UnixMillis at) {
   Announce(db, key.slot, key.bytes, "expire", true);
 }
 
-bool Shard::ClearExpiry(uint32_t db, const Key& key, std::string_view event) {
+bool Shard::ClearExpiry(uint32_t db, const Key& key) {
   const Entry* entry = Raw(db, key);
   if (entry == nullptr || !entry->has_expiry()) return false;
-  if (!Append(db, key.slot, Verb::kPersist, event, {key.bytes})) return false;
+  if (!Append(db, key.slot, Verb::kPersist, "persist", {key.bytes})) return false;
   keyspace_->db(db).SetExpiry(key, kNoExpiry);
-  Announce(db, key.slot, key.bytes, event, true);
+  Announce(db, key.slot, key.bytes, "persist", true);
   return true;
 }
 
@@ -261,17 +275,17 @@ void Shard::Move(uint32_t db, const Key& key, uint32_t to_db) {
   Announce(to_db, key.slot, key.bytes, "move_to", true);
 }
 
-void Shard::Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to, std::string_view event) {
+void Shard::Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to) {
   const Entry* const source = Raw(db, from);
   if (source == nullptr || (db == to_db && from.bytes == to.bytes)) return;
-  if (!Append(db, CommonSlot(from, to), Verb::kCopy, event,
+  if (!Append(db, CommonSlot(from, to), Verb::kCopy, "",
               {from.bytes, to.bytes, "DB", Decimal(to_db).text(), "REPLACE"})) {
     return;
   }
   Entry* const copy = EntryOps::CopyAs(source, to.bytes);
   PutEntry(to_db, to, copy);
-  if (event.empty()) ReportNewKey(to_db, to);
-  Announce(to_db, to.slot, to.bytes, event.empty() ? "copy_to" : event, true);
+  ReportNewKey(to_db, to);
+  Announce(to_db, to.slot, to.bytes, "copy_to", true);
 }
 
 // ---- Databases -----------------------------------------------------------------------------------------------------

@@ -1,7 +1,11 @@
 // Loading what bases and RDB files hold.
+#include <algorithm>
+#include <array>
+#include <string>
 #include <vector>
 
 #include "glog/logging.h"
+#include "storage/base/copy_once.h"
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/prefetcher.h"
@@ -12,8 +16,19 @@
 #include "storage/shard/effect_listener.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/string_runs.h"
 
 namespace skein::storage {
+namespace {
+
+std::string PayloadOf(const Entry& value) {
+  IntText scratch;
+  RdbItem item;
+  SetValue(value, &scratch, &item);
+  return EncodeDumpPayload(item, {.effort = kCompressInRecords});
+}
+
+}  // namespace
 
 Entry* Shard::Adopt(Entry* entry, UnixMillis expire_at, uint32_t access) const {
   if (entry->type() != ValueType::kString) entry = RowOf(entry->type()).apply_limits(entry, options_.limits);
@@ -60,10 +75,7 @@ void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire
                     std::string_view payload) {
   std::string written;
   if (payload.empty() && RecordsEffects()) {
-    IntText scratch;
-    RdbItem item;
-    SetValue(*value, &scratch, &item);
-    payload = written = EncodeDumpPayload(item, {.effort = kCompressInRecords});
+    payload = written = PayloadOf(*value);
   } else if (!payload.empty() && !applying_ && RecordsEffects() && !EveryReleaseReads(payload)) {
     payload = written = DowngradePayload(payload, IsDisposable(payload));
   }
@@ -76,15 +88,48 @@ void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire
   Announce(db, key.slot, key.bytes, event, true);
 }
 
+void Shard::RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool decoded,
+                          std::string_view payload) {
+  if (StoreSparseString(*this, db, key, value, expire_at, "restore")) {
+    if (decoded) Discard(value);
+    return;
+  }
+  const Decimal expiry(expire_at == kNoExpiry ? 0 : expire_at);
+  const std::string_view all[] = {key.bytes, value, "PXAT", expiry.text()};
+  const LoggedEffect::Words words(all, expire_at == kNoExpiry ? 2 : 4);
+  if (!BeginEffect(db, key.slot, Verb::kSet, "restore", words)) return;
+  PutText(db, key, value, expire_at, /*keep_expiry=*/false);
+  if (decoded && Shortens(value.size()) && log_ != nullptr && !applying_) {
+    Discard(value);
+    std::string written;
+    if (payload.empty()) payload = written = PayloadOf(*Raw(db, key));
+    LogEffect(db, key.slot, Verb::kRestoreString, "restore", std::array{key.bytes, expiry.text(), payload}, {},
+              /*disposable=*/!written.empty());
+  } else {
+    LogEffect(db, key.slot, Verb::kSet, "restore", words, {}, /*disposable=*/decoded);
+  }
+  Announce(db, key.slot, key.bytes, "restore", true);
+}
+
+void Shard::StoreResult(uint32_t db, const Key& key, Entry* value, std::string_view event, const Formula* formula) {
+  if (!LogsFormula(db, key, value->memory_usage(), formula)) return Restore(db, key, value, kNoExpiry, event);
+  if (!Append(db, key.slot, formula->verb, event, {key.bytes}, formula->words)) return EntryOps::Free(value);
+  PutEntry(db, key, Adopt(value, kNoExpiry, AccessNow(nullptr)));
+  Announce(db, key.slot, key.bytes, event, true);
+}
+
 void Shard::ApplyRestore(uint32_t db, const Key& key, UnixMillis expire_at, std::string_view payload,
                          std::string_view event) {
   PayloadStorage storage;
   const absl::StatusOr<RdbItem> item = DecodeDumpPayload(payload, &storage);
-  if (!item.ok() || storage.entry == nullptr) {
+  if (!item.ok()) {
     LOG(ERROR) << "a logged value cannot be read: " << item.status();
     return;
   }
-  Restore(db, key, storage.entry.release(), expire_at == 0 ? kNoExpiry : expire_at, event, payload);
+  if (expire_at == 0) expire_at = kNoExpiry;
+  if (storage.entry != nullptr) return Restore(db, key, storage.entry.release(), expire_at, event, payload);
+  highest_level_ = std::max(highest_level_, RowOf(Verb::kRestoreString).level);
+  RestoreString(db, key, item->string, expire_at, /*decoded=*/false, payload);
 }
 
 }  // namespace skein::storage

@@ -99,6 +99,14 @@ class MutationObserver {
   virtual void OnLibraries(const Libraries& /*libraries*/) {}
 };
 
+// An effect that computes a key's new value from other keys (formulas.h). The shard logs it in place of a large value
+// if every copy will get the same result.
+struct Formula {
+  Verb verb;
+  std::span<const std::string_view> words;    // after the key
+  std::span<const std::string_view> sources;  // the keys among them
+};
+
 struct ShardOptions {
   uint32_t index = 0;
   uint32_t count = 1;
@@ -188,13 +196,14 @@ class Shard {
   // store as such get the int encoding. With the event "set" and an expiry observers also see "expire", as in Redis.
   void SetString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, std::string_view event);
   // As SetString without an expiry, for `size` bytes that `compute` writes, if possible straight into the key's new
-  // memory. It may read the key's old value. `sources`: the keys that it reads (see difference.h).
+  // memory. It may read the key's old value.
   void SetComputedString(uint32_t db, const Key& key, size_t size, absl::FunctionRef<void(char*)> compute,
-                         std::string_view event, std::span<const std::string_view> sources);
+                         const Formula& formula);
   // As SetString with a number; keeps the expiry. "SET key value KEEPTTL".
   void SetInteger(uint32_t db, const Key& key, int64_t value, std::string_view event);
   // Replaces the string and keeps the expiry. "SET key value KEEPTTL".
-  void SetStringKeepExpiry(uint32_t db, const Key& key, std::string_view value, std::string_view event);
+  void SetStringKeepExpiry(uint32_t db, const Key& key, std::string_view value, std::string_view event,
+                           const Formula* formula = nullptr);
   // "APPEND key suffix". Returns the new length. The caller has checked type and size limit; creates the key.
   size_t AppendString(uint32_t db, const Key& key, std::string_view suffix);
   // "SETRANGE key offset bytes"; pads with zero bytes. Returns the new length.
@@ -207,21 +216,24 @@ class Shard {
   // Delete.
   void SetExpiry(uint32_t db, const Key& key, UnixMillis at);
   // "PERSIST key". False if the key has no expiry.
-  bool ClearExpiry(uint32_t db, const Key& key, std::string_view event = "persist");
+  bool ClearExpiry(uint32_t db, const Key& key);
   // "RENAME from to": `from` exists; what `to` held goes; value and expiry move. Both in this shard. Nothing if equal.
   void Rename(uint32_t db, const Key& from, const Key& to);
   // "MOVE key db": `key` exists in db and not in `to_db`.
   void Move(uint32_t db, const Key& key, uint32_t to_db);
-  // "COPY from to DB n REPLACE": a copy with the expiry. `from` exists and is not `to`. Without an `event`,
-  // observers see those of the COPY command.
-  void Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to, std::string_view event = {});
+  // "COPY from to DB n REPLACE": a copy with the expiry. `from` exists and is not `to`.
+  void Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to);
   // "RESTORE key ms payload": the key holds the value of `value`, an entry of another type than a string, which this
   // takes, whatever it held before. `payload` is that value as DUMP writes it, if EveryReleaseReads or
   // CanDowngradePayload; empty: this writes it. 0 ms: no expiry.
   void Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire_at, std::string_view event,
                std::string_view payload = {});
-  // The same for a string, which is logged as by SetString. `disposable`: the log may read it with CopyOnce.
-  void RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool disposable);
+  // The same for a string. `decoded`: `value` is not a view of the payload, and the log may read it with CopyOnce. Such
+  // a string is logged as a payload, and others as by SetString.
+  void RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool decoded,
+                     std::string_view payload);
+  // As Restore without an expiry, for a result. `formula` may be null.
+  void StoreResult(uint32_t db, const Key& key, Entry* value, std::string_view event, const Formula* formula);
 
   // ---- Hashes. The key holds one, or is not there; it goes with its last field. `words` are no views of it.
   // "HSET key field value ...": sets them, without a time to go at. How many are new.
@@ -562,6 +574,9 @@ class Shard {
                                  LoggedEffect::Words words, LoggedEffect::Words rest = {});
   void LogEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words words,
                  LoggedEffect::Words rest, bool disposable);
+  // Whether a new value of `size` bytes is logged as an effect of kFormulaLevel.
+  bool Shortens(size_t size) const;
+  bool LogsFormula(uint32_t db, const Key& key, size_t size, const Formula* formula) const;
   void EndListenersRecord();
   // The mutation hook: tells the observers. After the change itself.
   void Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists);

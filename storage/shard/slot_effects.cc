@@ -131,7 +131,7 @@ class LargeValueWriter {
       for (size_t at = 0; at < text.size(); at += kPartBytes) {
         const std::string_view part = text.substr(at, kPartBytes);
         if (const auto sparse = SparseRuns(part, item_.key.size())) {
-          for (const StringRun& run : sparse->runs) write(read + run.offset, run.bytes);
+          for (const StringRun& run : *sparse) write(read + run.offset, run.bytes);
         } else {
           write(read, part);
         }

@@ -21,6 +21,7 @@ absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots, uint3
     if (e.row->keys == 0 || !slots[e.key.slot] || (e.row->keys == 2 && KeySlot(parsed_.words[e.begin]) != e.key.slot)) {
       return absl::DataLossError(std::string(e.row->name) + " does not refer to a key in the migrating slots");
     }
+    if (e.row->level >= kFormulaLevel) return absl::DataLossError(std::string(e.row->name) + " reads other keys");
     if (e.row != &RowOf(Verb::kRestore)) continue;
     PayloadStorage storage;
     const absl::Status status = DecodeDumpPayload(parsed_.WordsOf(e)[1], &storage).status();

@@ -1,57 +1,55 @@
 #include "storage/shard/string_runs.h"
 
-#include <algorithm>
 #include <array>
 #include <cstring>
+
+#include "storage/keyspace/entry_ops.h"
+#include "storage/log/effect.h"
+#include "storage/shard/shard.h"
 
 namespace skein::storage {
 namespace {
 
-using StringCell = std::array<char, kCellBytes>;
+// Strings are examined in cells. An effect takes about as long as logging and storing one, so shorter gaps do not end a
+// run.
+constexpr size_t kCellBytes = 256;
 
-// The result is `*scratch` or static.
-const StringCell& CellOf(const Entry* base, size_t offset, StringCell* scratch) {
-  static constexpr StringCell kZeros = {};
-  const size_t size = base == nullptr ? 0 : base->string_size();
-  if (offset >= size) return kZeros;
-  char* end = scratch->data();
-  base->ForEachPart(offset, std::min(kCellBytes, size - offset),
-                    [&end](std::string_view part) { end += part.copy(end, part.size()); });
-  std::fill(end, scratch->data() + kCellBytes, '\0');
-  return *scratch;
-}
-
-// The part of `text` from the first difference in the cell at `first` to the last one in the cell at `last`.
-StringRun TrimmedRun(std::string_view text, const Entry* base, size_t first, size_t last) {
-  StringCell scratch;
-  size_t begin = first, end = std::min(last + kCellBytes, text.size());
-  for (const StringCell& cell = CellOf(base, first, &scratch); text[begin] == cell[begin - first];) ++begin;
-  for (const StringCell& cell = CellOf(base, last, &scratch); text[end - 1] == cell[end - 1 - last];) --end;
-  return {begin, text.substr(begin, end - begin)};
+bool IsZeroCell(std::string_view text, size_t offset) {
+  static constexpr std::array<char, kCellBytes> kZeros = {};
+  const std::string_view cell = text.substr(offset, kCellBytes);
+  return std::memcmp(cell.data(), kZeros.data(), cell.size()) == 0;
 }
 
 }  // namespace
 
-bool IsSameCell(std::string_view text, const Entry* base, size_t offset) {
-  StringCell scratch;
-  const std::string_view cell = text.substr(offset, kCellBytes);
-  return std::memcmp(cell.data(), CellOf(base, offset, &scratch).data(), cell.size()) == 0;
+std::optional<std::vector<StringRun>> SparseRuns(std::string_view text, size_t key_size) {
+  std::vector<StringRun> runs;
+  size_t cost = 0;
+  for (size_t at = 0; at < text.size(); at += kCellBytes) {
+    if (IsZeroCell(text, at)) continue;
+    const size_t begin = text.find_first_not_of('\0', at);
+    cost += key_size;
+    do {
+      cost += kCellBytes;
+      if (cost > text.size() / 2) return std::nullopt;
+      at += kCellBytes;
+    } while (at < text.size() && !IsZeroCell(text, at));
+    runs.push_back({begin, text.substr(begin, text.find_last_not_of('\0', at - 1) + 1 - begin)});
+  }
+  return runs;
 }
 
-std::optional<StringRuns> ChangedRuns(std::string_view text, const Entry* base, size_t key_size, size_t budget) {
-  StringRuns found;
-  for (size_t at = 0; at < text.size(); at += kCellBytes) {
-    if (IsSameCell(text, base, at)) continue;
-    const size_t first = at;
-    found.cost += key_size;
-    do {
-      found.cost += kCellBytes;
-      if (found.cost > budget) return std::nullopt;
-      at += kCellBytes;
-    } while (at < text.size() && !IsSameCell(text, base, at));
-    found.runs.push_back(TrimmedRun(text, base, first, at - kCellBytes));
-  }
-  return found;
+bool StoreSparseString(Shard& shard, uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at,
+                       std::string_view event) {
+  if (value.size() <= kBlobLimit || !shard.RecordsEffects()) return false;
+  const std::optional<std::vector<StringRun>> runs = SparseRuns(value, key.bytes.size());
+  if (!runs) return false;
+  const uint64_t changes = shard.changes();
+  shard.SetString(db, key, "", expire_at, event);
+  shard.SetRange(db, key, value.size() - 1, kZeroByte, kSilentEvent);
+  for (const StringRun& run : *runs) shard.SetRange(db, key, run.offset, run.bytes, kSilentEvent);
+  shard.CountAsOneChange(changes);
+  return true;
 }
 
 }  // namespace skein::storage

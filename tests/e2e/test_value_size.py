@@ -70,7 +70,7 @@ def test_snapshots_and_payloads(make_node: MakeNode, kind: str) -> None:
     assert node.start().call("DUMP", "k") == replica.call("DUMP", "k") == payload
 
 
-@pytest.mark.parametrize("kind", ["bitmap", "hash", "stream"])
+@pytest.mark.parametrize("kind", ["bitmap", "string", "hash", "stream"])
 def test_redis_reads_them_and_its_payloads_stay_small(make_node: MakeNode, kind: str) -> None:
     node, redis = make_node(cluster_enabled="no", appendonly="yes").start(), start_primary(make_node)
     create(redis, kind)
@@ -83,6 +83,8 @@ def test_redis_reads_them_and_its_payloads_stay_small(make_node: MakeNode, kind:
     await_that(lambda: redis.call("EXISTS", "later"))
     assert redis.call("DEBUG", "DIGEST-VALUE", "k", "later") == digest * 2
     assert received(redis) < 2 * SMALL
+    node.kill()
+    assert node.start().call("DUMP", "k") == node.call("DUMP", "later")
 
 
 def test_the_elements_of_a_list_are_compressed_together(make_node: MakeNode) -> None:
@@ -128,6 +130,7 @@ def test_records_leave_out_zeros(make_node: MakeNode, last: bytes) -> None:
     for copy in (replica, node.start()):
         assert all(copy.call("GET", key) == value for key in ("k", "or", "restored", "renamed"))
         assert [copy.call("PEXPIRETIME", key) for key in ("or", "restored")] == [-1, 1 << 42]
+        assert copy.call("MEMORY", "USAGE", "or") < len(value) / 10
 
 
 def pairs(first: Any, second: Any) -> list[Any]:
@@ -135,6 +138,7 @@ def pairs(first: Any, second: Any) -> list[Any]:
 
 
 NAMES = [b"user:session:%06d" % number for number in range(5000)]
+PROFILES = [b'{"language":"en","theme":"dark","newsletter":true,"id":%d}' % number for number in range(4)]
 NUMBERS = [sign * (1 << bits) + step for bits in (0, 7, 12, 15, 23, 31, 53) for sign in (1, -1) for step in (-1, 0)]
 COLLECTIONS: dict[str, Command] = {
     "list": ("RPUSH", *NAMES), "short list": ("RPUSH", *NAMES[:40]), "numbers": ("RPUSH", *range(10_000), *NUMBERS),
@@ -142,6 +146,8 @@ COLLECTIONS: dict[str, Command] = {
     "set": ("SADD", *NAMES), "narrow integers": ("SADD", *range(-200, 200)),
     "integers": ("SADD", *range(1 << 20, 400 + (1 << 20))), "wide integers": ("SADD", -1 << 63, *range(200)),
     "zset": ("ZADD", *pairs([*NUMBERS, "inf", "-inf", 0.1, 1e-300, 1e17, 1e300, *range(90)], [7, *NAMES])),
+    "few long elements": ("RPUSH", *PROFILES), "few long fields": ("HSET", *pairs(NAMES, PROFILES)),
+    "few long members": ("ZADD", *pairs(range(9), PROFILES)),
     "large zset": ("ZADD", *pairs(range(5000), NAMES)), "stream": ("XADD", 1, *NAMES)}
 
 
@@ -184,11 +190,11 @@ def test_a_restored_string_reaches_a_redis_replica_compressed(make_node: MakeNod
     assert redis.call("GET", "copy") == node.call("GET", "k") and redis.call("PEXPIRETIME", "copy") == 1 << 42
 
 
-def test_the_result_of_sort_is_compressed(make_node: MakeNode) -> None:
+def test_the_result_of_sort_with_a_pattern_is_compressed(make_node: MakeNode) -> None:
     node = make_node(cluster_enabled="no", appendonly="yes").start()
     node.call("SADD", "names", *NAMES)
     before = logged(node)
-    node.call("SORT", "names", "ALPHA", "STORE", "sorted")
+    node.call("SORT", "names", "ALPHA", "GET", "#", "STORE", "sorted")
     assert logged(node) - before < len(b"".join(NAMES)) / 3
     node.kill()
     assert node.start().call("LRANGE", "sorted", 0, -1) == NAMES
@@ -197,22 +203,19 @@ def test_the_result_of_sort_is_compressed(make_node: MakeNode) -> None:
 def sources() -> list[Command]:
     """Large values, each with a TTL that no result may inherit, and small ones to combine with them."""
     chance = random.Random(1)
-    places = [word for name in NAMES for word in (chance.random(), chance.random(), name)]
     return [("SADD", "set", *NAMES), ("SADD", "most", *NAMES[3:]), ("SADD", "few", NAMES[9], "new", 7),
             ("ZADD", "zset", *pairs(range(5000), NAMES)), ("ZADD", "zfew", 0.5, NAMES[9], 3, "new"),
-            ("GEOADD", "places", *places, 50, 50, "far"), ("PFADD", "hll", *NAMES), ("PFADD", "hllfew", "a", "b"),
+            ("SADD", "other", *range(5000)), ("PFADD", "hll", *NAMES), ("PFADD", "hllfew", "a", "b"),
             ("SET", "bits", chance.randbytes(300_000)), ("SETBIT", "bit", 2_500_000, 1),
-            *(("PEXPIREAT", key, 1 << 42) for key in ("set", "most", "zset", "places", "hll", "bits"))]
+            *(("PEXPIREAT", key, 1 << 42) for key in ("set", "most", "zset", "hll", "bits"))]
 
 
-# Each result is close to a source or to the old value of its destination.
 RESULTS = """
-SUNIONSTORE a few set; SUNIONSTORE a few set; SDIFFSTORE b set few; SINTERSTORE c set most; SUNIONSTORE most most few;
-SDIFFSTORE most most few; SUNIONSTORE few set; ZUNIONSTORE d 2 zset zfew; ZUNIONSTORE d 2 zset zfew;
-ZDIFFSTORE e 2 zset zfew; ZINTERSTORE f 2 zset most WEIGHTS 1 0; ZRANGESTORE g zset 1000 3999; ZRANGESTORE g g 0 -2;
-ZRANGESTORE a zset +inf 100 BYSCORE REV; ZUNIONSTORE zset 2 zset zfew; GEORADIUS places 0 0 999 km STORE h;
-GEOSEARCHSTORE i places FROMLONLAT 0 0 BYRADIUS 999 km; PFMERGE j hll hllfew; PFMERGE hll hllfew; BITOP OR k bits bit;
-BITOP XOR k k bit; BITOP AND b bits bits; BITOP XOR bits bits bit; BITOP XOR l bits bits; COPY bits m
+SUNIONSTORE a other set; SDIFFSTORE b set few; SINTERSTORE c set most; SUNIONSTORE most most few; SUNIONSTORE few set;
+ZUNIONSTORE d 3 zset zfew other WEIGHTS 0.1 3 -7; ZDIFFSTORE e 2 zset zfew; ZINTERSTORE f 2 zset most AGGREGATE MAX;
+ZRANGESTORE g zset 1000 3999; ZRANGESTORE g g 0 -2; ZRANGESTORE a zset +inf 100 BYSCORE REV; SORT other DESC STORE h;
+ZUNIONSTORE zset 2 zset zfew; SORT set ALPHA LIMIT 9 4000 STORE i; PFMERGE j hll hllfew; PFMERGE hll hllfew;
+BITOP OR k bits bit; BITOP NOT k bit; BITOP AND b bits k; BITOP XOR bits bits bit; COPY bits m
 """
 
 
@@ -224,7 +227,7 @@ def events_until(listener: resp.Client, last: bytes) -> list[Any]:
     return list(iter(lambda: listener.reply()[2:], [b"__keyevent@0__:new", last]))
 
 
-def test_a_result_is_logged_as_a_difference(make_node: MakeNode) -> None:
+def test_a_result_is_logged_as_a_formula(make_node: MakeNode) -> None:
     node, replica = (make_node(cluster_enabled="no", appendonly="yes", notify_keyspace_events="EAn").start()
                      for _ in range(2))
     reference, redis = start_primary(make_node, notify_keyspace_events="EAn"), start_primary(make_node)
@@ -240,19 +243,97 @@ def test_a_result_is_logged_as_a_difference(make_node: MakeNode) -> None:
         for command in results():
             before, changes = logged(node), int(node.info("persistence")["rdb_changes_since_last_save"])
             assert node.call(*command) == reference.call(*command)
-            assert logged(node) - before < 600, command
+            assert logged(node) - before < 250, command
             assert int(node.info("persistence")["rdb_changes_since_last_save"]) == changes + 1, command
         for server in (node, reference):
             server.call("SET", "last", "")
         assert events_until(theirs, b"last") == events_until(ours, b"last") == events_until(replicated, b"last")
     await_that(lambda: redis.call("EXISTS", "last"))
-    assert received(redis) - start < 600 * len(results())
+    assert received(redis) - start < 250 * len(results())
     expected = everything(reference)
     for copy in (node, replica, redis):
         assert everything(copy) == expected
         assert [copy.call("PFCOUNT", key) for key in ("j", "hll")] == [reference.call("PFCOUNT", "j")] * 2
     node.kill()
     assert everything(node.start()) == expected
+
+
+def test_a_redis_replica_gets_the_value_of_an_operation_that_it_may_lack(make_node: MakeNode) -> None:
+    node, older = make_node(cluster_enabled="no").start(), start_primary(make_node, "redis-7.0")
+    attach(older, node.port)
+    for command in (*sources(), ("BITOP", "DIFF", "a", "bits", "bit"),
+                    ("ZUNIONSTORE", "last", 2, "zset", "set", "AGGREGATE", "COUNT")):
+        node.call(*command)
+    await_that(lambda: older.call("EXISTS", "last"))
+    assert everything(older) == everything(node)
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
+def test_rolling_back_after_formulas(make_node: MakeNode) -> None:
+    """Follows docs/upgrading.md."""
+    def roll_back(node: harness.Node) -> None:
+        node.call("CLIENT", "PAUSE", 600000, "WRITE")
+        node.call("BGREWRITEAOF")
+        await_that(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0")
+        assert node.terminate() == 0
+        node.binary = PREVIOUS
+        node.start()
+
+    def compute() -> None:
+        for command in results():
+            primary.call(*command)
+
+    primary = make_node(cluster_enabled="no", appendonly="yes").start()
+    replica = make_node(cluster_enabled="no", appendonly="yes", replicaof=("127.0.0.1", primary.port)).start()
+    for command in sources():
+        primary.call(*command)
+    caught_up(primary, replica)
+    compute()
+    caught_up(primary, replica)
+    roll_back(replica)
+    replica.call("REPLICAOF", "127.0.0.1", 1)
+    compute()  # It cannot read these records, and so gets a snapshot.
+    follow(replica, primary)
+    compute()
+    caught_up(primary, replica)
+    expected = everything(primary)
+    assert everything(replica) == expected
+    roll_back(primary)
+    assert everything(primary) == expected
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
+def test_a_stopped_member_of_the_previous_release_can_continue(make_node: MakeNode) -> None:
+    primary = make_node(cluster_bootstrap="yes", appendonly="yes").start()
+    replica = migrations.join([primary], make_node(binary=PREVIOUS, appendonly="yes"))
+    replica.call("CLUSTER", "REPLICATE", primary.node_id())
+    await_that(lambda: primary.call("CLUSTER", "REPLICAS", primary.node_id()))
+    primary.call("SADD", "{a}set", *NAMES)
+    caught_up(primary, replica)
+    assert replica.terminate() == 0
+    await_that(lambda: replication(primary)["connected_slaves"] == "0")
+    full_syncs = primary.info("stats")["sync_full"]
+    primary.call("SUNIONSTORE", "{a}copy", "{a}set")
+    caught_up(primary, replica.start())
+    assert primary.info("stats")["sync_full"] == full_syncs and replica.call("DBSIZE") == 2
+
+
+def test_a_shard_of_this_release_logs_formulas(make_node: MakeNode) -> None:
+    primary = make_node(cluster_bootstrap="yes").start()
+    replica = migrations.join([primary], make_node())
+    replica.call("CLUSTER", "REPLICATE", primary.node_id())
+    primary.call("SADD", "{a}set", *NAMES)
+    caught_up(primary, replica)
+
+    def is_short() -> bool:
+        before = logged(primary)
+        primary.call("SUNIONSTORE", "{a}copy", "{a}set")
+        return logged(primary) - before < 250
+
+    await_that(lambda: primary.call("CLUSTER", "REPLICAS", primary.node_id()))
+    await_that(is_short)
 
 
 @pytest.mark.upgrade
@@ -265,7 +346,8 @@ def test_the_previous_release_reads_these_records(make_node: MakeNode) -> None:
         redis.call(name, key, *words)
         node.call("RESTORE", "theirs " + key, 0, redis.call("DUMP", key))
         node.call("RESTORE", "ours " + key, 0, node.call("DUMP", "theirs " + key))
-    for command in (*sources(), *results(), ("SORT", "set", "ALPHA", "STORE", "sorted")):
+    node.call("SET", "text", b"text" * 1000)
+    for command in (*sources(), *results(), ("RESTORE", "restored", 0, node.call("DUMP", "text"))):
         node.call(*command)
     expected = everything(node)
     caught_up(node, replica)

@@ -1,5 +1,5 @@
 // Bitmaps and bit fields: commands that treat a string as an array of bits. Bit 0 is the most significant bit of the
-// first byte. The rows are in bitmap.cc, and the vectorised loops in bit_kernels.h.
+// first byte. The rows are in bitmap.cc, and the vectorised loops in storage/algebra/bit_kernels.h.
 #ifndef SKEIN_NODE_COMMANDS_BITMAP_BITMAP_H_
 #define SKEIN_NODE_COMMANDS_BITMAP_BITMAP_H_
 

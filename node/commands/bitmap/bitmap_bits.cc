@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <optional>
 
-#include "node/commands/bitmap/bit_kernels.h"
 #include "node/commands/bitmap/bitmap.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
+#include "storage/algebra/bit_kernels.h"
 
 namespace skein::node {
 namespace {
@@ -56,7 +56,7 @@ struct BitRangeWords {
 uint64_t CountBitsInSpan(const Entry& entry, const BitSpan& span) {
   uint64_t count = 0;
   entry.ForEachPart(span.first_byte(), span.last_byte() - span.first_byte() + 1,
-                    [&count](std::string_view part) { count += CountBits(part); });
+                    [&count](std::string_view part) { count += storage::CountBits(part); });
   if (span.before_first() != 0) {
     count -= std::popcount<uint8_t>(ByteOfString(entry, span.first_byte()) & span.before_first());
   }
@@ -73,7 +73,7 @@ uint64_t SkipFillerBytes(const Entry& entry, uint64_t begin, uint64_t end, uint8
   while (begin < end && !found) {
     entry.ForEachPart(begin, std::min(end - begin, kStep), [&](std::string_view part) {
       if (found) return;
-      const size_t skipped = CountLeadingBytes(part, filler);
+      const size_t skipped = storage::CountLeadingBytes(part, filler);
       begin += skipped;
       found = skipped < part.size();
     });

@@ -128,13 +128,13 @@ void Store(Call& call, const Key& key, const RdbItem& item, storage::PayloadStor
   const std::string_view payload = call.argv[3];
   const bool in_payload = item.entry == nullptr && item.string.data() != decoded->bytes.data();
   // Without a payload, the shard writes one that replicas of earlier releases can read.
-  const bool needed = item.entry == nullptr ? in_payload : !decoded->has_large_lzf && ReplicasRead(call, payload);
+  const bool needed = in_payload || (!decoded->has_large_lzf && (item.entry == nullptr || ReplicasRead(call, payload)));
   if (!needed && call.shard->IsDisposable(payload)) storage::Discard(payload);
+  const std::string_view kept = needed ? payload : std::string_view();
   if (item.entry == nullptr) {
-    return call.shard->RestoreString(call.caller.db, key, item.string, expire_at, /*disposable=*/!in_payload);
+    return call.shard->RestoreString(call.caller.db, key, item.string, expire_at, /*decoded=*/!in_payload, kept);
   }
-  call.shard->Restore(call.caller.db, key, decoded->entry.release(), expire_at, "restore",
-                      needed ? payload : std::string_view());
+  call.shard->Restore(call.caller.db, key, decoded->entry.release(), expire_at, "restore", kept);
 }
 
 void RunRestore(Call& call) {

@@ -2,8 +2,9 @@
 //
 // A pattern names, for each element, a key that has it in the place of '*', or a field of that key's hash behind "->".
 // BY sorts by what stands there, GET replies with it.
+#include "storage/algebra/sort.h"
+
 #include <algorithm>
-#include <cmath>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -18,9 +19,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/working_memory.h"
 #include "node/config/config.h"
-#include "storage/keyspace/list.h"
-#include "storage/keyspace/set.h"
-#include "storage/keyspace/sorted_set.h"
+#include "storage/shard/formulas.h"
 #include "storage/values/kept_texts.h"
 
 namespace skein::node {
@@ -29,6 +28,7 @@ namespace {
 using storage::Entry;
 using storage::IntText;
 using storage::Key;
+using storage::SortItem;
 using storage::ValueType;
 
 // Texts that stand nowhere else, such as those of numbers.
@@ -92,7 +92,7 @@ class Pattern {
 struct SortOptions {
   std::optional<Pattern> by;
   std::vector<Pattern> get;
-  bool descending = false, alphabetic = false;
+  storage::SortOrder order;
   int64_t offset = 0, count = -1;
   std::string_view store;  // data() null: the reply is the result
 };
@@ -114,11 +114,11 @@ bool ParseSortOptions(Call& call, SortOptions* o) {
     const std::string_view word = call.argv[i];
     const size_t left = call.argv.size() - i - 1;
     if (IsWord(word, "asc")) {
-      o->descending = false;
+      o->order.descending = false;
     } else if (IsWord(word, "desc")) {
-      o->descending = true;
+      o->order.descending = true;
     } else if (IsWord(word, "alpha")) {
-      o->alphabetic = true;
+      o->order.alphabetic = true;
     } else if (IsWord(word, "limit") && left >= 2) {
       if (!ParseInt64(call.argv[i + 1], &o->offset) || !ParseInt64(call.argv[i + 2], &o->count)) {
         call.reply->NotAnInteger();
@@ -141,81 +141,16 @@ bool ParseSortOptions(Call& call, SortOptions* o) {
   return true;
 }
 
-struct Item {
-  std::string_view element;
-  double score = 0;
-  std::optional<std::string_view> weight;  // what is compared alphabetically
-};
-
-bool HasOrder(const Entry& entry) { return entry.type() == ValueType::kList || entry.type() == ValueType::kSortedSet; }
-
-size_t CountElements(const Entry& entry) {
-  if (entry.type() == ValueType::kSet) return storage::Set(entry).size();
-  return entry.type() == ValueType::kList ? storage::List(entry).size() : storage::SortedSet(entry).size();
-}
-
-// The elements [begin, end), which are all of a set. `entry` may be null if there are none.
-std::vector<Item> ReadElements(const Entry* entry, size_t begin, size_t end, Texts* texts) {
-  std::vector<Item> items;
-  if (begin == end) return items;
-  items.reserve(end - begin);
-  const auto add = [&](std::string_view text) { items.push_back({texts->elements.Keep(text), 0, std::nullopt}); };
-  if (entry->type() == ValueType::kSet) {
-    storage::Set(*entry).ForEach(add);
-  } else if (entry->type() == ValueType::kSortedSet) {
-    storage::SortedSet(*entry).ForEach({begin, end}, /*backwards=*/false,
-                                       [&](const storage::ScoredMember& scored) { add(scored.member); });
-  } else {
-    storage::List(*entry).ForEach(begin, end, [&](const storage::ListElement& element) {
-      storage::ListElement::Scratch scratch;
-      add(element.text(&scratch));
-      return true;
-    });
-  }
-  return items;
-}
-
-// A number up to the end or to a zero byte, as Redis reads it.
-bool ReadScore(std::string_view text, double* score) {
-  const std::string copy(text);
-  char* end;
-  errno = 0;
-  *score = std::strtod(copy.c_str(), &end);
-  return *end == '\0' && errno != ERANGE && !std::isnan(*score);
-}
-
-// Below 0, 0 or above: in this order.
-int Compare(const Item& a, const Item& b, bool alphabetic) {
-  if (!alphabetic) {
-    if (a.score != b.score) return a.score < b.score ? -1 : 1;
-    return a.element.compare(b.element);
-  }
-  if (a.weight.has_value() != b.weight.has_value()) return a.weight.has_value() ? 1 : -1;
-  return a.weight.has_value() ? a.weight->compare(*b.weight) : 0;
-}
-
 // Puts the items [begin, end) of the order in their places. False: one of them has no number to be sorted by.
-bool Sort(Call& call, const SortOptions& o, size_t begin, size_t end, Texts* texts, std::vector<Item>* items) {
-  for (Item& item : *items) {
-    const std::optional<std::string_view> weight =
-        o.by.has_value() ? o.by->LookUp(call, item.element, texts) : item.element;
-    if (o.alphabetic) {
-      item.weight = weight;
-      // Redis compares up to a zero byte, but for what it stores.
-      if (weight.has_value() && o.store.data() == nullptr) item.weight = weight->substr(0, weight->find('\0'));
-    } else if (weight.has_value() && !ReadScore(*weight, &item.score)) {
-      return false;
-    }
+bool Sort(Call& call, const SortOptions& o, size_t begin, size_t end, Texts* texts, std::vector<SortItem>* items) {
+  for (SortItem& item : *items) {
+    std::optional<std::string_view> weight = o.by.has_value() ? o.by->LookUp(call, item.element, texts) : item.element;
+    // Redis compares up to a zero byte, but for what it stores.
+    if (weight.has_value() && o.order.alphabetic && o.store.data() == nullptr)
+      weight = weight->substr(0, weight->find('\0'));
+    if (!item.SetWeight(weight, o.order)) return false;
   }
-  const auto before = [&o](const Item& a, const Item& b) {
-    const int order = Compare(a, b, o.alphabetic);
-    return o.descending ? order > 0 : order < 0;
-  };
-  if (begin == 0 && end == items->size()) {
-    std::stable_sort(items->begin(), items->end(), before);
-  } else {
-    std::partial_sort(items->begin(), items->begin() + static_cast<ptrdiff_t>(end), items->end(), before);
-  }
+  storage::SortItems(o.order, begin, end, items);
   return true;
 }
 
@@ -227,13 +162,14 @@ std::pair<size_t, size_t> Limit(const SortOptions& o, size_t size) {
   return {static_cast<size_t>(begin), static_cast<size_t>(std::min(begin + count, all))};
 }
 
-void Store(Call& call, const SortOptions& o, std::span<const Item> items, Texts* texts) {
+// `items` start at position `first` of the order.
+void Store(Call& call, const SortOptions& o, size_t first, std::span<const SortItem> items, Texts* texts) {
   const size_t count = items.size() * std::max<size_t>(o.get.size(), 1);
   size_t bytes = count * sizeof(std::string_view);
   if (!CheckWorkingMemory(call, bytes)) return;
   std::vector<std::string_view> elements;
   elements.reserve(count);
-  for (const Item& item : items) {
+  for (const SortItem& item : items) {
     if (o.get.empty()) elements.push_back(item.element);
     for (const Pattern& pattern : o.get) {
       elements.push_back(pattern.LookUp(call, item.element, texts).value_or(std::string_view()));
@@ -241,14 +177,10 @@ void Store(Call& call, const SortOptions& o, std::span<const Item> items, Texts*
   }
   for (const std::string_view element : elements) bytes += element.size();
   if (!CheckWorkingMemory(call, bytes)) return;
-  const Key to(o.store);
-  if (elements.empty()) {
-    call.shard->Delete(call.caller.db, to, "del", /*lazy=*/true);
-  } else {
-    Entry* const list = storage::ListOps::Push(storage::ListOps::New(to.bytes, storage::kNoExpiry, 0, elements),
-                                               storage::ListEnd::kRight, elements, call.config->value_limits().list);
-    call.shard->Restore(call.caller.db, to, list, storage::kNoExpiry, "sortstore");
-  }
+  // Patterns name keys that may expire, and equal weights leave the order open.
+  const storage::SortedRange range{call.argv[1], o.order, first};
+  const bool plain = !o.by.has_value() && o.get.empty();
+  storage::StoreSortedList(*call.shard, {call.caller.db, Key(o.store)}, elements, plain ? &range : nullptr);
   call.reply->Integer(static_cast<int64_t>(elements.size()));
 }
 
@@ -259,31 +191,32 @@ void RunSort(Call& call) {
   if (!ParseSortOptions(call, &o)) return;
   const bool stores = o.store.data() != nullptr;
   const Entry* const entry = FindToRead(call, call.key(1));
-  if (entry != nullptr && entry->type() != ValueType::kSet && !HasOrder(*entry)) {
+  if (entry != nullptr && !storage::IsSortable(*entry)) {
     return call.reply->WrongType();
   }
   if (stores && !MayLogNew(call)) return;
   Texts texts;
-  const size_t size = entry == nullptr ? 0 : CountElements(*entry);
+  const size_t size = entry == nullptr ? 0 : storage::CountSortItems(*entry);
   const auto [begin, end] = Limit(o, size);
   bool sorts = !o.by.has_value() || !o.by->is_constant();
   if (!sorts && (stores || call.caller.scripted) && entry != nullptr && entry->type() == ValueType::kSet) {
     // What is stored, or what a script sees, is the same wherever it is done again.
     o.by.reset();
-    o.alphabetic = sorts = true;
+    o.order.alphabetic = sorts = true;
   }
   // An order that stays needs only the elements within the limit.
-  const bool slices = !sorts && entry != nullptr && HasOrder(*entry);
-  const size_t first = !slices ? 0 : o.descending ? size - end : begin;
-  std::vector<Item> items = ReadElements(entry, first, slices ? first + end - begin : size, &texts);
-  if (slices && o.descending) std::reverse(items.begin(), items.end());
+  const bool slices = !sorts && entry != nullptr && entry->type() != ValueType::kSet;
+  const size_t first = !slices ? 0 : o.order.descending ? size - end : begin;
+  std::vector<SortItem> items =
+      storage::ReadSortItems(entry, first, slices ? first + end - begin : size, &texts.elements);
+  if (slices && o.order.descending) std::reverse(items.begin(), items.end());
   if (sorts && !Sort(call, o, begin, end, &texts, &items)) {
     return call.reply->Error("ERR One or more scores can't be converted into double");
   }
-  const std::span<const Item> chosen(items.data() + (slices ? 0 : begin), end - begin);
-  if (stores) return Store(call, o, chosen, &texts);
+  const std::span<const SortItem> chosen(items.data() + (slices ? 0 : begin), end - begin);
+  if (stores) return Store(call, o, begin, chosen, &texts);
   call.reply->Array(chosen.size() * std::max<size_t>(o.get.size(), 1));
-  for (const Item& item : chosen) {
+  for (const SortItem& item : chosen) {
     if (call.reply->overflowed()) return;
     if (o.get.empty()) call.reply->Bulk(item.element);
     for (const Pattern& pattern : o.get) {

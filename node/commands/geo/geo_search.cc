@@ -9,6 +9,7 @@
 #include "node/commands/geo/geo_area.h"
 #include "node/commands/geo/geo_query.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
+#include "storage/shard/formulas.h"
 #include "storage/values/kept_texts.h"
 
 namespace skein::node {
@@ -87,8 +88,9 @@ void StoreGeoMatches(Call& call, GeoSyntax syntax, const GeoQuery& query, const 
   std::ranges::sort(members, [](const ScoredMember& a, const ScoredMember& b) {
     return std::tie(a.score, a.member) < std::tie(b.score, b.member);
   });
-  StoreSortedSet(call, call.key(query.destination), call.argv.subspan(syntax.source(), 1), members,
-                 syntax.form == GeoSyntax::kSearch ? "geosearchstore" : "georadiusstore");
+  storage::StoreSortedSet(*call.shard, {call.caller.db, call.key(query.destination)}, members,
+                          syntax.form == GeoSyntax::kSearch ? "geosearchstore" : "georadiusstore");
+  call.reply->Integer(static_cast<int64_t>(members.size()));
 }
 
 void RunGeoQuery(Call& call, GeoSyntax syntax) {

@@ -7,15 +7,15 @@
 
 #include "absl/container/inlined_vector.h"
 #include "node/commands/families.h"
-#include "node/commands/hyperloglog/hll_dense.h"
-#include "node/commands/hyperloglog/hll_sparse.h"
 #include "node/commands/key_specs.h"
 #include "node/commands/lookup.h"
 #include "node/commands/rows.h"
 #include "node/commands/string_patch.h"
 #include "node/config/config.h"
+#include "storage/algebra/hll_dense.h"
+#include "storage/algebra/hll_sparse.h"
 #include "storage/log/effect.h"
-#include "storage/shard/difference.h"
+#include "storage/shard/formulas.h"
 
 namespace skein::node {
 namespace {
@@ -244,14 +244,12 @@ void RunPfmerge(Call& call) {
     if (value.empty()) value = editor.value();
   }
   hll::InvalidateCache(&value);
-  const storage::StoreTarget target{call.caller.db, key, call.argv.subspan(2), "pfadd",
-                                    entry == nullptr ? storage::kNoExpiry : entry->expire_at()};
   if (entry != nullptr && hll::IsDense(old_value) == hll::IsDense(value) &&
       hll::BodyOf(old_value) == hll::BodyOf(value)) {
     // No register has changed, but Redis still invalidates the cache and publishes the event.
     call.shard->SetRange(call.caller.db, key, hll::kStaleOffset, {&value[hll::kStaleOffset], 1}, "pfadd");
-  } else if (!storage::StoreStringAsDifference(*call.shard, target, value)) {
-    call.shard->SetStringKeepExpiry(call.caller.db, key, value, "pfadd");
+  } else {
+    storage::StoreHllUnion(*call.shard, {call.caller.db, key}, call.argv.subspan(2), value);
   }
   call.reply->Ok();
 }

@@ -1,4 +1,5 @@
-// HyperLogLog commands. A HyperLogLog is a string in the format of hll_format.h. The rows are in hyperloglog.cc.
+// HyperLogLog commands. A HyperLogLog is a string in the format of storage/algebra/hll_format.h. The rows are
+// in hyperloglog.cc.
 #ifndef SKEIN_NODE_COMMANDS_HYPERLOGLOG_HYPERLOGLOG_H_
 #define SKEIN_NODE_COMMANDS_HYPERLOGLOG_HYPERLOGLOG_H_
 
@@ -7,10 +8,13 @@
 #include <string_view>
 
 #include "node/api/call.h"
-#include "node/commands/simd.h"
+#include "storage/algebra/hll_format.h"
+#include "storage/base/simd.h"
 #include "storage/keyspace/entry.h"
 
 namespace skein::node {
+
+namespace hll = storage::hll;
 
 // hyperloglog.cc
 void RunPfadd(Call& call);
@@ -21,7 +25,7 @@ void RunPfdebug(Call& call);
 void RunPfselftest(Call& call);
 
 // The instructions that the commands use; PFDEBUG SIMD OFF selects the portable code for the whole process.
-Simd HllSimd();
+storage::Simd HllSimd();
 
 // The entry's string if it has a valid header; otherwise writes the error. The view may point into `scratch`.
 std::optional<std::string_view> AsHyperLogLog(Call& call, const storage::Entry& entry, storage::IntText* scratch);

@@ -5,11 +5,11 @@
 #include <cstdint>
 #include <string>
 
-#include "node/commands/hyperloglog/hll_dense.h"
-#include "node/commands/hyperloglog/hll_sparse.h"
 #include "node/commands/hyperloglog/hyperloglog.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
+#include "storage/algebra/hll_dense.h"
+#include "storage/algebra/hll_sparse.h"
 #include "storage/log/effect.h"
 
 namespace skein::node {
@@ -21,7 +21,7 @@ void SwitchHllSimd(Call& call) {
   const bool on = IsWord(call.argv[2], "on");
   if (!on && !IsWord(call.argv[2], "off")) return call.reply->Error("ERR Argument must be ON or OFF");
   hll_simd_enabled.store(on, std::memory_order_relaxed);
-  call.reply->Status(HllSimd() == Simd::kPortable ? "disabled" : "enabled");
+  call.reply->Status(HllSimd() == storage::Simd::kPortable ? "disabled" : "enabled");
 }
 
 void ReplyHllRegisters(Call& call, std::string_view dense) {
@@ -33,11 +33,11 @@ void ReplyHllRegisters(Call& call, std::string_view dense) {
 
 // Whether the dense encoding, with and without vector instructions, returns these registers unchanged.
 bool SurvivesDenseEncoding(const hll::Registers& registers) {
-  const std::string dense = hll::EncodeDense(hll::EmptyValue(), registers, Simd::kPortable);
+  const std::string dense = hll::EncodeDense(hll::EmptyValue(), registers, storage::Simd::kPortable);
   hll::Registers decoded{};
   hll::MergeDense(hll::BodyOf(dense), &decoded, HllSimd());
   return decoded == registers && dense == hll::EncodeDense(hll::EmptyValue(), registers, HllSimd()) &&
-         hll::HistogramOf(registers, Simd::kPortable) == hll::HistogramOf(registers, HllSimd());
+         hll::HistogramOf(registers, storage::Simd::kPortable) == hll::HistogramOf(registers, HllSimd());
 }
 
 // Counts a million distinct elements. Returns a description of the first failure, or an empty string.
@@ -68,7 +68,9 @@ std::string FindHllFailure() {
 
 }  // namespace
 
-Simd HllSimd() { return hll_simd_enabled.load(std::memory_order_relaxed) ? SupportedSimd() : Simd::kPortable; }
+storage::Simd HllSimd() {
+  return hll_simd_enabled.load(std::memory_order_relaxed) ? storage::SupportedSimd() : storage::Simd::kPortable;
+}
 
 void RunPfdebug(Call& call) {
   const std::string_view subcommand = call.argv[1];

@@ -1,134 +1,56 @@
 // Intersections, unions and differences.
-#include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <string_view>
-#include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_set.h"
 #include "node/commands/parse.h"
 #include "node/commands/set/set.h"
 #include "node/commands/set/set_lookup.h"
-#include "node/commands/set/subtracted_members.h"
-#include "node/config/config.h"
-#include "storage/shard/difference.h"
-#include "storage/values/kept_texts.h"
+#include "storage/algebra/set_combination.h"
+#include "storage/shard/formulas.h"
 
 namespace skein::node {
 namespace {
 
-using storage::Entry;
-using storage::Key;
-using storage::Set;
+using storage::SetOperation;
 
-using Sets = std::vector<std::optional<Set>>;  // nothing: no such key
+using Sets = std::vector<const storage::Entry*>;  // null: no such key
 
 // The sets of the keys. False: one holds something else, and the error has been written.
 bool FindSets(Call& call, Args keys, Sets* sets) {
   for (const std::string_view key : keys) {
     bool refused;
-    sets->push_back(AsSet(call, FindToRead(call, Key(key)), &refused));
+    AsSet(call, sets->emplace_back(FindToRead(call, storage::Key(key))), &refused);
     if (refused) return false;
   }
   return true;
 }
 
-// Calls `fn` with each member that all sets have, until it returns false.
-template <typename F>
-void Intersect(Sets sets, F&& fn) {
-  if (std::any_of(sets.begin(), sets.end(), [](const auto& set) { return !set; })) return;
-  // The smallest first: it has the fewest to look for.
-  std::stable_sort(sets.begin(), sets.end(), [](const auto& a, const auto& b) { return a->size() < b->size(); });
-  bool more = true;
-  const auto visit = [&](std::string_view member) {
-    if (!more) return;
-    if (std::all_of(sets.begin() + 1, sets.end(), [&](const auto& set) { return set->Contains(member); })) {
-      more = fn(member);
-    }
-  };
-  for (uint64_t cursor = 0; more;) {  // NOLINT(bugprone-infinite-loop): `visit` updates it
-    cursor = sets[0]->Scan(cursor, 1, visit);
-    if (cursor == 0) break;
-  }
-}
-
-// The result of a command on sets: members of theirs, which must not change while it is used.
-class Result {
- public:
-  void Intersect(const Sets& sets) {
-    node::Intersect(sets, [&](std::string_view member) {
-      Add(member);
-      return true;
-    });
-  }
-  void Unite(const Sets& sets) {
-    absl::flat_hash_set<std::string_view, MemberHash> seen;
-    for (const auto& set : sets) {
-      if (!set) continue;
-      set->ForEach([&](std::string_view member) {
-        if (seen.contains(member)) return;
-        Add(member);
-        seen.insert(members_.back());
-      });
-    }
-  }
-  void Subtract(const Sets& sets) {
-    if (!sets[0]) return;
-    SubtractedMembers subtracted(sets[0]->size());
-    for (size_t i = 1; i < sets.size(); ++i) {
-      if (sets[i]) subtracted.Add(*sets[i]);
-    }
-    sets[0]->ForEach([&](std::string_view member) {
-      if (!subtracted.Contains(member)) Add(member);
-    });
-  }
-  const std::vector<std::string_view>& members() const { return members_; }
-
- private:
-  void Add(std::string_view shown) { members_.push_back(texts_.Keep(shown)); }
-
-  std::vector<std::string_view> members_;
-  storage::KeptTexts texts_;
-};
-
-using SetOperation = void (Result::*)(const Sets&);
-
 void Reply(Call& call, SetOperation operation) {
   Sets sets;
   if (!FindSets(call, call.argv.subspan(1), &sets)) return;
-  Result result;
-  (result.*operation)(sets);
+  const storage::SetCombination result(operation, sets);
   call.reply->Set(result.members().size());
   for (const std::string_view member : result.members()) call.reply->Bulk(member);
 }
 
-void Store(Call& call, SetOperation operation, std::string_view event) {
+void Store(Call& call, SetOperation operation) {
+  const Args keys = call.argv.subspan(2);
   Sets sets;
-  if (!FindSets(call, call.argv.subspan(2), &sets) || !MayLogNew(call)) return;
-  Result result;
-  (result.*operation)(sets);
-  const Key to = call.key(1);
-  const uint64_t size = result.members().size();
-  if (size == 0) {
-    call.shard->Delete(call.caller.db, to, "del", /*lazy=*/true);
-  } else if (!storage::StoreSetAsDifference(*call.shard, {call.caller.db, to, call.argv.subspan(2), event},
-                                            result.members())) {
-    // Made before it replaces what may be one of the sets.
-    Entry* const set = storage::SetOps::Of(to.bytes, result.members(), call.config->value_limits().set);
-    call.shard->Restore(call.caller.db, to, set, storage::kNoExpiry, event);
-  }
+  if (!FindSets(call, keys, &sets) || !MayLogNew(call)) return;
+  const uint64_t size =
+      storage::StoreSetCombination(*call.shard, {call.caller.db, call.key(1)}, operation, {keys, sets});
   call.reply->Integer(static_cast<int64_t>(size));
 }
 
 }  // namespace
 
-void RunSinter(Call& call) { Reply(call, &Result::Intersect); }
-void RunSunion(Call& call) { Reply(call, &Result::Unite); }
-void RunSdiff(Call& call) { Reply(call, &Result::Subtract); }
-void RunSinterstore(Call& call) { Store(call, &Result::Intersect, "sinterstore"); }
-void RunSunionstore(Call& call) { Store(call, &Result::Unite, "sunionstore"); }
-void RunSdiffstore(Call& call) { Store(call, &Result::Subtract, "sdiffstore"); }
+void RunSinter(Call& call) { Reply(call, SetOperation::kIntersection); }
+void RunSunion(Call& call) { Reply(call, SetOperation::kUnion); }
+void RunSdiff(Call& call) { Reply(call, SetOperation::kDifference); }
+void RunSinterstore(Call& call) { Store(call, SetOperation::kIntersection); }
+void RunSunionstore(Call& call) { Store(call, SetOperation::kUnion); }
+void RunSdiffstore(Call& call) { Store(call, SetOperation::kDifference); }
 
 void RunSintercard(Call& call) {
   int64_t count;
@@ -146,9 +68,7 @@ void RunSintercard(Call& call) {
   }
   Sets sets;
   if (!FindSets(call, call.argv.subspan(2, static_cast<size_t>(count)), &sets)) return;
-  int64_t found = 0;
-  Intersect(std::move(sets), [&](std::string_view) { return ++found != limit; });
-  call.reply->Integer(found);
+  call.reply->Integer(static_cast<int64_t>(storage::CountCommonSetMembers(sets, static_cast<uint64_t>(limit))));
 }
 
 }  // namespace skein::node

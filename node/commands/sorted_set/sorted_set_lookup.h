@@ -3,13 +3,10 @@
 #define SKEIN_NODE_COMMANDS_SORTED_SET_SORTED_SET_LOOKUP_H_
 
 #include <optional>
-#include <span>
-#include <string_view>
 
 #include "node/commands/lookup.h"
 #include "node/config/config.h"
 #include "storage/keyspace/sorted_set.h"
-#include "storage/shard/difference.h"
 
 namespace skein::node {
 
@@ -36,19 +33,6 @@ inline void ReplyMember(Call& call, const storage::ScoredMember& member, bool wi
   if (with_scores && call.reply->resp() > 2) call.reply->Array(2);
   call.reply->Bulk(member.member);
   if (with_scores) call.reply->Double(member.score);
-}
-
-// The key holds these members, which are in their order, whatever it held before; without any it goes. They may be
-// views of what it held, or of the keys in `sources`. Replies with their number.
-inline void StoreSortedSet(Call& call, const storage::Key& to, Args sources,
-                           std::span<const storage::ScoredMember> members, std::string_view event) {
-  if (members.empty()) {
-    call.shard->Delete(call.caller.db, to, "del", /*lazy=*/true);
-  } else if (!storage::StoreSortedSetAsDifference(*call.shard, {call.caller.db, to, sources, event}, members)) {
-    storage::Entry* const set = storage::SortedSetOps::Of(to.bytes, members, call.config->value_limits().sorted_set);
-    call.shard->Restore(call.caller.db, to, set, storage::kNoExpiry, event);
-  }
-  call.reply->Integer(static_cast<int64_t>(members.size()));
 }
 
 }  // namespace skein::node

@@ -12,7 +12,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
-#include "storage/values/kept_texts.h"
+#include "storage/shard/formulas.h"
 
 namespace skein::node {
 namespace {
@@ -213,14 +213,13 @@ void RunZrevrangebylex(Call& call) { ReplyRange(call, {.by = By::kMember, .backw
 void RunZrangestore(Call& call) {
   RangeQuery query;
   if (!query.Read(call, /*ends=*/3, /*stores=*/true)) return;
+  const storage::Entry* const source = FindToRead(call, Key(call.argv[2]));
   bool refused;
-  const std::optional<SortedSet> set = AsSortedSet(call, FindToRead(call, Key(call.argv[2])), &refused);
+  const std::optional<SortedSet> set = AsSortedSet(call, source, &refused);
   if (refused || !MayLogNew(call)) return;
-  std::vector<ScoredMember> members;
-  storage::KeptTexts texts;
-  const auto keep = [&](const ScoredMember& member) { members.push_back({texts.Keep(member.member), member.score}); };
-  if (set) set->ForEach(query.In(*set), false, keep);
-  StoreSortedSet(call, call.key(1), call.argv.subspan(2, 1), members, "zrangestore");
+  const uint64_t size = storage::StoreSortedSetRange(*call.shard, {call.caller.db, call.key(1)}, call.argv[2], source,
+                                                     set ? query.In(*set) : RankRange());
+  call.reply->Integer(static_cast<int64_t>(size));
 }
 
 void RunZcount(Call& call) { Count(call, By::kScore); }

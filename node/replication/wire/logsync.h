@@ -30,9 +30,9 @@ inline constexpr uint32_t kCommitFlowVersion = 7;
 inline constexpr uint32_t kUseHintsFlowVersion = 6;
 // The highest record level (storage/log/effect.h) that a replica of this version can read.
 inline uint8_t LevelOf(uint32_t flow_version) {
-  static_assert(storage::kEffectLevel == 4, "a new level needs a new flow version; versions 3 and 4 read level 2");
-  if (flow_version >= 6) return 4;
-  return static_cast<uint8_t>(flow_version == 5 ? 3 : std::min<uint32_t>(flow_version - 1, 2));
+  static_assert(storage::kEffectLevel == 5, "a new level needs a new flow version; versions 3 and 4 read level 2");
+  if (flow_version >= 5) return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 2, storage::kEffectLevel));
+  return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 1, 2));
 }
 
 inline std::string ReplicaTooOld(uint8_t needed_level) {

@@ -1,7 +1,7 @@
 // The members that SDIFF or ZDIFF subtracts from the first input. Small inputs are merged, so the difference takes at
 // most a few lookups for each member of all inputs together, however many inputs there are.
-#ifndef SKEIN_NODE_COMMANDS_SET_SUBTRACTED_MEMBERS_H_
-#define SKEIN_NODE_COMMANDS_SET_SUBTRACTED_MEMBERS_H_
+#ifndef SKEIN_STORAGE_ALGEBRA_SUBTRACTED_MEMBERS_H_
+#define SKEIN_STORAGE_ALGEBRA_SUBTRACTED_MEMBERS_H_
 
 #include <algorithm>
 #include <cstddef>
@@ -14,10 +14,10 @@
 #include "storage/keyspace/sorted_set.h"
 #include "storage/values/kept_texts.h"
 
-namespace skein::node {
+namespace skein::storage {
 
 struct MemberHash {
-  size_t operator()(std::string_view member) const { return storage::HashKey(member); }
+  size_t operator()(std::string_view member) const { return HashKey(member); }
 };
 
 class SubtractedMembers {
@@ -25,13 +25,13 @@ class SubtractedMembers {
   explicit SubtractedMembers(uint64_t first_size) : most_merged_(first_size / 8) {}
 
   // The input outlives this object, and does not change.
-  void Add(const storage::Set& set) {
+  void Add(const Set& set) {
     if (set.size() > most_merged_) return sets_.push_back(&set);
     set.ForEach([this](std::string_view member) { Merge(member); });
   }
-  void Add(const storage::SortedSet& set) {
+  void Add(const SortedSet& set) {
     if (set.size() > most_merged_) return sorted_sets_.push_back(&set);
-    set.ForEach([this](const storage::ScoredMember& scored) { Merge(scored.member); });
+    set.ForEach([this](const ScoredMember& scored) { Merge(scored.member); });
   }
   bool Contains(std::string_view member) const {
     const auto has = [member](const auto* set) { return set->Contains(member); };
@@ -45,12 +45,12 @@ class SubtractedMembers {
   }
 
   const uint64_t most_merged_;
-  storage::KeptTexts texts_;
+  KeptTexts texts_;
   absl::flat_hash_set<std::string_view, MemberHash> merged_;
-  std::vector<const storage::Set*> sets_;
-  std::vector<const storage::SortedSet*> sorted_sets_;
+  std::vector<const Set*> sets_;
+  std::vector<const SortedSet*> sorted_sets_;
 };
 
-}  // namespace skein::node
+}  // namespace skein::storage
 
-#endif  // SKEIN_NODE_COMMANDS_SET_SUBTRACTED_MEMBERS_H_
+#endif  // SKEIN_STORAGE_ALGEBRA_SUBTRACTED_MEMBERS_H_

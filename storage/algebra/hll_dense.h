@@ -1,17 +1,17 @@
 // The dense encoding: registers of six bits, packed from the least significant bit of each byte. Pure.
 // A body has kDenseBodySize bytes, and `simd` must be supported.
-#ifndef SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_DENSE_H_
-#define SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_DENSE_H_
+#ifndef SKEIN_STORAGE_ALGEBRA_HLL_DENSE_H_
+#define SKEIN_STORAGE_ALGEBRA_HLL_DENSE_H_
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
-#include "node/commands/hyperloglog/hll_format.h"
-#include "node/commands/simd.h"
+#include "storage/algebra/hll_format.h"
+#include "storage/base/simd.h"
 
-namespace skein::node::hll {
+namespace skein::storage::hll {
 
 // The location of one register in a dense value.
 class DenseRegister {
@@ -48,6 +48,6 @@ std::string EncodeDense(std::string_view header, const Registers& registers, Sim
 
 Histogram HistogramOf(const Registers& registers, Simd simd);
 
-}  // namespace skein::node::hll
+}  // namespace skein::storage::hll
 
-#endif  // SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_DENSE_H_
+#endif  // SKEIN_STORAGE_ALGEBRA_HLL_DENSE_H_

@@ -5,8 +5,8 @@
 //   3 bytes  unused
 //   8 bytes  cached cardinality, little-endian; the top bit is set while it is stale
 //   the body: 16384 registers in that encoding
-#ifndef SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_FORMAT_H_
-#define SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_FORMAT_H_
+#ifndef SKEIN_STORAGE_ALGEBRA_HLL_FORMAT_H_
+#define SKEIN_STORAGE_ALGEBRA_HLL_FORMAT_H_
 
 #include <array>
 #include <cstddef>
@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-namespace skein::node::hll {
+namespace skein::storage::hll {
 
 inline constexpr uint32_t kIndexBits = 14;
 inline constexpr uint32_t kRegisterCount = 1u << kIndexBits;
@@ -51,6 +51,6 @@ inline std::string_view BodyOf(std::string_view value) { return value.substr(kHe
 std::optional<uint64_t> CachedCardinality(std::string_view value);
 inline void InvalidateCache(std::string* value) { (*value)[kStaleOffset] |= static_cast<char>(kStaleBit); }
 
-}  // namespace skein::node::hll
+}  // namespace skein::storage::hll
 
-#endif  // SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_FORMAT_H_
+#endif  // SKEIN_STORAGE_ALGEBRA_HLL_FORMAT_H_

@@ -1,10 +1,10 @@
 // Run-time choice of vector instructions. The binary itself needs only the baseline of its architecture.
-#ifndef SKEIN_NODE_COMMANDS_SIMD_H_
-#define SKEIN_NODE_COMMANDS_SIMD_H_
+#ifndef SKEIN_STORAGE_BASE_SIMD_H_
+#define SKEIN_STORAGE_BASE_SIMD_H_
 
 #include <cstdint>
 
-namespace skein::node {
+namespace skein::storage {
 
 // Each level includes those before it.
 enum class Simd : uint8_t {
@@ -25,6 +25,6 @@ inline Simd SupportedSimd() {
 #endif
 }
 
-}  // namespace skein::node
+}  // namespace skein::storage
 
-#endif  // SKEIN_NODE_COMMANDS_SIMD_H_
+#endif  // SKEIN_STORAGE_BASE_SIMD_H_

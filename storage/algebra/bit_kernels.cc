@@ -1,4 +1,4 @@
-#include "node/commands/bitmap/bit_kernels.h"
+#include "storage/algebra/bit_kernels.h"
 
 #include <algorithm>
 #include <bit>
@@ -8,7 +8,7 @@
 #include <immintrin.h>
 #endif
 
-namespace skein::node {
+namespace skein::storage {
 namespace {
 
 // Always inlined, so that it is compiled with the instructions of its caller.
@@ -133,4 +133,4 @@ void CombineBits(BitOperator op, char* target, const char* left, std::string_vie
   CombineWith<uint64_t>(op, target, left, source);
 }
 
-}  // namespace skein::node
+}  // namespace skein::storage

@@ -1,4 +1,4 @@
-#include "node/commands/hyperloglog/hll_format.h"
+#include "storage/algebra/hll_format.h"
 
 #include <bit>
 #include <cmath>
@@ -7,7 +7,7 @@
 
 #include "storage/base/murmur.h"
 
-namespace skein::node::hll {
+namespace skein::storage::hll {
 namespace {
 
 static_assert(std::endian::native == std::endian::little);
@@ -40,7 +40,7 @@ double ErtlTau(double x) {
 }  // namespace
 
 Observation Observe(std::string_view element) {
-  const uint64_t hash = storage::MurmurHash64A(element, kElementSeed);
+  const uint64_t hash = MurmurHash64A(element, kElementSeed);
   return {static_cast<uint32_t>(hash % kRegisterCount),
           static_cast<uint8_t>(std::countr_zero(hash >> kIndexBits | uint64_t{1} << kRankBits) + 1)};
 }
@@ -73,4 +73,4 @@ std::optional<uint64_t> CachedCardinality(std::string_view value) {
   return cardinality;
 }
 
-}  // namespace skein::node::hll
+}  // namespace skein::storage::hll

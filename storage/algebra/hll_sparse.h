@@ -3,8 +3,8 @@
 //   00llllll           l + 1 zero registers (up to 64)
 //   01llllll llllllll  l + 1 zero registers (up to 16384)
 //   1rrrrrll           l + 1 registers (up to 4) of rank r + 1 (up to 32)
-#ifndef SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_SPARSE_H_
-#define SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_SPARSE_H_
+#ifndef SKEIN_STORAGE_ALGEBRA_HLL_SPARSE_H_
+#define SKEIN_STORAGE_ALGEBRA_HLL_SPARSE_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -12,9 +12,9 @@
 #include <string>
 #include <string_view>
 
-#include "node/commands/hyperloglog/hll_format.h"
+#include "storage/algebra/hll_format.h"
 
-namespace skein::node::hll {
+namespace skein::storage::hll {
 
 // Raises each register to at least its value in `body`. False if the body is corrupt.
 [[nodiscard]] bool MergeSparse(std::string_view body, Registers* registers);
@@ -59,6 +59,6 @@ class SparseEditor {
   Position previous_;
 };
 
-}  // namespace skein::node::hll
+}  // namespace skein::storage::hll
 
-#endif  // SKEIN_NODE_COMMANDS_HYPERLOGLOG_HLL_SPARSE_H_
+#endif  // SKEIN_STORAGE_ALGEBRA_HLL_SPARSE_H_

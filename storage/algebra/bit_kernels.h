@@ -1,14 +1,14 @@
 // The inner loops of BITCOUNT, BITPOS and BITOP. Pure; no pointer needs to be aligned. `simd` must be supported.
-#ifndef SKEIN_NODE_COMMANDS_BITMAP_BIT_KERNELS_H_
-#define SKEIN_NODE_COMMANDS_BITMAP_BIT_KERNELS_H_
+#ifndef SKEIN_STORAGE_ALGEBRA_BIT_KERNELS_H_
+#define SKEIN_STORAGE_ALGEBRA_BIT_KERNELS_H_
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
-#include "node/commands/simd.h"
+#include "storage/base/simd.h"
 
-namespace skein::node {
+namespace skein::storage {
 
 // The number of set bits.
 uint64_t CountBits(std::string_view bytes, Simd simd = SupportedSimd());
@@ -30,6 +30,6 @@ inline void CombineBits(BitOperator op, char* target, std::string_view source, S
   CombineBits(op, target, target, source, simd);
 }
 
-}  // namespace skein::node
+}  // namespace skein::storage
 
-#endif  // SKEIN_NODE_COMMANDS_BITMAP_BIT_KERNELS_H_
+#endif  // SKEIN_STORAGE_ALGEBRA_BIT_KERNELS_H_

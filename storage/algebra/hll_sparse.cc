@@ -1,10 +1,10 @@
-#include "node/commands/hyperloglog/hll_sparse.h"
+#include "storage/algebra/hll_sparse.h"
 
 #include <algorithm>
 #include <bit>
 #include <cstring>
 
-namespace skein::node::hll {
+namespace skein::storage::hll {
 namespace {
 
 struct SparseRun {
@@ -168,4 +168,4 @@ SparseEditor::Outcome SparseEditor::Raise(Observation observation) {
   return Outcome::kRaised;
 }
 
-}  // namespace skein::node::hll
+}  // namespace skein::storage::hll

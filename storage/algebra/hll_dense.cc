@@ -1,5 +1,5 @@
 // Three bytes hold a group of four registers. The AVX2 loops process eight groups at a time.
-#include "node/commands/hyperloglog/hll_dense.h"
+#include "storage/algebra/hll_dense.h"
 
 #include <algorithm>
 
@@ -7,7 +7,7 @@
 #include <immintrin.h>
 #endif
 
-namespace skein::node::hll {
+namespace skein::storage::hll {
 namespace {
 
 constexpr size_t kRegisterGroups = kRegisterCount / 4;
@@ -160,4 +160,4 @@ Histogram HistogramOf(const Registers& registers, [[maybe_unused]] Simd simd) {
   return histogram;
 }
 
-}  // namespace skein::node::hll
+}  // namespace skein::storage::hll

@@ -1,0 +1,39 @@
+// Unions, intersections and differences of sets. Pure.
+#ifndef SKEIN_STORAGE_ALGEBRA_SET_COMBINATION_H_
+#define SKEIN_STORAGE_ALGEBRA_SET_COMBINATION_H_
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "storage/keyspace/entry.h"
+#include "storage/values/kept_texts.h"
+
+namespace skein::storage {
+
+enum class SetOperation : uint8_t { kUnion, kIntersection, kDifference };
+
+// The result of an operation. Its members may be views of the sets, which must not change while it is used.
+class SetCombination {
+ public:
+  // There is at least one set. Null stands for an empty one.
+  SetCombination(SetOperation operation, std::span<const Entry* const> sets);
+
+  const std::vector<std::string_view>& members() const { return members_; }
+
+ private:
+  void Unite(std::span<const Entry* const> sets);
+  void Subtract(std::span<const Entry* const> sets);
+  void Add(std::string_view member) { members_.push_back(texts_.Keep(member)); }
+
+  std::vector<std::string_view> members_;
+  KeptTexts texts_;
+};
+
+// The size of the intersection, or `limit` if that is smaller and not 0.
+uint64_t CountCommonSetMembers(std::span<const Entry* const> sets, uint64_t limit);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_ALGEBRA_SET_COMBINATION_H_
