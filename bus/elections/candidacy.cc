@@ -1,6 +1,7 @@
 #include "bus/elections/candidacy.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -63,14 +64,18 @@ std::string Candidacy::WhyNotStand(const Node& primary) const {
   return "";
 }
 
-// How many siblings should come before us: those with less to fetch and, with as much, by replica-priority and id.
+// How many siblings should come before us: those with a working disk, then those with less to fetch, then by
+// replica-priority and id.
 uint32_t Candidacy::Rank(const Node& primary) const {
-  const uint64_t offset = copies::OffsetOf(data_->positions);
-  const auto place = [](const Node& node) { return std::pair(node.traits.order(), node.id()); };
+  const auto place = [](const Node& node, uint64_t offset) {
+    return std::tuple(node.has_disk_fault(kPreventsWrites | kPreventsPromotion), ~offset, node.traits.order(),
+                      node.id());
+  };
+  const auto own_place = place(*table_->self(), copies::OffsetOf(data_->positions));
   uint32_t rank = 0;
   for (const auto& node : table_->all()) {
     if (!IsRival(*node, primary)) continue;
-    rank += node->offset > offset || (node->offset == offset && place(*node) < place(*table_->self()));
+    rank += place(*node, node->offset) < own_place;
   }
   return rank;
 }

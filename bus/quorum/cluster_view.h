@@ -38,7 +38,7 @@ class ClusterView {
   virtual int64_t LagLimitMs(const NodeId& node) const = 0;
   // Whether another node has recently reported that it suspects `node`.
   virtual bool Reported(const NodeId& node) const = 0;
-  // Members with a lower one stand first (replica-priority).
+  // Members with a lower one stand first (a working disk, then replica-priority).
   virtual uint32_t PromotionOrder(const NodeId& node) const = 0;
   // Whether `node` is known and says that it belongs to `group`.
   virtual bool InGroup(const NodeId& node, const NodeId& group) const = 0;

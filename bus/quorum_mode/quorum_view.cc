@@ -39,7 +39,9 @@ bool QuorumView::Reported(const NodeId& id) const {
 
 uint32_t QuorumView::PromotionOrder(const NodeId& id) const {
   const Node* const node = table_->Find(id);
-  return node == nullptr || node->record().no_failover ? UINT32_MAX : node->traits.order();
+  const bool last =
+      node == nullptr || node->record().no_failover || node->has_disk_fault(kPreventsWrites | kPreventsPromotion);
+  return last ? UINT32_MAX : node->traits.order();
 }
 
 bool QuorumView::InGroup(const NodeId& id, const NodeId& group) const {

@@ -80,6 +80,17 @@ TEST_P(DiskFailovers, TheReplicaWithAWorkingDiskTakesOver) {
   EXPECT_TRUE(world_.Accepts(6));
 }
 
+TEST_P(DiskFailovers, AnElectionPrefersTheReplicaWithAWorkingDisk) {
+  Form(3, 6);
+  world_.write_rate = 0;
+  const bool third_is_first = world_.id(3) < world_.id(6);
+  BreakDisk(&world_, third_is_first ? 3 : 6, {GetParam().faults, false});
+  world_.Run(kDiskTestTimeoutMs);
+  world_.Crash(0);
+  ASSERT_TRUE(world_.RunUntil(3 * kDiskTestTimeoutMs, [&] { return world_.Accepts(third_is_first ? 6 : 3); }));
+  EXPECT_EQ(world_.data().promotions, 1u);
+}
+
 TEST_P(DiskFailovers, APrimaryWithoutAReplicaKeepsItsLease) {
   Form(3, 0);
   BreakDisk(&world_, 0, GetParam());
@@ -179,6 +190,21 @@ TEST_P(QuorumDiskFailovers, OnlyAReplicaWithAWorkingDiskIsAReasonToFailOver) {
   }
   BreakDisk(&world, 3, {0, false});
   cluster.Await("not replaced", [&] { return world.Accepts(3) ? "" : "the replica takes no writes"; });
+  EXPECT_EQ(world.failure(), "") << world.Trace();
+}
+
+TEST_P(QuorumDiskFailovers, AnElectionPrefersTheReplicaWithAWorkingDisk) {
+  QuorumCluster cluster(1, DiskTestOptions(/*quorum=*/true), 3, QuorumPlant::kNone);
+  World& world = cluster.world();
+  world.AddCluster(1, 2);
+  cluster.Await("not formed", [&] { return cluster.Unsettled(); });
+  const uint64_t promotions = world.data().promotions;
+  const int first = world.id(1) < world.id(2) ? 1 : 2;
+  BreakDisk(&world, first, GetParam());
+  cluster.Pass(world.node_timeout_ms());
+  world.Crash(0);
+  cluster.Await("not replaced", [&] { return world.Accepts(3 - first) ? "" : "the other replica takes no writes"; });
+  EXPECT_EQ(world.data().promotions, promotions + 1);
   EXPECT_EQ(world.failure(), "") << world.Trace();
 }
 
