@@ -143,11 +143,11 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
   Roles roles_{
       {base_, options_, random_, electorate_, own_, data_, dirty_, right_, promotion_, identity_, ownership_, *this}};
   QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_,
-                      [this] { return commit_.CommitRecord(); }, &formation_, &roles_, &heartbeats_, &options_,
-                      &stats_, &random_, clock_, &out_}};
+                      [this] { return commit_.CommitRecord(); }, &formation_, &roles_, &heartbeats_, &options_, &stats_,
+                      &random_, clock_, &out_}};
   SlotOwnership ownership_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), identity_, roles_, *this}};
   KeyMigrations key_migrations_{{base_, own_, slots_, dirty_, ownership_}};
-  SetSlotReplies set_slot_replies_{{base_, electorate_, own_, dirty_, records_}};
+  SetSlotReplies set_slot_replies_{{base_, electorate_, own_, records_}};
 
   // Deciding who is a primary and who gets slots.
   VotingRules rules_{&table_, &electorate_, &promises_,  &lease_,          &own_,
@@ -158,7 +158,7 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
                                 &promotion_, &rules_,      &commit_, &records_, clock_,  &out_};
   Candidacy candidacy_{&table_,     &electorate_, &promises_, &lease_,   &own_,   &slots_,  &data_, &dirty_, &epochs_,
                        &promotion_, &rules_,      &records_,  &options_, &stats_, &random_, clock_, &out_};
-  ManualFailover failover_{&table_,     &electorate_,     &right_, &lease_, &own_,    &data_, &promotion_,
+  ManualFailover failover_{&table_,     &electorate_,     &right_, &lease_,  &own_,  &data_, &promotion_,
                            &candidacy_, &own_electorate_, &stats_, &random_, clock_, &out_};
   DiskFailover disk_failover_{{base_, own_, data_, disk_, quorum_.groups(), records_, failover_}};
   Voter voter_{&table_, &electorate_, &promises_, &own_,    &slots_,   &data_,  &disk_, &dirty_, &epochs_,
@@ -185,10 +185,10 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
 
   // The engine's own parts.
   ModeSwitch protocol_{&elections_, &quorum_};
-  Persistence persistence_{
-      {base_,      options_,         random_, pace_,      electorate_, own_,    disk_,      dirty_, epochs_, bootstrap_,
-       promises_,  right_,           lease_,  promotion_, formation_,  commit_, candidacy_, voter_, quorum_, records_,
-       confirmer_, set_slot_replies_}};
+  Persistence persistence_{{base_,  options_, random_,    pace_,      electorate_,      own_,
+                            slots_, disk_,    dirty_,     epochs_,    bootstrap_,       promises_,
+                            right_, lease_,   promotion_, formation_, commit_,          candidacy_,
+                            voter_, quorum_,  records_,   confirmer_, set_slot_replies_}};
   TopologyBuilder builder_{{base_,      options_,    pace_,        electorate_, own_,       slots_,  data_,
                             disk_,      status_,     dirty_,       epochs_,     bootstrap_, lease_,  protocol_,
                             formation_, successors_, lost_shards_, candidacy_,  transfers_, quorum_, links_}};

@@ -177,6 +177,7 @@ void EngineCore::Finish() {
   voter_.Tend();
   persistence_.PersistIfDue();
   if (dirty_.push_own) records_.PushOwnRecord();
+  if (own_.started()) heartbeats_.AnnounceLoading();
   commit_.AskForCommit();
   set_slot_replies_.Poll();
   if (dirty_.confirm_now) {
@@ -201,7 +202,7 @@ int64_t EngineCore::CalmUntil() const {
                     !own_.closings.empty() || formation_.spreading() || places_.waiting() || inquiries_.size() != 0 ||
                     ownership_.held() != 0 || promotion_.pending() || migration_.any_orphans() || dirty_.owners ||
                     set_slot_replies_.size() != 0 || own_.stand_down || !status_.ok || !protocol_.Calm() ||
-                    !disk_failover_.Calm();
+                    !disk_failover_.Calm() || !slots_.in_transit.empty();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
   if (!table_.self()->serves_keys() || electorate_.Many()) return heartbeats_.next_ping_ms();
@@ -265,7 +266,7 @@ void EngineCore::OnMessage(const MessageEvent& event) {
 void EngineCore::OnRecord(const Record& record, const Node* known) {
   quorum_.OnRecord(record);
   if (known == nullptr) return;
-  ownership_.DropOverrides(*known, record.claims);
+  ownership_.OnRecord(*known, record);
   dirty_.confirm_now |=
       !right_.established() && record.id == right_.predecessor() && record.primary_id == table_.self()->id();
 }

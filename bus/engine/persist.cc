@@ -194,10 +194,20 @@ size_t Persistence::waiting() const {
   return count;
 }
 
+void Persistence::WriteClaims() {
+  std::vector<SlotRange> before;
+  CHECK(ReadSlots(own_.record, &before)) << "own record has bad slots";
+  const SlotSet released = ToSet(before) & ~own_.claims;
+  if (released.any() && (released & (slots_.Unassigned() | slots_.Of(*self()))).any()) {
+    own_.record.set_unassigned_version(own_.record.version() + 1);
+  }
+  WriteSlots(own_.claims, &own_.record);
+}
+
 void Persistence::PersistNow() {
   quorum_.NoteGroup();
   own_.dirty = dirty_.members = dirty_.state = dirty_.vote = false;
-  WriteSlots(own_.claims, &own_.record);
+  WriteClaims();
   WriteTransfers(own_.transfers, &own_.record);
   WriteMigrations(own_.migrating, own_.importing, &own_.record);
   // A new version only if there is something new to say: relays and digests go by it.

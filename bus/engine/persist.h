@@ -42,6 +42,7 @@ struct PersistenceParts : Component {
   const Pace& pace_;
   Electorate& electorate_;
   OwnState& own_;
+  const SlotMap& slots_;
   DiskState& disk_;
   Dirty& dirty_;
   Epochs& epochs_;
@@ -103,6 +104,7 @@ class Persistence : private PersistenceParts {
   };
 
   void PersistNow();
+  void WriteClaims();
 
   uint64_t next_persist_ = 1, persist_floor_ = 0;
   std::deque<PendingPersist> persists_;

@@ -34,7 +34,8 @@ void TopologyBuilder::PublishIfDue() {
 
 std::string TopologyBuilder::Coverage() const {
   if (!options_.require_full_coverage) return "";
-  if (slots_.unassigned != 0) return absl::StrCat(slots_.unassigned, " slots are not assigned");
+  const uint32_t unassigned = slots_.unassigned - slots_.in_transit.count();
+  if (unassigned != 0) return absl::StrCat(unassigned, " slots are not assigned");
   for (const auto& node : table_.all()) {
     if (!node->fail || node->owned == 0) continue;
     // A governed primary that cannot serve has itself flagged, so that it can be replaced. Only its own shard stops.
@@ -144,9 +145,12 @@ void TopologyBuilder::Publish() {
     n.link_up = h->out.state == OutLink::kGreeting;
     t->nodes.push_back(std::move(n));
   }
+  std::vector<uint16_t> with_transit;
+  if (!slots_.in_transit.empty()) slots_.in_transit.FillOwners(&(with_transit = slots_.owner));
+  const std::vector<uint16_t>& owners = with_transit.empty() ? slots_.owner : with_transit;
   for (uint32_t s = 0, end; s < kSlots; s = end) {
-    end = RunEnd(slots_.owner.data(), s);
-    NodeIndex index = slots_.owner[s] == kNobody ? kNobody : place[slots_.owner[s]];
+    end = RunEnd(owners.data(), s);
+    NodeIndex index = owners[s] == kNobody ? kNobody : place[owners[s]];
     std::fill(t->owner.begin() + s, t->owner.begin() + end, index);
     if (index == kNobody) continue;
     TopologyNode& n = t->nodes[index];
@@ -160,7 +164,7 @@ void TopologyBuilder::Publish() {
   // A slot that has been assigned to this node is imported until the claim is durable. Otherwise its giver's ASK and
   // this node's MOVED would send clients back and forth.
   for (const auto& [slot, o] : slots_.overrides) {
-    const uint16_t giver = slots_.owner[slot];
+    const uint16_t giver = owners[slot];
     if (o.target != self()->id() || giver == kNobody || giver == self()->index || own_.importing.contains(slot))
       continue;
     if (own_.claims[slot] && !own_.closing[slot]) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
@@ -188,7 +192,7 @@ void TopologyBuilder::Publish() {
   }
   t->current_epoch = epochs_.current();
   t->size = electorate_.owners();
-  t->slots_assigned = kSlots - slots_.unassigned;
+  t->slots_assigned = kSlots - slots_.unassigned + slots_.in_transit.count();
   for (const TopologyNode& n : t->nodes) {
     (n.fail ? t->slots_fail : n.pfail ? t->slots_pfail : t->slots_ok) += n.slot_count;
   }

@@ -168,14 +168,6 @@ std::vector<Node*> RecordExchange::PickPeers(size_t n) {
 }
 
 void RecordExchange::PushOwnRecord() {
-  // The operator's word that a slot has moved can overtake the new owner's record. The push waits a moment for that.
-  constexpr int64_t kAwaitClaimMs = 250;
-  const auto newest = std::ranges::max_element(slots_.overrides, {}, [](const auto& o) { return o.second.since_ms; });
-  const Node* assignee = newest == slots_.overrides.end() ? nullptr : table_.Find(newest->second.target);
-  if (assignee != nullptr && !assignee->self && now() - newest->second.since_ms < kAwaitClaimMs &&
-      !ToSet(assignee->record().claims)[newest->first]) {
-    return;
-  }
   dirty_.push_own = false;
   size_t n = dirty_.push_to_all ? table_.size() : table_.size() - 1 <= kPushToAll ? kPushToAll : 2 * kRelayFanout;
   dirty_.push_to_all = false;
@@ -188,7 +180,8 @@ void RecordExchange::PushOwnRecord() {
     if (taker != nullptr && std::ranges::find(said, taker) == said.end()) said.insert(said.begin(), taker);
   };
   for (const auto& [slot, peer] : own_.migrating) say_first(peer);
-  if (assignee != nullptr) say_first(assignee->id());
+  const auto newest = std::ranges::max_element(slots_.overrides, {}, [](const auto& o) { return o.second.since_ms; });
+  if (newest != slots_.overrides.end()) say_first(newest->second.target);
   for (Node* peer : PickPeers(n)) SendRecords(*peer, said);
 }
 

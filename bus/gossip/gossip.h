@@ -65,7 +65,7 @@ class RecordExchange final : public Gossip, private RecordExchangeParts {
   // ---- Sending
   // Begins to compare all records with those of `peer`.
   void StartSync(Node* peer);
-  // Clears Dirty::push_own, unless the push has to wait.
+  // Clears Dirty::push_own.
   void PushOwnRecord();
   void AddNews(const NodeId& id) { news_.push_back(id); }
   void RelayNews();

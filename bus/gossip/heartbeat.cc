@@ -195,6 +195,18 @@ void Heartbeats::TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
   if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
 }
 
+// Every node lists this replica in CLUSTER SLOTS only while it is not loading. The record comes first, because a node
+// that learns of a new replica assumes that it is loading.
+void Heartbeats::AnnounceLoading() {
+  const std::optional<bool> loading = self()->record().primary() ? std::nullopt : std::optional(self()->loading);
+  if (std::exchange(announced_loading_, loading) == loading || !loading.has_value()) return;
+  for (const auto& node : table_.all()) {
+    if (node->self || node->out.state != OutLink::kBound) continue;
+    records_.SendOwnRecord(*node);
+    SendPing(node.get(), 0, Tell::kNothing);
+  }
+}
+
 // Its group ranks it by them, and every node of an unsharded cluster reports them to Sentinel clients.
 void Heartbeats::AnnounceTraits(const ReplicaTraits& traits, bool to_all) {
   if (!self()->SetTraits(traits, clock_.unix_ms())) return;

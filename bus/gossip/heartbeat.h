@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "bus/gossip/failure_detector.h"
@@ -64,6 +65,8 @@ class Heartbeats : private HeartbeatsParts {
 
   // Adopts this node's traits. A change is sent at once to its replica group, or to all nodes.
   void AnnounceTraits(const ReplicaTraits& traits, bool to_all);
+  // At the end of every step.
+  void AnnounceLoading();
 
   void Heard(Node* node);
   void OnPing(Node* from, LinkId link, const proto::Heartbeat& ping);
@@ -83,6 +86,7 @@ class Heartbeats : private HeartbeatsParts {
 
   std::vector<uint16_t> round_;  // by Node::index: members in the order of this round, taken from the back
   int64_t next_ping_ms_ = 0, next_sweep_ms_ = 0, next_sync_ms_ = 0;
+  std::optional<bool> announced_loading_;  // not set while this node is a primary
   uint64_t ping_seq_ = 0;
   size_t pulse_cursor_ = 0, suspect_cursor_ = 0;  // where the next view goes on
 };

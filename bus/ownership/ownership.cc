@@ -80,6 +80,7 @@ void SlotOwnership::RebuildOwners() {
     end = RunEnd(slots_.owner.data(), s);
     (slots_.owner[s] == kNobody ? slots_.unassigned : table_.At(slots_.owner[s])->owned) += end - s;
   }
+  UpdateTransit();
   host_.OnOwnersChanged();
   identity_.FindCluster();
   if (slots_.owner != before) dirty_.publish = true;
@@ -171,6 +172,16 @@ void SlotOwnership::ApplyOverrides() {
   if (outdone && own_.closing.none()) epochs_.Raise(1, "the previous owner of a migrated slot has raised its epoch");
 }
 
+void SlotOwnership::UpdateTransit() {
+  if (slots_.in_transit.empty()) return;
+  SlotSet unassigned = slots_.Unassigned();
+  for (const auto& [slot, o] : slots_.overrides) {
+    if (o.target.empty()) unassigned.reset(slot);  // CLUSTER DELSLOTS
+  }
+  slots_.in_transit.Update(table_, unassigned, now());
+  dirty_.publish = true;
+}
+
 void SlotOwnership::SetOverride(uint16_t slot, const NodeId& target, int64_t ms) {
   slots_.overrides[slot] = {target, epochs_.Max(), now() + ms, now()};
   dirty_.owners = dirty_.publish = true;
@@ -178,12 +189,15 @@ void SlotOwnership::SetOverride(uint16_t slot, const NodeId& target, int64_t ms)
 
 void SlotOwnership::ExpireOverrides() {
   for (const auto& [slot, o] : slots_.overrides) dirty_.owners |= now() >= o.until_ms;
+  dirty_.owners |= slots_.in_transit.HasExpired(now());
 }
 
-// A claim that comes after the operator's word is newer than it.
-void SlotOwnership::DropOverrides(const Node& node, const std::vector<SlotRange>& claims) {
+void SlotOwnership::OnRecord(const Node& node, const Record& record) {
+  dirty_.owners |= !slots_.in_transit.empty();
+  slots_.in_transit.OnRecord(table_, node, record, now() + kAssignMs);
+  // A claim that comes after the operator's word is newer than it.
   if (slots_.overrides.empty()) return;
-  SlotSet fresh = ToSet(claims) & ~ToSet(node.record().claims);
+  SlotSet fresh = ToSet(record.claims) & ~ToSet(node.record().claims);
   dirty_.owners |= std::erase_if(slots_.overrides,
                                  [&](const auto& o) { return fresh[o.first] && o.second.target != node.id(); }) != 0;
 }
@@ -201,6 +215,10 @@ void SlotOwnership::Take(uint16_t slot) {
   own_.Changed();
   if (own_.claims[slot] && !own_.closing[slot]) return;
   own_.claims.set(slot);
+  // Only the override that is replaced below may show its owner, and this claim is not durable yet.
+  if (const Node* const owner = table_.At(slots_.owner[slot])) {
+    slots_.in_transit.Add(owner->id(), SlotSet().set(slot), now() + kAssignMs);
+  }
   for (Closing& closing : own_.closings) closing.slots.reset(slot);
   own_.closing.reset(slot);
   SetOverride(slot, self()->id(), kAssignMs);

@@ -45,11 +45,11 @@ class SlotOwnership final : public TransferHost, private SlotOwnershipParts {
   // Claims a slot as CLUSTER SETSLOT NODE does, and ends its import.
   void Take(uint16_t slot);
   void OnFenced(uint64_t version);
+  // Before `record` replaces that of `node`.
+  void OnRecord(const Node& node, const Record& record);
 
   // ---- See SlotMap::Override.
   void SetOverride(uint16_t slot, const NodeId& target, int64_t ms);
-  // Before a record with `claims` replaces that of `node`.
-  void DropOverrides(const Node& node, const std::vector<SlotRange>& claims);
   void ExpireOverrides();
 
   // ---- Commands that must wait. The first two return whether the command was put aside for RunHeld.
@@ -67,6 +67,7 @@ class SlotOwnership final : public TransferHost, private SlotOwnershipParts {
 
   void RankGivenSlots(const VoidClaims& voided, SlotSet* lost);
   void ApplyOverrides();
+  void UpdateTransit();
   SlotSet OpenClaims() const { return own_.durable_claims & own_.claims & ~own_.closing; }
 
   // Commands that raise our epoch wait until no slot is on its way out: the record still names such a slot, and a

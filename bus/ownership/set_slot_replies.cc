@@ -63,7 +63,6 @@ std::vector<Node*> SetSlotReplies::Awaited(uint64_t version) const {
 
 void SetSlotReplies::Ask(const std::vector<Node*>& nodes, Pending* pending) {
   constexpr int64_t kAskAgainMs = 50;
-  if (dirty_.push_own) return;  // the record is held back until the slot's new owner has claimed it
   if (now() >= pending->ask_again_ms) {
     pending->ask_again_ms = now() + kAskAgainMs;
     pending->asked.clear();

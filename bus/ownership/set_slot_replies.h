@@ -22,7 +22,6 @@ namespace skein::bus {
 struct SetSlotRepliesParts : Component {
   const Electorate& electorate_;
   const OwnState& own_;
-  const Dirty& dirty_;
   Gossip& gossip_;
 };
 

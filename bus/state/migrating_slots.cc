@@ -50,13 +50,13 @@ void WriteMigrations(const PeersBySlot& migrating, const PeersBySlot& importing,
 
 void StampMigrations(proto::NodeRecord* record) {
   record->set_migrating_version(record->migrating().empty() ? 0 : record->version());
-  record->set_importing_version(record->importing().empty() ? 0 : record->version());
+  record->set_stamped_version(record->version());
 }
 
 bool ReadMigrations(const proto::NodeRecord& record, std::vector<MigratingSlots>* migrating,
                     std::vector<MigratingSlots>* importing) {
   return (record.migrating_version() != record.version() || ReadEntries(record.migrating(), migrating)) &&
-         (record.importing_version() != record.version() || ReadEntries(record.importing(), importing));
+         (record.stamped_version() != record.version() || ReadEntries(record.importing(), importing));
 }
 
 PeersBySlot PeersOf(const std::vector<MigratingSlots>& list, const SlotSet& slots) {

@@ -21,7 +21,7 @@ using PeersBySlot = std::map<uint16_t, NodeId>;
 
 // Omits the peers that would make the record too long.
 void WriteMigrations(const PeersBySlot& migrating, const PeersBySlot& importing, proto::NodeRecord* record);
-// Marks the lists as valid for the record's present version.
+// Marks the lists, and unassigned_version, as valid for the record's present version.
 void StampMigrations(proto::NodeRecord* record);
 // False: an entry is malformed, or a slot has two peers in one list.
 bool ReadMigrations(const proto::NodeRecord& record, std::vector<MigratingSlots>* migrating,

@@ -83,6 +83,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (!ReadSlots(in, &out.claims)) return Bad("bad slots");
   if (!out.primary() && !out.claims.empty()) return Bad("a replica claims slots");
   if (!ReadMigrations(in, &out.migrating, &out.importing)) return Bad("bad migrating slots");
+  if (in.stamped_version() == in.version()) out.unassigned_version = in.unassigned_version();
   if (!ReadTransfers(in, &out.transfers)) return Bad("bad transfers");
   if (!out.primary() && !out.transfers.empty()) return Bad("a replica has transfers");
   if (!ReadQuorumFields(in, &out)) return Bad("bad configuration");

@@ -63,6 +63,7 @@ struct Record {
   bool knows_transfers = false;
   Transfers transfers;
   std::vector<MigratingSlots> migrating, importing;
+  std::optional<uint64_t> unassigned_version;  // see NodeRecord; not set by 0.3.0
   uint64_t reserved_epoch = 0;
   uint32_t lease_ms = 0;  // see NodeRecord
   bool knows_quorum = false, wants_quorum = false, founding = false;

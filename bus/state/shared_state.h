@@ -11,6 +11,7 @@
 #include "bus/state/ids.h"
 #include "bus/state/node.h"
 #include "bus/state/slots.h"
+#include "bus/state/slots_in_transit.h"
 #include "bus/state/void_claims.h"
 
 namespace skein::bus {
@@ -42,15 +43,21 @@ struct SlotMap {
     int64_t since_ms;
   };
 
-  SlotSet Of(const Node& node) const {
+  SlotSet Of(const Node& node) const { return WithOwner(node.index); }
+  SlotSet Unassigned() const { return unassigned == 0 ? SlotSet() : WithOwner(kNobody); }
+  SlotSet WithOwner(uint16_t index) const {
     SlotSet slots;
-    for (uint32_t s = 0; s < kSlots; ++s) slots[s] = owner[s] == node.index;
+    for (uint32_t s = 0, end; s < kSlots; s = end) {
+      end = RunEnd(owner.data(), s);
+      if (owner[s] == index) SetRange(&slots, s, end - 1);
+    }
     return slots;
   }
 
   std::vector<uint16_t> owner = std::vector<uint16_t>(kSlots, kNobody);  // Node::index, or kNobody
   uint32_t unassigned = kSlots;
   std::map<uint16_t, Override> overrides;
+  SlotsInTransit in_transit;  // some of the unassigned ones
   Intrusion intrusion;
 };
 
