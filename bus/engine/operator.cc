@@ -272,6 +272,11 @@ void OperatorCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c) 
   }
   const bool imported = node->self && own_.importing.contains(c.slot);
   if (imported && (ownership_.HoldForClosing(request, c) || ownership_.HoldForEpoch(request, c))) return;
+  // redis-cli also tells every other primary, which has nothing to save.
+  if (!node->self && !own_.claims[c.slot] && !own_.durable_claims[c.slot] && !own_.migrating.contains(c.slot)) {
+    if (slots_.owner[c.slot] != node->index) ownership_.SetOverride(c.slot, node->id(), kAssignMs);
+    return out_.Reply(request);
+  }
   if (c.keys_in_slot == 0) own_.migrating.erase(c.slot);
   dirty_.publish = true;
   if (node->self) {

@@ -301,6 +301,18 @@ void Persistence::OnPersisted(uint64_t id) {
   }
 }
 
+namespace {
+
+bool DiffersOnlyInMigrations(proto::NodeRecord before, const proto::NodeRecord& after) {
+  before.set_version(after.version());
+  *before.mutable_migrating() = after.migrating();
+  *before.mutable_importing() = after.importing();
+  StampMigrations(&before);
+  return before.SerializeAsString() == after.SerializeAsString();
+}
+
+}  // namespace
+
 void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
   if (own->primary_id().empty() && !self()->record().primary()) own_.primary_since = own->version();
   if (lease_.SetDuration(std::min(own->lease_ms(), own_.record.lease_ms()))) {
@@ -310,6 +322,7 @@ void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
     dirty_.push_to_all |= self()->serves_keys();
     confirmer_.RenewSoon();
   }
+  const bool for_replicas = own_.started() && own_.durable_claims.any() && DiffersOnlyInMigrations(*own_.durable, *own);
   own_.durable = std::move(own);
   std::vector<SlotRange> claims;
   CHECK(ReadSlots(*own_.durable, &claims)) << "own record has bad slots";
@@ -322,7 +335,12 @@ void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
     dirty_.push_to_all = dirty_.confirm_now = true;
   }
   dirty_.push_to_all |= self()->record().wants_commit();
-  dirty_.push_own = dirty_.urgent = true;
+  dirty_.urgent = true;
+  dirty_.push_own |= !for_replicas || dirty_.push_to_all;
+  // Resharding changes the lists of migrations three times for each slot. Other nodes get them with the next change.
+  for (const auto& node : table_.all()) {
+    if (for_replicas && node->record().primary_id == self()->id()) records_.SendOwnRecord(*node);
+  }
 }
 
 // Nothing was promised yet, so nothing is taken back: the change stays wanted, and is written again after a while.

@@ -1,5 +1,6 @@
 """What clients see of the topology spreads at once. tests/sim/topology_test.cc has the rarer orders of messages."""
 
+import contextlib
 from collections.abc import Callable
 
 import harness
@@ -25,15 +26,18 @@ def test_a_new_replica_is_listed_without_a_round_of_pings(make_node: MakeNode) -
     nodes = start(make_node, 3, 8)
     primary, replica = nodes[0], nodes[-1]
     primary.call("SET", "b", "a key of the first shard")
-    # Paused nodes ask nothing, so they learn only what the replica has sent by itself.
-    observers = nodes[3:-1]
-    for node in observers:
-        node.freeze()
-    replica.call("CLUSTER", "REPLICATE", primary.node_id())
-    await_that(lambda: len(replica.call("CLUSTER", "SLOTS")[0]) == 4 and len(primary.call("CLUSTER", "SLOTS")[0]) == 4)
+    observers = nodes[1:-1]
+    with contextlib.ExitStack() as stack:
+        subscribers = [stack.enter_context(node.client()) for node in observers]
+        for subscriber in subscribers:
+            subscriber.call("SUBSCRIBE", "barrier")
+        replica.call("CLUSTER", "REPLICATE", primary.node_id())
+        await_that(lambda: all(len(node.call("CLUSTER", "SLOTS")[0]) == 4 for node in (replica, primary)))
+        # This message follows whatever the replica has sent by itself. Afterwards nobody can ask it.
+        replica.call("PUBLISH", "barrier", "")
+        for subscriber in subscribers:
+            subscriber.reply()
     replica.freeze()
-    for node in observers:
-        node.thaw()
     await_that(lambda: all(node.call("CLUSTER", "SLOTS") == primary.call("CLUSTER", "SLOTS") for node in observers))
 
 
