@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "node/api/refusals.h"
+#include "node/net/reply_mode.h"
 
 namespace skein::node {
 
@@ -48,7 +49,7 @@ void Responder::EndTracked() {
 }
 
 void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode) {
-  Buffer& out = *s.replies();
+  const Buffer& out = *s.replies();
   if (executed) {
     meter_->CountCall(info);
   } else if (info != nullptr) {
@@ -61,11 +62,7 @@ void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed,
     s.needs_primary |=
         error.starts_with("-READONLY ") || error.starts_with("-MASTERDOWN ") || error.substr(1).starts_with(kIsWitness);
   }
-  ClientReplyMode& now = s.st.reply_mode;
-  const bool skipped = mode == ClientReplyMode::kSkipThis && now == mode;
-  if (skipped || now == ClientReplyMode::kOff) out.Truncate(start);
-  if (skipped) now = ClientReplyMode::kOn;
-  if (now == ClientReplyMode::kSkipNext) now = ClientReplyMode::kSkipThis;
+  ApplyReplyMode(s, mode, start);
 }
 
 size_t Responder::CommitMessages(ClientSession& s, size_t start, bool listened) {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "node/net/reply_mode.h"
+
 namespace skein::node {
 
 uint64_t DeferredReplies::Defer(ClientSession& s) {
@@ -39,10 +41,7 @@ ClientSession* DeferredReplies::Complete(uint64_t client, uint64_t ticket, absl:
   ReplyWriter reply(&out, s->st.resp);
   write(reply);
   meter_->CountDeferredReply(s->st, s->deferred_call, out.view().substr(start));
-  if (s->st.reply_mode != ClientReplyMode::kOn) {
-    out.Truncate(start);
-    if (s->st.reply_mode == ClientReplyMode::kSkipThis) s->st.reply_mode = ClientReplyMode::kOn;
-  }
+  ApplyReplyMode(*s, s->st.reply_mode, start);
   for (const LogPoint& point : points) {
     // The node may have taken other shards since.
     if (point.shard < commits_->shard_count()) commits_->Hold(*s, start, point);

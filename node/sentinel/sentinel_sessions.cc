@@ -9,6 +9,7 @@
 #include "fmt/format.h"
 #include "node/acl/access_control.h"
 #include "node/api/command_words.h"
+#include "node/net/reply_mode.h"
 #include "node/sentinel/sentinel_commands.h"
 #include "node/util/words.h"
 
@@ -42,15 +43,6 @@ bool IsSentinelSubcommand(Args argv, std::string_view name) {
 bool ServedWithoutPrimary(const ClientSession& s, Args argv) {
   return IsSentinelSubcommand(argv, "ckquorum") ||
          (s.st.subscribed() && !IsWord(argv[0], "sentinel") && !IsWord(argv[0], "info"));
-}
-
-// Applies CLIENT REPLY to the output from `start` on. `before` is the mode in which the command began.
-void ApplyReplyMode(ClientSession& s, ClientReplyMode before, size_t start) {
-  ClientReplyMode& now = s.st.reply_mode;
-  const bool skipped = before == ClientReplyMode::kSkipThis && now == before;
-  if (skipped || now == ClientReplyMode::kOff) s.out.Truncate(start);
-  if (skipped) now = ClientReplyMode::kOn;
-  if (now == ClientReplyMode::kSkipNext) now = ClientReplyMode::kSkipThis;
 }
 
 constexpr CommandSpec OwnCommand(const char* name, int arity) { return {name, arity, 0, 0, Scope::kSession, nullptr}; }
