@@ -34,6 +34,8 @@
                        default mode
   ops/bench failover   how long writes stop when a primary or replica is killed or frozen, beside Valkey and etcd;
                        --only quorum-3,quorum-2,default,valkey,etcd
+  ops/bench clients    how long client libraries stop writing when the primary is killed or frozen, with default and
+                       with tuned settings, beside Valkey; --only cluster,sentinel
   ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
   ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
@@ -59,6 +61,7 @@ import tempfile
 from typing import Sequence
 
 import bench_acl
+import bench_clients
 import bench_commands
 import bench_cores
 import bench_datasets
@@ -167,7 +170,7 @@ def main() -> int:
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
-                                 "hitrate", "scaling", "cores", "latency", "failover", "all"))
+                                 "hitrate", "scaling", "cores", "latency", "failover", "clients", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads and cores: also write a chart, as SVG")
@@ -237,7 +240,8 @@ def main() -> int:
     names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
              "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names, "failover": bench_failover.names,
              "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
-             "datasets": bench_datasets.names}.get(options.what, bench_commands.names)()
+             "datasets": bench_datasets.names,
+             "clients": bench_clients.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
     if options.only is not None and not set(options.only) <= names:
@@ -262,7 +266,7 @@ def main() -> int:
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
-             "hitrate": bench_hit_rate.hit_rate, "failover": bench_failover.failover,
+             "hitrate": bench_hit_rate.hit_rate, "failover": bench_failover.failover, "clients": bench_clients.clients,
              "scaling": bench_scaling.scaling, "cores": bench_cores.cores, "latency": bench_latency.latency,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]

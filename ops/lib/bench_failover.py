@@ -62,14 +62,14 @@ def names() -> set[str]:
     return set(SETUPS)
 
 
-def _set(node: launcher.Server) -> Callable[[], object]:
+def copy_of(node: launcher.Server) -> Copy:
     def write() -> object:
         with node.client(WRITE_TIMEOUT) as client:
             return client.call("SET", "b", "b")  # a key of the first shard
-    return write
+    return Copy(node.process, write)
 
 
-def _join(nodes: list[launcher.Server], setup: Setup) -> None:
+def join(nodes: list[launcher.Server], setup: Setup) -> None:
     for index, node in enumerate(nodes[:setup.shards]):
         node.call("CLUSTER", "ADDSLOTSRANGE", index * launcher.SLOTS // setup.shards,
                   (index + 1) * launcher.SLOTS // setup.shards - 1)
@@ -88,8 +88,8 @@ def _join(nodes: list[launcher.Server], setup: Setup) -> None:
 
 
 @contextlib.contextmanager
-def _cluster(place: str, setup: Setup) -> Iterator[list[Copy]]:
-    """The copies of the first shard, beginning with its primary."""
+def cluster(place: str, setup: Setup) -> Iterator[list[launcher.Server]]:
+    """The primaries, then their replicas in the same order."""
     binary = servers.built_node() if setup.write_commit else peers.valkey()
     directives = {"cluster-enabled": "yes", "appendonly": "yes"}
     if setup.write_commit:
@@ -97,8 +97,15 @@ def _cluster(place: str, setup: Setup) -> Iterator[list[Copy]]:
     with contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(launcher.Server(binary, os.path.join(place, str(index)), None, **directives))
                  for index in range(setup.shards * setup.copies)]
-        _join(nodes, setup)
-        yield [Copy(node.process, _set(node)) for node in nodes[::setup.shards]]
+        join(nodes, setup)
+        yield nodes
+
+
+@contextlib.contextmanager
+def _first_shard(place: str, setup: Setup) -> Iterator[list[Copy]]:
+    """Its copies, beginning with the primary."""
+    with cluster(place, setup) as nodes:
+        yield [copy_of(node) for node in nodes[::setup.shards]]
 
 
 def _post(port: int, path: str, body: Row) -> Row:
@@ -140,8 +147,9 @@ def _etcd(place: str, setup: Setup) -> Iterator[list[Copy]]:
         yield [copies[port] for port in sorted(copies, key=_leads, reverse=True)]
 
 
-def _outage(setup: Setup, victim: str, fault: str) -> float:
-    """In seconds."""
+@contextlib.contextmanager
+def raw_writers(copies: list[Copy]) -> Iterator[list[float]]:
+    """Keeps writing to every copy. The list receives the time of each acknowledged write."""
     acknowledged: list[float] = []
     done = threading.Event()
 
@@ -151,24 +159,34 @@ def _outage(setup: Setup, victim: str, fault: str) -> float:
                 copy.write()
                 acknowledged.append(time.monotonic())
 
-    def await_writes(seconds: float) -> None:
-        count = len(acknowledged) + seconds / WRITE_INTERVAL
-        if not process.wait_until(lambda: len(acknowledged) >= count, MAX_SECONDS):
-            raise RuntimeError("%s: writes have stopped for %d s" % (setup.title, MAX_SECONDS))
-
-    start = _etcd if setup is SETUPS["ETCD"] else _cluster
-    with bench_log.folder() as place, start(place, setup) as copies, contextlib.ExitStack() as stack:
+    with contextlib.ExitStack() as stack:
         for copy in copies:
             writer = threading.Thread(target=keep_writing, args=(copy,))
             writer.start()
             stack.callback(writer.join)
         stack.callback(done.set)
+        yield acknowledged
+
+
+def longest_gap(acknowledged: list[float], began: float) -> float:
+    times = [began, *sorted(at for at in acknowledged if at > began)]
+    return max(later - earlier for earlier, later in zip(times, times[1:]))
+
+
+def _outage(setup: Setup, victim: str, fault: str) -> float:
+    """In seconds."""
+    def await_writes(seconds: float) -> None:
+        count = len(acknowledged) + seconds / WRITE_INTERVAL
+        if not process.wait_until(lambda: len(acknowledged) >= count, MAX_SECONDS):
+            raise RuntimeError("%s: writes have stopped for %d s" % (setup.title, MAX_SECONDS))
+
+    start = _etcd if setup is SETUPS["ETCD"] else _first_shard
+    with bench_log.folder() as place, start(place, setup) as copies, raw_writers(copies) as acknowledged:
         await_writes(SETTLE_SECONDS)
         copies[victim == "replica"].process.send_signal(signal.SIGKILL if fault == "killed" else signal.SIGSTOP)
         began = time.monotonic()
         await_writes(CALM_SECONDS)
-    times = [began, *sorted(at for at in acknowledged if at > began)]
-    return max(later - earlier for earlier, later in zip(times, times[1:]))
+    return longest_gap(acknowledged, began)
 
 
 def failover(options: argparse.Namespace) -> Row:

@@ -403,6 +403,15 @@ def test_bench_measures_failovers(ops: Ops) -> None:
 
 
 @skein_only
+def test_bench_measures_client_libraries(ops: Ops) -> None:
+    code, said = ops("bench", "clients", "--no-install", "--json", "--pairs", 1, "--only", "sentinel")
+    assert code == 0, said
+    rows = {row["name"]: row for row in json.loads(said[said.index("{"):])["clients"]}
+    assert {"raw client", "Predis, tuned"} < rows.keys()
+    assert rows["redis-py, default"]["Skein frozen"]["runs"] == [None], "it has no timeout"
+
+
+@skein_only
 def test_bench_measures_json(ops: Ops) -> None:
     code, said = ops("bench", "json", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said

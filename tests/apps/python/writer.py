@@ -1,0 +1,35 @@
+"""redis-py as a writer; see ops/lib/library_writers.py."""
+
+import sys
+import time
+from typing import Any
+
+import redis.cluster
+import redis.sentinel
+
+_, mode, settings, *ports = sys.argv[1:]
+tuned = settings == "tuned"
+addresses = [("127.0.0.1", int(port)) for port in ports]
+
+
+def connect() -> Any:
+    options: dict[str, Any] = {"socket_timeout": 0.5} if tuned else {}
+    if mode == "sentinel":
+        return redis.sentinel.Sentinel(addresses, **options).master_for("mymaster")
+    if tuned:
+        options["cluster_error_retry_attempts"] = 1
+    return redis.cluster.RedisCluster(startup_nodes=[redis.cluster.ClusterNode(*one) for one in addresses], **options)
+
+
+client = None
+while True:
+    try:
+        client = client or connect()
+        client.set("b", "b")
+        print("written", flush=True)
+    except (redis.RedisError, redis.exceptions.RedisClusterException) as error:
+        print(repr(error), file=sys.stderr)
+        if tuned and mode == "cluster":  # Version 4.3 cannot reload the slot map once its first address has failed.
+            client = None
+            addresses.append(addresses.pop(0))
+    time.sleep(0.05)

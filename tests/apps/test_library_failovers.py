@@ -1,0 +1,77 @@
+"""The settings that docs/clients.md advises: with them, each library keeps writing through restarts and failovers."""
+
+import contextlib
+import pathlib
+import signal
+from collections.abc import Iterator
+
+import pytest
+
+import bench_failover
+import drivers
+import harness
+import library_writers
+import sentinels
+import unsharded
+from conftest import skein_only
+from library_writers import Writer
+from quorum import MakeNode
+from replicas import await_that
+
+pytestmark = skein_only
+
+
+@contextlib.contextmanager
+def writing(mode: str, settings: str, ports: list[int], folder: pathlib.Path) -> Iterator[list[Writer]]:
+    with contextlib.ExitStack() as stack:
+        writers = [stack.enter_context(contextlib.closing(Writer(library, mode, settings, ports, folder)))
+                   for library in library_writers.LIBRARIES[mode]]
+        await_writes(writers)
+        yield writers
+
+
+def await_writes(writers: list[Writer]) -> None:
+    """Several, because a reply from before the call may still be on its way."""
+    goals = {writer: len(writer.acknowledged) + 5 for writer in writers}
+
+    def behind() -> list[str]:
+        return [writer.describe() for writer, goal in goals.items() if len(writer.acknowledged) < goal]
+
+    await_that(lambda: not behind(), lambda: "\n".join(behind()), drivers.PATIENCE)
+
+
+def test_sentinel_mode(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    nodes = sentinels.form(make_node)
+    with writing("sentinel", "tuned", [sentinels.port(node) for node in nodes], tmp_path) as writers:
+        for stop in (harness.Node.terminate, harness.Node.kill):
+            for node in nodes:
+                stop(node)
+                await_writes(writers)
+                node.start()
+                primary, *replicas = unsharded.await_settled(nodes)
+        await_that(lambda: sentinels.ask(primary, "FAILOVER"))
+        unsharded.await_primary(replicas)
+        await_writes(writers)
+        primary, *replicas = unsharded.await_settled(nodes)
+        primary.freeze()
+        await_writes(writers)
+        primary.process.send_signal(signal.SIGCONT)
+        unsharded.await_settled(nodes)
+        await_writes(writers)
+
+
+def test_a_node_that_cannot_name_the_primary_is_skipped(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    nodes = sentinels.form(make_node)
+    alone = make_node(**unsharded.SETTINGS, **sentinels.ports()).start()
+    assert sentinels.hangs_up(alone, "PING")
+    with writing("sentinel", "default", [sentinels.port(node) for node in (alone, *nodes)], tmp_path):
+        pass
+
+
+@pytest.mark.parametrize("fault", ["kill", "freeze"])
+def test_cluster_mode(fault: str, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SKEIN_NODE", harness.BINARY)
+    with bench_failover.cluster(str(tmp_path), bench_failover.SETUPS["QUORUM-2"]) as nodes, writing(
+            "cluster", "tuned", [node.port for node in nodes], tmp_path) as writers:
+        getattr(nodes[0], fault)()
+        await_writes(writers)
