@@ -36,6 +36,9 @@
                        --only quorum-3,quorum-2,default,valkey,etcd
   ops/bench clients    how long client libraries stop writing when the primary is killed or frozen, with default and
                        with tuned settings, beside Valkey; --only cluster,sentinel
+  ops/bench steady     Skein alone, for 20 minutes: failovers of a healthy shard under hard conditions;
+                       --only busy,commands,snapshots,loss,delay
+  ops/bench idle       traffic and CPU time of 120 nodes without clients, beside Valkey or another build
   ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
   ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
@@ -69,6 +72,7 @@ import bench_defrag
 import bench_expiry
 import bench_failover
 import bench_hit_rate
+import bench_idle
 import bench_import
 import bench_json
 import bench_latency
@@ -83,6 +87,7 @@ import bench_scaling
 import bench_scripts
 import bench_snapshot
 import bench_stalls
+import bench_steady
 import bench_storm
 import bench_threads
 import bench_unsharded
@@ -170,7 +175,8 @@ def main() -> int:
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
-                                 "hitrate", "scaling", "cores", "latency", "failover", "clients", "all"))
+                                 "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
+                                 "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads and cores: also write a chart, as SVG")
@@ -184,7 +190,7 @@ def main() -> int:
                              "bitmap, hyperloglog, geo and groups")
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
-                             "loads, commands, scripts, memory, datasets, stalls, latency, scaling (one loop). "
+                             "loads, commands, scripts, memory, datasets, stalls, latency, idle, scaling (one loop). "
                              "With threads: the build for the baseline rows")
     parser.add_argument("--no-peers", action="store_true", help="with scaling and cores: measure only Skein")
     parser.add_argument("--loops", type=numbers, metavar="N,...",
@@ -200,7 +206,7 @@ def main() -> int:
     parser.add_argument("--clients", type=int, default=50, help="connections (50)")
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
     parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum"), default="quorum",
-                        help="with quorum: the mode to measure (quorum)")
+                        help="with quorum and idle: the mode to measure (quorum)")
     parser.add_argument("--load-pipeline", type=int, default=1, metavar="P",
                         help="with snapshot: pipeline depth of the writes (1)")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
@@ -226,7 +232,7 @@ def main() -> int:
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
     comparable = ("throughput", "loads", "commands", "scripts", "memory", "datasets", "threads", "stalls", "scaling",
-                  "latency")
+                  "latency", "idle")
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
         parser.error("--against must name a program, and applies to %s" % ", ".join(comparable))
     if options.no_peers and options.what not in ("scaling", "cores"):
@@ -240,7 +246,7 @@ def main() -> int:
     names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
              "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names, "failover": bench_failover.names,
              "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
-             "datasets": bench_datasets.names,
+             "datasets": bench_datasets.names, "steady": bench_steady.names,
              "clients": bench_clients.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
@@ -268,6 +274,7 @@ def main() -> int:
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
              "hitrate": bench_hit_rate.hit_rate, "failover": bench_failover.failover, "clients": bench_clients.clients,
              "scaling": bench_scaling.scaling, "cores": bench_cores.cores, "latency": bench_latency.latency,
+             "steady": bench_steady.steady, "idle": bench_idle.idle,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]
     result: Row = {"load_before": busy}

@@ -72,12 +72,13 @@ def _cluster(stack: contextlib.ExitStack, place: pathlib.Path, server: str) -> D
 
 
 def _unsharded_skein(stack: contextlib.ExitStack, place: pathlib.Path) -> Deployment:
-    nodes = [launcher.Server(servers.built_node(), place / str(index), None, cluster_sharding="no", appendonly="yes",
-                             write_commit="quorum", sentinel_port=ports.reserve()) for index in range(3)]
+    sentinel_ports = [ports.reserve() for _ in range(3)]
+    nodes = [launcher.Server(servers.built_node(), place / str(port), None, cluster_sharding="no", appendonly="yes",
+                             write_commit="quorum", sentinel_port=port) for port in sentinel_ports]
     for node in nodes:
         stack.enter_context(node)
     bench_failover.join(nodes, bench_failover.SETUPS["QUORUM-3"])
-    return Deployment(nodes, [node.directives["sentinel_port"] for node in nodes], nodes[:1])
+    return Deployment(nodes, sentinel_ports, nodes[:1])
 
 
 def _valkey_with_sentinels(stack: contextlib.ExitStack, place: pathlib.Path) -> Deployment:
@@ -135,8 +136,9 @@ def _outages(mode: str, server: str, fault: str) -> dict[str, float]:
         began = time.monotonic()
         _await_writes([writers[RAW]], began, MAX_SECONDS)
         _await_writes([*writers.values()], began, STUCK_SECONDS)
-        return {name: bench_failover.longest_gap(times, began) if _writes_since(times, began) else math.inf
-                for name, times in writers.items()}
+        outages = {name: bench_failover.longest_gap(times, began) if _writes_since(times, began) else math.inf
+                   for name, times in writers.items()}
+    return outages
 
 
 def _round(mode: str) -> list[dict[str, float]]:
@@ -164,8 +166,8 @@ def clients(options: argparse.Namespace) -> Row:
                 " ".join(case): {"runs": [None if math.isinf(run) else run for run in some]}
                 for case, some in zip(CASES, runs)}})
             if not options.json:
-                terminal.say(line % (name, *("stuck" if math.isinf(median) else "%.2f" % median
-                                             for median in map(statistics.median, runs))))
+                medians = [statistics.median(some) for some in runs]
+                terminal.say(line % (name, *("stuck" if math.isinf(one) else "%.2f" % one for one in medians)))
     if not options.json:
         bench_peers.show_notes("medians of %d rounds, in which all clients write at the same time" % options.pairs,
                                "stuck: the client had not resumed %d s after the raw client" % STUCK_SECONDS,

@@ -74,7 +74,7 @@ def join(nodes: list[launcher.Server], setup: Setup) -> None:
         node.call("CLUSTER", "ADDSLOTSRANGE", index * launcher.SLOTS // setup.shards,
                   (index + 1) * launcher.SLOTS // setup.shards - 1)
     for node in nodes[1:]:
-        node.call("CLUSTER", "MEET", "127.0.0.1", nodes[0].port)
+        node.call("CLUSTER", "MEET", nodes[0].directives.get("cluster-announce-ip", "127.0.0.1"), nodes[0].port)
     for index, node in enumerate(nodes[setup.shards:]):
         primary = nodes[index % setup.shards].node_id()
         node.await_condition(lambda: node.call("CLUSTER", "REPLICATE", primary), "does not become a replica")

@@ -412,6 +412,22 @@ def test_bench_measures_client_libraries(ops: Ops) -> None:
 
 
 @skein_only
+def test_bench_counts_failovers_over_a_slow_link(ops: Ops) -> None:
+    code, said = ops("bench", "steady", "--no-install", "--quick", "--json", "--only", "delay")
+    assert code == 0, said
+    row, = json.loads(said[said.index("{"):])["steady"]
+    assert row["writes"] > 0 and row["longest_pause"] > 0.16, "a write takes a round trip"
+
+
+@skein_only
+def test_bench_measures_idle_clusters(ops: Ops) -> None:
+    code, said = ops("bench", "idle", "--no-install", "--quick", "--json", "--pairs", 1)
+    assert code == 0, said
+    ours, theirs = json.loads(said[said.index("{"):])["idle"]
+    assert 0 < ours["kib_per_second"] < 10 and theirs["kib_per_second"] > 0
+
+
+@skein_only
 def test_bench_measures_json(ops: Ops) -> None:
     code, said = ops("bench", "json", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said
