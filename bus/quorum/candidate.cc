@@ -54,7 +54,8 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   const bool entitled = newest->primary == standing.self.node || forced(newest->term);
   const bool stands = newest->HasMember(standing.self) && standing.whole && (entitled || standing.automatic);
   // It asks early, so that the voters' probes run at the same time as its own. They decide.
-  const bool probes = stands && standing.verified && cluster_->Announced(*newest);
+  const bool stranded = standing.stranded && standing.automatic && newest->HasMember(standing.self);
+  const bool probes = ((stands && standing.verified) || stranded) && cluster_->Announced(*newest);
   const bool doubts = probes && (standing.cut_off || cluster_->ResponseOf(newest->primary) != Response::kPrompt);
   if (!entitled && !doubts && !IsGone(*newest)) {
     gone_ms_ = -1;

@@ -23,6 +23,7 @@ class Candidate {
     bool automatic = false;  // it may replace a failed primary unasked
     bool verified = false;   // it has caught up with the present primary, so it may act on its own probes
     bool cut_off = false;    // its flows are silent, although both nodes say that they are well
+    bool stranded = false;   // see CopyCheck
   };
   // Starts, keeps or withdraws the candidacy. `newest` has not ended, and this node has not Won it.
   void Tend(const ConfigurationPtr& newest, const Standing& standing);

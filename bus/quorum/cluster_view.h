@@ -34,6 +34,8 @@ class ClusterView {
   virtual std::optional<bool> PortIsOpen(const NodeId& node) const = 0;
   // Whether it says that its data is incomplete.
   virtual bool Loading(const NodeId& node) const = 0;
+  // Whether it says that writes to its log fail.
+  virtual bool LogFails(const NodeId& node) const = 0;
   // By how much its copy may trail another before it counts as slow.
   virtual int64_t LagLimitMs(const NodeId& node) const = 0;
   // Whether another node has recently reported that it suspects `node`.

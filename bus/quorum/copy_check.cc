@@ -65,6 +65,8 @@ void CopyCheck::OnAnswer(const NodeId& from, CopyState state) {
 void CopyCheck::Verify(uint64_t term) {
   term_ = term;
   verdict_ = Verdict::kVerified;
+  verified_in_ = group_;
+  stranded_ = false;
   peers_.clear();
   answers_.clear();
   sources_.clear();
@@ -75,18 +77,19 @@ bool CopyCheck::shortened() const {
          (lost_synced_ || (!logs_.empty() && OffsetOf(logs_) < groups_->Committed(group_)));
 }
 
-std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& self) {
+std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& self, bool cut_off) {
   const int64_t now = cluster_->now_ms();
   group_ = newest.group;
   // A node that was rolled back may have caught up with a primary that had already been replaced.
   if (std::exchange(term_, newest.term) != newest.term) {
     verdict_ = Verdict::kComparing;
     goal_.clear();
-    next_query_ms_ = now;
+    term_ms_ = next_query_ms_ = now;
   }
   if (!goal_.empty() && std::ranges::equal(logs_, goal_, Includes)) Verify(term_);
   if (verdict_ == Verdict::kVerified) return {};
 
+  stranded_ = cut_off && verified_in_ == group_ && now - term_ms_ > cluster_->timeout_ms() / 2;
   const bool queries = now >= next_query_ms_;
   if (queries) {
     next_query_ms_ = now + kQueryEveryMs;
@@ -98,8 +101,7 @@ std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& s
   });
   sources_.clear();
   const auto primary = answers_.find(newest.primary);
-  const bool led =
-      primary != answers_.end() && primary->second.state.leads_term == term_ && !cluster_->Suspected(newest.primary);
+  const bool led = primary != answers_.end() && primary->second.state.leads_term == term_ && !HasFailed(newest.primary);
   if (!led) ChooseSources(newest);
   if (led || !sources_.empty() ||
       std::ranges::any_of(peers_, [&](const NodeId& peer) { return Awaits(newest, peer); })) {
@@ -127,7 +129,7 @@ void CopyCheck::ChooseSources(const Configuration& newest) {
   for (const auto& [node, answer] : answers_) {
     const CopyState& theirs = answer.state;
     // A failed primary is usually ahead by records that it could not send.
-    if (theirs.logs.size() != logs_.size() || (theirs.leads_term != 0 && cluster_->Suspected(node))) continue;
+    if (theirs.logs.size() != logs_.size() || (theirs.leads_term != 0 && HasFailed(node))) continue;
     // Only a member's later reign is known to be this group's. A divergent log cannot fetch it, and then that member
     // stands instead, so it must be intact and must not wait for this node in turn.
     const bool successor =

@@ -38,7 +38,8 @@ class CopyCheck {
   void OnReport(const CopyReport& report);
   void OnAnswer(const NodeId& from, CopyState state);
   // Updates the verdict. Returns the nodes to ask for their CopyState now.
-  std::vector<NodeId> Tend(const Configuration& newest, const NodeId& self);
+  // `cut_off`: the flows from the primary are silent, although both nodes say that they are well.
+  std::vector<NodeId> Tend(const Configuration& newest, const NodeId& self, bool cut_off = false);
   // The copy is the primary's in `term`, or has caught up with it.
   void Verify(uint64_t term);
 
@@ -50,6 +51,9 @@ class CopyCheck {
   };
   Verdict verdict() const { return verdict_; }
   bool may_stand() const { return verdict_ == Verdict::kVerified || verdict_ == Verdict::kBest; }
+  // It was verified in an earlier term, and has been cut off from the present primary since its election. That primary
+  // then counts as failed for the verdict. Only the voters can tell whether its client port is at fault.
+  bool stranded() const { return stranded_; }
   // Whether it is known to have lost records, also by what the voters have said since the last Tend.
   bool shortened() const;
   // By storage shard, the node with the best log if that is better than this node's. Empty if there is none for any.
@@ -63,6 +67,7 @@ class CopyCheck {
     int64_t at_ms = 0;
   };
 
+  bool HasFailed(const NodeId& primary) const { return stranded_ || cluster_->Suspected(primary); }
   bool Awaits(const Configuration& newest, const NodeId& peer) const;
   void ChooseSources(const Configuration& newest);
 
@@ -72,9 +77,12 @@ class CopyCheck {
   bool lost_synced_ = false;  // CopyReport::shortened
   int64_t started_ms_ = -1;
   NodeId group_;
+  NodeId verified_in_;  // the group in which this process has last been verified
 
-  uint64_t term_ = 0;  // that the rest refers to
+  uint64_t term_ = 0;    // that the rest refers to
+  int64_t term_ms_ = 0;  // when it became known
   Verdict verdict_ = Verdict::kComparing;
+  bool stranded_ = false;
   std::vector<NodeId> peers_;
   std::map<NodeId, Answer> answers_;  // of `peers_`, for a node timeout
   std::vector<LogTip> goal_;          // the first answer of the primary

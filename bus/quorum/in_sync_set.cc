@@ -129,7 +129,7 @@ bool InSyncSet::IsDown(const Copy& copy) const {
   if (!needed_ || copy.stage == Stage::kBehind || reported_ms_ - seen_ms_ > cluster_->LagLimitMs(node)) return false;
   const bool unresponsive = cluster_->ResponseOf(node) == Response::kNone;
   if (!copy.report.connected) return unresponsive || cluster_->Loading(node);
-  return unresponsive && AgeMs(copy.owed) >= kSuspectSilenceMs;
+  return (unresponsive || cluster_->LogFails(node)) && AgeMs(copy.owed) >= kSuspectSilenceMs;
 }
 
 bool InSyncSet::IsSlow(const Copy& copy) const {

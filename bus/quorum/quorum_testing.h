@@ -56,6 +56,7 @@ struct FakeCluster final : ClusterView {
   bool AnsweredSince(const NodeId&, int64_t ms) const override { return answered_ms > ms; }
   std::optional<bool> PortIsOpen(const NodeId&) const override { return port_open; }
   bool Loading(const NodeId&) const override { return false; }
+  bool LogFails(const NodeId&) const override { return false; }
   int64_t LagLimitMs(const NodeId&) const override { return 150; }
   bool Reported(const NodeId&) const override { return false; }
   uint32_t PromotionOrder(const NodeId&) const override { return 0; }

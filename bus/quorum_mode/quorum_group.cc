@@ -80,9 +80,9 @@ void QuorumGroup::AnswerQueries(const CopyReport& report) {
   }
 }
 
-void QuorumGroup::CheckCopy(const quorum::Configuration& configuration) {
+void QuorumGroup::CheckCopy(const quorum::Configuration& configuration, bool cut_off) {
   const bool lost = lost_copy();
-  for (const NodeId& id : check_.Tend(configuration, self().node)) {
+  for (const NodeId& id : check_.Tend(configuration, self().node, cut_off)) {
     auto message = std::make_shared<proto::BusMessage>();
     message->mutable_copy_query();
     if (const Node* to = parts_.table->Find(id); to != nullptr && to->link() != 0) parts_.out->SendTo(*to, message);
@@ -253,13 +253,15 @@ void QuorumGroup::Propose(bool end) {
 }
 
 void QuorumGroup::Stand(const quorum::ConfigurationPtr& configuration) {
-  CheckCopy(*configuration);
   const Node* const primary = parts_.table->Find(configuration->primary);
+  const bool cut_off = flows_silent_ && primary != nullptr && primary->stalled_ms == 0;
+  CheckCopy(*configuration, cut_off);
   candidate_.Tend(configuration, {.self = self(),
                                   .whole = whole_ && check_.may_stand(),
                                   .automatic = !parts_.options->no_failover,
                                   .verified = check_.verdict() == quorum::CopyCheck::Verdict::kVerified,
-                                  .cut_off = flows_silent_ && primary != nullptr && primary->stalled_ms == 0});
+                                  .cut_off = cut_off,
+                                  .stranded = check_.stranded()});
 }
 
 void QuorumGroup::Found(quorum::Configuration first, bool takeover) {

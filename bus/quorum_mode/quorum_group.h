@@ -88,7 +88,7 @@ class QuorumGroup {
   void Promote(const quorum::Configuration& configuration);
   void TakeSlots(const quorum::Configuration& configuration);
   void FollowPrimary(const quorum::Configuration& configuration);
-  void CheckCopy(const quorum::Configuration& configuration);
+  void CheckCopy(const quorum::Configuration& configuration, bool cut_off);
   void Stand(const quorum::ConfigurationPtr& configuration);
   uint64_t MinEpoch() const;
 

@@ -26,6 +26,11 @@ bool QuorumView::Loading(const NodeId& id) const {
   return node != nullptr && node->loading;
 }
 
+bool QuorumView::LogFails(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr && node->has_disk_fault(kLogFails);
+}
+
 int64_t QuorumView::LagLimitMs(const NodeId& id) const {
   const Node* const node = table_->Find(id);
   return node == nullptr ? timeout_ms() : liveness_->LagLimitMs(*node);

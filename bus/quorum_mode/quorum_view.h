@@ -29,6 +29,7 @@ class QuorumView final : public quorum::ClusterView {
   bool AnsweredSince(const NodeId& node, int64_t ms) const override;
   std::optional<bool> PortIsOpen(const NodeId& node) const override { return liveness_->PortIsOpen(node); }
   bool Loading(const NodeId& node) const override;
+  bool LogFails(const NodeId& node) const override;
   int64_t LagLimitMs(const NodeId& node) const override;
   bool Reported(const NodeId& node) const override;
   uint32_t PromotionOrder(const NodeId& node) const override;

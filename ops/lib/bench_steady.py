@@ -15,6 +15,7 @@ import bench_log
 import bench_peers
 import launcher
 import private_network
+import resp
 import servers
 import terminal
 from bench_peers import Row
@@ -31,7 +32,8 @@ def _run_long_command(node: launcher.Server, turn: int) -> None:
 
 
 def _save(node: launcher.Server, turn: int) -> None:
-    node.call(*(("BGSAVE", "SCHEDULE") if turn % 2 else ("BGREWRITEAOF",)))
+    with contextlib.suppress(resp.Error):  # The last one is still running.
+        node.call(*(("BGSAVE", "SCHEDULE") if turn % 2 else ("BGREWRITEAOF",)))
 
 
 @dataclasses.dataclass(frozen=True)

@@ -3,6 +3,7 @@
 The node timeout is usually longer than any wait here, so only the faster detection can make these tests pass.
 """
 
+import errno
 import pathlib
 import signal
 import socket
@@ -46,6 +47,15 @@ def with_disks(make_node: MakeNode, library: pathlib.Path, disks: list[faulty_di
         disks.append(faulty_disk.Disk(library, node.folder, node.folder.with_name(node.folder.name + ".faults")))
         node.environment = disks[-1].environment()
         return node
+    return make
+
+
+def with_wires(make_node: MakeNode, wires: list[Wire]) -> MakeNode:
+    """Like make_node. Other nodes reach each client port through a wire, which is appended to `wires`."""
+    def make(**directives: object) -> harness.Node:
+        port = ports.reserve()
+        wires.append(Wire(port))
+        return make_node(port=port, cluster_announce_port=wires[-1].port, **directives)
     return make
 
 
@@ -149,6 +159,17 @@ def test_a_slow_replica_is_named_and_left_out_unless_it_is_the_only_one(
     doctor.expect_keys(primary)
 
 
+def test_a_write_does_not_wait_for_the_only_replica_if_its_disk_is_full(
+        make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
+    disks: list[faulty_disk.Disk] = []
+    primary, replica, _ = form(with_disks(make_node, faulty_calls, disks), 1, 1, 1, cluster_node_timeout=NEVER)
+    disks[1].set("pwritev fail %d" % errno.ENOSPC)
+    assert primary.call("SET", "b", 1) == b"OK"
+    await_in_sync(primary)
+    disks[1].set()
+    await_in_sync(primary, replica)
+
+
 def test_replicas_with_slow_disks_elect_one(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
     disks: list[faulty_disk.Disk] = []
     primary, *replicas = form(with_disks(make_node, faulty_calls, disks), 1, 2, cluster_node_timeout=6000)
@@ -176,18 +197,24 @@ def test_a_stuck_primary_is_replaced_by_the_replica_that_owed_it_an_answer(make_
 
 def test_a_primary_whose_client_port_is_closed_is_replaced(make_node: MakeNode) -> None:
     wires: list[Wire] = []
-
-    def make(**directives: object) -> harness.Node:
-        port = ports.reserve()
-        wires.append(Wire(port))
-        return make_node(port=port, cluster_announce_port=wires[-1].port, **directives)
-
-    primary, replica, _ = form(make, 1, 1, 1, cluster_node_timeout=5000)
+    primary, replica, _ = form(with_wires(make_node, wires), 1, 1, 1, cluster_node_timeout=5000)
     await_verified(replica)
     primary.call("SET", "b", "kept")
     wires[0].listener.shutdown(socket.SHUT_RDWR)
     wires[0].cut()
     await_value(await_primary([replica]), "b", b"kept")
+
+
+def test_a_winner_whose_client_port_is_closed_is_replaced(make_node: MakeNode) -> None:
+    wires: list[Wire] = []
+    primary, closed, healthy = form(with_wires(make_node, wires), 1, 2, cluster_node_timeout=8000)
+    primary.call("SET", "b", "kept")
+    wires[1].listener.shutdown(socket.SHUT_RDWR)
+    healthy.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    primary.kill()
+    await_primary([closed])
+    healthy.call("CONFIG", "SET", "cluster-replica-no-failover", "no")
+    await_value(await_primary([healthy]), "b", b"kept")
 
 
 @pytest.mark.parametrize("password", ["", "secret"])

@@ -137,6 +137,20 @@ TEST(FastFailover, AStuckPrimaryKeepsTheReplicaThatOwesItAnAnswer) {
   EXPECT_TRUE(faulty.world().Owns(3));
 }
 
+// A replica's closed port shows only once it has been elected, when no other copy has caught up with it yet.
+TEST(FastFailover, AWinnerWithAClosedPortIsReplaced) {
+  for (uint64_t seed = 0; seed < 4; ++seed) {
+    FaultyCluster faulty(seed, {1, 3});
+    World& world = faulty.world();
+    const int first = world.id(1) < world.id(2) ? 1 : 2;
+    world.ailments(first).port_closed = true;
+    world.Crash(0);
+    EXPECT_LE(faulty.Outage(kByNodeTimeout), kByNodeTimeout) << faulty.Describe();
+    EXPECT_TRUE(world.Owns(3 - first));
+    EXPECT_EQ(world.data().promotions, 2u);
+  }
+}
+
 TEST(FastFailover, APauseOfAllNodesChangesNothing) {
   for (uint64_t seed = 0; seed < 8; ++seed) {
     FaultyCluster faulty(seed, {3, 2});
