@@ -7,6 +7,7 @@ ROOMS = [
     "trust",
     "link",
     "copies",
+    "domains",
     "diagnosis",
     "state",
     "gossip",

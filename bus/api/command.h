@@ -74,6 +74,7 @@ struct AnnounceCommand {
   EndpointPreference preferred_endpoint = EndpointPreference::kIp;
   std::string availability_zone = "";
   ClientAddress client = {};
+  std::string machine = "";  // cluster-announce-machine
 };
 // Run-time settings of the engine (CONFIG SET cluster-node-timeout, cluster-require-full-coverage, …).
 struct SettingsCommand {

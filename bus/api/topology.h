@@ -13,6 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "bus/api/location.h"
+
 namespace skein::bus {
 
 inline constexpr uint32_t kSlots = 16384;
@@ -42,6 +44,7 @@ struct MemberIdentity {
   std::string hostname = "";  // cluster-announce-hostname, or empty
   std::string zone = "";      // availability-zone, or empty
   ClientAddress client = {};
+  std::string machine = "";  // cluster-announce-machine, or empty
 };
 
 // Whether a replica group shall gain slots or lose them (engine/scaling.cc). The numbers are part of the protocol.
@@ -77,6 +80,7 @@ struct TopologyNode {
   const std::string& ip() const { return identity->ip; }
   const std::string& hostname() const { return identity->hostname; }
   const std::string& zone() const { return identity->zone; }
+  Location location() const { return Location::Of(zone(), identity->machine, ip()); }
   void SetIdentity(MemberIdentity is) { identity = std::make_shared<const MemberIdentity>(std::move(is)); }
 
   uint16_t port = 0;      // client port, plain
@@ -109,11 +113,13 @@ struct TopologyNode {
   bool forgot_us = false;  // it answers, but does not know this node
   bool no_failover = false;
   GroupStage stage = GroupStage::kNone;
-  bool leaving = false;  // CLUSTER DRAIN NODE
-  bool witness = false;  // cluster-witness
-  bool older = false;    // it runs a release before 0.3.0
-  bool loading = false;  // a replica whose data is not whole: it answers no reads
-  bool link_up = false;  // outbound link connected
+  bool leaving = false;        // CLUSTER DRAIN NODE
+  bool witness = false;        // cluster-witness
+  bool older = false;          // it runs a release before 0.3.0
+  bool ignores_hosts = false;  // it runs a release before 0.4.0
+  bool takes_part = true;      // in automatic placement: it has cluster-primaries, and has started without keys
+  bool loading = false;        // a replica whose data is not whole: it answers no reads
+  bool link_up = false;        // outbound link connected
   bool reachable() const { return link_up && !pfail && !fail; }
   uint64_t config_epoch = 0;
   int64_t ping_sent_ms = 0;      // Unix time of the unanswered ping; 0 if none is pending
@@ -199,6 +205,15 @@ struct BootstrapConflict {
   std::string caller_address;  // ip:port
 };
 
+// What automatic placement aims at on this node, and what it is waiting for.
+struct PlacementStatus {
+  uint32_t primaries = 0, replicas = 0;  // cluster-primaries and cluster-replicas
+  bool auto_balance = false;
+  // While a formation is pending: why, and what the operator can do.
+  std::string formation_waits_for, formation_needs;
+  std::string failing_seeds;  // while seeds are needed: those that lead to no member
+};
+
 struct Topology {
   uint64_t version = 0;                 // grows with each publication of this process
   std::vector<TopologyNode> nodes;      // [0] is this node
@@ -219,6 +234,7 @@ struct Topology {
   // Of a replica: the slots that its primary gives away and takes over key by key, in ascending order.
   std::vector<SlotMove> primary_migrating, primary_importing;
   QuorumStatus quorum;
+  PlacementStatus placement;
   std::vector<LostShardStatus> lost_shards;
   uint64_t lost_shards_replaced = 0;  // that this process has learned of
   std::string state_file_error;       // why the last write of nodes.conf has failed, or ""

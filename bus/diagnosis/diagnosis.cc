@@ -177,6 +177,7 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
     CheckOutages(cluster, &findings);
     CheckQuorum(cluster, &findings);
     CheckRedundancy(cluster, &findings);
+    CheckPlacement(cluster, &findings);
   }
   CheckNodes(cluster, unix_ms, &findings);
   std::ranges::stable_sort(findings, {}, &Finding::severity);

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "bus/api/location.h"
 #include "bus/diagnosis/diagnosis.h"
 #include "proto/bus.pb.h"
 
@@ -70,6 +71,10 @@ class Cluster {
   bool IsSynced(NodeIndex replica) const;
   // Also in sync, if its shard is governed.
   bool IsElectable(NodeIndex replica) const;
+  // Also running and not leaving, so that a planned failover can promote it.
+  bool IsWorkingReplica(NodeIndex replica) const {
+    return IsUp(replica) && IsElectable(replica) && !(*this)[replica].leaving;
+  }
   // Whether its AOF or nodes.conf fails or hangs, so that it can neither be promoted nor be relied on to vote.
   bool HasBadDisk(NodeIndex node) const;
   // How far its wall clock is known to be ahead of this node's. Nothing if it has not reported its time.
@@ -101,7 +106,10 @@ void CheckOutages(const Cluster& cluster, Findings* out);                 // dia
 void CheckRedundancy(const Cluster& cluster, Findings* out);              // diagnosis_redundancy.cc
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out);  // diagnosis_nodes.cc
 void CheckQuorum(const Cluster& cluster, Findings* out);                  // diagnosis_quorum.cc
+void CheckPlacement(const Cluster& cluster, Findings* out);               // diagnosis_placement.cc
 
+// Reports a pending formation. True if the unassigned slots must be left to it.
+bool CheckFormation(const Cluster& cluster, Findings* out);
 // For the owner of a governed shard, or an orphan. Adds to `needed` the nodes whose return may end the outage.
 void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, Findings* out);
 // Whether a governed primary reports that its data is not an in-sync copy.
@@ -110,8 +118,10 @@ bool HasLostCopy(const Cluster& cluster, NodeIndex primary);
 Finding LostShard(const Cluster& cluster, NodeIndex node);
 // For a node with Topology::bootstrap_conflict.
 Finding WipedBootstrapNode(const Cluster& cluster);
-// Makes a spare node, or else a new one, a replica of `primary`.
-std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary);
+// Makes the best placed spare node, or else a new one, a replica of `primary`. With `outside`, a spare node must be in
+// another domain of that level than `primary`.
+std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary,
+                                            const DomainLevel* outside = nullptr);
 
 }  // namespace skein::bus::diagnosis
 

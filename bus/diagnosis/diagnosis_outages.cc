@@ -164,7 +164,7 @@ std::vector<SlotRange> UnassignedSlots(const Topology& topology) {
 
 void CheckCoverage(const Cluster& cluster, Findings* out) {
   const Topology& topology = cluster.topology();
-  if (topology.slots_assigned == kSlots) return;
+  if (topology.slots_assigned == kSlots || CheckFormation(cluster, out)) return;
   Finding finding{
       kProblem,
       "slots-unassigned",

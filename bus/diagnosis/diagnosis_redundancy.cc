@@ -2,13 +2,16 @@
 #include <algorithm>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "bus/api/location.h"
 #include "bus/diagnosis/diagnosis_checks.h"
 #include "bus/diagnosis/diagnosis_stops.h"
+#include "bus/domains/failovers.h"
 
 namespace skein::bus::diagnosis {
 namespace {
@@ -61,16 +64,15 @@ void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
 
 // Nodes that can fail together: the zones or the hosts.
 struct Domains {
-  using NameOf = const std::string& (TopologyNode::*)() const;
-  Domains(const Cluster& cluster, const char* kind_name, NameOf name_of) : kind(kind_name), of(name_of) {
-    for (const NodeIndex node : cluster.members()) nodes[(cluster[node].*of)()].push_back(node);
+  Domains(const Cluster& cluster, const DomainLevel& of_level) : level(of_level) {
+    for (const NodeIndex node : cluster.members()) nodes[std::string(Of(cluster[node]))].push_back(node);
     nodes.erase("");
   }
+  std::string_view Of(const TopologyNode& node) const { return node.location().*level.domain; }
   // A cluster in a single one is presumably meant to be there.
   Finding::Severity severity() const { return nodes.size() > 1 ? kRisk : kNote; }
 
-  const char* kind;
-  NameOf of;
+  DomainLevel level;
   std::map<std::string, Nodes> nodes;
 };
 
@@ -84,23 +86,17 @@ struct WeakDomains {
   ShardForecast shard;
 };
 
-// Failovers that move votes out of `from` without giving another domain half of them.
+// The failovers that spread the primaries, if they let the cluster survive the loss of `from`.
 std::vector<std::string> SpreadVotes(const Cluster& cluster, const Domains& domains, const std::string& from) {
-  std::map<std::string, size_t> votes;
-  for (const NodeIndex primary : cluster.owners()) ++votes[(cluster[primary].*domains.of)()];
+  const auto inside = [&](NodeIndex node) { return domains.Of(cluster[node]) == from; };
+  size_t votes = Where(cluster.owners(), inside).size();
   std::vector<std::string> commands;
-  const size_t total = cluster.owners().size();
-  for (const NodeIndex primary : cluster.Up(cluster.owners())) {
-    if ((cluster[primary].*domains.of)() != from || 2 * votes[from] < total) continue;
-    for (const NodeIndex replica : cluster.Up(cluster.replicas(primary))) {
-      const std::string& target = (cluster[replica].*domains.of)();
-      if (target.empty() || !cluster.IsElectable(replica) || 2 * (votes[target] + 1) >= total) continue;
-      commands.push_back(cluster.Command(replica, "CLUSTER FAILOVER"));
-      ++votes[target];
-      --votes[from];
-      break;
-    }
+  const auto is_working = [&](NodeIndex node) { return cluster.IsWorkingReplica(node); };
+  for (const NodeIndex replica : PlanFailovers(cluster.topology(), is_working)) {
+    commands.push_back(cluster.Command(replica, "CLUSTER FAILOVER"));
+    votes = votes + (inside(replica) ? 1 : 0) - (inside(cluster[replica].primary_index) ? 1 : 0);
   }
+  if (BlocksMajority(votes, cluster.owners().size())) commands.clear();
   return commands;
 }
 
@@ -108,7 +104,7 @@ std::vector<std::string> SpreadVotes(const Cluster& cluster, const Domains& doma
 Finding WithMoreVotes(const Cluster& cluster, const Domains& domains, const std::string& name, NodeIndex owner,
                       Finding finding) {
   const bool governed = cluster.Configuration(owner) != nullptr;
-  absl::StrAppend(&finding.fix, "Spread the voters over at least three ", domains.kind, "s: ");
+  absl::StrAppend(&finding.fix, "Spread the voters over at least three ", domains.level.name, "s: ");
   if (governed || cluster.owners().size() < 3) {
     absl::StrAppend(&finding.fix, "add nodes with ", governed ? "write-commit quorum" : "cluster-witness yes",
                     " there. Shards choose their voters by themselves.");
@@ -125,8 +121,8 @@ void ReportWeak(const Cluster& cluster, const StopForecast& forecast, const Doma
   if (weak.names.empty()) return;
   const Finding::Severity severity = domains.severity();
   Finding finding{severity, "single-point-of-failure",
-                  absl::StrCat("The cluster would not keep serving without ", domains.kind, " ", weak.names[0], ". ",
-                               forecast.Explain(weak.shard).text),
+                  absl::StrCat("The cluster would not keep serving without ", domains.level.name, " ", weak.names[0],
+                               ". ", forecast.Explain(weak.shard).text),
                   cluster.Down(cluster.members()).empty() ? "" : "First restart the nodes that are down. "};
   if (weak.names.size() > 1) {
     absl::StrAppend(&finding.text,
@@ -135,8 +131,10 @@ void ReportWeak(const Cluster& cluster, const StopForecast& forecast, const Doma
   if (weak.shard.outage == ShardForecast::Outage::kNoMajority) {
     return out->push_back(WithMoreVotes(cluster, domains, weak.names[0], weak.shard.owner, std::move(finding)));
   }
-  absl::StrAppend(&finding.fix, "Add a replica outside that ", domains.kind, ", and ask again.");
-  finding.commands = AddReplica(cluster, weak.shard.owner);
+  absl::StrAppend(&finding.fix, "Add a replica outside that ", domains.level.name, ", and ask again.");
+  const bool holds_primary = domains.Of(cluster[weak.shard.owner]) == weak.names[0];
+  finding.commands = holds_primary ? NewReplicaCommands(cluster, weak.shard.owner, &domains.level)
+                                   : AddReplica(cluster, weak.shard.owner);
   out->push_back(std::move(finding));
 }
 
@@ -145,8 +143,8 @@ bool ReportZoneMajority(const Cluster& cluster, const Domains& zones, const std:
                         Findings* out) {
   const Nodes& voters = cluster.Voters(owner);
   const auto count =
-      std::ranges::count_if(voters, [&](NodeIndex n) { return n != kNobody && cluster[n].zone() == zone; });
-  if (voters.size() < 3 || 2 * count < std::ssize(voters)) return false;
+      std::ranges::count_if(voters, [&](NodeIndex n) { return n != kNobody && zones.Of(cluster[n]) == zone; });
+  if (voters.size() < 3 || !BlocksMajority(static_cast<size_t>(count), voters.size())) return false;
   const std::string text =
       absl::StrCat("Zone ", zone, " holds ", count, " of ", voters.size(), " voters; without it ",
                    cluster.Configuration(owner) != nullptr ? "a shard" : "the cluster", " has no majority");
@@ -158,11 +156,11 @@ bool ReportZoneMajority(const Cluster& cluster, const Domains& zones, const std:
 }
 
 void CheckZones(const Cluster& cluster, const StopForecast& forecast, Findings* out) {
-  const Domains zones(cluster, "zone", &TopologyNode::zone);
+  const Domains zones(cluster, kZoneLevel);
   Nodes together;
   WeakDomains weak;
   for (const auto& zone : zones.nodes) {
-    const auto inside = [&](NodeIndex node) { return cluster[node].zone() == zone.first; };
+    const auto inside = [&](NodeIndex node) { return zones.Of(cluster[node]) == zone.first; };
     for (const ShardForecast& shard : forecast.Without(zone.second)) {
       const bool reported = !shard.has_majority() && ReportZoneMajority(cluster, zones, zone.first, shard.owner, out);
       if (shard.serves()) continue;
@@ -177,16 +175,17 @@ void CheckZones(const Cluster& cluster, const StopForecast& forecast, Findings* 
   ReportWeak(cluster, forecast, zones, weak, out);
   if (together.empty()) return;
   out->push_back({kRisk, "shard-in-one-zone", "No replica in another zone for " + cluster.Names(together),
-                  "Add a replica in another zone. Repeat for each primary.", AddReplica(cluster, together[0])});
+                  "Add a replica in another zone. Repeat for each primary.",
+                  NewReplicaCommands(cluster, together[0], &kZoneLevel)});
 }
 
 void CheckHosts(const Cluster& cluster, const StopForecast& forecast, Findings* out) {
-  const Domains hosts(cluster, "host", &TopologyNode::ip);
+  const Domains hosts(cluster, kHostLevel);
   WeakDomains weak;
-  for (const auto& [ip, nodes] : hosts.nodes) {
-    if (hosts.nodes.size() == 1 && (ip.starts_with("127.") || ip == "::1")) return;  // a local trial
+  for (const auto& [host, nodes] : hosts.nodes) {
+    if (hosts.nodes.size() == 1 && (host.starts_with("127.") || host == "::1")) return;  // a local trial
     for (const ShardForecast& shard : forecast.Without(nodes)) {
-      if (!shard.serves()) weak.Add(ip, shard);
+      if (!shard.serves()) weak.Add(host, shard);
     }
   }
   ReportWeak(cluster, forecast, hosts, weak, out);
@@ -194,10 +193,17 @@ void CheckHosts(const Cluster& cluster, const StopForecast& forecast, Findings* 
 
 }  // namespace
 
-std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary) {
-  const Nodes spares = Where(cluster.members(), [&](NodeIndex node) { return IsSpare(cluster, node); });
+std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary, const DomainLevel* outside) {
+  std::vector<Location> copies = {cluster[primary].location()};
+  for (const NodeIndex replica : cluster.Up(cluster.replicas(primary))) copies.push_back(cluster[replica].location());
+  const Nodes spares = Where(cluster.members(), [&](NodeIndex node) {
+    return IsSpare(cluster, node) &&
+           (outside == nullptr || cluster[node].location().*outside->domain != copies[0].*outside->domain);
+  });
   if (spares.empty()) return AddReplica(cluster, primary);
-  return {cluster.Command(spares[0], "CLUSTER REPLICATE " + cluster[primary].id())};
+  const NodeIndex best =
+      std::ranges::min(spares, {}, [&](NodeIndex node) { return Neighbors::Of(cluster[node].location(), copies); });
+  return {cluster.Command(best, "CLUSTER REPLICATE " + cluster[primary].id())};
 }
 
 void CheckRedundancy(const Cluster& cluster, Findings* out) {

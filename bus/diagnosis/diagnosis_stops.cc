@@ -33,7 +33,8 @@ bool IsCalled(const Cluster& cluster, NodeIndex index, const std::string& name) 
   constexpr size_t kMinIdPrefix = 6;
   const TopologyNode& node = cluster[index];
   if (name.empty()) return false;
-  if (name == node.zone() || (name.size() >= kMinIdPrefix && node.id().starts_with(name))) return true;
+  if (name == node.location().zone || name == node.location().host) return true;
+  if (name.size() >= kMinIdPrefix && node.id().starts_with(name)) return true;
   if (cluster.answer(index) != nullptr && name == cluster.answer(index)->name()) return true;
   const std::string ip = cluster.Host(index);
   for (const std::string* host : {&ip, &node.hostname(), &node.identity->client.ipv4, &node.identity->client.ipv6}) {
@@ -193,8 +194,8 @@ absl::StatusOr<StopVerdict> CanStop(const Topology& topology, std::span<const pr
     if (nodes.empty()) {
       return absl::NotFoundError(absl::StrCat("Unknown node, host or zone '",
                                               absl::CHexEscape(name.substr(0, kShownNameBytes)),
-                                              "': use an ID, address or host from CLUSTER NODES, or an "
-                                              "availability-zone"));
+                                              "': use an ID, address or host from CLUSTER NODES, a "
+                                              "cluster-announce-machine or an availability-zone"));
     }
     for (const NodeIndex node : nodes) named[node] = true;
   }

@@ -207,6 +207,36 @@ TEST_F(Diagnosis, SpreadsVotersOnlyWhereThatHelps) {
   EXPECT_EQ(Codes(), Lines{"shard-in-one-zone"});
 }
 
+TEST_F(Diagnosis, LeavesTheSlotsToAPendingFormation) {
+  Make(3, 6);
+  topology_.owner[0] = kNobody;
+  --topology_.slots_assigned;
+  topology_.placement.formation_waits_for = "a node is missing";
+  EXPECT_EQ(Codes(), Lines{"formation-pending"});
+  EXPECT_EQ(First().commands, Lines{});
+}
+
+TEST_F(Diagnosis, OffersASpareNodeOnlyInAnotherZone) {
+  Make(3, 8, "abcacaab");
+  for (const size_t spare : {6u, 7u}) topology_.nodes[spare].primary = true;
+  EXPECT_EQ(First().commands, Lines{On(7, "CLUSTER REPLICATE n0")});
+  accounts_[7].set_keys(1);
+  EXPECT_EQ(First().commands[0], On(0, "CLUSTER MEET NEW_HOST NEW_PORT"));
+}
+
+TEST_F(Diagnosis, SaysWhichNodesAreMissing) {
+  Make(3, 9);
+  topology_.placement.primaries = 3;
+  topology_.placement.replicas = 2;
+  EXPECT_EQ(Codes(), Lines{});
+  topology_.nodes[8].primary = true;
+  EXPECT_EQ(Codes(), Lines{}) << "it is about to become a replica";
+  topology_.nodes[8].takes_part = false;
+  EXPECT_EQ(Codes(), Lines{"nodes-missing"});
+  EXPECT_TRUE(First().text.starts_with("No spare node is left to give h:7002 the 2 replicas")) << First().text;
+  EXPECT_TRUE(First().text.ends_with("are not used: h:7008")) << First().text;
+}
+
 TEST_F(Diagnosis, ComparesSettingsAndKeepsShellSyntaxOutOfCommands) {
   Make(3, 6);
   Set(0, "appendonly", "yes");

@@ -174,7 +174,7 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
   ReplicaMigration migration_{{base_, options_, pace_, own_, status_, dirty_, roles_}};
   Scaling scaling_{&table_, &own_, &status_, &promotion_, &options_, clock_, &out_};
   Places places_{&table_, &own_, &status_, &promotion_, &scaling_, &roles_, &options_, clock_};
-  Formation formation_{&table_, &own_,     &slots_, &dirty_,  &epochs_, &promotion_, &places_,
+  Formation formation_{&table_, &own_,     &slots_, &dirty_,  &epochs_, &promotion_, &scaling_, &places_,
                        &roles_, &options_, &stats_, &random_, clock_,   &out_};
 
   // Nodes that have lost their data directory.
@@ -191,7 +191,7 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
        confirmer_, set_slot_replies_}};
   TopologyBuilder builder_{{base_,      options_,    pace_,        electorate_, own_,       slots_,  data_,
                             disk_,      status_,     dirty_,       epochs_,     bootstrap_, lease_,  protocol_,
-                            formation_, successors_, lost_shards_, candidacy_,  transfers_, quorum_, links_}};
+                            formation_, successors_, lost_shards_, candidacy_,  transfers_, quorum_, links_, seeds_}};
   OperatorCommands commands_{{base_,     options_,   random_,    pace_,     electorate_, own_,         slots_,
                               status_,   dirty_,     epochs_,    failures_, inquiries_,  bootstrap_,   promises_,
                               right_,    lease_,     promotion_, protocol_, scaling_,    lost_shards_, candidacy_,

@@ -294,6 +294,7 @@ void OperatorCommands::On(uint64_t request, const AnnounceCommand& c) {
   options_.hostname = c.hostname;
   options_.name = c.name;
   options_.availability_zone = c.availability_zone;
+  options_.machine = c.machine;
   options_.preferred_endpoint = c.preferred_endpoint;
   options_.client = c.client;
   options_.port = c.port;

@@ -88,6 +88,7 @@ void Persistence::SayOptions() {
   own_.record.set_hostname(options_.hostname);
   own_.record.set_name(options_.name);
   own_.record.set_availability_zone(options_.availability_zone);
+  own_.record.set_machine(options_.machine);
   own_.record.set_may_form(options_.form_primaries != 0 && !options_.brings_data);
   own_.record.set_brings_data(options_.brings_data);
   own_.record.set_witness(options_.witness);
@@ -131,7 +132,7 @@ void Persistence::RefreshSelf() {
   r.ip_fixed = from.ip_fixed();
   r.hostname = from.hostname();
   r.name = from.name();
-  r.zone = from.availability_zone();
+  ReadLocation(from, &r);
   ReadClientFields(from, &r);
   if (from.has_may_form()) r.may_form = from.may_form();
   r.brings_data = from.brings_data();

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/copies/log_version.h"
+#include "bus/placement/idle.h"
 
 namespace skein::bus {
 
@@ -73,7 +74,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   const Record& r = node.record();
   t.identity = r.identity;
   if (r.ip.empty() && !node.seen_ip.empty()) {
-    t.SetIdentity({r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone, r.client});
+    t.SetIdentity({r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone, r.client, r.machine});
   }
   t.port = r.port;
   t.tls_port = r.tls_port;
@@ -90,6 +91,8 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.leaving = r.leaving;
   t.witness = r.witness;
   t.older = !node.self && !r.checks_copies;
+  t.ignores_hosts = !r.knows_hosts;
+  t.takes_part = MayTakePart(node);
   t.replaced_lost_shard = !r.replaced_shard.empty();
   t.link_up = node.self || node.out.state == OutLink::kBound;
   t.config_epoch = r.config_epoch;
@@ -180,6 +183,8 @@ void TopologyBuilder::Publish() {
   t->bootstrap_conflict = bootstrap_.conflict();
   t->why_not_candidate = candidacy_.why_not_stand();
   quorum_.Publish(place, t.get());
+  formation_.Publish(&t->placement);
+  t->placement.failing_seeds = seeds_.Failing(slots_.unassigned == kSlots);
   lost_shards_.Publish(place, t.get());
   for (const Node* node : successors_.Replaced()) {
     t->nodes[place[node->index]].successor = place[successors_.Of(*node)->index];

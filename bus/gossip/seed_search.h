@@ -42,15 +42,19 @@ class SeedSearch {
   // This node itself has answered there: it is not greeted for a while.
   void ReachedSelf(const std::string& ip, uint16_t bus_port);
 
+  // The seeds that lead to no member, while this node has been looking for its cluster for a while; or "".
+  std::string Failing(bool no_slots) const;
+
   size_t lookups() const { return lookups_.size(); }
   size_t own_addresses() const { return own_addresses_.size(); }
 
  private:
   struct Lookup {
-    uint16_t bus_port;
+    Seed seed;
     int64_t until_ms;
   };
 
+  size_t CountLinked() const;
   // Whether neither this node nor a member with a good link is there.
   bool Unknown(const std::string& ip, uint16_t bus_port) const;
 
@@ -63,6 +67,9 @@ class SeedSearch {
   uint32_t rounds_ = 0;    // in a row in which they were needed
   std::deque<Seed> left_;  // of this round
   std::map<uint64_t, Lookup> lookups_;
+  // By name, the addresses of its last lookup (at most kMaxSeedAddresses).
+  std::map<std::string, std::vector<std::string>> addresses_;
+  std::string logged_;  // what Failing returned in the last round
   uint64_t next_lookup_ = 1;
   GoneMemory<std::string> own_addresses_{kMaxSeedAddresses};
 };

@@ -9,7 +9,7 @@
 // A proposer that is cut off or dies before it has told anybody finds the others in another cluster, if there are
 // enough without it. It gives its slots up then and joins them (Abandon).
 //
-// The primaries of a plan are spread over the availability zones (zones.h). Who becomes whose replica is not in the
+// The primaries of a plan are spread over the zones and hosts (bus/domains). Who becomes whose replica is not in the
 // plan: see places.cc.
 //
 // Nodes say whether they take part, and only those count. One of a release that does not say so may take part, so the
@@ -19,11 +19,13 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "bus/api/location.h"
+#include "bus/domains/primaries.h"
 #include "bus/placement/idle.h"
-#include "bus/placement/zones.h"
 #include "bus/state/limits.h"
 
 namespace skein::bus {
@@ -35,7 +37,7 @@ constexpr int64_t kLookMs = 250;
 constexpr int64_t kDecideMs = 3000, kAgreeMs = 4000;
 // How long it is looked at least whether those away come back.
 constexpr int64_t kAwayMs = 1000;
-// How long no slot has an owner before a node logs what keeps a cluster from forming.
+// How often at most a node logs what keeps a cluster from forming.
 constexpr int64_t kExplainMs = 5000;
 
 proto::Formation ToProto(const FormationPlan& plan, proto::FormationStep step) {
@@ -77,14 +79,15 @@ MessagePtr Message(const FormationPlan& plan, proto::FormationStep step) {
 }  // namespace
 
 Formation::Formation(const NodeTable* table, OwnState* own, const SlotMap* slots, Dirty* dirty, Epochs* epochs,
-                     const Promotion* promotion, Places* places, Membership* membership, const EngineOptions* options,
-                     EngineStats* stats, Random* random, Clock clock, Outbox* out)
+                     const Promotion* promotion, const Scaling* scaling, Places* places, Membership* membership,
+                     const EngineOptions* options, EngineStats* stats, Random* random, Clock clock, Outbox* out)
     : table_(table),
       own_(own),
       slots_(slots),
       dirty_(dirty),
       epochs_(epochs),
       promotion_(promotion),
+      scaling_(scaling),
       places_(places),
       membership_(membership),
       options_(options),
@@ -136,39 +139,41 @@ std::vector<NodeId> Formation::Formable() const {
   return ids;
 }
 
-// The options do not tell a node that started with keys from one without cluster-primaries, so this names both.
+FormationWait Formation::Waiting() const {
+  if (slots_->unassigned == 0 || !own_->started()) return {};
+  for (size_t at = 0; MayForm() && at < state_.decided.primaries; ++at) {
+    if (slots_->owner[state_.decided.SlotsOf(at).first] == kNobody)
+      return WaitForPrimary(*table_, state_.decided.members[at]);
+  }
+  if (slots_->unassigned != kSlots || !own_->cluster.empty()) return {};
+  if (const std::vector<const Node*> with_data = NodesWithData(); !with_data.empty()) return WaitForData(with_data);
+  if (options_->form_primaries == 0) return WaitAsBystander(*table_, scaling_->wanted().primaries != 0);
+  const std::vector<NodeId> here = Formable();
+  if (here.size() < size_t{options_->form_primaries} * (1 + options_->form_replicas)) {
+    return WaitForNodes(*table_, *options_, here.size());
+  }
+  for (const NodeId& id : state_.proposed.members) {
+    if (!state_.agreed.contains(id)) return WaitForAgreement(*table_, *options_, id);
+  }
+  return WaitForAgreement(*table_, *options_, here.front());
+}
+
+void Formation::Publish(PlacementStatus* status) const {
+  const ScaleCommand wanted = scaling_->wanted();
+  status->primaries = wanted.primaries;
+  status->replicas = wanted.replicas;
+  status->auto_balance = wanted.auto_balance;
+  FormationWait wait = Waiting();
+  status->formation_waits_for = std::move(wait.reason);
+  status->formation_needs = std::move(wait.remedy);
+}
+
 void Formation::ExplainWaiting() {
-  if (state_.explained || options_->witness || !own_->started() || slots_->unassigned != kSlots) return;
-  if (state_.explain_at_ms == 0) state_.explain_at_ms = clock_.now() + kExplainMs;
-  if (clock_.now() < state_.explain_at_ms) return;
-  if (const std::vector<const Node*> with_data = NodesWithData(); !with_data.empty()) {
-    state_.explained = true;
-    return out_->Note(
-        EventKind::kConfig,
-        with_data.size() == 1
-            ? absl::StrCat("no cluster has formed: ", Name(*with_data[0]),
-                           " has data, and becomes the primary once it has cluster-primaries 1 and reaches as many "
-                           "empty nodes as cluster-replicas")
-            : absl::StrCat("no cluster has formed: both ", Name(*with_data[0]), " and ", Name(*with_data[1]),
-                           " have data. Keep it on one node, and restart the others without their AOF and RDB files"));
-  }
-  std::string who = "this node";
-  if (options_->form_primaries != 0) {
-    const auto& nodes = table_->all();
-    const auto absent = std::find_if(nodes.begin(), nodes.end(),
-                                     [](const auto& node) { return !MayTakePart(*node) && !node->record().witness; });
-    const size_t wanted = size_t{options_->form_primaries} * (1 + options_->form_replicas);
-    if (absent == nodes.end() || Formable().size() >= wanted) return;
-    who = Name(**absent);
-  } else if (options_->seeds.empty()) {
-    return;
-  }
-  state_.explained = true;
-  out_->Note(EventKind::kConfig,
-             absl::StrCat("no cluster has formed: ", who,
-                          " takes no part, because it started with keys or without cluster-primaries. To load a "
-                          "cluster's RDB files, start the nodes with empty data directories and run 'skein-admin "
-                          "restore'; or give each node the slots of its keys with CLUSTER ADDSLOTSRANGE"));
+  if (slots_->unassigned == 0 || clock_.now() < state_.explain_at_ms) return;
+  if (std::exchange(state_.explain_at_ms, clock_.now() + kExplainMs) == 0) return;
+  const FormationWait wait = Waiting();
+  if (std::exchange(state_.explained, wait.reason) == wait.reason || wait.reason.empty()) return;
+  out_->Note(EventKind::kConfig, absl::StrCat("no cluster has formed: ", wait.reason, ". ", wait.remedy));
 }
 
 void Formation::Tend() {
@@ -186,20 +191,20 @@ void Formation::Tend() {
 
 // ---- The plan ------------------------------------------------------------------------------------------------------
 
-// The members of a plan, by their zones: first the primaries.
+// The members of a plan, of which the proposer is one: first the primaries.
 std::vector<NodeId> Formation::ChooseAmong(const std::vector<NodeId>& here, size_t wanted) const {
   if (options_->brings_data) return {here.begin(), here.begin() + static_cast<ptrdiff_t>(wanted)};
-  const auto zones_of = [this](const std::vector<NodeId>& ids) {
-    Zones zones;
-    for (const NodeId& id : ids) zones.push_back(table_->Find(id)->record().zone);
-    return zones;
-  };
-  std::vector<NodeId> members, replicas;
-  for (size_t at : ChooseMembers(zones_of(here), wanted)) replicas.push_back(here[at]);
-  const std::vector<size_t> primaries = ChoosePrimaries(zones_of(replicas), options_->form_primaries);
-  for (size_t at : primaries) members.push_back(replicas[at]);
-  std::erase_if(replicas, [&](const NodeId& id) { return std::binary_search(members.begin(), members.end(), id); });
-  members.insert(members.end(), replicas.begin(), replicas.end());
+  std::vector<Location> locations;
+  locations.reserve(here.size());
+  for (const NodeId& id : here) locations.push_back(table_->Find(id)->location());
+  std::vector<size_t> primaries = ChooseSpread(locations, options_->form_primaries);
+  std::ranges::sort(primaries);
+  std::vector<NodeId> members;
+  members.reserve(wanted);
+  for (const size_t at : primaries) members.push_back(here[at]);
+  for (size_t at = 0; members.size() < wanted; ++at) {
+    if (!std::ranges::binary_search(primaries, at)) members.push_back(here[at]);
+  }
   return members;
 }
 
@@ -348,12 +353,11 @@ void Formation::SpreadDecision() {
 void Formation::Substitute(NodeId* missing) {
   const FormationPlan& plan = state_.decided;
   const auto primaries_end = plan.members.begin() + static_cast<ptrdiff_t>(plan.primaries);
-  const auto primaries_in = [&](const Node& candidate) {  // its zone
-    return std::count_if(plan.members.begin(), primaries_end, [&](const NodeId& id) {
-      const Node* node = id == *missing ? nullptr : table_->Find(id);
-      return node != nullptr && node->record().zone == candidate.record().zone;
-    });
-  };
+  std::vector<Location> others;
+  for (auto id = plan.members.begin(); id != primaries_end; ++id) {
+    if (const Node* node = table_->Find(*id); node != nullptr && *id != *missing) others.push_back(node->location());
+  }
+  const auto cost = [&](const Node& node) { return Neighbors::Of(node.location(), others).VoterCost(plan.primaries); };
   const Node* least = nullptr;
   Node* spare = nullptr;
   for (const auto& node : table_->all()) {  // by id
@@ -361,7 +365,7 @@ void Formation::Substitute(NodeId* missing) {
     const bool chosen = std::find(plan.members.begin(), primaries_end, node->id()) != primaries_end;
     const bool ours = node->record().cluster.empty() || node->record().cluster == own_->cluster;
     if (chosen || !ours || node->self || !IsIdle(*node, *own_, *promotion_) || !MayTakePart(*node)) continue;
-    if (spare == nullptr || primaries_in(*node) < primaries_in(*spare)) spare = node.get();
+    if (spare == nullptr || cost(*node) < cost(*spare)) spare = node.get();
   }
   const bool may_be_chosen = least != nullptr && least != table_->self() && IsIdle(*table_->self(), *own_, *promotion_);
   if (spare == nullptr && !may_be_chosen) return Abandon();

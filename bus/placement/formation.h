@@ -4,12 +4,15 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "bus/api/engine.h"
 #include "bus/ownership/promotion.h"
+#include "bus/placement/formation_wait.h"
 #include "bus/placement/places.h"
+#include "bus/placement/scaling.h"
 #include "bus/state/clock.h"
 #include "bus/state/epochs.h"
 #include "bus/state/hosts.h"
@@ -41,8 +44,8 @@ class Formation {
  public:
   // All of them must outlive this.
   Formation(const NodeTable* table, OwnState* own, const SlotMap* slots, Dirty* dirty, Epochs* epochs,
-            const Promotion* promotion, Places* places, Membership* membership, const EngineOptions* options,
-            EngineStats* stats, Random* random, Clock clock, Outbox* out);
+            const Promotion* promotion, const Scaling* scaling, Places* places, Membership* membership,
+            const EngineOptions* options, EngineStats* stats, Random* random, Clock clock, Outbox* out);
 
   // A decided plan is persisted until every slot has an owner.
   void Load(const proto::NodeState& state);
@@ -54,6 +57,9 @@ class Formation {
   void MarkServed() { state_.served = true; }
   // Forgets all plans and agreements.
   void Reset();
+
+  // Fills in all but the seeds.
+  void Publish(PlacementStatus* status) const;
 
   // A decided plan is still being sent to the others.
   bool spreading() const { return !state_.decided.empty(); }
@@ -74,14 +80,15 @@ class Formation {
 
     int64_t next_look_ms = 0;
     int64_t missing_since_ms = 0;  // that a primary of `decided` is away; 0: none is
-    int64_t explain_at_ms = 0;     // when to log why no cluster forms; 0: not set
-    bool explained = false;
+    int64_t explain_at_ms = 0;     // when to look next why no cluster forms; 0: not set
+    std::string explained;         // the reason that was logged last
   };
 
   bool MayForm() const;
   std::vector<const Node*> NodesWithData() const;
   std::vector<NodeId> Formable() const;
   std::vector<NodeId> ChooseAmong(const std::vector<NodeId>& here, size_t wanted) const;
+  FormationWait Waiting() const;
   void ExplainWaiting();
   void Propose();
   bool MayAgree(const Node& from, const FormationPlan& plan);
@@ -97,6 +104,7 @@ class Formation {
   Dirty* dirty_;
   Epochs* epochs_;
   const Promotion* promotion_;
+  const Scaling* scaling_;
   Places* places_;
   Membership* membership_;
   const EngineOptions* options_;

@@ -2,9 +2,13 @@
 #ifndef SKEIN_BUS_PLACEMENT_IDLE_H_
 #define SKEIN_BUS_PLACEMENT_IDLE_H_
 
+#include <algorithm>
+
+#include "bus/api/location.h"
 #include "bus/ownership/promotion.h"
 #include "bus/state/node.h"
 #include "bus/state/own_state.h"
+#include "bus/state/table.h"
 
 namespace skein::bus {
 
@@ -21,6 +25,20 @@ inline bool IsIdle(const Node& node, const OwnState& own, const Promotion& promo
   }
   return !node.fail && !node.pfail && node.link() != 0;
 }
+
+// Locations for decisions that all nodes must make alike. They lack the host while a member's release ignores it.
+class AgreedLocations {
+ public:
+  explicit AgreedLocations(const NodeTable& table)
+      : with_hosts_(std::ranges::all_of(table.all(),
+                                        [](const auto& node) { return node->fail || node->record().knows_hosts; })) {}
+
+  Location Of(const Node& node) const { return with_hosts_ ? node.location() : Location{node.record().zone}; }
+  bool with_hosts() const { return with_hosts_; }
+
+ private:
+  bool with_hosts_;
+};
 
 }  // namespace skein::bus
 

@@ -1,9 +1,12 @@
 #include "bus/placement/migration.h"
 
 #include <algorithm>
+#include <tuple>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "bus/api/location.h"
+#include "bus/placement/idle.h"
 #include "glog/logging.h"
 
 namespace skein::bus {
@@ -11,6 +14,29 @@ namespace {
 constexpr int64_t kOrphanLookMs = 500;
 // How long a primary must have been without a working replica: its own may be restarting.
 constexpr int64_t kOrphanMs = 5000;
+
+// Of `replicas`, which are sorted by ID, the one that should follow `orphan`: preferably one outside its zone and host
+// whose own shard is not then left in a single zone or on a single host. Earlier releases compare only the zones, or
+// take the first.
+const Node* WhoMoves(const NodeTable& table, const std::vector<const Node*>& replicas, const Node& orphan) {
+  if (replicas.empty()) return nullptr;
+  if (!replicas.front()->record().may_form.has_value()) return replicas.front();
+  const AgreedLocations locations(table);
+  return std::ranges::min(replicas, {}, [&](const Node* replica) {
+    Neighbors with_orphan, left;
+    with_orphan.Count(locations.Of(*replica), locations.Of(orphan));
+    size_t others = 0;
+    const Node* const primary = table.PrimaryOf(*replica);
+    for (const Node* other : replicas) {
+      if (other == replica || table.PrimaryOf(*other) != primary || !locations.with_hosts()) continue;
+      ++others;
+      left.Count(locations.Of(*other), locations.Of(*primary));
+    }
+    const bool same_zone = with_orphan.zone != 0 || !replica->record().may_form.has_value();
+    return std::tuple(same_zone, left.zone == others, with_orphan.host, left.host == others);
+  });
+}
+
 }  // namespace
 
 // What TendMigration finds by counting once for all.
@@ -21,9 +47,7 @@ bool ReplicaMigration::Orphaned(const Node& primary) const {
   });
 }
 
-// Of the primaries with the most working replicas, the replica with the smallest id moves, one at a time, or the first
-// that stands in another zone than the orphan: all who see the same choose the same. A release that does not look at
-// zones (see places.cc) takes the smallest: if that one is of it, it moves, and else it waits.
+// One replica moves at a time, from a primary that has the most working ones.
 void ReplicaMigration::TendMigration() {
   if (now() < next_migration_look_ms_) return;
   next_migration_look_ms_ = now() + kOrphanLookMs;
@@ -57,16 +81,12 @@ void ReplicaMigration::TendMigration() {
   if (!orphan->reachable() || !membership_.MayChangeGroup()) return;
   uint32_t ours = working[primary->index];
   if (ours <= std::max<uint32_t>(options_.migration_barrier, 1) || ours != most) return;
-  const Node* moves = nullptr;
-  for (const auto& node : table_.all()) {  // by id
-    Node* its = table_.PrimaryOf(*node);
-    if (its == nullptr || working[its->index] != most || node->fail || node->pfail) continue;
-    const bool knows_zones = node->record().may_form.has_value();
-    const bool apart = knows_zones && node->record().zone != orphan->record().zone;
-    if (moves == nullptr || apart) moves = node.get();
-    if (apart || !moves->record().may_form.has_value()) break;
+  std::vector<const Node*> replicas;
+  for (const auto& node : table_.all()) {
+    const Node* const its = table_.PrimaryOf(*node);
+    if (its != nullptr && working[its->index] == most && !node->fail && !node->pfail) replicas.push_back(node.get());
   }
-  if (moves != self()) return;
+  if (WhoMoves(table_, replicas, *orphan) != self()) return;
   membership_.Follow(orphan, absl::StrCat("it has no working replica, and ", Name(*primary), " has ", ours));
 }
 

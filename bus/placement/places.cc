@@ -1,17 +1,20 @@
 // Places of replicas: nodes that come later, or whose disk is new, become replicas where one is missing, and those that
-// a primary has too many of go there (cluster-replicas). In which zone they stand decides with (zones.h).
+// a primary has too many of go there (cluster-replicas). bus/domains/replicas.h decides which.
 // Nodes that leave neither hold a place nor take one, and the members of a drained group are free (scaling.cc).
 //
-// Neighbouring releases do this together. One whose nodes do not say whether they may form does not look at zones:
-// where such a node may think that it is its turn, the others think so as well.
+// Releases before 0.4.0 assign spare nodes differently, so none of their nodes is expected to take a place. If two
+// nodes then take the same one, one of them leaves again, by a rule that all releases share.
 #include "bus/placement/places.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "bus/api/location.h"
+#include "bus/domains/replicas.h"
 #include "bus/placement/idle.h"
-#include "bus/placement/zones.h"
 
 namespace skein::bus {
 namespace {
@@ -19,18 +22,21 @@ namespace {
 // How long it is looked whether others fill a place.
 constexpr int64_t kIdleMs = 1000;
 
-// Which of a primary's replicas, by id, leaves when it has too many: one that stands in its zone, else one that stands
-// in the zone of another, else the last.
-const Node* WhoLeaves(const Node& primary, const std::vector<const Node*>& replicas) {
-  const auto in = [&](const std::string& zone) {
-    return std::count_if(replicas.begin(), replicas.end(), [&](const Node* r) { return r->record().zone == zone; });
+// Which of a primary's replicas, by ID, leaves when it has too many: one in its zone, else one in the zone of another
+// replica. Then the same for hosts, and then the last.
+const Node* WhoLeaves(const Node& primary, const std::vector<const Node*>& replicas, const AgreedLocations& locations) {
+  const auto crowding = [&](const Node& replica, const DomainLevel& level) {
+    const auto is_near = [&](const Node* other) {
+      return locations.Of(*other).*level.domain == locations.Of(replica).*level.domain;
+    };
+    return is_near(&primary) ? 2 : std::ranges::count_if(replicas, is_near) > 1 ? 1 : 0;
   };
   const Node* leaves = nullptr;
-  int most = -1;
+  std::pair most(0, 0);
   for (const Node* replica : replicas) {
     const Record& record = replica->record();
     if (!record.may_form.has_value()) return replicas.back();
-    const int why = record.zone == primary.record().zone ? 2 : in(record.zone) > 1 ? 1 : 0;
+    const std::pair why(crowding(*replica, kZoneLevel), crowding(*replica, kHostLevel));
     if (!*record.may_form || why < most) continue;
     leaves = replica;
     most = why;
@@ -55,8 +61,8 @@ Places::Places(const NodeTable* table, const OwnState* own, const ClusterStatus*
       options_(options),
       clock_(clock) {}
 
-// All who see the same choose differently, so that each place is taken once. Who has chosen by an old view leaves a
-// primary that has too many, one at a time.
+// Nodes with the same view make the same plan, so that each place is taken once. A node that has chosen by an old view
+// leaves a primary that has too many replicas, one at a time.
 Node* Places::PlaceToFill(uint32_t* has) const {
   std::vector<Node*> owners;
   std::vector<ReplicaGroup> groups;
@@ -65,44 +71,50 @@ Node* Places::PlaceToFill(uint32_t* has) const {
     if (!node->keeps_slots() || node->fail) continue;
     group_of[node->index] = owners.size();
     owners.push_back(node.get());
-    groups.push_back({node->record().zone, {}});
+    // A primary that leaves needs a successor, also where primaries have no replicas.
+    groups.push_back({{node->location()}, std::max<size_t>(options_->form_replicas, node->record().leaving ? 1 : 0)});
   }
+  const bool growing = std::ranges::any_of(owners, [](const Node* owner) { return IsJoining(owner->record().stage); });
   std::vector<std::vector<const Node*>> replicas(owners.size());
-  Zones idle;
-  size_t me = kNoGroup;  // in `idle`
+  std::vector<Applicant> applicants;
+  size_t me = kNoGroup;  // in `applicants`
   for (const auto& node : table_->all()) {
     const Record& record = node->record();
     if (node->fail || record.leaving || group_of[node->index] != kNoGroup) continue;
     const Node* const primary = table_->PrimaryOf(*node);
     if (const size_t group = primary == nullptr ? kNoGroup : group_of[primary->index]; group != kNoGroup) {
-      groups[group].replicas.push_back(record.zone);
       replicas[group].push_back(node.get());
+      // A replica that may have joined by the present plan stays a part of it.
+      if (!growing || IsJoining(primary->record().stage)) {
+        applicants.push_back({node->location(), group});
+      } else {
+        groups[group].copies.push_back(node->location());
+      }
     } else if ((primary == nullptr ? IsIdle(*node, *own_, *promotion_) : Dissolved(*primary)) && MayTakePart(*node) &&
-               (node->self || record.cluster == own_->cluster)) {
-      if (node->self) me = idle.size();
-      idle.push_back(record.zone);
+               (node->self || (record.cluster == own_->cluster && record.knows_hosts))) {
+      if (node->self) me = applicants.size();
+      applicants.push_back({node->location()});
     }
   }
-  // A primary that leaves needs a successor, also where primaries have no replicas.
-  const auto places = [&](size_t group) {
-    return std::max<size_t>(options_->form_replicas, owners[group]->record().leaving ? 1 : 0);
-  };
   if (me == kNoGroup) {
-    size_t crowded = 0;
-    // The successor of a primary that leaves is not one too many.
-    const auto most = [&] { return options_->form_replicas + (owners[crowded]->record().leaving ? 1 : 0); };
-    while (crowded < owners.size() && replicas[crowded].size() <= most()) ++crowded;
-    if (crowded == owners.size() || WhoLeaves(*owners[crowded], replicas[crowded]) != table_->self()) return nullptr;
-    idle = {table_->self()->record().zone};
-    me = 0;
+    if (!IsSurplus(owners, replicas)) return nullptr;
+    std::erase_if(applicants, [](const Applicant& applicant) { return applicant.group == kNoGroup; });
+    me = applicants.size();
+    applicants.push_back({table_->self()->location()});
   }
-  for (size_t group = 0; group < groups.size(); ++group) {
-    if (places(group) == 0) groups[group].replicas.resize(1);  // full
-  }
-  const size_t group = ChooseGroups(idle, groups, std::max<size_t>(options_->form_replicas, 1))[me];
+  const size_t group = ChooseGroups(applicants, groups)[me];
   if (group == kNoGroup) return nullptr;
   *has = static_cast<uint32_t>(replicas[group].size());
   return owners[group];
+}
+
+bool Places::IsSurplus(const std::vector<Node*>& owners, const std::vector<std::vector<const Node*>>& replicas) const {
+  for (size_t i = 0; i < owners.size(); ++i) {
+    // The successor of a primary that leaves is not one too many.
+    if (replicas[i].size() <= options_->form_replicas + (owners[i]->record().leaving ? 1 : 0)) continue;
+    return WhoLeaves(*owners[i], replicas[i], AgreedLocations(*table_)) == table_->self();
+  }
+  return false;
 }
 
 void Places::Tend() {

@@ -3,6 +3,7 @@
 #define SKEIN_BUS_PLACEMENT_PLACES_H_
 
 #include <cstdint>
+#include <vector>
 
 #include "bus/api/engine.h"
 #include "bus/ownership/promotion.h"
@@ -30,6 +31,8 @@ class Places {
  private:
   // The primary that this node shall follow, if it is of no use where it is, and how many replicas that one has.
   Node* PlaceToFill(uint32_t* has) const;
+  // Whether this node is the next to leave a primary that has too many replicas.
+  bool IsSurplus(const std::vector<Node*>& owners, const std::vector<std::vector<const Node*>>& replicas) const;
 
   const NodeTable* table_;
   const OwnState* own_;

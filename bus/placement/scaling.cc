@@ -6,11 +6,10 @@
 #include "bus/placement/scaling.h"
 
 #include <algorithm>
-#include <map>
-#include <string_view>
 #include <tuple>
 #include <vector>
 
+#include "bus/api/location.h"
 #include "bus/placement/idle.h"
 
 namespace skein::bus {
@@ -124,38 +123,35 @@ void Scaling::TakePartAgain() {
   own_->Changed();
 }
 
-// As when a cluster forms, nothing starts before all nodes are there: only then can the zones be chosen well.
+// As when a cluster forms, nothing starts before all nodes are there: only then can the groups be spread well.
 const Node* Scaling::NextFounder() const {
   if (!scale_.has_value() || !scale_->auto_balance) return nullptr;
-  struct InZone {
-    int primaries = 0, idle = 0;
-  };
-  std::map<std::string_view, InZone> zones;
+  const AgreedLocations locations(*table_);
+  std::vector<Location> primaries, spares;
   std::vector<const Node*> idle;
   std::vector<bool> followed(table_->places(), false);
-  uint32_t groups = 0, staying = 0;
+  uint32_t staying = 0;
   for (const auto& node : table_->all()) {
     const Record& record = node->record();
     staying += !node->fail && !record.leaving && !record.witness;
     if (const Node* primary = table_->PrimaryOf(*node)) followed[primary->index] = true;
     if (node->keeps_slots()) {
-      ++groups;
-      ++zones[record.zone].primaries;
+      primaries.push_back(locations.Of(*node));
     } else if (IsIdle(*node, *own_, *promotion_) && MayTakePart(*node) && record.stage == GroupStage::kNone &&
                !record.leaving) {
       idle.push_back(node.get());
-      ++zones[record.zone].idle;
+      spares.push_back(locations.Of(*node));
     }
   }
-  if (groups >= scale_->primaries || staying < scale_->primaries * (1 + scale_->replicas) || idle.empty()) {
+  if (primaries.size() >= scale_->primaries || staying < scale_->primaries * (1 + scale_->replicas) || idle.empty()) {
     return nullptr;
   }
-  return *std::min_element(idle.begin(), idle.end(), [&](const Node* a, const Node* b) {
-    const auto rank = [&](const Node* node) {
-      const InZone& zone = zones[node->record().zone];
-      return std::tuple(!followed[node->index], zone.primaries, -zone.idle);
-    };
-    return rank(a) < rank(b);
+  return std::ranges::min(idle, {}, [&](const Node* node) {
+    const Location location = locations.Of(*node);
+    const Neighbors near = Neighbors::Of(location, spares);
+    // The fullest domain leaves the most nodes elsewhere, as replicas.
+    return std::tuple(!followed[node->index], Neighbors::Of(location, primaries).VoterCost(scale_->primaries),
+                      spares.size() - near.zone, spares.size() - near.host);
   });
 }
 

@@ -29,6 +29,10 @@ class Scaling {
   void Tend();
   // The node that shall start a new group now, or null.
   const Node* NextFounder() const;
+  // As configured, also on a node that takes no part because it has started with keys.
+  ScaleCommand wanted() const {
+    return scale_.value_or(ScaleCommand{options_->form_primaries, options_->form_replicas});
+  }
 
  private:
   void SetStage(GroupStage stage, const char* why);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <tuple>
 #include <utility>
 
@@ -12,16 +13,14 @@ namespace {
 
 constexpr size_t kFewestVoters = 3;  // that tolerate a failure
 
-// A failure domain: the zone or the host.
-using Domain = std::string_view EligibleNode::*;
-
 // The domain that has more than half of `nodes` (Boyer and Moore's majority vote).
-std::optional<std::string_view> MajorityDomain(std::span<const EligibleNode> nodes, Domain domain) {
+std::optional<std::string_view> MajorityDomain(std::span<const EligibleNode> nodes, const DomainLevel& level) {
+  const auto domain = [&](const EligibleNode& node) { return node.location.*level.domain; };
   std::string_view leading;
   size_t lead = 0;
   for (const EligibleNode& node : nodes) {
-    if (lead == 0) leading = node.*domain;
-    lead = node.*domain == leading ? lead + 1 : lead - 1;
+    if (lead == 0) leading = domain(node);
+    lead = domain(node) == leading ? lead + 1 : lead - 1;
   }
   if (2 * std::ranges::count(nodes, leading, domain) <= std::ssize(nodes)) return std::nullopt;
   return leading;
@@ -29,8 +28,7 @@ std::optional<std::string_view> MajorityDomain(std::span<const EligibleNode> nod
 
 // Whether `voters` lose their majority with one zone, and with one host.
 std::pair<bool, bool> Weakness(std::span<const EligibleNode> voters) {
-  return {MajorityDomain(voters, &EligibleNode::zone).has_value(),
-          MajorityDomain(voters, &EligibleNode::host).has_value()};
+  return {MajorityDomain(voters, kZoneLevel).has_value(), MajorityDomain(voters, kHostLevel).has_value()};
 }
 
 // The best `count` of `nodes`, in an order of which every prefix is spread as evenly as possible. A suspected node is
@@ -39,34 +37,34 @@ std::vector<EligibleNode> Spread(const std::vector<EligibleNode>& nodes, size_t 
   // Of two domains, one has the majority. It should be the one that asynchronous elections depend on as well.
   std::vector<EligibleNode> owners = nodes;
   std::erase_if(owners, [](const EligibleNode& node) { return !node.owner; });
-  const std::optional<std::string_view> main_zone = MajorityDomain(owners, &EligibleNode::zone);
-  const std::optional<std::string_view> main_host = MajorityDomain(owners, &EligibleNode::host);
+  const std::optional<std::string_view> main_zone = MajorityDomain(owners, kZoneLevel);
+  const std::optional<std::string_view> main_host = MajorityDomain(owners, kHostLevel);
 
   struct Option {
     const EligibleNode* node;
     bool in_main_zone, on_main_host;
-    size_t zone_voters = 0, host_voters = 0;
+    Neighbors voters = {};
   };
   std::vector<Option> options;
   options.reserve(nodes.size());
-  for (const EligibleNode& node : nodes) options.push_back({&node, node.zone == main_zone, node.host == main_host});
+  for (const EligibleNode& node : nodes) {
+    options.push_back({&node, node.location.zone == main_zone, node.location.host == main_host});
+  }
   // Owners get the majority if they can, because the default mode also survives the loss of all replicas.
   size_t others_left = (count - 1) / 2;
-  const auto cost = [&](const Option& o) {
-    return std::tuple(o.zone_voters >= domain_limit, o.host_voters >= domain_limit, o.node->suspected, o.zone_voters,
-                      !o.in_main_zone, o.host_voters, !o.on_main_host, !o.node->witness,
-                      !o.node->owner && others_left == 0, o.node->id);
-  };
   std::vector<EligibleNode> chosen;
+  const auto cost = [&](const Option& o) {
+    const bool gives_host_majority = 2 * (o.voters.host + 1) > chosen.size() + 1;
+    return std::tuple(o.voters.zone >= domain_limit, o.voters.host >= domain_limit, o.node->suspected,
+                      gives_host_majority, o.voters.zone, !o.in_main_zone, o.voters.host, !o.on_main_host,
+                      !o.node->witness, !o.node->owner && others_left == 0, o.node->id);
+  };
   while (chosen.size() < count) {
     const auto best = std::ranges::min_element(options, {}, cost);
     const EligibleNode& voter = chosen.emplace_back(*best->node);
     options.erase(best);
     others_left -= !voter.owner && others_left != 0;
-    for (Option& option : options) {
-      option.zone_voters += option.node->zone == voter.zone;
-      option.host_voters += option.node->host == voter.host;
-    }
+    for (Option& option : options) option.voters.Count(option.node->location, voter.location);
   }
   return chosen;
 }

@@ -4,9 +4,9 @@
 #define SKEIN_BUS_QUORUM_VOTERS_H_
 
 #include <cstddef>
-#include <string_view>
 #include <vector>
 
+#include "bus/api/location.h"
 #include "bus/state/configuration.h"
 #include "bus/state/ids.h"
 
@@ -15,8 +15,7 @@ namespace skein::bus::quorum {
 // A node that stays in the cluster and can vote.
 struct EligibleNode {
   NodeId id;
-  std::string_view zone = {};
-  std::string_view host = {};
+  Location location = {};
   bool connected = false;  // a node becomes a voter only while it is
   bool suspected = false;  // a voter is replaced once it is, unless the spread needs it
   bool owner = false;      // of slots

@@ -71,24 +71,34 @@ TEST(ChooseVoters, AWitnessIsPreferred) {
 TEST(ChooseVoters, OfTwoZonesThatWithMostPrimariesHasTheMajority) {
   std::vector<EligibleNode> nodes = Running(6);
   for (size_t i = 3; i < 6; ++i) {
-    nodes[i].zone = "b";
+    nodes[i].location.zone = "b";
     nodes[i].owner = true;
   }
   EXPECT_EQ(Choose(FirstConfiguration(5), nodes), (std::vector{Id(1), Id(2), Id(4), Id(5), Id(6)}));
+}
+
+TEST(ChooseVoters, OfThreeHostsInTwoZonesNoneHasTheMajority) {
+  std::vector<EligibleNode> nodes = Running(4);
+  nodes[0].location = nodes[1].location = {"a", "1"};
+  nodes[0].owner = true;
+  nodes[2].location = {"b", "2"};
+  nodes[3].location = {"b", "3"};
+  EXPECT_EQ(Choose(FirstConfiguration(0), nodes), (std::vector{Id(1), Id(3), Id(4)}));
 }
 
 TEST(ChooseVoters, AllGroupsAgreeAndNoneOfThreeDomainsHasAMajority) {
   constexpr std::string_view kNames[] = {"a", "b", "c", "d"};
   Random random(1);
   for (int round = 0; round < 200; ++round) {
-    const auto domain = round % 2 == 0 ? &EligibleNode::zone : &EligibleNode::host;
+    const auto domain = round % 2 == 0 ? &Location::zone : &Location::host;
     std::vector<EligibleNode> nodes = Running(3 + static_cast<int>(random.Below(30)));
     // The domains differ in size.
-    for (size_t i = 0; i < nodes.size(); ++i) nodes[i].*domain = kNames[i < 3 ? i : random.Below(1 + random.Below(4))];
+    for (size_t i = 0; i < nodes.size(); ++i)
+      nodes[i].location.*domain = kNames[i < 3 ? i : random.Below(1 + random.Below(4))];
     const std::vector<NodeId> voters = Choose(FirstConfiguration(0), nodes);
     for (const std::string_view name : kNames) {
       const auto votes_there = [&](const EligibleNode& node) {
-        return node.*domain == name && std::ranges::binary_search(voters, node.id);
+        return node.location.*domain == name && std::ranges::binary_search(voters, node.id);
       };
       EXPECT_LT(2 * std::ranges::count_if(nodes, votes_there), std::ssize(voters)) << "round " << round;
     }
@@ -105,9 +115,10 @@ TEST(ChooseVoters, SuspicionGivesNoDomainAMajority) {
   Random random(1);
   for (int round = 0; round < 200; ++round) {
     SCOPED_TRACE(round);
-    const auto domain = round % 2 == 0 ? &EligibleNode::zone : &EligibleNode::host;
+    const auto domain = round % 2 == 0 ? &Location::zone : &Location::host;
     std::vector<EligibleNode> nodes = Running(3 + static_cast<int>(random.Below(30)));
-    for (size_t i = 0; i < nodes.size(); ++i) nodes[i].*domain = kNames[i < 3 ? i : random.Below(1 + random.Below(4))];
+    for (size_t i = 0; i < nodes.size(); ++i)
+      nodes[i].location.*domain = kNames[i < 3 ? i : random.Below(1 + random.Below(4))];
     Configuration configuration = FirstConfiguration(0);
     const std::vector<NodeId> healthy = configuration.voters = Choose(configuration, nodes);
     const auto count = [&](const auto& counts) {
@@ -116,12 +127,13 @@ TEST(ChooseVoters, SuspicionGivesNoDomainAMajority) {
     // The nodes of a paused domain are suspected one after the other.
     const std::string_view paused = kNames[random.Below(3)];
     for (EligibleNode& node : nodes) {
-      if (node.*domain != paused) continue;
+      if (node.location.*domain != paused) continue;
       node.suspected = true;
       node.connected = random.Below(2) == 0;
       configuration.voters = Choose(configuration, nodes);
       const int64_t voters = std::ssize(configuration.voters);
-      for (const std::string_view name : kNames) EXPECT_LT(count([&](auto& n) { return n.*domain == name; }), voters);
+      for (const std::string_view name : kNames)
+        EXPECT_LT(count([&](auto& n) { return n.location.*domain == name; }), voters);
       EXPECT_GT(count([](auto& n) { return !n.suspected; }), voters);
     }
     EXPECT_EQ(Choose(configuration, nodes), configuration.voters);
@@ -133,7 +145,7 @@ TEST(ChooseVoters, SuspicionGivesNoDomainAMajority) {
 TEST(ChooseVoters, ASuspectedHostKeepsOnlyTheVoteThatTheSpreadNeeds) {
   constexpr std::string_view kHosts[] = {"c", "c", "a", "b", "a", "b"};
   std::vector<EligibleNode> nodes = Running(6);
-  for (size_t i = 0; i < 6; ++i) nodes[i].host = kHosts[i];
+  for (size_t i = 0; i < 6; ++i) nodes[i].location.host = kHosts[i];
   nodes[0].suspected = nodes[1].suspected = true;
   EXPECT_EQ(Choose(FirstConfiguration(5), nodes), (std::vector{Id(1), Id(3), Id(4), Id(5), Id(6)}));
 }

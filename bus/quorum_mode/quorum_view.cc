@@ -91,8 +91,7 @@ std::vector<quorum::EligibleNode> QuorumView::EligibleVoters() const {
     // Only the setting proves that it has not been downgraded: earlier releases keep fields that they do not know.
     const bool connected = node->self || (record.wants_quorum && node->out.state == OutLink::kBound);
     nodes.push_back({.id = node->id(),
-                     .zone = record.zone,
-                     .host = record.ip.empty() ? node->seen_ip.str() : record.ip,
+                     .location = node->location(),
                      .connected = connected,
                      .suspected = node->pfail,
                      .owner = node->owner(),

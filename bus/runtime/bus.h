@@ -53,6 +53,7 @@ struct BusOptions {
   std::string announce_human_name;  // cluster-announce-human-nodename
   EndpointPreference preferred_endpoint = EndpointPreference::kIp;  // cluster-preferred-endpoint-type
   std::string availability_zone;                                    // availability-zone
+  std::string announce_machine;                                     // cluster-announce-machine
   // cluster-seeds, and what resolves their names (for tests; null: the system). Any thread, may block.
   std::vector<Seed> seeds;
   std::function<std::vector<std::string>(const std::string& host)> resolve;

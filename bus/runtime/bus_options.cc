@@ -78,6 +78,7 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.quorum_timeout_ms = options.quorum_timeout_ms;
   engine.name = options.announce_human_name;
   engine.availability_zone = options.availability_zone;
+  engine.machine = options.announce_machine;
   engine.preferred_endpoint = options.preferred_endpoint;
   engine.seeds = options.seeds;
   return engine;
@@ -102,6 +103,7 @@ absl::Status CheckBusOptions(const BusOptions& options) {
   announced.client = options.announce_client;
   announced.name = options.announce_human_name;
   announced.availability_zone = options.availability_zone;
+  announced.machine = options.announce_machine;
   if (absl::Status good = CheckAnnounced(announced); !good.ok()) return good;
   if (absl::StatusOr<BusTrust> trust = LoadTrust(options); !trust.ok()) return trust.status();
   struct stat info {};

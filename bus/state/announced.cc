@@ -119,6 +119,9 @@ absl::Status CheckAnnounced(const AnnounceCommand& announced) {
   if (const std::string fault = ZoneFault(announced.availability_zone); !fault.empty()) {
     return Wrong("availability-zone", announced.availability_zone, fault);
   }
+  if (const std::string fault = ZoneFault(announced.machine); !fault.empty()) {
+    return Wrong("cluster-announce-machine", announced.machine, fault);
+  }
   return absl::OkStatus();
 }
 

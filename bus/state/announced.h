@@ -20,7 +20,7 @@ std::string HostnameFault(std::string_view name);
 // The same of a name for people (cluster-announce-human-nodename): printable, without blanks and what CLUSTER NODES
 // separates by.
 std::string NodeNameFault(std::string_view name);
-// The same of an availability zone: any printable text of ASCII, as what clouds and operators call them differs.
+// The same of a zone or machine: any printable ASCII text, because clouds and operators name them differently.
 std::string ZoneFault(std::string_view zone);
 
 // Whether peers would take all of it. InvalidArgument names the directive, its value and what is wrong.

@@ -2,12 +2,11 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <string>
-#include <string_view>
 #include <tuple>
 #include <utility>
 
+#include "bus/api/location.h"
 #include "bus/state/limits.h"
 #include "bus/state/slots.h"
 #include "proto/node_state.pb.h"
@@ -91,12 +90,15 @@ Electorate::Choice Electorate::Choose() const {
   const auto failed = [&](const NodeId& id) { return table_->Find(id)->fail; };
   // Whether two of the three voters share a zone, and a host.
   const auto weakness = [&](const Choice& choice) {
-    std::set<std::string_view> zones{table_->self()->record().zone}, hosts{table_->self()->record().ip};
+    std::vector<Location> voters = {table_->self()->location()};
+    std::pair<bool, bool> shared;
     for (const NodeId& id : choice.witnesses) {
-      zones.insert(table_->Find(id)->record().zone);
-      hosts.insert(table_->Find(id)->record().ip);
+      const Location location = table_->Find(id)->location();
+      const Neighbors neighbors = Neighbors::Of(location, voters);
+      shared = {shared.first || neighbors.zone != 0, shared.second || neighbors.host != 0};
+      voters.push_back(location);
     }
-    return std::pair(zones.size() <= kFewOwners, hosts.size() <= kFewOwners);
+    return shared;
   };
   return std::ranges::count_if(kept.witnesses, failed) == 1 && weakness(kept) < weakness(running) ? kept : running;
 }
@@ -121,10 +123,10 @@ Electorate::Choice Electorate::ChooseAmong(bool failed_witnesses) const {
   const bool sole_owner = voters.size() == 1;
   const auto cost = [&](const Node* node) {
     const Record& r = node->record();
-    const auto same_zone = std::ranges::count_if(voters, [&](const Node* v) { return v->record().zone == r.zone; });
-    const auto same_host = std::ranges::count_if(voters, [&](const Node* v) { return v->record().ip == r.ip; });
+    Neighbors neighbors;
+    for (const Node* voter : voters) neighbors.Count(node->location(), voter->location());
     const bool is_new = std::ranges::count(witnesses, r.id) == 0;
-    return std::tuple(r.leaving, same_zone, same_host, node->fail, !r.witness, is_new);
+    return std::tuple(r.leaving, neighbors, node->fail, !r.witness, is_new);
   };
   while (voters.size() <= kFewOwners) {
     if (free.empty()) {

@@ -80,7 +80,7 @@ TEST(Electorate, WitnessesStayUnlessTheyFail) {
 }
 
 TEST(Electorate, AFailedWitnessStaysIfItsReplacementWouldGiveADomainTheMajority) {
-  for (const auto domain : {&Record::zone, &Record::ip}) {
+  for (const auto domain : {&Record::zone, &Record::machine, &Record::ip}) {
     Cluster cluster(1, 2);
     const auto place = [&](Node* node, const char* name) {
       Record record = node->record();

@@ -29,6 +29,12 @@ void WriteTraits(const ReplicaTraits& traits, proto::View* view) {
   view->set_replication_down(traits.link_down);
 }
 
+void ReadLocation(const proto::NodeRecord& in, Record* out) {
+  out->zone = in.availability_zone();
+  out->knows_hosts = in.software().starts_with("skein ") && in.software() != "skein 3";
+  out->machine = out->knows_hosts ? in.machine() : "";
+}
+
 bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
   out->knows_quorum = in.knows_quorum();
   out->wants_quorum = in.wants_quorum();
@@ -80,6 +86,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (const std::string fault = HostnameFault(in.hostname()); !fault.empty()) return Bad("its host name " + fault);
   if (const std::string fault = NodeNameFault(in.name()); !fault.empty()) return Bad("its name " + fault);
   if (const std::string fault = ZoneFault(in.availability_zone()); !fault.empty()) return Bad("its zone " + fault);
+  if (const std::string fault = ZoneFault(in.machine()); !fault.empty()) return Bad("its machine " + fault);
   if (!ReadSlots(in, &out.claims)) return Bad("bad slots");
   if (!out.primary() && !out.claims.empty()) return Bad("a replica claims slots");
   if (!ReadMigrations(in, &out.migrating, &out.importing)) return Bad("bad migrating slots");
@@ -108,12 +115,12 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.ip = in.ip();
   out.hostname = in.hostname();
   out.name = in.name();
-  out.zone = in.availability_zone();
+  ReadLocation(in, &out);
   ReadClientFields(in, &out);
   if (in.has_may_form()) out.may_form = in.may_form();
   out.brings_data = in.brings_data();
   out.identity = std::make_shared<const MemberIdentity>(
-      MemberIdentity{out.id.Hex(), out.shard_id.Hex(), in.ip(), in.hostname(), in.availability_zone(), out.client});
+      MemberIdentity{out.id.Hex(), out.shard_id.Hex(), in.ip(), in.hostname(), out.zone, out.client, out.machine});
   out.ip_fixed = in.ip_fixed();
   out.port = static_cast<uint16_t>(in.port());
   out.tls_port = static_cast<uint16_t>(in.tls_port());
@@ -142,8 +149,8 @@ RecordPtr Share(Record record) {
     for (const MigratingSlots& from : record.importing) incoming |= ToSet(from.slots);
   }
   record.with_incoming = incoming.any() ? ToRanges(incoming | ToSet(record.claims)) : std::vector<SlotRange>();
-  record.identity = std::make_shared<const MemberIdentity>(
-      MemberIdentity{record.id.Hex(), record.shard_id.Hex(), record.ip, record.hostname, record.zone, record.client});
+  record.identity = std::make_shared<const MemberIdentity>(MemberIdentity{
+      record.id.Hex(), record.shard_id.Hex(), record.ip, record.hostname, record.zone, record.client, record.machine});
   return std::make_shared<const Record>(std::move(record));
 }
 

@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "bus/api/disk_report.h"
 #include "bus/api/engine.h"
+#include "bus/api/location.h"
 #include "bus/api/topology.h"
 #include "bus/state/announced.h"
 #include "bus/state/configuration.h"
@@ -24,8 +25,9 @@
 namespace skein::bus {
 
 // NodeRecord::software. Releases up to 0.2.0 say "skein", and lack rules 13 and 14 of bus/quorum/README.md. A new field
-// could not tell them apart, because they keep unknown fields of their record after a rollback.
-inline constexpr char kSoftware[] = "skein 3";
+// could not tell them apart, because they keep unknown fields of their record after a rollback. Release 0.3.0 says
+// "skein 3", and places nodes by their zones alone.
+inline constexpr char kSoftware[] = "skein 4";
 
 // Identity of a cluster. Of two that members of one cluster have, the lesser one stays.
 struct ClusterId {
@@ -42,7 +44,7 @@ struct Record {
   NodeId id;
   uint64_t version = 0;
   NodeId shard_id;
-  std::string ip, hostname, name, zone;
+  std::string ip, hostname, name, zone, machine;
   std::shared_ptr<const MemberIdentity> identity;  // of it all, as snapshots show it; made by Share
   bool ip_fixed = false;
   uint16_t port = 0, tls_port = 0, bus_port = 0;
@@ -67,6 +69,7 @@ struct Record {
   uint32_t lease_ms = 0;  // see NodeRecord
   bool knows_quorum = false, wants_quorum = false, founding = false;
   bool checks_copies = false;  // see kSoftware
+  bool knows_hosts = false;    // see kSoftware
   uint64_t voter_token = 0;
   quorum::ConfigurationPtr configuration;  // null: none
   std::vector<NodeId> predecessors;        // see successors.h
@@ -92,6 +95,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes);
 
 // Copies the fields that concern clients only, unchecked.
 void ReadClientFields(const proto::NodeRecord& in, Record* out);
+// Copies the zone and the machine, unchecked.
+void ReadLocation(const proto::NodeRecord& in, Record* out);
 // Copies the fields of write-commit quorum and cluster-witness. False: the configuration is malformed, or another
 // group's.
 bool ReadQuorumFields(const proto::NodeRecord& in, Record* out);
@@ -204,6 +209,9 @@ struct Node {
   const Record& record() const { return *record_; }
   const RecordPtr& shared_record() const { return record_; }
   const NodeId& id() const { return record_->id; }
+  Location location() const {
+    return Location::Of(record_->zone, record_->machine, record_->ip.empty() ? seen_ip.str() : record_->ip);
+  }
   bool owner() const { return owned > 0 && record_->primary(); }
   // Clients write to it: it has slots, or imports its first one key by key.
   bool serves_keys() const { return owner() || (record_->imports() && !record_->importing.empty()); }

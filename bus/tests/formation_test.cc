@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "bus/state/node.h"
 #include "bus/tests/rig.h"
 
 namespace skein::bus {
@@ -103,6 +104,37 @@ TEST_F(FormationTest, OneThatDoesNotSayIsWaitedFor) {
   Add("", std::nullopt, /*lesser=*/true);
   for (int i = 0; i < 3; ++i) Add("b");
   EXPECT_TRUE(Proposed().empty()) << "the one with the least id proposes";
+}
+
+TEST_F(FormationTest, ItSaysWhatItIsWaitingFor) {
+  const auto waits_for = [&](const std::string& text) {
+    rig_.Run(1100);
+    const std::string reason = rig_.topology().placement.formation_waits_for;
+    EXPECT_NE(reason.find(text), std::string::npos) << reason;
+  };
+  const Peer* second = Add("b");
+  const Peer* bystander = Add("b", false);
+  waits_for("need 4 new nodes, and this node reaches 2, including itself; " + bystander->hex());
+  const Peer* third = Add("a");
+  const Peer* fourth = Add("b");
+  ASSERT_FALSE(Proposed().empty());
+  Agree(*second);
+  Agree(*third);
+  waits_for("but " + fourth->hex());
+  Agree(*fourth);
+  rig_.PersistAll();
+  waits_for(second->hex() + " (10.1.1.1:7000) is to be a primary");
+}
+
+TEST(Machine, CountsOnlyFromAReleaseThatKeepsItCurrent) {
+  Peer peer(1);
+  peer.record.set_machine("rack-1");
+  peer.record.set_software(kSoftware);
+  EXPECT_EQ(ReadRecord(peer.record.SerializeAsString())->machine, "rack-1");
+  peer.record.set_software("skein 3");
+  EXPECT_EQ(ReadRecord(peer.record.SerializeAsString())->machine, "");
+  peer.record.set_machine("a\nb");
+  EXPECT_FALSE(ReadRecord(peer.record.SerializeAsString()).ok());
 }
 
 TEST_F(FormationTest, ItSaysWhereItStandsAndWhetherItTakesPart) {

@@ -185,12 +185,14 @@ spec:
             - --cluster-announce-ip=$(POD_IP)
             - --cluster-announce-hostname=$(POD_NAME).skein-nodes.$(POD_NAMESPACE).svc.cluster.local
             - --cluster-announce-human-nodename=$(POD_NAME)
+            - --cluster-announce-machine=$(NODE_NAME)
             - --aclfile=/run/skein/users.acl
             - --include=/run/skein/auth.conf
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: bus, containerPort: 16379}

@@ -64,7 +64,7 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
     }
   }
   if (ShallSpreadZones(view)) {
-    LOG(INFO) << "balancing: taking over from the primary, to spread the primaries over the zones";
+    LOG(INFO) << "balancing: taking over from the primary, to spread the primaries over the zones and hosts";
     commands.emplace_back(bus::FailoverCommand{bus::FailoverKind::kAgreed});
   }
 
@@ -91,12 +91,12 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
 // The wait outlasts the pause between two restarts of a rolling upgrade.
 bool Balancer::ShallSpreadZones(const View& view) {
   const bus::ScaleCommand& scale = view.settings.scale;
-  if (!scale.auto_balance || !view.has_data || !view.linked || view.cluster.me().zone().empty()) {
+  if (!scale.auto_balance || !view.has_data || !view.linked) {
     zones_.Disturb(view.now_ms);
     return false;
   }
   const int64_t settle_ms = std::max(view.settings.delay_ms, 2 * view.settings.node_timeout_ms);
-  return zones_.Due(view.cluster, scale.primaries == 0 ? 0 : scale.replicas, settle_ms, view.now_ms);
+  return zones_.Due(view.cluster, settle_ms, view.now_ms);
 }
 
 void Balancer::WatchLeases(const View& view) {

@@ -53,6 +53,7 @@ absl::Status CheckAddresses(const Config& c) {
   announced.client = {c.cluster_announce_client_ipv4, c.cluster_announce_client_ipv6};
   announced.name = c.cluster_announce_human_nodename;
   announced.availability_zone = c.availability_zone;
+  announced.machine = c.cluster_announce_machine;
   return bus::CheckAnnounced(announced);
 }
 

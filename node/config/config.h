@@ -157,6 +157,7 @@ struct Config {
   uint16_t cluster_port = 0;             // 0: port + 10000
   std::string cluster_announce_ip, cluster_announce_hostname, cluster_announce_human_nodename;
   std::string availability_zone;
+  std::string cluster_announce_machine;
   std::vector<std::string> cluster_seeds;  // host[:bus-port]
   uint16_t cluster_announce_port = 0, cluster_announce_tls_port = 0, cluster_announce_bus_port = 0;
   std::string cluster_announce_client_ipv4, cluster_announce_client_ipv6;

@@ -358,8 +358,8 @@ void AddCluster(std::vector<Directive>* rows) {
                "cluster-primaries and cluster-replicas."),
           Bool("cluster-auto-balance", &Config::cluster_auto_balance, 0,
                "Move an equal share of the slots to primaries that join. With cluster-primaries, new nodes start "
-               "shards until that number is reached. With availability-zone, planned failovers spread the primaries "
-               "over the zones. Use the same value on all nodes."),
+               "shards until that number is reached. Planned failovers spread the primaries over the zones and "
+               "hosts. Use the same value on all nodes."),
           Bool("cluster-replace-lost-shards", &Config::cluster_replace_lost_shards, 0,
                "With cluster-primaries: when empty nodes have replaced every node of a shard, one of them takes over "
                "its slots without the keys. Use the same value on all nodes."),
@@ -384,14 +384,17 @@ void AddCluster(std::vector<Directive>* rows) {
                  "Hostname announced to other nodes and to clients."),
           String("cluster-announce-human-nodename", &Config::cluster_announce_human_nodename, 0,
                  "Readable name of the node, shown in the log and in CLUSTER EVENTS."),
+          String("cluster-announce-machine", &Config::cluster_announce_machine, 0,
+                 "Name of the machine that the node runs on, if its IP address does not identify it, as in a "
+                 "container. Copies and voters are spread over the machines."),
           String("availability-zone", &Config::availability_zone, 0,
                  "The node's zone, shown by HELLO, INFO, CLUSTER SHARDS and CLUSTER SLOTS. Automatic cluster formation "
                  "puts a primary and its replicas in different zones where possible."),
           {.name = "cluster-seeds",
            .type = Type::kWords,
            .field = &Config::cluster_seeds,
-           .help = "Names or addresses of cluster nodes, as host[:bus-port]. They are resolved repeatedly while no "
-                   "known address responds."},
+           .help = "Names or addresses of cluster nodes, as host[:bus-port]; the default is this node's own bus port. "
+                   "They are resolved repeatedly while no known address responds."},
           Integer("cluster-announce-port", &Config::cluster_announce_port, 0, 65535, 0,
                   "Client port announced to other nodes and to clients; 0: port."),
           Integer("cluster-announce-bus-port", &Config::cluster_announce_bus_port, 0, 65535, 0,

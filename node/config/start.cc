@@ -123,6 +123,7 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   }
   options.announce_human_name = config.cluster_announce_human_nodename;
   options.availability_zone = config.availability_zone;
+  options.announce_machine = config.cluster_announce_machine;
   options.preferred_endpoint = config.cluster_preferred_endpoint_type == "hostname" ? bus::EndpointPreference::kHostname
                                : config.cluster_preferred_endpoint_type == "ip"     ? bus::EndpointPreference::kIp
                                                                                     : bus::EndpointPreference::kUnknown;

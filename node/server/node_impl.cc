@@ -346,11 +346,12 @@ void NodeImpl::Spread(const ConfigPtr& next) {
     if (o.announce_ip != was.announce_ip || o.announce_hostname != was.announce_hostname || o.port != was.port ||
         o.tls_port != was.tls_port || o.announce_bus_port != was.announce_bus_port ||
         o.announce_human_name != was.announce_human_name || o.preferred_endpoint != was.preferred_endpoint ||
-        o.availability_zone != was.availability_zone || o.announce_client != was.announce_client) {
+        o.availability_zone != was.availability_zone || o.announce_client != was.announce_client ||
+        o.announce_machine != was.announce_machine) {
       b->Submit(
           bus::AnnounceCommand{o.announce_ip, o.announce_hostname, o.port, o.tls_port,
                                o.announce_bus_port != 0 ? o.announce_bus_port : b->bus_port(), o.announce_human_name,
-                               o.preferred_endpoint, o.availability_zone, o.announce_client},
+                               o.preferred_endpoint, o.availability_zone, o.announce_client, o.announce_machine},
           [](const bus::OperatorReply&) {});
     }
     if (o.seeds != was.seeds) b->Submit(bus::SeedsCommand{o.seeds}, [](const bus::OperatorReply&) {});

@@ -29,6 +29,7 @@ bool IsLeftOutOfDiff(std::string_view name) {
                                            "replica-announce-ip",
                                            "cluster-config-file",
                                            "cluster-witness",
+                                           "cluster-announce-machine",
                                            "availability-zone"};
   return std::ranges::count(kPerNode, name) != 0 || name.ends_with("-port") || IdentifiesNode(name) ||
          name.find("slave") != std::string_view::npos;

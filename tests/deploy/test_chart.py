@@ -220,6 +220,17 @@ def test_the_quorum_timeout_reaches_only_images_that_know_it(render: Render) -> 
     assert timeouts("image.tag=0.3.0") == timeouts("quorumTimeout=0") == []
 
 
+def test_pods_announce_their_machine_if_the_image_can(render: Render) -> None:
+    def containers(*values: str) -> list[dict[str, Any]]:
+        sets = of(render("sharding=false", "witness.enabled=true", *values), "StatefulSet")
+        return [one["spec"]["template"]["spec"]["containers"][0] for one in sets]
+
+    for container in containers():
+        assert "--cluster-announce-machine=$(NODE_NAME)" in container["args"]
+        assert {"name": "NODE_NAME", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}} in container["env"]
+    assert "announce-machine" not in str(containers("image.tag=0.3.0"))
+
+
 def test_an_unsharded_cluster_has_three_voters(render: Render) -> None:
     (nodes,) = of(render("sharding=false"), "StatefulSet")
     assert nodes["spec"]["replicas"] == 3
@@ -246,7 +257,8 @@ def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tm
                      "config.appendfsync=always")
 
     def in_pod(text: str) -> str:
-        variables = {"POD_IP": "10.0.0.1", "HOST_IP": "10.1.0.1", "POD_NAME": "kv-skein-0", "POD_NAMESPACE": "shop"}
+        variables = {"POD_IP": "10.0.0.1", "HOST_IP": "10.1.0.1", "POD_NAME": "kv-skein-0", "POD_NAMESPACE": "shop",
+                     "NODE_NAME": "worker-1.example"}
         text = re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], text)
         return re.sub(r"/etc/skein|/run/skein|(?<=dir )/data", str(tmp_path), text)
 

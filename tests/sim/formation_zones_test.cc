@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "bus/placement/zones.h"
 #include "tests/sanitized.h"
 #include "tests/sim/formed.h"
 
@@ -17,31 +16,28 @@ namespace {
 // How the primaries and replicas stand that a node knows.
 struct Standing {
   std::map<std::string, int> primaries;  // by zone
-  int shared = 0;                        // replicas in the zone of their primary
+  int confined = 0;                      // shards without a replica outside the zone of their primary
 };
 
 Standing StandingOf(const World& world) {
   Standing standing;
   const bus::TopologyPtr t = world.topology(0);
-  for (const bus::TopologyNode& node : t->nodes) {
-    if (node.slot_count > 0) ++standing.primaries[node.zone()];
-    if (node.primary_index != bus::kNobody && !node.fail) {
-      standing.shared += t->nodes[node.primary_index].zone() == node.zone() ? 1 : 0;
-    }
+  for (size_t i = 0; i < t->nodes.size(); ++i) {
+    if (t->nodes[i].slot_count == 0) continue;
+    ++standing.primaries[t->nodes[i].zone()];
+    standing.confined += std::ranges::none_of(t->nodes, [&](const bus::TopologyNode& node) {
+      return node.primary_index == i && !node.fail && node.zone() != t->nodes[i].zone();
+    });
   }
   return standing;
 }
 
-// How many replicas must stand in the zone of their primary.
-int MustShare(const std::vector<std::string>& zones, uint32_t primaries, uint32_t replicas) {
-  if (replicas == 0) return 0;
-  const bus::Zones nodes(zones.begin(), zones.end());
-  std::map<std::string_view, int64_t> both;
-  for (std::string_view zone : nodes) ++both[zone];
-  for (size_t primary : bus::ChoosePrimaries(nodes, primaries)) both[nodes[primary]] += replicas - 1;
-  int64_t most = 0;
-  for (const auto& [zone, count] : both) most = std::max(most, count - int64_t{primaries} * replicas);
-  return static_cast<int>(most);
+// Each other shard needs a node outside the largest zone.
+int64_t MustBeConfined(const std::vector<std::string>& zones, int64_t primaries, uint32_t replicas) {
+  if (replicas == 0) return primaries;
+  int64_t largest = 0;
+  for (const std::string& zone : zones) largest = std::max<int64_t>(largest, std::ranges::count(zones, zone));
+  return std::max<int64_t>(0, primaries - (std::ssize(zones) - largest));
 }
 
 TEST(FormationZones, OnePrimaryAZoneAndItsReplicaElsewhere) {
@@ -54,7 +50,7 @@ TEST(FormationZones, OnePrimaryAZoneAndItsReplicaElsewhere) {
     ASSERT_TRUE(world.RunUntil(10000, [&] { return NotFormed(world, 3, 1).empty(); })) << NotFormed(world, 3, 1);
     const Standing standing = StandingOf(world);
     EXPECT_EQ(standing.primaries, (std::map<std::string, int>{{"a", 1}, {"b", 1}, {"c", 1}})) << "seed " << seed;
-    EXPECT_EQ(standing.shared, 0) << "seed " << seed;
+    EXPECT_EQ(standing.confined, 0) << "seed " << seed;
   }
 }
 
@@ -191,7 +187,7 @@ void Life(uint64_t seed) {
   ASSERT_EQ(NotFormed(world, primaries, replicas), "") << what;
   if (idle) zones.pop_back();
   if (!old && !crashes) {
-    ASSERT_EQ(StandingOf(world).shared, MustShare(zones, primaries, replicas)) << what << world.Trace();
+    ASSERT_EQ(StandingOf(world).confined, MustBeConfined(zones, primaries, replicas)) << what << world.Trace();
   }
 }
 

@@ -32,13 +32,15 @@ int ReplicaOf(const World& world, int primary) {
   return -1;
 }
 
-TEST(Scaling, NewNodesFormTheMissingGroupsAcrossZones) {
+TEST(Scaling, NewNodesFormTheMissingGroupsAcrossZonesOrHosts) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     SCOPED_TRACE(seed);
     World world(seed, FormOptions(3, 1));
     world.faults.delay_max = 40;
-    world.configure = [](int n, bus::EngineOptions* options) {
-      options->availability_zone = std::string(1, static_cast<char>('a' + n % 3));
+    const bool by_zone = seed % 2 == 0;
+    const auto domain = [&](const bus::TopologyNode& node) { return by_zone ? node.zone() : node.identity->machine; };
+    world.configure = [&](int n, bus::EngineOptions* options) {
+      (by_zone ? options->availability_zone : options->machine) = std::string(1, static_cast<char>('a' + n % 3));
       if (n >= 6) options->form_primaries = 6;
     };
     ASSERT_TRUE(Form(world, 3, 1));
@@ -51,9 +53,9 @@ TEST(Scaling, NewNodesFormTheMissingGroupsAcrossZones) {
     std::map<std::string, int> filling;
     const bus::TopologyPtr seen = world.topology(0);
     for (const bus::TopologyNode& node : seen->nodes) {
-      if (node.stage == GroupStage::kFilling) ++filling[node.zone()];
+      if (node.stage == GroupStage::kFilling) ++filling[domain(node)];
       if (node.primary) continue;
-      EXPECT_NE(node.zone(), seen->nodes[node.primary_index].zone());
+      EXPECT_NE(domain(node), domain(seen->nodes[node.primary_index]));
     }
     EXPECT_EQ(filling, (std::map<std::string, int>{{"a", 1}, {"b", 1}, {"c", 1}}));
   }

@@ -176,8 +176,8 @@ preStopSeconds: 5
 terminationGracePeriodSeconds: 60
 podDisruptionBudget:
   enabled: true        # one pod at a time is evicted, when machines are drained
-# Two pods on one machine may be a primary and its replica. preferred: apart where possible; required: always, which
-# needs as many machines as pods; none.
+# Whether pods run on different machines. preferred: where possible; required: always, which needs as many machines as
+# pods; none. A primary and its replicas are chosen on different machines, but a restarted pod may move.
 antiAffinity: preferred
 nodeSelector: {}
 tolerations: []

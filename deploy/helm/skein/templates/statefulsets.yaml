@@ -120,8 +120,11 @@ spec:
             - --cluster-announce-hostname=$(POD_NAME).{{ include "skein.nodes" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
             - --cluster-announce-human-nodename=$(POD_NAME)
             {{- /* Not in the ConfigMap, which pods of 0.3.0 read too during an upgrade. */}}
-            {{- if and (eq .Values.writeCommit "quorum") .Values.quorumTimeout (not (regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag))) }}
+            {{- if not (regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag)) }}
+            - --cluster-announce-machine=$(NODE_NAME)
+            {{- if and (eq .Values.writeCommit "quorum") .Values.quorumTimeout }}
             - --cluster-quorum-timeout={{ int .Values.quorumTimeout }}
+            {{- end }}
             {{- end }}
             {{- with $zone }}
             - --availability-zone={{ . }}
@@ -151,6 +154,7 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             {{- if .Values.external.enabled }}
             - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
             {{- end }}
