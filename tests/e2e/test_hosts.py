@@ -145,19 +145,19 @@ def test_a_cluster_that_waits_for_nodes_says_how_many(make_node: MakeNode) -> No
 
 @doctor.remedy("spread-pending", "CLUSTER EVENTS")
 def test_primaries_leave_a_host_once_the_cluster_is_at_rest(make_node: MakeNode) -> None:
-    nodes = stops.form(make_node, "memory", "PPP012S")
-    first, spare = nodes[0], nodes[-1]
-    for node, host in zip(nodes, "aabbccd"):
+    nodes = stops.form(make_node, "memory", "PPP012")
+    first, last = nodes[0], nodes[-1]
+    for node, host in zip(nodes, "aabbcc"):
         node.call("CONFIG", "SET", "cluster-announce-machine", host)
     doctor.await_findings(first, "single-point-of-failure", saying="without host a. ")
-    spare.call("CLUSTER", "DRAIN", "NODE")
+    last.call("CLUSTER", "DRAIN", "NODE")
     for node in nodes:
         node.call("CONFIG", "SET", "cluster-auto-balance-delay", 600000, "cluster-auto-balance", "yes")
     doctor.apply(doctor.await_findings(first, "spread-pending", saying="drained nodes to be removed")[0])
-    spare.call("CLUSTER", "DRAIN", "CANCEL")
+    last.call("CLUSTER", "DRAIN", "CANCEL")
     for node in nodes:
         node.call("CONFIG", "SET", "cluster-auto-balance-delay", 0)
-    await_any_host_can_stop(nodes, "abcd")
+    await_any_host_can_stop(nodes, "abc")
     for code in ("spread-pending", "single-point-of-failure"):
         doctor.await_findings(first, code, 0)
     check_keys(nodes)
