@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/copies/log_version.h"
+#include "bus/placement/idle.h"
 
 namespace skein::bus {
 
@@ -74,7 +75,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   const Record& r = node.record();
   t.identity = r.identity;
   if (r.ip.empty() && !node.seen_ip.empty()) {
-    t.SetIdentity({r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone, r.client});
+    t.SetIdentity({r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone, r.client, r.machine});
   }
   t.port = r.port;
   t.tls_port = r.tls_port;
@@ -90,9 +91,8 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.stage = r.stage;
   t.leaving = r.leaving;
   t.witness = r.witness;
-  if (!node.self && !node.disk_faults.has_value()) {
-    t.release = r.checks_copies ? TopologyNode::Release::kFrom03 : TopologyNode::Release::kBefore03;
-  }
+  if (!r.knows_hosts) t.release = r.checks_copies ? TopologyNode::Release::k03 : TopologyNode::Release::kBefore03;
+  t.takes_part = MayTakePart(node);
   t.replaced_lost_shard = !r.replaced_shard.empty();
   t.link_up = node.self || node.out.state == OutLink::kBound;
   t.config_epoch = r.config_epoch;
@@ -186,6 +186,8 @@ void TopologyBuilder::Publish() {
   t->bootstrap_conflict = bootstrap_.conflict();
   t->why_not_candidate = candidacy_.why_not_stand();
   quorum_.Publish(place, t.get());
+  formation_.Publish(&t->placement);
+  t->placement.failing_seeds = seeds_.Failing(slots_.unassigned == kSlots);
   lost_shards_.Publish(place, t.get());
   for (const Node* node : successors_.Replaced()) {
     t->nodes[place[node->index]].successor = place[successors_.Of(*node)->index];

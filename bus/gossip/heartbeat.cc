@@ -30,6 +30,11 @@ void NoteAnswer(OutLink* out, int64_t now_ms) {
   out->asked_ms = 0;
   out->answered_ms = now_ms;
 }
+
+void TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
+  from->disk_faults.reset();
+  if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
+}
 }  // namespace
 
 void Heartbeats::ExcuseSilence() {
@@ -186,13 +191,6 @@ void Heartbeats::TakeStall(Node* from, uint64_t ms) {
 
 void Heartbeats::TakeLoading(Node* from, bool loading) {
   if (std::exchange(from->loading, loading) != loading && !from->record().primary()) dirty_.publish = true;
-}
-
-// Whether they are stated also shows the sender's release (TopologyNode::release).
-void Heartbeats::TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
-  dirty_.publish |= from->disk_faults.has_value() != heartbeat.has_disk_faults();
-  from->disk_faults.reset();
-  if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
 }
 
 // Every node lists this replica in CLUSTER SLOTS only while it is not loading. The record comes first, because a node
