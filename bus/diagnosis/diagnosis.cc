@@ -176,6 +176,7 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
   if (topology.version != 0) {
     CheckOutages(cluster, &findings);
     CheckQuorum(cluster, &findings);
+    CheckMigrations(cluster, &findings);
     CheckRedundancy(cluster, &findings);
   }
   CheckNodes(cluster, unix_ms, &findings);

@@ -174,6 +174,10 @@ class Node {
   // The reply to CLUSTER DRAIN STATUS.
   virtual std::string DrainStatus() const { return ""; }
 
+  // ---- Any loop
+  // The fields of CLUSTER INFO about slot migration.
+  virtual std::string MigrationInfo() const { return ""; }
+
   // ---- A session's loop
   // Makes the running command (kSession) answer later; nothing may be written to its reply now. Later replies of the
   // session wait for it.

@@ -1,13 +1,17 @@
 #include "node/balance/balancer.h"
 
 #include <algorithm>
+#include <set>
 #include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "bus/state/slots.h"
 #include "glog/logging.h"
 #include "node/balance/drain.h"
+#include "node/balance/drain_forecast.h"
 #include "node/balance/planner.h"
+#include "node/migration/messages.h"
 
 namespace skein::node {
 namespace {
@@ -35,6 +39,17 @@ bool Takes(const TopologyNode& target, bool drains) {
   if (target.leaving && target.slot_count == 0) return false;
   return drains ? target.stage != GroupStage::kDraining : target.stage == GroupStage::kFilling;
 }
+
+std::vector<PlannedMove> PossibleMoves(const bus::Topology& cluster, const std::set<std::string>& full) {
+  std::vector<PlannedMove> plan = PlanMoves(cluster, full);
+  std::erase_if(plan, [&](const PlannedMove& move) {
+    const TopologyNode& target = cluster.nodes[move.to];
+    return move.from != 0 || target.fail || target.pfail || !Takes(target, cluster.me().stage == GroupStage::kDraining);
+  });
+  return plan;
+}
+
+bool HasOpenSlots(const bus::Topology& cluster) { return !cluster.migrating.empty() || !cluster.importing.empty(); }
 
 template <typename Predicate>
 std::string IdsOf(const bus::Topology& cluster, Predicate chosen) {
@@ -70,13 +85,22 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
 
   WatchLeases(view);
   WatchJoins(view);
+  const bool gives = MoveSlots(view, migrations);
+  stalls_.Tick({cluster, view.now_ms, view.settings.node_timeout_ms, Wait(view, gives), gives, migrations.Summary()});
+  return commands;
+}
+
+bool Balancer::MoveSlots(const View& view, SlotMigrations& migrations) {
+  const bus::Topology& cluster = view.cluster;
   const bool drains = cluster.me().stage == GroupStage::kDraining;
+  if (!drains) drain_fits_ = false;
   const bool gives = cluster.me().slot_count != 0 && (drains || !joining_.empty());
   if (!gives && !job_.has_value()) {
     failures_ = 0;
     retry_ms_ = 0;
     last_error_.clear();
-    return commands;
+    sizes_.Reset();
+    return false;
   }
   const std::vector<MigrationJob> jobs = migrations.Jobs();
   const bool busy = OperatorMoves(view, jobs);
@@ -85,7 +109,7 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
   } else if (!busy && cluster.ok && Rested(view) && (drains || view.now_ms - disturbed_ms_ >= view.settings.delay_ms)) {
     StartJob(view, migrations);
   }
-  return commands;
+  return true;
 }
 
 // The wait outlasts the pause between two restarts of a rolling upgrade.
@@ -123,10 +147,10 @@ void Balancer::WatchJoins(const View& view) {
 }
 
 bool Balancer::OperatorMoves(const View& view, const std::vector<MigrationJob>& jobs) {
-  const bool moves = !view.cluster.migrating.empty() || !view.cluster.importing.empty() ||
-                     std::any_of(jobs.begin(), jobs.end(), [this](const MigrationJob& job) {
-                       return !job.ended() && !(job_.has_value() && job_->name == job.name);
-                     });
+  const bool moves =
+      HasOpenSlots(view.cluster) || std::any_of(jobs.begin(), jobs.end(), [this](const MigrationJob& job) {
+        return !job.ended() && !(job_.has_value() && job_->name == job.name);
+      });
   // A short job begins and ends between two ticks.
   const bool moved = !jobs.empty() && std::exchange(newest_job_, jobs.front().name) != jobs.front().name;
   if (moves || moved) disturbed_ms_ = view.now_ms;
@@ -152,8 +176,10 @@ void Balancer::WatchJob(const View& view, const std::vector<MigrationJob>& jobs,
   if (job->state == MigrationState::kSuccess) {
     failures_ = 0;
     last_error_.clear();
+    sizes_.OnSuccess(own.target_id);
   } else if (job->state == MigrationState::kFailed) {
-    Failed(view.now_ms, job->message);
+    const bool try_fewer = IsNoRoom(job->message) && sizes_.OnNoRoom(own.target_id, bus::CountSlots(job->slots));
+    if (!try_fewer) Failed(view.now_ms, job->message);
   } else if (!own.withdrawn) {
     disturbed_ms_ = view.now_ms;
     Failed(view.now_ms, "the migration was cancelled");
@@ -167,22 +193,39 @@ bool Balancer::Rested(const View& view) const {
   return view.now_ms >= std::max(retry_ms_, last_started_ms_ + earned_ms);
 }
 
+std::vector<PlannedMove> Balancer::OwnMoves(const bus::Topology& cluster) {
+  std::vector<PlannedMove> plan = PossibleMoves(cluster, sizes_.full());
+  if (!plan.empty() || sizes_.full().empty()) return plan;
+  sizes_.RetryFullTargets();
+  return PossibleMoves(cluster, {});
+}
+
+bool Balancer::DrainFits(const View& view, SlotMigrations& migrations) {
+  if (drain_fits_) return true;
+  DrainForecast forecast = ForecastDrain(view.cluster, migrations);
+  drain_fits_ = forecast.ready && forecast.refusal.empty();
+  if (!forecast.refusal.empty()) {
+    last_target_id_ = forecast.fullest_id;
+    Failed(view.now_ms, std::move(forecast.refusal));
+  }
+  return drain_fits_;
+}
+
 void Balancer::StartJob(const View& view, SlotMigrations& migrations) {
   const bus::Topology& cluster = view.cluster;
   const bool drains = cluster.me().stage == GroupStage::kDraining;
-  std::vector<PlannedMove> plan = PlanMoves(cluster);
-  std::erase_if(plan, [&](const PlannedMove& move) {
-    const TopologyNode& target = cluster.nodes[move.to];
-    return move.from != 0 || target.fail || target.pfail || !Takes(target, drains);
-  });
+  const std::vector<PlannedMove> plan = OwnMoves(cluster);
   if (plan.empty()) {
-    if (drains) last_error_ = "no primary can take the slots";
+    failures_ = 0;
+    last_error_ = drains ? "no primary can take the slots" : "";
     return;
   }
+  if (drains && !DrainFits(view, migrations)) return;
   // One target after the other, so that each gets one range; but one that refuses does not hold up the others.
   const PlannedMove& move = plan[turn_ % plan.size()];
+  last_target_id_ = cluster.nodes[move.to].id();
   const ExportOrder order{cluster.nodes[move.to].id(),
-                          LastSlots(cluster.me().slots, std::min(move.slots, kSlotsPerJob)),
+                          LastSlots(cluster.me().slots, std::min(move.slots, sizes_.For(last_target_id_))),
                           view.settings.bytes_per_second};
   const absl::StatusOr<std::string> name = migrations.Export(order);
   if (!name.ok()) return Failed(view.now_ms, std::string(name.status().message()));
@@ -199,18 +242,55 @@ void Balancer::Failed(int64_t now_ms, std::string why) {
   ++turn_;
 }
 
+std::string Balancer::DrainWait(const bus::Topology& cluster, const BalanceSettings& settings) const {
+  const uint32_t replicas =
+      std::max(settings.min_replicas, settings.scale.primaries == 0 ? 0 : settings.scale.replicas);
+  std::string waits(DrainWaitsFor(cluster, replicas));
+  if (waits.empty() && needed_for_lease_ms_.has_value()) waits = kAnotherVoter;
+  if (!waits.empty() && !cluster.ok) {
+    waits = "the cluster to be up";
+  } else if (!waits.empty() && HasOpenSlots(cluster)) {
+    waits = "slots that CLUSTER SETSLOT has left open";
+  }
+  return waits;
+}
+
+MigrationWait Balancer::SourceWait(const View& view) const {
+  const bus::Topology& cluster = view.cluster;
+  const bool drains = cluster.me().stage == GroupStage::kDraining;
+  if (failures_ >= MigrationWait::kStallFailures || (failures_ != 0 && !job_.has_value()))
+    return MigrationWait::AfterFailures(failures_, cluster, last_target_id_, last_error_);
+  if (job_.has_value()) return {};
+  if (PossibleMoves(cluster, {}).empty()) {
+    // A joining primary that fails is left out of the plan, and one that lacks replicas says so itself.
+    if (!drains) return {};
+    return {MigrationNeed::kNodes, "a reachable primary to take its slots. Bring one back, or cancel the drain"};
+  }
+  if (!cluster.ok) return {MigrationNeed::kNodes, "the cluster to be up"};
+  if (HasOpenSlots(cluster)) {
+    const bus::SlotMove& open = (cluster.migrating.empty() ? cluster.importing : cluster.migrating).front();
+    return {MigrationNeed::kRepair, absl::StrCat("the key-by-key migration of slot ", open.slot,
+                                                 " to end. If it was interrupted, run redis-cli --cluster fix")};
+  }
+  if (!drains && view.now_ms - disturbed_ms_ < view.settings.delay_ms)
+    return {MigrationNeed::kNone, "cluster-auto-balance-delay to pass"};
+  return {};
+}
+
+MigrationWait Balancer::Wait(const View& view, bool gives) const {
+  if (gives) {
+    if (MigrationWait wait = SourceWait(view); !wait.text.empty()) return wait;
+  }
+  if (!IsMarkedForDrain(view.cluster)) return GrowthWait(view.cluster, view.settings.scale);
+  const std::string waits = DrainWait(view.cluster, view.settings);
+  if (waits.empty() || waits == kSlotsToMove) return {};
+  return {MigrationNeed::kNodes, waits + ", so that its drain can end"};
+}
+
 std::string Balancer::Status(const bus::Topology& cluster, const BalanceSettings& settings) const {
   const TopologyNode& primary = OwnPrimary(cluster);
   const bool marked = IsMarkedForDrain(cluster);
-  const uint32_t replicas =
-      std::max(settings.min_replicas, settings.scale.primaries == 0 ? 0 : settings.scale.replicas);
-  std::string waits(marked ? DrainWaitsFor(cluster, replicas) : "");
-  if (marked && waits.empty() && needed_for_lease_ms_.has_value()) waits = kAnotherVoter;
-  if (!waits.empty() && !cluster.ok) {
-    waits = "the cluster to be up";
-  } else if (!waits.empty() && !(cluster.migrating.empty() && cluster.importing.empty())) {
-    waits = "slots that CLUSTER SETSLOT has left open";
-  }
+  const std::string waits = marked ? DrainWait(cluster, settings) : "";
   std::string text;
   const auto line = [&text](const char* name, const auto& value) { absl::StrAppend(&text, name, ":", value, "\r\n"); };
   line("state", !marked ? "none" : waits.empty() ? "drained" : "draining");

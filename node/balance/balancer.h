@@ -10,6 +10,9 @@
 
 #include "bus/api/command.h"
 #include "bus/api/topology.h"
+#include "node/balance/job_sizes.h"
+#include "node/balance/planner.h"
+#include "node/balance/stall_watch.h"
 #include "node/balance/zone_spread.h"
 #include "node/migration/slot_migrations.h"
 
@@ -41,6 +44,8 @@ class Balancer {
 
   // The reply to CLUSTER DRAIN STATUS.
   std::string Status(const bus::Topology& cluster, const BalanceSettings& settings) const;
+  // Any thread.
+  MigrationWait wait() const { return stalls_.wait(); }
 
  private:
   struct Job {
@@ -56,10 +61,21 @@ class Balancer {
   // Whether an operator moves slots of this node, which starts the delay again.
   bool OperatorMoves(const View& view, const std::vector<MigrationJob>& jobs);
   void WatchJob(const View& view, const std::vector<MigrationJob>& jobs, SlotMigrations& migrations);
+  // Returns whether this node has slots to give.
+  bool MoveSlots(const View& view, SlotMigrations& migrations);
+  // This node's part of the plan, for the targets that can take slots now.
+  std::vector<PlannedMove> OwnMoves(const bus::Topology& cluster);
+  // Whether the forecast lets a drain begin.
+  bool DrainFits(const View& view, SlotMigrations& migrations);
   void StartJob(const View& view, SlotMigrations& migrations);
   void Failed(int64_t now_ms, std::string why);
   // Whether the pause after the last job is over.
   bool Rested(const View& view) const;
+  // Of a node that is marked for a drain; empty if it is drained.
+  std::string DrainWait(const bus::Topology& cluster, const BalanceSettings& settings) const;
+  // Why this node, which has slots to give, does not move them.
+  MigrationWait SourceWait(const View& view) const;
+  MigrationWait Wait(const View& view, bool gives) const;
 
   std::optional<bus::ScaleCommand> told_;
   int64_t next_command_ms_ = 0;
@@ -76,6 +92,10 @@ class Balancer {
   uint32_t failures_ = 0;  // in a row
   uint32_t turn_ = 0;      // among the targets
   std::string last_error_;
+  std::string last_target_id_;
+  JobSizes sizes_{kSlotsPerJob};
+  bool drain_fits_ = false;
+  StallWatch stalls_;
 };
 
 }  // namespace skein::node

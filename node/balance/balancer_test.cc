@@ -4,7 +4,10 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <map>
+#include <random>
 
+#include "bus/state/slots.h"
 #include "node/balance/cluster_testing.h"
 
 namespace skein::node {
@@ -29,7 +32,11 @@ class BalancerTest : public testing::Test, public SlotMigrations {
   void Accept(Call&, SlotFlowRequest) override { std::abort(); }
   void CopyFunctions(const std::string&, std::function<void(const absl::Status&)>) override { std::abort(); }
   void CheckOtherDatabases(const std::string&, uint16_t, std::function<void(const absl::Status&)>) override {}
+  void PrepareImport(const std::string&, uint16_t, std::function<void(const absl::Status&)>) override { std::abort(); }
+  absl::Status AdmitKey(const bus::Topology&, const Config&, uint16_t, uint64_t) override { std::abort(); }
 
+  JobSummary Summary() const override { return summary_; }
+  MemoryReport MemoryOf(const bus::Topology&, bus::NodeIndex primary) override { return reports_[primary]; }
   std::vector<MigrationJob> Jobs() const override { return jobs_; }
   bool Cancel(std::string_view name) override {
     EXPECT_EQ(name, jobs_.front().name);
@@ -52,6 +59,16 @@ class BalancerTest : public testing::Test, public SlotMigrations {
   bool Says(const std::string& line) const {
     return balancer_.Status(cluster_, settings_).find(line + "\r\n") != std::string::npos;
   }
+  bool Waits(MigrationNeed need, bool stalled, const std::string& words) const {
+    const MigrationWait wait = balancer_.wait();
+    return wait.need == need && wait.stalled == stalled && wait.text.find(words) != std::string::npos;
+  }
+  void FailNextJob(const std::string& message) {
+    while (jobs_.empty() || jobs_[0].ended()) Pass(100);
+    jobs_[0].state = MigrationState::kFailed;
+    jobs_[0].message = message;
+    Pass(100);
+  }
   void Follow(size_t replica, bus::NodeIndex primary) {
     cluster_.nodes[replica].primary = false;
     cluster_.nodes[replica].primary_index = primary;
@@ -62,6 +79,8 @@ class BalancerTest : public testing::Test, public SlotMigrations {
   int64_t now_ = 1'000'000;
   bool has_data_ = true;
   std::vector<MigrationJob> jobs_;
+  JobSummary summary_;
+  std::map<bus::NodeIndex, MemoryReport> reports_;
   std::vector<bus::OperatorCommand> told_;
   Balancer balancer_;
 };
@@ -123,6 +142,108 @@ TEST_F(BalancerTest, ADrainStartsAtOnceAndTriesAnotherTargetAfterAFailure) {
   EXPECT_EQ(Pass(9000), 2u);
   EXPECT_EQ(jobs_[0].state, MigrationState::kCancelled);
   EXPECT_TRUE(Says("state:none") && Says("last_error:"));
+}
+
+TEST_F(BalancerTest, ADrainThatDoesNotFitMovesNothing) {
+  cluster_ = ClusterOf({{1000, kDraining}, {10}, {10}, {10, kDraining}});
+  reports_[0].data = reports_[3].data = 400;
+  reports_[1].memory = GroupMemory{.used = 500, .maxmemory = 1000};
+  reports_[2] = {.memory = GroupMemory{.used = 700, .replica_maxmemory = 1000}, .current = false};
+  EXPECT_EQ(Pass(9000), 0u);
+  EXPECT_TRUE(Says("last_error:"));
+  reports_[2].current = true;
+  EXPECT_EQ(Pass(9000), 0u);
+  EXPECT_TRUE(Waits(MigrationNeed::kMemory, true, "the rest of the cluster has no room"));
+  EXPECT_EQ(balancer_.wait().peer_id, "c");
+  reports_[2].memory->allows_eviction = true;
+  EXPECT_EQ(Pass(16000), 1u);
+}
+
+// Each slot takes one unit of memory.
+TEST_F(BalancerTest, ADrainEndsWheneverTheTargetsHaveRoom) {
+  for (uint32_t seed = 0; seed < 30; ++seed) {
+    std::mt19937 random(seed);
+    const auto below = [&random](uint32_t end) { return static_cast<uint32_t>(random() % end); };
+    std::vector<TestGroup> groups = {{0, kDraining}};
+    std::vector<uint32_t> room = {0};
+    for (uint32_t targets = 1 + below(4); targets != 0; --targets) {
+      groups.push_back({1 + below(2000)});
+      groups[0].slots += room.emplace_back(below(3) == 0 ? 0 : below(1500));
+    }
+    jobs_.clear();
+    for (int ticks = 0; groups[0].slots != 0; ++ticks) {
+      ASSERT_LT(ticks, 20000) << "seed " << seed;
+      cluster_ = ClusterOf(groups);
+      if (Pass(100) == 0 || jobs_[0].ended()) continue;
+      const size_t target = jobs_[0].target_id[0] - 'a';
+      const uint32_t slots = bus::CountSlots(jobs_[0].slots);
+      jobs_[0].state = slots <= room[target] ? MigrationState::kSuccess : MigrationState::kFailed;
+      jobs_[0].message = "the target has no room for the keys (maxmemory)";
+      if (slots > room[target]) continue;
+      room[target] -= slots;
+      groups[target].slots += slots;
+      groups[0].slots -= slots;
+    }
+    cluster_ = ClusterOf(groups);
+    Pass(200);
+  }
+}
+
+TEST_F(BalancerTest, RepeatedFailuresAreAStallUntilAJobSucceeds) {
+  settings_.node_timeout_ms = 15000;
+  Pass(2000);
+  EXPECT_TRUE(Waits(MigrationNeed::kNone, false, "cluster-auto-balance-delay"));
+  FailNextJob("the library differs");
+  EXPECT_TRUE(Waits(MigrationNeed::kRepair, false, "the library differs"));
+  FailNextJob("the library differs");
+  FailNextJob("the library differs");
+  ASSERT_EQ(Pass(9000), 4u);
+  EXPECT_TRUE(Waits(MigrationNeed::kRepair, true, "the library differs"));
+  jobs_[0].state = MigrationState::kSuccess;
+  Pass(100);
+  EXPECT_EQ(balancer_.wait().text, "");
+}
+
+TEST_F(BalancerTest, EachLongWaitSaysWhatItNeeds) {
+  settings_.node_timeout_ms = 15000;
+  const auto stalls = [this](MigrationNeed need, const std::string& words) {
+    Pass(9000);
+    EXPECT_TRUE(Waits(need, false, words)) << balancer_.wait().text;
+    Pass(2000);
+    EXPECT_TRUE(Waits(need, true, words)) << balancer_.wait().text;
+  };
+  cluster_.migrating = {{7, "b"}};
+  stalls(MigrationNeed::kRepair, "migration of slot 7");
+  cluster_.migrating.clear();
+  settings_.scale.auto_balance = false;
+  stalls(MigrationNeed::kConfiguration, "cluster-auto-balance yes");
+  cluster_ = ClusterOf({{8192, kDraining}, {8192}});
+  cluster_.nodes[1].pfail = true;
+  stalls(MigrationNeed::kNodes, "a reachable primary");
+  cluster_ = ClusterOf({{16384}});
+  cluster_.nodes[0].leaving = true;
+  stalls(MigrationNeed::kNodes, "a replica that stays to take over");
+  settings_.scale = {2, 1, true};
+  cluster_ = ClusterOf({{0, kForming}, {16384}});
+  stalls(MigrationNeed::kNodes, "cluster-replicas");
+  cluster_ = ClusterOf({{16384}, {0}, {0}});
+  stalls(MigrationNeed::kNodes, "2 shards need 4, and there are 3");
+  summary_.waiting = "replica c has not caught up";
+  stalls(MigrationNeed::kRepair, summary_.waiting);
+  cluster_.transfers = {{"name", bus::TransferStage::kGiven, {}}};
+  stalls(MigrationNeed::kNodes, "cutover of migration name");
+}
+
+TEST_F(BalancerTest, FailuresOfAnOperatorsJobsAreReportedForAMinute) {
+  cluster_ = ClusterOf({{8192}, {8192}});
+  summary_ = {.failed = 2, .failed_in_a_row = 2, .last_error = "refused", .last_target_id = "b"};
+  Pass(1000);
+  EXPECT_EQ(balancer_.wait().text, "");
+  summary_.failed = summary_.failed_in_a_row = 3;
+  Pass(59000);
+  EXPECT_TRUE(Waits(MigrationNeed::kRepair, true, "refused"));
+  Pass(2000);
+  EXPECT_EQ(balancer_.wait().text, "");
 }
 
 TEST_F(BalancerTest, FillingEndsWithTheShare) {

@@ -55,7 +55,7 @@ std::string_view GroupWaitsFor(const bus::Topology& cluster, uint32_t replicas) 
     };
     return std::ranges::any_of(cluster.nodes, succeeds) ? "the failover to end" : "";
   }
-  if (primary.stage == bus::GroupStage::kDraining) return "slots to move";
+  if (primary.stage == bus::GroupStage::kDraining) return kSlotsToMove;
   if (primary.leaving || primary.fail || primary.pfail) return "a replica that stays to take over";
   const auto staying = std::count_if(cluster.nodes.begin(), cluster.nodes.end(),
                                      [&](const bus::TopologyNode& node) { return StaysInGroup(cluster, node); });

@@ -18,6 +18,7 @@ bool IsMarkedForDrain(const bus::Topology& cluster);
 // Whether a primary that names its voters would have no majority without this node and the others that depart.
 bool IsNeededForLease(const bus::Topology& cluster);
 
+inline constexpr std::string_view kSlotsToMove = "slots to move";
 inline constexpr std::string_view kAnotherVoter = "another node to vote in its place";
 
 // Of a node that leaves or whose group drains: what has yet to happen, in words. Empty: the cluster can do without it.

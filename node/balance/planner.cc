@@ -88,13 +88,18 @@ std::vector<PlannedMove> Match(Parties sources, Parties targets, int64_t amount)
 
 bool Draining(const TopologyNode& node) { return node.stage == GroupStage::kDraining; }
 
-std::vector<PlannedMove> PlanDrain(const bus::Topology& cluster) {
-  Parties sources = Choose(cluster, -1, Draining);
+Parties ChooseDrainTargets(const bus::Topology& cluster) {
   Parties targets = Choose(cluster, 1, [](const TopologyNode& node) {
     return !Draining(node) && (node.slot_count != 0 || node.stage == GroupStage::kFilling);
   });
   // An empty primary may be meant to become a replica, so it is the last resort.
   if (targets.empty()) targets = Choose(cluster, 1, [](const TopologyNode& node) { return !Draining(node); });
+  return targets;
+}
+
+std::vector<PlannedMove> PlanDrain(const bus::Topology& cluster, const std::set<std::string>& full) {
+  Parties sources = Choose(cluster, -1, Draining), targets = ChooseDrainTargets(cluster);
+  std::erase_if(targets, [&](const Party& target) { return full.contains(cluster.nodes[target.node].id()); });
   const int64_t amount = RoomBelow(sources, 0);
   return Match(std::move(sources), std::move(targets), amount);
 }
@@ -115,8 +120,14 @@ bool AnyDrains(const bus::Topology& cluster) {
                      [](const TopologyNode& node) { return Draining(node) && node.slot_count != 0; });
 }
 
-std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster) {
-  return AnyDrains(cluster) ? PlanDrain(cluster) : PlanFill(cluster);
+std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster, const std::set<std::string>& full) {
+  return AnyDrains(cluster) ? PlanDrain(cluster, full) : PlanFill(cluster);
+}
+
+std::vector<bus::NodeIndex> DrainTargets(const bus::Topology& cluster) {
+  std::vector<bus::NodeIndex> targets;
+  for (const Party& target : ChooseDrainTargets(cluster)) targets.push_back(target.node);
+  return targets;
 }
 
 std::vector<bus::SlotRange> LastSlots(const std::vector<bus::SlotRange>& slots, uint32_t count) {

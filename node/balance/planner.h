@@ -3,6 +3,8 @@
 #define SKEIN_NODE_BALANCE_PLANNER_H_
 
 #include <cstdint>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "bus/api/topology.h"
@@ -23,7 +25,12 @@ bool AnyDrains(const bus::Topology& cluster);
 //
 // Once a part of a plan is done, the next plan is the rest of it, so sources need not agree on who moves when. The
 // health of an owner does not count: a failover delays a move and does not redirect it.
-std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster);
+//
+// A drain avoids the primaries whose IDs are in `full`, even if that leaves no plan.
+std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster, const std::set<std::string>& full = {});
+
+// The primaries that may get the slots of draining groups.
+std::vector<bus::NodeIndex> DrainTargets(const bus::Topology& cluster);
 
 // The `count` highest of the sorted `slots`, or all of them; sorted.
 std::vector<bus::SlotRange> LastSlots(const std::vector<bus::SlotRange>& slots, uint32_t count);

@@ -174,6 +174,7 @@ struct Config {
   uint32_t cluster_replica_validity_factor = 10, cluster_migration_barrier = 1;
   uint32_t cluster_slot_migration_log_max_len = 1000;
   int64_t cluster_slot_migration_write_pause_timeout = 10000;  // milliseconds
+  bool cluster_slot_migration_allow_eviction = false;
   bool cluster_allow_replica_migration = true;
   uint64_t cluster_link_sendbuf_limit = 0;
   std::vector<std::string> cluster_secret;  // newest first

@@ -440,6 +440,9 @@ void AddCluster(std::vector<Directive>* rows) {
                   "Maximum number of finished migrations in CLUSTER GETSLOTMIGRATIONS."),
           Integer("cluster-slot-migration-write-pause-timeout", &Config::cluster_slot_migration_write_pause_timeout, 0,
                   INT64_MAX, 0, "Milliseconds that the source of a migration may pause its slots before it gives up."),
+          Bool("cluster-slot-migration-allow-eviction", &Config::cluster_slot_migration_allow_eviction, 0,
+               "Accept slots even if their keys take this node or a replica beyond 95% of maxmemory, which can cause "
+               "eviction or OOM errors."),
           Bool("cluster-allow-replica-migration", &Config::cluster_allow_replica_migration, 0,
                "Let this replica move to a primary that has lost its last replica."),
           Memory("cluster-link-sendbuf-limit", &Config::cluster_link_sendbuf_limit, 0, 0,

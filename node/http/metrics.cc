@@ -8,6 +8,7 @@
 
 #include "node/http/metrics_families.h"
 #include "node/http/metrics_input.h"
+#include "node/util/migration_needs.h"
 #include "node/util/time_histogram.h"
 
 namespace skein::node {
@@ -375,6 +376,10 @@ constexpr ClusterRow kClusterRows[] = {
      "Shards whose nodes have all been replaced by new ones, and whose slots are not served."},
     {"cluster_lost_shards_replaced", "skein_cluster_lost_shards_replaced_total", Kind::kCounter,
      "Lost shards whose slots a spare node has taken over, without the keys."},
+    {"cluster_slot_migration_active_tasks", "skein_slot_migrations_active", Kind::kGauge,
+     "Atomic migrations from or to this node that have not ended."},
+    {"cluster_slot_migration_failures", "skein_slot_migration_failures_total", Kind::kCounter,
+     "Atomic migrations from this node that have failed."},
     {"cluster_current_epoch", "redis_cluster_current_epoch", Kind::kGauge, "The highest epoch that this node knows."},
     {"cluster_my_epoch", "redis_cluster_my_epoch", Kind::kGauge, "The epoch of this node, or of its primary."},
     {"cluster_stats_messages_sent", "redis_cluster_messages_sent_total", Kind::kCounter, "Messages sent on the bus."},
@@ -440,8 +445,19 @@ void Quorum(const InfoFields& cluster, MetricFamilies* out) {
            cluster["cluster_quorum_stopped"].empty() ? 0 : 1);
 }
 
+void MigrationStalls(const InfoFields& cluster, MetricFamilies* out) {
+  const std::string_view current = cluster["cluster_slot_migration_needs"];
+  if (current.empty()) return;
+  for (const std::string_view need : kMigrationNeeds) {
+    if (need == MigrationNeedName(MigrationNeed::kNone)) continue;
+    out->Add("skein_slot_migration_stalled", Kind::kGauge, "1 for what stalled balancing or slot migration needs.",
+             need == current ? 1 : 0, {{"needs", need}});
+  }
+}
+
 void Cluster(const InfoFields& cluster, MetricFamilies* out) {
   Quorum(cluster, out);
+  MigrationStalls(cluster, out);
   for (const ClusterRow& row : kClusterRows) {
     const std::optional<double> value = InfoPairs::ToNumber(cluster[row.field]);
     if (!value.has_value()) continue;

@@ -7,6 +7,7 @@
 #include "bus/state/slots.h"
 #include "node/migration/function_copy.h"
 #include "node/migration/loop_migration.h"
+#include "node/migration/memory_guard.h"
 #include "node/migration/step.h"
 #include "node/replication/loop_replication.h"
 #include "node/util/clock.h"
@@ -61,6 +62,7 @@ absl::Status Exporter::Transfer() {
   sends_hints_ = level.size() > 1 && (level[1] & SlotFlow::kWantsUseHints) != 0;
   storage::KillPoint("migrate.accepted");
   worker_.PinTerm();
+  if (level.size() > 1 && (level[1] & SlotFlow::kWantsSize) != 0) SKEIN_STEP(AnnounceSize());
   SKEIN_STEP(BeginScans(level.empty() ? kUnstatedLevel : static_cast<uint8_t>(level[0])));
   SKEIN_STEP(worker_.Enter(MigrationState::kSnapshot));
   SKEIN_STEP(SendKeys());
@@ -69,6 +71,12 @@ absl::Status Exporter::Transfer() {
   storage::KillPoint("migrate.caught-up");
   SKEIN_STEP(worker_.Enter(MigrationState::kHandingOver));
   return HandOver();
+}
+
+absl::Status Exporter::AnnounceSize() {
+  const absl::StatusOr<uint64_t> bytes = MeasureSlots(worker_, *slots_);
+  SKEIN_STEP(bytes.status());
+  return flow_.Ask(SlotFlow::Frame::kSize, SlotFlow::EncodeSize(*bytes));
 }
 
 absl::Status Exporter::BeginScans(uint8_t level) {

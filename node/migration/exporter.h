@@ -22,6 +22,7 @@ class Exporter {
 
  private:
   absl::Status Transfer();
+  absl::Status AnnounceSize();
   // `level`: the highest record level that the target takes.
   absl::Status BeginScans(uint8_t level);
   absl::Status SendKeys();

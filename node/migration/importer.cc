@@ -9,6 +9,7 @@
 #include "bus/state/slots.h"
 #include "node/migration/function_copy.h"
 #include "node/migration/loop_migration.h"
+#include "node/migration/messages.h"
 #include "node/migration/step.h"
 #include "storage/base/kill_point.h"
 
@@ -20,13 +21,22 @@ constexpr int64_t kCutoverReplicaMs = 1800;
 
 }  // namespace
 
-Importer::Importer(MigrationWorker* worker, SlotFlow* flow)
-    : worker_(*worker), flow_(*flow), job_(worker->board().JobOf(*worker->task())), slots_(bus::ToSet(job_.slots)) {}
+Importer::Importer(MigrationWorker* worker, SlotFlow* flow, MemoryGuard* guard)
+    : worker_(*worker),
+      flow_(*flow),
+      guard_(*guard),
+      job_(worker->board().JobOf(*worker->task())),
+      slots_(bus::ToSet(job_.slots)),
+      slot_count_(static_cast<uint32_t>(slots_.count())) {}
 
 absl::Status Importer::Run() {
   constexpr int64_t kAwaitEndMs = 5000;
   absl::Status status = Begin();
+  // Clients can fill this node while the job waits, and the keys that have arrived cannot be evicted.
+  worker_.set_wait_check([this] { return CheckRoom(expected_); });
   if (status.ok()) status = Follow();
+  worker_.set_wait_check(nullptr);
+  worker_.board().Reserve(*worker_.task(), 0);
   const bool acknowledged = status.ok();
   if (acknowledged) {
     storage::KillPoint("migrate.said-so");
@@ -73,11 +83,18 @@ absl::Status Importer::Begin() {
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     SKEIN_STEP(worker_.OnShard(shard, [&level](const MigrationParts&, ShardHost& host) {
       level = std::min(level, host.shard()->level());
+      MemoryLimit::Publish(host);
       return absl::OkStatus();
     }));
   }
   std::string reply(1, static_cast<char>(level));
-  if (worker_.node().config()->access_rule().evicts_by_use) reply += SlotFlow::kWantsUseHints;
+  const ConfigPtr config = worker_.node().config();
+  const bus::TopologyPtr topology = worker_.board().topology();
+  const ReplicaLimits replicas = guard_.members().OfReplicas(*topology, 0);
+  const bool limited = config->maxmemory != 0 || replicas.maxmemory != 0 || replicas.unknown != nullptr;
+  const int flags =
+      (config->access_rule().evicts_by_use ? SlotFlow::kWantsUseHints : 0) | (limited ? SlotFlow::kWantsSize : 0);
+  if (flags != 0) reply += static_cast<char>(flags);
   return flow_.Send(SlotFlow::Frame::kOk, reply);
 }
 
@@ -107,12 +124,17 @@ absl::Status Importer::Follow() {
       SKEIN_STEP(ApplyHints(payload));
       continue;
     }
+    if (type == Frame::kSize) {
+      SKEIN_STEP(Admit(payload));
+      continue;
+    }
     if (type == Frame::kPrepare) {
       SKEIN_STEP(Prepare(payload));
     } else if (type != Frame::kSync && type != Frame::kLast) {
       return absl::DataLossError("unexpected frame");
     }
     SKEIN_STEP(Secure(type == Frame::kLast ? kCutoverReplicaMs : ReplicaTimeoutMs()));
+    SKEIN_STEP(worker_.Retry([this] { return CheckRoom(expected_); }));
     if (type == Frame::kLast) {
       SKEIN_STEP(worker_.Enter(MigrationState::kHandingOver));
       storage::KillPoint("migrate.has-all");
@@ -122,17 +144,57 @@ absl::Status Importer::Follow() {
   return absl::OkStatus();
 }
 
+absl::Status Importer::Admit(std::string_view size) {
+  const absl::StatusOr<uint64_t> bytes = SlotFlow::DecodeSize(size);
+  SKEIN_STEP(bytes.status());
+  expected_ = *bytes;
+  has_keys_ = has_keys_ || expected_ != 0;
+  const uint64_t others = worker_.board().Reserve(*worker_.task(), expected_);
+  SKEIN_STEP(worker_.Retry([&] { return CheckRoom(expected_ + others); }));
+  return flow_.Send(SlotFlow::Frame::kOk);
+}
+
+absl::Status Importer::CheckRoom(const MigrationParts& parts, uint64_t bytes) {
+  return guard_.Check(*parts.home->topology(), parts.loop->config(), {job_.source_id, slot_count_, bytes});
+}
+
+absl::Status Importer::CheckRoom(uint64_t bytes) {
+  if (!has_keys_) return absl::OkStatus();
+  return worker_.OnShard(0, [&](const MigrationParts& parts, ShardHost&) { return CheckRoom(parts, bytes); });
+}
+
+absl::Status Importer::AwaitReplicaLimits() {
+  const auto known = [this] {
+    const bus::TopologyPtr topology = worker_.board().topology();
+    const bus::TopologyNode* const unknown = guard_.members().OfReplicas(*topology, 0).unknown;
+    if (unknown == nullptr) return absl::OkStatus();
+    return absl::UnavailableError("replica " + AddressText(*unknown) + " has not reported its maxmemory on the bus");
+  };
+  return has_keys_ ? worker_.Retry(known, ReplicaTimeoutMs()) : absl::OkStatus();
+}
+
 absl::Status Importer::Apply(std::string_view body, bool urgent) {
+  has_keys_ = true;
+  uint64_t unapplied = body.size();
   SKEIN_STEP(effects_.Read(body, slots_, worker_.node().config()->cluster_databases));
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     size_t next = effects_.NextOf(shard, worker_.shards(), 0);
     const MigrationWorker::ShardStep slice = [&](const MigrationParts& parts, ShardHost& host) {
+      SKEIN_STEP(CheckRoom(parts, std::max(expected_, unapplied)));
+      // This evicts only where the guard has allowed it.
       if (!parts.memory->HasRoom(host)) {
-        return absl::ResourceExhaustedError("the target has no room for the keys (maxmemory)");
+        return absl::ResourceExhaustedError("the target " + std::string(kNoRoom) +
+                                            ", and nothing to evict. Raise maxmemory");
       }
       if (!urgent && parts.memory->AwaitsFreeing(host))
         return absl::UnavailableError("the target is waiting for memory to be freed (mem_not_counted_for_evict)");
-      return host.shard()->Import(effects_, &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
+      const uint64_t before = host.shard()->memory().live;
+      absl::Status status = host.shard()->Import(effects_, &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
+      const uint64_t grown = std::max(host.shard()->memory().live, before) - before;
+      expected_ -= std::min(expected_, grown);
+      unapplied -= std::min(unapplied, grown);
+      MemoryLimit::Publish(host);
+      return status;
     };
     while (next < effects_.size()) {
       SKEIN_STEP(worker_.Write(shard, slice));
@@ -140,6 +202,7 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
     }
   }
   worker_.board().Count(*worker_.task(), body.size());
+  worker_.board().Reserve(*worker_.task(), expected_);
   storage::KillPoint("migrate.piece-taken");
   return absl::OkStatus();
 }
@@ -155,10 +218,13 @@ absl::Status Importer::ApplyHints(std::string_view hints) {
 
 absl::Status Importer::Prepare(std::string_view functions) {
   SKEIN_STEP(worker_.Enter(MigrationState::kStreaming));
+  expected_ = 0;
+  worker_.board().Reserve(*worker_.task(), 0);
   SKEIN_STEP(TakeFunctions(worker_, functions));
   // The source has had these keys on its disk for long, whatever appendfsync says.
   SKEIN_STEP(
       worker_.AwaitLogs(MigrationWorker::Safety::kDurable, MigrationWorker::Replicas::kElectable, ReplicaTimeoutMs()));
+  SKEIN_STEP(AwaitReplicaLimits());
   SKEIN_STEP(Expect());
   storage::KillPoint("migrate.prepared");
   return absl::OkStatus();

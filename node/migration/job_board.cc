@@ -61,6 +61,7 @@ absl::Status JobBoard::Add(const std::vector<Listing>& listings, size_t keep) {
     task->job_.created_ms = task->job_.updated_ms = task->job_.heard_ms = JobTime();
     task->wants_turn_ = !job.import;
     tasks_.push_back(task);
+    running_.push_back(task);
   }
   return absl::OkStatus();
 }
@@ -77,6 +78,16 @@ MigrationJob JobBoard::JobOf(const Task& task) const {
   return task.job_;
 }
 
+JobSummary JobBoard::Summary() const {
+  const std::lock_guard lock(mutex_);
+  JobSummary summary = failures_;
+  summary.running = static_cast<uint32_t>(running_.size());
+  for (const TaskPtr& task : running_) {
+    if (summary.waiting.empty()) summary.waiting = task->waiting_;
+  }
+  return summary;
+}
+
 bool JobBoard::Change(Task& task, MigrationState state, std::string_view message) {
   MigrationJob& job = task.job_;
   if (job.ended()) return false;
@@ -84,6 +95,14 @@ bool JobBoard::Change(Task& task, MigrationState state, std::string_view message
   job.message = message;
   job.updated_ms = JobTime();
   if (job.started_ms == 0) job.started_ms = job.updated_ms;
+  if (job.ended()) std::erase_if(running_, [&task](const TaskPtr& one) { return one.get() == &task; });
+  if (!job.import && state == MigrationState::kSuccess) failures_.failed_in_a_row = 0;
+  if (!job.import && state == MigrationState::kFailed) {
+    ++failures_.failed;
+    ++failures_.failed_in_a_row;
+    failures_.last_error = job.message;
+    failures_.last_target_id = job.target_id;
+  }
   LOG_IF(INFO, job.ended()) << "migration " << job.name << " of " << bus::CountSlots(job.slots) << " slots "
                             << (job.import ? "from " + job.source_id : "to " + job.target_id) << " has ended after "
                             << job.updated_ms - job.started_ms << " ms: " << (message.empty() ? "success" : message);
@@ -122,6 +141,19 @@ void JobBoard::SetUnsent(Task& task, uint64_t bytes) {
 void JobBoard::SetPause(Task& task, int64_t ms) {
   const std::lock_guard lock(mutex_);
   task.job_.write_pause_ms = ms;
+}
+
+void JobBoard::SetWaiting(Task& task, std::string_view why) {
+  const std::lock_guard lock(mutex_);
+  task.waiting_ = why;
+}
+
+uint64_t JobBoard::Reserve(Task& task, uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  task.reserved_ = bytes;
+  uint64_t others = 0;
+  for (const TaskPtr& other : running_) others += other.get() == &task ? 0 : other->reserved_;
+  return others;
 }
 
 bool JobBoard::HasTurn(const Task& task) const {

@@ -4,10 +4,12 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -34,6 +36,8 @@ class JobBoard {
     std::atomic<bool> cancelled_{false};
     MigrationJob job_;
     bool wants_turn_ = false;
+    uint64_t reserved_ = 0;
+    std::string waiting_;
   };
   using TaskPtr = std::shared_ptr<Task>;
   struct Listing {
@@ -45,6 +49,7 @@ class JobBoard {
   absl::Status Add(const std::vector<Listing>& listings, size_t keep);
   std::vector<MigrationJob> Jobs() const;
   MigrationJob JobOf(const Task& task) const;
+  JobSummary Summary() const;
   bool Cancel(std::string_view name);
   // False: it has ended before. From kHandingOver on only its own thread can end it.
   bool SetState(Task& task, MigrationState state, std::string_view message = {});
@@ -52,6 +57,10 @@ class JobBoard {
   void Count(Task& task, uint64_t bytes);
   void SetUnsent(Task& task, uint64_t bytes);
   void SetPause(Task& task, int64_t ms);
+  // Empty: it makes progress.
+  void SetWaiting(Task& task, std::string_view why);
+  // Notes the memory that an import still needs, and returns what the other imports need.
+  uint64_t Reserve(Task& task, uint64_t bytes);
   // Exports use the shards one at a time, in the order of their arrival.
   bool HasTurn(const Task& task) const;
   void EndTurn(Task& task);
@@ -61,12 +70,14 @@ class JobBoard {
   bus::TopologyPtr topology() const;
 
  private:
-  static bool Change(Task& task, MigrationState state, std::string_view message);
-  static bool Stop(Task& task, MigrationState state, std::string_view message);
+  bool Change(Task& task, MigrationState state, std::string_view message);
+  bool Stop(Task& task, MigrationState state, std::string_view message);
 
   mutable std::mutex mutex_;
   std::deque<TaskPtr> tasks_;  // the oldest first
   bus::TopologyPtr topology_;
+  JobSummary failures_;
+  std::vector<TaskPtr> running_;  // of tasks_, so that frequent calls need not visit the ended ones
 };
 
 }  // namespace skein::node

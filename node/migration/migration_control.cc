@@ -37,9 +37,9 @@ MigrationJob JobBetween(std::string name, bool import, const std::string& me, co
           .message = ""};
 }
 
-void RunJob(MigrationWorker& worker, SlotFlow& flow, uint64_t bytes_per_second) {
+void RunJob(MigrationWorker& worker, SlotFlow& flow, MemoryGuard& guard, uint64_t bytes_per_second) {
   JobBoard::Task& task = *worker.task();
-  const absl::Status status = worker.board().JobOf(task).import ? Importer(&worker, &flow).Run()
+  const absl::Status status = worker.board().JobOf(task).import ? Importer(&worker, &flow, &guard).Run()
                                                                 : Exporter(&worker, &flow, bytes_per_second).Run();
   worker.board().SetState(task, status.ok() ? MigrationState::kSuccess : MigrationState::kFailed,
                           std::string(status.message()));
@@ -72,6 +72,33 @@ void ReportOtherDatabases(MigrationWorker& worker, SlotFlow& flow, uint16_t slot
                                          "valkey-cli --cluster fix");
   });
   empty.ok() ? flow.Send(SlotFlow::Frame::kOk).IgnoreError() : flow.Abort(std::string(empty.message()));
+}
+
+// Answers SIZE.
+void ReportSize(MigrationWorker& worker, SlotFlow& flow, const std::vector<bus::SlotRange>& slots) {
+  const absl::StatusOr<uint64_t> bytes = MeasureSlots(worker, bus::ToSet(slots));
+  if (!bytes.ok()) return flow.Abort(std::string(bytes.status().message()));
+  flow.Send(SlotFlow::Frame::kSize, SlotFlow::EncodeSize(*bytes)).IgnoreError();
+}
+
+// Refuses a slot before it is opened. If the source does not tell its size, each key is still checked as it arrives.
+absl::Status CheckRoomForSlot(MigrationWorker& worker, MemoryGuard& guard, const SlotFlowRequest& request) {
+  // A replica that has stopped must not delay every slot.
+  constexpr int64_t kAskReplicasMs = 250;
+  const bus::TopologyPtr topology = worker.board().topology();
+  worker.Until([&] { return guard.members().OfReplicas(*topology, 0).current; }, "", kAskReplicasMs).IgnoreError();
+  if (worker.node().config()->maxmemory == 0 && guard.members().OfReplicas(*topology, 0).maxmemory == 0)
+    return absl::OkStatus();
+  worker.ExchangeTimeout(kAskPeerMs);
+  SlotFlow flow(&worker);
+  std::string payload;
+  if (!flow.Dial(request).ok() || !flow.Expect(SlotFlow::Frame::kSize, &payload).ok()) return absl::OkStatus();
+  const absl::StatusOr<uint64_t> bytes = SlotFlow::DecodeSize(payload);
+  if (!bytes.ok() || *bytes == 0) return bytes.status();
+  const MigrationWorker::ShardStep check = [&](const MigrationParts& parts, ShardHost&) {
+    return guard.Check(*parts.home->topology(), parts.loop->config(), {request.to_id, 1, *bytes});
+  };
+  return worker.Retry([&] { return worker.OnShard(0, check); });
 }
 
 absl::Status SweepLeftOvers(MigrationWorker& worker) {
@@ -120,9 +147,9 @@ absl::Status MigrationControl::List(const std::vector<JobBoard::Listing>& listin
 }
 
 void MigrationControl::StartJob(const JobBoard::TaskPtr& task, uint64_t bytes_per_second) {
-  const absl::Status started = Start(task, [bytes_per_second](MigrationWorker& worker) {
+  const absl::Status started = Start(task, [this, bytes_per_second](MigrationWorker& worker) {
     SlotFlow flow(&worker);
-    RunJob(worker, flow, bytes_per_second);
+    RunJob(worker, flow, guard_, bytes_per_second);
   });
   if (started.ok()) return;
   board_.SetState(*task, MigrationState::kFailed, std::string(started.message()));
@@ -148,11 +175,12 @@ void MigrationControl::Accept(Call& call, SlotFlowRequest request) {
         if (request.kind == Kind::kFunctions)
           return flow.Send(SlotFlow::Frame::kFunctions, FunctionsPayload(worker)).IgnoreError();
         if (request.kind == Kind::kDatabases) return ReportOtherDatabases(worker, flow, request.slots.front().first);
+        if (request.kind == Kind::kSize) return ReportSize(worker, flow, request.slots);
         MigrationJob job =
             JobBetween(request.name, request.kind == Kind::kImport, request.to_id, request.from_id, request.slots);
         if (job.import) job.state = MigrationState::kConnecting;
         const absl::Status listed = List({{worker.task(), std::move(job)}});
-        listed.ok() ? RunJob(worker, flow, 0) : flow.Abort(std::string(listed.message()));
+        listed.ok() ? RunJob(worker, flow, guard_, 0) : flow.Abort(std::string(listed.message()));
       });
   LOG_IF(WARNING, !started.ok()) << "a slot flow is refused: " << started.message();
 }
@@ -175,6 +203,31 @@ void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<v
     done(asked.ok() ? TakeFunctions(worker, payload) : absl::OkStatus());
   });
   if (!started.ok()) done(started);
+}
+
+void MigrationControl::PrepareImport(const std::string& peer_id, uint16_t slot,
+                                     std::function<void(const absl::Status&)> done) {
+  const bus::TopologyPtr topology = node_->topology();
+  const bus::TopologyNode* const peer = FindMember(*topology, peer_id);
+  const ReplicaLimits replicas = guard_.members().OfReplicas(*topology, 0);
+  const bool unlimited = node_->config()->maxmemory == 0 && replicas.maxmemory == 0 && replicas.current;
+  // redis-cli --cluster fix repeats the command for a slot that is open.
+  const bool open = std::ranges::count(topology->importing, slot, &bus::SlotMove::slot) != 0;
+  if (unlimited || open || peer == nullptr || peer->myself || peer->pfail || peer->fail || !topology->me().primary)
+    return CopyFunctions(peer_id, std::move(done));
+  const SlotFlowRequest request{SlotFlowRequest::Kind::kSize, RandomId(), topology->me().id(), peer_id, {{slot, slot}}};
+  const absl::Status started = Start(NewTask(), [this, request, done](MigrationWorker& worker) {
+    const absl::Status room = CheckRoomForSlot(worker, guard_, request);
+    room.ok() ? CopyFunctions(request.to_id, done) : done(room);
+  });
+  if (!started.ok()) done(started);
+}
+
+absl::Status MigrationControl::AdmitKey(const bus::Topology& topology, const Config& config, uint16_t slot,
+                                        uint64_t bytes) {
+  const auto import = std::ranges::find(topology.importing, slot, &bus::SlotMove::slot);
+  if (import == topology.importing.end() || topology.Owns(slot)) return absl::OkStatus();
+  return guard_.Check(topology, config, {import->peer_id, 1, bytes});
 }
 
 void MigrationControl::CheckOtherDatabases(const std::string& peer_id, uint16_t slot,

@@ -11,27 +11,34 @@
 #include <vector>
 
 #include "node/migration/job_board.h"
+#include "node/migration/memory_guard.h"
 #include "node/migration/slot_migrations.h"
 #include "node/replication/host.h"
 
 namespace skein::node {
 
-class MigrationWorker;
 class LoopMigration;
 
 class MigrationControl final : public SlotMigrations {
  public:
-  explicit MigrationControl(ReplicationHost* node) : node_(node), loops_(&node->loops()) {}
+  explicit MigrationControl(ReplicationHost* node) : node_(node), loops_(&node->loops()), guard_(node) {}
 
   PerLoop<LoopMigration>& loops() { return loops_; }
+  const MemoryGuard& guard() const { return guard_; }
 
   absl::StatusOr<std::string> Export(const ExportOrder& order) override;
   absl::Status ExportAll(const std::vector<ExportOrder>& orders) override { return BeginExports(orders).status(); }
   absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>& slots) override;
   std::vector<MigrationJob> Jobs() const override { return board_.Jobs(); }
+  JobSummary Summary() const override { return board_.Summary(); }
+  MemoryReport MemoryOf(const bus::Topology& topology, bus::NodeIndex primary) override {
+    return guard_.members().OfGroup(topology, primary);
+  }
   bool Cancel(std::string_view name) override { return board_.Cancel(name); }
   void Accept(Call& call, SlotFlowRequest request) override;
   void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) override;
+  void PrepareImport(const std::string& peer_id, uint16_t slot, std::function<void(const absl::Status&)> done) override;
+  absl::Status AdmitKey(const bus::Topology& topology, const Config& config, uint16_t slot, uint64_t bytes) override;
   void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
                            std::function<void(const absl::Status&)> done) override;
 
@@ -57,6 +64,7 @@ class MigrationControl final : public SlotMigrations {
   ReplicationHost* const node_;
   PerLoop<LoopMigration> loops_;
   JobBoard board_;
+  MemoryGuard guard_;
   std::atomic<bool> sweeping_{false};
   std::mutex mutex_;
   std::list<Thread> threads_;

@@ -11,6 +11,7 @@
 #include "node/replication/host.h"
 #include "node/replication/wire/flow_proof.h"
 #include "node/replication/wire/logsync.h"
+#include "node/util/numbers.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -172,6 +173,13 @@ absl::Status SlotFlow::Expect(Frame type, std::string* payload) {
 absl::Status SlotFlow::Ask(Frame type, std::string_view payload) {
   SKEIN_STEP(Send(type, payload));
   return Expect(Frame::kOk);
+}
+
+absl::StatusOr<uint64_t> SlotFlow::DecodeSize(std::string_view payload) {
+  constexpr int64_t kMostBytes = int64_t{1} << 50;  // so that sums do not overflow
+  int64_t bytes = 0;
+  if (!ParseInt64(payload, &bytes) || bytes < 0 || bytes > kMostBytes) return absl::DataLossError("malformed size");
+  return static_cast<uint64_t>(bytes);
 }
 
 void SlotFlow::Abort(std::string_view why) {

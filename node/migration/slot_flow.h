@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "node/migration/slot_migrations.h"
 #include "node/migration/target_link.h"
 #include "node/migration/worker.h"
@@ -30,10 +31,11 @@ class SlotFlow {
     kLast,
     kEnd,
     kUrgentEffects,
-    kUseHints
+    kUseHints,
+    kSize
   };
-  // A flag in the second byte of the reply to kBegin.
-  static constexpr char kWantsUseHints = 1;
+  // Flags in the second byte of the reply to kBegin.
+  static constexpr char kWantsUseHints = 1, kWantsSize = 2;
 
   // `worker` outlives this.
   explicit SlotFlow(MigrationWorker* worker) : worker_(worker) {}
@@ -49,6 +51,10 @@ class SlotFlow {
   absl::Status Expect(Frame type, std::string* payload = nullptr);
   // Sends, and waits for kOk.
   absl::Status Ask(Frame type, std::string_view payload = {});
+  // The payload of kSize. DataLoss if it is malformed.
+  static std::string EncodeSize(uint64_t bytes) { return std::to_string(bytes); }
+  static absl::StatusOr<uint64_t> DecodeSize(std::string_view payload);
+
   // Tells the peer why, unless that would take long, and closes.
   void Abort(std::string_view why);
 

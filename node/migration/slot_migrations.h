@@ -4,16 +4,19 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "bus/api/topology.h"
+#include "node/util/group_memory.h"
 
 namespace skein::node {
 
 struct Call;
+struct Config;
 
 struct ExportOrder {
   std::string target_id;
@@ -49,11 +52,27 @@ struct MigrationJob {
   bool ended() const { return state >= MigrationState::kSuccess; }
 };
 
+struct JobSummary {
+  uint32_t running = 0;
+  std::string waiting = "";  // why a running job has made no progress for a second or more
+  // Of the exports since the node started.
+  uint64_t failed = 0;
+  uint32_t failed_in_a_row = 0;
+  std::string last_error = "", last_target_id = "";
+};
+
+// What a primary and its replicas have said about their memory.
+struct MemoryReport {
+  std::optional<GroupMemory> memory = {};  // nothing if the primary has never answered
+  uint64_t data = 0;                       // bytes that its keys take
+  bool current = true;                     // false: a newer report is on its way
+};
+
 // What CLUSTER SLOTFLOW asks of the node that it is said to (PROTOCOL.md).
 struct SlotFlowRequest {
-  enum class Kind : uint8_t { kImport, kExport, kFunctions, kDatabases };
+  enum class Kind : uint8_t { kImport, kExport, kFunctions, kDatabases, kSize };
   static constexpr std::string_view kVersion = "1";
-  static constexpr std::string_view kKinds[] = {"IMPORT", "EXPORT", "FUNCTIONS", "DATABASES"};
+  static constexpr std::string_view kKinds[] = {"IMPORT", "EXPORT", "FUNCTIONS", "DATABASES", "SIZE"};
 
   Kind kind;
   std::string name, from_id, to_id;
@@ -72,6 +91,9 @@ class SlotMigrations {
   virtual absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>& slots) = 0;
   // Those that run and the latest that have ended, the newest first.
   virtual std::vector<MigrationJob> Jobs() const = 0;
+  virtual JobSummary Summary() const = 0;
+  // Does not wait. Asks the group again if its report is not recent.
+  virtual MemoryReport MemoryOf(const bus::Topology& topology, bus::NodeIndex primary) = 0;
   // False: there is no such job, or it is too late.
   virtual bool Cancel(std::string_view name) = 0;
   // Takes the connection of the running command, or writes an error.
@@ -79,6 +101,11 @@ class SlotMigrations {
   // Takes the function libraries of another primary that this one lacks. `done` is called once, on any thread. A peer
   // that cannot be asked is no error, so that its slots can be taken over when it is gone.
   virtual void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) = 0;
+  // For CLUSTER SETSLOT IMPORTING: fails if this node has no room for the slot's keys. Otherwise as CopyFunctions.
+  virtual void PrepareImport(const std::string& peer_id, uint16_t slot,
+                             std::function<void(const absl::Status&)> done) = 0;
+  // On a loop. Fails if the slot is being imported key by key, and this node has no room for so many bytes.
+  virtual absl::Status AdmitKey(const bus::Topology& topology, const Config& config, uint16_t slot, uint64_t bytes) = 0;
   // Fails if that primary still has keys of the slot outside database 0. Otherwise as CopyFunctions.
   virtual void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
                                    std::function<void(const absl::Status&)> done) = 0;

@@ -6,8 +6,10 @@
 #include <thread>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "bus/state/slots.h"
 #include "fmt/format.h"
+#include "node/api/refusals.h"
 #include "node/config/check.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/replica_check.h"
@@ -53,11 +55,20 @@ absl::Status MigrationWorker::CheckTerm(const bus::Topology* topology) const {
 absl::Status MigrationWorker::Retry(const std::function<absl::Status()>& attempt, std::optional<int64_t> timeout_ms) {
   // Logs, acknowledgements and topologies have no signal in common. Looking adds a sixteenth to a wait.
   constexpr int64_t kLeastNanos = 100'000, kMostNanos = 20'000'000;
+  constexpr int64_t kCheckAfterNanos = 10'000'000, kReportAfterNanos = 1'000'000'000;
   const int64_t since = ReadClockNanos(CLOCK_MONOTONIC);
+  int64_t waited = 0;
+  const absl::Cleanup end_report = [&] {
+    if (waited >= kReportAfterNanos) board_->SetWaiting(*task_, "");
+  };
   while (!task_->cancelled().load()) {
     absl::Status status = attempt();
     if (!absl::IsUnavailable(status)) return status;
-    const int64_t waited = ReadClockNanos(CLOCK_MONOTONIC) - since;
+    waited = ReadClockNanos(CLOCK_MONOTONIC) - since;
+    if (waited >= kReportAfterNanos) board_->SetWaiting(*task_, TextOf(status));
+    if (waited >= kCheckAfterNanos && wait_check_) {
+      if (absl::Status check = wait_check_(); !check.ok() && !absl::IsUnavailable(check)) return check;
+    }
     if (waited / 1'000'000 >= timeout_ms.value_or(timeout_ms_)) return absl::DeadlineExceededError(status.message());
     std::this_thread::sleep_for(std::chrono::nanoseconds(std::clamp(waited / 16, kLeastNanos, kMostNanos)));
   }

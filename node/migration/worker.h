@@ -60,6 +60,9 @@ class MigrationWorker {
   absl::Status Until(const std::function<bool()>& done, std::string_view otherwise,
                      std::optional<int64_t> timeout_ms = {});
 
+  // Runs between the attempts of a long wait, which it ends with any error but Unavailable. Null: nothing does.
+  void set_wait_check(std::function<absl::Status()> check) { wait_check_ = std::move(check); }
+
   // On the shard's home loop, with its lock.
   absl::Status OnShard(uint32_t shard, const ShardStep& step);
   // The same inside a bracket, once the shard takes writes.
@@ -88,6 +91,7 @@ class MigrationWorker {
   const uint32_t shards_;
   int64_t timeout_ms_;
   MigrationPace pace_;
+  std::function<absl::Status()> wait_check_;
   std::optional<uint64_t> term_;  // 0: the group is not governed
 };
 

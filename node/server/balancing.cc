@@ -1,10 +1,14 @@
 // Joins the balancer (balance/) to the configuration, the bus and the migrations of this node.
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "fmt/format.h"
 #include "node/config/check.h"
+#include "node/migration/migration_control.h"
 #include "node/replication/replication_service.h"
 #include "node/server/node_impl.h"
+#include "proto/bus.pb.h"
 
 namespace skein::node {
 namespace {
@@ -32,5 +36,33 @@ void NodeImpl::TendBalance() {
 }
 
 std::string NodeImpl::DrainStatus() const { return balancer_.Status(*topology(), BalanceSettingsOf(*config())); }
+
+std::string NodeImpl::MigrationInfo() const {
+  const JobSummary jobs = migrations_->Summary();
+  MigrationWait wait = balancer_.wait();
+  // Client libraries split each line of CLUSTER INFO at every colon.
+  std::ranges::replace_if(
+      wait.text, [](char c) { return c == ':' || static_cast<unsigned char>(c) < ' '; }, ' ');
+  const GroupMemory memory = starting() ? GroupMemory() : migrations_->guard().Own(*config());
+  return fmt::format(
+      "cluster_slot_migration_active_tasks:{}\r\ncluster_slot_migration_failures:{}\r\n"
+      "cluster_slot_migration_waiting_for:{}\r\ncluster_slot_migration_needs:{}\r\n"
+      "cluster_slot_migration_used_memory:{}\r\ncluster_slot_migration_allow_eviction:{}\r\n",
+      jobs.running, jobs.failed, wait.text, MigrationNeedName(wait.stalled ? wait.need : MigrationNeed::kNone),
+      memory.used, memory.allows_eviction ? "yes" : "no");
+}
+
+void NodeImpl::AddMigrationStatus(proto::NodeStatus* account) const {
+  if (starting()) return;
+  const GroupMemory memory = migrations_->guard().Own(*config());
+  account->set_migration_memory(memory.used);
+  account->set_migration_allows_eviction(memory.allows_eviction);
+  const MigrationWait wait = balancer_.wait();
+  if (!wait.stalled) return;
+  proto::NodeStatus::MigrationStall* const stall = account->mutable_migration_stall();
+  stall->set_text(wait.text);
+  stall->set_peer_id(wait.peer_id);
+  stall->set_needs_memory(wait.need == MigrationNeed::kMemory);
+}
 
 }  // namespace skein::node

@@ -158,6 +158,9 @@ class NodeImpl final : public ReplicationHost {
   // balancing.cc; loop 0
   void TendBalance();
   std::string DrainStatus() const override;
+  // balancing.cc; any loop
+  std::string MigrationInfo() const override;
+  void AddMigrationStatus(proto::NodeStatus* account) const;
 
   // Called by a loop that has drained.
   void OnDrained();

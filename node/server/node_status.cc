@@ -196,6 +196,7 @@ proto::NodeStatus NodeImpl::OwnStatus() const {
   if (const absl::Status ready = Ready(); !ready.ok()) account.set_not_ready(std::string(ready.message()));
   AddReplication(replication_->Info(), replication_->data_age_ms(), &account);
   if (!starting()) AddDiskErrors(data(), disk_status(), &account);
+  AddMigrationStatus(&account);
   account.set_requires_password(!shared_.acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
   account.set_lacks_masterauth(now->masterauth.empty());
   for (const bus::SharedSetting& shared : bus::kSharedSettings) {

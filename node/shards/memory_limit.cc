@@ -7,6 +7,7 @@
 #include "node/api/memory_account.h"
 #include "node/util/random.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/log/backlog.h"
 
 namespace skein::node {
 namespace {
@@ -50,6 +51,10 @@ void MemoryLimit::Publish(ShardHost& host) {
   // Snapshots write large values last, so a single one would otherwise hold writes until the end.
   use.snapshot_retained.store(account.snapshot_retained - account.largest_retained, std::memory_order_relaxed);
   use.lazy_free.store(account.lazy_free, std::memory_order_relaxed);
+  const storage::Backlog* const backlog = host.log() == nullptr ? nullptr : host.log()->backlog();
+  const uint64_t full_backlog = backlog == nullptr ? 0 : backlog->limit() + storage::Backlog::kBlockSize;
+  use.backlog_growth.store(full_backlog - std::min(full_backlog, account.backlog), std::memory_order_relaxed);
+  use.has_evicted.store(host.shard()->evicted_keys() != 0, std::memory_order_relaxed);
   use.used.store(account.counted(), std::memory_order_release);
 }
 

@@ -68,6 +68,9 @@ class ShardHost final : public storage::MutationObserver {
     std::atomic<uint64_t> pinned{0};    // by replicas that lag; not part of `used`
     std::atomic<bool> may_evict{true};  // false: at the last try there was nothing
     std::atomic<uint64_t> quota{0};     // bytes to evict in this round
+    // For slot migration: by how much the backlog will still raise `used`, and whether evicted_keys is above 0.
+    std::atomic<uint64_t> backlog_growth{0};
+    std::atomic<bool> has_evicted{false};
     // A storage::EvictionSurvey, and the policy that it is for.
     std::atomic<uint64_t> keys{0};
     std::atomic<uint32_t> surveyed_for{0};

@@ -9,6 +9,7 @@
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
+#include "ops/admin/drain_forecast.h"
 
 namespace skein::admin {
 namespace {
@@ -129,6 +130,7 @@ absl::StatusOr<std::string> Drain(Cluster& cluster, const Node& node, const Argu
   } else {
     ASSIGN_OR_RETURN(const std::string description, DescribeDrain(cluster.map(), node, whole_node));
     output.Say(description);
+    if (!whole_node) RETURN_IF_ERROR(ForecastDrain(cluster, node, before.text, output));
   }
   if (arguments.dry_run()) return InfoField(before.text, "state");
   if (!started) {
@@ -167,7 +169,8 @@ Command DrainCommand() {
           .summary = "prepare a node for removal",
           .about =
               "Moves all slots of the primary at HOST:PORT to the other primaries, and waits until it can be\n"
-              "removed. The drain continues after Ctrl-C or a timeout, and the same command waits for it again.\n",
+              "removed. The drain continues after Ctrl-C or a timeout, and the same command waits for it again.\n"
+              "It is refused if the other primaries lack the memory for the keys.\n",
           .options = {{"--node", "", "remove only this node; its shard keeps the slots"},
                       {"--cancel", "", "cancel a drain"},
                       {"--yes", "", "do not ask for confirmation"},

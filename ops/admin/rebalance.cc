@@ -1,7 +1,9 @@
 // skein-admin rebalance: measures the slots, shows a plan and carries it out. A cluster that cannot be rebalanced now
 // gives exit code 1, as ops/rebalance always has.
 #include <algorithm>
+#include <optional>
 #include <set>
+#include <utility>
 
 #include "fmt/format.h"
 #include "fmt/ranges.h"
@@ -9,6 +11,7 @@
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
+#include "ops/admin/memory_survey.h"
 #include "ops/admin/rebalance_plan.h"
 #include "ops/admin/slot_mover.h"
 
@@ -29,8 +32,8 @@ struct RebalanceOptions {
 absl::StatusOr<RebalanceOptions> ReadRebalanceOptions(const Arguments& arguments) {
   RebalanceOptions options;
   options.by = arguments.Value("--by", "keys");
-  if (options.by != "keys" && options.by != "bytes" && options.by != "load") {
-    return absl::InvalidArgumentError("--by takes keys, bytes or load, not '" + options.by + "'");
+  if (!std::set<std::string>{"keys", "bytes", "memory", "slots", "load"}.contains(options.by)) {
+    return absl::InvalidArgumentError("--by takes keys, bytes, memory, slots or load, not '" + options.by + "'");
   }
   ASSIGN_OR_RETURN(options.threshold, arguments.Decimal("--threshold", 2, 0, 100));
   ASSIGN_OR_RETURN(options.sample, arguments.Decimal("--sample", 10, 0.1, 3600));
@@ -83,25 +86,14 @@ absl::Status CheckSettled(Cluster& cluster) {
 
 absl::StatusOr<Weights> SlotStatistic(Cluster& cluster, std::string_view metric) {
   Weights weights(kSlots);
-  for (const Node* primary : cluster.map().Primaries()) {
-    const absl::StatusOr<Reply> rows =
-        cluster.Call(primary->address, {"CLUSTER", "SLOT-STATS", "ORDERBY", metric, "LIMIT", std::to_string(kSlots)});
-    if (absl::IsAborted(rows.status())) {
-      return absl::AbortedError(
-          fmt::format("cannot read per-slot {} from {}{}", metric, Message(rows.status()),
-                      metric == "cpu-usec" ? " Set cluster-slot-stats-enabled yes on every primary." : ""));
-    }
-    RETURN_IF_ERROR(rows.status());
-    for (const Reply& row : rows->elements) {
-      const int64_t slot = row.At(0).integer;
-      if (slot >= 0 && slot < kSlots) weights[slot] = std::max<int64_t>(0, row.At(1).Field(metric).integer);
-    }
-  }
+  for (const Node* primary : cluster.map().Primaries())
+    RETURN_IF_ERROR(ReadSlotStatistic(cluster, *primary, metric, &weights));
   return weights;
 }
 
-// Keys, bytes, or microseconds of CPU time per second.
+// Slots, keys, bytes, or microseconds of CPU time per second.
 absl::StatusOr<Weights> MeasureSlots(Cluster& cluster, const RebalanceOptions& options, Output& output) {
+  if (options.by == "slots") return Weights(kSlots, 1);
   if (options.by != "load") return SlotStatistic(cluster, options.by == "keys" ? "key-count" : "memory-bytes");
   output.Say(fmt::format("Measuring the load for {:g} s.", options.sample));
   ASSIGN_OR_RETURN(const Weights before, SlotStatistic(cluster, "cpu-usec"));
@@ -115,68 +107,153 @@ absl::StatusOr<Weights> MeasureSlots(Cluster& cluster, const RebalanceOptions& o
 
 struct Plan {
   std::vector<Node> primaries;  // as Owners numbers them
-  Weights weights;
-  Owners before;
+  PlanInput input;
   Owners after;
+  std::vector<bool> short_of_memory;
   size_t moves = 0;
 };
+
+absl::Status MeasureMemory(Cluster& cluster, Plan* plan) {
+  plan->input.bytes.resize(kSlots);
+  for (size_t i = 0; i < plan->primaries.size(); ++i) {
+    ASSIGN_OR_RETURN(plan->input.primaries[i].memory, ReadGroupMemory(cluster, plan->primaries[i]));
+    RETURN_IF_ERROR(ReadSlotBytes(cluster, plan->primaries[i], &plan->input.bytes));
+  }
+  return absl::OkStatus();
+}
+
+// Makes the level of each primary the part of its limit that it uses.
+absl::Status WeighByMemory(Plan* plan) {
+  PlanInput& input = plan->input;
+  input.weights = input.bytes;
+  const std::vector<double> in_slots = LoadsOf(input.owners, input.bytes, input.primaries.size());
+  for (size_t i = 0; i < input.primaries.size(); ++i) {
+    PlanInput::Primary& primary = input.primaries[i];
+    if (!primary.keeps) continue;
+    if (primary.memory.limit() == 0)
+      return absl::AbortedError(plan->primaries[i].address.Text() + " has no maxmemory: set it, or use --by bytes");
+    primary.capacity = static_cast<double>(primary.memory.limit());
+    primary.fixed_load = std::max(0.0, static_cast<double>(primary.memory.used) - in_slots[i]);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status NoRoomToEmpty(const Cluster& cluster, const PlanInput& input) {
+  const std::vector<double> in_slots = LoadsOf(input.owners, input.bytes, input.primaries.size());
+  double bytes = 0, room = 0;
+  for (size_t i = 0; i < input.primaries.size(); ++i) {
+    if (input.primaries[i].keeps) {
+      room += PlannedRoom(input.primaries[i].memory);
+    } else {
+      bytes += in_slots[i];
+    }
+  }
+  return absl::AbortedError(NoRoomText(cluster, bytes, room));
+}
 
 absl::StatusOr<Plan> MakePlan(Cluster& cluster, const std::set<std::string>& emptied, const RebalanceOptions& options,
                               Output& output) {
   ASSIGN_OR_RETURN(const Reply drains, cluster.Try(cluster.entry(), {"CLUSTER", "DRAIN", "STATUS"}));
   Plan plan;
-  plan.before.resize(kSlots);
-  std::vector<bool> keeps;
+  PlanInput& input = plan.input;
+  input.owners.resize(kSlots);
+  input.counts_slots = options.by == "slots";
   for (const Node* primary : cluster.map().Primaries()) {
     for (int slot = 0; slot < kSlots; ++slot) {
-      if (primary->slots[slot]) plan.before[slot] = plan.primaries.size();
+      if (primary->slots[slot]) input.owners[slot] = plan.primaries.size();
     }
     plan.primaries.push_back(*primary);
     const bool drained =
         IsListed(drains, "draining_primaries", *primary) || IsListed(drains, "leaving_nodes", *primary);
-    keeps.push_back(!emptied.contains(primary->id) && (primary->slots.any() || !drained));
+    input.primaries.push_back({.keeps = !emptied.contains(primary->id) && (primary->slots.any() || !drained)});
   }
-  if (std::count(keeps.begin(), keeps.end(), true) == 0) {
+  if (std::ranges::none_of(input.primaries, &PlanInput::Primary::keeps)) {
     return absl::AbortedError("no primary would be left to take the slots");
   }
-  ASSIGN_OR_RETURN(plan.weights, MeasureSlots(cluster, options, output));
-  plan.after = PlanOwners(plan.before, plan.weights, keeps, options.threshold / 100);
-  for (int slot = 0; slot < kSlots; ++slot) plan.moves += plan.before[slot] != plan.after[slot] ? 1 : 0;
+  if (options.by != "memory") {
+    ASSIGN_OR_RETURN(input.weights, MeasureSlots(cluster, options, output));
+  }
+  RETURN_IF_ERROR(MeasureMemory(cluster, &plan));
+  if (options.by == "memory") RETURN_IF_ERROR(WeighByMemory(&plan));
+  std::optional<PlannedOwners> planned = PlanOwners(input, options.threshold / 100);
+  if (!planned.has_value()) return NoRoomToEmpty(cluster, input);
+  plan.after = std::move(planned->owners);
+  plan.short_of_memory = std::move(planned->short_of_memory);
+  for (int slot = 0; slot < kSlots; ++slot) plan.moves += input.owners[slot] != plan.after[slot] ? 1 : 0;
   return plan;
 }
 
 std::string WeightText(double weight, std::string_view by) {
   if (by == "load") return fmt::format("{:.2f} % CPU", weight / 1e4);
-  return by == "keys" ? NumberText(static_cast<uint64_t>(weight)) : ShortSizeText(static_cast<uint64_t>(weight));
+  return by == "keys" || by == "slots" ? NumberText(static_cast<uint64_t>(weight)) : BytesText(weight);
+}
+
+// As a part of the limit, if there is one.
+std::string UsedText(double used, uint64_t limit) {
+  return limit == 0 ? BytesText(used) : fmt::format("{:.0f} %", 100 * used / static_cast<double>(limit));
+}
+
+// The memory that each primary will use, before any eviction.
+std::vector<double> UsedAfter(const Plan& plan) {
+  const PlanInput& input = plan.input;
+  const std::vector<double> before = LoadsOf(input.owners, input.bytes, plan.primaries.size());
+  std::vector<double> used = LoadsOf(plan.after, input.bytes, plan.primaries.size());
+  for (size_t i = 0; i < used.size(); ++i)
+    used[i] = std::max(0.0, used[i] - before[i] + static_cast<double>(input.primaries[i].memory.used));
+  return used;
+}
+
+void ShowMemoryNotes(const Plan& plan, Output& output) {
+  const std::vector<double> used = UsedAfter(plan);
+  for (size_t i = 0; i < used.size(); ++i) {
+    const node::GroupMemory& memory = plan.input.primaries[i].memory;
+    const std::string name = plan.primaries[i].address.Text();
+    const double excess = used[i] - static_cast<double>(std::max(memory.used, memory.limit()));
+    if (memory.limit() != 0 && excess > 0) {
+      output.Say(fmt::format("The shard of {} will evict about {} of keys.", name, BytesText(excess)));
+    } else if (plan.short_of_memory[i]) {
+      output.Say(fmt::format("The shard of {} would get more slots if its maxmemory had room for them.", name));
+    }
+  }
 }
 
 // Prints the plan, and returns it as JSON.
 Json ShowPlan(const Plan& plan, const std::string& by, Output& output) {
-  static constexpr std::string_view kRow = "  {:<24} {:<8} {:>7} {:>7} {:>14} {:>14}";
+  static constexpr std::string_view kRow = "  {:<24} {:<8} {:>7} {:>7} {:>14} {:>14} {:>10} {:>10}";
+  const PlanInput& input = plan.input;
   const size_t count = plan.primaries.size();
-  const std::vector<double> now = LoadsOf(plan.before, plan.weights, count),
-                            then = LoadsOf(plan.after, plan.weights, count);
+  const std::vector<double> now = LoadsOf(input.owners, input.weights, count),
+                            then = LoadsOf(plan.after, input.weights, count), used = UsedAfter(plan);
   Json primaries = Json::Array(), moves = Json::Array();
-  output.Write(Paint(fmt::format(kRow, "primary", "id", "slots", "after", by, "after"), Style::kBold) + "\n");
+  output.Write(Paint(fmt::format(kRow, "primary", "id", "slots", "after", by, "after", "used", "after"), Style::kBold) +
+               "\n");
   for (size_t i = 0; i < count; ++i) {
     const Node& node = plan.primaries[i];
+    const node::GroupMemory& memory = input.primaries[i].memory;
     const auto slots_after = std::ranges::count(plan.after, i);
     output.Say(fmt::format(kRow, node.address.Text(), node.id.substr(0, 8), node.slots.count(), slots_after,
-                           WeightText(now[i], by), WeightText(then[i], by)));
+                           WeightText(now[i], by), WeightText(then[i], by),
+                           UsedText(static_cast<double>(memory.used), memory.limit()),
+                           UsedText(used[i], memory.limit())));
     Json json = Json::Object().Set("address", node.address.Text()).Set("id", node.id);
     json.Set("slots", node.slots.count()).Set("slots_after", slots_after);
+    json.Set("memory", memory.used)
+        .Set("memory_after", static_cast<uint64_t>(used[i]))
+        .Set("maxmemory", memory.limit());
+    json.Set("short_of_memory", static_cast<bool>(plan.short_of_memory[i]));
     primaries.Add(json.Set("weight", Json::Decimal(now[i])).Set("weight_after", Json::Decimal(then[i])));
   }
   output.Say("");
-  for (const SlotBatch& batch : BatchesOf(plan.before, plan.after, kSlots)) {
+  for (const SlotBatch& batch : BatchesOf(input.owners, plan.after, kSlots)) {
     double weight = 0;
-    for (int slot = 0; slot < kSlots; ++slot) weight += batch.slots[slot] ? plan.weights[slot] : 0;
+    for (int slot = 0; slot < kSlots; ++slot) weight += batch.slots[slot] ? input.weights[slot] : 0;
     const std::string from = plan.primaries[batch.source].address.Text(),
                       to = plan.primaries[batch.target].address.Text();
     output.Say(fmt::format("  {} -> {}: {} slots ({}: {})", from, to, batch.slots.count(), by, WeightText(weight, by)));
     Json json = Json::Object().Set("from", from).Set("to", to);
     moves.Add(json.Set("slots", batch.slots.count()).Set("weight", Json::Decimal(weight)));
   }
+  ShowMemoryNotes(plan, output);
   return Json::Object().Set("by", by).Set("primaries", primaries).Set("moves", moves);
 }
 
@@ -218,7 +295,7 @@ absl::Status CarryOut(Cluster& cluster, const Plan& plan, const RebalanceOptions
   const auto elapsed = [start] {
     return std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   };
-  for (const SlotBatch& batch : BatchesOf(plan.before, plan.after, options.batch)) {
+  for (const SlotBatch& batch : BatchesOf(plan.input.owners, plan.after, options.batch)) {
     ShowMoved(*done, plan.moves, elapsed(), output);
     const absl::Status status = MoveWithRetries(cluster, batch.slots, shards[batch.target], options, output);
     if (absl::IsCancelled(status)) {
@@ -266,7 +343,8 @@ absl::Status RunRebalance(const Arguments& arguments, Output& output) {
   absl::Status status;
   size_t moved = 0;
   if (plan.moves == 0) {
-    output.Say(fmt::format("Nothing to move: no primary would change by more than {:g} %.", options.threshold));
+    output.Say(fmt::format("Nothing to move: no plan lowers the peak and changes a primary by more than {:g} %.",
+                           options.threshold));
   } else if (!arguments.dry_run()) {
     const bool confirmed = arguments.Has("--yes") || output.Confirm(fmt::format("Move {} slots?", plan.moves));
     status = confirmed ? CarryOut(cluster, plan, options, output, &moved)
@@ -280,27 +358,28 @@ absl::Status RunRebalance(const Arguments& arguments, Output& output) {
 }  // namespace
 
 Command RebalanceCommand() {
-  return {.name = "rebalance",
-          .operands = "HOST:PORT",
-          .min_operands = 1,
-          .max_operands = 1,
-          .summary = "even out keys, memory or load among the primaries",
-          .about =
-              "Spreads the slots evenly over the primaries, including empty ones. Shows a plan, asks, and moves the\n"
-              "slots by atomic migration. Ctrl-C stops after the running migration, and a second one at once. The\n"
-              "same command resumes.\n\n"
-              "Exit codes: 0 done, 1 failed or declined, 2 bad arguments, 130 stopped.\n",
-          .options = {{"--by", "keys|bytes|load", "the quantity to balance (keys)"},
-                      {"--empty", "NODE", "a primary to leave without slots, by HOST:PORT or ID prefix; repeatable"},
-                      {"--yes", "", "do not ask for confirmation"},
-                      {"--threshold", "PERCENT", "ignore imbalances below this percentage (2)"},
-                      {"--sample", "SECONDS", "how long --by load measures (10)"},
-                      {"--batch", "SLOTS", "the number of slots per migration (256)"},
-                      {"--retries", "COUNT", "retries of a failed migration, after pauses of 1 to 15 s (8)"},
-                      {"--timeout", "SECONDS", "the timeout for one migration (3600)"}},
-          .abbreviates = true,
-          .examples = {"skein-admin rebalance 127.0.0.1:7000 --by bytes --dry-run"},
-          .run = RunRebalance};
+  return {
+      .name = "rebalance",
+      .operands = "HOST:PORT",
+      .min_operands = 1,
+      .max_operands = 1,
+      .summary = "even out keys, memory or load among the primaries",
+      .about =
+          "Spreads the slots evenly over the primaries, including empty ones. Shows a plan, asks, and moves the\n"
+          "slots by atomic migration. Ctrl-C stops after the running migration, and a second one at once. The\n"
+          "same command resumes. No primary gets more keys than its shard has memory for.\n\n"
+          "Exit codes: 0 done, 1 failed or declined, 2 bad arguments, 130 stopped.\n",
+      .options = {{"--by", "QUANTITY", "keys (default), bytes, memory (the part of maxmemory in use), slots or load"},
+                  {"--empty", "NODE", "a primary to leave without slots, by HOST:PORT or ID prefix; repeatable"},
+                  {"--yes", "", "do not ask for confirmation"},
+                  {"--threshold", "PERCENT", "ignore imbalances below this percentage (2)"},
+                  {"--sample", "SECONDS", "how long --by load measures (10)"},
+                  {"--batch", "SLOTS", "the number of slots per migration (256)"},
+                  {"--retries", "COUNT", "retries of a failed migration, after pauses of 1 to 15 s (8)"},
+                  {"--timeout", "SECONDS", "the timeout for one migration (3600)"}},
+      .abbreviates = true,
+      .examples = {"skein-admin rebalance 127.0.0.1:7000 --by bytes --dry-run"},
+      .run = RunRebalance};
 }
 
 }  // namespace skein::admin

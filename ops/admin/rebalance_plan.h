@@ -1,24 +1,28 @@
-// Which slots `skein-admin rebalance` moves where. Pure: owners and weights in, new owners out.
+// Which slots `skein-admin rebalance` moves where. Pure: owners and measurements in, new owners out.
 #ifndef SKEIN_OPS_ADMIN_REBALANCE_PLAN_H_
 #define SKEIN_OPS_ADMIN_REBALANCE_PLAN_H_
 
 #include <cstddef>
+#include <optional>
 #include <vector>
 
 #include "ops/admin/base/cluster_map.h"
+#include "ops/admin/slot_assignment.h"
 
 namespace skein::admin {
 
-// Both have an entry for each slot. Primaries are numbered from 0.
-using Owners = std::vector<size_t>;
-using Weights = std::vector<double>;
+struct PlannedOwners {
+  Owners owners;
+  std::vector<bool> short_of_memory;  // by primary: it would have got more if it had room
+};
 
-// The total weight of each primary.
-std::vector<double> LoadsOf(const Owners& owners, const Weights& weights, size_t primaries);
-
-// New owners such that the primaries that `keeps` marks, at least one, own all slots and carry equal weights. Nothing
-// moves if no primary is to be emptied and none would change by more than `tolerance` of its share.
-Owners PlanOwners(const Owners& owners, const Weights& measured, const std::vector<bool>& keeps, double tolerance);
+// New owners such that the primaries that keep slots, at least one, own them all. A slot moves only
+//  - to empty a primary;
+//  - to lower the peak, which is the highest load for a primary's capacity, and only if that changes some primary by
+//    more than `tolerance` of its share;
+//  - to a primary that has less than half its share of the slots, without raising the peak.
+// The bounds are those of SlotAssignment. Nothing if the slots of the primaries to be emptied do not fit.
+std::optional<PlannedOwners> PlanOwners(const PlanInput& input, double tolerance);
 
 struct SlotBatch {
   size_t source;

@@ -41,11 +41,13 @@ tests:
       - {series: 'skein_aof_disk_wait_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0.5x40'}
       - {series: 'skein_clock_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1+30x40'}
       - {series: 'skein_quorum_slow_replicas{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x40'}
+      - {series: 'skein_slot_migration_stalled{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",needs="memory"}', values: '0x40'}
     alert_rule_test:
       - {eval_time: 15m, alertname: SkeinClusterDown}
       - {eval_time: 15m, alertname: SkeinDiskHangs}
       - {eval_time: 15m, alertname: SkeinClockWrong}
       - {eval_time: 15m, alertname: SkeinReplicaSlow}
+      - {eval_time: 15m, alertname: SkeinMigrationStalled}
       - {eval_time: 15m, alertname: SkeinPodsMissing}
       - {eval_time: 15m, alertname: SkeinPrimaryWithoutReplica}
       - {eval_time: 15m, alertname: SkeinReplicaNotLinked}
@@ -92,6 +94,7 @@ tests:
       - {series: 'skein_aof_disk_wait_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0+30x40'}
       - {series: 'skein_clock_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '-10+30x40'}
       - {series: 'skein_quorum_slow_replicas{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
+      - {series: 'skein_slot_migration_stalled{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",needs="memory"}', values: '1x40'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
@@ -99,6 +102,7 @@ tests:
           - {labels: '{alertname="SkeinDiskHangs"}', value: 1}
           - {labels: '{alertname="SkeinClockWrong"}', value: 1}
           - {labels: '{alertname="SkeinReplicaSlow"}', value: 1}
+          - {labels: '{alertname="SkeinMigrationStalled"}', value: 1}
           - {labels: '{alertname="SkeinClusterDown"}', value: 1}
           - {labels: '{alertname="SkeinPodsMissing"}', value: 1}
           - {labels: '{alertname="SkeinPrimaryWithoutReplica"}', value: 1}

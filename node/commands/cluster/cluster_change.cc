@@ -283,7 +283,8 @@ void ClusterSetSlot(Call& call) {
     }
     if (IsWord(call.argv[3], "IMPORTING")) {
       command.kind = bus::SetSlotKind::kImporting;
-      return call.loop->topology()->Owns(*slot) ? Ask(call, command) : AskWithFunctionsOf(call, command.id, command);
+      if (call.loop->topology()->Owns(*slot)) return Ask(call, command);
+      return call.node->migrations()->PrepareImport(command.id, *slot, AskAfterwards(call, command));
     }
     if (IsWord(call.argv[3], "NODE")) {
       command.kind = bus::SetSlotKind::kNode;

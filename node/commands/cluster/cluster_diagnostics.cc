@@ -12,7 +12,6 @@
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/cluster/cluster_view.h"
 #include "node/commands/parse.h"
-#include "node/migration/slot_migrations.h"
 #include "node/replication/replication.h"
 
 namespace skein::node {
@@ -66,10 +65,8 @@ void WriteEvent(const bus::ClusterEvent& event, ReplyWriter& reply) {
 void ClusterInfo(Call& call) {
   Node* const node = call.node;
   const bool serves = node->replication() == nullptr || !node->replication()->catching_up();
-  const auto running = std::ranges::count(node->migrations()->Jobs(), false, &MigrationJob::ended);
   const bus::TopologyPtr topology = node->topology();
-  call.reply->Verbatim("txt", InfoText(*topology, node->bus()->stats(), serves) +
-                                  fmt::format("cluster_slot_migration_active_tasks:{}\r\n", running));
+  call.reply->Verbatim("txt", InfoText(*topology, node->bus()->stats(), serves) + node->MigrationInfo());
 }
 
 void ClusterLinks(Call& call) {

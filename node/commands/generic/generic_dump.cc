@@ -6,6 +6,8 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/key_specs.h"
@@ -13,6 +15,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
+#include "node/migration/slot_migrations.h"
 #include "storage/base/copy_once.h"
 #include "storage/base/limits.h"
 #include "storage/base/wall_clock.h"
@@ -137,6 +140,16 @@ void Store(Call& call, const Key& key, const RdbItem& item, storage::PayloadStor
                       needed ? payload : std::string_view());
 }
 
+// A key of a slot that is being imported must not displace other keys. False: an error has been written.
+bool HasRoomToImport(Call& call, const Key& key, const RdbItem& item) {
+  const bus::Topology* const topology = call.loop == nullptr ? nullptr : call.loop->topology();
+  if (topology == nullptr || topology->importing.empty()) return true;
+  const uint64_t bytes = key.bytes.size() + (item.entry != nullptr ? item.entry->memory_usage() : item.string.size());
+  const absl::Status room = call.node->migrations()->AdmitKey(*topology, *call.config, key.slot, bytes);
+  if (!room.ok()) call.reply->Error("OOM " + std::string(room.message()));
+  return room.ok();
+}
+
 void RunRestore(Call& call) {
   Options o;
   if (!ParseOptions(call, &o)) return;
@@ -168,6 +181,7 @@ void RunRestore(Call& call) {
     call.shard->Delete(db, key, "del", /*lazy=*/true);
     return call.reply->Ok();
   }
+  if (!HasRoomToImport(call, key, *item)) return;
   Store(call, key, *item, &decoded, expire_at);
   const bool lfu = UsesLfu(*call.config);
   if (lfu ? o.frequency >= 0 : o.idle_seconds >= 0) {

@@ -80,6 +80,13 @@
     description: >-
       At 100% the node is killed. INFO memory shows what client buffers and fragmentation take. Raise the limit, or lower
       maxmemoryPercent.
+- alert: SkeinMigrationStalled
+  expr: skein_slot_migration_stalled{SERIES} == 1
+  for: 10m
+  labels: {severity: warning}
+  annotations:
+    summary: "Slot migration on {{ $labels.pod }} has stalled, and needs {{ $labels.needs }}"
+    description: The cluster does not finish growing or shrinking. CLUSTER DOCTOR says what it waits for.
 - alert: SkeinShardLost
   expr: max(skein_cluster_lost_shards{SERIES}) > 0
   for: 30s

@@ -1,0 +1,23 @@
+// Whether the keys of all draining groups fit on the others. A drain that cannot finish must not start, because it
+// would fill those groups to their limits.
+#ifndef SKEIN_NODE_BALANCE_DRAIN_FORECAST_H_
+#define SKEIN_NODE_BALANCE_DRAIN_FORECAST_H_
+
+#include <string>
+
+#include "bus/api/topology.h"
+#include "node/migration/slot_migrations.h"
+
+namespace skein::node {
+
+struct DrainForecast {
+  bool ready = true;            // false: reports are on their way
+  std::string refusal = "";     // empty if the keys fit, as far as is known
+  std::string fullest_id = "";  // with a refusal, the target with the least room
+};
+
+DrainForecast ForecastDrain(const bus::Topology& cluster, SlotMigrations& migrations);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_BALANCE_DRAIN_FORECAST_H_

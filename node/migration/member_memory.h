@@ -1,0 +1,53 @@
+// What other members have reported about their memory. Reading a report that is not recent asks for a new one in the
+// background, so nothing is sent while no slots move. Any thread.
+#ifndef SKEIN_NODE_MIGRATION_MEMBER_MEMORY_H_
+#define SKEIN_NODE_MIGRATION_MEMBER_MEMORY_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "absl/base/thread_annotations.h"
+#include "bus/api/command.h"
+#include "bus/api/topology.h"
+#include "node/api/node.h"
+#include "node/migration/slot_migrations.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+// Of the replicas of a primary. The pointers are into the topology.
+struct ReplicaLimits {
+  uint64_t maxmemory = 0;                       // the lowest; 0: no limit
+  const bus::TopologyNode* smallest = nullptr;  // which has it
+  const bus::TopologyNode* unknown = nullptr;   // a reachable one that has no current report
+  bool current = true;                          // no answer is awaited
+};
+
+class MemberMemory {
+ public:
+  // `node` outlives this, and its bus stops first.
+  explicit MemberMemory(Node* node) : node_(node) {}
+
+  ReplicaLimits OfReplicas(const bus::Topology& topology, bus::NodeIndex primary);
+  MemoryReport OfGroup(const bus::Topology& topology, bus::NodeIndex primary);
+
+ private:
+  struct Entry {
+    MemoryReport report;
+    bool asking = false;
+    std::optional<int64_t> ended_ms;  // when the last question was answered or timed out
+  };
+
+  MemoryReport Of(const bus::TopologyNode& member);
+  void OnReply(const std::string& id, const bus::OperatorReply& reply);
+
+  Node* const node_;
+  storage::Mutex mutex_;
+  std::map<std::string, Entry> entries_ ABSL_GUARDED_BY(mutex_);  // by node ID
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_MEMBER_MEMORY_H_

@@ -1,0 +1,51 @@
+// Decides whether this node has room for the keys of a migration (node/util/group_memory.h).
+#ifndef SKEIN_NODE_MIGRATION_MEMORY_GUARD_H_
+#define SKEIN_NODE_MIGRATION_MEMORY_GUARD_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "bus/api/topology.h"
+#include "node/config/config.h"
+#include "node/migration/member_memory.h"
+#include "node/migration/worker.h"
+#include "node/replication/host.h"
+#include "node/util/group_memory.h"
+#include "storage/shard/pinned_slots.h"
+
+namespace skein::node {
+
+class MemoryGuard {
+ public:
+  struct Import {
+    std::string_view source_id;
+    uint32_t slots;
+    uint64_t bytes;  // that have yet to arrive
+  };
+
+  // `node` outlives this.
+  explicit MemoryGuard(ReplicationHost* node) : node_(node), members_(node) {}
+
+  // Any thread.
+  MemberMemory& members() { return members_; }
+
+  // ---- On any loop
+  // As the storage shards have published it, without the replicas.
+  GroupMemory Own(const Config& config) const;
+  // ResourceExhausted if there is no room. Unavailable, with the same message, if a report that is on its way may
+  // change that.
+  absl::Status Check(const bus::Topology& topology, const Config& config, const Import& import);
+
+ private:
+  ReplicationHost* const node_;
+  MemberMemory members_;
+};
+
+// The memory that this node's keys in these slots take, with their part of the tables.
+absl::StatusOr<uint64_t> MeasureSlots(MigrationWorker& worker, const storage::SlotSet& slots);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_MEMORY_GUARD_H_

@@ -1,0 +1,27 @@
+// Whether the other primaries have memory for the keys of a drain.
+#ifndef SKEIN_OPS_ADMIN_DRAIN_FORECAST_H_
+#define SKEIN_OPS_ADMIN_DRAIN_FORECAST_H_
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "ops/admin/base/cluster.h"
+#include "ops/admin/base/output.h"
+#include "ops/admin/slot_assignment.h"
+
+namespace skein::admin {
+
+// A drain moves each source's slots from the highest down, to any target that has room. Returns a slot for which none
+// may have room by then. `sources` has the slots of each.
+std::optional<int> FindSlotAtRisk(const std::vector<Slots>& sources, const Weights& bytes,
+                                  const std::vector<double>& rooms);
+
+// FailedPrecondition if a drain of `primary` may not end. Says if it will evict keys. `drain_status` is the reply to
+// CLUSTER DRAIN STATUS.
+absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_view drain_status, Output& output);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DRAIN_FORECAST_H_

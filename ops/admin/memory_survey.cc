@@ -1,0 +1,78 @@
+#include "ops/admin/memory_survey.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "fmt/format.h"
+#include "ops/admin/base/output.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+uint64_t InfoBytes(const Reply& info, std::string_view field) {
+  return static_cast<uint64_t>(std::max<int64_t>(0, InfoNumber(info.text, field)));
+}
+
+}  // namespace
+
+absl::StatusOr<node::GroupMemory> ReadGroupMemory(Cluster& cluster, const Node& primary) {
+  ASSIGN_OR_RETURN(const Reply info, cluster.Call(primary.address, {"INFO"}));
+  ASSIGN_OR_RETURN(const Reply state, cluster.Call(primary.address, {"CLUSTER", "INFO"}));
+  // Earlier releases and other servers lack the first fields.
+  const bool counts = !InfoField(info.text, "mem_counted_for_evict").empty();
+  node::GroupMemory memory{.used = std::max(InfoBytes(state, "cluster_slot_migration_used_memory"),
+                                            InfoBytes(info, counts ? "mem_counted_for_evict" : "used_memory")),
+                           .maxmemory = InfoBytes(info, "maxmemory"),
+                           .evicts = InfoField(info.text, "maxmemory_policy") != "noeviction",
+                           .has_evicted = InfoNumber(info.text, "evicted_keys") != 0,
+                           .allows_eviction = InfoField(state.text, "cluster_slot_migration_allow_eviction") == "yes"};
+  for (const Node* replica : cluster.map().ReplicasOf(primary.id)) {
+    if (replica->failed) continue;
+    const absl::StatusOr<Reply> its = cluster.Call(replica->address, {"INFO", "memory"});
+    if (!its.ok()) continue;
+    memory.replica_maxmemory = node::GroupMemory::LowerLimit(memory.replica_maxmemory, InfoBytes(*its, "maxmemory"));
+  }
+  return memory;
+}
+
+absl::Status ReadSlotStatistic(Cluster& cluster, const Node& primary, std::string_view metric, Weights* weights) {
+  const absl::StatusOr<Reply> rows =
+      cluster.Call(primary.address, {"CLUSTER", "SLOT-STATS", "ORDERBY", metric, "LIMIT", std::to_string(kSlots)});
+  if (absl::IsAborted(rows.status())) {
+    return absl::AbortedError(
+        fmt::format("cannot read per-slot {} from {}{}", metric, Message(rows.status()),
+                    metric == "cpu-usec" ? " Set cluster-slot-stats-enabled yes on every primary." : ""));
+  }
+  RETURN_IF_ERROR(rows.status());
+  for (const Reply& row : rows->elements) {
+    const int64_t slot = row.At(0).integer;
+    if (slot >= 0 && slot < kSlots) (*weights)[slot] = std::max<int64_t>(0, row.At(1).Field(metric).integer);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ReadSlotBytes(Cluster& cluster, const Node& primary, Weights* bytes) {
+  absl::Status status = ReadSlotStatistic(cluster, primary, "memory-bytes", bytes);
+  // For a server without that metric, all keys count as equally large.
+  if (absl::IsAborted(status)) status = ReadSlotStatistic(cluster, primary, "key-count", bytes);
+  RETURN_IF_ERROR(status);
+  ASSIGN_OR_RETURN(const Reply info, cluster.Call(primary.address, {"INFO", "memory"}));
+  double sum = 0;
+  for (int slot = 0; slot < kSlots; ++slot) sum += primary.slots[slot] ? (*bytes)[slot] : 0;
+  const double scale = sum == 0 ? 1 : std::max(1.0, static_cast<double>(InfoBytes(info, "used_memory_dataset")) / sum);
+  for (int slot = 0; slot < kSlots; ++slot) (*bytes)[slot] *= primary.slots[slot] ? scale : 1;
+  return absl::OkStatus();
+}
+
+std::string BytesText(double bytes) { return ShortSizeText(static_cast<uint64_t>(std::max(0.0, bytes))); }
+
+std::string NoRoomText(const Cluster& cluster, double bytes, double room) {
+  return fmt::format(
+      "the keys to be moved take {}, and the other primaries have room for {}{}. Raise their maxmemory, or accept "
+      "eviction and OOM errors with:\n  skein-admin config {} set cluster-slot-migration-allow-eviction yes",
+      BytesText(bytes), BytesText(room), bytes <= room ? ", but not for the largest slots" : "",
+      cluster.entry().Text());
+}
+
+}  // namespace skein::admin
