@@ -311,7 +311,7 @@ def test_a_job_that_waits_for_a_replica_names_it(make_cluster: Factory, make_nod
     replica.freeze()
     try:
         begin(source, target, 0, 0)
-        doctor.await_findings(source, "migration-stalled", saying=replica.node_id())
+        doctor.await_findings(source, "migration-stalled", saying="(%s) has not caught up" % at(replica))
     finally:
         replica.process.send_signal(signal.SIGCONT)
     assert ended(source)["state"] == "success"
