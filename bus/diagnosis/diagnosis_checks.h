@@ -107,6 +107,7 @@ void CheckRedundancy(const Cluster& cluster, Findings* out);              // dia
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out);  // diagnosis_nodes.cc
 void CheckQuorum(const Cluster& cluster, Findings* out);                  // diagnosis_quorum.cc
 void CheckPlacement(const Cluster& cluster, Findings* out);               // diagnosis_placement.cc
+void CheckMigrations(const Cluster& cluster, Findings* out);              // diagnosis_migrations.cc
 
 // Reports a pending formation. True if the unassigned slots must be left to it.
 bool CheckFormation(const Cluster& cluster, Findings* out);
