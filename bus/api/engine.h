@@ -86,6 +86,8 @@ struct EngineOptions {
   std::shared_ptr<RecordPool> records;
   // Whether the driver leaves out ticks before calm_until_ms(): then those do not count as late.
   bool leaves_out_ticks = false;
+  // Whether the driver answers DescribeEffect, so that access rules can be compared.
+  bool checks_access = false;
   uint64_t max_epoch_jump = 1u << 20;  // an epoch from the wire further ahead than this is refused and counted
 };
 

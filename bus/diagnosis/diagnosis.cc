@@ -179,6 +179,7 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
     CheckRedundancy(cluster, &findings);
   }
   CheckNodes(cluster, unix_ms, &findings);
+  CheckDifferences(cluster, &findings);
   std::ranges::stable_sort(findings, {}, &Finding::severity);
   if (findings.size() > kMaxFindings) findings.resize(kMaxFindings);
   return findings;

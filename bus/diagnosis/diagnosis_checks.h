@@ -101,6 +101,7 @@ void CheckOutages(const Cluster& cluster, Findings* out);                 // dia
 void CheckRedundancy(const Cluster& cluster, Findings* out);              // diagnosis_redundancy.cc
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out);  // diagnosis_nodes.cc
 void CheckQuorum(const Cluster& cluster, Findings* out);                  // diagnosis_quorum.cc
+void CheckDifferences(const Cluster& cluster, Findings* out);             // diagnosis_differences.cc
 
 // For the owner of a governed shard, or an orphan. Adds to `needed` the nodes whose return may end the outage.
 void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, Findings* out);

@@ -38,6 +38,7 @@
 #include "bus/ownership/roles.h"
 #include "bus/ownership/set_slot_replies.h"
 #include "bus/ownership/voting_right.h"
+#include "bus/placement/access_check.h"
 #include "bus/placement/formation.h"
 #include "bus/placement/lost_shards.h"
 #include "bus/placement/migration.h"
@@ -94,6 +95,7 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
   void OnFollow() override;
   bool FailoverInProgress() const override;
   bool MayLeaveGroup() const override { return quorum_.MayLeaveGroup(); }
+  bool MayCopyFrom(const Node& primary) override { return access_check_.MayCopyFrom(primary); }
   void OnOperator(const OperatorEvent& event) override;
 
   EngineOptions options_;
@@ -171,6 +173,7 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
                         promotion_, rules_, commit_, candidacy_, failover_, voter_, transfers_, ownership_, roles_}};
 
   // Forming and resizing a cluster.
+  AccessCheck access_check_{{base_, options_, own_, inquiries_}};
   ReplicaMigration migration_{{base_, options_, pace_, own_, status_, dirty_, roles_}};
   Scaling scaling_{&table_, &own_, &status_, &promotion_, &options_, clock_, &out_};
   Places places_{&table_, &own_, &status_, &promotion_, &scaling_, &roles_, &options_, clock_};

@@ -133,6 +133,7 @@ void EngineCore::OnTick() {
   cleanup_.Tend();
   links_.TendHandshakes();
   inquiries_.Tend();
+  access_check_.Tend();
   discovery_.TendSeeds();
   heartbeats_.TendMembers();
   failures_.CheckWatched();

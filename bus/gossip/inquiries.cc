@@ -24,6 +24,9 @@ std::string ClockOffset(int64_t asked_unix_ms, int64_t their_unix_ms, int64_t no
 }  // namespace
 
 void Inquiries::Reply(uint64_t request, OperatorReply::Kind kind, std::string text) {
+  if (auto internal = internal_.extract(request)) {
+    return internal.mapped()(kind == OperatorReply::Kind::kError ? std::nullopt : std::optional(std::move(text)));
+  }
   out_->Add(ReplyEffect{request, {kind, std::move(text), 0}});
 }
 
@@ -42,6 +45,11 @@ void Inquiries::Ask(uint64_t request, const std::string& id, bool details) {
   message->mutable_inquiry()->set_details(details);
   asked_.emplace(last_number_, Asked{request, node->id(), clock_.now() + kAnswerMs, clock_.unix_ms()});
   out_->SendTo(*node, std::move(message));
+}
+
+void Inquiries::Ask(const NodeId& id, Done done) {
+  internal_.emplace(next_internal_, std::move(done));
+  Ask(next_internal_--, id.Hex(), /*details=*/false);
 }
 
 void Inquiries::OnAnswer(const Node& from, const proto::InquiryAnswer& answer) {

@@ -8,7 +8,9 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,6 +29,9 @@ class Inquiries {
 
   // An operator's question about a member (InquireCommand), this node included; is replied to once.
   void Ask(uint64_t request, const std::string& id, bool details);
+  // The same for the engine itself. `done` is called once, perhaps at once, and must not ask. Nothing: no answer.
+  using Done = std::function<void(std::optional<std::string> status)>;
+  void Ask(const NodeId& id, Done done);
   // What a member answers; counts only if it was asked.
   void OnAnswer(const Node& from, const proto::InquiryAnswer& answer);
 
@@ -68,6 +73,8 @@ class Inquiries {
   Outbox* out_;
   std::map<uint64_t, Asked> asked_;  // by number, which is also the order of their time limits
   uint64_t last_number_ = 0;
+  std::map<uint64_t, Done> internal_;  // by request; these count down from the top, and an operator's count up
+  uint64_t next_internal_ = UINT64_MAX;
   std::array<Own, 2> own_;  // [details]
 };
 

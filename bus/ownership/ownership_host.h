@@ -3,6 +3,7 @@
 #define SKEIN_BUS_OWNERSHIP_OWNERSHIP_HOST_H_
 
 #include "bus/api/engine.h"
+#include "bus/state/node.h"
 
 namespace skein::bus {
 
@@ -15,6 +16,7 @@ class OwnershipHost {
   virtual bool FailoverInProgress() const = 0;
   // Whether its group can do without this replica.
   virtual bool MayLeaveGroup() const = 0;
+  virtual bool MayCopyFrom(const Node& primary) = 0;
   // Runs a command, such as one that had to wait.
   virtual void OnOperator(const OperatorEvent& event) = 0;
 

@@ -49,6 +49,7 @@ class Roles final : public Membership, private RolesParts {
   bool Fresh() const override { return identity_.Fresh(); }
   bool InAnotherCluster(const NodeId& id) const override { return identity_.InAnotherCluster(id); }
   bool MayChangeGroup() const override { return !host_.FailoverInProgress() && host_.MayLeaveGroup(); }
+  bool MayCopyFrom(const Node& primary) override { return host_.MayCopyFrom(primary); }
   void JoinCluster(const ClusterId& cluster) override { identity_.JoinCluster(cluster); }
   void LeaveCluster(const char* reason) override { identity_.LeaveCluster(reason); }
   void Forget(Node* node, const std::string& why) override { identity_.Forget(node, why); }

@@ -66,7 +66,7 @@ void ReplicaMigration::TendMigration() {
     if (moves == nullptr || apart) moves = node.get();
     if (apart || !moves->record().may_form.has_value()) break;
   }
-  if (moves != self()) return;
+  if (moves != self() || !membership_.MayCopyFrom(*orphan)) return;
   membership_.Follow(orphan, absl::StrCat("it has no working replica, and ", Name(*primary), " has ", ours));
 }
 

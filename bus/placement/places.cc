@@ -119,7 +119,7 @@ void Places::Tend() {
     idle_since_ms_ = 0;
   } else if (idle_since_ms_ == 0) {
     idle_since_ms_ = clock_.now();
-  } else if (clock_.now() - idle_since_ms_ >= kIdleMs) {
+  } else if (membership_->MayCopyFrom(*owner) && clock_.now() - idle_since_ms_ >= kIdleMs) {
     idle_since_ms_ = 0;
     membership_->Follow(owner, absl::StrCat("it has ", has, " of ", options_->form_replicas, " replicas"));
   }

@@ -80,6 +80,7 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.availability_zone = options.availability_zone;
   engine.preferred_endpoint = options.preferred_endpoint;
   engine.seeds = options.seeds;
+  engine.checks_access = true;
   return engine;
 }
 

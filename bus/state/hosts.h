@@ -39,6 +39,8 @@ class Membership {
   virtual bool InAnotherCluster(const NodeId& id) const = 0;
   // Whether this node may move to another replica group unasked.
   virtual bool MayChangeGroup() const = 0;
+  // Whether it may copy this primary's data unasked (placement/access_check.h).
+  virtual bool MayCopyFrom(const Node& primary) = 0;
   virtual void JoinCluster(const ClusterId& cluster) = 0;
   // Forgets all other members and resets the formation.
   virtual void LeaveCluster(const char* reason) = 0;

@@ -108,6 +108,14 @@ bool CommandRules::AllowsFirstArgument(const CommandSpec& spec, Args argv) const
   return argv.size() > 1 && std::ranges::any_of(first_arguments_, matches);
 }
 
+bool CommandRules::BypassesKeyPatterns() const {
+  const auto bypasses = [](const CommandSpec* spec) {
+    constexpr std::string_view kNames[] = {"sync", "psync", "logsync", "slotflow", "setuser"};
+    return std::ranges::count(kNames, std::string_view(spec->name)) != 0;
+  };
+  return allows_all() || std::any_of(allowed_.begin(), allowed_.end(), bypasses);
+}
+
 std::string CommandRules::Describe() const {
   std::string text = base_ ? "+@all" : "-@all";
   for (const Rule& rule : rules_) Append(&text, rule.allow ? " +" : " -", rule.name);

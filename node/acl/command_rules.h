@@ -33,6 +33,8 @@ class CommandRules {
   }
   // Begins with +@all or -@all.
   std::string Describe() const;
+  // Whether it allows a command that copies all data, or that grants any permission.
+  bool BypassesKeyPatterns() const;
 
  private:
   struct Rule {

@@ -33,6 +33,7 @@ class Selector {
   // A pattern, as in PSUBSCRIBE, must equal an allowed one.
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   bool AllowsReading(uint32_t db, std::string_view key) const;
+  bool ReachesData() const { return all_keys_ || !keys_.empty() || commands_.BypassesKeyPatterns(); }
 
   // These return rules that reproduce the permissions.
   std::string Describe() const;

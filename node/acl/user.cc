@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "absl/strings/escaping.h"
+#include "node/acl/digest.h"
 #include "node/config/text.h"
 #include "node/util/words.h"
 
@@ -76,6 +77,19 @@ absl::Status ApplyRule(std::string_view rule, const AclEnvironment& env, UserRul
   return absl::OkStatus();
 }
 
+UserDigests DigestsOf(const std::string& name, const UserRules& rules) {
+  std::string text;
+  for (const Selector& selector : rules.selectors) Append(&text, selector.Describe(), "\n");
+  UserDigests digests{.permissions = Digest64(text)};
+  Append(&text, name, rules.enabled ? " on" : " off", rules.nopass ? " nopass" : "");
+  digests.without_passwords = Digest64(text);
+  std::vector<std::string> passwords = rules.passwords;
+  std::ranges::sort(passwords);
+  digests.whole = Digest64(Cat(text, " ", Join(passwords, " ")));
+  digests.reaches_data = rules.enabled && std::ranges::any_of(rules.selectors, &Selector::ReachesData);
+  return digests;
+}
+
 }  // namespace
 
 std::optional<RuleError> UserRules::Apply(Args words, const AclEnvironment& env) {
@@ -113,6 +127,7 @@ User::User(std::string name, uint64_t id, UserRules rules)
     : name_(std::move(name)),
       id_(id),
       rules_(std::move(rules)),
+      digests_(DigestsOf(name_, rules_)),
       allows_all_(std::ranges::any_of(rules_.selectors, &Selector::allows_all)),
       state_(allows_all_ ? State::kUnrestricted : State::kRestricted) {}
 

@@ -43,6 +43,14 @@ struct UserRules {
   std::vector<Selector> selectors;     // the first holds the rules outside parentheses
 };
 
+// For comparing a user with that of another node.
+struct UserDigests {
+  uint64_t permissions = 0;
+  uint64_t without_passwords = 0;  // the name, the flags and the permissions
+  uint64_t whole = 0;              // also the passwords, in any order
+  bool reaches_data = false;       // it is enabled, and may use keys, replicate, or change users
+};
+
 class User {
  public:
   // `id` stays the same while the user exists, and is never reused.
@@ -51,6 +59,7 @@ class User {
   const std::string& name() const { return name_; }
   uint64_t id() const { return id_; }
   const UserRules& rules() const { return rules_; }
+  const UserDigests& digests() const { return digests_; }
 
   bool AcceptsPassword(std::string_view password) const;
   Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
@@ -71,6 +80,7 @@ class User {
   const std::string name_;
   const uint64_t id_;
   const UserRules rules_;
+  const UserDigests digests_;
   const bool allows_all_;
   mutable std::atomic<State> state_;
 };

@@ -183,7 +183,7 @@ void Balancer::StartJob(const View& view, SlotMigrations& migrations) {
   const PlannedMove& move = plan[turn_ % plan.size()];
   const ExportOrder order{cluster.nodes[move.to].id(),
                           LastSlots(cluster.me().slots, std::min(move.slots, kSlotsPerJob)),
-                          view.settings.bytes_per_second};
+                          view.settings.bytes_per_second, /*automatic=*/true};
   const absl::StatusOr<std::string> name = migrations.Export(order);
   if (!name.ok()) return Failed(view.now_ms, std::string(name.status().message()));
   newest_job_ = *name;

@@ -8,6 +8,7 @@
 #include "node/migration/function_copy.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
+#include "node/migration/target_access.h"
 #include "node/replication/loop_replication.h"
 #include "node/util/clock.h"
 #include "storage/base/kill_point.h"
@@ -53,6 +54,7 @@ absl::Status Exporter::Run() {
 
 absl::Status Exporter::Transfer() {
   SKEIN_STEP(worker_.Enter(MigrationState::kConnecting));
+  if (job_.automatic) SKEIN_STEP(CheckTargetAccess(worker_, job_.target_id));
   if (!flow_.open())
     SKEIN_STEP(flow_.Dial({SlotFlowRequest::Kind::kImport, job_.name, job_.source_id, job_.target_id, job_.slots}));
   std::string level;

@@ -98,6 +98,7 @@ absl::StatusOr<std::string> MigrationControl::BeginExports(const std::vector<Exp
     SKEIN_STEP(CheckExport(*topology, order));
     listings.push_back(
         {NewTask(), JobBetween(RandomId(), /*import=*/false, topology->me().id(), order.target_id, order.slots)});
+    listings.back().job.automatic = order.automatic;
   }
   SKEIN_STEP(List(listings));
   for (size_t i = 0; i < orders.size(); ++i) StartJob(listings[i].task, orders[i].bytes_per_second);

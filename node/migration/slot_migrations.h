@@ -19,6 +19,7 @@ struct ExportOrder {
   std::string target_id;
   std::vector<bus::SlotRange> slots;
   uint64_t bytes_per_second = 0;  // of the snapshot; 0: no limit
+  bool automatic = false;         // no operator has chosen the target
 };
 
 enum class MigrationState : uint8_t {
@@ -45,6 +46,7 @@ struct MigrationJob {
   uint64_t bytes = 0;         // sent or received so far
   uint64_t unsent_bytes = 0;  // changes that had gathered at the source when it last looked
   int64_t write_pause_ms = 0;
+  bool automatic = false;  // as in ExportOrder
 
   bool ended() const { return state >= MigrationState::kSuccess; }
 };

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "node/acl/digest.h"
 #include "node/scripting/source.h"
 
 namespace skein::node {
@@ -65,13 +66,32 @@ size_t ScriptSources::count() const {
   return by_digest_.size();
 }
 
+uint64_t DigestOf(const storage::Libraries& libraries) {
+  uint64_t sum = 0;
+  for (const auto& [name, source] : libraries) sum += Digest64(*source);
+  return sum | 1;
+}
+
 void LibrarySources::Set(const storage::Libraries& libraries) {
   size_t bytes = 0;
   for (const auto& [name, source] : libraries) bytes += SourceBytes(*source);
   const std::lock_guard lock(mutex_);
   libraries_ = libraries;
+  digest_ = 0;
   bytes_ = bytes;
   ++version_;
+}
+
+uint64_t LibrarySources::digest() const {
+  std::unique_lock lock(mutex_);
+  if (digest_ != 0) return digest_;
+  const storage::Libraries libraries = libraries_;
+  const uint64_t of_version = version_;
+  lock.unlock();
+  const uint64_t digest = DigestOf(libraries);
+  lock.lock();
+  if (version_ == of_version) digest_ = digest;
+  return digest;
 }
 
 storage::Libraries LibrarySources::Get() const {

@@ -52,10 +52,15 @@ class ScriptSources {
   std::atomic<uint64_t> evicted_{0}, flushes_{0};
 };
 
+// Never 0.
+uint64_t DigestOf(const storage::Libraries& libraries);
+
 class LibrarySources {
  public:
   void Set(const storage::Libraries& libraries);
   storage::Libraries Get() const;
+  // DigestOf(Get()), computed once for each version.
+  uint64_t digest() const;
   // Grows with each Set.
   uint64_t version() const { return version_.load(std::memory_order_acquire); }
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
@@ -63,6 +68,7 @@ class LibrarySources {
  private:
   mutable std::mutex mutex_;
   storage::Libraries libraries_;
+  mutable uint64_t digest_ = 0;  // 0: not computed yet
   std::atomic<uint64_t> version_{0};
   std::atomic<size_t> bytes_{0};
 };

@@ -16,6 +16,7 @@
 #include "bus/tls/validity.h"
 #include "node/config/directives.h"
 #include "node/replication/replication_service.h"
+#include "node/server/compared_status.h"
 #include "node/server/copy_status.h"
 #include "node/server/node_impl.h"
 #include "node/util/allocator.h"
@@ -198,6 +199,7 @@ proto::NodeStatus NodeImpl::OwnStatus() const {
   if (!starting()) AddDiskErrors(data(), disk_status(), &account);
   account.set_requires_password(!shared_.acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
   account.set_lacks_masterauth(now->masterauth.empty());
+  AddComparedStatus(shared_.acl, shared_.libraries, *now, &account);
   for (const bus::SharedSetting& shared : bus::kSharedSettings) {
     proto::NodeStatus::Setting* const setting = account.add_setting();
     setting->set_name(shared.name);

@@ -1,0 +1,151 @@
+// Users, function libraries and settings that differ between nodes.
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "bus/diagnosis/access_rules.h"
+#include "bus/diagnosis/diagnosis_checks.h"
+
+namespace skein::bus::diagnosis {
+namespace {
+
+constexpr size_t kMostNamed = 5;
+constexpr size_t kLongestValue = 100;
+
+// Those that can hold data, and run a release that reports what is compared here.
+Nodes Comparable(const Cluster& cluster, const Nodes& nodes) {
+  return Where(nodes, [&](NodeIndex node) {
+    return !cluster[node].witness && cluster.account(node) != nullptr && cluster.account(node)->has_access();
+  });
+}
+
+using NodesByDigest = std::map<uint64_t, Nodes>;
+
+std::string Variants(const Cluster& cluster, const NodesByDigest& groups) {
+  std::vector<std::string> texts;
+  for (const auto& [digest, nodes] : groups) {
+    if (texts.size() < kMostNamed) texts.push_back(cluster.Names(nodes));
+  }
+  return absl::StrCat(groups.size(), " variants: on ", absl::StrJoin(texts, "; on "));
+}
+
+// " (app, default)", or nothing if the nodes do not list all their users.
+std::string DifferingUsers(const Cluster& cluster, const NodesByDigest& groups) {
+  std::map<std::pair<std::string, uint64_t>, size_t> seen;
+  for (const auto& [digest, nodes] : groups) {
+    const proto::AccessRules& rules = cluster.account(nodes.front())->access();
+    if (rules.incomplete()) return "";
+    for (const proto::AccessRules::User& user : rules.user()) {
+      if (user.digest() != 0) ++seen[{user.name(), user.digest()}];
+    }
+  }
+  std::set<std::string> names;
+  for (const auto& [user, count] : seen) {
+    if (count != groups.size() && IsPlainWord(user.first) && names.size() < kMostNamed) names.insert(user.first);
+  }
+  return names.empty() ? "" : absl::StrCat(" (", absl::StrJoin(names, ", "), ")");
+}
+
+void CheckUsers(const Cluster& cluster, Findings* out) {
+  NodesByDigest groups;
+  for (const NodeIndex node : Comparable(cluster, cluster.members())) {
+    groups[cluster.account(node)->access().users()].push_back(node);
+  }
+  if (groups.size() < 2) return;
+  out->push_back({kRisk,
+                  "unequal-users",
+                  absl::StrCat("Users differ", DifferingUsers(cluster, groups),
+                               ", so a failover or migration can lock clients out or undo a revocation. There are ",
+                               Variants(cluster, groups)),
+                  "Compare them with skein-admin acl HOST:PORT diff, and correct them with its actions setuser and "
+                  "deluser.",
+                  {},
+                  "The clients of a user that you delete are disconnected."});
+}
+
+void CheckWeakerAccess(const Cluster& cluster, Findings* out) {
+  std::map<std::pair<bool, uint64_t>, NodeIndex> sources;  // one for each variant
+  for (const NodeIndex owner : cluster.owners()) {
+    if (const proto::NodeStatus* const status = cluster.account(owner)) {
+      sources.emplace(std::pair(status->requires_password(), status->access().data_users()), owner);
+    }
+  }
+  std::map<std::pair<NodeIndex, std::string>, Nodes> weaker;
+  for (const NodeIndex node : cluster.members()) {
+    if (cluster[node].witness || cluster.account(node) == nullptr) continue;
+    for (const auto& [variant, source] : sources) {
+      std::string why = WhyWeaker(*cluster.account(node), *cluster.account(source));
+      if (why.empty()) continue;
+      weaker[{source, std::move(why)}].push_back(node);
+      break;
+    }
+  }
+  for (const auto& [cause, nodes] : weaker) {
+    out->push_back({kRisk, "weaker-access",
+                    absl::StrCat("No data moves automatically from ", cluster.Name(cause.first), " to ",
+                                 cluster.Names(nodes), ", whose access rules are weaker: ", cause.second),
+                    "Give the node the same users and passwords as the others, also in its configuration file. "
+                    "Balancing and replica placement then resume."});
+  }
+}
+
+// Replicas get theirs through replication, and new primaries with their first slots.
+void CheckLibraries(const Cluster& cluster, Findings* out) {
+  NodesByDigest groups;
+  for (const NodeIndex node : Comparable(cluster, cluster.owners())) {
+    groups[cluster.account(node)->libraries()].push_back(node);
+  }
+  if (groups.size() < 2) return;
+  out->push_back({kRisk,
+                  "unequal-libraries",
+                  "Function libraries differ, so FCALL depends on the slot. There are " + Variants(cluster, groups),
+                  "Compare the replies to FUNCTION LIST WITHCODE, and send FUNCTION LOAD REPLACE or FUNCTION DELETE to "
+                  "every primary.",
+                  {},
+                  "The code that you replace or delete."});
+}
+
+std::string Printable(const std::string& value) {
+  const bool plain = value.size() <= kLongestValue && std::ranges::all_of(value, absl::ascii_isprint);
+  return plain ? absl::StrCat("'", value, "'") : "another value";
+}
+
+// Unlike kSharedSettings, these may differ on purpose.
+void CheckOtherSettings(const Cluster& cluster, Findings* out) {
+  const Nodes nodes = Comparable(cluster, cluster.members());
+  std::map<std::string, std::map<NodeIndex, std::string>> settings;
+  for (const NodeIndex node : nodes) {
+    for (const auto& setting : cluster.account(node)->other_setting()) {
+      if (IsPlainWord(setting.name())) settings[setting.name()][node] = Printable(setting.value());
+    }
+  }
+  for (const auto& [name, values] : settings) {
+    std::map<std::string, Nodes> groups;
+    for (const NodeIndex node : nodes) groups[values.contains(node) ? values.at(node) : "the default"].push_back(node);
+    if (groups.size() < 2) continue;
+    std::vector<std::string> texts;
+    texts.reserve(groups.size());
+    for (const auto& [value, its] : groups) texts.push_back(absl::StrCat(value, " on ", cluster.Names(its)));
+    out->push_back(
+        {kNote, "unequal-setting", absl::StrCat(name, " differs: ", absl::StrJoin(texts, "; ")),
+         absl::StrCat("Unless that is intended, run skein-admin config HOST:PORT set ", name, " VALUE --save.")});
+  }
+}
+
+}  // namespace
+
+void CheckDifferences(const Cluster& cluster, Findings* out) {
+  CheckWeakerAccess(cluster, out);
+  CheckUsers(cluster, out);
+  CheckLibraries(cluster, out);
+  CheckOtherSettings(cluster, out);
+}
+
+}  // namespace skein::bus::diagnosis
