@@ -9,6 +9,7 @@ ROOMS = [
     "copies",
     "diagnosis",
     "state",
+    "catalog",
     "gossip",
     "ownership",
     "placement",

@@ -16,6 +16,7 @@ ROOMS = [
     "replies",
     "dispatch",
     "scripting",
+    "catalog",
     "replication",
     "psync",
     "sync",

@@ -133,6 +133,12 @@ struct InquireCommand {
   bool details = false;
 };
 
+// Sends a message of bus/catalog to a member, if there is a link. Answered at once.
+struct CatalogCommand {
+  std::string id;
+  std::string message;
+};
+
 // What an atomic migration tells the engine (bus/TRANSFERS.md). Answered at once, after a topology that shows it. An
 // error that begins with TRYAGAIN may pass by itself.
 enum class TransferStep : uint8_t {
@@ -155,7 +161,7 @@ using OperatorCommand =
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
                  InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand,
-                 RequestFailoverCommand>;
+                 RequestFailoverCommand, CatalogCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

@@ -231,10 +231,15 @@ struct CheckPortEffect {
 struct ProbeAnsweredEffect {
   uint64_t term, copy, probe;
 };
+// A member has sent a message of bus/catalog.
+struct CatalogEffect {
+  std::string from;  // 40 hex digits
+  std::string message;
+};
 
 using Effect = std::variant<SendEffect, DialEffect, CloseEffect, PersistEffect, PublishEffect, ReplyEffect,
                             WritableUntilEffect, NoteEffect, PromoteEffect, FreezeWritesEffect, ResolveEffect,
-                            DescribeEffect, CheckPortEffect, ProbeAnsweredEffect>;
+                            DescribeEffect, CheckPortEffect, ProbeAnsweredEffect, CatalogEffect>;
 using Effects = std::vector<Effect>;
 
 inline constexpr size_t kVoteRefusals = 12;

@@ -36,6 +36,9 @@ bool IsOpenToAll(const proto::AccessRules& rules) {
 }  // namespace
 
 std::string WhyWeaker(const proto::NodeStatus& target, const proto::NodeStatus& source) {
+  if (source.shared_state().active() && target.has_shared_state() && !target.shared_state().active()) {
+    return "it has not received the shared users yet";
+  }
   if (!target.has_access() || !source.has_access()) {
     const bool reports_password = target.has_access() || target.has_slots_assigned();
     return reports_password && source.requires_password() && !target.requires_password() ? "it needs no password" : "";

@@ -139,9 +139,31 @@ void CheckOtherSettings(const Cluster& cluster, Findings* out) {
   }
 }
 
+void CheckSharedState(const Cluster& cluster, Findings* out) {
+  std::map<std::string, Nodes> problems;
+  Nodes off;
+  bool active = false;
+  for (const NodeIndex node : cluster.members()) {
+    const proto::NodeStatus* const status = cluster.account(node);
+    if (status == nullptr) continue;
+    active |= status->shared_state().active();
+    if (!status->has_shared_state()) off.push_back(node);
+    if (!status->shared_state().problem().empty()) problems[status->shared_state().problem()].push_back(node);
+  }
+  if (active && !off.empty()) problems["cluster-shared-state is off there"] = off;
+  for (const auto& [problem, nodes] : problems) {
+    out->push_back(
+        {kRisk, "shared-state",
+         absl::StrCat("Users, settings and functions are not fully shared on ", cluster.Names(nodes), ": ", problem),
+         "Sharing starts when every node is up and has cluster-shared-state yes, the same users and the same "
+         "libraries. After that, a change needs a majority of the nodes. See docs/shared-state.md."});
+  }
+}
+
 }  // namespace
 
 void CheckDifferences(const Cluster& cluster, Findings* out) {
+  CheckSharedState(cluster, out);
   CheckWeakerAccess(cluster, out);
   CheckUsers(cluster, out);
   CheckLibraries(cluster, out);

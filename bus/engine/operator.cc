@@ -42,6 +42,15 @@ void OperatorCommands::OnOperator(const OperatorEvent& event) {
              event.command);
 }
 
+void OperatorCommands::On(uint64_t request, const CatalogCommand& c) {
+  if (const Node* const node = table_.FindHex(c.id); node != nullptr && !node->self) {
+    auto message = std::make_shared<proto::BusMessage>();
+    message->set_catalog(c.message);
+    SendTo(*node, std::move(message));
+  }
+  out_.Add(ReplyEffect{request, {}});  // without waiting for a topology
+}
+
 void OperatorCommands::On(uint64_t request, const MeetCommand& c) {
   unsigned char address[sizeof(in6_addr)];
   uint32_t bus_port = c.bus_port != 0 ? c.bus_port : c.port + 10000u;

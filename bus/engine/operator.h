@@ -82,6 +82,7 @@ class OperatorCommands : private OperatorCommandsParts {
   void OnOperator(const OperatorEvent& event);
 
  private:
+  void On(uint64_t request, const CatalogCommand& c);
   void On(uint64_t request, const MeetCommand& c);
   void On(uint64_t request, const ForgetCommand& c);
   void On(uint64_t request, const ResetCommand& c);

@@ -119,6 +119,8 @@ struct BusCallbacks {
   std::function<void(std::vector<PublishedMessage>)> deliver = nullptr;
   // A replica has answered a probe over the bus. Must not block.
   std::function<void(uint64_t term, uint64_t copy, uint64_t probe)> probe_answered = nullptr;
+  // A member has sent a message of bus/catalog. Must not block.
+  std::function<void(std::string from, std::string message)> catalog = nullptr;
 };
 
 // One message counter a type, for CLUSTER INFO (cluster_stats_messages_ping_sent, …).

@@ -377,6 +377,9 @@ class BusThread : public Bus, private LinkHandler {
   void Do(ProbeAnsweredEffect& effect) {
     if (callbacks_.probe_answered) callbacks_.probe_answered(effect.term, effect.copy, effect.probe);
   }
+  void Do(CatalogEffect& effect) {
+    if (callbacks_.catalog) callbacks_.catalog(std::move(effect.from), std::move(effect.message));
+  }
   void Do(PromoteEffect& effect) {
     pace_.ExpectCommands(MonotonicMs());
     ScheduleReport();

@@ -8,11 +8,23 @@ namespace skein::node {
 
 using storage::MutexLock;
 
+namespace {
+
+UserRules MemberRules(CommandTable commands) {
+  constexpr std::string_view kRules[] = {"on", "+logsync", "+cluster|slotflow"};
+  UserRules rules({commands});
+  rules.Apply(kRules, {commands});  // fails only in tests without these commands
+  return rules;
+}
+
+}  // namespace
+
 AccessControl::AccessControl(CommandTable commands, CommandLookup lookup, DescribeClient describe_client)
     : commands_(commands),
       lookup_(lookup),
       describe_client_(describe_client),
       superuser_(std::make_shared<User>("(superuser)", kSuperuserId, ImplicitDefaultUser("", {commands}))),
+      member_(std::make_shared<User>(std::string(kMemberUser), kMemberId, MemberRules(commands))),
       renames_(lookup) {}
 
 absl::Status AccessControl::Start(const Config& config) {
@@ -79,6 +91,15 @@ size_t AccessControl::DeleteUsers(Args names) {
     ++deleted;
   }
   return deleted;
+}
+
+void AccessControl::Update(UserDefinitions defined, const std::vector<std::string>& deleted) {
+  const MutexLock lock(&mutex_);
+  for (const std::string& name : deleted) {
+    if (name == kDefaultUser) continue;
+    if (const auto old = users_.extract(name)) old.mapped()->MarkOutdated();
+  }
+  for (auto& [name, rules] : defined) Put(name, std::move(rules));
 }
 
 void AccessControl::SetRequirepass(const std::string& password) {

@@ -24,6 +24,9 @@
 
 namespace skein::node {
 
+// The name with which other nodes log in (node/catalog/member_login.h). No ACL user can have a space in its name.
+inline constexpr std::string_view kMemberUser = "(cluster member)";
+
 // Thread-safe, except for Start.
 class AccessControl {
  public:
@@ -39,6 +42,7 @@ class AccessControl {
 
   const CommandRenames& renames() const { return renames_; }
   AclLog& log() { return log_; }
+  AclEnvironment environment() const { return {commands_, all_channels_.load(std::memory_order_relaxed)}; }
 
   // ---- Users. A change is all or nothing.
   UserPtr Find(std::string_view name) const;
@@ -47,6 +51,8 @@ class AccessControl {
   absl::Status SetUser(std::string_view name, Args rules);
   // Returns how many existed. None is the default user.
   size_t DeleteUsers(Args names);
+  // Defines and deletes users. The default user is never deleted.
+  void Update(UserDefinitions defined, const std::vector<std::string>& deleted);
   void SetRequirepass(const std::string& password);
   // Replaces all users with those that the configuration or its aclfile defines.
   absl::Status Load(const Config& config);
@@ -63,6 +69,7 @@ class AccessControl {
   void Reset(ClientState* client) const;
   // For the node's own connections.
   void GrantAll(ClientState* client) const;
+  const UserPtr& member() const { return member_; }
   // Failures are logged. `session` may be null, as for the console.
   UserPtr Authenticate(std::string_view name, std::string_view password, std::string_view command, Session* session);
   // Logs the client in as the first of these users that exists and is enabled.
@@ -81,9 +88,8 @@ class AccessControl {
   }
 
  private:
-  static constexpr uint64_t kDeletedId = 0, kSuperuserId = 1;
+  static constexpr uint64_t kDeletedId = 0, kSuperuserId = 1, kMemberId = 2;
 
-  AclEnvironment environment() const { return {commands_, all_channels_.load(std::memory_order_relaxed)}; }
   void Put(std::string_view name, UserRules rules) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool Replace(UserPtr* user) const;
   std::string Deny(const Denial& denial, const User& user, const CommandSpec& spec, Args argv, AclContext context,
@@ -93,7 +99,7 @@ class AccessControl {
   const CommandTable commands_;
   const CommandLookup lookup_;
   const DescribeClient describe_client_;
-  const UserPtr superuser_;
+  const UserPtr superuser_, member_;
   CommandRenames renames_;
   std::atomic<bool> open_{false}, all_channels_{false};
   AclLog log_;
@@ -101,7 +107,7 @@ class AccessControl {
   mutable storage::Mutex mutex_;
   std::map<std::string, UserPtr, std::less<>> users_ ABSL_GUARDED_BY(mutex_);
   bool requirepass_unsaved_ ABSL_GUARDED_BY(mutex_) = false;
-  uint64_t next_id_ ABSL_GUARDED_BY(mutex_) = kSuperuserId + 1;
+  uint64_t next_id_ ABSL_GUARDED_BY(mutex_) = kMemberId + 1;
 };
 
 // Makes the client this user.

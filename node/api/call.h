@@ -6,7 +6,8 @@
 //               bracket. `caller` holds what is needed of the client.
 //   kAllShards  with all shards locked, `run` once on each, writing a partial of its own form into `reply`; then
 //   `merge`
-//               with the partials in shard order, writing the client's reply.
+//               with the partials in shard order, writing the client's reply. Outside a transaction or script,
+//               `session` is set, and `merge` may answer later.
 #ifndef SKEIN_NODE_API_CALL_H_
 #define SKEIN_NODE_API_CALL_H_
 

@@ -21,6 +21,7 @@
 namespace skein::node {
 
 class AccessControl;   // node/acl/access_control.h
+class CatalogService;  // node/catalog/catalog_service.h
 class Trackers;        // node/pubsub/trackers.h
 class Replication;     // node/replication/replication.h
 class SlotMigrations;  // node/migration/slot_migrations.h
@@ -138,6 +139,7 @@ class Node {
   virtual Replication* replication() const { return nullptr; }    // null in tests of commands alone
   virtual SlotMigrations* migrations() const { return nullptr; }  // likewise
   virtual AccessControl* acl() const { return nullptr; }          // likewise
+  virtual CatalogService* catalog() const { return nullptr; }     // likewise
   virtual Trackers* trackers() const { return nullptr; }          // likewise
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }

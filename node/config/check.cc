@@ -13,6 +13,7 @@
 #include "bus/runtime/seeds.h"
 #include "bus/state/announced.h"
 #include "bus/state/limits.h"
+#include "node/config/directives.h"
 #include "node/config/text.h"
 #include "node/util/available_cpus.h"
 
@@ -157,6 +158,22 @@ absl::Status CheckCluster(const Config& c) {
   return absl::OkStatus();
 }
 
+absl::Status CheckSharedState(const Config& c) {
+  for (const std::string& entry : c.cluster_local_state) {
+    const Directive* const setting = entry.starts_with("setting/") ? FindDirective(entry.substr(8)) : nullptr;
+    if (setting != nullptr ? entry.substr(8) == setting->name : entry.starts_with("user/") && entry != "user/") continue;
+    return BadConfig(Cat("'cluster-local-state ", entry, "': expected user/NAME, or setting/NAME with the main name of a directive in lower case"));
+  }
+  if (!c.cluster_shared_state) return absl::OkStatus();
+  if (!c.cluster_enabled) {
+    return BadConfig("'cluster-shared-state yes' with 'cluster-enabled no': only a cluster shares; remove one of them");
+  }
+  if (!c.cluster_secret.empty() || !c.cluster_secret_file.empty() || c.tls_cluster) return absl::OkStatus();
+  return BadConfig(
+      "'cluster-shared-state yes' without 'cluster-secret' or 'tls-cluster yes': anybody could join, and read or change "
+      "the users; set one of them on all nodes");
+}
+
 }  // namespace
 
 storage::EvictionRule Config::eviction_rule() const {
@@ -212,6 +229,7 @@ absl::Status CheckCombinations(const Config& c) {
   if (c.cluster_witness && c.cluster_bootstrap) {
     return BadConfig("'cluster-witness yes' with 'cluster-bootstrap yes': a witness has no slots; remove one of them");
   }
+  if (absl::Status status = CheckSharedState(c); !status.ok()) return status;
   if (!IsFileName(c.dbfilename)) return BadConfig("dbfilename can't be a path, just a filename");
   if (absl::Status status = CheckPorts(c); !status.ok()) return status;
   if (!IsFileName(c.appendfilename)) return BadConfig("appendfilename can't be a path, just a filename");

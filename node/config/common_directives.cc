@@ -9,7 +9,8 @@ bool IsCommonDirective(const Directive& directive) {
   constexpr uint32_t kNever =
       Directive::kImmutable | Directive::kSensitive | Directive::kProtected | Directive::kHidden;
   constexpr std::string_view kOwn[] = {
-      "appendonly", "bind", "cluster-replica-no-failover", "port", "replica-priority", "replicaof", "write-commit"};
+      "appendonly", "bind",        "cluster-replica-no-failover", "cluster-shared-state", "port", "replica-priority",
+      "replicaof",  "write-commit"};
   if (directive.role != Directive::Role::kBound || (directive.flags & kNever) != 0) return false;
   // Free text names something that belongs to one machine.
   if (directive.type == Directive::Type::kString || directive.type == Directive::Type::kWords) return false;

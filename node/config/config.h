@@ -178,6 +178,8 @@ struct Config {
   uint64_t cluster_link_sendbuf_limit = 0;
   std::vector<std::string> cluster_secret;  // newest first
   std::string cluster_secret_file;
+  bool cluster_shared_state = false;
+  std::vector<std::string> cluster_local_state;  // user/NAME or setting/NAME
   bool tls_cluster = false;
   std::optional<uint32_t> bus_io_threads;  // none: auto
   // replication

@@ -70,6 +70,17 @@ std::vector<Directive> internal::AccessDirectives() {
        .flags = Directive::kImmutable,
        .field = &Config::aclfile,
        .help = "File that defines the users, for ACL LOAD and ACL SAVE."},
+      {.name = "cluster-shared-state",
+       .type = Type::kBool,
+       .field = &Config::cluster_shared_state,
+       .help = "Whether users, function libraries and shared settings belong to the whole cluster. Requires "
+               "cluster-secret or tls-cluster."},
+      {.name = "cluster-local-state",
+       .type = Type::kWords,
+       .flags = Directive::kImmutable,
+       .field = &Config::cluster_local_state,
+       .help = "Users and settings that this node takes from its own configuration although cluster-shared-state is "
+               "on, as user/NAME or setting/NAME."},
       {.name = "acl-pubsub-default",
        .type = Type::kEnum,
        .field = &Config::acl_pubsub_default,

@@ -219,7 +219,7 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
     parts_.meter->Show(*work.spec, work.caller, work.argv);
     Call call = executor.CallOf(*work.spec, work.argv, reply.writer(), work.caller);
     call.first_key = work.first_key;
-    if (p.info->script) call.session = &s;
+    call.session = &s;
     p.info->script ? work.spec->run(call) : executor.RunOnAllShards(call);
     points = executor.EndUnit(work);
     if (p.info->script) s.script_retry = parts_.scripts->TakeRetry();
@@ -232,6 +232,10 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
   }
   s.st.asking = false;
   parts_.blocking->ServeHeld();
+  if (!p.info->script && s.park == Park::kDeferred) {
+    reply.EndDeferred(p.info);
+    return Outcome::kStop;
+  }
   reply.End(p.info, points, admitted.refusal);
   return Outcome::kDone;
 }

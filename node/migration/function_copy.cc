@@ -1,7 +1,9 @@
 #include "node/migration/function_copy.h"
 
+#include <optional>
 #include <vector>
 
+#include "node/catalog/catalog_service.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
 #include "node/scripting/function_cache.h"
@@ -36,7 +38,34 @@ std::string FunctionsPayload(MigrationWorker& worker) {
   return storage::EncodeLibrariesPayload(worker.node().libraries());
 }
 
+absl::Status TakeSharedFunctions(MigrationWorker& worker) {
+  return worker.Write(storage::kLibraryShard, [&](const MigrationParts&, ShardHost& host) {
+    const std::optional<storage::Libraries> shared = worker.node().catalog()->applier().libraries();
+    if (!shared.has_value()) return absl::OkStatus();
+    storage::Shard& shard = *host.shard();
+    const storage::Libraries own = shard.libraries();
+    std::vector<std::string_view> changed;
+    for (const auto& [name, source] : *shared) {
+      const auto found = own.find(name);
+      if (found == own.end() || *found->second != *source) changed.push_back(*source);
+    }
+    if (!changed.empty() && shard.level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
+      return absl::FailedPreconditionError("a replica runs a release without functions: upgrade it first");
+    }
+    for (const auto& [name, source] : own) {
+      if (!shared->contains(name)) shard.DeleteLibrary(name);
+    }
+    if (!changed.empty()) shard.SetLibraries(changed);
+    return absl::OkStatus();
+  });
+}
+
 absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload) {
+  // The source may still have a library that has been deleted.
+  if (worker.node().catalog()->applier().libraries().has_value()) {
+    SKEIN_STEP(TakeSharedFunctions(worker));
+    return worker.AwaitLogs(MigrationWorker::Safety::kCommitted);
+  }
   const absl::StatusOr<std::vector<std::string>> theirs = storage::DecodeLibrariesPayload(payload);
   SKEIN_STEP(theirs.status());
   std::vector<std::string_view> missing;

@@ -14,6 +14,8 @@ namespace skein::node {
 std::string FunctionsPayload(MigrationWorker& worker);
 // Adds those that this node lacks, all or none. An error if one of them conflicts with one that it has.
 absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload);
+// With cluster-shared-state: makes this primary's libraries those of the catalog. TakeFunctions then does the same.
+absl::Status TakeSharedFunctions(MigrationWorker& worker);
 
 }  // namespace skein::node
 

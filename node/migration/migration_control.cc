@@ -178,6 +178,15 @@ void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<v
   if (!started.ok()) done(started);
 }
 
+void MigrationControl::WriteSharedFunctions(std::function<void(const absl::Status&)> done) {
+  const absl::Status started = Start(NewTask(), [done](MigrationWorker& worker) {
+    worker.ExchangeTimeout(kAskPeerMs);
+    worker.PinTerm();
+    done(TakeSharedFunctions(worker));
+  });
+  if (!started.ok()) done(started);
+}
+
 void MigrationControl::CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
                                            std::function<void(const absl::Status&)> done) {
   const bus::TopologyPtr topology = node_->topology();

@@ -35,6 +35,8 @@ class MigrationControl final : public SlotMigrations {
   void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
                            std::function<void(const absl::Status&)> done) override;
 
+  // Runs TakeSharedFunctions. `done` is called once, on any thread.
+  void WriteSharedFunctions(std::function<void(const absl::Status&)> done);
   // Once it is in the loops' mailboxes.
   void OnTopology(const bus::TopologyPtr& topology);
   // Waits for the threads, which need the loops and the bus until then. Not on a loop's thread.

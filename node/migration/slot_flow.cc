@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "node/catalog/member_login.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
 #include "node/replication/host.h"
@@ -76,7 +77,13 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
 
   const ConfigPtr config = node.config();
   const std::string& password = config->masterauth.empty() ? config->requirepass : config->masterauth;
-  if (!password.empty()) {
+  bool logged_in = false;
+  if (const std::vector<std::string> login = MemberLoginCommand(*config, node.secrets().get()); !login.empty()) {
+    const absl::StatusOr<std::string> reply = Say(login);
+    SKEIN_STEP(OfConnection(reply.status()));
+    logged_in = reply->starts_with('+');
+  }
+  if (!logged_in && !password.empty()) {
     SKEIN_STEP(
         OfConnection(Say({"AUTH", config->masteruser.empty() ? "default" : config->masteruser, password}).status()));
   }

@@ -8,6 +8,7 @@
 
 #include "bus/diagnosis/diagnosis.h"
 #include "node/acl/digest.h"
+#include "node/catalog/entries.h"
 #include "node/config/common_directives.h"
 
 namespace skein::node {
@@ -31,12 +32,12 @@ void ListUser(const User& user, uint64_t digest, proto::AccessRules::User* out) 
   out->set_reaches_data(user.digests().reaches_data);
 }
 
-void AddUsers(const AccessControl& acl, proto::AccessRules* out) {
+void AddUsers(const AccessControl& acl, const Config& config, proto::AccessRules* out) {
   std::vector<UserPtr> users = acl.All();
   std::iter_swap(users.begin(), std::ranges::find(users, kDefaultUser, &User::name));
   size_t bytes = 0;
   for (const UserPtr& user : users) {
-    const uint64_t digest = ComparedDigest(*user);
+    const uint64_t digest = IsLocalEntry(config, kUserPrefix, user->name()) ? 0 : ComparedDigest(*user);
     out->set_users(out->users() + digest);
     if (user->digests().reaches_data) out->set_data_users(out->data_users() + user->digests().whole);
     bytes += 32 + user->name().size() + 8 * user->rules().passwords.size();
@@ -70,9 +71,15 @@ void AddOtherSettings(const Config& config, proto::NodeStatus* status) {
 
 void AddComparedStatus(const AccessControl& acl, const LibrarySources& libraries, const Config& config,
                        proto::NodeStatus* status) {
-  AddUsers(acl, status->mutable_access());
+  AddUsers(acl, config, status->mutable_access());
   status->set_libraries(libraries.digest());
   AddOtherSettings(config, status);
+}
+
+void AddSharedStateStatus(const CatalogService& catalog, proto::NodeStatus* status) {
+  const CatalogReport report = catalog.report();
+  status->mutable_shared_state()->set_active(report.active);
+  status->mutable_shared_state()->set_problem(report.waits_long ? report.waiting_for : catalog.applier().error());
 }
 
 }  // namespace skein::node

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "node/balance/drain.h"
 #include "node/balance/readiness.h"
+#include "node/catalog/catalog_service.h"
 #include "node/commands/table.h"
 #include "node/config/check.h"
 #include "node/http/http_server.h"
@@ -76,6 +77,9 @@ absl::Status NodeImpl::Ready() const {
         absl::StrCat("the node knows of no owner for ", bus::kSlots - assigned, " of ", bus::kSlots, " slots"));
   }
   if (cluster->bootstrap_conflict.has_value()) return absl::UnavailableError(cluster->why_not_ok);
+  if (config()->cluster_shared_state && catalog_->report().joining) {
+    return absl::UnavailableError("the node has not received the shared users and settings yet");
+  }
   const uint32_t replicas = config()->cluster_primaries == 0 ? 0 : config()->cluster_replicas;
   if (cluster->me().leaving && DrainWaitsFor(*cluster, std::max(replicas, MinReplicas(*config()))).empty()) {
     return absl::UnavailableError("the node is drained, and can be removed");

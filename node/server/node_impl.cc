@@ -12,6 +12,7 @@
 #include "bus/tls/validity.h"
 #include "fmt/format.h"
 #include "node/api/refusals.h"
+#include "node/catalog/catalog_service.h"
 #include "node/commands/import_command.h"
 #include "node/config/change.h"
 #include "node/config/check.h"
@@ -66,6 +67,7 @@ NodeImpl::NodeImpl(NodeOptions options)
   sync_clients_ = std::make_unique<SyncClients>(this);
   redis_link_ = std::make_unique<PsyncLink>(this, CheckImportedCommand);
   migrations_ = std::make_unique<MigrationControl>(this);
+  catalog_ = std::make_unique<CatalogService>(MakeCatalogParts());
 }
 
 NodeImpl::~NodeImpl() {
@@ -180,6 +182,7 @@ void NodeImpl::Publish(const bus::TopologyPtr& topology) {
     });
   }
   migrations_->OnTopology(topology);
+  catalog_->Wake();
 }
 
 void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
@@ -271,7 +274,7 @@ absl::Status NodeImpl::ChangeConfig(const std::vector<std::pair<std::string, std
     std::lock_guard<std::mutex> lock(mutex_);
     tls_context_ = *std::move(made);
   }
-  if (Names(pairs, "requirepass")) shared_.acl.SetRequirepass(next->requirepass);
+  if (Names(pairs, "requirepass") && !catalog_->SharesUser(kDefaultUser)) shared_.acl.SetRequirepass(next->requirepass);
   Spread(next);
   std::vector<std::string> names;
   names.reserve(pairs.size());
@@ -358,6 +361,7 @@ void NodeImpl::Spread(const ConfigPtr& next) {
   // What this client asks next sees it.
   if (EventLoop* const here = EventLoop::Current()) here->RefreshConfig();
   replication_->OnConfigChanged();
+  catalog_->Wake();
 }
 
 // ---- The log, switched on and off ----------------------------------------------------------------------------------

@@ -38,6 +38,7 @@ class MigrationControl;
 class PsyncLink;
 class ReplicationService;
 class SyncClients;
+struct CatalogParts;
 
 struct NodeOptions {
   ConfigPtr config;
@@ -89,6 +90,7 @@ class NodeImpl final : public ReplicationHost {
   Replication* replication() const override;
   SlotMigrations* migrations() const override;
   AccessControl* acl() const override { return &shared_.loops.acl(); }
+  CatalogService* catalog() const override { return catalog_.get(); }
   Trackers* trackers() const override { return &shared_.broker.trackers(); }
   storage::DataSet& data() const override { return *data_; }
   LoadingFigures loading() const override;
@@ -177,6 +179,8 @@ class NodeImpl final : public ReplicationHost {
   void Inquire(const std::string& id, bool details, std::function<void(std::string account)> done);
   // The newest topology; with cluster-enabled no, one of this node alone.
   bus::TopologyPtr ShownCluster() const;
+  // catalog_parts.cc
+  CatalogParts MakeCatalogParts();
   // health.cc
   absl::Status StartHttp(const Config& config);
   absl::Status Alive() const;
@@ -213,6 +217,7 @@ class NodeImpl final : public ReplicationHost {
   std::unique_ptr<SyncClients> sync_clients_;
   std::unique_ptr<PsyncLink> redis_link_;
   std::unique_ptr<MigrationControl> migrations_;
+  std::unique_ptr<CatalogService> catalog_;
   std::unique_ptr<bus::Bus> owned_bus_;
   std::atomic<bus::Bus*> bus_{nullptr};
   int64_t start_time_ms_ = 0;

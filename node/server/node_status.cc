@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/diagnosis/diagnosis.h"
 #include "bus/tls/validity.h"
+#include "node/catalog/member_login.h"
 #include "node/config/directives.h"
 #include "node/replication/replication_service.h"
 #include "node/server/compared_status.h"
@@ -198,8 +199,9 @@ proto::NodeStatus NodeImpl::OwnStatus() const {
   AddReplication(replication_->Info(), replication_->data_age_ms(), &account);
   if (!starting()) AddDiskErrors(data(), disk_status(), &account);
   account.set_requires_password(!shared_.acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
-  account.set_lacks_masterauth(now->masterauth.empty());
+  account.set_lacks_masterauth(now->masterauth.empty() && !UsesMemberLogin(*now));
   AddComparedStatus(shared_.acl, shared_.libraries, *now, &account);
+  if (now->cluster_shared_state) AddSharedStateStatus(*catalog_, &account);
   for (const bus::SharedSetting& shared : bus::kSharedSettings) {
     proto::NodeStatus::Setting* const setting = account.add_setting();
     setting->set_name(shared.name);

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "bus/util/quiet_signals.h"
+#include "node/catalog/catalog_service.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
 #include "node/config/saved_role.h"
@@ -75,6 +76,7 @@ absl::Status NodeImpl::Open() {
   if (!secrets.ok()) return secrets.status();
   secrets_ = *std::move(secrets);
   if (absl::Status status = endpoints_.Open(config, options_.any_port); !status.ok()) return status;
+  if (absl::Status status = catalog_->Open(); !status.ok()) return status;
 
   // A primary that has replicas begins its reign when it knows that none of them has more of its log.
   using Begins = bus::Bus::Begins;
@@ -132,6 +134,7 @@ absl::Status NodeImpl::Open() {
 }
 
 absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
+  catalog_->RestoreSettings();
   // Read first, because an import renames the file. Opening the data reports any error.
   const std::optional<storage::DumpHead> dump = storage::FindDump(options).value_or(std::nullopt);
   const bus::Bus::SavedQuorum quorum =
@@ -161,6 +164,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   }
   if (config()->cluster_enabled) {
     if (absl::Status status = JoinCluster(restored); !status.ok()) return status;
+    catalog_->Start();
   }
 
   const bool serves = Together([](LoopImpl&) { return true; },
@@ -192,6 +196,9 @@ absl::Status NodeImpl::JoinCluster(bool restored) {
   callbacks.freeze = [this](int64_t until_mono_ms) { FromBus([this, until_mono_ms] { OnFreeze(until_mono_ms); }); };
   callbacks.describe = [this](bool details, std::function<void(std::string)> done) {
     Describe(details, std::move(done));
+  };
+  callbacks.catalog = [this](std::string from, std::string message) {
+    catalog_->Receive(std::move(from), std::move(message));
   };
   callbacks.data_plane = [this](bus::DataPlane* now) { DataPlane(now); };
   callbacks.probe_answered = [this](uint64_t term, uint64_t copy, uint64_t probe) {

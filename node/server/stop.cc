@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/catalog/catalog_service.h"
 #include "node/config/check.h"
 #include "node/http/http_server.h"
 #include "node/migration/migration_control.h"
@@ -150,6 +151,7 @@ absl::Status NodeImpl::Stop() {
   absl::Status status;
   reloader_.Stop();
   endpoints_.Close();
+  catalog_->Stop();
   migrations_->Stop();
   if (replication_ != nullptr) replication_->BeginStop();  // waits for an exchange of the data set
   // What replication has open in the data set ends before it does.

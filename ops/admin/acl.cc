@@ -57,7 +57,12 @@ absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::v
   ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
   Words command = {"ACL", deleting ? "DELUSER" : "SETUSER"};
   command.insert(command.end(), operands.begin(), operands.end());
-  const bool save = arguments.Has("--save");
+  ASSIGN_OR_RETURN(const bool shared, nodes.SharesState());
+  if (shared && SelectsNodes(arguments)) {
+    return absl::InvalidArgumentError(
+        "with cluster-shared-state, all nodes have the same users: omit --only and --skip");
+  }
+  const bool save = !shared && arguments.Has("--save");
   std::map<Address, bool> has_acl_file;
   Change change;
   change.validate = [&](Connection& connection) -> absl::Status {
@@ -67,6 +72,7 @@ absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::v
     return has_acl_file[connection.address()] ? absl::OkStatus() : CheckHasConfigFile(connection);
   };
   change.apply = [&command](Connection& connection) { return WithoutPasswords(connection.Call(command).status()); };
+  if (shared) return nodes.ApplyShared(change, arguments.dry_run(), output);
   if (save) {
     change.save = [&has_acl_file](Connection& connection) {
       return connection.Call(has_acl_file[connection.address()] ? Words{"ACL", "SAVE"} : Words{"CONFIG", "REWRITE"})
@@ -110,7 +116,8 @@ Command AclCommand() {
               "  setuser NAME RULE...   validate the rules on every node, then apply them\n"
               "  deluser NAME...        delete users\n\n"
               "If a node fails during a change, the command stops and lists the nodes that have changed. Passwords\n"
-              "and their hashes are never shown.\n",
+              "and their hashes are never shown. With cluster-shared-state, one node changes and saves the users of\n"
+              "all, including those that are down.\n",
           .options = NodeSet::Options(),
           .examples = {"skein-admin acl 127.0.0.1:7000 setuser app on '~app:*' +@read -x --save <password-rule"},
           .run = RunAcl};

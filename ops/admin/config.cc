@@ -1,5 +1,6 @@
 // skein-admin config: compares and changes the directives of all nodes.
 #include <algorithm>
+#include <set>
 
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
@@ -88,14 +89,10 @@ absl::Status SaveDirectives(Connection& connection, bool new_password) {
   return has_acl_file ? connection.Call({"ACL", "SAVE"}).status() : absl::OkStatus();
 }
 
-absl::Status SetDirectives(const Arguments& arguments, std::vector<std::string> pairs, Output& output) {
-  if (pairs.empty() || pairs.size() % 2 != 0) {
-    return absl::InvalidArgumentError("set takes pairs of NAME and VALUE; quote a value that contains spaces");
-  }
-  ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
+absl::Status SetOnEachNode(NodeSet& nodes, const Arguments& arguments, const std::vector<std::string>& pairs,
+                           bool warns_of_lockout, Output& output) {
   Settings credentials;
   for (size_t i = 0; i < pairs.size(); i += 2) {
-    pairs[i] = Lowercase(pairs[i]);
     if (AffectsReplicaLogin(pairs[i])) credentials[pairs[i]] = pairs[i + 1];
     if (nodes.size() > 1 && IdentifiesNode(pairs[i]) && !pairs[i + 1].empty()) {
       return absl::InvalidArgumentError(pairs[i] + " must differ between nodes: choose one with --only");
@@ -115,8 +112,50 @@ absl::Status SetDirectives(const Arguments& arguments, std::vector<std::string> 
       return SaveDirectives(connection, credentials.contains("requirepass"));
     };
   RETURN_IF_ERROR(nodes.Apply(change, arguments.dry_run(), output));
-  if (!credentials.empty()) nodes.WarnOfReplicaLockout(credentials, output);
+  if (warns_of_lockout && !credentials.empty()) nodes.WarnOfReplicaLockout(credentials, output);
   return absl::OkStatus();
+}
+
+// Any directives that cannot be shared, such as masterauth, are set on each node first.
+absl::Status SetShared(NodeSet& nodes, const Arguments& arguments, const std::vector<std::string>& pairs,
+                       Output& output) {
+  ASSIGN_OR_RETURN(const std::set<std::string> shareable, nodes.SharedDirectives());
+  std::vector<std::string> shared, own;
+  for (size_t i = 0; i < pairs.size(); i += 2) {
+    std::vector<std::string>& part = shareable.contains(pairs[i]) ? shared : own;
+    part.insert(part.end(), {pairs[i], pairs[i + 1]});
+  }
+  if (shared.empty()) return SetOnEachNode(nodes, arguments, own, /*warns_of_lockout=*/false, output);
+  Words probe = {"CONFIG", "SET"}, command = {"CLUSTER", "SHARED-STATE", "SET"};
+  probe.insert(probe.end(), pairs.begin(), pairs.end());
+  command.insert(command.end(), shared.begin(), shared.end());
+  Change change;
+  change.validate = [&](Connection& connection) { return ValidateDirectives(connection, probe); };
+  change.apply = [&](Connection& connection) { return connection.Call(command).status(); };
+  if (!own.empty()) {
+    if (output.json())
+      return absl::InvalidArgumentError("with --json, set " + own[0] + " separately: it is not shared");
+    RETURN_IF_ERROR(nodes.ValidateOnEntry(change));
+    output.Say("Directives that each node keeps for itself:");
+    RETURN_IF_ERROR(SetOnEachNode(nodes, arguments, own, /*warns_of_lockout=*/false, output));
+    output.Say("Shared directives:");
+  }
+  return nodes.ApplyShared(change, arguments.dry_run(), output);
+}
+
+absl::Status SetDirectives(const Arguments& arguments, std::vector<std::string> pairs, Output& output) {
+  if (pairs.empty() || pairs.size() % 2 != 0) {
+    return absl::InvalidArgumentError("set takes pairs of NAME and VALUE; quote a value that contains spaces");
+  }
+  for (size_t i = 0; i < pairs.size(); i += 2) pairs[i] = Lowercase(pairs[i]);
+  ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
+  ASSIGN_OR_RETURN(const bool shares, nodes.SharesState());
+  if (shares && !SelectsNodes(arguments)) return SetShared(nodes, arguments, pairs, output);
+  if (shares && std::ranges::count(pairs, "requirepass") != 0) {
+    return absl::InvalidArgumentError(
+        "with cluster-shared-state, requirepass applies to all nodes: omit --only and --skip");
+  }
+  return SetOnEachNode(nodes, arguments, pairs, /*warns_of_lockout=*/!shares, output);
 }
 
 absl::Status RunConfig(const Arguments& arguments, Output& output) {
@@ -133,21 +172,24 @@ absl::Status RunConfig(const Arguments& arguments, Output& output) {
 }  // namespace
 
 Command ConfigCommand() {
-  return {.name = "config",
-          .operands = "HOST:PORT [ACTION]",
-          .min_operands = 1,
-          .max_operands = Command::kAnyNumber,
-          .summary = "compare or change the directives of all nodes",
-          .about =
-              "Actions:\n"
-              "  diff [PATTERN...]   show the directives that differ, and exit with 1 if any do (the default)\n"
-              "  get PATTERN...      show the matching directives\n"
-              "  set NAME VALUE...   validate the change on every node, then apply it\n\n"
-              "Without a pattern, diff leaves out ports, addresses and paths that belong to one node. If a node fails\n"
-              "during set, the command stops and lists the nodes that have changed. Secrets are never shown.\n",
-          .options = NodeSet::Options(),
-          .examples = {"skein-admin config 127.0.0.1:7000 set maxmemory 4gb --save"},
-          .run = RunConfig};
+  return {
+      .name = "config",
+      .operands = "HOST:PORT [ACTION]",
+      .min_operands = 1,
+      .max_operands = Command::kAnyNumber,
+      .summary = "compare or change the directives of all nodes",
+      .about =
+          "Actions:\n"
+          "  diff [PATTERN...]   show the directives that differ, and exit with 1 if any do (the default)\n"
+          "  get PATTERN...      show the matching directives\n"
+          "  set NAME VALUE...   validate the change on every node, then apply it\n\n"
+          "Without a pattern, diff leaves out ports, addresses and paths that belong to one node. If a node fails\n"
+          "during set, the command stops and lists the nodes that have changed. Secrets are never shown.\n"
+          "With cluster-shared-state, set also reaches nodes that are down or join later, and needs no --save. That\n"
+          "does not apply to addresses, paths and secrets, or with --only or --skip.\n",
+      .options = NodeSet::Options(),
+      .examples = {"skein-admin config 127.0.0.1:7000 set maxmemory 4gb --save"},
+      .run = RunConfig};
 }
 
 }  // namespace skein::admin

@@ -74,6 +74,17 @@ void ReportOutcome(const Outcome& outcome, const absl::Status& status, bool dry_
   output.Result(json);
 }
 
+bool HasErrorCode(const absl::Status& status, const std::string& code) {
+  return Message(status).find(code + " ") != std::string::npos;
+}
+
+// A change that the node rejects is the user's error. One that it cannot make now is not.
+absl::Status AsExitStatus(const absl::Status& status) {
+  const bool rejected =
+      absl::IsAborted(status) && !HasErrorCode(status, "TRYAGAIN") && !HasErrorCode(status, "INDOUBT");
+  return rejected ? absl::InvalidArgumentError(status.message()) : status;
+}
+
 }  // namespace
 
 std::vector<Option> NodeSet::Options() {
@@ -177,6 +188,42 @@ absl::Status NodeSet::Apply(const Change& change, bool dry_run, Output& output) 
   ReportOutcome(outcome, status, dry_run, output);
   if (status.ok() && !dry_run && !change.save) output.Say("The change lasts until a restart; --save keeps it.");
   return status;
+}
+
+absl::StatusOr<bool> NodeSet::SharesState() {
+  if (!cluster_.map().clustered) return false;
+  // Other servers know no such directive. If this may not be asked, changing every node is still correct.
+  ASSIGN_OR_RETURN(const Reply directive, cluster_.Try(cluster_.entry(), {"CONFIG", "GET", "cluster-shared-state"}));
+  if (directive.Field("cluster-shared-state").text != "yes") return false;
+  ASSIGN_OR_RETURN(const Reply status, cluster_.Call(cluster_.entry(), {"CLUSTER", "SHARED-STATE", "STATUS"}));
+  const std::string state = InfoField(status.text, "state");
+  return state != "blocked" && state != "unformed";
+}
+
+absl::StatusOr<std::set<std::string>> NodeSet::SharedDirectives() {
+  ASSIGN_OR_RETURN(const Reply reply, cluster_.Call(cluster_.entry(), {"CLUSTER", "SHARED-STATE", "DIRECTIVES"}));
+  std::set<std::string> names;
+  for (const Reply& name : reply.elements) names.insert(name.text);
+  return names;
+}
+
+absl::Status NodeSet::ValidateOnEntry(const Change& change) {
+  return AsExitStatus(Run(change.validate, cluster_.entry()));
+}
+
+absl::Status NodeSet::ApplyShared(const Change& change, bool dry_run, Output& output) {
+  absl::Status status = Run(change.validate, cluster_.entry());
+  DeferInterrupts();
+  const bool sent = status.ok() && !dry_run;
+  if (sent) status = Run(change.apply, cluster_.entry());
+  const bool refused = absl::IsUnauthenticated(status) || (absl::IsAborted(status) && !HasErrorCode(status, "INDOUBT"));
+  Outcome outcome;
+  for (const Address& node : nodes_) {
+    (!sent || refused ? outcome.unchanged : status.ok() ? outcome.changed : outcome.unknown).push_back(node.Text());
+  }
+  ReportOutcome(outcome, status, dry_run, output);
+  if (sent && status.ok()) output.Say("The change is shared and saved. Nodes that are down or join later get it too.");
+  return AsExitStatus(status);
 }
 
 void NodeSet::WarnOfReplicaLockout(const Settings& assumed, Output& output) {

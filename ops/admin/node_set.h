@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,6 +38,13 @@ class NodeSet {
                     Output& output);
   // Validates on every node, then applies node by node until one fails. Reports the outcome for every node.
   absl::Status Apply(const Change& change, bool dry_run, Output& output);
+  // Whether a change on one node reaches all, through cluster-shared-state.
+  absl::StatusOr<bool> SharesState();
+  // The directives that can be changed like that.
+  absl::StatusOr<std::set<std::string>> SharedDirectives();
+  // Validates and applies on one node, which passes the change on and has all nodes save it.
+  absl::Status ApplyShared(const Change& change, bool dry_run, Output& output);
+  absl::Status ValidateOnEntry(const Change& change);
   // Warns if replicas cannot log in, given the directives in `assumed`, or if that cannot be checked.
   void WarnOfReplicaLockout(const Settings& assumed, Output& output);
 
@@ -50,6 +58,9 @@ class NodeSet {
   Cluster cluster_;
   std::vector<Address> nodes_;
 };
+
+// Whether --only or --skip is given.
+inline bool SelectsNodes(const Arguments& arguments) { return arguments.Has("--only") || arguments.Has("--skip"); }
 
 // The operands after HOST:PORT and the action. With -x, standard input is the last one.
 absl::StatusOr<std::vector<std::string>> ActionOperands(const Arguments& arguments);

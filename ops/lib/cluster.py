@@ -6,6 +6,7 @@ import fcntl
 import json
 import os
 import pathlib
+import secrets
 import shutil
 import subprocess
 import time
@@ -17,6 +18,7 @@ import resp
 
 FOLDER = pathlib.Path(os.environ.get("SKEIN_CLUSTER_DIR", bazel.ROOT / ".cluster"))
 SLOTS = 16384
+SECRET_FILE = "cluster-secret"  # in FOLDER
 BUS_OFFSET = 10000
 SENTINEL_NAME = "mymaster"  # the default of sentinel-primary-name
 START_TIMEOUT = 60  # seconds until a node answers, be it that it is loading
@@ -140,6 +142,12 @@ def wipe(plan):
     (FOLDER / "cluster.json").unlink(missing_ok=True)
 
 
+def make_secret() -> None:
+    """Only while no node runs: nodes that were started without a secret would refuse one that has it."""
+    with open(FOLDER / SECRET_FILE, "w", encoding="ascii", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
+        file.write(secrets.token_hex(32) + "\n")
+
+
 def _configuration(plan, port):
     http_port = plan.http_port(port)
     return "\n".join([
@@ -151,6 +159,7 @@ def _configuration(plan, port):
         "cluster-config-file nodes.conf",
         "cluster-node-timeout 5000",
         *(["cluster-quorum-timeout 400"] if plan.write_commit == "quorum" else []),
+        *(["cluster-secret-file ../" + SECRET_FILE, "cluster-shared-state yes"] if (FOLDER / SECRET_FILE).exists() else []),
         "appendonly yes",
         "appendfsync everysec",
         *(["write-commit " + plan.write_commit] if plan.write_commit != "memory" else []),
@@ -258,6 +267,17 @@ def await_replicas(plan):
     if not process.wait_until(following, FORM_TIMEOUT, 0.05):
         raise Problem("not every replica has caught up after %d s; `redis-cli -p PORT info replication` "
                       "shows its progress" % FORM_TIMEOUT)
+
+
+def await_shared_state(plan: Plan) -> None:
+    def settled(port: int) -> bool:
+        with contextlib.suppress(OSError, resp.Error), resp.Client(port, timeout=5) as client:
+            return resp.fields(client.call("CLUSTER", "SHARED-STATE", "STATUS"))["state"] in ("active", "blocked", "off")
+        return False
+
+    if (FOLDER / SECRET_FILE).exists() and not process.wait_until(lambda: all(map(settled, plan.ports)), FORM_TIMEOUT, 0.05):
+        raise Problem("the nodes do not share their users after %d s; `redis-cli -p %d cluster doctor` says why"
+                      % (FORM_TIMEOUT, plan.port))
 
 
 def await_quorum(plan):

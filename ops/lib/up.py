@@ -70,6 +70,8 @@ def bring_up(options):
         raise cluster.Problem("the existing data is for %s; use the same options, or omit --keep-data"
                               % before.words())
     plan.save()
+    if not alive:
+        cluster.make_secret()
     missing = [port for port in plan.ports if port not in alive]
     with terminal.Step("starting %d node%s: %s" % (len(missing), "" if len(missing) == 1 else "s",
                                                    ", ".join(map(str, missing)))):
@@ -84,6 +86,7 @@ def bring_up(options):
         else:
             cluster.form(plan)
         cluster.await_quorum(plan)
+        cluster.await_shared_state(plan)
     return plan
 
 

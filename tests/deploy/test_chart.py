@@ -37,6 +37,8 @@ SETS: dict[str, tuple[str, ...]] = {
     "load balancers": ("external.enabled=true", "external.type=LoadBalancer", "primaries=1", "zones={a,b}",
                        "external.addresses={192.0.2.1,192.0.2.2}"),
     "quorum": ("writeCommit=quorum",),
+    "shared state": ("sharedState=true", "backup.schedule=@daily", "backup.claimName=backups",
+                     "backup.sharedState=true"),
     "monitoring": MONITORING,
     "own secrets, no disks": ("auth.existingSecret=ours", "auth.usersSecret=users", "persistence.enabled=false"),
     "placement": ("antiAffinity=required", "nodeSelector.disk=nvme", "priorityClassName=high",
@@ -62,6 +64,14 @@ def passes(*words: str) -> str:
 
 def configuration(objects: Objects) -> str:
     return str(of(objects, "ConfigMap")[0]["data"]["skein.conf"])
+
+
+def test_shared_state_brings_the_reloader_and_keeps_its_user_local(render: Render) -> None:
+    objects = render(*SETS["shared state"])
+    containers = {one["name"]: one for one in of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"]}
+    assert {"--cluster-shared-state=yes", "--cluster-local-state=user/skein-reload"} <= set(containers["skein"]["args"])
+    assert "reload" in containers and "--shared-state" in json.dumps(of(objects, "CronJob"))
+    assert "shared-state" not in json.dumps(render())
 
 
 def test_lint(helm: Helm) -> None:

@@ -445,6 +445,8 @@ void World::Do(int n, bus::Effect& effect) {
     CheckPort(n, *check);
   } else if (auto* answered = std::get_if<bus::ProbeAnsweredEffect>(&effect)) {
     plane->OnProbeAnswered(n, *answered);
+  } else if (auto* catalog = std::get_if<bus::CatalogEffect>(&effect)) {
+    if (on_catalog) on_catalog(n, *catalog);
   }
 }
 

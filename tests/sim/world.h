@@ -154,6 +154,8 @@ class World {
   }
   // Sees every message that is sent on a link, and returns what arrives.
   std::function<bus::MessagePtr(int from, int to, bus::MessagePtr)> on_send;
+  // Called in the middle of the receiver's step.
+  std::function<void(int to, const bus::CatalogEffect&)> on_catalog;
   // Dials, messages and writes to disk are numbered from 0 on as they begin; these take `late_ms`.
   std::vector<uint64_t> late;
   int64_t late_ms = 0;

@@ -76,6 +76,7 @@ backup:
   secretName: ""
   maxAgeHours: 26      # the alert SkeinBackupTooOld fires after so long without a backup
   keep: 7              # how many; the oldest are deleted after a backup has succeeded
+  sharedState: false   # include the shared users, with their password hashes, and settings
 # `helm install` loads a backup into the new cluster. Upgrades ignore these values.
 restore:
   claimName: ""        # the PersistentVolumeClaim that has the backups; "" and no url: no restore
@@ -96,6 +97,9 @@ nodeTimeout: 5000
 # With writeCommit: quorum, the milliseconds of silence after which a primary or replica is replaced. 0: nodeTimeout.
 # An image before 0.4.0 needs 0, unless its tag is its version.
 quorumTimeout: 400
+# Users, function libraries and `skein-admin config set` belong to the whole cluster (cluster-shared-state). Adds the
+# container `reload`, which passes changes of the Secrets on. Needs an image of 0.4.0 or later.
+sharedState: false
 # Further directives, as in a configuration file; `skein-node --help` lists them. A list gives a line for each
 # element:
 #   maxmemory-policy: allkeys-lru
@@ -128,7 +132,8 @@ tls:
 # Running nodes pick up changed Secrets: passwords, users, the cluster secret and certificates. Adds the containers
 # `secrets` and `reload` to each pod.
 reload:
-  # true, false, or null: with TLS, auth.existingSecret or auth.usersSecret, and from the first password rotation on.
+  # true, false, or null: with TLS, sharedState, auth.existingSecret or auth.usersSecret, and from the first password
+  # rotation on.
   enabled: null
   seconds: 10          # between two checks
   image: valkey/valkey:9.0   # only for the interactive client that `helm install` suggests; it needs valkey-cli

@@ -13,6 +13,9 @@ void ClusterDoctor(Call& call);
 // cluster_drain.cc
 void ClusterDrain(Call& call);
 
+// cluster_shared_state.cc
+void ClusterSharedState(Call& call);
+
 // cluster_diagnostics.cc
 void ClusterInfo(Call& call);
 void ClusterLinks(Call& call);

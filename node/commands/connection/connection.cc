@@ -14,6 +14,7 @@
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
+#include "node/catalog/catalog_service.h"
 #include "node/commands/connection/client_tracking.h"
 #include "node/commands/families.h"
 #include "node/commands/module_list.h"
@@ -28,7 +29,9 @@ namespace skein::node {
 namespace {
 
 bool Authenticate(Call& call, std::string_view name, std::string_view password) {
-  UserPtr user = call.node->acl()->Authenticate(name, password, call.argv[0], call.session);
+  AccessControl& acl = *call.node->acl();
+  const bool member = name == kMemberUser && call.node->catalog()->AcceptsMember(password);
+  UserPtr user = member ? acl.member() : acl.Authenticate(name, password, call.argv[0], call.session);
   if (user == nullptr) {
     call.reply->Error("WRONGPASS invalid username-password pair or user is disabled.");
     return false;

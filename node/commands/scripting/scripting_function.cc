@@ -6,11 +6,13 @@
 #include <string>
 #include <vector>
 
+#include "node/catalog/catalog_service.h"
 #include "node/commands/help.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/scripting/scripting.h"
+#include "node/commands/server/shared_change.h"
 #include "node/scripting/function_cache.h"
 #include "node/scripting/scripts.h"
 #include "node/scripting/source.h"
@@ -29,8 +31,19 @@ void TooManyWords(Call& call) {
                     "'. Try FUNCTION HELP.");
 }
 
-// All or none. False: the error is in the reply.
-bool Install(Call& call, Args sources, Policy policy) {
+// A command that changes libraries has no shard if it goes to the catalog (see ChangeLibraries).
+bool IsShared(const Call& call) { return call.shard == nullptr; }
+
+// All or none. Replies `answer`, or OK if that is empty.
+void Install(Call& call, Args sources, Policy policy, std::string answer = "") {
+  const auto write = [answer = std::move(answer)](ReplyWriter& reply) {
+    answer.empty() ? reply.Ok() : reply.Bulk(answer);
+  };
+  if (IsShared(call)) {
+    LibraryEditor& editor = call.node->catalog()->library_editor();
+    return ChangeSharedState(
+        call, editor.Install({sources.begin(), sources.end()}, policy, call.config->script_memory_limit), write);
+  }
   absl::Status status;
   if (call.loop != nullptr) {
     status = call.loop->scripts().functions().Check(sources, policy);
@@ -38,10 +51,10 @@ bool Install(Call& call, Args sources, Policy policy) {
     // Out of a file that is imported, whose server has run them.
     for (const std::string_view source : sources) status.Update(NameOfLibrary(source).status());
   }
-  if (!status.ok()) call.reply->Error(std::string(status.message()));
-  if (!status.ok() || !MayLogNew(call, kLibraryLevel)) return false;
+  if (!status.ok()) return call.reply->Error(std::string(status.message()));
+  if (!MayLogNew(call, kLibraryLevel)) return;
   policy == Policy::kFlush ? call.shard->ResetLibraries(sources) : call.shard->SetLibraries(sources);
-  return true;
+  write(*call.reply);
 }
 
 void Load(Call& call) {
@@ -49,11 +62,12 @@ void Load(Call& call) {
   for (const std::string_view option : options) {
     if (!IsWord(option, "replace")) return call.reply->Error("ERR Unknown option given: " + std::string(option));
   }
-  if (!Install(call, call.argv.last(1), options.empty() ? Policy::kAppend : Policy::kReplace)) return;
-  call.reply->Bulk(storage::LibraryName(call.argv.back()));
+  Install(call, call.argv.last(1), options.empty() ? Policy::kAppend : Policy::kReplace,
+          storage::LibraryName(call.argv.back()));
 }
 
 void Delete(Call& call) {
+  if (IsShared(call)) return ChangeSharedState(call, LibraryEditor::Delete(call.argv[2]));
   if (!MayLogNew(call, kLibraryLevel)) return;
   call.shard->DeleteLibrary(call.argv[2]) ? call.reply->Ok() : call.reply->Error("ERR Library not found");
 }
@@ -61,7 +75,7 @@ void Delete(Call& call) {
 void Flush(Call& call) {
   if (call.argv.size() > 3) return TooManyWords(call);
   if (!HasFlushMode(call.argv)) return call.reply->Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
-  if (Install(call, {}, Policy::kFlush)) call.reply->Ok();
+  Install(call, {}, Policy::kFlush);
 }
 
 void Dump(Call& call) { call.reply->Bulk(storage::EncodeLibrariesPayload(call.shard->libraries())); }
@@ -79,11 +93,11 @@ void Restore(Call& call) {
   if (!sources.ok()) return call.reply->Error("ERR " + std::string(sources.status().message()));
   for (const std::string& source : *sources) {
     const std::string name = storage::LibraryName(source);
-    if (policy == Policy::kAppend && call.shard->libraries().contains(name)) {
+    if (policy == Policy::kAppend && !IsShared(call) && call.shard->libraries().contains(name)) {
       return call.reply->Error("ERR Library " + name + " already exists");  // LOAD has it in quotes
     }
   }
-  if (Install(call, std::vector<std::string_view>(sources->begin(), sources->end()), policy)) call.reply->Ok();
+  Install(call, std::vector<std::string_view>(sources->begin(), sources->end()), policy);
 }
 
 void WriteLibrary(std::string_view name, const FunctionCache::Library& library, bool with_code, ReplyWriter& reply) {
@@ -205,16 +219,32 @@ constexpr CommandSpec OnLibraries(const char* name, int arity, uint32_t flags) {
   return OnAllShards(name, arity, flags | kFlagNoscript, kAclScripting, run, merge);
 }
 
+// With shared state, `kRun` is left to `merge`, which can defer the reply.
+template <void (*kRun)(Call&)>
+constexpr CommandSpec ChangeLibraries(const char* name, int arity, uint32_t flags) {
+  const auto run = [](Call& call) {
+    if (call.shard->index() == storage::kLibraryShard && !SharesState(call)) kRun(call);
+  };
+  const auto merge = [](Call& call, Args partials) {
+    if (!partials[storage::kLibraryShard].empty()) return call.reply->Raw(partials[storage::kLibraryShard]);
+    if (call.caller.queued)
+      return call.reply->Error("ERR With cluster-shared-state, a transaction cannot change functions");
+    call.shard = nullptr;
+    kRun(call);
+  };
+  return OnAllShards(name, arity, flags | kFlagWrite | kFlagNoscript, kAclScripting, run, merge);
+}
+
 constexpr auto kSubcommands =
     SubcommandsOf("function", {
-                                  OnLibraries<Delete>("delete", 3, kFlagWrite),
+                                  ChangeLibraries<Delete>("delete", 3, 0),
                                   OnLibraries<Dump>("dump", 2, 0),
-                                  OnLibraries<Flush>("flush", -2, kFlagWrite),
+                                  ChangeLibraries<Flush>("flush", -2, 0),
                                   OnSession("help", 2, kFlagLoading | kFlagStale, kAclScripting, Help),
                                   OnSession("kill", 2, kFlagNoscript | kFlagAllowBusy, kAclScripting, Kill),
                                   OnLibraries<List>("list", -2, 0),
-                                  OnLibraries<Load>("load", -3, kFlagWrite | kFlagDenyOom),
-                                  OnLibraries<Restore>("restore", -3, kFlagWrite | kFlagDenyOom),
+                                  ChangeLibraries<Load>("load", -3, kFlagDenyOom),
+                                  ChangeLibraries<Restore>("restore", -3, kFlagDenyOom),
                                   OnSession("stats", 2, kFlagNoscript | kFlagAllowBusy, kAclScripting, Stats),
                               });
 

@@ -2,6 +2,7 @@
 #include <openssl/rand.h>
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@
 #include "node/commands/rows.h"
 #include "node/commands/server/replica_lockout.h"
 #include "node/commands/server/server.h"
+#include "node/commands/server/shared_change.h"
 #include "node/commands/table.h"
 #include "node/config/text.h"
 #include "node/replication/replication.h"
@@ -40,29 +42,21 @@ bool MayKeepSubscriptions(const User& user, const Subscriber* subscriber) {
   return true;
 }
 
-// Disconnects the clients and replicas of deleted users, and subscribers that have lost a channel. Then replies.
+// Replies once every loop has reviewed its clients.
 void FinishChange(Call& call, const ReplicaLockoutCheck& lockout, std::function<void(ReplyWriter&)> write) {
   lockout.Finish();
   const auto review = [node = call.node, self = call.caller.client_id](Loop& loop) {
-    loop.ForEachSession([&](Session& session) {
-      ClientState& client = session.state();
-      if (!client.account->outdated() && !client.subscribed()) return;
-      // The session keeps its outdated user, which a running transaction or script may be using.
-      UserPtr user = client.account;
-      if (!node->acl()->Refresh(&user) || (!client.sentinel && !MayKeepSubscriptions(*user, session.subscriptions())))
-        session.Close(/*after_replies=*/client.id == self);
-    });
-    for (FlowClient& flow : node->replication()->Flows(loop)) {
-      if (flow.account == nullptr) continue;
-      WarnIfReplicaUserRevoked(*node, *flow.account);
-      if (!node->acl()->Refresh(&flow.account)) node->replication()->CloseFlow(loop, flow.id);
-    }
+    ReviewClients(*node, loop, {&self, 1});
     return std::string();
   };
   call.node->GatherLoops(call, review, [write = std::move(write)](ReplyWriter& reply, const auto&) { write(reply); });
 }
 
 void AclSetUser(Call& call) {
+  if (SharesUser(call, call.argv[2])) {
+    return ChangeSharedState(call, SetUserEdit(std::string(call.argv[2]), {call.argv.begin() + 3, call.argv.end()},
+                                               call.node->acl()->environment()));
+  }
   const ReplicaLockoutCheck lockout(call.node);
   const absl::Status status = call.node->acl()->SetUser(call.argv[2], call.argv.subspan(3));
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
@@ -73,6 +67,12 @@ void AclDelUser(Call& call) {
   const Args names = call.argv.subspan(2);
   if (std::ranges::count(names, kDefaultUser) != 0)
     return call.reply->Error("ERR The 'default' user cannot be removed");
+  if (const auto shared = std::ranges::count_if(names, [&](std::string_view name) { return SharesUser(call, name); })) {
+    if (shared != std::ssize(names)) return call.reply->Error("ERR Delete local and shared users in separate commands");
+    const auto count = std::make_shared<int64_t>(0);
+    return ChangeSharedState(call, DeleteUsersEdit({names.begin(), names.end()}, count),
+                             [count](ReplyWriter& reply) { reply.Integer(*count); });
+  }
   const ReplicaLockoutCheck lockout(call.node);
   const auto deleted = static_cast<int64_t>(call.node->acl()->DeleteUsers(names));
   FinishChange(call, lockout, [deleted](ReplyWriter& reply) { reply.Integer(deleted); });
@@ -87,16 +87,7 @@ bool HasAclFile(Call& call) {
   return false;
 }
 
-void AclLoad(Call& call) {
-  if (!HasAclFile(call)) return;
-  const ReplicaLockoutCheck lockout(call.node);
-  if (const absl::Status status = call.node->acl()->Load(*call.config); !status.ok()) {
-    return call.reply->Error(
-        Cat("ERR ", std::string(status.message()),
-            ". WARNING: ACL errors detected, no change to the previously active ACL rules was performed"));
-  }
-  FinishChange(call, lockout, &ReplyWriter::Ok);
-}
+void AclLoad(Call& call) { LoadAclFile(call, /*merge=*/false); }
 
 void AclSave(Call& call) {
   if (!HasAclFile(call)) return;
@@ -292,6 +283,39 @@ constexpr CommandSpec kAclRows[] = {
 constexpr auto kAclSubcommands = SubcommandsOf("acl", kAclRows);
 
 }  // namespace
+
+void ReviewClients(Node& node, Loop& loop, std::span<const uint64_t> waiting) {
+  loop.ForEachSession([&](Session& session) {
+    ClientState& client = session.state();
+    if (!client.account->outdated() && !client.subscribed()) return;
+    // The session keeps its outdated user, which a running transaction or script may be using.
+    UserPtr user = client.account;
+    if (!node.acl()->Refresh(&user) || (!client.sentinel && !MayKeepSubscriptions(*user, session.subscriptions())))
+      session.Close(/*after_replies=*/std::ranges::count(waiting, client.id) != 0);
+  });
+  for (FlowClient& flow : node.replication()->Flows(loop)) {
+    if (flow.account == nullptr) continue;
+    WarnIfReplicaUserRevoked(node, *flow.account);
+    if (!node.acl()->Refresh(&flow.account)) node.replication()->CloseFlow(loop, flow.id);
+  }
+}
+
+void LoadAclFile(Call& call, bool merge) {
+  if (!HasAclFile(call)) return;
+  const auto refuse = [&](const absl::Status& status) {
+    call.reply->Error(
+        Cat("ERR ", std::string(status.message()),
+            ". WARNING: ACL errors detected, no change to the previously active ACL rules was performed"));
+  };
+  if (SharesState(call)) {
+    const absl::StatusOr<UserDefinitions> users = ReadUserDefinitions(*call.config, call.node->acl()->environment());
+    if (!users.ok()) return refuse(users.status());
+    return ChangeSharedState(call, LoadUsersEdit(*users, call.node->config(), merge));
+  }
+  const ReplicaLockoutCheck lockout(call.node);
+  if (const absl::Status status = call.node->acl()->Load(*call.config); !status.ok()) return refuse(status);
+  FinishChange(call, lockout, &ReplyWriter::Ok);
+}
 
 std::span<const CommandSpec> AclSubcommands() { return kAclSubcommands; }
 

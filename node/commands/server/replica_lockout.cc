@@ -5,6 +5,7 @@
 
 #include "glog/logging.h"
 #include "node/acl/access_control.h"
+#include "node/catalog/member_login.h"
 #include "node/commands/table.h"
 #include "node/config/text.h"
 #include "node/replication/replication.h"
@@ -29,6 +30,7 @@ std::string_view WhyUserCannotReplicate(const UserPtr& user) {
 std::string ReplicaLockoutCheck::Obstacle() const {
   if (node_->acl() == nullptr || node_->replication() == nullptr) return "";
   const ConfigPtr config = node_->config();
+  if (UsesMemberLogin(*config)) return "";
   const std::string_view name = ReplicationUser(*config);
   const UserPtr user = node_->acl()->Find(name);
   std::string_view why = WhyUserCannotReplicate(user);

@@ -10,6 +10,12 @@
 
 namespace skein::node {
 
+// acl.cc. Disconnects the clients and replicas of deleted users, and subscribers that have lost a channel. The clients
+// in `waiting` get their replies first.
+void ReviewClients(Node& node, Loop& loop, std::span<const uint64_t> waiting);
+// ACL LOAD. With `merge` and shared users, it applies only what has changed in the file.
+void LoadAclFile(Call& call, bool merge);
+
 void RunInfo(Call& call);
 void RunDebug(Call& call);
 

@@ -12,8 +12,10 @@
 #include "node/commands/rows.h"
 #include "node/commands/server/replica_lockout.h"
 #include "node/commands/server/server.h"
+#include "node/commands/server/shared_change.h"
 #include "node/config/change.h"
 #include "node/config/directives.h"
+#include "node/config/text.h"
 
 namespace skein::node {
 namespace {
@@ -58,12 +60,30 @@ auto DeferConfigReply(Call& call, bus::Bus* bus, const ReplicaLockoutCheck& lock
   };
 }
 
+// The default user belongs to the cluster, so its password changes there first. The directives themselves stay local.
+void SetWithSharedPassword(Call& call, const ConfigPairs& pairs, const Config& changed) {
+  const ConfigPtr config = call.node->config();
+  if (changed.appendonly != config->appendonly) {
+    return call.reply->Error(std::string(SetFailed("appendonly", "change it separately from requirepass").message()));
+  }
+  ChangeSharedState(call,
+                    SetSettingsEdit({{"requirepass", changed.requirepass}}, config, call.node->acl()->environment()),
+                    [node = call.node, pairs](ReplyWriter& reply) {
+                      const absl::Status status = node->SetConfig(pairs);
+                      status.ok() ? reply.Ok() : reply.Error(std::string(status.message()));
+                    });
+}
+
 void ConfigSetCommand(Call& call) {
   if (call.argv.size() % 2 != 0) return WrongArity(*call.spec, call.reply);
   ConfigPairs pairs;
   for (size_t i = 2; i < call.argv.size(); i += 2) pairs.emplace_back(call.argv[i], call.argv[i + 1]);
   const ConfigPtr config = call.node->config();
   const absl::StatusOr<Config> changed = ConfigSet(*config, pairs, call.session->state().addr);
+  const auto is_password = [](const auto& pair) { return SameName(pair.first, "requirepass"); };
+  if (changed.ok() && std::ranges::any_of(pairs, is_password) && SharesUser(call, kDefaultUser)) {
+    return SetWithSharedPassword(call, pairs, *changed);
+  }
   const ReplicaLockoutCheck lockout(call.node);
   bus::Bus* const bus = ChangesTopology(pairs) ? call.node->bus() : nullptr;
   if (changed.ok() && changed->appendonly != config->appendonly) {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/catalog/member_login.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/wire/flow_frame.h"
 
@@ -115,6 +116,13 @@ void FlowDial::AdvanceDialer() {
 }
 
 void FlowDial::Greet() {
+  const std::vector<std::string> login = MemberLoginCommand(loop_->config(), loop_->node().secrets().get());
+  if (login.empty()) return SendMasterauth();
+  step_ = Step::kMemberLogin;
+  Say(EncodeCommand(login));
+}
+
+void FlowDial::SendMasterauth() {
   const Config& config = loop_->config();
   if (config.masterauth.empty()) return Identify();
   step_ = Step::kAuth;
@@ -181,6 +189,10 @@ void FlowDial::Read() {
           return Fail("the node at this address is " + line.substr(0, upstream_.id.size()) + ", not " + upstream_.id);
         }
         Ask();
+        continue;
+      }
+      if (step_ == Step::kMemberLogin && !line.starts_with('+')) {  // it does not share its users
+        SendMasterauth();
         continue;
       }
       if (!line.starts_with('+')) {

@@ -65,13 +65,14 @@ class FlowDial {
   void OnResolved(const bus::Resolved& found);
 
  private:
-  enum class Step : uint8_t { kResolve, kConnect, kAuth, kIdentity, kAnswer, kEnded };
+  enum class Step : uint8_t { kResolve, kConnect, kMemberLogin, kAuth, kIdentity, kAnswer, kEnded };
 
   // To the next address.
   void Connect();
   void OnReady(int events);
   void AdvanceDialer();
   void Greet();
+  void SendMasterauth();
   // In a cluster, another node may have taken over the address.
   void Identify();
   void Ask();

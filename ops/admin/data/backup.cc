@@ -12,6 +12,7 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/rdb_files.h"
+#include "ops/admin/data/shared_state.h"
 #include "ops/admin/data/snapshot.h"
 #include "ops/admin/data/target.h"
 #include "ops/admin/http/client.h"
@@ -31,8 +32,9 @@ class Backup {
   Backup(Primaries* cluster, BackupWriter* writer, Output* output)
       : cluster_(cluster), writer_(writer), output_(output) {}
 
-  absl::StatusOr<BackupManifest> Run(Patience& patience) {
+  absl::StatusOr<BackupManifest> Run(Patience& patience, bool with_shared_state) {
     manifest_.created = ops::TimeText(storage::WallClock());
+    if (with_shared_state) RETURN_IF_ERROR(patience.Retry([this] { return AddSharedState(); }));
     // A half-restored cluster would pass for a complete backup, and retention would delete what the restore reads.
     RETURN_IF_ERROR(CheckNoRestore(*cluster_));
     absl::Status status = writer_->Prepare();
@@ -58,6 +60,14 @@ class Backup {
     std::string name;
     absl::StatusOr<BackupFile> result;
   };
+
+  absl::Status AddSharedState() {
+    constexpr uint64_t kRoomForFiles = uint64_t{1} << 20;
+    ASSIGN_OR_RETURN(manifest_.shared_state, ReadSharedState(*cluster_));
+    if (manifest_.Text().size() + kRoomForFiles <= kMaxManifestBytes) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        "--shared-state: the users take more than 15 MiB; save them with ACL SAVE instead");
+  }
 
   // Succeeds if it has saved some slots.
   absl::Status Round() {
@@ -170,7 +180,8 @@ absl::Status TakeBackup(Primaries& cluster, BackupWriter& writer, const Argument
   if (!streamed) DeferInterrupts();  // a stream needs no cleanup, and a full pipe would delay the signal
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
   Patience patience(retry_limit, &output);
-  ASSIGN_OR_RETURN(const BackupManifest manifest, Backup(&cluster, &writer, &output).Run(patience));
+  ASSIGN_OR_RETURN(const BackupManifest manifest,
+                   Backup(&cluster, &writer, &output).Run(patience, arguments.Has("--shared-state")));
   ReportBackup(manifest, writer.Text(), streamed, output);
   return absl::OkStatus();
 }

@@ -33,6 +33,14 @@ TEST(BackupManifest, IsReadAsWritten) {
   EXPECT_EQ(parsed->Text(), TwoFiles().Text());
 }
 
+TEST(BackupManifest, KeepsAnyBytesOfTheSharedState) {
+  BackupManifest manifest = TwoFiles();
+  manifest.shared_state = {{"setting/save", ""}, {"user/\xff\\", "on ~a\nb  +@all "}};
+  const auto parsed = BackupManifest::Parse(manifest.Text());
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_EQ(parsed->shared_state, manifest.shared_state);
+}
+
 TEST(BackupManifest, EveryTruncationAndAlterationIsRefused) {
   const std::string text = TwoFiles().Text();
   for (size_t at = 0; at < text.size(); ++at) {

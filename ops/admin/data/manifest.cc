@@ -8,6 +8,7 @@
 #include <set>
 #include <span>
 
+#include "absl/strings/escaping.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "ops/admin/data/claim.h"
@@ -17,6 +18,9 @@ namespace skein::admin {
 namespace {
 
 constexpr std::string_view kFirstLine = "skein-backup 1";
+// Earlier releases then say that the format is unknown, instead of calling the backup damaged.
+constexpr std::string_view kFirstLineWithSharedState = "skein-backup 2";
+constexpr std::string_view kSharedWord = "shared ";
 
 std::string ChecksumLine(std::string_view body) { return fmt::format("sha256 {}\n", Sha256().Add(body).Finish()); }
 
@@ -46,6 +50,15 @@ std::optional<BackupFile> ParseFileLine(std::string_view line) {
     for (uint64_t slot = *first; slot <= *last; ++slot) file.slots.set(slot);
   }
   return file;
+}
+
+// KEY VALUE, both with the escapes of C. Only the value may contain spaces.
+bool ParseSharedEntry(std::string_view text, SharedState* state) {
+  const size_t space = text.find(' ');
+  std::string key, value;
+  return space != 0 && space != std::string_view::npos && absl::CUnescape(std::string(text.substr(0, space)), &key) &&
+         absl::CUnescape(std::string(text.substr(space + 1)), &value) && key.find(' ') == std::string::npos &&
+         state->emplace(std::move(key), std::move(value)).second;
 }
 
 absl::Status CheckCoverage(const std::vector<BackupFile>& files) {
@@ -82,10 +95,14 @@ std::string Sha256::Finish() {
 }
 
 std::string BackupManifest::Text() const {
-  std::string text = fmt::format("{}\ncreated {}\n", kFirstLine, created);
+  std::string text =
+      fmt::format("{}\ncreated {}\n", shared_state.empty() ? kFirstLine : kFirstLineWithSharedState, created);
   for (const BackupFile& file : files) {
     text += fmt::format("file {} bytes {} keys {} sha256 {} slots {}\n", file.name, file.bytes, file.keys, file.sha256,
                         RangesText(file.slots));
+  }
+  for (const auto& [key, value] : shared_state) {
+    text += fmt::format("{}{} {}\n", kSharedWord, absl::CEscape(key), absl::CEscape(value));
   }
   return text + ChecksumLine(text);
 }
@@ -98,13 +115,18 @@ absl::StatusOr<BackupManifest> BackupManifest::Parse(std::string_view text) {
   }
   constexpr std::string_view kCreated = "created ";
   const std::vector<std::string_view> lines = Fields(body, "\n");
-  if (lines.size() < 2 || lines[0] != kFirstLine || !lines[1].starts_with(kCreated)) {
+  if (lines.size() < 2 || (lines[0] != kFirstLine && lines[0] != kFirstLineWithSharedState) ||
+      !lines[1].starts_with(kCreated)) {
     return absl::DataLossError("its format is unknown; use the release of skein-admin that wrote it");
   }
-  if (lines.size() > kSlots + 2) return absl::DataLossError("it lists more files than there are slots");
   BackupManifest manifest;
   manifest.created = lines[1].substr(kCreated.size());
   for (size_t i = 2; i < lines.size(); ++i) {
+    if (lines[0] == kFirstLineWithSharedState && lines[i].starts_with(kSharedWord) &&
+        ParseSharedEntry(lines[i].substr(kSharedWord.size()), &manifest.shared_state)) {
+      continue;
+    }
+    if (manifest.files.size() == kSlots) return absl::DataLossError("it lists more files than there are slots");
     std::optional<BackupFile> file = ParseFileLine(lines[i]);
     if (!file) return absl::DataLossError(fmt::format("line {} is malformed", i + 1));
     manifest.files.push_back(*std::move(file));

@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_DATA_MANIFEST_H_
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -23,9 +24,13 @@ struct BackupFile {
   Slots slots;
 };
 
+// The reply to CLUSTER SHARED-STATE DUMP: users and settings.
+using SharedState = std::map<std::string, std::string>;
+
 struct BackupManifest {
   std::string created;  // RFC 3339
   std::vector<BackupFile> files;
+  SharedState shared_state = {};  // empty: not included
 
   // DataLoss unless the text is intact and assigns every slot to exactly one file.
   static absl::StatusOr<BackupManifest> Parse(std::string_view text);

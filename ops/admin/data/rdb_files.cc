@@ -187,6 +187,7 @@ absl::Status RdbFiles::AddBackup(BackupReader& backup) {
       return absl::DataLossError(storage::JoinPath(backup.Text(), name) + " is not in the manifest; move it away");
     }
   }
+  shared_state_ = manifest.shared_state;
   for (const BackupFile& listed : manifest.files) {
     auto file = backup.Open(listed.name);
     if (!file.ok())

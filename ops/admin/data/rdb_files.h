@@ -47,6 +47,7 @@ class RdbFiles {
   absl::Status Read(std::string_view label, storage::RdbVisitor* visitor) const;
 
   size_t size() const { return inputs_.size(); }
+  const SharedState& shared_state() const { return shared_state_; }
 
   // Reads only the manifest. DataLoss if it is damaged, or a file is missing or has another size.
   static absl::Status CheckSizes(BackupReader& backup, Output* output);
@@ -73,6 +74,7 @@ class RdbFiles {
   std::vector<Input> inputs_;
   uint64_t total_bytes_ = 0;
   KeySelection selection_;
+  SharedState shared_state_;
   std::vector<std::string> named_files_;  // the operands that are files
 };
 

@@ -4,6 +4,7 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/rdb_files.h"
+#include "ops/admin/data/shared_state.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::admin {
@@ -121,7 +122,8 @@ Json ContentsJson(const RdbFiles& files, const RdbContents& contents) {
       .Set("files", files.size())
       .Set("keys", contents.demand.keys)
       .Set("libraries", contents.libraries.size())
-      .Set("skipped", contents.skipped);
+      .Set("skipped", contents.skipped)
+      .Set("shared_state", !files.shared_state().empty());
 }
 
 std::string ContentsText(uint64_t keys, const RdbContents& contents) {
@@ -136,6 +138,7 @@ absl::Status RunVerify(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const RdbContents contents, files.Verify());
   output.Say(
       fmt::format("Verified {}: {}.", Count(files.size(), "file"), ContentsText(contents.demand.keys, contents)));
+  if (!files.shared_state().empty()) output.Say("The backup includes the shared users and settings.");
   output.Result(ContentsJson(files, contents));
   return absl::OkStatus();
 }
@@ -170,6 +173,15 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));
   if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(target.CheckMemory(contents.demand, /*keeps_data=*/merge));
   if (replace) RETURN_IF_ERROR(files.CheckNoPartMissing());
+  Patience patience(retry_limit, &output);
+  const bool with_shared_state = arguments.Has("--shared-state");
+  const auto write_shared_state = [&](bool dry_run) {
+    return patience.Retry([&] { return WriteSharedState(target.primaries(), files.shared_state(), dry_run); });
+  };
+  if (with_shared_state && files.shared_state().empty()) {
+    return absl::FailedPreconditionError("--shared-state needs a whole backup that was taken with that option");
+  }
+  if (with_shared_state) RETURN_IF_ERROR(write_shared_state(/*dry_run=*/true));
   if (arguments.dry_run()) {
     output.Say(fmt::format("Would {}restore {} to {}.", replace ? "delete the target's data and " : "",
                            ContentsText(contents.demand.keys, contents), operands.back()));
@@ -177,7 +189,6 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
     return absl::OkStatus();
   }
   DeferInterrupts();
-  Patience patience(retry_limit, &output);
   if (replace && contents.demand.keys > 0) {
     RETURN_IF_ERROR(patience.Retry([&] { return target.CheckMayRestore(contents.first_key); }));
   }
@@ -189,6 +200,13 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   }
   output.Say(fmt::format("Restored {} to {}{}.", ContentsText(contents.demand.keys - *expired, contents),
                          operands.back(), *expired > 0 ? fmt::format("; {} had expired", Count(*expired, "key")) : ""));
+  // Last, because this command may be logged in with a password that the backup does not have.
+  if (with_shared_state) {
+    RETURN_IF_ERROR(write_shared_state(/*dry_run=*/false));
+    output.Say("Restored the shared users and settings.");
+  } else if (!files.shared_state().empty()) {
+    output.Say("The backup's users and settings were left out; --shared-state restores them.");
+  }
   output.Result(ContentsJson(files, contents).Set("expired", *expired));
   return absl::OkStatus();
 }

@@ -53,6 +53,7 @@ absl::Status RunScheduledBackup(const Release& release, const Arguments& argumen
   }
   // The pods that share the volume have a common fsGroup, but may run as different users.
   std::vector<std::string> words = {source->Text(), folder, fmt::format("--keep={}", keep), "--group-readable"};
+  if (arguments.Has("--shared-state")) words.emplace_back("--shared-state");
   return RunDataCommand(release, "backup", std::move(words), output);
 }
 

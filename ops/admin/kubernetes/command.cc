@@ -100,6 +100,7 @@ Command KubernetesCommand() {
                       {"--folder", "DIR", "for generated files (secrets, reload); folder or S3 URL (backup, restore)"},
                       {"--interval", "SECONDS", "reload: the time between checks (10)"},
                       {"--keep", "N", "backup: how many backups to keep (7)"},
+                      {"--shared-state", "", "backup: include the shared users and settings"},
                       {"--name", "NAME", "restore: the backup to load (the newest)"},
                       {"--service", "NAME", "test, route: the Service of the clients"},
                       {"--pod", "NAME", "route: the name of this pod"},

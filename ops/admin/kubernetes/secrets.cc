@@ -59,9 +59,10 @@ class SecretFiles {
     ASSIGN_OR_RETURN(secrets.cluster_secret, release_->ReadFile("secret/cluster-secret"));
     // The Secret's users come first, so that the node's errors have their line numbers.
     ASSIGN_OR_RETURN(secrets.acl_file, release_->ReadFile("users/users.acl"));
-    secrets.acl_file += fmt::format(
-        "\nuser default on{}{} ~* &* +@all\nuser {} on{} +acl|load +config|set\n", PasswordRule(passwords.current),
-        passwords.previous.empty() ? "" : PasswordRule(passwords.previous), kReloadUser, PasswordRule(own));
+    secrets.acl_file +=
+        fmt::format("\nuser default on{}{} ~* &* +@all\nuser {} on{} +acl|load +config|set +cluster|shared-state\n",
+                    PasswordRule(passwords.current), passwords.previous.empty() ? "" : PasswordRule(passwords.previous),
+                    kReloadUser, PasswordRule(own));
     return secrets;
   }
 
@@ -82,7 +83,9 @@ class SecretFiles {
 
     ASSIGN_OR_RETURN(const std::string loaded, fs_.ReadFile(acl_path(), kMaxGeneratedBytes));
     RETURN_IF_ERROR(fs_.ReplaceFile(acl_path(), secrets.acl_file));
-    if (absl::Status status = (*connection)->Call({"ACL", "LOAD"}).status(); !status.ok()) {
+    // Without shared state, this is ACL LOAD. With it, a pod that restarts leaves the users of ACL SETUSER alone.
+    if (absl::Status status = (*connection)->Call({"CLUSTER", "SHARED-STATE", "MERGE-ACLFILE"}).status();
+        !status.ok()) {
       RETURN_IF_ERROR(fs_.ReplaceFile(acl_path(), loaded));  // so that the node can still restart
       return status;
     }

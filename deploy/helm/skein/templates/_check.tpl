@@ -101,6 +101,13 @@
 {{- end }}
 
 {{- define "skein.checkAuth" -}}
+{{- if hasKey .Values.config "cluster-shared-state" }}
+{{- fail "\n\nconfig: set the value sharedState instead of cluster-shared-state, so that changes of the Secrets reach the cluster" }}
+{{- else if and .Values.sharedState (not (include "skein.reloads" .)) }}
+{{- fail "\n\nsharedState: needs the container reload; remove reload.enabled=false" }}
+{{- else if and .Values.backup.sharedState (not .Values.sharedState) }}
+{{- fail "\n\nbackup.sharedState: needs sharedState=true" }}
+{{- end }}
 {{- if include "skein.reloads" . }}
 {{- if or (hasKey .Values.config "user") (hasKey .Values.config "aclfile") }}
 {{- fail "\n\nconfig: with the container reload, the chart writes the ACL file. Move the users to auth.usersSecret" }}

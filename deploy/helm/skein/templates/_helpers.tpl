@@ -118,7 +118,7 @@ the next upgrade drops it, unless pods that know only the old one may still be r
 {{- define "skein.reloads" -}}
 {{- if kindIs "bool" .Values.reload.enabled }}
 {{- if .Values.reload.enabled }}true{{ end }}
-{{- else if or .Values.tls.enabled .Values.auth.existingSecret .Values.auth.usersSecret (include "skein.rotated" .) }}true
+{{- else if or .Values.tls.enabled .Values.sharedState .Values.auth.existingSecret .Values.auth.usersSecret (include "skein.rotated" .) }}true
 {{- end }}
 {{- end }}
 

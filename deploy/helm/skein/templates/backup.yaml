@@ -3,6 +3,7 @@
 {{- with .Values.backup }}
 {{- if .schedule }}
 {{- $args := list "backup" (printf "--folder=%s" (.url | default (printf "/backups/%s" $name))) (printf "--keep=%d" (.keep | default 7 | int)) }}
+{{- if .sharedState }}{{ $args = append $args "--shared-state" }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:

@@ -133,6 +133,10 @@ spec:
             {{- if and (not .Values.persistence.enabled) .Values.formCluster (not (hasKey .Values.config "cluster-replace-lost-shards")) }}
             - --cluster-replace-lost-shards=yes
             {{- end }}
+            {{- if .Values.sharedState }}
+            - --cluster-shared-state=yes
+            - --cluster-local-state=user/skein-reload
+            {{- end }}
             {{- if $reloads }}
             - --aclfile=/run/skein/users.acl
             - --include=/run/skein/auth.conf

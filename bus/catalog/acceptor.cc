@@ -1,0 +1,54 @@
+#include "bus/catalog/acceptor.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace skein::bus::catalog {
+namespace {
+constexpr size_t kMaxHistory = 32;
+}  // namespace
+
+Acceptor::Acceptor(Saved saved, Host* host)
+    : saved_(std::move(saved)), host_(host), durable_(host->Save(saved_, nullptr)) {}
+
+void Acceptor::Promise(Ballot ballot) {
+  if (ballot <= saved_.promised) return;
+  saved_.promised = ballot;
+  proto::CatalogRecord record;
+  ballot.Write(record.mutable_promised());
+  Save(record);
+}
+
+absl::Status Acceptor::Accept(const proto::CatalogUpdate& update) {
+  if (absl::Status status = state().Check(update); !status.ok()) return status;
+  const bool first = state().empty();
+  const Changes changes = saved_.state.Apply(update);
+  saved_.promised = std::max(saved_.promised, state().version);
+  if (update.has_base() && update.ByteSizeLong() <= kMaxPartBytes) {
+    if (history_.size() == kMaxHistory) history_.pop_front();
+    history_.push_back(update);
+    proto::CatalogRecord record;
+    *record.mutable_update() = update;
+    Save(record);
+  } else {
+    history_.clear();
+    durable_ = host_->Save(saved_, nullptr);
+  }
+  host_->Apply(state(), changes, first);
+  return absl::OkStatus();
+}
+
+void Acceptor::Save(const proto::CatalogRecord& record) {
+  durable_ = host_->Save(saved_, durable_.ok() ? &record : nullptr);
+}
+
+void Acceptor::RetrySave() {
+  if (!durable_.ok()) durable_ = host_->Save(saved_, nullptr);
+}
+
+const proto::CatalogUpdate* Acceptor::UpdateAfter(Ballot version) const {
+  const auto found = std::ranges::find(history_, version, [](const auto& update) { return Ballot::Of(update.base()); });
+  return found == history_.end() ? nullptr : &*found;
+}
+
+}  // namespace skein::bus::catalog

@@ -1,0 +1,48 @@
+// This node's promise and its newest state.
+#ifndef SKEIN_BUS_CATALOG_ACCEPTOR_H_
+#define SKEIN_BUS_CATALOG_ACCEPTOR_H_
+
+#include <cstddef>
+#include <deque>
+
+#include "absl/status/status.h"
+#include "bus/catalog/host.h"
+#include "bus/catalog/state.h"
+
+namespace skein::bus::catalog {
+
+// A larger difference is not sent; its receivers fetch the whole state in chunks of this size.
+inline constexpr size_t kMaxPartBytes = size_t{256} << 10;
+
+class Acceptor {
+ public:
+  // `host` must outlive this. Saves at once.
+  Acceptor(Saved saved, Host* host);
+
+  // Does nothing unless the ballot is higher.
+  void Promise(Ballot ballot);
+  // Takes any newer state, also one below the promise: that is no vote for it. The state takes effect even if it cannot
+  // be saved, so that a full disk does not keep a revoked password valid.
+  absl::Status Accept(const proto::CatalogUpdate& update);
+  void RetrySave();
+
+  // A recent difference that is based on this version, or null.
+  const proto::CatalogUpdate* UpdateAfter(Ballot version) const;
+  const Saved& saved() const { return saved_; }
+  const State& state() const { return saved_.state; }
+  Ballot promised() const { return saved_.promised; }
+  // Promises and votes count only while this is OK.
+  const absl::Status& durable() const { return durable_; }
+
+ private:
+  void Save(const proto::CatalogRecord& record);
+
+  Saved saved_;
+  Host* const host_;
+  absl::Status durable_;
+  std::deque<proto::CatalogUpdate> history_;
+};
+
+}  // namespace skein::bus::catalog
+
+#endif  // SKEIN_BUS_CATALOG_ACCEPTOR_H_

@@ -1,0 +1,80 @@
+// The other members, what they have last reported, and when to exchange a status with them.
+#ifndef SKEIN_BUS_CATALOG_PEERS_H_
+#define SKEIN_BUS_CATALOG_PEERS_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "bus/api/topology.h"
+#include "bus/catalog/acceptor.h"
+#include "bus/catalog/host.h"
+
+namespace skein::bus::catalog {
+
+struct Peer {
+  bool off() const { return heard && token == 0; }
+  // Whether it can still be the voter with this token.
+  bool MayBe(uint64_t voter_token) const { return !heard || token == voter_token; }
+
+  std::string name;  // ip:port
+  bool reachable = false, leaving = false;
+
+  // Its latest CatalogStatus.
+  bool heard = false, durable = false;
+  uint64_t token = 0, members = 0;
+  Ballot promised, version;
+  Contents contents;
+
+  int64_t probe_ms = 0;  // when to send it a status
+  int64_t backoff_ms = 0;
+};
+
+class Peers {
+ public:
+  // Both must outlive this.
+  Peers(const Acceptor* acceptor, Host* host) : acceptor_(acceptor), host_(host) {}
+
+  void SetTopology(const Topology& topology);
+  // Null if the sender is no member, belongs to another cluster, or reports nonsense.
+  const Peer* TakeStatus(const std::string& from, const proto::CatalogStatus& status);
+  // Adds this node's status.
+  void Send(const std::string& to, proto::CatalogMessage message);
+  // To the reachable members that may take part.
+  void SendToAll(const proto::CatalogMessage& message);
+  // The own version has changed. Members that have not reported it after `delay_ms` are probed.
+  void ExpectVersion(int64_t delay_ms);
+  // While there is no state: reads the own contents, and announces a change.
+  void RefreshContents();
+  // Probes the members that are due. When all agree, that is one member every few seconds.
+  void Probe();
+
+  // Why the first state cannot be created until an operator acts. Empty if no such reason is known.
+  std::string Difference() const;
+  const Peer* Find(const std::string& id) const;
+  const std::map<std::string, Peer>& all() const { return peers_; }
+  const std::string& own_id() const { return own_id_; }
+  bool leaving() const { return leaving_; }
+  uint64_t members() const { return members_; }
+  const Contents& contents() const { return contents_; }
+  Ballot highest_promise() const { return highest_promise_; }
+
+ private:
+  std::string Serialize(proto::CatalogMessage message) const;
+
+  const Acceptor* const acceptor_;
+  Host* const host_;
+  std::map<std::string, Peer> peers_;
+  std::string own_id_, own_name_;
+  bool leaving_ = false;
+  uint64_t members_ = 0;
+  Contents contents_;
+  Ballot highest_promise_;
+  int64_t idle_probe_ms_ = 0;
+  std::string idle_cursor_;
+};
+
+}  // namespace skein::bus::catalog
+
+#endif  // SKEIN_BUS_CATALOG_PEERS_H_

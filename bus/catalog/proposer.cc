@@ -1,0 +1,191 @@
+#include "bus/catalog/proposer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace skein::bus::catalog {
+namespace {
+constexpr int64_t kLongestRequestMs = 60'000;
+constexpr int64_t kResendMs = 200;
+// How long another node's round is left undisturbed.
+constexpr int64_t kYieldMs = 200;
+// How long a reply waits for reachable members beyond the quorum.
+constexpr int64_t kSpreadMs = 2000;
+constexpr uint32_t kMostBackoffDoublings = 6;
+}  // namespace
+
+void Proposer::Submit(Request request) {
+  if (requests_.size() >= kMaxRequests) return request.done(absl::UnavailableError("too many changes are waiting"));
+  requests_.push_back({std::move(request), random_->Next(), host_->NowMs()});
+}
+
+void Proposer::OnStatus(const std::string& from, const Peer& peer) {
+  if (!peer.durable || peer.promised != ballot_) return;
+  if (phase_ == Phase::kPrepare) promises_[from] = {peer.token, peer.version};
+  if (phase_ == Phase::kAccept && peer.version == ballot_) votes_[from] = peer.token;
+}
+
+void Proposer::Advance(bool tick) {
+  WatchAcceptor();
+  // A node that is alone finishes a request in one pass.
+  for (size_t before = SIZE_MAX; requests_.size() < before;) {
+    before = requests_.size();
+    if (phase_ == Phase::kIdle) Begin(tick);
+    if (phase_ == Phase::kPrepare) Prepare();
+    if (phase_ == Phase::kAccept) AwaitVotes();
+    if (phase_ == Phase::kSpread) Spread();
+  }
+  Expire();
+}
+
+void Proposer::WatchAcceptor() {
+  const Ballot promised = acceptor_->promised(), version = acceptor_->state().version;
+  const bool new_promise = std::exchange(seen_promise_, promised) != promised;
+  const bool new_version = std::exchange(seen_version_, version) != version;
+  if (new_version) progress_ms_ = host_->NowMs();
+  if (promised == ballot_ || !(new_promise || new_version)) return;
+  not_before_ms_ = host_->NowMs() + (version < promised ? kYieldMs : 0);
+}
+
+void Proposer::Expire() {
+  const int64_t now = host_->NowMs();
+  if (phase_ != Phase::kIdle && !for_request_ && now - began_ms_ >= kRequestTimeoutMs) BackOff();
+  while (!requests_.empty() && phase_ != Phase::kSpread) {
+    const int64_t since = requests_.front().submitted_ms;
+    if (now < std::min(std::max(since, progress_ms_) + kRequestTimeoutMs, since + kLongestRequestMs)) return;
+    const std::string obstacle = electorate_->Obstacle();
+    Fail(obstacle.empty() ? "too few nodes have answered and saved the change" : obstacle);
+  }
+}
+
+void Proposer::Begin(bool tick) {
+  if (host_->NowMs() < not_before_ms_) return;
+  for_request_ = !requests_.empty() && !acceptor_->state().empty();
+  if (!(for_request_ || (tick && electorate_->HasMaintenance())) || !electorate_->Obstacle().empty()) return;
+  // Of nodes that begin together, the one that has lost most often wins.
+  ballot_ = {std::max(acceptor_->promised(), peers_->highest_promise()).round + 1 + failures_, random_->Next()};
+  acceptor_->Promise(ballot_);
+  if (!acceptor_->durable().ok()) return;
+  phase_ = Phase::kPrepare;
+  began_ms_ = host_->NowMs();
+  promises_ = {{peers_->own_id(), {acceptor_->saved().token, {}}}};
+  SendPrepare();
+}
+
+void Proposer::SendPrepare() {
+  next_ms_ = host_->NowMs() + kResendMs;
+  proto::CatalogMessage message;
+  message.set_prepare(true);
+  message.set_wants_status(true);
+  peers_->SendToAll(message);
+}
+
+void Proposer::Prepare() {
+  if (std::max(acceptor_->promised(), peers_->highest_promise()) > ballot_) return BackOff();
+  const bool every_member = electorate_->NeedsEveryMember();
+  Voters promised;
+  for (const auto& [id, promise] : promises_) {
+    // Members that know exactly each other are the whole cluster.
+    const Peer* const peer = peers_->Find(id);
+    if (every_member && peer != nullptr && peer->members != peers_->members()) continue;
+    // A newer state has to be fetched first.
+    if (promise.version <= acceptor_->state().version) promised[id] = promise.token;
+  }
+  if (electorate_->IsQuorum(promised, every_member)) return Propose(every_member);
+  if (host_->NowMs() >= next_ms_) SendPrepare();
+}
+
+void Proposer::Propose(bool every_member) {
+  const State& state = acceptor_->state();
+  proto::CatalogMessage message;
+  proto::CatalogUpdate* const update = message.mutable_update();
+  ballot_.Write(update->mutable_version());
+  const Electorate::Next next = electorate_->NextVoters(every_member, chosen_ == state.version);
+  WriteVoters(next.voters, next.former_voters, update);
+  if (state.empty()) {
+    peers_->RefreshContents();
+    if (!peers_->Difference().empty() || peers_->contents().libraries == 0) return BackOff();
+    WriteChanges(host_->OwnEntries(), update);
+  } else {
+    state.version.Write(update->mutable_base());
+    update->set_serial(state.serial);
+    if (for_request_) AddRequest(update);
+  }
+  if (!acceptor_->Accept(*update).ok()) return BackOff();
+  phase_ = Phase::kAccept;
+  every_member_ = every_member;
+  votes_.clear();
+  if (acceptor_->durable().ok()) votes_[peers_->own_id()] = acceptor_->saved().token;
+  if (update->ByteSizeLong() > kMaxPartBytes) message.clear_update();
+  message.set_wants_status(true);
+  peers_->SendToAll(message);
+  peers_->ExpectVersion(kResendMs);
+}
+
+// Even a request that fails or changes nothing writes a new version, which supersedes every round that is in doubt.
+void Proposer::AddRequest(proto::CatalogUpdate* update) {
+  const State& state = acceptor_->state();
+  Pending& pending = requests_.front();
+  result_ = absl::OkStatus();
+  if (std::ranges::count(state.receipts, pending.id, &Receipt::request) != 0) return;
+  if (pending.proposed_after.has_value() && state.serial > *pending.proposed_after + kMaxReceipts) {
+    result_ = absl::DeadlineExceededError("too many other changes have overtaken it");
+    return;
+  }
+  const bool repeated = std::ranges::count(state.receipts, pending.request.fingerprint, &Receipt::fingerprint) != 0;
+  const absl::StatusOr<Changes> changes = pending.request.change(state.entries, repeated);
+  if (changes.ok()) WriteChanges(*changes, update);
+  result_ = changes.ok() ? state.Check(*update) : changes.status();
+  if (!result_.ok()) return update->clear_entries();
+  pending.proposed_after = std::min(pending.proposed_after.value_or(state.serial), state.serial);
+  update->set_serial(state.serial + 1);
+  proto::CatalogUpdate::Receipt* const receipt = update->add_receipts();
+  receipt->set_request(pending.id);
+  receipt->set_fingerprint(pending.request.fingerprint);
+}
+
+void Proposer::AwaitVotes() {
+  // A newer state may have other voters.
+  if (acceptor_->state().version == ballot_ && electorate_->IsQuorum(votes_, every_member_)) {
+    chosen_ = ballot_;
+    failures_ = 0;
+    phase_ = for_request_ ? Phase::kSpread : Phase::kIdle;
+    next_ms_ = host_->NowMs() + kSpreadMs;
+  } else if (std::max(acceptor_->promised(), peers_->highest_promise()) > ballot_) {
+    BackOff();
+  }
+}
+
+void Proposer::Spread() {
+  const auto behind = [this](const auto& member) {
+    const Peer& peer = member.second;
+    const bool takes_part = peer.heard ? !peer.off() : acceptor_->state().voters.contains(member.first);
+    return peer.reachable && takes_part && peer.version < ballot_;
+  };
+  if (host_->NowMs() >= next_ms_ || std::ranges::none_of(peers_->all(), behind)) Finish(result_);
+}
+
+void Proposer::BackOff() {
+  phase_ = Phase::kIdle;
+  const uint64_t window = uint64_t{4} << std::min(failures_, kMostBackoffDoublings);
+  failures_ = std::min<uint32_t>(failures_ + 1, 1000);
+  not_before_ms_ = std::max(not_before_ms_, host_->NowMs() + 1 + static_cast<int64_t>(random_->Below(window)));
+}
+
+void Proposer::Finish(const absl::Status& status) {
+  if (for_request_) phase_ = Phase::kIdle;
+  const Request request = std::move(requests_.front().request);
+  requests_.pop_front();
+  request.done(status);
+}
+
+void Proposer::Fail(const std::string& why) {
+  Finish(requests_.front().proposed_after.has_value() ? absl::DeadlineExceededError(why) : absl::UnavailableError(why));
+}
+
+void Proposer::FailAll(const std::string& why) {
+  if (phase_ == Phase::kSpread) Finish(result_);
+  while (!requests_.empty()) Fail(why);
+}
+
+}  // namespace skein::bus::catalog

@@ -1,0 +1,98 @@
+// Carries out this node's requests, one round of CASPaxos for each.
+#ifndef SKEIN_BUS_CATALOG_PROPOSER_H_
+#define SKEIN_BUS_CATALOG_PROPOSER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "bus/catalog/acceptor.h"
+#include "bus/catalog/electorate.h"
+#include "bus/catalog/host.h"
+#include "bus/catalog/peers.h"
+#include "bus/state/ids.h"
+
+namespace skein::bus::catalog {
+
+inline constexpr size_t kMaxRequests = 16384;
+// For how long a request waits while the catalog makes no progress.
+inline constexpr int64_t kRequestTimeoutMs = 5000;
+
+struct Request {
+  uint64_t fingerprint = 0;  // equal for identical requests
+  // May run several times, but takes effect at most once. `repeated`: the entries contain an identical recent request.
+  std::function<absl::StatusOr<Changes>(const Entries& entries, bool repeated)> change;
+  // Called once. OK: a quorum has saved the change, and the reachable members have applied it or are slow to.
+  // Unavailable: nothing has changed. DeadlineExceeded: the change may still take effect. Else the error of `change`.
+  std::function<void(const absl::Status&)> done;
+};
+
+class Proposer {
+ public:
+  // All of them must outlive this.
+  Proposer(Acceptor* acceptor, Peers* peers, const Electorate* electorate, Host* host, Random* random)
+      : acceptor_(acceptor), peers_(peers), electorate_(electorate), host_(host), random_(random) {}
+
+  void Submit(Request request);
+  void OnStatus(const std::string& from, const Peer& peer);
+  // Call after every event. `tick`: also look for maintenance.
+  void Advance(bool tick);
+  void FailAll(const std::string& why);
+  bool idle() const { return phase_ == Phase::kIdle && requests_.empty(); }
+
+ private:
+  enum class Phase : uint8_t { kIdle, kPrepare, kAccept, kSpread };
+  struct Pending {
+    Request request;
+    uint64_t id = 0;
+    int64_t submitted_ms = 0;
+    std::optional<uint64_t> proposed_after = {};  // the lowest serial of a state to which it has been added
+  };
+  struct Promise {
+    uint64_t token = 0;
+    Ballot version;
+  };
+
+  void WatchAcceptor();
+  void Expire();
+  void Begin(bool tick);
+  void SendPrepare();
+  void Prepare();
+  void Propose(bool every_member);
+  void AddRequest(proto::CatalogUpdate* update);
+  void AwaitVotes();
+  void Spread();
+  void BackOff();
+  void Finish(const absl::Status& status);
+  void Fail(const std::string& why);
+
+  Acceptor* const acceptor_;
+  Peers* const peers_;
+  const Electorate* const electorate_;
+  Host* const host_;
+  Random* const random_;
+
+  std::deque<Pending> requests_;
+  uint32_t failures_ = 0;  // in a row
+  int64_t not_before_ms_ = 0, progress_ms_ = 0;
+  Ballot seen_promise_, seen_version_;
+  Ballot chosen_;  // the last own ballot that a quorum has accepted
+
+  // The round in progress.
+  Phase phase_ = Phase::kIdle;
+  Ballot ballot_;
+  bool for_request_ = false, every_member_ = false;
+  int64_t began_ms_ = 0, next_ms_ = 0;
+  std::map<std::string, Promise> promises_;
+  Voters votes_;
+  absl::Status result_;
+};
+
+}  // namespace skein::bus::catalog
+
+#endif  // SKEIN_BUS_CATALOG_PROPOSER_H_

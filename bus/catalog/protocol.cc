@@ -1,0 +1,109 @@
+#include "bus/catalog/protocol.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace skein::bus::catalog {
+namespace {
+
+constexpr int64_t kRetrySaveMs = 1000;
+// The proposer has sent its state to everybody, so the others need not hurry to compare theirs.
+constexpr int64_t kCompareAfterMs = 1000;
+
+Saved OrNew(Saved saved, const Topology& topology, Random* random) {
+  if (saved.token != 0) return saved;
+  return {.cluster = topology.cluster_id, .token = random->Next() | 1, .promised = {}, .state = {}};
+}
+
+bool Parse(std::string_view bytes, proto::CatalogMessage* message) {
+  return message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) && message->has_status();
+}
+
+}  // namespace
+
+Protocol::Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host)
+    : host_(host), random_(seed), acceptor_(OrNew(std::move(saved), topology, &random_), host) {
+  peers_.RefreshContents();
+  peers_.SetTopology(topology);
+}
+
+void Protocol::Receive(const std::string& from, std::string_view bytes) {
+  proto::CatalogMessage message;
+  const Peer* const peer = Parse(bytes, &message) ? peers_.TakeStatus(from, message.status()) : nullptr;
+  if (peer == nullptr || peer->off()) return;
+  const Ballot before = acceptor_.state().version;
+  switch (message.body_case()) {
+    case proto::CatalogMessage::kPrepare:
+      // A blocked node changes its users locally, and the first state must not overwrite that.
+      if (stage() != Stage::kBlocked) acceptor_.Promise(peer->promised);
+      break;
+    case proto::CatalogMessage::kUpdate:
+      acceptor_.Accept(message.update()).IgnoreError();  // outdated, or the state that it is based on is missing
+      break;
+    case proto::CatalogMessage::kFetch:
+      catch_up_.OnFetch(from, *peer, message.fetch());
+      break;
+    case proto::CatalogMessage::kChunk:
+      catch_up_.OnChunk(from, message.chunk());
+      break;
+    case proto::CatalogMessage::BODY_NOT_SET:
+      break;
+  }
+  if (acceptor_.state().version != before) peers_.ExpectVersion(kCompareAfterMs);
+  if (message.wants_status()) peers_.Send(from, {});
+  catch_up_.Consider(from, *peer);
+  proposer_.OnStatus(from, *peer);
+  proposer_.Advance(/*tick=*/false);
+}
+
+void Protocol::Submit(Request request) {
+  proposer_.Submit(std::move(request));
+  proposer_.Advance(/*tick=*/false);
+}
+
+void Protocol::Tick() {
+  const int64_t now = host_->NowMs();
+  const bool tick = now >= next_tick_ms_;
+  if (tick) {
+    next_tick_ms_ = now + kTickMs / 2;
+    if (now >= next_save_ms_) {
+      next_save_ms_ = now + kRetrySaveMs;
+      acceptor_.RetrySave();
+    }
+    peers_.RefreshContents();
+    peers_.Probe();
+    catch_up_.Tick();
+    if (busy() && stage() == Stage::kBlocked) proposer_.FailAll(peers_.Difference());
+  }
+  proposer_.Advance(tick);
+}
+
+Stage Protocol::stage() const {
+  if (!acceptor_.state().empty()) return Stage::kActive;
+  if (std::ranges::any_of(peers_.all(), [](const auto& member) { return !member.second.version.empty(); })) {
+    return Stage::kJoining;
+  }
+  return peers_.Difference().empty() ? Stage::kStarting : Stage::kBlocked;
+}
+
+std::string Protocol::WaitingFor() const {
+  const Stage now = stage();
+  if (now == Stage::kJoining) return "this node has not received the shared state yet";
+  if (now == Stage::kBlocked) return peers_.Difference();
+  std::string obstacle = electorate_.Obstacle();
+  return obstacle.empty() && now == Stage::kStarting ? "the nodes have not agreed on the first state yet" : obstacle;
+}
+
+bool Protocol::uninformed() const {
+  const auto heard = [](const auto& member) { return member.second.heard; };
+  return !peers_.all().empty() && std::ranges::none_of(peers_.all(), heard);
+}
+
+std::string Protocol::Decline(std::string_view bytes) {
+  proto::CatalogMessage message, answer;
+  if (!Parse(bytes, &message) || !message.wants_status()) return "";
+  answer.mutable_status();
+  return answer.SerializeAsString();
+}
+
+}  // namespace skein::bus::catalog

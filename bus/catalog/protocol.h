@@ -1,0 +1,70 @@
+// The catalog protocol of one node (README.md). It has no thread, clock, socket or file of its own.
+#ifndef SKEIN_BUS_CATALOG_PROTOCOL_H_
+#define SKEIN_BUS_CATALOG_PROTOCOL_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "bus/api/topology.h"
+#include "bus/catalog/acceptor.h"
+#include "bus/catalog/catch_up.h"
+#include "bus/catalog/electorate.h"
+#include "bus/catalog/host.h"
+#include "bus/catalog/peers.h"
+#include "bus/catalog/proposer.h"
+#include "bus/state/ids.h"
+
+namespace skein::bus::catalog {
+
+enum class Stage : uint8_t {
+  kStarting,  // the first state has yet to be created
+  kBlocked,   // it cannot be, because members differ or do not take part
+  kJoining,   // other members have a state, and this node is fetching it
+  kActive,
+};
+
+class Protocol {
+ public:
+  static constexpr int64_t kTickMs = 100, kBusyTickMs = 5;
+
+  // `saved`: what the node has for the cluster of `topology`; with token 0, nothing. `host` must outlive this.
+  Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host);
+  Protocol(const Protocol&) = delete;
+  Protocol& operator=(const Protocol&) = delete;
+
+  // Of the same cluster and node.
+  void SetTopology(const Topology& topology) { peers_.SetTopology(topology); }
+  // Ignores a message that is invalid.
+  void Receive(const std::string& from, std::string_view bytes);
+  void Submit(Request request);
+  // Call every kTickMs, and every kBusyTickMs while busy().
+  void Tick();
+  // Answers the requests that are left. Call before destroying this.
+  void Stop(const std::string& why) { proposer_.FailAll(why); }
+
+  bool busy() const { return !proposer_.idle(); }
+  Stage stage() const;
+  // What keeps this node from changing the catalog. Empty: nothing.
+  std::string WaitingFor() const;
+  // Whether there are other members, and none has reported yet.
+  bool uninformed() const;
+  const Saved& saved() const { return acceptor_.saved(); }
+
+  // The answer of a node with cluster-shared-state off. Empty: none is needed.
+  static std::string Decline(std::string_view bytes);
+
+ private:
+  Host* const host_;
+  Random random_;
+  Acceptor acceptor_;
+  Peers peers_{&acceptor_, host_};
+  CatchUp catch_up_{&acceptor_, &peers_, host_, &random_};
+  const Electorate electorate_{&acceptor_, &peers_};
+  Proposer proposer_{&acceptor_, &peers_, &electorate_, host_, &random_};
+  int64_t next_tick_ms_ = 0, next_save_ms_ = 0;
+};
+
+}  // namespace skein::bus::catalog
+
+#endif  // SKEIN_BUS_CATALOG_PROTOCOL_H_

@@ -1,0 +1,88 @@
+// Puts the entries of the catalog into effect on this node. The catalog's thread, unless stated otherwise.
+#ifndef SKEIN_NODE_CATALOG_APPLIER_H_
+#define SKEIN_NODE_CATALOG_APPLIER_H_
+
+#include <cstdint>
+#include <functional>
+#include <future>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/catalog/entries.h"
+#include "node/config/change.h"
+#include "node/runtime/loops.h"
+#include "node/scripting/sources.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+// What the catalog needs of the node. All of it outlives the catalog's thread, and works on any thread.
+struct CatalogParts {
+  Node* node;
+  const PerLoop<Loop>* loops;
+  const LibrarySources* libraries;
+  // Disconnects the clients that a change of users affects; those in `waiting` get their replies first.
+  void (*review_clients)(Node& node, Loop& loop, std::span<const uint64_t> waiting);
+  // Makes this primary's libraries those of CatalogApplier::libraries(). `cautious`: not while it may have lost data
+  // that a replica has.
+  std::function<void(bool cautious, std::function<void(const absl::Status&)> done)> write_libraries;
+  std::function<bus::SecretsPtr()> secrets;
+};
+
+class CatalogApplier {
+ public:
+  // `parts` must outlive this.
+  explicit CatalogApplier(const CatalogParts* parts) : parts_(*parts) {}
+
+  // At startup, on its threads: first before any client is served, then before the data is loaded.
+  void RestoreUsers(const CatalogEntries& entries);
+  void RestoreSettings(const CatalogEntries& entries);
+
+  // As bus::catalog::Host::Apply. Waits for the loops, but not for long: they catch up by themselves.
+  void Apply(const CatalogEntries& entries, const CatalogEntries& changes, bool first, std::vector<uint64_t> waiting);
+  // Writes the libraries if this node is a primary that has others, for example after a promotion.
+  void TendLibraries(int64_t wait_ms);
+  // A client has asked this node to change libraries.
+  void ExpectLibraryChange() {
+    cautious_ = false;
+    expects_libraries_ = true;
+  }
+  // The node no longer has a catalog. What is in effect stays.
+  void Forget();
+
+  // ---- Any thread
+  // Nothing if there is no catalog.
+  std::optional<storage::Libraries> libraries() const;
+  // One of the entries that could not be applied, with the reason. Empty: none.
+  std::string error() const;
+
+ private:
+  // Returns whether a user has changed.
+  bool ApplyUsers(const CatalogEntries& changes, bool first);
+  ConfigPairs SettingsToApply(const CatalogEntries& entries, const CatalogEntries& changes);
+  void ApplySettings(const ConfigPairs& pairs);
+  void TakeLibraries(const CatalogEntries& entries);
+  bool LibrariesDue();
+  void NoteResult(const std::string& key, const absl::Status& status);
+
+  const CatalogParts& parts_;
+  uint64_t libraries_digest_ = 0;  // 0: there is no catalog
+  bool cautious_ = false;          // see CatalogParts::write_libraries
+  bool expects_libraries_ = false;
+  std::future<absl::Status> write_;
+  int64_t next_write_ms_ = 0;
+
+  mutable storage::Mutex mutex_;
+  std::optional<storage::Libraries> libraries_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, std::string> errors_ ABSL_GUARDED_BY(mutex_);  // by key
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_CATALOG_APPLIER_H_

@@ -1,0 +1,46 @@
+// The file that holds a node's copy of the catalog (README.md). One thread at a time.
+#ifndef SKEIN_NODE_CATALOG_CATALOG_FILE_H_
+#define SKEIN_NODE_CATALOG_CATALOG_FILE_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "bus/catalog/state.h"
+#include "storage/base/file.h"
+
+namespace skein::node {
+
+inline constexpr std::string_view kCatalogMagic = "SKEIN-SHARED-1\n";
+
+std::string EncodeCatalogRecord(std::string_view payload);
+// Ignores a last record that a crash has left incomplete. DataLoss for any other damage.
+absl::StatusOr<bus::catalog::Saved> DecodeCatalogFile(std::string_view bytes);
+
+class CatalogFile {
+ public:
+  // `fs` must outlive this.
+  CatalogFile(storage::FileSystem* fs, std::string path) : fs_(fs), path_(std::move(path)) {}
+
+  // With token 0 if there is no file. An error names the file and the way out.
+  absl::StatusOr<bus::catalog::Saved> Load() const;
+  // As bus::catalog::Host::Save.
+  absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added);
+  // Renames the file, if there is one, and logs the reason.
+  absl::Status SetAside(std::string_view why);
+
+ private:
+  absl::Status Rewrite(const bus::catalog::Saved& saved);
+
+  storage::FileSystem* const fs_;
+  const std::string path_;
+  std::unique_ptr<storage::File> file_;  // null: the next save rewrites it
+  uint64_t size_ = 0, rewritten_size_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_CATALOG_CATALOG_FILE_H_

@@ -1,0 +1,121 @@
+#include "node/catalog/catalog_service.h"
+
+#include <pthread.h>
+
+#include <chrono>
+
+#include "node/catalog/member_login.h"
+#include "node/catalog/runner.h"
+
+namespace skein::node {
+namespace {
+// Beyond this, messages are dropped, and their senders repeat them.
+constexpr size_t kMaxInboxBytes = size_t{64} << 20;
+}  // namespace
+
+CatalogService::CatalogService(CatalogParts parts) : parts_(std::move(parts)) {}
+
+CatalogService::~CatalogService() { Stop(); }
+
+absl::Status CatalogService::Open() {
+  if (!parts_.node->config()->cluster_enabled) return absl::OkStatus();
+  runner_ = std::make_unique<CatalogRunner>(&parts_, &applier_, [this](const CatalogReport& report) {
+    const storage::MutexLock lock(&mutex_);
+    report_ = report;
+  });
+  return runner_->Open();
+}
+
+void CatalogService::RestoreSettings() {
+  if (runner_ != nullptr) runner_->RestoreSettings();
+}
+
+void CatalogService::Start() {
+  const storage::MutexLock lock(&mutex_);
+  running_ = true;
+  thread_ = std::thread([this] { Run(); });
+}
+
+void CatalogService::Stop() {
+  {
+    const storage::MutexLock lock(&mutex_);
+    running_ = false;
+    inbox_.stop = true;
+  }
+  Wake();
+  if (thread_.joinable()) thread_.join();
+}
+
+void CatalogService::Run() {
+  pthread_setname_np(pthread_self(), "catalog");
+  for (int64_t wait_ms = 0;; wait_ms = runner_->Tick()) {
+    Inbox inbox = Wait(wait_ms);
+    runner_->Follow();
+    for (const auto& [from, message] : inbox.messages) runner_->Receive(from, message);
+    for (CatalogRequest& request : inbox.requests) runner_->Submit(std::move(request));
+    if (inbox.stop) return runner_->Stop("this node is shutting down");
+  }
+}
+
+CatalogService::Inbox CatalogService::Wait(int64_t ms) {
+  const storage::MutexLock lock(&mutex_);
+  if (!woken_) wake_.wait_for(mutex_, std::chrono::milliseconds(ms));
+  woken_ = false;
+  return std::exchange(inbox_, {});
+}
+
+void CatalogService::Wake() {
+  const storage::MutexLock lock(&mutex_);
+  woken_ = true;
+  wake_.notify_one();
+}
+
+void CatalogService::Receive(std::string from, std::string message) {
+  {
+    const storage::MutexLock lock(&mutex_);
+    const size_t bytes = sizeof(inbox_.messages[0]) + from.size() + message.size();
+    if (inbox_.message_bytes + bytes > kMaxInboxBytes) return;
+    inbox_.message_bytes += bytes;
+    inbox_.messages.emplace_back(std::move(from), std::move(message));
+  }
+  Wake();
+}
+
+void CatalogService::Submit(CatalogRequest request) {
+  const char* refusal = nullptr;
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (running_ && inbox_.requests.size() < bus::catalog::kMaxRequests) {
+      inbox_.requests.push_back(std::move(request));
+      woken_ = true;
+      wake_.notify_one();
+      return;
+    }
+    refusal = running_ ? "too many changes are waiting" : "this node is starting or shutting down";
+  }
+  request.done(absl::UnavailableError(refusal));
+}
+
+bool CatalogService::shares() const {
+  if (!parts_.node->config()->cluster_shared_state) return false;
+  const bus::TopologyPtr topology = parts_.node->topology();
+  // The cluster gets its ID a moment after its last slot.
+  const bool formed = topology != nullptr && (!topology->cluster_id.empty() || topology->slots_assigned == bus::kSlots);
+  const storage::MutexLock lock(&mutex_);
+  return report_.active || (formed && !report_.blocked);
+}
+
+bool CatalogService::SharesUser(std::string_view name) const {
+  return shares() && !IsLocalEntry(*parts_.node->config(), kUserPrefix, name);
+}
+
+bool CatalogService::AcceptsMember(std::string_view password) const {
+  return IsMemberPassword(*parts_.node->config(), parts_.secrets().get(), password);
+}
+
+CatalogReport CatalogService::report() const {
+  const storage::MutexLock lock(&mutex_);
+  return report_;
+}
+
+}  // namespace skein::node

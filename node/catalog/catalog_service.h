@@ -1,0 +1,99 @@
+// Runs the catalog protocol on a thread of its own, which may wait for the disk. Thread-safe.
+#ifndef SKEIN_NODE_CATALOG_CATALOG_SERVICE_H_
+#define SKEIN_NODE_CATALOG_CATALOG_SERVICE_H_
+
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/catalog/applier.h"
+#include "node/catalog/edits.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+class CatalogRunner;
+
+struct CatalogRequest {
+  uint64_t client_id = 0;
+  uint64_t fingerprint = 0;  // of the command
+  bool changes_libraries = false;
+  CatalogEdit edit;
+  // Called once, on any thread. See bus::catalog::Request.
+  std::function<void(const absl::Status&)> done;
+};
+
+struct CatalogReport {
+  std::string_view state = "off";  // as in CLUSTER SHARED-STATE STATUS
+  std::string waiting_for;
+  bool waits_long = false;  // long enough to tell the operator
+  uint64_t changes = 0;
+  size_t users = 0, libraries = 0, voters = 0;
+  std::vector<std::string> settings;
+  bool active = false, blocked = false;
+  bool joining = true;  // other members have, or may have, a catalog that this node lacks
+};
+
+class CatalogService {
+ public:
+  explicit CatalogService(CatalogParts parts);
+  ~CatalogService();
+
+  // ---- Startup, in this order, and only in cluster mode
+  // Reads the saved catalog and applies its users.
+  absl::Status Open();
+  void RestoreSettings();
+  // Once the bus is there.
+  void Start();
+  // Waits for the thread, which needs the loops and the bus until then.
+  void Stop();
+
+  // The configuration or the topology has changed.
+  void Wake();
+  void Receive(std::string from, std::string message);
+  void Submit(CatalogRequest request);
+
+  // Whether commands change the catalog. If not, they change only this node.
+  bool shares() const;
+  bool SharesUser(std::string_view name) const;
+  bool AcceptsMember(std::string_view password) const;
+  CatalogReport report() const;
+  const CatalogApplier& applier() const { return applier_; }
+  LibraryEditor& library_editor() { return library_editor_; }
+
+ private:
+  struct Inbox {
+    std::vector<std::pair<std::string, std::string>> messages;
+    size_t message_bytes = 0;
+    std::vector<CatalogRequest> requests;
+    bool stop = false;
+  };
+
+  void Run();
+  Inbox Wait(int64_t ms);
+
+  const CatalogParts parts_;
+  CatalogApplier applier_{&parts_};
+  LibraryEditor library_editor_;
+  std::unique_ptr<CatalogRunner> runner_;  // the thread's, once it runs
+  std::thread thread_;
+
+  mutable storage::Mutex mutex_;
+  std::condition_variable_any wake_;
+  bool woken_ ABSL_GUARDED_BY(mutex_) = false;
+  bool running_ ABSL_GUARDED_BY(mutex_) = false;
+  Inbox inbox_ ABSL_GUARDED_BY(mutex_);
+  CatalogReport report_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_CATALOG_CATALOG_SERVICE_H_

@@ -1,0 +1,53 @@
+// What commands do to the catalog. An edit runs on the catalog's thread, perhaps several times. Its error is a reply.
+#ifndef SKEIN_NODE_CATALOG_EDITS_H_
+#define SKEIN_NODE_CATALOG_EDITS_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "node/acl/user_definitions.h"
+#include "node/catalog/entries.h"
+#include "node/config/change.h"
+#include "node/scripting/function_cache.h"
+
+namespace skein::node {
+
+// Returns the changes. `repeated`: an identical command has recently succeeded, as when a client sends it to every
+// node.
+using CatalogEdit = std::function<absl::StatusOr<CatalogEntries>(const CatalogEntries& entries, bool repeated)>;
+
+CatalogEdit SetUserEdit(std::string name, std::vector<std::string> rules, AclEnvironment env);
+CatalogEdit DeleteUsersEdit(std::vector<std::string> names, std::shared_ptr<int64_t> deleted);
+// Replaces all users with those of an ACL file. With `merge`, applies only what has changed in the file since it was
+// last loaded.
+CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config, bool merge);
+
+// requirepass sets the password of the default user. `config`: the one that the values are checked against.
+CatalogEdit SetSettingsEdit(ConfigPairs pairs, ConfigPtr config, AclEnvironment env);
+CatalogEdit UnsetSettingsEdit(std::vector<std::string> names);
+
+// Changes nothing, and copies the users and settings to `dump`.
+CatalogEdit DumpEdit(std::shared_ptr<CatalogEntries> dump);
+// Replaces all users and settings with those of a dump.
+CatalogEdit RestoreEdit(CatalogEntries dump, ConfigPtr config, AclEnvironment env, bool dry_run);
+
+// Checks libraries against those of the catalog, which it keeps compiled. Must outlive its edits.
+class LibraryEditor {
+ public:
+  // Any thread may create the edits.
+  CatalogEdit Install(std::vector<std::string> sources, FunctionCache::Policy policy, size_t memory_limit);
+  static CatalogEdit Delete(std::string_view name);
+
+ private:
+  LibrarySources sources_;
+  FunctionCache compiled_{&sources_};
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_CATALOG_EDITS_H_

@@ -1,0 +1,210 @@
+#include "node/catalog/runner.h"
+
+#include <random>
+#include <vector>
+
+#include "glog/logging.h"
+#include "node/acl/access_control.h"
+#include "node/acl/digest.h"
+#include "node/config/text.h"
+#include "node/util/clock.h"
+
+namespace skein::node {
+namespace {
+
+using bus::catalog::Protocol;
+using bus::catalog::Stage;
+
+constexpr int64_t kIdleWakeMs = 3'600'000;
+// After this, a wait is worth reporting, and members that have not answered are taken to have no catalog.
+constexpr int64_t kPatienceMs = 3000;
+constexpr char kNoClusterId[] = "the cluster has not formed yet";
+
+std::string CatalogPath(const Config& config) {
+  return storage::JoinPath(config.home.empty() ? config.dir : config.home, config.cluster_config_file + ".shared");
+}
+
+std::string_view StageName(Stage stage) {
+  constexpr std::string_view kNames[] = {"starting", "blocked", "joining", "active"};
+  return kNames[static_cast<size_t>(stage)];
+}
+
+}  // namespace
+
+CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier,
+                             std::function<void(const CatalogReport&)> publish)
+    : parts_(*parts),
+      applier_(applier),
+      publish_(std::move(publish)),
+      file_(storage::RealFileSystem(), CatalogPath(*parts->node->config())),
+      started_ms_(ReadMonoMs()) {}
+
+absl::Status CatalogRunner::Open() {
+  // Users may change while sharing is off, and an old catalog would then undo that.
+  if (!parts_.node->config()->cluster_shared_state) return file_.SetAside("cluster-shared-state is off");
+  absl::StatusOr<bus::catalog::Saved> saved = file_.Load();
+  if (!saved.ok()) return saved.status();
+  loaded_ = *std::move(saved);
+  if (loaded_.state.empty()) return absl::OkStatus();
+  applier_->RestoreUsers(loaded_.state.entries);
+  Describe(loaded_.state);
+  return absl::OkStatus();
+}
+
+void CatalogRunner::RestoreSettings() { applier_->RestoreSettings(loaded_.state.entries); }
+
+void CatalogRunner::Follow() {
+  const bus::TopologyPtr topology = parts_.node->topology();
+  if (topology == nullptr) return;
+  enabled_ = parts_.node->config()->cluster_shared_state;
+  const bus::catalog::Saved& saved = protocol_.has_value() ? protocol_->saved() : loaded_;
+  if (saved.token != 0 && !enabled_) {
+    Discard("cluster-shared-state is off");
+  } else if (saved.token != 0 && (saved.cluster != topology->cluster_id ||
+                                  (topology_ != nullptr && topology_->me().id() != topology->me().id()))) {
+    Discard("this node has left its cluster");
+  }
+  if (protocol_.has_value()) {
+    if (topology != topology_) protocol_->SetTopology(*topology);
+  } else if (enabled_ && !topology->cluster_id.empty()) {
+    std::random_device random;
+    protocol_.emplace(std::exchange(loaded_, {}), *topology, uint64_t{random()} << 32 | random(),
+                      static_cast<Host*>(this));
+    started_ms_ = NowMs();
+    for (auto& [until_ms, request] : std::exchange(early_, {})) Submit(std::move(request));
+  }
+  topology_ = topology;
+}
+
+void CatalogRunner::Discard(const std::string& why) {
+  Stop(why);
+  protocol_.reset();
+  loaded_ = {};
+  applier_->Forget();
+  report_ = {};
+  const absl::Status status = file_.SetAside(why);
+  LOG_IF(ERROR, !status.ok()) << "shared state: delete the outdated file before the next start: " << status.message();
+}
+
+void CatalogRunner::Stop(const std::string& why) {
+  if (protocol_.has_value()) protocol_->Stop(why);
+  for (const auto& [until_ms, request] : std::exchange(early_, {})) request.done(absl::UnavailableError(why));
+}
+
+void CatalogRunner::Receive(const std::string& from, const std::string& message) {
+  if (protocol_.has_value()) return protocol_->Receive(from, message);
+  if (enabled_ || topology_ == nullptr) return;
+  if (std::string answer = Protocol::Decline(message); !answer.empty()) Send(from, std::move(answer));
+}
+
+void CatalogRunner::Submit(CatalogRequest request) {
+  if (!protocol_.has_value()) {
+    if (early_.size() >= bus::catalog::kMaxRequests) return request.done(absl::UnavailableError(kNoClusterId));
+    early_.emplace_back(NowMs() + bus::catalog::kRequestTimeoutMs, std::move(request));
+    return;
+  }
+  if (request.changes_libraries) applier_->ExpectLibraryChange();
+  const auto done = [this, waiting = waiting_clients_.insert(request.client_id),
+                     reply = std::move(request.done)](const absl::Status& status) {
+    waiting_clients_.erase(waiting);
+    reply(status);
+  };
+  protocol_->Submit({request.fingerprint, std::move(request.edit), done});
+}
+
+int64_t CatalogRunner::Tick() {
+  for (; !early_.empty() && (!enabled_ || early_.front().first <= NowMs()); early_.pop_front()) {
+    early_.front().second.done(absl::UnavailableError(enabled_ ? kNoClusterId : "cluster-shared-state is off"));
+  }
+  if (protocol_.has_value()) {
+    protocol_->Tick();
+    applier_->TendLibraries(/*wait_ms=*/0);
+  }
+  if (topology_ != nullptr) Report();
+  if (!enabled_) return kIdleWakeMs;
+  return protocol_.has_value() && protocol_->busy() ? Protocol::kBusyTickMs : Protocol::kTickMs;
+}
+
+// ---- Reports
+
+void CatalogRunner::Describe(const bus::catalog::State& state) {
+  report_.state = StageName(Stage::kActive);
+  report_.active = true;
+  report_.blocked = report_.joining = false;
+  report_.changes = state.serial;
+  report_.voters = state.voters.size();
+  report_.users = report_.libraries = 0;
+  report_.settings.clear();
+  for (const auto& [key, value] : state.entries) {
+    report_.users += key.starts_with(kUserPrefix) ? 1 : 0;
+    report_.libraries += key.starts_with(kLibraryPrefix) ? 1 : 0;
+    if (key.starts_with(kSettingPrefix)) report_.settings.push_back(key.substr(kSettingPrefix.size()));
+  }
+  publish_(report_);
+}
+
+void CatalogRunner::Report() {
+  const bool running = protocol_.has_value();
+  const Stage stage = running ? protocol_->stage() : Stage::kStarting;
+  const std::string waiting_for = running ? protocol_->WaitingFor() : enabled_ ? kNoClusterId : "";
+  if (report_.waiting_for.empty() || !running) waiting_since_ms_ = NowMs();
+  const bool waits_long =
+      !waiting_for.empty() && (stage == Stage::kBlocked || NowMs() - waiting_since_ms_ >= kPatienceMs);
+  LOG_IF(WARNING, waits_long && (!report_.waits_long || waiting_for != report_.waiting_for))
+      << "shared state: " << waiting_for
+      << (stage == Stage::kBlocked ? "; until that is resolved, commands change only this node" : "");
+  const bool uninformed = (!running || protocol_->uninformed()) && NowMs() - started_ms_ < kPatienceMs;
+  report_.state = !enabled_ ? "off" : running ? StageName(stage) : "unformed";
+  report_.waiting_for = waiting_for;
+  report_.waits_long = waits_long;
+  report_.blocked = stage == Stage::kBlocked;
+  report_.joining = enabled_ && (stage == Stage::kJoining || (stage == Stage::kStarting && uninformed));
+  publish_(report_);
+}
+
+// ---- bus::catalog::Host
+
+int64_t CatalogRunner::NowMs() { return ReadMonoMs(); }
+
+void CatalogRunner::Send(const std::string& node_id, std::string message) {
+  parts_.node->bus()->Submit(bus::CatalogCommand{node_id, std::move(message)}, [](const bus::OperatorReply&) {});
+}
+
+absl::Status CatalogRunner::Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) {
+  return file_.Save(saved, added);
+}
+
+void CatalogRunner::Apply(const bus::catalog::State& state, const bus::catalog::Changes& changes, bool first) {
+  LOG_IF(INFO, first) << "shared state: this node now has the users, settings and functions of the cluster";
+  applier_->Apply(state.entries, changes, first, {waiting_clients_.begin(), waiting_clients_.end()});
+  Describe(state);
+}
+
+bus::catalog::Contents CatalogRunner::OwnContents() {
+  const ConfigPtr config = parts_.node->config();
+  bus::catalog::Contents contents;
+  for (const UserPtr& user : parts_.node->acl()->All()) {
+    if (!IsLocalEntry(*config, kUserPrefix, user->name())) contents.users += user->digests().whole;
+  }
+  // A replica gets its primary's libraries, and a new primary those of the node that gives it slots.
+  const bus::TopologyPtr topology = parts_.node->topology();
+  if (topology->me().primary && (topology->me().slot_count != 0 || parts_.libraries->bytes() != 0)) {
+    contents.libraries = parts_.libraries->digest();
+  }
+  return contents;
+}
+
+bus::catalog::Entries CatalogRunner::OwnEntries() {
+  const ConfigPtr config = parts_.node->config();
+  CatalogEntries entries;
+  for (const UserPtr& user : parts_.node->acl()->All()) {
+    if (IsLocalEntry(*config, kUserPrefix, user->name())) continue;
+    std::string rules = user->rules().Describe();
+    if (!config->aclfile.empty()) PutEntry(kAclFilePrefix, user->name(), Cat(Digest64(rules)), &entries);
+    PutEntry(kUserPrefix, user->name(), std::move(rules), &entries);
+  }
+  for (const auto& [name, source] : parts_.libraries->Get()) entries[Cat(kLibraryPrefix, name)] = source;
+  return entries;
+}
+
+}  // namespace skein::node

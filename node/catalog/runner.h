@@ -1,0 +1,66 @@
+// Connects the catalog protocol to the node's configuration, topology, bus and disk. The catalog's thread.
+#ifndef SKEIN_NODE_CATALOG_RUNNER_H_
+#define SKEIN_NODE_CATALOG_RUNNER_H_
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "bus/catalog/protocol.h"
+#include "node/catalog/applier.h"
+#include "node/catalog/catalog_file.h"
+#include "node/catalog/catalog_service.h"
+
+namespace skein::node {
+
+class CatalogRunner final : private bus::catalog::Host {
+ public:
+  // `parts` and `applier` must outlive this.
+  CatalogRunner(const CatalogParts* parts, CatalogApplier* applier, std::function<void(const CatalogReport&)> publish);
+
+  // See CatalogService.
+  absl::Status Open();
+  void RestoreSettings();
+
+  // Starts or ends the protocol if the directive or the cluster has changed. Call it before the others.
+  void Follow();
+  void Receive(const std::string& from, const std::string& message);
+  void Submit(CatalogRequest request);
+  // Returns the milliseconds until the next call is due.
+  int64_t Tick();
+  void Stop(const std::string& why);
+
+ private:
+  // ---- bus::catalog::Host
+  int64_t NowMs() override;
+  void Send(const std::string& node_id, std::string message) override;
+  absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) override;
+  void Apply(const bus::catalog::State& state, const bus::catalog::Changes& changes, bool first) override;
+  bus::catalog::Contents OwnContents() override;
+  bus::catalog::Entries OwnEntries() override;
+
+  void Discard(const std::string& why);
+  void Describe(const bus::catalog::State& state);
+  void Report();
+
+  const CatalogParts& parts_;
+  CatalogApplier* const applier_;
+  const std::function<void(const CatalogReport&)> publish_;
+  CatalogFile file_;
+  bus::catalog::Saved loaded_;  // until the protocol takes it
+  std::optional<bus::catalog::Protocol> protocol_;
+  bool enabled_ = false;
+  bus::TopologyPtr topology_;
+  std::deque<std::pair<int64_t, CatalogRequest>> early_;  // wait for the cluster ID, until that time
+  std::multiset<uint64_t> waiting_clients_;
+  CatalogReport report_;
+  int64_t started_ms_ = 0, waiting_since_ms_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_CATALOG_RUNNER_H_

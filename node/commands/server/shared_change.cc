@@ -1,0 +1,53 @@
+#include "node/commands/server/shared_change.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "node/acl/digest.h"
+#include "node/api/command.h"
+#include "node/api/node.h"
+#include "node/catalog/catalog_service.h"
+#include "node/config/text.h"
+
+namespace skein::node {
+namespace {
+
+std::string SharedStateError(const absl::Status& status) {
+  const std::string why(status.message());
+  if (absl::IsUnavailable(status)) return "TRYAGAIN The shared state has not been changed: " + why;
+  if (absl::IsDeadlineExceeded(status)) return "INDOUBT The change may or may not take effect; repeat it: " + why;
+  return why.starts_with("ERR ") ? why : "ERR " + why;
+}
+
+uint64_t FingerprintOf(const Call& call) {
+  std::string text = call.spec->name;
+  for (const std::string_view word : call.argv.subspan(2)) Append(&text, " ", Digest64(word));
+  return Digest64(text);
+}
+
+}  // namespace
+
+bool SharesState(const Call& call) {
+  return call.node != nullptr && call.node->catalog() != nullptr && !call.caller.imported &&
+         call.node->catalog()->shares();
+}
+
+bool SharesUser(const Call& call, std::string_view name) {
+  return call.node->catalog() != nullptr && call.node->catalog()->SharesUser(name);
+}
+
+void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write) {
+  const auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  const auto done = [owed, write = std::move(write)](const absl::Status& status) {
+    if (status.ok()) return owed->Complete(write);
+    owed->Complete([error = SharedStateError(status)](ReplyWriter& reply) { reply.Error(error); });
+  };
+  call.node->catalog()->Submit({.client_id = call.caller.client_id,
+                                .fingerprint = FingerprintOf(call),
+                                .changes_libraries = (call.spec->acl & kAclScripting) != 0,
+                                .edit = std::move(edit),
+                                .done = done});
+}
+
+}  // namespace skein::node

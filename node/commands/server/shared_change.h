@@ -1,0 +1,21 @@
+// Commands that change the whole cluster with cluster-shared-state.
+#ifndef SKEIN_NODE_COMMANDS_SERVER_SHARED_CHANGE_H_
+#define SKEIN_NODE_COMMANDS_SERVER_SHARED_CHANGE_H_
+
+#include <functional>
+#include <string_view>
+
+#include "node/api/call.h"
+#include "node/catalog/edits.h"
+
+namespace skein::node {
+
+bool SharesState(const Call& call);
+bool SharesUser(const Call& call, std::string_view name);
+
+// Replies once the cluster has made the change: by `write`, on the client's loop, or with the error.
+void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write = &ReplyWriter::Ok);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_COMMANDS_SERVER_SHARED_CHANGE_H_
