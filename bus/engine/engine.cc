@@ -314,8 +314,8 @@ bool EngineCore::FailoverInProgress() const {
 
 void EngineCore::OnOperator(const OperatorEvent& event) {
   // A console asks often, and has a limit of its own. A catalog message waits for nothing.
-  if (!std::holds_alternative<InquireCommand>(event.command) && !std::holds_alternative<CatalogCommand>(event.command) &&
-      sizes().waiting >= kMaxPending) {
+  if (!std::holds_alternative<InquireCommand>(event.command) &&
+      !std::holds_alternative<CatalogCommand>(event.command) && sizes().waiting >= kMaxPending) {
     return out_.Fail(event.request, "ERR too many cluster commands wait for the disk or the data plane");
   }
   commands_.OnOperator(event);

@@ -161,8 +161,10 @@ absl::Status CheckCluster(const Config& c) {
 absl::Status CheckSharedState(const Config& c) {
   for (const std::string& entry : c.cluster_local_state) {
     const Directive* const setting = entry.starts_with("setting/") ? FindDirective(entry.substr(8)) : nullptr;
-    if (setting != nullptr ? entry.substr(8) == setting->name : entry.starts_with("user/") && entry != "user/") continue;
-    return BadConfig(Cat("'cluster-local-state ", entry, "': expected user/NAME, or setting/NAME with the main name of a directive in lower case"));
+    if (setting != nullptr ? entry.substr(8) == setting->name : entry.starts_with("user/") && entry != "user/")
+      continue;
+    return BadConfig(Cat("'cluster-local-state ", entry,
+                         "': expected user/NAME, or setting/NAME with the main name of a directive in lower case"));
   }
   if (!c.cluster_shared_state) return absl::OkStatus();
   if (!c.cluster_enabled) {
@@ -170,8 +172,8 @@ absl::Status CheckSharedState(const Config& c) {
   }
   if (!c.cluster_secret.empty() || !c.cluster_secret_file.empty() || c.tls_cluster) return absl::OkStatus();
   return BadConfig(
-      "'cluster-shared-state yes' without 'cluster-secret' or 'tls-cluster yes': anybody could join, and read or change "
-      "the users; set one of them on all nodes");
+      "'cluster-shared-state yes' without 'cluster-secret' or 'tls-cluster yes': anybody could join, and read or "
+      "change the users; set one of them on all nodes");
 }
 
 }  // namespace

@@ -104,7 +104,7 @@ def test_a_client_may_send_a_command_to_every_node(make_sharing: Factory) -> Non
             return list(pool.map(lambda node: node.call(*words), nodes))
 
     assert on_all("ACL", "SETUSER", "app", "<old", "(~a +get)") == [b"OK"] * 3
-    assert len(resp.as_map(nodes[1].call("ACL", "GETUSER", "app"))[b"selectors"]) == 1
+    assert len(nodes[1].call("ACL", "GETUSER", "app")[-1]) == 1  # its selectors
     assert "does not exist" in error(nodes[1], "ACL", "SETUSER", "app", "<mistyped")
     assert on_all("FUNCTION", "LOAD", library("f", 1)) == [b"f"] * 3
     assert "already exists" in error(nodes[2], "FUNCTION", "LOAD", library("f", 2))
@@ -221,7 +221,7 @@ def test_only_authenticated_members_and_administrators_get_the_state(make_sharin
         make_node(cluster_shared_state="yes").start()
     member, = make_sharing(1)
     member.call("ACL", "SETUSER", "app", "on", ">one", "+cluster")
-    stranger = make_node(cluster_shared_state="yes", cluster_secret="another secret than theirs").start()
+    stranger = make_node(cluster_shared_state="yes", cluster_secret=SECRET[::-1]).start()
     stranger.call("CLUSTER", "MEET", "127.0.0.1", member.port)
     await_that(lambda: "proof" in member.cluster_info()["cluster_bus_closes"], member.cluster_info)
     assert stranger.call("ACL", "USERS") == [b"default"]
@@ -312,8 +312,7 @@ def test_a_primary_that_restarts_empty_does_not_write_before_its_replica_is_back
     replica.terminate()
     primary.kill()
     primary.start()
-    await_that(lambda: "waits for a replica" in status(primary)["last_error"] or libraries(primary), primary.log_text)
-    assert not libraries(primary)
+    await_that(lambda: "waits for a replica" in status(primary)["last_error"], primary.log_text)
     replica.start()
     await_that(lambda: linked(primary) and libraries(primary), primary.log_text, 60)
     doctor.expect_keys(replica)

@@ -84,7 +84,8 @@ class SharingCluster {
   }
   absl::Status RevokeAndWait(int n) {
     const int number = Revoke(n);
-    return RunUntil(70'000, [&] { return results.contains(number); }) ? results[number] : absl::UnknownError("no reply");
+    return RunUntil(70'000, [&] { return results.contains(number); }) ? results[number]
+                                                                      : absl::UnknownError("no reply");
   }
 
   // After Converge.
@@ -170,7 +171,8 @@ class SharingCluster {
     if (std::exchange(member.life, world.life(n)) != world.life(n)) member.protocol.reset();
     const bus::TopologyPtr topology = world.Runs(n) ? world.topology(n) : nullptr;
     if (topology == nullptr || topology->cluster_id.empty()) return;
-    if (member.protocol.has_value() && member.protocol->saved().cluster != topology->cluster_id) member.protocol.reset();
+    if (member.protocol.has_value() && member.protocol->saved().cluster != topology->cluster_id)
+      member.protocol.reset();
     if (!member.protocol.has_value()) {
       catalog::Saved saved = member.host.Load();
       if (saved.cluster != topology->cluster_id) saved = {};
