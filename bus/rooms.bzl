@@ -10,6 +10,7 @@ ROOMS = [
     "domains",
     "diagnosis",
     "state",
+    "catalog",
     "gossip",
     "ownership",
     "placement",

@@ -87,6 +87,8 @@ struct EngineOptions {
   std::shared_ptr<RecordPool> records;
   // Whether the driver leaves out ticks before calm_until_ms(): then those do not count as late.
   bool leaves_out_ticks = false;
+  // Whether the driver answers DescribeEffect, so that access rules can be compared.
+  bool checks_access = false;
   uint64_t max_epoch_jump = 1u << 20;  // an epoch from the wire further ahead than this is refused and counted
 };
 
@@ -230,10 +232,15 @@ struct CheckPortEffect {
 struct ProbeAnsweredEffect {
   uint64_t term, copy, probe;
 };
+// A member has sent a message of bus/catalog.
+struct CatalogEffect {
+  std::string from;  // 40 hex digits
+  std::string message;
+};
 
 using Effect = std::variant<SendEffect, DialEffect, CloseEffect, PersistEffect, PublishEffect, ReplyEffect,
                             WritableUntilEffect, NoteEffect, PromoteEffect, FreezeWritesEffect, ResolveEffect,
-                            DescribeEffect, CheckPortEffect, ProbeAnsweredEffect>;
+                            DescribeEffect, CheckPortEffect, ProbeAnsweredEffect, CatalogEffect>;
 using Effects = std::vector<Effect>;
 
 inline constexpr size_t kVoteRefusals = 12;

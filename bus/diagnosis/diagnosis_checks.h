@@ -108,6 +108,7 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out);  // dia
 void CheckQuorum(const Cluster& cluster, Findings* out);                  // diagnosis_quorum.cc
 void CheckPlacement(const Cluster& cluster, Findings* out);               // diagnosis_placement.cc
 void CheckMigrations(const Cluster& cluster, Findings* out);              // diagnosis_migrations.cc
+void CheckDifferences(const Cluster& cluster, Findings* out);             // diagnosis_differences.cc
 
 // Reports a pending formation. True if the unassigned slots must be left to it.
 bool CheckFormation(const Cluster& cluster, Findings* out);

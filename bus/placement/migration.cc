@@ -86,7 +86,7 @@ void ReplicaMigration::TendMigration() {
     const Node* const its = table_.PrimaryOf(*node);
     if (its != nullptr && working[its->index] == most && !node->fail && !node->pfail) replicas.push_back(node.get());
   }
-  if (WhoMoves(table_, replicas, *orphan) != self()) return;
+  if (WhoMoves(table_, replicas, *orphan) != self() || !membership_.MayCopyFrom(*orphan)) return;
   membership_.Follow(orphan, absl::StrCat("it has no working replica, and ", Name(*primary), " has ", ours));
 }
 

@@ -81,6 +81,7 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.machine = options.announce_machine;
   engine.preferred_endpoint = options.preferred_endpoint;
   engine.seeds = options.seeds;
+  engine.checks_access = true;
   return engine;
 }
 

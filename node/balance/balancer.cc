@@ -226,7 +226,7 @@ void Balancer::StartJob(const View& view, SlotMigrations& migrations) {
   last_target_id_ = cluster.nodes[move.to].id();
   const ExportOrder order{cluster.nodes[move.to].id(),
                           LastSlots(cluster.me().slots, std::min(move.slots, sizes_.For(last_target_id_))),
-                          view.settings.bytes_per_second};
+                          view.settings.bytes_per_second, /*automatic=*/true};
   const absl::StatusOr<std::string> name = migrations.Export(order);
   if (!name.ok()) return Failed(view.now_ms, std::string(name.status().message()));
   newest_job_ = *name;

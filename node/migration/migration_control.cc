@@ -125,6 +125,7 @@ absl::StatusOr<std::string> MigrationControl::BeginExports(const std::vector<Exp
     SKEIN_STEP(CheckExport(*topology, order));
     listings.push_back(
         {NewTask(), JobBetween(RandomId(), /*import=*/false, topology->me().id(), order.target_id, order.slots)});
+    listings.back().job.automatic = order.automatic;
   }
   SKEIN_STEP(List(listings));
   for (size_t i = 0; i < orders.size(); ++i) StartJob(listings[i].task, orders[i].bytes_per_second);
@@ -201,6 +202,15 @@ void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<v
         << "a slot is taken from " << request.to_id << " without its functions: " << asked.message();
     worker.ExchangeTimeout(usual);
     done(asked.ok() ? TakeFunctions(worker, payload) : absl::OkStatus());
+  });
+  if (!started.ok()) done(started);
+}
+
+void MigrationControl::WriteSharedFunctions(std::function<void(const absl::Status&)> done) {
+  const absl::Status started = Start(NewTask(), [done](MigrationWorker& worker) {
+    worker.ExchangeTimeout(kAskPeerMs);
+    worker.PinTerm();
+    done(TakeSharedFunctions(worker));
   });
   if (!started.ok()) done(started);
 }
