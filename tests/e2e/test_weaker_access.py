@@ -63,7 +63,7 @@ def test_a_drain_avoids_a_node_with_a_revoked_user(make_node: Factory) -> None:
 
 def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
     shape = {"cluster_primaries": 1, "cluster_replicas": 1, "masterauth": "secret"}
-    primary = start(make_node, cluster_bootstrap="yes", requirepass="secret", **shape)
+    primary = start(make_node, cluster_bootstrap="yes", **PASSWORD)
     doctor.write_keys(primary)
     # The one with the lower ID has the first turn.
     weak, good = sorted((start(make_node, **shape) for _ in range(2)), key=harness.Node.node_id)
