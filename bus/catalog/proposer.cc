@@ -12,6 +12,17 @@ constexpr int64_t kYieldMs = 200;
 // How long a reply waits for reachable members beyond the quorum.
 constexpr int64_t kSpreadMs = 2000;
 constexpr uint32_t kMostBackoffDoublings = 6;
+
+// Repeating a large request that is in doubt then sends next to nothing.
+Changes WithoutUnchanged(const Changes& changes, const Entries& entries) {
+  Changes result;
+  for (const auto& [key, value] : changes) {
+    const auto old = entries.find(key);
+    const bool same = old == entries.end() ? value == nullptr : value != nullptr && *value == *old->second;
+    if (!same) result.emplace_hint(result.end(), key, value);
+  }
+  return result;
+}
 }  // namespace
 
 void Proposer::Submit(Request request) {
@@ -134,7 +145,7 @@ void Proposer::AddRequest(proto::CatalogUpdate* update) {
   }
   const bool repeated = std::ranges::count(state.receipts, pending.request.fingerprint, &Receipt::fingerprint) != 0;
   const absl::StatusOr<Changes> changes = pending.request.change(state.entries, repeated);
-  if (changes.ok()) WriteChanges(*changes, update);
+  if (changes.ok()) WriteChanges(WithoutUnchanged(*changes, state.entries), update);
   result_ = changes.ok() ? state.Check(*update) : changes.status();
   if (!result_.ok()) return update->clear_entries();
   pending.proposed_after = std::min(pending.proposed_after.value_or(state.serial), state.serial);
