@@ -26,6 +26,7 @@ def test_a_new_replica_is_listed_without_a_round_of_pings(make_node: MakeNode) -
     nodes = start(make_node, 3, 8)
     primary, replica = nodes[0], nodes[-1]
     primary.call("SET", "b", "a key of the first shard")
+    primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 1)  # the others first hear that the replica is loading
     observers = nodes[1:-1]
     with contextlib.ExitStack() as stack:
         subscribers = [stack.enter_context(node.client()) for node in observers]
