@@ -113,9 +113,10 @@ struct TopologyNode {
   bool forgot_us = false;  // it answers, but does not know this node
   bool no_failover = false;
   GroupStage stage = GroupStage::kNone;
-  bool leaving = false;                                                                 // CLUSTER DRAIN NODE
-  bool witness = false;                                                                 // cluster-witness
-  enum class Release : uint8_t { kBefore03, k03, kFrom04 } release = Release::kFrom04;  // of Skein, that it runs
+  bool leaving = false;  // CLUSTER DRAIN NODE
+  bool witness = false;  // cluster-witness
+  enum class Release : uint8_t { kBefore03, k03, kFrom04 };
+  Release release = Release::kFrom04;
   bool takes_part = true;  // in automatic placement: it has cluster-primaries, and has started without keys
   bool loading = false;    // a replica whose data is not whole: it answers no reads
   bool link_up = false;    // outbound link connected
