@@ -154,7 +154,7 @@ void Keyspace(const InfoView& v) {
   }
 }
 
-void Loops(const InfoView& v) {
+void ClientLoops(const InfoView& v) {
   for (size_t i = 0; i < v.figures->loops.size(); ++i) {
     const LoopFigures& l = v.figures->loops[i];
     v.Line(
@@ -194,7 +194,7 @@ constexpr Section kSections[] = {
     {"latencyhistograms", "Latencyhistograms", false, WriteLatencyHistograms},
     {"cluster", "Cluster", true, Cluster},
     {"keyspace", "Keyspace", true, Keyspace},
-    {"loops", "Loops", true, Loops},
+    {"loops", "Loops", true, ClientLoops},
     {"shards", "Shards", true, Shards},
 };
 
