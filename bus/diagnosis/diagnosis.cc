@@ -57,7 +57,8 @@ Nodes Cluster::Voting(NodeIndex owner) const {
   const ShardConfiguration* const configuration = Configuration(owner);
   if (configuration == nullptr) return Up(Voters(owner));
   return Where(configuration->voters, [&](NodeIndex node) {
-    return (IsUp(node) || answer(node) != nullptr) && std::ranges::count(configuration->abstaining, node) == 0;
+    const bool works = answer(node) != nullptr ? !answer(node)->has_state_file_error() : IsUp(node);
+    return works && std::ranges::count(configuration->abstaining, node) == 0;
   });
 }
 

@@ -53,6 +53,13 @@ struct Shard {
     if (const Nodes down = Where(cluster.Down(configuration.voters), silent); !down.empty()) {
       absl::StrAppend(&votes, " (unreachable: ", cluster.Names(down), ")");
     }
+    const auto cannot_save = [&](NodeIndex voter) {
+      return voter != kNobody && !silent(voter) && cluster.answer(voter)->has_state_file_error();
+    };
+    if (const Nodes stuck = Where(configuration.voters, cannot_save); !stuck.empty()) {
+      absl::StrAppend(&votes, " (unable to save a vote: ", cluster.Names(stuck), ")");
+      repair = absl::StrCat("Free space on the disk of ", cluster.Names(stuck), ", or repair it. ");
+    }
   }
 
   const ShardConfiguration& configuration;
@@ -63,6 +70,7 @@ struct Shard {
   Nodes successors;     // reachable and in sync, without the primary
   Nodes promotable;     // reachable, without a primary that serves and would refuse a takeover
   std::string votes;    // "2 of its 3 voters (unreachable: ...)"
+  std::string repair;   // advice about voters with a bad disk, if any
 };
 
 // ---- Outages
@@ -95,15 +103,17 @@ Finding NeedsPrimary(const Cluster& cluster, const Shard& shard, const std::stri
   if (!cluster.HasMajority(shard.successors[0])) {
     // Without a majority the known configuration may be outdated, so every copy is considered.
     const Copies copies(cluster, shard.promotable);
-    return copies.Vet({kProblem,
-                       "failover-without-majority",
-                       absl::StrCat(cause, ", and its shard cannot elect a replica with ", shard.votes),
-                       "Restart the voters with their original data directories. Only if they will not return, promote "
-                       "the best copy without a vote.",
-                       {cluster.Takeover(copies.best())},
-                       absl::StrCat("Acknowledged writes, if the unreachable voters have removed ",
-                                    cluster.Name(copies.best()), " from the in-sync copies.", kOtherSide),
-                       kRunbook});
+    return copies.Vet(
+        {kProblem,
+         "failover-without-majority",
+         absl::StrCat(cause, ", and its shard cannot elect a replica with ", shard.votes),
+         shard.repair +
+             "Restart the voters with their original data directories. Only if they will not return, promote "
+             "the best copy without a vote.",
+         {cluster.Takeover(copies.best())},
+         absl::StrCat("Acknowledged writes, if the unreachable voters have removed ", cluster.Name(copies.best()),
+                      " from the in-sync copies.", kOtherSide),
+         kRunbook});
   }
   const Copies copies(cluster, shard.successors);
   const std::string elect = cluster.Command(copies.best(), "CLUSTER FAILOVER FORCE");
@@ -136,9 +146,11 @@ Finding NoMajority(const Cluster& cluster, const Shard& shard) {
       "no-voter-majority",
       absl::StrCat(shard.name, stopped ? " has stopped" : " cannot fail over or change its in-sync copies",
                    ": it has only ", shard.votes),
-      "Restart the voters with their original data directories; CLUSTER FORGET does not lower the majority. Only if "
-      "they will not return, "
-      "continue without a vote.",
+      shard.repair +
+          "Restart the voters with their original data directories; CLUSTER FORGET does not lower the majority. Only "
+          "if "
+          "they will not return, "
+          "continue without a vote.",
       {},
       absl::StrCat("Acknowledged writes, if the unreachable voters have elected another primary.", kOtherSide),
       kRunbook};

@@ -55,7 +55,8 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   const bool stands = newest->HasMember(standing.self) && standing.whole && (entitled || standing.automatic);
   // It asks early, so that the voters' probes run at the same time as its own. They decide.
   const bool stranded = standing.stranded && standing.automatic && newest->HasMember(standing.self);
-  const bool probes = ((stands && standing.verified) || stranded) && cluster_->Announced(*newest);
+  const bool announced = cluster_->Announced(*newest);
+  const bool probes = (stands && standing.verified && announced) || stranded;
   const bool doubts = probes && (standing.cut_off || cluster_->ResponseOf(newest->primary) != Response::kPrompt);
   if (!entitled && !doubts && !IsGone(*newest)) {
     gone_ms_ = -1;
@@ -72,10 +73,12 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   if (now - gone_ms_ < turn.delay_ms) return consensus_->Withdraw();
 
   const bool suspects = !(stands && entitled);
-  const Stance stance{turn.rank, suspects, suspects && probes && standing.cut_off};
+  // Voters give up on a winner that has not announced itself without a probe, unless they are asked for one.
+  const Stance stance{turn.rank, suspects, suspects && probes && (announced ? standing.cut_off : !IsGone(*newest))};
   const Proposer* const running = consensus_->proposer();
+  // The rank may change with every slow sync of a rival, which must not restart the election.
   if (running != nullptr && running->base().group == newest->group && (running->wanted() != nullptr) == stands &&
-      running->stance() == stance) {
+      running->stance() == Stance{running->stance().rank, stance.suspects_primary, stance.suspects_port}) {
     return;
   }
   if (!stands) return consensus_->Propose(newest, nullptr, stance);

@@ -89,7 +89,9 @@ std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& s
   if (!goal_.empty() && std::ranges::equal(logs_, goal_, Includes)) Verify(term_);
   if (verdict_ == Verdict::kVerified) return {};
 
-  stranded_ = cut_off && verified_in_ == group_ && now - term_ms_ > cluster_->timeout_ms() / 2;
+  const bool unreachable = (cut_off && now - term_ms_ > cluster_->timeout_ms() / 2) ||
+                           cluster_->ResponseOf(newest.primary) == Response::kNone;
+  stranded_ = unreachable && verified_in_ == group_ && newest.primary != self;
   const bool queries = now >= next_query_ms_;
   if (queries) {
     next_query_ms_ = now + kQueryEveryMs;
@@ -115,6 +117,7 @@ std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& s
 bool CopyCheck::Awaits(const Configuration& newest, const NodeId& peer) const {
   const int64_t running_ms = cluster_->now_ms() - started_ms_;
   const bool early = running_ms < cluster_->timeout_ms();
+  if (IsPassedOver(peer)) return false;
   if (const auto found = answers_.find(peer); found != answers_.end()) {
     return early && found->second.state.logs.empty() && newest.HasMember({peer, found->second.state.copy});
   }
@@ -129,7 +132,8 @@ void CopyCheck::ChooseSources(const Configuration& newest) {
   for (const auto& [node, answer] : answers_) {
     const CopyState& theirs = answer.state;
     // A failed primary is usually ahead by records that it could not send.
-    if (theirs.logs.size() != logs_.size() || (theirs.leads_term != 0 && HasFailed(node))) continue;
+    if (theirs.logs.size() != logs_.size() || (theirs.leads_term != 0 && HasFailed(node)) || IsPassedOver(node))
+      continue;
     // Only a member's later reign is known to be this group's. A divergent log cannot fetch it, and then that member
     // stands instead, so it must be intact and must not wait for this node in turn.
     const bool successor =

@@ -51,8 +51,8 @@ class CopyCheck {
   };
   Verdict verdict() const { return verdict_; }
   bool may_stand() const { return verdict_ == Verdict::kVerified || verdict_ == Verdict::kBest; }
-  // It was verified in an earlier term, and has been cut off from the present primary since its election. That primary
-  // then counts as failed for the verdict. Only the voters can tell whether its client port is at fault.
+  // It was verified in an earlier term, and the present primary has become unreachable before the copy could catch up.
+  // The verdict then leaves out that primary and all unresponsive nodes. The voters decide whether it has failed.
   bool stranded() const { return stranded_; }
   // Whether it is known to have lost records, also by what the voters have said since the last Tend.
   bool shortened() const;
@@ -68,6 +68,7 @@ class CopyCheck {
   };
 
   bool HasFailed(const NodeId& primary) const { return stranded_ || cluster_->Suspected(primary); }
+  bool IsPassedOver(const NodeId& peer) const { return stranded_ && cluster_->ResponseOf(peer) == Response::kNone; }
   bool Awaits(const Configuration& newest, const NodeId& peer) const;
   void ChooseSources(const Configuration& newest);
 

@@ -66,14 +66,16 @@ void Liveness::ProbeEvery(const NodeId& id, int64_t interval_ms) {
 
 void Liveness::CheckPort(const NodeId& id) {
   const Node* const node = table_->Find(id);
-  if (node == nullptr || node->self || node->out.state != OutLink::kBound || ports_.size() >= kMaxPortChecks) return;
+  if (node == nullptr || ports_.size() >= kMaxPortChecks) return;
+  // A primary checks itself too, because the majority may need its vote.
+  if (node->self ? node->record().ip.empty() : node->out.state != OutLink::kBound) return;
   // A lost SYN is repeated after a second.
   constexpr int64_t kConnectMs = 1500;
   const int64_t limit_ms = std::min(clock_.timeout() / 4, kConnectMs + kSilentRoundTrips * node->out.round_trip_ms);
   if (!ports_.emplace(id, PortCheck{port_checks_ + 1, clock_.now() + 2 * limit_ms + kPauseMs}).second) return;
   const Record& record = node->record();
-  out_->Add(
-      CheckPortEffect{++port_checks_, node->out.ip.str(), record.port != 0 ? record.port : record.tls_port, limit_ms});
+  out_->Add(CheckPortEffect{++port_checks_, node->self ? record.ip : node->out.ip.str(),
+                            record.port != 0 ? record.port : record.tls_port, limit_ms});
 }
 
 void Liveness::OnPortChecked(const PortCheckedEvent& event) {

@@ -48,6 +48,12 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
   const CopyReport& report = event.copies;
   // An idle primary sends something every quarter of the node timeout.
   flows_silent_ = event.healthy && event.data_age_ms > parts_.view->timeout_ms() / 2;
+  if (!event.healthy || event.data_age_ms >= 0 || !report.whole) {
+    unheard_since_ms_ = -1;
+    port_open_ = true;
+  } else if (unheard_since_ms_ < 0) {
+    unheard_since_ms_ = parts_.view->now_ms();
+  }
   if (std::exchange(folder_, report.folder) != report.folder) parts_.dirty->publish = parts_.dirty->urgent = true;
   whole_ = report.whole;
   reported_ = true;
@@ -252,9 +258,19 @@ void QuorumGroup::Propose(bool end) {
   }
 }
 
+bool QuorumGroup::IsCutOff(const NodeId& primary) {
+  const Node* const node = parts_.table->Find(primary);
+  if (node == nullptr || node->stalled_ms != 0) return false;
+  if (flows_silent_) return true;
+  if (unheard_since_ms_ < 0 || parts_.view->now_ms() - unheard_since_ms_ <= parts_.view->timeout_ms() / 4) return false;
+  // The replica may just be in a long full synchronization.
+  parts_.liveness->CheckPort(primary);
+  port_open_ = parts_.liveness->PortIsOpen(primary).value_or(port_open_);
+  return !port_open_;
+}
+
 void QuorumGroup::Stand(const quorum::ConfigurationPtr& configuration) {
-  const Node* const primary = parts_.table->Find(configuration->primary);
-  const bool cut_off = flows_silent_ && primary != nullptr && primary->stalled_ms == 0;
+  const bool cut_off = IsCutOff(configuration->primary);
   CheckCopy(*configuration, cut_off);
   candidate_.Tend(configuration, {.self = self(),
                                   .whole = whole_ && check_.may_stand(),

@@ -15,6 +15,7 @@
 #include "bus/quorum/consensus.h"
 #include "bus/quorum/copy_check.h"
 #include "bus/quorum/leader.h"
+#include "bus/quorum_mode/liveness.h"
 #include "bus/quorum_mode/quorum_view.h"
 #include "bus/state/epochs.h"
 #include "bus/state/hosts.h"
@@ -38,6 +39,7 @@ class QuorumGroup {
     Membership* membership;
     const EngineOptions* options;
     const QuorumView* view;
+    Liveness* liveness;
     quorum::Consensus* consensus;
     Random* random;
     Outbox* out;
@@ -89,6 +91,7 @@ class QuorumGroup {
   void TakeSlots(const quorum::Configuration& configuration);
   void FollowPrimary(const quorum::Configuration& configuration);
   void CheckCopy(const quorum::Configuration& configuration, bool cut_off);
+  bool IsCutOff(const NodeId& primary);
   void Stand(const quorum::ConfigurationPtr& configuration);
   uint64_t MinEpoch() const;
 
@@ -103,7 +106,9 @@ class QuorumGroup {
   SlotSet slots_;  // of the newest configuration of `promoted_term_`
   uint64_t folder_ = 0, incarnation_ = 0;
   bool whole_ = false, reported_ = false;
-  bool flows_silent_ = false;  // although this replica is healthy
+  bool flows_silent_ = false;      // although this replica is healthy
+  int64_t unheard_since_ms_ = -1;  // a healthy replica has had nothing yet from the primary that it follows
+  bool port_open_ = true;          // of that primary, by the last check
 };
 
 }  // namespace skein::bus

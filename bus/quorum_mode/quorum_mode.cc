@@ -26,7 +26,7 @@ QuorumMode::QuorumMode(const Parts& parts)
       view_(parts.table, parts.slots, parts.epochs, &liveness_, parts.clock),
       consensus_(&view_, parts.random),
       group_({parts.table, parts.own, parts.slots, parts.dirty, parts.epochs, parts.promotion, parts.right,
-              parts.membership, parts.options, &view_, &consensus_, parts.random, parts.out}),
+              parts.membership, parts.options, &view_, &liveness_, &consensus_, parts.random, parts.out}),
       failover_(parts.table, parts.own, parts.slots, parts.epochs, &group_, parts.random, parts.clock, parts.out),
       commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.dirty, parts.clock,
                 parts.out),

@@ -208,6 +208,8 @@ def test_a_primary_whose_client_port_is_closed_is_replaced(make_node: MakeNode) 
 def test_a_winner_whose_client_port_is_closed_is_replaced(make_node: MakeNode) -> None:
     wires: list[Wire] = []
     primary, closed, healthy = form(with_wires(make_node, wires), 1, 2, cluster_node_timeout=8000)
+    await_verified(closed)
+    await_verified(healthy)
     primary.call("SET", "b", "kept")
     wires[1].listener.shutdown(socket.SHUT_RDWR)
     healthy.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")

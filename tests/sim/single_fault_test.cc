@@ -151,6 +151,19 @@ TEST(FastFailover, AWinnerWithAClosedPortIsReplaced) {
   }
 }
 
+// At any moment between its victory and the other copies catching up with it.
+TEST(FastFailover, AWinnerThatFreezesIsReplaced) {
+  for (int64_t after_ms = 0; after_ms < 120; after_ms += 4) {
+    FaultyCluster faulty(static_cast<uint64_t>(after_ms), {1, 5});
+    World& world = faulty.world();
+    const int first = std::ranges::min({1, 2, 3, 4}, {}, [&](int n) { return world.id(n); });
+    world.Crash(0);
+    faulty.cluster().Pass(after_ms);
+    world.Freeze(first);
+    ASSERT_LE(faulty.Outage(2500), 2500) << after_ms << " ms" << faulty.Describe();
+  }
+}
+
 TEST(FastFailover, APauseOfAllNodesChangesNothing) {
   for (uint64_t seed = 0; seed < 8; ++seed) {
     FaultyCluster faulty(seed, {3, 2});
