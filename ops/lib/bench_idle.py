@@ -29,7 +29,8 @@ def measure(binary: str, write_commit: str | None, count: int) -> Row:
     """Runs in a private network. Half of the nodes are replicas."""
     directives: Row = {"cluster-enabled": "yes", "appendonly": "yes", "repl-diskless-sync-delay": 0}
     if write_commit:
-        directives |= {"write-commit": write_commit, **bench_peers.ONE_LOOP}
+        directives["write-commit"] = write_commit
+        directives.update(bench_peers.ONE_LOOP)
     with bench_log.folder() as place, contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(launcher.Server(binary, os.path.join(place, str(index)), None, **directives))
                  for index in range(count)]
@@ -37,8 +38,9 @@ def measure(binary: str, write_commit: str | None, count: int) -> Row:
         time.sleep(SETTLE_SECONDS)
         cpu, sent = _cpu_seconds(nodes), private_network.loopback_bytes()
         time.sleep(MEASURED_SECONDS)
-        return {"cpu_percent": (_cpu_seconds(nodes) - cpu) * 100 / MEASURED_SECONDS / count,
-                "kib_per_second": (private_network.loopback_bytes() - sent) / 1024 / MEASURED_SECONDS / count}
+        cpu, sent = _cpu_seconds(nodes) - cpu, private_network.loopback_bytes() - sent
+    return {"cpu_percent": cpu * 100 / MEASURED_SECONDS / count,
+            "kib_per_second": sent / 1024 / MEASURED_SECONDS / count}
 
 
 def idle(options: argparse.Namespace) -> Row:
@@ -51,8 +53,10 @@ def idle(options: argparse.Namespace) -> Row:
         for name, (binary, write_commit) in contestants.items():
             with private_network.started(measure, binary, write_commit, count) as result:
                 runs[name].append(result())
-    rows = [{"name": name, **{figure: statistics.median(run[figure] for run in some) for figure in some[0]}}
-            for name, some in runs.items()]
+    rows: list[Row] = [{figure: statistics.median(run[figure] for run in some) for figure in some[0]}
+                       for some in runs.values()]
+    for name, row in zip(runs, rows):
+        row["name"] = name
     if not options.json:
         line = "  %-10s %12s %16s"
         terminal.say()

@@ -77,7 +77,8 @@ def _start_cluster(stack: contextlib.ExitStack, binary: str, condition: Conditio
 def _counters(nodes: list[launcher.Server]) -> list[int]:
     """Each failover raises the epoch. It also adds a configuration, as does each change of the in-sync set."""
     infos = [node.cluster_info() for node in nodes]
-    return [max(int(info[name]) for info in infos) for name in ("cluster_current_epoch", "cluster_quorum_configuration")]
+    names = ("cluster_current_epoch", "cluster_quorum_configuration")
+    return [max(int(info[name]) for info in infos) for name in names]
 
 
 def endure(binary: str, name: str, seconds: float) -> Row:
@@ -98,9 +99,10 @@ def endure(binary: str, name: str, seconds: float) -> Row:
             if time.monotonic() >= began + seconds:
                 break
         failovers, configurations = (after - first for after, first in zip(_counters(nodes), before))
-        return {"name": name.lower(), "failovers": failovers, "in_sync_changes": configurations - failovers,
-                "writes": len(acknowledged),
-                "longest_pause": bench_failover.longest_gap([*acknowledged, time.monotonic()], began)}
+        row = {"name": name.lower(), "failovers": failovers, "in_sync_changes": configurations - failovers,
+               "writes": len(acknowledged),
+               "longest_pause": bench_failover.longest_gap([*acknowledged, time.monotonic()], began)}
+    return row
 
 
 def steady(options: argparse.Namespace) -> Row:

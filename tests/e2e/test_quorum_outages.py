@@ -170,6 +170,17 @@ def test_a_write_does_not_wait_for_the_only_replica_if_its_disk_is_full(
     await_in_sync(primary, replica)
 
 
+def test_the_doctor_names_a_voter_that_cannot_save_its_vote(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
+    disks: list[faulty_disk.Disk] = []
+    primary, replica, _ = form(with_disks(make_node, faulty_calls, disks), 1, 1, 1, cluster_node_timeout=2000)
+    primary.call("SET", "b", "kept")
+    disks[2].set("fsync fail %d" % errno.ENOSPC, "fdatasync fail %d" % errno.ENOSPC)
+    primary.kill()
+    doctor.await_findings(replica, "failover-without-majority", saying="Free space on the disk of")
+    disks[2].set()
+    await_value(await_primary([replica]), "b", b"kept")
+
+
 def test_replicas_with_slow_disks_elect_one(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
     disks: list[faulty_disk.Disk] = []
     primary, *replicas = form(with_disks(make_node, faulty_calls, disks), 1, 2, cluster_node_timeout=6000)

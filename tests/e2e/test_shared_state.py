@@ -64,7 +64,8 @@ def make_sharing(make_cluster: Factory) -> Factory:
 
 
 @pytest.mark.core
-def test_changes_reach_nodes_that_are_down_or_new_and_survive_a_restart(make_sharing: Factory, make_node: Factory) -> None:
+def test_changes_reach_nodes_that_are_down_or_new_and_survive_a_restart(
+        make_sharing: Factory, make_node: Factory) -> None:
     nodes = make_sharing(cluster_require_full_coverage="no", cluster_node_timeout=60000)
     nodes[0].call("ACL", "SETUSER", "old", "on", ">one", *EVERYTHING)
     nodes[1].call("FUNCTION", "LOAD", library("gone", 1))
@@ -330,7 +331,8 @@ def test_the_chart_passes_its_secrets_on(make_node: Factory, tmp_path: pathlib.P
         harness.run([harness.admin_binary(), "kubernetes", "secrets", "--files", secret.parent, "--folder", folder])
         return folder
 
-    nodes = [make_node(aclfile=write_files(pod, "first") / "users.acl", cluster_local_state="user/skein-reload", **SHARED)
+    nodes = [make_node(aclfile=write_files(pod, "first") / "users.acl", cluster_local_state="user/skein-reload",
+                       **SHARED)
              for pod in range(2)]
     for node in nodes:
         log_in_as(node, "default", "first")
@@ -395,7 +397,7 @@ def test_a_client_stays_logged_in_through_rotation_growth_and_failovers(make_nod
                        sum(map(linked, nodes)) == 3, nodes[0].log_text, 120)
             for replica in [node for node in nodes if linked(node)]:
                 await_rounds("new", new)
-                await_that(lambda node=replica: not linked(node) or node.call("CLUSTER", "FAILOVER"))  # type: ignore[misc]
+                await_that(lambda: not linked(replica) or replica.call("CLUSTER", "FAILOVER"))
                 await_that(lambda node=replica: scaled.slots(node), replica.log_text, 60)  # type: ignore[misc]
             await_that(lambda: sum(map(linked, nodes)) == 3)
             await_rounds("new", new)

@@ -21,7 +21,7 @@ from format_reader import crc32c  # noqa: E402
 
 pytestmark = skein_only
 OK, ERROR, BEGIN, EFFECTS, SYNC, PREPARE, LAST, END = 1, 2, 4, 6, 7, 8, 9, 10
-RECORD_LEVEL = b"\x04"
+RECORD_LEVEL = b"\x05"
 MOVING, STAYING = tags_of([0, harness.SLOTS - 1])
 
 

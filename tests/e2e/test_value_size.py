@@ -271,36 +271,64 @@ def test_a_redis_replica_gets_the_value_of_an_operation_that_it_may_lack(make_no
 @pytest.mark.upgrade
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_rolling_back_after_formulas(make_node: MakeNode) -> None:
-    """Follows docs/upgrading.md."""
-    def roll_back(node: harness.Node) -> None:
-        node.call("CLIENT", "PAUSE", 600000, "WRITE")
+    """Follows docs/upgrading.md, with new results between all steps."""
+    def rewrite(node: harness.Node) -> None:
         node.call("BGREWRITEAOF")
         await_that(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0")
-        assert node.terminate() == 0
-        node.binary = PREVIOUS
-        node.start()
 
     def compute() -> None:
         for command in results():
             primary.call(*command)
 
+    def await_replicas() -> None:
+        caught_up(primary, first)
+        caught_up(primary, second)
+
+    def start_previous(node: harness.Node) -> None:
+        node.binary = PREVIOUS
+        node.start()
+
     primary = make_node(cluster_enabled="no", appendonly="yes").start()
-    replica = make_node(cluster_enabled="no", appendonly="yes", replicaof=("127.0.0.1", primary.port)).start()
+    first, second = (make_node(cluster_enabled="no", appendonly="yes", replicaof=("127.0.0.1", primary.port)).start()
+                     for _ in range(2))
     for command in sources():
         primary.call(*command)
-    caught_up(primary, replica)
+    await_replicas()
     compute()
-    caught_up(primary, replica)
-    roll_back(replica)
-    replica.call("REPLICAOF", "127.0.0.1", 1)
-    compute()  # It cannot read these records, and so gets a snapshot.
-    follow(replica, primary)
+    await_replicas()
+    assert first.terminate() == 0
+    os.rename(os.path.join(first.folder, "appendonlydir"), os.path.join(first.folder, "renamed"))
+    start_previous(first)
     compute()
-    caught_up(primary, replica)
+    await_replicas()
+    rewrite(second)
+    compute()
+    await_replicas()
+    assert second.terminate() == 0
+    start_previous(second)
+    rewrite(primary)
+    compute()
+    await_replicas()
     expected = everything(primary)
-    assert everything(replica) == expected
-    roll_back(primary)
+    assert everything(first) == everything(second) == expected
+    assert primary.terminate() == 0
+    start_previous(primary)
     assert everything(primary) == expected
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
+def test_rolling_back_a_node_without_a_replica(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", appendonly="yes").start()
+    for command in (*sources(), *results()):
+        node.call(*command)
+    expected = everything(node)
+    node.call("CLIENT", "PAUSE", 600000, "WRITE")
+    node.call("BGREWRITEAOF")
+    await_that(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0")
+    assert node.terminate() == 0
+    node.binary = PREVIOUS
+    assert everything(node.start()) == expected
 
 
 @pytest.mark.upgrade

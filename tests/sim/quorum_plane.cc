@@ -274,7 +274,7 @@ void QuorumPlane::Connect(int n, int shard) {
   // Only the term keeps a restarted primary that awaits its election from serving flows.
   const bool refuses = upstream.term == 0 ? following(p) : nodes_[p].upstream.node >= 0;
   if (!world_.Runs(p) || world_.IsCut(n, p) || world_.IsCut(p, n) || theirs == nullptr || refuses ||
-      !theirs->me().primary || theirs->me().id() != upstream.id) {
+      world_.ailments(p).port_closed || !theirs->me().primary || theirs->me().id() != upstream.id) {
     return;
   }
   if (upstream.term != 0) {
