@@ -306,6 +306,9 @@ namespace {
 
 bool DiffersOnlyInMigrations(proto::NodeRecord before, const proto::NodeRecord& after) {
   before.set_version(after.version());
+  StampMigrations(&before);
+  // A version is raised by itself to outrank a forged record, which every node must hear.
+  if (before.SerializeAsString() == after.SerializeAsString()) return false;
   *before.mutable_migrating() = after.migrating();
   *before.mutable_importing() = after.importing();
   StampMigrations(&before);

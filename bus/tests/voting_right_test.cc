@@ -213,8 +213,8 @@ struct Winner {
     pong.mutable_pong()->set_your_version(99);
     pong.mutable_pong()->set_yields(yields);
     pong.mutable_pong()->set_lasting(lasting);
-    auto pings = rig.Sent(BusMessage::kPing);
-    const uint64_t last = pings.empty() ? 0 : pings.back()->ping().seq();
+    uint64_t last = 0;
+    for (const auto& sent : rig.Sent(BusMessage::kPing)) last = std::max(last, sent->ping().seq());
     for (uint64_t seq = last > 40 ? last - 40 : 1; seq <= last; ++seq) {
       pong.mutable_pong()->set_seq(seq);
       rig.Receive(pong, peer.out, peer.ip);
