@@ -52,7 +52,7 @@ TEST(HyperLogLog, EventsAreThoseOfRedisAndTheExpiryStays) {
       {"PFDEBUG TODENSE p", "silent p"},
       {"PFADD p b", "silent p, pfadd p"},
       {"PFADD q c", "pfadd q"},
-      {"PFMERGE p q", "silent p, pfadd p"},
+      {"PFMERGE p q", "pfadd p"},
       {"PFCOUNT p q", ""},
   };
   for (const auto& [command, events] : steps) {
