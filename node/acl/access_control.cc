@@ -99,7 +99,10 @@ void AccessControl::Update(UserDefinitions defined, const std::vector<std::strin
     if (name == kDefaultUser) continue;
     if (const auto old = users_.extract(name)) old.mapped()->MarkOutdated();
   }
-  for (auto& [name, rules] : defined) Put(name, std::move(rules));
+  while (!defined.empty()) {
+    auto user = defined.extract(defined.begin());
+    Put(user.key(), std::move(user.mapped()));
+  }
 }
 
 void AccessControl::SetRequirepass(const std::string& password) {

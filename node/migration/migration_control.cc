@@ -207,12 +207,13 @@ void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<v
 }
 
 void MigrationControl::WriteSharedFunctions(std::function<void(const absl::Status&)> done) {
-  const absl::Status started = Start(NewTask(), [done](MigrationWorker& worker) {
+  const auto on_failure = done;
+  const absl::Status started = Start(NewTask(), [done = std::move(done)](MigrationWorker& worker) {
     worker.ExchangeTimeout(kAskPeerMs);
     worker.PinTerm();
     done(TakeSharedFunctions(worker));
   });
-  if (!started.ok()) done(started);
+  if (!started.ok()) on_failure(started);
 }
 
 void MigrationControl::PrepareImport(const std::string& peer_id, uint16_t slot,

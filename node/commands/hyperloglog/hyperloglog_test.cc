@@ -42,18 +42,10 @@ TEST(HyperLogLog, OnlyAPrimaryCachesTheCardinality) {
 TEST(HyperLogLog, EventsAreThoseOfRedisAndTheExpiryStays) {
   Harness h;
   const std::pair<const char*, const char*> steps[] = {
-      {"PFADD p", "pfadd p"},
-      {"EXPIRE p 50", "expire p"},
-      {"PFADD p a", "pfadd p"},
-      {"PFADD p a", ""},
-      {"PFCOUNT p", "silent p"},
-      {"PFMERGE q p", "pfadd q"},
-      {"PFMERGE q p", "pfadd q"},
-      {"PFDEBUG TODENSE p", "silent p"},
-      {"PFADD p b", "silent p, pfadd p"},
-      {"PFADD q c", "pfadd q"},
-      {"PFMERGE p q", "pfadd p"},
-      {"PFCOUNT p q", ""},
+      {"PFADD p", "pfadd p"},     {"EXPIRE p 50", "expire p"},       {"PFADD p a", "pfadd p"},
+      {"PFADD p a", ""},          {"PFCOUNT p", "silent p"},         {"PFMERGE q p", "pfadd q"},
+      {"PFMERGE q p", "pfadd q"}, {"PFDEBUG TODENSE p", "silent p"}, {"PFADD p b", "silent p, pfadd p"},
+      {"PFADD q c", "pfadd q"},   {"PFMERGE p q", "pfadd p"},        {"PFCOUNT p q", ""},
   };
   for (const auto& [command, events] : steps) {
     h.Run(command);
