@@ -117,9 +117,10 @@ struct TopologyNode {
   bool witness = false;  // cluster-witness
   enum class Release : uint8_t { kBefore03, k03, kFrom04 };
   Release release = Release::kFrom04;
-  bool takes_part = true;  // in automatic placement: it has cluster-primaries, and has started without keys
-  bool loading = false;    // a replica whose data is not whole: it answers no reads
-  bool link_up = false;    // outbound link connected
+  bool takes_part = true;    // in automatic placement: it has cluster-primaries, and has started without keys
+  bool loading = false;      // a replica whose data is not whole: it answers no reads
+  bool link_up = false;      // outbound link connected
+  bool cannot_save = false;  // its state file cannot be written, so it cannot vote
   bool reachable() const { return link_up && !pfail && !fail; }
   uint64_t config_epoch = 0;
   int64_t ping_sent_ms = 0;      // Unix time of the unanswered ping; 0 if none is pending

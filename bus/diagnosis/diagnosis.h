@@ -41,6 +41,7 @@ struct SharedSetting {
 };
 inline constexpr SharedSetting kSharedSettings[] = {
     {"cluster-node-timeout"},
+    {"cluster-quorum-timeout"},
     {"cluster-require-full-coverage"},
     {"cluster-allow-reads-when-down"},
     {"cluster-replica-validity-factor", "With 0 or a higher value, a replica with older data can be elected."},

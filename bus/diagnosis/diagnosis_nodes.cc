@@ -27,7 +27,7 @@ bool NearLimit(uint64_t used, uint64_t limit) { return limit != 0 && used >= lim
 void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings* out) {
   std::map<std::string, Nodes> by_value;
   for (const NodeIndex node : cluster.members()) {
-    if (cluster[node].witness && std::string_view(shared.name) != "cluster-node-timeout") continue;
+    if (cluster[node].witness && !std::string_view(shared.name).ends_with("-timeout")) continue;
     if (const std::string value = cluster.Setting(node, shared.name); IsPlainWord(value))
       by_value[value].push_back(node);
   }

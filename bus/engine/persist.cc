@@ -10,7 +10,7 @@
 
 namespace skein::bus {
 namespace {
-constexpr int64_t kGatherMembersMs = 1000;
+constexpr int64_t kGatherMembersMs = 1000, kGatherMigrationsMs = 100;
 constexpr int64_t kStateFileHangMs = 5000;
 }  // namespace
 
@@ -182,7 +182,10 @@ void Persistence::PersistIfDue() {
   bool idle = persists_.empty() && disk_.retry_ms == 0;
   // What is written grows with the members, so many of them that join or move are written together.
   bool gathered = !pace_.Many() || now() - last_persist_ms_ >= kGatherMembersMs;
-  if (own_.dirty || (dirty_.vote && idle) || (dirty_.members && idle && gathered)) PersistNow();
+  gathered &= dirty_.members;
+  // Resharding changes them three times for each slot, and these writes would delay the primary's on a shared disk.
+  gathered |= dirty_.migrations && now() - last_persist_ms_ >= kGatherMigrationsMs;
+  if (own_.dirty || (idle && (dirty_.vote || gathered))) PersistNow();
 }
 
 bool Persistence::Calm() const {
@@ -207,7 +210,7 @@ void Persistence::WriteClaims() {
 
 void Persistence::PersistNow() {
   quorum_.NoteGroup();
-  own_.dirty = dirty_.members = dirty_.state = dirty_.vote = false;
+  own_.dirty = dirty_.members = dirty_.migrations = dirty_.state = dirty_.vote = false;
   WriteClaims();
   WriteTransfers(own_.transfers, &own_.record);
   WriteMigrations(own_.migrating, own_.importing, &own_.record);

@@ -95,6 +95,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.takes_part = MayTakePart(node);
   t.replaced_lost_shard = !r.replaced_shard.empty();
   t.link_up = node.self || node.out.state == OutLink::kBound;
+  t.cannot_save = node.self ? !disk_.error.empty() : node.has_disk_fault(kStateFileFails);
   t.config_epoch = r.config_epoch;
   t.ping_sent_ms = node.unanswered_ms != 0 ? node.unanswered_unix_ms : 0;
   t.pong_received_ms = node.self ? 0 : clock_.unix_ms() - (now() - table_.heard_ms(node));

@@ -114,7 +114,7 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
     node->loading |= node->record().primary() && !record.primary();
     // A replica redirects clients by its primary's migrations, and must find them after a restart.
     if ((record.migrates_keys() || node->record().migrates_keys()) && node == own_.PrimaryIn(table_)) {
-      dirty_.urgent = dirty_.vote = true;
+      dirty_.urgent = dirty_.migrations = true;
     }
     table_.SetRecord(node, *read);
   }

@@ -30,11 +30,6 @@ void NoteAnswer(OutLink* out, int64_t now_ms) {
   out->asked_ms = 0;
   out->answered_ms = now_ms;
 }
-
-void TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
-  from->disk_faults.reset();
-  if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
-}
 }  // namespace
 
 void Heartbeats::ExcuseSilence() {
@@ -180,7 +175,16 @@ void Heartbeats::FillAges(proto::View* view) {
 }
 
 void Heartbeats::FillDiskFaults(const Node& to, proto::Heartbeat* heartbeat) const {
-  if (to.record().shard_id == self()->record().shard_id) heartbeat->set_disk_faults(self()->disk_faults.value_or(0));
+  if (to.record().shard_id == self()->record().shard_id || self()->has_disk_fault(kStateFileFails)) {
+    heartbeat->set_disk_faults(self()->disk_faults.value_or(0));
+  }
+}
+
+void Heartbeats::TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
+  const bool could_not_save = from->has_disk_fault(kStateFileFails);
+  from->disk_faults.reset();
+  if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
+  dirty_.publish |= from->has_disk_fault(kStateFileFails) != could_not_save;
 }
 
 void Heartbeats::TakeStall(Node* from, uint64_t ms) {

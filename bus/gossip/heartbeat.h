@@ -78,6 +78,7 @@ class Heartbeats : private HeartbeatsParts {
   void FillView(proto::View* view, Tell tell);
   void FillAges(proto::View* view);
   void FillDiskFaults(const Node& to, proto::Heartbeat* heartbeat) const;
+  void TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat);
   void TakeStall(Node* from, uint64_t ms);
   void TakeLoading(Node* from, bool loading);
   void OnView(Node* from, const proto::View& view, bool may_sync);

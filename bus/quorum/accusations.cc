@@ -17,7 +17,7 @@ bool Accusations::Upheld(const Message& request, const Acceptor& groups) const {
   const ConfigurationPtr newest = groups.Newest(base.group);
   // The answer to an outdated request only announces the newest configuration.
   if (newest == nullptr || newest->version != base.version) return true;
-  return cluster_->Suspected(base.primary) || (!cluster_->Announced(base) && !request.suspects_port) ||
+  return cluster_->Suspected(base.primary) || (!cluster_->Announced(base) && !request.recent_winner) ||
          cluster_->ResponseOf(base.primary) == Response::kNone ||
          (request.suspects_port && cluster_->PortIsOpen(base.primary) == false);
 }

@@ -73,12 +73,14 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   if (now - gone_ms_ < turn.delay_ms) return consensus_->Withdraw();
 
   const bool suspects = !(stands && entitled);
-  // Voters give up on a winner that has not announced itself without a probe, unless they are asked for one.
-  const Stance stance{turn.rank, suspects, suspects && probes && (announced ? standing.cut_off : !IsGone(*newest))};
+  const Stance stance{.rank = turn.rank,
+                      .suspects_primary = suspects,
+                      .suspects_port = suspects && probes && standing.cut_off,
+                      .recent_winner = suspects && probes && !announced && !IsGone(*newest)};
   const Proposer* const running = consensus_->proposer();
   // The rank may change with every slow sync of a rival, which must not restart the election.
   if (running != nullptr && running->base().group == newest->group && (running->wanted() != nullptr) == stands &&
-      running->stance() == Stance{running->stance().rank, stance.suspects_primary, stance.suspects_port}) {
+      running->stance().AccusesLike(stance)) {
     return;
   }
   if (!stands) return consensus_->Propose(newest, nullptr, stance);

@@ -26,6 +26,7 @@ void Encode(const Message& message, proto::Paxos* out) {
   out->set_suspects_primary(message.suspects_primary);
   out->set_committed(message.committed);
   out->set_suspects_port(message.suspects_port);
+  out->set_recent_winner(message.recent_winner);
   out->set_write_ms(static_cast<uint32_t>(std::min(message.write_ms, kMaxWriteMs)));
 }
 
@@ -38,7 +39,8 @@ std::optional<Message> Decode(const proto::Paxos& in) {
                   .suspects_primary = in.suspects_primary(),
                   .committed = in.committed(),
                   .suspects_port = in.suspects_port(),
-                  .write_ms = std::min<int64_t>(in.write_ms(), kMaxWriteMs)};
+                  .write_ms = std::min<int64_t>(in.write_ms(), kMaxWriteMs),
+                  .recent_winner = in.recent_winner()};
   if (message.configuration == nullptr || message.ballot.round > kMaxRound) return std::nullopt;
   if (message.ballot.round == 0 && message.step != proto::Paxos::DECIDED) return std::nullopt;
   const bool needs_value = message.step == proto::Paxos::ACCEPT || message.accepted.round != 0;

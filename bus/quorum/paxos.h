@@ -33,6 +33,7 @@ struct Message {
   uint64_t committed = 0;
   bool suspects_port = false;
   int64_t write_ms = 0;
+  bool recent_winner = false;
 };
 
 void Encode(const Message& message, proto::Paxos* out);

@@ -55,6 +55,7 @@ Proposer::Request Proposer::Poll(int64_t now_ms, int64_t longest_pause_ms) {
   offered_ |= phase_ == proto::Paxos::ACCEPT;
   request.message.suspects_primary = stance_.suspects_primary;
   request.message.suspects_port = stance_.suspects_port;
+  request.message.recent_winner = stance_.recent_winner;
   for (const NodeId& voter : base_->voters) {
     if (std::ranges::count(answered_, voter) == 0) request.to.push_back(voter);
   }

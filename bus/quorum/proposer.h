@@ -16,10 +16,13 @@ struct Stance {
   // After all candidates, whose ranks start at 0.
   static constexpr uint8_t kLeaderRank = 200, kLastRank = 201;
 
-  uint8_t rank = kLeaderRank;                            // of two proposers, the one with the higher rank yields
-  bool suspects_primary = false, suspects_port = false;  // see proto::Paxos
+  uint8_t rank = kLeaderRank;  // of two proposers, the one with the higher rank yields
+  bool suspects_primary = false, suspects_port = false, recent_winner = false;  // see proto::Paxos
 
-  bool operator==(const Stance&) const = default;
+  bool AccusesLike(const Stance& other) const {
+    return suspects_primary == other.suspects_primary && suspects_port == other.suspects_port &&
+           recent_winner == other.recent_winner;
+  }
 };
 
 class Proposer {

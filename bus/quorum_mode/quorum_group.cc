@@ -50,7 +50,7 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
   flows_silent_ = event.healthy && event.data_age_ms > parts_.view->timeout_ms() / 2;
   if (!event.healthy || event.data_age_ms >= 0 || !report.whole) {
     unheard_since_ms_ = -1;
-    port_open_ = true;
+    closed_port_ = {};
   } else if (unheard_since_ms_ < 0) {
     unheard_since_ms_ = parts_.view->now_ms();
   }
@@ -265,8 +265,8 @@ bool QuorumGroup::IsCutOff(const NodeId& primary) {
   if (unheard_since_ms_ < 0 || parts_.view->now_ms() - unheard_since_ms_ <= parts_.view->timeout_ms() / 4) return false;
   // The replica may just be in a long full synchronization.
   parts_.liveness->CheckPort(primary);
-  port_open_ = parts_.liveness->PortIsOpen(primary).value_or(port_open_);
-  return !port_open_;
+  if (const std::optional<bool> open = parts_.liveness->PortIsOpen(primary)) closed_port_ = *open ? NodeId() : primary;
+  return closed_port_ == primary;
 }
 
 void QuorumGroup::Stand(const quorum::ConfigurationPtr& configuration) {

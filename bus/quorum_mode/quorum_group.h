@@ -108,7 +108,7 @@ class QuorumGroup {
   bool whole_ = false, reported_ = false;
   bool flows_silent_ = false;      // although this replica is healthy
   int64_t unheard_since_ms_ = -1;  // a healthy replica has had nothing yet from the primary that it follows
-  bool port_open_ = true;          // of that primary, by the last check
+  NodeId closed_port_;             // the primary whose client port was closed at the last check, if any
 };
 
 }  // namespace skein::bus

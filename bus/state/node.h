@@ -200,7 +200,7 @@ struct Node {
   uint64_t asked_version = 0;      // of our record, when it was last asked for that
   uint64_t received_version = 0;   // of our record, when it last agreed to us as a primary; perhaps not on its disk
   int64_t unanswered_unix_ms = 0;
-  // Known only of this node, and of the nodes of its shard that report them.
+  // Known of this node, of the nodes of its shard that report them, and of any node with kStateFileFails.
   std::optional<DiskFaults> disk_faults;
   ReplicaTraits traits;
   int64_t link_down_unix_ms = 0;  // when traits.link_down became known

@@ -26,6 +26,7 @@ struct Dirty {
   // To be persisted as soon as no write is under way: a vote or a record that somebody waits for; and the list of
   // members, without which a restart would find nobody.
   bool vote = false, members = false;
+  bool migrations = false;   // of this node's primary: the same, but at most once in a tick
   bool state = false;        // anything else that is persisted: within a second
   bool groups = true;        // roles, owners or failures have changed since ReplicaMigration looked
   bool push_own = false;     // the own record is to be sent

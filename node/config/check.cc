@@ -114,6 +114,12 @@ absl::Status CheckUnsharded(const Config& c) {
 
 absl::Status CheckCluster(const Config& c) {
   if (absl::Status status = CheckUnsharded(c); !status.ok()) return status;
+  constexpr int64_t kMinQuorumTimeoutMs = 100;  // one tick of the cluster bus
+  if (c.cluster_quorum_timeout != 0 && c.cluster_quorum_timeout < kMinQuorumTimeoutMs) {
+    return BadConfig(Cat("'cluster-quorum-timeout ", c.cluster_quorum_timeout,
+                         "' would remove healthy replicas; use at least ", kMinQuorumTimeoutMs,
+                         " (milliseconds), or 0 for the default"));
+  }
   if (!c.cluster_enabled) {
     if (c.storage_shards > 1) {
       return BadConfig(Cat("'storage-shards ", c.storage_shards,

@@ -375,7 +375,7 @@ void AddCluster(std::vector<Directive>* rows) {
                   "Milliseconds without a response before a node is suspected of failure."),
           Integer("cluster-quorum-timeout", &Config::cluster_quorum_timeout, 0, kMaxInt, 0,
                   "Milliseconds without a response before write-commit quorum replaces a primary or removes a replica; "
-                  "0: 400, or cluster-node-timeout if that has been changed."),
+                  "at least 100. 0: 400, or cluster-node-timeout if that has been changed."),
           Integer("cluster-port", &Config::cluster_port, 0, 65535, kImmutable,
                   "TCP port of the cluster bus; 0: port + 10000."),
           String("cluster-announce-ip", &Config::cluster_announce_ip, 0,

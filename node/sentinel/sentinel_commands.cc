@@ -122,7 +122,7 @@ void ReplySentinels(Call& call, const SentinelView& view) {
 
 void CheckQuorum(Call& call, const SentinelView& view) {
   const std::string usable = fmt::format("{} usable Sentinels.", view.usable_voters);
-  if (!view.reaches_majority()) {
+  if (!view.can_elect()) {
     call.reply->Error(fmt::format("NOQUORUM {} A failover needs {}: see CLUSTER DOCTOR", usable, view.majority()));
   } else if (view.voters < 3) {
     call.reply->Error(fmt::format("NOQUORUM {} An automatic failover needs a cluster with three voters", usable));
@@ -135,7 +135,7 @@ void StartFailover(Call& call, const SentinelView& view) {
   if (call.argv.size() > 4 || (call.argv.size() == 4 && !IsWord(call.argv[3], "coordinated")))
     return call.reply->SyntaxError();
   if (view.candidate == nullptr) return call.reply->Error("NOGOODSLAVE No suitable replica to promote");
-  if (!view.reaches_majority()) return CheckQuorum(call, view);
+  if (!view.can_elect()) return CheckQuorum(call, view);
   if (view.primary->down || !view.primary->node->link_up)
     return call.reply->Error("INPROG The primary is down. If no replica is elected, see CLUSTER DOCTOR");
   bus::OperatorCommand command = bus::RequestFailoverCommand{view.candidate->id()};

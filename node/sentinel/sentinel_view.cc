@@ -22,10 +22,12 @@ void CountVoters(const bus::Topology& topology, const bus::ShardConfiguration* g
   const std::vector<bus::NodeIndex> alone{topology.owner[0]};
   const auto& voters = group != nullptr ? group->voters : named != topology.electorates.end() ? named->voters : alone;
   view->voters = static_cast<uint32_t>(voters.size());
-  view->usable_voters = static_cast<uint32_t>(std::ranges::count_if(voters, [&](bus::NodeIndex voter) {
-    return voter < topology.nodes.size() && !IsFailing(topology.nodes[voter]) &&
-           (group == nullptr || std::ranges::count(group->abstaining, voter) == 0);
-  }));
+  for (const bus::NodeIndex voter : voters) {
+    if (voter >= topology.nodes.size() || IsFailing(topology.nodes[voter])) continue;
+    if (group != nullptr && std::ranges::count(group->abstaining, voter) != 0) continue;
+    ++view->reached_voters;
+    if (!topology.nodes[voter].cannot_save) ++view->usable_voters;
+  }
 }
 
 bool SameInstance(const SentinelInstance& a, const SentinelInstance& b) {

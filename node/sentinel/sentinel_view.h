@@ -34,12 +34,14 @@ struct SentinelView {
   std::optional<SentinelInstance> primary;
   std::vector<SentinelInstance> replicas;
   std::vector<SentinelInstance> sentinels;  // other than this node
-  uint32_t voters = 0, usable_voters = 0;
+  uint32_t voters = 0, reached_voters = 0;
+  uint32_t usable_voters = 0;                    // reached, and able to save a vote
   const bus::TopologyNode* candidate = nullptr;  // the best replica for a coordinated failover
 
   uint32_t majority() const { return voters / 2 + 1; }
   // Whether this node would learn of an election.
-  bool reaches_majority() const { return usable_voters >= majority(); }
+  bool reaches_majority() const { return reached_voters >= majority(); }
+  bool can_elect() const { return usable_voters >= majority(); }
   // False if another primary may have been elected without this node's knowledge. Clients must then ask elsewhere.
   bool knows_primary() const {
     return primary.has_value() && (!primary->down || (!primary->node->myself && reaches_majority()));

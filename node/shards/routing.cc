@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "bus/state/slots.h"
 #include "node/api/refusals.h"
 #include "node/config/alone.h"
 
@@ -29,12 +30,14 @@ void Routing::Apply(bus::TopologyPtr topology) {
     return;
   }
   const bus::NodeIndex upstream = primary_ ? bus::kNobody : t.me().primary_index;
-  for (uint32_t slot = 0; slot < bus::kSlots; ++slot) {
+  for (uint32_t slot = 0, end = 0; slot < bus::kSlots; slot = end) {
+    end = bus::RunEnd(t.owner.data(), slot);
     const bus::NodeIndex owner = t.owner[slot];
-    states_[slot] = owner == 0              ? SlotState::kOwned
-                    : owner == bus::kNobody ? SlotState::kNobody
-                    : owner == upstream     ? SlotState::kReplica
-                                            : SlotState::kForeign;
+    std::fill(states_.begin() + slot, states_.begin() + end,
+              owner == 0              ? SlotState::kOwned
+              : owner == bus::kNobody ? SlotState::kNobody
+              : owner == upstream     ? SlotState::kReplica
+                                      : SlotState::kForeign);
   }
   for (const bus::SlotMove& m : t.migrating) {
     if (states_[m.slot] == SlotState::kOwned) states_[m.slot] = SlotState::kMigrating;

@@ -16,6 +16,7 @@ import harness
 import ports
 import process
 import resp
+import sentinels
 from conftest import skein_only
 from quorum import MakeNode, await_in_sync, await_value, await_verified, await_writable, field, form, logs
 from replicas import Wire, await_that, replication
@@ -179,6 +180,32 @@ def test_the_doctor_names_a_voter_that_cannot_save_its_vote(make_node: MakeNode,
     doctor.await_findings(replica, "failover-without-majority", saying="Free space on the disk of")
     disks[2].set()
     await_value(await_primary([replica]), "b", b"kept")
+
+
+def test_sentinel_does_not_count_a_voter_that_cannot_save(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
+    disks: list[faulty_disk.Disk] = []
+    nodes = sentinels.form(with_disks(make_node, faulty_calls, disks))
+    for node, disk in zip(nodes[1:], disks[1:]):
+        disk.set("fsync fail %d" % errno.ENOSPC)
+        with pytest.raises(resp.Error, match="saving"):
+            node.call("CLUSTER", "SAVECONFIG")
+
+    def verdict() -> str:
+        try:
+            return str(sentinels.ask(nodes[0], "CKQUORUM"))
+        except resp.Error as error:
+            return str(error)
+    await_that(lambda: "NOQUORUM 1 usable" in verdict(), verdict)
+    disks[1].set()
+    await_that(lambda: "OK 2 usable" in verdict(), verdict)
+
+
+def test_a_quorum_timeout_that_is_too_short_or_unequal_is_reported(make_node: MakeNode) -> None:
+    nodes = form_fast(make_node, 1)
+    with pytest.raises(resp.Error, match="use at least 100"):
+        nodes[2].call("CONFIG", "SET", "cluster-quorum-timeout", 1)
+    nodes[2].call("CONFIG", "SET", "cluster-quorum-timeout", 100)
+    doctor.await_findings(nodes[0], "unequal-setting", saying="cluster-quorum-timeout differs")
 
 
 def test_replicas_with_slow_disks_elect_one(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:

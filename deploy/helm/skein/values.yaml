@@ -94,8 +94,8 @@ imagePullSecrets: []   # names of Secrets, for all images
 # Milliseconds of silence after which a node is suspected: when a machine dies, writes to its slots pause a little
 # longer.
 nodeTimeout: 5000
-# With writeCommit: quorum, the milliseconds of silence after which a primary or replica is replaced. 0: nodeTimeout.
-# An image before 0.4.0 needs 0, unless its tag is its version.
+# With writeCommit: quorum, the milliseconds of silence after which a primary or replica is replaced: at least 100,
+# or 0 for nodeTimeout. An image before 0.4.0 needs 0, unless its tag is its version.
 quorumTimeout: 400
 # Users, function libraries and `skein-admin config set` belong to the whole cluster (cluster-shared-state). Adds the
 # container `reload`, which passes changes of the Secrets on. Needs an image of 0.4.0 or later.
