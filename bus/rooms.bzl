@@ -6,6 +6,7 @@ ROOMS = [
     "tls",
     "trust",
     "link",
+    "pubsub",
     "copies",
     "domains",
     "diagnosis",

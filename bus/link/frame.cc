@@ -73,6 +73,9 @@ uint32_t MaxPayload(FrameType type, uint8_t kind) {
     case 20:  // publish
     case 21:  // publishshard
     case 22:  // publishpart
+    case 23:  // publishbatch
+    case 24:  // publishrequest
+    case 25:  // publishreply
       return kMaxPublishBytes;
     default:
       return kMaxMessageBytes;

@@ -58,7 +58,7 @@ uint32_t Crc32c(const void* bytes, size_t length);
 // numbers.
 enum class LinkClass : uint8_t {
   kControl = 0,  // everything that keeps the cluster together
-  kPublish = 1,  // published messages, from the dialling side alone
+  kPublish = 1,  // published messages from the dialling side, and the replies to it
 };
 
 // The first frame of the dialling side: which versions it speaks, and who it says it is. It sends nothing else before

@@ -66,6 +66,12 @@ Link* Links::Find(LinkId id) {
   return found == links_.end() ? nullptr : found->second.get();
 }
 
+// A link that publishes limits its own queue, and must be able to carry its longest frames.
+size_t Links::BufferLimit(const Link& link) const {
+  constexpr size_t kLeastForPublishing = 2u << 20;
+  return std::max(options_.buffer_limit, link.link_class == LinkClass::kPublish ? kLeastForPublishing : 0);
+}
+
 void Links::Send(LinkId id, const MessagePtr& message) {
   Link* link = Find(id);
   if (link == nullptr) return;
@@ -87,7 +93,7 @@ void Links::Queue(Link* link, Outgoing out) {
   link->unsent_bytes += out.bytes;
   link->unsent_messages += message;
   (message ? link->queue : link->handshake_queue).push_back(std::move(out));
-  if (link->memory() > options_.buffer_limit) return End(link, CloseReason::kOverBufferLimit);
+  if (link->memory() > BufferLimit(*link)) return End(link, CloseReason::kOverBufferLimit);
   if (message && link->state != Link::State::kUp) return;
   if (message && link->link_class == LinkClass::kPublish) {
     if (link->blocked) return;

@@ -46,8 +46,8 @@ class LinkHandler {
   virtual void OnLinkDown(LinkId link, const char* reason) = 0;
   // The same of links of the class for publishing; an inbound one comes up, too. `unsent`: messages lost with it.
   virtual void OnPublished(LinkId /*link*/, MessagePtr /*message*/) {}
-  // What one read has brought is through.
-  virtual void OnPublishedEnd() {}
+  // Links::Unsent has become smaller. The link is still borrowed, so nothing may be sent from here.
+  virtual void OnPublishLinkWritten(LinkId /*link*/) {}
   virtual void OnPublishLinkUp(LinkId /*link*/) {}
   virtual void OnPublishLinkDown(LinkId /*link*/, size_t /*unsent*/) {}
   // A link was closed, or a connection refused, for a reason that an operator should know: in words. At most some a
@@ -176,6 +176,7 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   static void OnAcceptable(uv_poll_t* poll, int status, int events);
 
   Link* Find(LinkId id);
+  size_t BufferLimit(const Link& link) const;
   void AcceptSome(Listener* listener);
   void Adopt(std::unique_ptr<Link> link);
   void FinishConnect(Link* link);
@@ -210,6 +211,7 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   void MakeReady(Link* link);
   void RunReady();
   void Serve(LinkId id);
+  void ServePublishLinks();
 
   void Watch(Link* link);
   void Unwatch(Link* link);
@@ -244,8 +246,8 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   std::deque<std::string> pairing_order_;
   std::vector<LinkId> dirty_;
   std::vector<LinkId> ready_;
-  // Links of the class for publishing that want to read or write. They wait behind all others, and few are served in a
-  // turn: whatever is published, a heartbeat waits for no more than that.
+  // Links of the class for publishing that want to read or write. They wait behind all others, and a turn has a budget
+  // for them, which bounds the delay of a heartbeat.
   std::deque<LinkId> publish_ready_;
   LinkId next_inbound_ = 2;
   std::array<LinkId, 2> last_dialled_{};  // by class

@@ -15,7 +15,10 @@ namespace skein::bus {
 namespace {
 
 // Links served between two polls, and of those that publish.
-constexpr size_t kReadyPerTurn = 16, kPublishReadyPerTurn = 4;
+constexpr size_t kReadyPerTurn = 16, kPublishReadyPerTurn = 32;
+// No further link that publishes is served in a turn once they have moved this much, or taken this long.
+constexpr uint64_t kPublishBytesPerTurn = 512u << 10;
+constexpr int64_t kPublishNsPerTurn = 1'000'000;
 constexpr size_t kIdleJobs = 64;
 // With workers at hand, so much I/O of a turn is done by the bus thread itself.
 constexpr int64_t kShortTurnNs = 500'000;
@@ -113,8 +116,9 @@ void Links::OnPoll(uv_poll_t* poll, int status, int events) {
     if ((events & UV_WRITABLE) != 0 && link->read_wants_write) events |= UV_READABLE;
     if ((events & UV_WRITABLE) != 0 || link->write_wants_read) link->want_write = true;
     if ((events & UV_READABLE) != 0) link->want_read = true;
+    // A link that is only readable stays watched, which saves two system calls for each read.
+    if (link->blocked || link->read_wants_write) links->Unwatch(link);
     link->blocked = link->write_wants_read = link->read_wants_write = false;
-    links->Unwatch(link);
     return links->MakeReady(link);
   }
   LinkId id = link->id;
@@ -164,8 +168,7 @@ void Links::Start(Link* link, LinkJob::Kind kind) {
   } else {
     link->want_read = false;
     job->proven = link->state == Link::State::kUp;
-    size_t sending = link->unsent_bytes;
-    job->input_limit = sending < options_.buffer_limit ? options_.buffer_limit - sending : 0;
+    job->input_limit = BufferLimit(*link) - std::min(link->unsent_bytes, BufferLimit(*link));
   }
   const bool offloaded = Offload(job);
   switch (kind) {
@@ -239,7 +242,8 @@ void Links::CompleteRead(Link* link, ReadResult* result) {
   const bool publishes = link->link_class == LinkClass::kPublish;
   for (size_t i = 0; i < result->messages.size() && !link->async_close; ++i) {
     ++counters_.received[result->kinds[i]];
-    if (IsPublishKind(result->kinds[i]) != publishes || (publishes && link->outbound)) {
+    const uint8_t kind = result->kinds[i];
+    if (IsPublishKind(kind) != publishes || (publishes && link->outbound != IsPublishReplyKind(kind))) {
       return End(link, CloseReason::kWrongClass);
     }
     if (publishes) {
@@ -248,7 +252,6 @@ void Links::CompleteRead(Link* link, ReadResult* result) {
       handler_->OnMessage(link->id, std::move(result->messages[i]), link->remote.ip);
     }
   }
-  if (publishes && !result->messages.empty()) handler_->OnPublishedEnd();
   if (result->handshake && !link->async_close) HandleHandshake(link, *result->handshake);
   if (link->async_close) return;
   if (result->close != CloseReason::kNone) {
@@ -261,7 +264,7 @@ void Links::CompleteRead(Link* link, ReadResult* result) {
     if (cut && link->outbound && link->state != Link::State::kUp) result->close = CloseReason::kHandshakeEnded;
     return End(link, result->close, result->error, nullptr, cut ? link->io->transport()->error() : "");
   }
-  if (link->memory() + result->message_bytes > options_.buffer_limit) return End(link, CloseReason::kOverBufferLimit);
+  if (link->memory() + result->message_bytes > BufferLimit(*link)) return End(link, CloseReason::kOverBufferLimit);
   if (result->more) link->want_read = true;
   if (result->wants_write) {
     link->read_wants_write = true;
@@ -292,6 +295,7 @@ void Links::CompleteWrite(Link* link, WriteResult* result) {
     if (link->watched) Watch(link);
   }
   if (result->more) link->want_write = true;
+  if (link->link_class == LinkClass::kPublish && result->done_bytes != 0) handler_->OnPublishLinkWritten(link->id);
 }
 
 void Links::MakeReady(Link* link) {
@@ -317,6 +321,18 @@ void Links::Serve(LinkId id) {
   if (link != nullptr && !link->watched && link->io_refs == 0 && !link->want_read) Watch(link);
 }
 
+void Links::ServePublishLinks() {
+  const auto moved = [this] { return counters_.bytes_sent + counters_.bytes_received; };
+  const uint64_t last_byte = moved() + kPublishBytesPerTurn;
+  const int64_t last_ns = MonotonicNs() + kPublishNsPerTurn;
+  for (size_t left = std::min(publish_ready_.size(), kPublishReadyPerTurn); left > 0; --left) {
+    const LinkId id = publish_ready_.front();
+    publish_ready_.pop_front();
+    Serve(id);
+    if (moved() >= last_byte || MonotonicNs() >= last_ns) return;
+  }
+}
+
 void Links::RunReady() {
   // What a turn makes ready waits for the next one, behind what came from the sockets meanwhile.
   size_t turn = std::min(ready_.size(), kReadyPerTurn);
@@ -333,11 +349,7 @@ void Links::RunReady() {
     WantWrite(link);
   }
   dirty_.clear();
-  for (size_t left = std::min(publish_ready_.size(), kPublishReadyPerTurn); left > 0; --left) {
-    LinkId id = publish_ready_.front();
-    publish_ready_.pop_front();
-    Serve(id);
-  }
+  if (!publish_ready_.empty()) ServePublishLinks();
   if (ready_.empty() && publish_ready_.empty()) uv_idle_stop(&handles_->idle);
   turn_ns_ = 0;
 }

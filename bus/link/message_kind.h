@@ -20,6 +20,8 @@ uint8_t MessageKind(const proto::BusMessage& message);
 bool IsKnownKind(uint8_t kind);
 // Belongs on links of the class for publishing, and nowhere else.
 constexpr bool IsPublishKind(uint8_t kind) { return kind >= 20 && kind <= 29; }
+// The one kind that the accepting side of such a link sends.
+constexpr bool IsPublishReplyKind(uint8_t kind) { return kind == 25; }
 // The body's field name ("ping"); "unknown" if there is none of that number. Lives for ever.
 const std::string& MessageKindName(uint8_t kind);
 

@@ -14,7 +14,6 @@
 #include "absl/status/statusor.h"
 #include "bus/api/command.h"
 #include "bus/api/copy_report.h"
-#include "bus/api/published.h"
 #include "bus/api/topology.h"
 #include "bus/runtime/cluster_events.h"
 #include "bus/state/begins.h"
@@ -22,6 +21,8 @@
 #include "bus/trust/trust.h"
 
 namespace skein::bus {
+
+class Exchange;
 
 // Instead of a number of threads: they come when the bus's I/O is worth them, and go when it is not.
 inline constexpr uint32_t kAutoIoThreads = UINT32_MAX;
@@ -116,8 +117,8 @@ struct BusCallbacks {
   // Somebody asks what this node says of itself: `done`, on any thread, once, with a serialized proto::NodeStatus, to
   // which the bus adds what it knows itself. Null: nothing. Must not block.
   std::function<void(bool details, std::function<void(std::string account)> done)> describe = nullptr;
-  // What other nodes have published, in each one's order. On the bus thread; must not block.
-  std::function<void(std::vector<PublishedMessage>)> deliver = nullptr;
+  // For Pub/Sub. It must outlive the bus. Null: nothing is published, and nobody subscribes.
+  Exchange* pubsub = nullptr;
   // A replica has answered a probe over the bus. Must not block.
   std::function<void(uint64_t term, uint64_t copy, uint64_t probe)> probe_answered = nullptr;
   // A member has sent a message of bus/catalog. Must not block.
@@ -204,9 +205,6 @@ class Bus {
   virtual void GetEvents(std::function<void(std::vector<ClusterEvent>)> done) = 0;
   virtual void ResetEvents() = 0;
   virtual void GetLinks(std::function<void(std::vector<LinkInfo>)> done) = 0;
-  // Any thread: to every member, or to those of this node's replica group. At most once: what does not fit into the
-  // limits is dropped and counted. One thread's messages arrive in its order.
-  virtual void Publish(std::vector<PublishedMessage> messages) = 0;
   // Any thread: bus-io-threads at run time, 0 to 64 or kAutoIoThreads. Loses no message.
   virtual void SetIoThreads(uint32_t threads) = 0;
   // Any thread: for new links at once; links proven otherwise are made anew, one after the other, within
@@ -218,8 +216,8 @@ class Bus {
   virtual void SetProtectedMode(bool on) = 0;
   // The port it listens on: bus_port, or the one that was picked if that is 0.
   virtual uint16_t bus_port() const = 0;
-  // Sends what is queued where it can at once, closes links, persists, joins the thread. The result of the last
-  // persist. Not from a callback.
+  // Waits up to a second for published messages to arrive, closes links, persists, joins the thread. The result of the
+  // last persist. Not from a callback.
   virtual absl::Status Stop() = 0;
 };
 

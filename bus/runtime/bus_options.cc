@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/link/io_pool.h"
 #include "bus/link/socket.h"
-#include "bus/runtime/publisher.h"
+#include "bus/pubsub/relay_parts.h"
 #include "bus/runtime/state_file.h"
 #include "bus/state/announced.h"
 
@@ -27,7 +27,7 @@ uint64_t LinkBufferLimit(uint64_t bytes) {
 }
 
 size_t PublishLimit(uint64_t link_buffer_limit) {
-  return std::min<size_t>(PublisherOptions().peer_limit, LinkBufferLimit(link_buffer_limit) / 2);
+  return std::clamp<size_t>(LinkBufferLimit(link_buffer_limit) / 2, size_t{1} << 20, RelayOptions().peer_limit);
 }
 
 size_t WorkersFor(uint32_t io_threads) { return io_threads == kAutoIoThreads ? kAutoWorkers : io_threads; }

@@ -5,21 +5,21 @@
 
 #include <algorithm>
 #include <atomic>
-#include <deque>
 #include <future>
 #include <map>
 #include <thread>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "bus/link/links.h"
+#include "bus/pubsub/relay.h"
 #include "bus/runtime/bus_options.h"
 #include "bus/runtime/cluster_events.h"
 #include "bus/runtime/own_view.h"
 #include "bus/runtime/persister.h"
 #include "bus/runtime/port_checker.h"
-#include "bus/runtime/publisher.h"
 #include "bus/runtime/report_pace.h"
 #include "bus/runtime/shared_stats.h"
 #include "bus/runtime/state_file.h"
@@ -33,8 +33,9 @@ namespace {
 
 constexpr uint64_t kTickMs = 100;
 constexpr size_t kMailboxLimit = 65536;
-constexpr size_t kMaxRequests = 65536;       // commands the engine has not answered
-constexpr size_t kMaxToPublish = 64u << 20;  // bytes on their way from the loops
+constexpr size_t kMaxRequests = 65536;  // commands the engine has not answered
+constexpr size_t kTasksPerTurn = 64;
+constexpr int64_t kFlushMs = 1000;
 
 OperatorReply ErrorReply(std::string text) { return {OperatorReply::Kind::kError, std::move(text), 0}; }
 
@@ -117,7 +118,7 @@ class BusThread : public Bus, private LinkHandler {
 
   BusStats stats() const override {
     BusStats stats = stats_.Get();
-    stats.publishes_dropped += publishes_dropped_.load(std::memory_order_relaxed);
+    stats.publishes_dropped += exchange_.dropped();
     return stats;
   }
   void GetLinks(std::function<void(std::vector<LinkInfo>)> done) override {
@@ -129,22 +130,6 @@ class BusThread : public Bus, private LinkHandler {
   }
   void ResetEvents() override {
     mailbox_.PostAlways([this] { events_.Clear(); });
-  }
-
-  void Publish(std::vector<PublishedMessage> messages) override {
-    size_t bytes = 0;
-    for (const PublishedMessage& message : messages) bytes += sizeof(message) + message.bytes();
-    const size_t count = messages.size();
-    if (to_publish_.fetch_add(bytes, std::memory_order_relaxed) + bytes <= kMaxToPublish &&
-        mailbox_.Post([this, bytes, messages = std::move(messages)]() mutable {
-          to_publish_.fetch_sub(bytes, std::memory_order_relaxed);
-          if (closing_) return;
-          for (PublishedMessage& message : messages) publisher_->Publish(std::move(message), MonotonicMs());
-        })) {
-      return;
-    }
-    to_publish_.fetch_sub(bytes, std::memory_order_relaxed);
-    publishes_dropped_.fetch_add(count, std::memory_order_relaxed);
   }
 
   void SetIoThreads(uint32_t threads) override {
@@ -176,7 +161,7 @@ class BusThread : public Bus, private LinkHandler {
       options_.link_buffer_limit = bytes;
       if (closing_) return;
       links_->SetBufferLimit(LinkBufferLimit(bytes));
-      publisher_->SetPeerLimit(PublishLimit(bytes));
+      relay_->SetPeerLimit(PublishLimit(bytes));
     });
   }
   void SetProtectedMode(bool on) override {
@@ -205,9 +190,9 @@ class BusThread : public Bus, private LinkHandler {
     links.tls = trust_.tls;
     links.loopback_only = LoopbackOnly();
     links_ = std::make_unique<Links>(&loop_, links, static_cast<LinkHandler*>(this));
-    PublisherOptions publishing;
-    publishing.peer_limit = PublishLimit(options_.link_buffer_limit);
-    publisher_ = std::make_unique<Publisher>(links_.get(), publishing, callbacks_.deliver);
+    relay_ = std::make_unique<Relay>(links_.get(), &exchange_,
+                                     RelayOptions{.peer_limit = PublishLimit(options_.link_buffer_limit)});
+    exchange_.SetWake([this] { uv_async_send(&wake_); });
     uv_timer_start(
         &tick_, [](uv_timer_t* tick) { static_cast<BusThread*>(tick->data)->OnTick(); }, kTickMs, kTickMs);
 
@@ -220,6 +205,9 @@ class BusThread : public Bus, private LinkHandler {
     while (!stopping_) {
       uv_run(&loop_, UV_RUN_ONCE);
       UpdateStats();
+    }
+    for (const int64_t end_ms = MonotonicMs() + kFlushMs; !relay_->Flush(MonotonicMs()) && MonotonicMs() < end_ms;) {
+      uv_run(&loop_, UV_RUN_ONCE);
     }
     Close();
   }
@@ -246,6 +234,7 @@ class BusThread : public Bus, private LinkHandler {
     mailbox_.Close();
     mailbox_.Drain();
     links_->Stop();
+    exchange_.SetWake(nullptr);
     for (auto& [request, done] : std::exchange(requests_, {})) done(ErrorReply("ERR the node is shutting down"));
     Open(absl::CancelledError("the bus was stopped"));
     uv_close(reinterpret_cast<uv_handle_t*>(&tick_), nullptr);
@@ -253,22 +242,22 @@ class BusThread : public Bus, private LinkHandler {
     uv_close(reinterpret_cast<uv_handle_t*>(&wake_), nullptr);
     uv_run(&loop_, UV_RUN_DEFAULT);
     CHECK_EQ(uv_loop_close(&loop_), 0);
-    publisher_.reset();
+    relay_.reset();
     links_.reset();
   }
 
   void OnWake() {
-    mailbox_.Drain();
-    std::deque<Event> deferred = std::exchange(deferred_, {});
-    for (Event& event : deferred) Feed(std::move(event));
+    mailbox_.Drain(kTasksPerTurn);
+    for (Event& event : std::exchange(deferred_, {})) Feed(std::move(event));
+    relay_->Work(MonotonicMs());
   }
 
   void OnTick() {
     links_->Tick();
-    publisher_->Tick(MonotonicMs());
     for (const PortCheckedEvent& checked : ports_.Poll(MonotonicMs())) Feed(checked);
     FeedDataPlane();
     Feed(TickEvent{});
+    relay_->Tick(MonotonicMs());
   }
 
   void FeedDataPlane() {
@@ -297,10 +286,10 @@ class BusThread : public Bus, private LinkHandler {
     const auto is = [name = std::string_view(reason)](CloseReason other) { return name == CloseReasonName(other); };
     Feed(LinkDownEvent{link, is(CloseReason::kSelf), is(CloseReason::kConnectFailed)});
   }
-  void OnPublished(LinkId link, MessagePtr message) override { publisher_->OnMessage(link, *message); }
-  void OnPublishedEnd() override { publisher_->OnMessagesEnd(); }
-  void OnPublishLinkUp(LinkId link) override { publisher_->OnLinkUp(link); }
-  void OnPublishLinkDown(LinkId link, size_t unsent) override { publisher_->OnLinkDown(link, unsent, MonotonicMs()); }
+  void OnPublished(LinkId link, MessagePtr message) override { relay_->OnFrame(link, message, MonotonicMs()); }
+  void OnPublishLinkWritten(LinkId link) override { relay_->OnWritten(link); }
+  void OnPublishLinkUp(LinkId link) override { relay_->OnLinkUp(link, MonotonicMs()); }
+  void OnPublishLinkDown(LinkId link, size_t unsent) override { relay_->OnLinkDown(link, unsent, MonotonicMs()); }
   void OnRemarkableClose(std::string text) override { events_.Add(EventKind::kClose, std::move(text), UnixMs()); }
 
   void OnPersisted(const std::vector<uint64_t>& ids, const absl::Status& status) {
@@ -408,12 +397,12 @@ class BusThread : public Bus, private LinkHandler {
   void Publish(TopologyPtr topology) {
     published_ = true;
     links_->SetNodeId(topology->me().id());
-    publisher_->SetTopology(topology);
+    relay_->SetTopology(topology);
     UpdateStats();  // whoever sees the result of an election also sees it counted
     if (callbacks_.publish) callbacks_.publish(std::move(topology));
   }
 
-  void UpdateStats() { stats_.Update(*links_, publisher_->totals(), engine_->stats(), persist_failures_); }
+  void UpdateStats() { stats_.Update(*links_, relay_->counters(), engine_->stats(), persist_failures_); }
 
   std::vector<LinkInfo> LinkInfos() const {
     std::vector<LinkInfo> infos;
@@ -444,8 +433,8 @@ class BusThread : public Bus, private LinkHandler {
   uv_async_t wake_{};
   std::atomic<uint64_t> fenced_{0};
   std::atomic<int64_t> writable_until_{0};
-  std::atomic<size_t> to_publish_{0};
-  std::atomic<uint64_t> publishes_dropped_{0};
+  Exchange unused_exchange_;
+  Exchange& exchange_ = callbacks_.pubsub != nullptr ? *callbacks_.pubsub : unused_exchange_;
 
   // ---- The bus thread's own
   uv_loop_t loop_{};
@@ -453,10 +442,10 @@ class BusThread : public Bus, private LinkHandler {
   ReportPace pace_;
   PortChecker ports_;
   std::unique_ptr<Links> links_;
-  std::unique_ptr<Publisher> publisher_;
+  std::unique_ptr<Relay> relay_;
   Effects effects_;
   bool stepping_ = false;
-  std::deque<Event> deferred_;
+  std::vector<Event> deferred_;
   std::map<uint64_t, std::function<void(OperatorReply)>> requests_;
   uint64_t last_request_ = 0;
   uint64_t fenced_fed_ = 0;

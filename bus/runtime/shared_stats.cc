@@ -1,5 +1,7 @@
 #include "bus/runtime/shared_stats.h"
 
+#include "proto/bus.pb.h"
+
 namespace skein::bus {
 
 SharedStats::SharedStats() {
@@ -11,13 +13,18 @@ SharedStats::SharedStats() {
   stats_.messages.push_back({"unknown", 0, 0});
 }
 
-void SharedStats::Update(const Links& links, const PublisherCounters& publishing, const EngineStats& engine,
+void SharedStats::Update(const Links& links, const RelayCounters& publishing, const EngineStats& engine,
                          uint64_t persist_failures) {
   const LinkCounters& counters = links.counters();
   const storage::MutexLock lock(&mutex_);
   for (size_t i = 0; i < kinds_.size(); ++i) {
     stats_.messages[i].sent = counters.sent[kinds_[i]];
     stats_.messages[i].received = counters.received[kinds_[i]];
+    // These two also count the messages in batches.
+    const bool sharded = kinds_[i] == proto::BusMessage::kPublishshard;
+    if (!sharded && kinds_[i] != proto::BusMessage::kPublish) continue;
+    stats_.messages[i].sent += publishing.sent[sharded ? 1 : 0];
+    stats_.messages[i].received += publishing.received[sharded ? 1 : 0];
   }
   stats_.messages.back().received = counters.unknown_received;
   stats_.bytes_sent = counters.bytes_sent;

@@ -7,8 +7,8 @@
 
 #include "bus/api/engine.h"
 #include "bus/link/links.h"
+#include "bus/pubsub/relay_parts.h"
 #include "bus/runtime/bus.h"
-#include "bus/runtime/publisher.h"
 #include "storage/base/mutex.h"
 
 namespace skein::bus {
@@ -18,7 +18,7 @@ class SharedStats {
   SharedStats();
 
   // The bus thread.
-  void Update(const Links& links, const PublisherCounters& publishing, const EngineStats& engine,
+  void Update(const Links& links, const RelayCounters& publishing, const EngineStats& engine,
               uint64_t persist_failures);
   // Any thread.
   BusStats Get() const;

@@ -27,6 +27,7 @@
 
 #include "bus/api/engine.h"
 #include "bus/link/links.h"
+#include "bus/pubsub/exchange.h"
 #include "bus/runtime/bus_thread.h"
 #include "glog/logging.h"
 #include "proto/bus.pb.h"
@@ -170,6 +171,7 @@ class StormEngine : public Engine {
 };
 
 struct StormPeer {
+  Exchange pubsub;
   std::atomic<uint64_t> budget{0};
   std::unique_ptr<Bus> bus;
   std::mutex mutex;
@@ -194,6 +196,7 @@ std::unique_ptr<StormPeer> Join(const std::string& host, uint16_t port, const st
   options.tls_cluster = !tls.cert_file.empty();
   options.tls = tls;
   BusCallbacks callbacks;
+  callbacks.pubsub = &peer->pubsub;
   callbacks.publish = [p = peer.get()](TopologyPtr topology) {
     std::lock_guard lock(p->mutex);
     p->topology = std::move(topology);
@@ -322,7 +325,11 @@ int Main(int argc, char** argv) {
       StormPeer& peer = *peers[i];
       const uint64_t mine = due / count + (i < due % count ? 1 : 0);
       if (mine > 0) {
-        peer.bus->Publish(std::vector<PublishedMessage>(mine, PublishedMessage{false, "storm", text}));
+        for (uint64_t sent = 0; sent < mine; ++sent) {
+          BatchBuilder batch;
+          batch.Add({false, "storm", text});
+          peer.pubsub.Send(batch.Finish());
+        }
         std::lock_guard lock(measured.mutex);
         measured.publishes += mine;
       }

@@ -1,10 +1,13 @@
-// What other threads ask of the bus thread, in order of arrival. The lock is held to push or to swap a vector, never
+// What other threads ask of the bus thread, in order of arrival. The lock is held to push or to take tasks, never
 // while a task runs.
 #ifndef SKEIN_BUS_UTIL_MAILBOX_H_
 #define SKEIN_BUS_UTIL_MAILBOX_H_
 
+#include <algorithm>
 #include <cstddef>
+#include <deque>
 #include <functional>
+#include <iterator>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -22,12 +25,15 @@ class Mailbox {
   // The same for the bus's own completions, whose number is bounded otherwise: false only if it is closed.
   bool PostAlways(Task task) { return Push(std::move(task), static_cast<size_t>(-1)); }
 
-  // Runs what is there now, on the calling thread.
-  void Drain() {
+  // Runs what is there now, on the calling thread, but at most `most` tasks. It calls `wake` if others are left.
+  void Drain(size_t most = static_cast<size_t>(-1)) {
     std::vector<Task> tasks;
     {
       std::lock_guard lock(mutex_);
-      tasks.swap(tasks_);
+      const auto end = tasks_.begin() + static_cast<ptrdiff_t>(std::min(most, tasks_.size()));
+      tasks.assign(std::make_move_iterator(tasks_.begin()), std::make_move_iterator(end));
+      tasks_.erase(tasks_.begin(), end);
+      if (!tasks_.empty()) wake_();
     }
     for (Task& task : tasks) task();
   }
@@ -50,7 +56,7 @@ class Mailbox {
   const size_t limit_;
   const std::function<void()> wake_;
   std::mutex mutex_;
-  std::vector<Task> tasks_;
+  std::deque<Task> tasks_;
   bool closed_ = false;
 };
 

@@ -77,7 +77,8 @@ struct LoopStats {
   uint64_t lock_holds = 0, lock_hold_nanos = 0, lock_spins = 0, lock_waits = 0;
   uint64_t lock_time_nanos = 0;  // with at least one of them; likewise a sample
   uint64_t script_restarts = 0;
-  uint64_t clients_moved = 0;  // to other loops
+  uint64_t subscribers_overrun = 0;  // disconnected, because a message for them was dropped
+  uint64_t clients_moved = 0;        // to other loops
 
   // CONFIG RESETSTAT: clears everything but the gauges.
   void ResetCounters() {

@@ -129,7 +129,6 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
     locks_.UnlockAll();
     parts_.loop->FlushWakes();
     if (parts_.publisher->pending_bytes() > kMessageBytes) parts_.publisher->Deliver();
-    parts_.publisher->SendToPeers(kMessageBytes);
 
     if (RequestLimits(s) != limits && parsed != 0) [[unlikely]] {
       position = batch.commands[batch.size - 1].end;  // the rest is parsed and checked again

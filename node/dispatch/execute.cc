@@ -141,10 +141,7 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
     const char* const busy = responder_.ParkBehindScript(s, &locks_, hosts);
     return busy != nullptr ? responder_.Reject(s, p, busy) : Outcome::kAgain;
   }
-  if (p.info->publishes && parts_.outbox->broker().congested()) [[unlikely]] {
-    parts_.publisher->Deliver();
-    if (parts_.outbox->broker().congested()) return responder_.Park(s, Park::kProgress);
-  }
+  if (responder_.WaitsForPubSub(s, *p.info, argv)) return responder_.Park(s, Park::kProgress);
   // As in Redis, a node whose data is all held by a script answers next to nothing.
   const bool probes = shards_.any_held_long() && (spec.flags & kFlagAllowBusy) == 0 && !s.internal;
   if (p.info->locks == CommandLocks::kAll) {
@@ -195,6 +192,7 @@ Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   ShardWork work = p.Work(s.caller(), argv);
   if (p.info->script) work.judged_as = &JudgedAs(parts_.scripts->Inspect(spec, argv).flags);
   if (responder_.Paused(work.judged_as->flags)) return responder_.Park(s, Park::kPause);
+  if (responder_.WaitsForPubSub(s, *p.info, argv)) return responder_.Park(s, Park::kProgress);
   if (p.info->script && s.st.script_debug != ScriptDebug::kNo && spec.name[0] == 'e') {
     parts_.scripts->Debug(s, &spec, argv);
     return Outcome::kStop;

@@ -66,6 +66,7 @@ void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed,
 }
 
 size_t Responder::CommitMessages(ClientSession& s, size_t start, bool listened) {
+  s.has_published |= outbox_->TakePublishedForPeers();
   if (listened && !std::exchange(s.caught_up, false)) return publisher_->CommitBehindReply(s, start);
   outbox_->Commit();
   return start;

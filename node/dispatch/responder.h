@@ -104,6 +104,9 @@ class Responder {
   }
 
   // ---- Waiting
+  bool WaitsForPubSub(const ClientSession& s, const CommandInfo& info, Args argv) {
+    return publisher_->MustWait(s, info, argv);
+  }
   Outcome Park(ClientSession& s, node::Park why) {
     connections_->Park(s, why);
     return Outcome::kAgain;

@@ -281,6 +281,11 @@ Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
     return busy != nullptr ? abort(busy) : Outcome::kAgain;
   }
   if (responder_->Paused(plan.flags)) return responder_->Park(s, Park::kPause);
+  bool waits = false;
+  for (size_t i = 0; i < plan.calls.size(); ++i) {
+    waits |= responder_->WaitsForPubSub(s, *t.queued.commands()[i].info, plan.calls[i].argv);
+  }
+  if (waits) return responder_->Park(s, Park::kProgress);
   const absl::Cleanup unlock = [this] { locks_->UnlockCrossShard(); };
   if (const ShardLock* const missing = Lock(&plan)) {
     const char* const busy = missing->busy();

@@ -141,6 +141,8 @@ constexpr Row kRows[] = {
     {"flows_unproven", "skein_flows_unproven", Kind::kGauge,
      "Replication connections that have not authenticated yet."},
     {"pubsub_messages_dropped", "skein_pubsub_messages_dropped_total", Kind::kCounter, "Pub/Sub messages dropped."},
+    {"pubsub_loss_disconnections", "skein_pubsub_loss_disconnections_total", Kind::kCounter,
+     "Subscribers disconnected because a message for them was dropped."},
 };
 
 // Of each shard, loop and log.

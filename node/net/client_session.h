@@ -219,6 +219,7 @@ class ClientSession final : public Session {
   bool dropped = false;            // it has exceeded a limit
   bool was_authenticated = false;  // now, or before a RESET
   bool needs_primary = false;      // it has published, or was refused because this node is not the primary
+  bool has_published = false;      // to other nodes, so its scripts wait while those are behind
   bool stop_reading = false;
   bool closing = false;
   bool internal = false;  // the node itself, for probes and metrics

@@ -1,12 +1,22 @@
 #include "node/pubsub/broker.h"
 
 #include <algorithm>
-#include <string>
+#include <optional>
 #include <utility>
+
+#include "node/util/glob.h"
 
 namespace skein::node {
 
 using storage::MutexLock;
+
+namespace {
+
+bus::Topic TopicOf(SubscriptionKind kind, std::string_view name) {
+  return kind == SubscriptionKind::kPattern ? bus::Topic{GlobPrefix(name), /*is_prefix=*/true} : bus::Topic{name};
+}
+
+}  // namespace
 
 Broker::Broker(uint32_t loops) : sizes_(loops), audiences_(loops) {}
 
@@ -34,8 +44,29 @@ void Broker::ForEachRegistry(absl::FunctionRef<void(const Registry&)> fn) const 
 void Broker::Change(uint32_t loop, absl::FunctionRef<void(Registry&)> change) {
   const MutexLock lock(&mutex_);
   change(audiences_[loop].registry);
-  const auto subscribed = [](const Audience& audience) { return !audience.registry.empty(); };
-  subscribed_.store(std::any_of(audiences_.begin(), audiences_.end(), subscribed), std::memory_order_relaxed);
+  LoopSet loops = 0;
+  for (uint32_t i = 0; i < audiences_.size(); ++i) loops |= audiences_[i].registry.empty() ? 0 : LoopBit(i);
+  subscribed_.store(loops, std::memory_order_relaxed);
+}
+
+bool Broker::Announce(SubscriptionKind kind, std::string_view name, int64_t now_ms) {
+  return exchange_.Announce(TopicOf(kind, name), now_ms);
+}
+
+void Broker::ShrinkInterest() {
+  constexpr SubscriptionKind kKinds[] = {SubscriptionKind::kChannel, SubscriptionKind::kPattern,
+                                         SubscriptionKind::kShardChannel};
+  std::vector<bus::TopicHash> topics;
+  {
+    const MutexLock lock(&mutex_);
+    for (const Audience& audience : audiences_) {
+      for (const SubscriptionKind kind : kKinds) {
+        if (topics.size() + audience.registry.size(kind) > bus::OwnInterest::kMaxExact) return;
+        audience.registry.ForEach(kind, [&](const Channel& one) { topics.emplace_back(TopicOf(kind, one.name)); });
+      }
+    }
+  }
+  exchange_.interest().Shrink(topics);
 }
 
 void Broker::SetMonitored(uint32_t loop, bool monitored) {
@@ -71,7 +102,7 @@ LoopSet Broker::Enqueue(const ListedMessage& message) {
     if (message.for_subscribers()) audience.subscriber_bytes += after - before;
     sizes_[loop].bytes.store(after, std::memory_order_release);
     if (before == 0) wake |= LoopBit(loop);
-    if (before <= kCongestedBytes && after > kCongestedBytes) ++congested_;
+    if (before <= kCongestedBytes && after > kCongestedBytes) exchange_.SetLoopsBehind(++congested_ != 0);
   }
   return wake;
 }
@@ -82,23 +113,53 @@ LoopSet Broker::Commit(const MessageList& messages, uint32_t loop, Inbox* earlie
   if (earlier != nullptr) TakeLocked(loop, earlier);
   messages.ForEach([&](const ListedMessage& message) ABSL_NO_THREAD_SAFETY_ANALYSIS {
     wake |= Enqueue(message);
-    if (!message.for_peers) return;
-    for_peers_.push_back({message.sharded(), std::string(message.channel), std::string(message.text)});
-    peer_bytes_.store(bytes_for_peers() + sizeof(bus::PublishedMessage) + for_peers_.back().bytes(),
-                      std::memory_order_relaxed);
+    if (message.for_peers) AddForPeers({message.sharded(), message.channel, message.text});
   });
   return wake;
 }
 
-LoopSet Broker::Receive(const std::vector<bus::PublishedMessage>& messages) {
-  if (!has_subscriptions()) return 0;
+void Broker::AddForPeers(const bus::PublishedMessage& message) {
+  if (!for_peers_.empty() && !for_peers_.Fits(message)) exchange_.Send(for_peers_.Finish());
+  for_peers_.Add(message);
+  if (!for_peers_.Fits({})) exchange_.Send(for_peers_.Finish());
+  has_for_peers_.store(!for_peers_.empty(), std::memory_order_relaxed);
+}
+
+LoopSet Broker::Receive() {
   LoopSet wake = 0;
   const MutexLock lock(&mutex_);
-  for (const bus::PublishedMessage& m : messages) {
-    const auto kind = m.sharded ? ListedMessage::Kind::kShardChannel : ListedMessage::Kind::kChannel;
-    wake |= Enqueue({kind, m.channel, m.message, FindLocked(m.sharded, m.channel).loops});
+  for (size_t bytes = 0; bytes < bus::kBatchBytes * 4;) {
+    const std::optional<bus::Parcel> parcel = exchange_.TakeArrival();
+    if (!parcel.has_value()) break;
+    bytes += parcel->memory();
+    if (!has_subscriptions()) continue;
+    if (parcel->kind != bus::Parcel::Kind::kMessages) {
+      wake |= NoteLoss(*parcel);
+      continue;
+    }
+    parcel->batch.ForEach([&](const bus::PublishedMessage& m) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+      const auto kind = m.sharded ? ListedMessage::Kind::kShardChannel : ListedMessage::Kind::kChannel;
+      wake |= Enqueue({kind, m.channel, m.text, FindLocked(m.sharded, m.channel).loops});
+    });
   }
   return wake;
+}
+
+LoopSet Broker::NoteLoss(const bus::Parcel& loss) {
+  for (uint32_t loop = 0; loop < audiences_.size(); ++loop) {
+    Audience& audience = audiences_[loop];
+    if (audience.registry.empty()) continue;
+    Inbox& inbox = audience.inbox;
+    if (loss.kind == bus::Parcel::Kind::kLostAll) inbox.lost_all_ms = std::max(inbox.lost_all_ms, loss.at_ms);
+    loss.batch.ForEach([&](const bus::PublishedMessage& m) {
+      audience.registry.ForEachReceiver(m.sharded, m.channel, [&](Subscriber& subscriber, const Channel*) {
+        if (subscriber.since_ms <= loss.at_ms) inbox.overrun.insert(&subscriber);
+      });
+    });
+    // A loop looks only at an inbox that has a size.
+    if (inbox.messages.empty()) sizes_[loop].bytes.store(1, std::memory_order_release);
+  }
+  return subscribed();
 }
 
 void Broker::Take(uint32_t loop, Inbox* empty) {
@@ -110,7 +171,7 @@ void Broker::TakeLocked(uint32_t loop, Inbox* empty) {
   std::swap(audiences_[loop].inbox, *empty);
   audiences_[loop].subscriber_bytes = 0;
   sizes_[loop].bytes.store(0, std::memory_order_relaxed);
-  if (empty->messages.bytes() > kCongestedBytes) --congested_;
+  if (empty->messages.bytes() > kCongestedBytes) exchange_.SetLoopsBehind(--congested_ != 0);
 }
 
 uint64_t Broker::dropped(uint32_t loop) const {
@@ -118,15 +179,11 @@ uint64_t Broker::dropped(uint32_t loop) const {
   return audiences_[loop].dropped;
 }
 
-void Broker::SendToPeers(absl::FunctionRef<void(std::vector<bus::PublishedMessage>)> send) {
-  const MutexLock in_order(&sending_);
-  std::vector<bus::PublishedMessage> messages;
-  {
-    const MutexLock lock(&mutex_);
-    messages.swap(for_peers_);
-    peer_bytes_.store(0, std::memory_order_relaxed);
-  }
-  if (!messages.empty()) send(std::move(messages));
+void Broker::SendToPeers() {
+  if (!has_for_peers_.load(std::memory_order_relaxed)) return;
+  const MutexLock lock(&mutex_);
+  if (!for_peers_.empty()) exchange_.Send(for_peers_.Finish());
+  has_for_peers_.store(false, std::memory_order_relaxed);
 }
 
 }  // namespace skein::node

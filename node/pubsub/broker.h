@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "bus/api/published.h"
+#include "bus/pubsub/exchange.h"
 #include "node/pubsub/message_list.h"
 #include "node/pubsub/registry.h"
 #include "node/pubsub/trackers.h"
@@ -42,14 +42,17 @@ class Broker {
     MessageList messages;
     bool lost_monitor_lines = false, lost_invalidations = false;
     std::set<const Subscriber*> overrun;  // they have lost a message, and may no longer exist
+    int64_t lost_all_ms = 0;              // so may all that were subscribed at this time
   };
 
   explicit Broker(uint32_t loops);
 
   Trackers& trackers() const { return trackers_; }
+  bus::Exchange& exchange() { return exchange_; }
 
   // ---- Subscriptions
-  bool has_subscriptions() const { return subscribed_.load(std::memory_order_relaxed); }
+  bool has_subscriptions() const { return subscribed() != 0; }
+  LoopSet subscribed() const { return subscribed_.load(std::memory_order_relaxed); }
   LoopSet monitors() const { return monitors_.load(std::memory_order_relaxed); }
   Receivers Find(bool sharded, std::string_view channel) const;
   void ForEachRegistry(absl::FunctionRef<void(const Registry&)> fn) const;
@@ -57,21 +60,24 @@ class Broker {
   const Registry& registry(uint32_t loop) const ABSL_NO_THREAD_SAFETY_ANALYSIS { return audiences_[loop].registry; }
   void Change(uint32_t loop, absl::FunctionRef<void(Registry&)> change);
   void SetMonitored(uint32_t loop, bool monitored);
+  // Tells other nodes of a coming subscription. It must wait until this returns true.
+  bool Announce(SubscriptionKind kind, std::string_view name, int64_t now_ms);
+  // Withdraws what has been announced, but neither used since the last call nor subscribed to.
+  void ShrinkInterest();
 
   // ---- Messages
   // Returns the loops to wake. With `earlier`, first moves the inbox of `loop` there.
   LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr);
-  // The same for the messages of other nodes.
-  LoopSet Receive(const std::vector<bus::PublishedMessage>& messages);
+  // The same for some of the messages that have arrived from other nodes.
+  LoopSet Receive();
   // Exchanges the loop's inbox with `empty`.
   void Take(uint32_t loop, Inbox* empty);
   size_t inbox_bytes(uint32_t loop) const { return sizes_[loop].bytes.load(std::memory_order_acquire); }
   bool congested() const { return congested_.load(std::memory_order_relaxed) != 0; }
   uint64_t dropped(uint32_t loop) const;
 
-  size_t bytes_for_peers() const { return peer_bytes_.load(std::memory_order_relaxed); }
-  // Passes the messages for other nodes to `send`, in order.
-  void SendToPeers(absl::FunctionRef<void(std::vector<bus::PublishedMessage>)> send);
+  // Passes the messages for other nodes to the bus, without waiting for a full batch.
+  void SendToPeers();
 
  private:
   struct Audience {
@@ -87,19 +93,21 @@ class Broker {
 
   Receivers FindLocked(bool sharded, std::string_view channel) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   LoopSet Enqueue(const ListedMessage& message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  LoopSet NoteLoss(const bus::Parcel& loss) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void AddForPeers(const bus::PublishedMessage& message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void TakeLocked(uint32_t loop, Inbox* empty) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable Trackers trackers_;
-  std::atomic<bool> subscribed_{false};
+  std::atomic<LoopSet> subscribed_{0};
   std::atomic<LoopSet> monitors_{0};
   std::atomic<uint32_t> congested_{0};  // inboxes
   std::vector<InboxSize> sizes_;        // by loop
 
-  storage::Mutex sending_ ABSL_ACQUIRED_BEFORE(mutex_);
+  bus::Exchange exchange_;
   alignas(64) mutable storage::Mutex mutex_;
   std::vector<Audience> audiences_ ABSL_GUARDED_BY(mutex_);  // by loop
-  std::vector<bus::PublishedMessage> for_peers_ ABSL_GUARDED_BY(mutex_);
-  std::atomic<size_t> peer_bytes_{0};
+  bus::BatchBuilder for_peers_ ABSL_GUARDED_BY(mutex_);
+  std::atomic<bool> has_for_peers_{false};
 };
 
 }  // namespace skein::node

@@ -32,6 +32,7 @@ bool Registry::Subscribe(Subscriber* subscriber, SubscriptionKind kind, std::str
     made->name = name;
     made->slot = slot;
     const std::string_view key = made->name;
+    if (kind == SubscriptionKind::kPattern) patterns_.Add(key, made.get());
     found = names.emplace(key, std::move(made)).first;
   }
   Channel* const channel = found->second.get();
@@ -53,6 +54,7 @@ void Registry::Remove(Subscriber* subscriber, SubscriptionKind kind, Channel* ch
     last->held_[At(kind)][channel] = place;
   }
   if (!channel->subscribers.empty()) return;
+  if (kind == SubscriptionKind::kPattern) patterns_.Remove(channel->name, channel);
   all_[At(kind)].erase(std::string_view(channel->name));
 }
 
@@ -77,19 +79,19 @@ void Registry::ForEachReceiver(bool sharded, std::string_view channel, Receiver 
     for (Subscriber* subscriber : found->second->subscribers) fn(*subscriber, nullptr);
   }
   if (sharded) return;
-  for (const auto& [name, pattern] : all_[At(SubscriptionKind::kPattern)]) {
-    if (!Matches(pattern->name, channel)) continue;
-    for (Subscriber* subscriber : pattern->subscribers) fn(*subscriber, pattern.get());
-  }
+  patterns_.ForEachCandidate(channel, [&](const Channel* pattern) {
+    if (!Matches(pattern->name, channel)) return;
+    for (Subscriber* subscriber : pattern->subscribers) fn(*subscriber, pattern);
+  });
 }
 
 size_t Registry::CountReceivers(bool sharded, std::string_view channel) const {
   if (empty()) return 0;
   if (sharded) return subscribers(SubscriptionKind::kShardChannel, channel);
   size_t count = subscribers(SubscriptionKind::kChannel, channel);
-  for (const auto& [name, pattern] : all_[At(SubscriptionKind::kPattern)]) {
+  patterns_.ForEachCandidate(channel, [&](const Channel* pattern) {
     if (Matches(pattern->name, channel)) count += pattern->subscribers.size();
-  }
+  });
   return count;
 }
 

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "node/pubsub/pattern_index.h"
 
 namespace skein::node {
 
@@ -35,6 +36,7 @@ class Subscriber {
   explicit Subscriber(void* owner) : owner(owner) {}
   Subscriber(const Subscriber&) = delete;
   void* const owner;
+  int64_t since_ms = 0;  // CLOCK_MONOTONIC; it had no subscription before. Changed with the Broker's lock.
   size_t count(SubscriptionKind kind) const { return held_[static_cast<size_t>(kind)].size(); }
   // What SUBSCRIBE, PSUBSCRIBE and their opposites answer with.
   size_t classic() const { return count(SubscriptionKind::kChannel) + count(SubscriptionKind::kPattern); }
@@ -75,6 +77,7 @@ class Registry {
   void Remove(Subscriber* subscriber, SubscriptionKind kind, Channel* channel);
 
   std::array<Names, kSubscriptionKinds> all_;
+  PatternIndex<const Channel*> patterns_;
 };
 
 }  // namespace skein::node

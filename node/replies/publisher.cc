@@ -35,7 +35,30 @@ void EncodeMessage(const ListedMessage& message, const Channel* pattern, int res
 
 }  // namespace
 
+bool Publisher::Waits(const CommandInfo& info, Args argv) {
+  if (info.subscribes.has_value()) return !Announce(*info.subscribes, argv.subspan(1));
+  if (broker_.exchange().congested()) return true;
+  // This lasts as long as another loop runs a script, so it does not hold up a command that may not publish at all.
+  if (!info.publishes || !broker_.congested()) return false;
+  Deliver();
+  return broker_.congested();
+}
+
+void Publisher::Tick() {
+  constexpr int64_t kShrinkEveryMs = 10'000;
+  if (loop_->index() != 0 || loop_->now_mono_ms() < shrink_at_ms_ || !loop_->config().cluster_enabled) return;
+  shrink_at_ms_ = loop_->now_mono_ms() + kShrinkEveryMs;
+  broker_.ShrinkInterest();
+}
+
 // ---- Subscriptions
+
+bool Publisher::Announce(SubscriptionKind kind, Args names) {
+  if (!loop_->config().cluster_enabled) return true;
+  bool known = true;
+  for (const std::string_view name : names) known &= broker_.Announce(kind, name, loop_->now_mono_ms());
+  return known;
+}
 
 void Publisher::CatchUp(ClientSession& s) {
   if (!outbox_->empty()) s.queuing() ? outbox_->CommitPublished() : outbox_->Commit();
@@ -62,7 +85,12 @@ void Publisher::Subscribe(ClientSession& s, SubscriptionKind kind, Args names) {
   if (s.subscriber == nullptr) s.subscriber = std::make_unique<Subscriber>(&s);
   for (const std::string_view name : names) {
     const uint16_t slot = kind == SubscriptionKind::kShardChannel ? storage::KeySlot(name) : uint16_t{0};
-    broker_.Change(loop_->index(), [&](Registry& all) { all.Subscribe(s.subscriber.get(), kind, name, slot); });
+    broker_.Change(loop_->index(), [&](Registry& all) {
+      if (s.subscriber->total() == 0) s.subscriber->since_ms = loop_->now_mono_ms();
+      all.Subscribe(s.subscriber.get(), kind, name, slot);
+    });
+    // The announcement has expired if a transaction has run for many seconds since MustWait.
+    if (!Announce(kind, {&name, 1})) CloseForLoss(s);
     Confirm(s, kSubscribed[static_cast<size_t>(kind)], kind, &name);
   }
 }
@@ -125,18 +153,13 @@ void Publisher::DropForeignChannels() {
 void Publisher::Publish(Call& call, bool sharded) {
   const bus::Topology* const topology = home_->topology();
   // In an unsharded cluster messages travel only from the primary, as they do in Redis replication.
-  const bool for_peers = !home_->gate().starting && topology != nullptr && topology->nodes.size() > 1 &&
-                         (!topology->unsharded || topology->Owns(0));
+  // While the node loads its data, they wait for the bus to start.
+  const bool for_peers = topology != nullptr && topology->nodes.size() > 1 &&
+                         (!topology->unsharded || (topology->Owns(0) && !home_->gate().starting));
   const size_t receivers =
       outbox_->Publish(sharded ? Kind::kShardChannel : Kind::kChannel, call.argv[1], call.argv[2], for_peers);
   call.reply->Integer(static_cast<int64_t>(receivers));
   if (call.session != nullptr) static_cast<ClientSession*>(call.session)->needs_primary = true;
-}
-
-void Publisher::SendToPeers(size_t least_bytes) {
-  if (broker_.bytes_for_peers() < least_bytes) return;
-  broker_.SendToPeers(
-      [this](std::vector<bus::PublishedMessage> messages) { node_->bus()->Publish(std::move(messages)); });
 }
 
 // ---- Delivery
@@ -159,6 +182,11 @@ size_t Publisher::CommitBehindReply(ClientSession& s, size_t start) {
 }
 
 void Publisher::TakeAndDeliver() {
+  if (broker_.exchange().has_arrivals()) {
+    const LoopSet wake = broker_.Receive();
+    loop_->WakeLater(loop_->loops().count() <= 64 ? wake & ~LoopBit(loop_->index()) : wake);
+    if (pending_bytes() == 0) return;
+  }
   broker_.Take(loop_->index(), &taken_);
   Deliver(&taken_);
 }
@@ -166,6 +194,8 @@ void Publisher::TakeAndDeliver() {
 void Publisher::Deliver(Broker::Inbox* inbox) {
   // Publishers may be waiting for this.
   if (inbox->messages.bytes() > Broker::kCongestedBytes) loop_->NotifyProgressLater(~LoopSet{0});
+  // First, so that no subscriber gets a message that follows a lost one.
+  if (inbox->lost_all_ms != 0 || !inbox->overrun.empty()) CloseOverrun(inbox);
   const bool has_patterns = broker_.registry(loop_->index()).size(SubscriptionKind::kPattern) != 0;
   inbox->messages.ForEach([&](const ListedMessage& message) {
     const bool joins_run = message.kind == Kind::kMonitorLine || message.sharded() || !has_patterns;
@@ -180,22 +210,31 @@ void Publisher::Deliver(Broker::Inbox* inbox) {
   for (Buffer& text : encoded_) {
     if (text.capacity() > 4 * kRunBytes) text.Release();
   }
-  if (inbox->lost_monitor_lines || !inbox->overrun.empty()) CloseOverrun(inbox);
-}
-
-void Publisher::CloseOverrun(Broker::Inbox* inbox) {
-  for (ClientSession* s : connections_->sessions()) {
-    if (!inbox->overrun.contains(s->subscriber.get()) || s->st.close_now) continue;
-    LOG(WARNING) << "closing subscriber " << s->st.addr
-                 << ": it lost a message because more than 64 MiB of messages were waiting for its loop";
-    s->Close(/*after_replies=*/false);
-  }
-  inbox->overrun.clear();
   if (!std::exchange(inbox->lost_monitor_lines, false)) return;
   for (ClientSession* s : monitors_) {
     LOG(WARNING) << "closing monitor " << s->st.addr << ": more than 64 MiB of commands were waiting for it";
     s->Close(/*after_replies=*/false);
   }
+}
+
+void Publisher::CloseOverrun(Broker::Inbox* inbox) {
+  for (ClientSession* s : connections_->sessions()) {
+    if (s->subscriber == nullptr || s->st.sentinel) continue;
+    if (inbox->overrun.contains(s->subscriber.get()) ||
+        (s->st.subscribed() && s->subscriber->since_ms <= inbox->lost_all_ms)) {
+      CloseForLoss(*s);
+    }
+  }
+  inbox->overrun.clear();
+  inbox->lost_all_ms = 0;
+}
+
+void Publisher::CloseForLoss(ClientSession& s) {
+  if (s.st.close_now) return;
+  LOG(WARNING) << "closing subscriber " << s.st.addr
+               << ": it lost a message, because this node or its link to the publisher could not keep up";
+  ++loop_->stats().subscribers_overrun;
+  s.Close(/*after_replies=*/false);
 }
 
 void Publisher::DeliverOne(const ListedMessage& message) {

@@ -9,19 +9,25 @@
 #include <vector>
 
 #include "node/api/call.h"
-#include "node/api/node.h"
 #include "node/net/connections.h"
 #include "node/pubsub/broker.h"
 #include "node/replies/invalidation_sender.h"
 #include "node/runtime/message_outbox.h"
 #include "node/shards/home_shards.h"
+#include "node/stats/command_infos.h"
 
 namespace skein::node {
 
 class Publisher {
  public:
-  Publisher(EventLoop* loop, Node* node, MessageOutbox* outbox, HomeShards* home, Connections* connections)
-      : loop_(loop), node_(node), outbox_(outbox), broker_(outbox->broker()), home_(home), connections_(connections) {}
+  Publisher(EventLoop* loop, MessageOutbox* outbox, HomeShards* home, Connections* connections)
+      : loop_(loop), outbox_(outbox), broker_(outbox->broker()), home_(home), connections_(connections) {}
+
+  // Whether the command must wait: for room for its messages, or until other nodes know of its subscriptions.
+  bool MustWait(const ClientSession& s, const CommandInfo& info, Args argv) {
+    return (info.publishes || info.subscribes.has_value() || (info.script && s.has_published)) && Waits(info, argv);
+  }
+  void Tick();
 
   // ---- Commands, as in Loop
   void Subscribe(ClientSession& s, SubscriptionKind kind, Args names);
@@ -37,24 +43,28 @@ class Publisher {
 
   // ---- Delivery
   size_t pending_bytes() const { return broker_.inbox_bytes(loop_->index()); }
+  bool has_work() const { return pending_bytes() != 0 || broker_.exchange().has_arrivals(); }
   // Copies what is in the inbox to the sessions.
   void Deliver() {
-    if (pending_bytes() != 0) TakeAndDeliver();
+    if (has_work()) TakeAndDeliver();
   }
   // Commits the messages of a command of a session that listens. Messages that were committed earlier go in front of
   // its reply, which begins at `start`. Returns where the reply begins then.
   size_t CommitBehindReply(ClientSession& s, size_t start);
-  // Passes what has been published to the bus, if it is at least so much.
-  void SendToPeers(size_t least_bytes = 1);
+  void SendToPeers() { broker_.SendToPeers(); }
 
  private:
+  bool Waits(const CommandInfo& info, Args argv);
+  // Returns whether a subscription would get the messages of all nodes.
+  bool Announce(SubscriptionKind kind, Args names);
+  void CloseForLoss(ClientSession& s);
   // What was published before a subscription changes goes to the old subscribers.
   void CatchUp(ClientSession& s);
   // Tells the session of a change that has been made.
   void Confirm(ClientSession& s, std::string_view what, SubscriptionKind kind, const std::string_view* name);
   void TakeAndDeliver();
   void Deliver(Broker::Inbox* inbox);
-  // Disconnects the subscribers and monitors that have lost a message.
+  // Disconnects the subscribers that have lost a message.
   void CloseOverrun(Broker::Inbox* inbox);
   void DeliverOne(const ListedMessage& message);
   // Messages that have the same receivers are copied to each of them at once.
@@ -62,7 +72,6 @@ class Publisher {
   void FlushRun();
 
   EventLoop* const loop_;
-  Node* const node_;
   MessageOutbox* const outbox_;
   Broker& broker_;
   HomeShards* const home_;
@@ -72,6 +81,7 @@ class Publisher {
   Broker::Inbox taken_;
   std::vector<ListedMessage> run_;
   size_t run_bytes_ = 0;
+  int64_t shrink_at_ms_ = 0;
   Buffer encoded_[2];  // RESP2, RESP3
 };
 

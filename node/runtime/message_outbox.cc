@@ -11,6 +11,7 @@ size_t MessageOutbox::Publish(ListedMessage::Kind kind, std::string_view channel
                               bool for_peers) {
   const Broker::Receivers receivers = broker_->Find(kind == ListedMessage::Kind::kShardChannel, channel);
   if (receivers.count != 0 || for_peers) Add({kind, channel, text, receivers.loops, for_peers});
+  for_peers_ |= for_peers;
   return receivers.count;
 }
 
@@ -51,6 +52,7 @@ void MessageOutbox::AddInvalidation(ListedMessage::Kind kind, std::string_view k
 void MessageOutbox::Swap(MessageOutbox* other) {
   std::swap(messages_, other->messages_);
   std::swap(author_, other->author_);
+  std::swap(for_peers_, other->for_peers_);
   std::swap(invalidated_all_, other->invalidated_all_);
 }
 

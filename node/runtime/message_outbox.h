@@ -22,6 +22,8 @@ class MessageOutbox {
 
   // With a shard's lock. Returns the number of receivers on this node.
   size_t Publish(ListedMessage::Kind kind, std::string_view channel, std::string_view text, bool for_peers);
+  // Whether something has been published for other nodes since the last call.
+  bool TakePublishedForPeers() { return std::exchange(for_peers_, false); }
   void AddMonitorLine(std::string_view line) {
     Add({ListedMessage::Kind::kMonitorLine, {}, line, broker_->monitors()});
   }
@@ -56,6 +58,7 @@ class MessageOutbox {
   EventLoop* const loop_;
   Broker* const broker_;
   MessageList messages_;
+  bool for_peers_ = false;
   uint64_t spills_ = 0;
   uint64_t author_ = 0;
   uint64_t invalidated_all_ = 0;  // Trackers::version, if messages_ holds a kInvalidateAll

@@ -28,7 +28,7 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
              }),
       executor_(&loop_, this, node, &locks_, &home_, &memory_, &meter_),
       connections_(&loop_, &shared->placement, &shared->client_memory, &dispatcher_),
-      publisher_(&loop_, node, &outbox_, &home_, &connections_),
+      publisher_(&loop_, &outbox_, &home_, &connections_),
       replication_(node, &loop_, &locks_, &home_, &commits_, &meter_, &node->replication_service().role(),
                    &node->replication_service().copy(), &node->replication_service()),
       commits_(&loop_, node, &locks_, &home_, &connections_, &replication_,

@@ -1,5 +1,7 @@
 #include "node/server/shared_parts.h"
 
+#include <bit>
+
 #include "node/commands/connection/client_list.h"
 #include "node/commands/table.h"
 #include "node/net/connections.h"
@@ -21,6 +23,13 @@ SharedParts::SharedParts(uint32_t loop_count, ConfigPtr config)
       broker(loop_count),
       shards(
           loop_count, [this](const storage::Libraries& now) { libraries.Set(now); },
-          [this] { return scripts.bytes() + libraries.bytes(); }) {}
+          [this] { return scripts.bytes() + libraries.bytes(); }) {
+  // Any loop can pass the messages of other nodes on. One that has subscribers is likely to need them itself.
+  const auto arrived = [this] {
+    const LoopSet subscribed = broker.subscribed();
+    loops.Wake(LoopBit(subscribed == 0 ? 0 : static_cast<uint32_t>(std::countr_zero(subscribed))));
+  };
+  broker.exchange().SetLoopHooks({arrived, [this] { loops.NotifyProgress(); }});
+}
 
 }  // namespace skein::node

@@ -100,6 +100,8 @@ absl::Status NodeImpl::Open() {
   for (uint32_t i = 0; i < loop_count(); ++i) loops_.push_back(std::make_unique<LoopImpl>(this, &shared_, i));
   loops_[0]->Listen(endpoints_.sockets(), &limiter_);
   if (const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr) {
+    bus::Exchange& pubsub = shared_.broker.exchange();
+    if (known->nodes.size() > 1) pubsub.interest().AssumeLeases(pubsub.created_ms());
     bus::Topology shown = *known;
     shown.nodes[0].loading = true;
     const auto topology = std::make_shared<const bus::Topology>(std::move(shown));
@@ -189,7 +191,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
 absl::Status NodeImpl::JoinCluster(bool restored) {
   bus::BusCallbacks callbacks;
   callbacks.publish = [this](bus::TopologyPtr t) { FromBus([this, t = std::move(t)] { Publish(t); }); };
-  callbacks.deliver = [this](const std::vector<bus::PublishedMessage>& m) { loops().Wake(shared_.broker.Receive(m)); };
+  callbacks.pubsub = &shared_.broker.exchange();
   callbacks.promote = [this](uint64_t epoch, bool in_sync) {
     FromBus([=, this] { replication_->OnElected(epoch, in_sync); });
   };

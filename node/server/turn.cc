@@ -74,7 +74,7 @@ void LoopImpl::BeforeWait() {
   }
   loop_.FlushWakes();
   if (locks_.has_unwritten() || commits_.has_held() || commits_.has_acks() || connections_.has_work() ||
-      publisher_.pending_bytes() != 0) {
+      publisher_.has_work()) {
     return loop_.Wake();
   }
   loop_.BeginIdle();
@@ -108,6 +108,7 @@ void LoopImpl::Tick() {
   OnProgress();
   commits_.Tick();
   role_.Update();
+  publisher_.Tick();
   sentinel_.PublishEvents();
   replication_.Tick();
   if (leads) node_->replication_service().Tick();

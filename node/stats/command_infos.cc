@@ -72,6 +72,13 @@ bool ScriptsMayCall(const CommandSpec& spec) {
          (spec.parent != nullptr && std::ranges::count(kSubcommands, spec.name) != 0);
 }
 
+std::optional<SubscriptionKind> SubscriptionOf(const CommandSpec& spec) {
+  const std::string_view name = spec.name;
+  if (name == "subscribe") return SubscriptionKind::kChannel;
+  if (name == "psubscribe") return SubscriptionKind::kPattern;
+  return name == "ssubscribe" ? std::optional(SubscriptionKind::kShardChannel) : std::nullopt;
+}
+
 }  // namespace
 
 CommandInfo* CommandInfos::Of(const CommandSpec* spec) {
@@ -93,6 +100,7 @@ CommandInfo* CommandInfos::Of(const CommandSpec* spec) {
     info->script = RunsScript(*spec);
     info->for_scripts = ScriptsMayCall(*spec);
     info->publishes = std::string_view(spec->name).ends_with("publish");
+    info->subscribes = SubscriptionOf(*spec);
     const bool admin = (spec->flags & kFlagAdmin) != 0;
     info->runs_in_script = (spec->flags & kFlagAllowBusy) != 0 || (!admin && (spec->acl & kAclScripting) == 0);
     info->answers_at_once = (spec->flags & (kFlagFast | kFlagPubsub | kFlagScriptCache)) != 0 ||

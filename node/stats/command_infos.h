@@ -5,11 +5,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <unordered_map>
 
 #include "node/acl/command_renames.h"
 #include "node/api/command.h"
 #include "node/api/diagnostics.h"
+#include "node/pubsub/registry.h"
 #include "node/util/latencies.h"
 
 namespace skein::node {
@@ -33,6 +35,7 @@ struct CommandInfo {
   bool script = false;       // it runs one
   bool for_scripts = false;  // they may call it
   bool publishes = false;
+  std::optional<SubscriptionKind> subscribes;
   bool runs_in_script = false;   // a loop can run it for another client in the middle of a long script
   bool answers_at_once = false;  // inside a transaction, it never defers its reply
   CommandLocks locks = CommandLocks::kNone;

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "bus/pubsub/exchange.h"
 #include "node/server/node_impl.h"
 #include "storage/data_set.h"
 #include "storage/log/log.h"
@@ -97,16 +98,14 @@ class HandBus final : public bus::Bus {
   void GetEvents(std::function<void(std::vector<bus::ClusterEvent>)> done) override { done({}); }
   void ResetEvents() override {}
   void GetLinks(std::function<void(std::vector<bus::LinkInfo>)> done) override { done({}); }
-  void Publish(std::vector<bus::PublishedMessage> messages) override {
-    std::lock_guard<std::mutex> lock(mutex_);
-    for (bus::PublishedMessage& message : messages) published_.push_back(std::move(message));
+  bus::Exchange& pubsub() { return *callbacks_.pubsub; }
+  // As if another node had published them.
+  void Deliver(const std::vector<bus::PublishedMessage>& messages,
+               bus::Parcel::Kind kind = bus::Parcel::Kind::kMessages, int64_t at_ms = 0) {
+    bus::BatchBuilder batch;
+    for (const bus::PublishedMessage& message : messages) batch.Add(message);
+    pubsub().Deliver({kind, batch.Finish(), at_ms});
   }
-  std::vector<bus::PublishedMessage> published() {
-    std::lock_guard<std::mutex> lock(mutex_);
-    return published_;
-  }
-  // As if other nodes had published it.
-  void Deliver(std::vector<bus::PublishedMessage> messages) { callbacks_.deliver(std::move(messages)); }
   void SetIoThreads(uint32_t) override {}
   void SetSecrets(bus::SecretsPtr) override {}
   void SetTls(bus::TlsContextPtr) override {}
@@ -126,7 +125,6 @@ class HandBus final : public bus::Bus {
   std::mutex mutex_;
   std::condition_variable changed_;
   uint64_t fenced_ = 0;
-  std::vector<bus::PublishedMessage> published_;
 };
 
 class TestNode {

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "bus/link/links.h"
 #include "gtest/gtest.h"
 #include "node/tests/node_testing.h"
 #include "storage/base/slot.h"
@@ -255,15 +256,84 @@ TEST_P(Publishing, WhatIsPublishedGoesToTheBusAndWhatComesFromItToSubscribers) {
   for (size_t i = 0; i < 3; ++i) clients[i].Ask({"SUBSCRIBE", "a"});
   EXPECT_EQ(clients[3].Ask({"PUBLISH", "b", "out"}), ":0\r\n");
   EXPECT_EQ(clients[3].Ask({"SPUBLISH", "s", "sharded"}), ":0\r\n");
-  ASSERT_TRUE(Await([&] { return node.bus().published().size() == 2; }));
-  EXPECT_EQ(node.bus().published()[0].message, "out");
-  EXPECT_FALSE(node.bus().published()[0].sharded);
-  EXPECT_TRUE(node.bus().published()[1].sharded);
+  Words sent;
+  ASSERT_TRUE(Await([&] {
+    node.bus().pubsub().TakeDeparture().value_or(bus::Parcel()).batch.ForEach([&](const bus::PublishedMessage& m) {
+      sent.push_back((m.sharded ? "shard " : "") + std::string(m.channel) + " " + std::string(m.text));
+    });
+    return sent.size() == 2;
+  }));
+  EXPECT_EQ(sent, (Words{"b out", "shard s sharded"}));
   node.bus().Deliver({{false, "a", "in"}, {false, "nobody", "in"}, {true, "a", "in"}});
   for (size_t i = 0; i < 3; ++i) {
     EXPECT_EQ(clients[i].ReadReply(), "*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$2\r\nin\r\n");
   }
-  EXPECT_EQ(node.bus().published().size(), 2u) << "it is not passed on";
+  EXPECT_FALSE(node.bus().pubsub().has_departures()) << "it is not passed on";
+}
+
+TEST_P(Publishing, ASubscriptionIsConfirmedOnlyWhenTheNodesThatFilterKnowIt) {
+  TestNode node(Options());
+  bus::Exchange& pubsub = node.bus().pubsub();
+  const uint64_t known = pubsub.interest().Since(0, /*lease_until_ms=*/INT64_MAX).version;
+  std::vector<TestClient> clients = Clients(node, 4);
+  clients[0].Send(TestClient::Encode({"SUBSCRIBE", "a"}));
+  clients[1].Send(TestClient::Encode({"SSUBSCRIBE", "b"}));
+  clients[2].Ask({"MULTI"});
+  clients[2].Ask({"PSUBSCRIBE", "c*"});
+  clients[2].Send(TestClient::Encode({"EXEC"}));
+  ASSERT_TRUE(Await([&] { return pubsub.interest().version() == known + 3; }));
+  EXPECT_EQ(clients[3].Ask({"PUBSUB", "NUMSUB", "a"}), "*2\r\n$1\r\na\r\n:0\r\n");
+  for (const TestClient& client : clients) EXPECT_FALSE(client.HasInput());
+  pubsub.ConfirmInterest(known + 3);
+  EXPECT_EQ(clients[0].ReadReply(), Confirmation("subscribe", "a", 1));
+  EXPECT_EQ(clients[1].ReadReply(), Confirmation("ssubscribe", "b", 1));
+  EXPECT_EQ(clients[2].ReadReply(), "*1\r\n" + Confirmation("psubscribe", "c*", 1));
+  EXPECT_EQ(clients[3].Ask({"SUBSCRIBE", "covered"}), Confirmation("subscribe", "covered", 1));
+}
+
+TEST_P(Publishing, AFullQueueHoldsBackOnlyClientsThatPublish) {
+  TestNode node(Options());
+  node.bus().Change(WithAnotherNode);
+  std::vector<TestClient> clients = Clients(node, 4);
+  const std::string script = "return redis.call('PUBLISH', 'a', 'm')";
+  EXPECT_EQ(clients[1].Ask({"EVAL", script, "0"}), ":0\r\n");
+  node.bus().pubsub().SetPeerFull(true);
+  clients[0].Send(TestClient::Encode({"PUBLISH", "a", "m"}));
+  clients[1].Send(TestClient::Encode({"EVAL", script, "0"}));
+  clients[2].Ask({"MULTI"});
+  clients[2].Ask({"SPUBLISH", "a", "m"});
+  clients[2].Send(TestClient::Encode({"EXEC"}));
+  for (int i = 0; i < 100; ++i) EXPECT_EQ(clients[3].Ask({"EVAL", "return 1", "0"}), ":1\r\n");
+  for (const TestClient& client : clients) EXPECT_FALSE(client.HasInput());
+  node.bus().pubsub().SetPeerFull(false);
+  EXPECT_EQ(clients[0].ReadReply(), ":0\r\n");
+  EXPECT_EQ(clients[1].ReadReply(), ":0\r\n");
+  EXPECT_EQ(clients[2].ReadReply(), "*1\r\n:0\r\n");
+}
+
+TEST_P(Publishing, ALossDisconnectsTheSubscribersThatItConcerns) {
+  using Kind = bus::Parcel::Kind;
+  const int64_t before = bus::MonotonicMs() - 1000;
+  TestNode node(Options());
+  std::vector<TestClient> clients = Clients(node, 4);
+  clients[0].Ask({"SUBSCRIBE", "lost"});
+  clients[1].Ask({"PSUBSCRIBE", "l?st"});
+  clients[2].Ask({"SUBSCRIBE", "other"});
+  const auto still_hears = [&](size_t client, const std::string& channel) {
+    node.bus().Deliver({{false, channel, "next"}});
+    return clients[client].ReadReply().ends_with("next\r\n");
+  };
+  node.bus().Deliver({}, Kind::kLostAll, before);
+  node.bus().Deliver({{false, "lost", ""}}, Kind::kLostChannels, before);
+  EXPECT_TRUE(still_hears(0, "lost"));
+  EXPECT_NE(clients[1].ReadReply(), "");
+  node.bus().Deliver({{false, "lost", ""}}, Kind::kLostChannels, bus::MonotonicMs());
+  EXPECT_FALSE(still_hears(0, "lost"));
+  EXPECT_FALSE(still_hears(1, "lost"));
+  EXPECT_TRUE(still_hears(2, "other"));
+  node.bus().Deliver({}, Kind::kLostAll, bus::MonotonicMs());
+  EXPECT_FALSE(still_hears(2, "other"));
+  EXPECT_NE(clients[3].Ask({"INFO", "stats"}).find("pubsub_loss_disconnections:3\r\n"), std::string::npos);
 }
 
 TEST_P(Publishing, ShardChannelsObeyTheSlots) {

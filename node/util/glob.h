@@ -18,6 +18,9 @@ bool GlobMatch(std::string_view pattern, std::string_view text, GlobCase fold = 
 // Whether the pattern has no character with a special meaning: it matches only itself.
 bool GlobIsLiteral(std::string_view pattern);
 
+// The start of the pattern, up to the first character with a special meaning. Every match starts with it.
+inline std::string_view GlobPrefix(std::string_view pattern) { return pattern.substr(0, pattern.find_first_of("*?[\\")); }
+
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_UTIL_GLOB_H_

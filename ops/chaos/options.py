@@ -90,6 +90,8 @@ def _add_run(add: Callable[..., object], add_one_of: Callable[..., object]) -> N
     add("--strict", action="store_true", help="fail on any lost write, even if the configuration allows it")
     add("--linearizable", action="store_true", help="--strict, and clients that share keys must see a linearizable "
         "history; implied by write-commit quorum")
+    add("--pubsub", action="store_true", help="also publish and subscribe on every node, and fail if a subscriber "
+        "misses a message without being disconnected")
     add("--rate", type=number(0), metavar="N", help="maximum requests per second (2000; 0: no limit)")
     add("--calm", type=number(0, 86400, float), metavar="SECONDS", help="load before and after each fault (1)")
     add("--timeout", "--node-timeout", type=number(100), metavar="MS",

@@ -3,7 +3,7 @@
 import argparse
 import contextlib
 import time
-from typing import Callable
+from typing import Callable, Iterator
 
 import process
 import resp
@@ -17,6 +17,7 @@ from fleet import Fleet, Roles
 from judge import disk, history, placement, replicas, survival
 from judge.history import Finding
 from judge.promise import Gone, Promise
+from messaging import Messaging
 from needs import Need
 from record import Run, Trial
 from scene import Scene
@@ -67,8 +68,9 @@ class Trials:
         if not ours:
             scene.undo.add("delete the keys under " + load.prefix, lambda: self._delete_keys(scene))
         try:
-            self._strike(scene, fault)
-            self._judge(scene, patient=bool(trial.words) and not fault.planted)
+            with self._messages_checked(scene):
+                self._strike(scene, fault)
+                self._judge(scene, patient=bool(trial.words) and not fault.planted)
             attribution.check(bool(scene.down))
             trial.judged = True
         except Exception:  # The harness has failed, perhaps before the cluster seemed to.
@@ -79,6 +81,18 @@ class Trials:
             if not ours or trial.judged and trial.words:
                 scene.undo.run()
         return trial
+
+    @contextlib.contextmanager
+    def _messages_checked(self, scene: Scene) -> Iterator[None]:
+        if not self._options.pubsub:
+            yield
+            return
+        with contextlib.closing(Messaging(self._fleet, scene.load.prefix, scene.trial.seed)) as messaging:
+            messaging.start()
+            yield
+            messaging.stop()
+            if scene.trial.words:
+                scene.trial.findings += _lasting(messaging.check, 2 * self._fleet.timeout + 10)
 
     def _strike(self, scene: Scene, fault: Fault) -> None:
         trial, loaded = scene.trial, self._fleet.can(Need.LOAD)

@@ -39,6 +39,7 @@
   ops/bench steady     Skein alone, for 20 minutes: failovers of a healthy shard under hard conditions;
                        --only busy,commands,snapshots,loss,delay
   ops/bench idle       traffic and CPU time of 120 nodes without clients, beside Valkey or another build
+  ops/bench pubsub     CPU time of all nodes for a published message, on 3 and 30 nodes, beside Valkey
   ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
   ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
@@ -81,6 +82,7 @@ import bench_log
 import bench_memory
 import bench_migration
 import bench_peers
+import bench_pubsub
 import bench_quorum
 import bench_replication
 import bench_scaling
@@ -176,7 +178,7 @@ def main() -> int:
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
-                                 "all"))
+                                 "pubsub", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads and cores: also write a chart, as SVG")
@@ -274,7 +276,7 @@ def main() -> int:
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
              "hitrate": bench_hit_rate.hit_rate, "failover": bench_failover.failover, "clients": bench_clients.clients,
              "scaling": bench_scaling.scaling, "cores": bench_cores.cores, "latency": bench_latency.latency,
-             "steady": bench_steady.steady, "idle": bench_idle.idle,
+             "steady": bench_steady.steady, "idle": bench_idle.idle, "pubsub": bench_pubsub.pubsub,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]
     result: Row = {"load_before": busy}

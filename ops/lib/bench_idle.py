@@ -20,7 +20,7 @@ NODES = 120
 SETTLE_SECONDS, MEASURED_SECONDS = 15, 30  # one and two node timeouts
 
 
-def _cpu_seconds(nodes: list[launcher.Server]) -> float:
+def cpu_seconds(nodes: list[launcher.Server]) -> float:
     """By the CPU clock of each process, which is finer than the ticks in /proc."""
     return sum(time.clock_gettime(~node.process.pid << 3 | 2) for node in nodes)
 
@@ -36,9 +36,9 @@ def measure(binary: str, write_commit: str | None, count: int) -> Row:
                  for index in range(count)]
         bench_failover.join(nodes, bench_failover.Setup("", count // 2, 2, write_commit))
         time.sleep(SETTLE_SECONDS)
-        cpu, sent = _cpu_seconds(nodes), private_network.loopback_bytes()
+        cpu, sent = cpu_seconds(nodes), private_network.loopback_bytes()
         time.sleep(MEASURED_SECONDS)
-        cpu, sent = _cpu_seconds(nodes) - cpu, private_network.loopback_bytes() - sent
+        cpu, sent = cpu_seconds(nodes) - cpu, private_network.loopback_bytes() - sent
     return {"cpu_percent": cpu * 100 / MEASURED_SECONDS / count,
             "kib_per_second": sent / 1024 / MEASURED_SECONDS / count}
 

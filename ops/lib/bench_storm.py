@@ -12,6 +12,7 @@ import tempfile
 import time
 
 import bazel
+import resp
 import servers
 import terminal
 
@@ -181,7 +182,9 @@ def storm(options: argparse.Namespace) -> dict[str, object]:
         with servers.Server("skein", os.path.join(folder, "skein"), {LOOP_CORE, OTHER_CORE},
                             {"client-loops": 1, "storage-shards": 1, "tls-cluster": "yes", **directives}) as server:
             server.fill(0, options.keys)
-            with Peers(server, os.path.join(folder, "peers"), trust) as peers:
+            with Peers(server, os.path.join(folder, "peers"), trust) as peers, resp.Client(server.port) as subscriber:
+                # The messages must cross the bus, although nobody receives them.
+                subscriber.call("PSUBSCRIBE", "storm?")
                 one_run(server, peers, SETTINGS[0], "calm", options)
                 # In pairs, so that what the machine does otherwise meets both settings alike.
                 for _ in range(options.pairs):

@@ -18,7 +18,8 @@ ORDINARY_ERRORS = {"errorstat_MOVED", "errorstat_NOSCRIPT"}
 
 
 @contextlib.contextmanager
-def started(driver: str, nodes: list[harness.Node], port: str = "port") -> Iterator[subprocess.Popen]:
+def started(driver: str, nodes: list[harness.Node], port: str = "port",
+            stdin: int = subprocess.DEVNULL) -> Iterator[subprocess.Popen]:
     """The driver's process; it ends with the block, and so do the workers that it has started.
 
     `port` is the directive whose values it gets as arguments.
@@ -26,7 +27,7 @@ def started(driver: str, nodes: list[harness.Node], port: str = "port") -> Itera
     path = FOLDER / driver
     ports = [str(node.directives[port]) for node in nodes]
     with subprocess.Popen([INTERPRETERS[path.suffix], path, *ports], cwd=path.parent,
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True) as running:
+                          stdin=stdin, stdout=subprocess.PIPE, start_new_session=True) as running:
         try:
             yield running
         finally:

@@ -1,5 +1,7 @@
 """Each program does the work that it is made for. The head of its driver says what that work is."""
 
+import json
+import subprocess
 from typing import Callable
 
 import pytest
@@ -79,3 +81,19 @@ def test_limits(nodes: list[Node]) -> None:
 def test_socket_io_redis_adapter(nodes: list[Node]) -> None:
     each = {"heard": [list(range(50))] * 3, "inRoom": [["secret"], [], ["secret"]], "sockets": 3}
     assert drivers.run("js/socket_io.js", nodes) == {"classic": each, "sharded": each}
+
+
+def test_socket_io_through_a_rolling_restart(three: list[Node]) -> None:
+    with drivers.started("js/socket_io_restarts.js", three, stdin=subprocess.PIPE) as driver:
+        def errors_by_user(down: int = 0) -> list[int]:
+            assert driver.stdin and driver.stdout
+            driver.stdin.write(b"%d\n" % down)
+            driver.stdin.flush()
+            return json.loads(driver.stdout.readline())
+
+        assert errors_by_user() == [0, 0, 0]
+        for node in three:
+            assert node.terminate() == 0
+            assert errors_by_user(down=node.port) == [0, 0]
+            node.start()
+            assert errors_by_user() == [0, 0, 0]

@@ -109,9 +109,8 @@ def test_redis_cli_subscribes(make_cluster):
         finally:
             listener.terminate()
     assert heard == ["subscribe", "c", "1", "message", "c", "over the bus"]
-    info = nodes[0].cluster_info()
-    assert info["cluster_stats_messages_publish_sent"] == "1"
-    assert nodes[1].cluster_info()["cluster_stats_messages_publish_received"] == "1"
+    for node, name in zip(nodes, ("sent", "received")):
+        assert process.wait_until(lambda: node.cluster_info().get("cluster_stats_messages_publish_" + name) == "1", 10)
     links = [dict(zip(link[::2], link[1::2])) for link in nodes[0].call("CLUSTER", "LINKS")]
     assert sorted((link[b"class"], link[b"direction"]) for link in links) == [
         (b"control", b"from"), (b"control", b"to"), (b"publish", b"to")]
@@ -208,7 +207,8 @@ def test_L30_heartbeats_are_answered_while_publishes_flood_a_slow_peer(make_node
         slow = make_node(port=port, cluster_node_timeout=timeout, cluster_announce_bus_port=path.port).start()
         first = make_node(cluster_node_timeout=timeout).start()
         harness.form([slow, first])
-        with first.client(30) as publisher:
+        with first.client(30) as publisher, slow.client() as subscriber:
+            subscriber.call("SUBSCRIBE", "flood")
             publisher.call("CLUSTER", "EVENTS", "RESET")
             began = time.monotonic()
             while time.monotonic() - began < 6:

@@ -428,6 +428,15 @@ def test_bench_measures_idle_clusters(ops: Ops) -> None:
 
 
 @skein_only
+def test_bench_measures_pubsub(ops: Ops) -> None:
+    code, said = ops("bench", "pubsub", "--no-install", "--quick", "--json", "--pairs", 1)
+    assert code == 0, said
+    result = json.loads(said[said.index("{"):])
+    assert len(result["pubsub"]) == 4 and all(row["ratio"] > 0 for row in result["pubsub"].values())
+    assert result["pubsub_growth_kib"] < 4096
+
+
+@skein_only
 def test_bench_measures_json(ops: Ops) -> None:
     code, said = ops("bench", "json", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said

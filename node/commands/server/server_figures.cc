@@ -101,6 +101,7 @@ LoopStats Figures::Total() const {
     sum.lock_spins += s.lock_spins;
     sum.lock_waits += s.lock_waits;
     sum.script_restarts += s.script_restarts;
+    sum.subscribers_overrun += s.subscribers_overrun;
     sum.clients_moved += s.clients_moved;
   }
   return sum;

@@ -56,6 +56,7 @@ void FeatureStats(const InfoView& v) {
   v.Line("pubsub_patterns", v.figures->subscriptions(SubscriptionKind::kPattern));
   v.Line("pubsubshard_channels", v.figures->subscriptions(SubscriptionKind::kShardChannel));
   v.Line("pubsub_messages_dropped", v.figures->published_dropped());
+  v.Line("pubsub_loss_disconnections", t.subscribers_overrun);
   uint64_t sockets = 0;
   for (const LoopFigures& loop : v.figures->loops) sockets += loop.migrate_cached_sockets;
   v.Line("migrate_cached_sockets", sockets);

@@ -1,0 +1,100 @@
+// What the loops and the bus thread share for Pub/Sub. The node owns it, because clients can subscribe before the bus
+// starts. No lock here is held while a message is copied or matched, so no client can hold up the bus thread.
+#ifndef SKEIN_BUS_PUBSUB_EXCHANGE_H_
+#define SKEIN_BUS_PUBSUB_EXCHANGE_H_
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "bus/pubsub/batch.h"
+#include "bus/pubsub/own_interest.h"
+#include "storage/base/mutex.h"
+
+namespace skein::bus {
+
+// Thread-safe.
+class ParcelQueue {
+ public:
+  // While it holds more than `limit` bytes, new parcels are replaced by one of kind kLostAll.
+  explicit ParcelQueue(size_t limit) : limit_(limit) {}
+
+  // Returns whether it was empty.
+  bool Push(Parcel parcel);
+  std::optional<Parcel> Pop();
+  size_t bytes() const { return bytes_.load(std::memory_order_acquire); }
+  uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
+
+ private:
+  const size_t limit_;
+  std::atomic<size_t> bytes_{0};  // changed with the mutex
+  std::atomic<uint64_t> dropped_{0};
+  storage::Mutex mutex_;
+  std::deque<Parcel> parcels_ ABSL_GUARDED_BY(mutex_);
+};
+
+// Thread-safe.
+class Exchange {
+ public:
+  // Only a script or a transaction can queue this much, because it cannot wait once it has started.
+  static constexpr size_t kMaxQueuedBytes = size_t{1} << 30;
+
+  // How the bus thread calls the loops. Neither may block.
+  struct LoopHooks {
+    std::function<void()> arrived = nullptr;   // has_arrivals() has become true
+    std::function<void()> progress = nullptr;  // a command that waits for congested() or Announce should try again
+  };
+
+  Exchange();
+
+  OwnInterest& interest() { return interest_; }
+
+  // ---- The loops
+  // Before the bus starts.
+  void SetLoopHooks(LoopHooks hooks) { hooks_ = std::move(hooks); }
+  // To the nodes that may have a subscriber, in the order of the calls.
+  void Send(Batch batch);
+  // Whether publishers should wait.
+  bool congested() const { return peer_full_.load(std::memory_order_relaxed) || departures_.bytes() > kCongestedBytes; }
+  // As in OwnInterest.
+  bool Announce(const Topic& topic, int64_t now_ms);
+  bool has_arrivals() const { return arrivals_.bytes() != 0; }
+  std::optional<Parcel> TakeArrival();
+  // While a loop is behind with its deliveries, other nodes are slowed down.
+  void SetLoopsBehind(bool behind);
+
+  // ---- The bus thread
+  // `wake` is called on any thread when the Relay has work. Null: no more.
+  void SetWake(std::function<void()> wake);
+  void WakeBus();
+  std::optional<Parcel> TakeDeparture();
+  bool has_departures() const { return departures_.bytes() != 0; }
+  void SetPeerFull(bool full);
+  void Deliver(Parcel parcel);
+  bool receivers_behind() const { return loops_behind_.load() || arrivals_.bytes() > kCongestedBytes; }
+  void ConfirmInterest(uint64_t version);
+  int64_t created_ms() const { return created_ms_; }
+  // Messages, in both directions.
+  uint64_t dropped() const { return departures_.dropped() + arrivals_.dropped(); }
+
+ private:
+  static constexpr size_t kCongestedBytes = size_t{2} << 20, kMaxArrivedBytes = size_t{256} << 20;
+
+  void NotifyProgress() const;
+
+  const int64_t created_ms_;
+  LoopHooks hooks_;
+  OwnInterest interest_;
+  ParcelQueue departures_{kMaxQueuedBytes}, arrivals_{kMaxArrivedBytes};
+  std::atomic<bool> peer_full_{false}, loops_behind_{false};
+  storage::Mutex wake_mutex_;
+  std::function<void()> wake_ ABSL_GUARDED_BY(wake_mutex_);
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_PUBSUB_EXCHANGE_H_

@@ -1,0 +1,68 @@
+#include "bus/pubsub/framer.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+namespace {
+
+std::string TakePart(std::string_view* from) {
+  const std::string_view part = from->substr(0, kBatchBytes);
+  from->remove_prefix(part.size());
+  return std::string(part);
+}
+
+}  // namespace
+
+Framer::Framer(Parcel parcel, bool legacy)
+    : parcel_(std::move(parcel)),
+      rest_(parcel_.batch.bytes()),
+      legacy_(legacy),
+      done_(legacy && (parcel_.kind != Parcel::Kind::kMessages || rest_.empty())) {}
+
+Framer::Frame Framer::Next(int64_t now_ms) {
+  const size_t before = rest_.size() + text_.size();
+  MessagePtr message = legacy_ ? NextLegacy() : NextPart(now_ms);
+  const size_t after = rest_.size() + text_.size();
+  if (after == 0) *this = Framer();
+  return {std::move(message), before - after};
+}
+
+MessagePtr Framer::NextPart(int64_t now_ms) {
+  const bool first = rest_.size() == parcel_.batch.bytes().size(), last = rest_.size() <= kBatchBytes;
+  if (first && last && parcel_.kind == Parcel::Kind::kMessages) {
+    rest_ = {};
+    return parcel_.batch.frame();
+  }
+  auto frame = std::make_shared<proto::BusMessage>();
+  proto::PublishBatch* const part = frame->mutable_publishbatch();
+  if (first && !last) part->set_size(rest_.size());
+  part->set_messages(TakePart(&rest_));
+  if (parcel_.kind != Parcel::Kind::kMessages) {
+    part->mutable_loss()->set_all(parcel_.kind == Parcel::Kind::kLostAll);
+    part->mutable_loss()->set_age_ms(static_cast<uint64_t>(std::max<int64_t>(0, now_ms - parcel_.at_ms)));
+  }
+  return frame;
+}
+
+MessagePtr Framer::NextLegacy() {
+  auto frame = std::make_shared<proto::BusMessage>();
+  if (!text_.empty()) {
+    frame->mutable_publishpart()->set_message(TakePart(&text_));
+    return frame;
+  }
+  const PublishedMessage message = TakeMessage(&rest_).value_or(PublishedMessage());
+  if (message.channel.size() > kBatchBytes) return nullptr;
+  proto::Publish* const first = message.sharded ? frame->mutable_publishshard() : frame->mutable_publish();
+  first->set_channel(std::string(message.channel));
+  text_ = message.text;
+  if (text_.size() > kBatchBytes) first->set_size(text_.size());
+  first->set_message(TakePart(&text_));
+  return frame;
+}
+
+}  // namespace skein::bus

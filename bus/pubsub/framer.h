@@ -1,0 +1,40 @@
+// Cuts a parcel into frames, one at a time, so that a long message is not copied as a whole for each node.
+#ifndef SKEIN_BUS_PUBSUB_FRAMER_H_
+#define SKEIN_BUS_PUBSUB_FRAMER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "bus/link/message_kind.h"
+#include "bus/pubsub/batch.h"
+
+namespace skein::bus {
+
+class Framer {
+ public:
+  Framer() = default;
+  // `legacy`: in the form of releases before 0.4.0, with frames for each message, and none for a loss.
+  Framer(Parcel parcel, bool legacy);
+
+  bool done() const { return done_; }
+  struct Frame {
+    MessagePtr message;  // null: a message was left out, because the legacy form cannot hold its channel
+    size_t bytes;        // of the parcel
+  };
+  // Not when done.
+  Frame Next(int64_t now_ms);
+
+ private:
+  MessagePtr NextPart(int64_t now_ms);
+  MessagePtr NextLegacy();
+
+  Parcel parcel_;
+  std::string_view rest_;  // of the parcel
+  std::string_view text_;  // legacy: the rest of a long message
+  bool legacy_ = false, done_ = true;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_PUBSUB_FRAMER_H_

@@ -1,0 +1,161 @@
+#include "bus/pubsub/inbound_stream.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+
+void Assembly::Begin(std::string head, uint64_t missing) {
+  Take();
+  missing_ = missing;
+  const size_t room = parts_->options.partial_limit - parts_->partial_bytes;
+  if (missing > room || head.size() > room - missing) return;
+  reserved_ = head.size() + missing;
+  parts_->partial_bytes += reserved_;
+  bytes_ = std::move(head);
+  bytes_.reserve(reserved_);  // growing would copy a long message on the bus thread
+}
+
+bool Assembly::Add(std::string_view part) {
+  if (part.size() > missing_) return false;
+  missing_ -= part.size();
+  if (reserved_ != 0) bytes_.append(part);
+  return true;
+}
+
+std::optional<std::string> Assembly::Take() {
+  missing_ = 0;
+  parts_->partial_bytes -= reserved_;
+  if (std::exchange(reserved_, 0) == 0) return std::nullopt;
+  return std::move(bytes_);
+}
+
+void InboundStream::SetLink(LinkId link) {
+  link_ = link;
+  open_ = owes_acknowledgement_ = false;
+  sent_version_ = 0;
+  assembly_.Take();
+}
+
+bool InboundStream::OnFrame(const MessagePtr& frame, int64_t now_ms) {
+  if (frame->has_publishrequest()) return OnRequest(frame->publishrequest(), now_ms);
+  return frame->has_publishbatch() ? OnBatch(frame, now_ms) : OnLegacy(*frame, now_ms);
+}
+
+// ---- Messages
+
+bool InboundStream::OnBatch(const MessagePtr& frame, int64_t now_ms) {
+  const proto::PublishBatch& part = frame->publishbatch();
+  if (!open_ || (part.size() != 0 && assembly_.active())) return false;
+  if (part.size() != 0) assembly_.Begin("", part.size());
+  Parcel parcel{.at_ms = now_ms};
+  if (assembly_.active()) {
+    if (!assembly_.Add(part.messages())) return false;
+    if (assembly_.active()) return true;
+    if (!DeliverAssembled(now_ms)) return false;
+  } else {
+    if (part.has_loss()) {
+      parcel.kind = part.loss().all() ? Parcel::Kind::kLostAll : Parcel::Kind::kLostChannels;
+      parcel.at_ms -= static_cast<int64_t>(std::min<uint64_t>(part.loss().age_ms(), INT64_MAX));
+    }
+    if (!Deliver(std::move(parcel), Batch::FromFrame(frame))) return false;
+  }
+  ++received_;
+  return true;
+}
+
+bool InboundStream::OnLegacy(const proto::BusMessage& frame, int64_t now_ms) {
+  if (open_ || frame.has_publishpart() != assembly_.active()) return false;
+  if (frame.has_publishpart()) {
+    return assembly_.Add(frame.publishpart().message()) && (assembly_.active() || DeliverAssembled(now_ms));
+  }
+  const proto::Publish& first = frame.has_publishshard() ? frame.publishshard() : frame.publish();
+  const uint64_t size = first.size() != 0 ? first.size() : first.message().size();
+  std::string bytes;
+  AppendMessageHead(frame.has_publishshard(), first.channel(), size, &bytes);
+  bytes += first.message();
+  if (size <= first.message().size()) return Deliver({.at_ms = now_ms}, Batch::FromBytes(std::move(bytes)));
+  assembly_.Begin(std::move(bytes), size - first.message().size());
+  return true;
+}
+
+bool InboundStream::DeliverAssembled(int64_t now_ms) {
+  std::optional<std::string> bytes = assembly_.Take();
+  if (bytes.has_value()) return Deliver({.at_ms = now_ms}, Batch::FromBytes(*std::move(bytes)));
+  ++parts_->counters.refused;
+  return Deliver({.kind = Parcel::Kind::kLostAll, .at_ms = now_ms}, Batch());
+}
+
+bool InboundStream::Deliver(Parcel parcel, std::optional<Batch> batch) {
+  if (!batch.has_value()) return false;
+  if (open_ && parcel.kind == Parcel::Kind::kMessages) {
+    parts_->counters.received[0] += batch->count() - batch->sharded_count();
+    parts_->counters.received[1] += batch->sharded_count();
+  }
+  parcel.batch = *std::move(batch);
+  parts_->exchange->Deliver(std::move(parcel));
+  return true;
+}
+
+// ---- Acknowledgements and leases
+
+bool InboundStream::OnRequest(const proto::PublishRequest& request, int64_t now_ms) {
+  if (open_ == (request.stream() != 0) || request.interest_version() > sent_version_) return false;
+  if (!open_) {
+    if (std::exchange(stream_, request.stream()) != request.stream()) received_ = 0;
+    acknowledged_ = received_ = std::max(received_, request.first_batch());
+    open_ = true;
+  }
+  confirmed_version_ = std::max(confirmed_version_, request.interest_version());
+  if (!request.poll()) return true;
+  owes_acknowledgement_ = true;
+  Reply(request.lease(), now_ms);
+  return true;
+}
+
+void InboundStream::Reply(bool grants_lease, int64_t now_ms) {
+  const bool first = sent_version_ == 0;
+  const int64_t until_ms = grants_lease ? now_ms + kInterestLeaseMs : 0;
+  const InterestUpdate update = parts_->exchange->interest().Since(sent_version_, until_ms);
+  std::erase_if(leases_, [now_ms](const Lease& lease) { return lease.until_ms <= now_ms; });
+  if (owes_acknowledgement_ && !parts_->exchange->receivers_behind()) acknowledged_ = received_;
+  owes_acknowledgement_ &= acknowledged_ != received_;
+
+  auto frame = std::make_shared<proto::BusMessage>();
+  proto::PublishReply* const reply = frame->mutable_publishreply();
+  reply->set_received(acknowledged_);
+  reply->set_lease(grants_lease);
+  if (first) reply->set_uptime_ms(static_cast<uint64_t>(now_ms - parts_->exchange->created_ms() + 1));
+  reply->set_interest_version(update.version);
+  if (std::exchange(sent_version_, update.version) != update.version) {
+    reply->set_replaces(update.replaces);
+    reply->mutable_hashes()->Add(update.hashes.begin(), update.hashes.end());
+    reply->set_prefix_lengths(update.prefix_lengths);
+    reply->set_wants_confirmation(!leases_.empty());
+  }
+  if (grants_lease) {
+    constexpr size_t kMaxLeases = 8;  // an extended lease keeps its older version, which is safe
+    if (leases_.size() < kMaxLeases) leases_.push_back({update.version, until_ms});
+    leases_.back().until_ms = until_ms;
+  }
+  parts_->links->Send(link_, frame);
+}
+
+void InboundStream::Update(int64_t now_ms) {
+  if (!open_) return;
+  const bool filters = !leases_.empty() && leases_.back().until_ms > now_ms;
+  if ((filters && sent_version_ != parts_->exchange->interest().version()) ||
+      (owes_acknowledgement_ && !parts_->exchange->receivers_behind())) {
+    Reply(/*grants_lease=*/false, now_ms);
+  }
+}
+
+uint64_t InboundStream::obeyed_version(int64_t now_ms) const {
+  const auto oldest = std::ranges::find_if(leases_, [now_ms](const Lease& lease) { return lease.until_ms > now_ms; });
+  return oldest == leases_.end() ? UINT64_MAX : std::max(oldest->version, confirmed_version_);
+}
+
+}  // namespace skein::bus

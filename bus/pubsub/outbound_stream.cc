@@ -1,0 +1,265 @@
+#include "bus/pubsub/outbound_stream.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+namespace {
+
+// Allows for clocks that run at different rates.
+constexpr int64_t kUsableLeaseMs = kInterestLeaseMs * 9 / 10;
+constexpr int64_t kFirstRetryMs = 50, kLastRetryMs = 2000, kPollAfterMs = 2000;
+constexpr size_t kLinkQueueBytes = 4 * kBatchBytes;
+// What a frame, and a message that is filtered, cost the bus thread, in bytes that it could copy instead.
+constexpr int64_t kFrameCost = 2048, kFilterCost = 64;
+
+}  // namespace
+
+bool OutboundStream::SetNode(const TopologyNode& node, bool same_shard) {
+  const std::string ip = node.no_address ? "" : node.ip();
+  const bool legacy = node.release != TopologyNode::Release::kFrom04;
+  const bool unchanged = ip == ip_ && node.bus_port == port_ && legacy == legacy_;
+  if (!unchanged || (node.link_up && !reachable_)) retry_ms_ = retry_delay_ms_ = 0;
+  ip_ = ip;
+  port_ = node.bus_port;
+  same_shard_ = same_shard;
+  failed_ = node.fail;
+  reachable_ = node.link_up;
+  legacy_ = legacy;
+  // After a rollback: the process that might have received them has ended.
+  if (legacy_ && !sent_.empty()) RequeueSent();
+  return unchanged;
+}
+
+// ---- Messages
+
+size_t OutboundStream::window() const { return parts_->options.peer_limit / 4 + 1; }
+
+Batch OutboundStream::Filter(const Batch& batch, bool same_shard, bool by_interest, int64_t* budget) const {
+  if (by_interest && interest_.empty()) return {};
+  if (!by_interest && (same_shard || batch.sharded_count() == 0)) return batch;
+  *budget -= kFilterCost * static_cast<int64_t>(batch.count());
+  std::string_view rest = batch.bytes();
+  std::optional<std::string> kept;  // from the first message that is left out
+  std::optional<std::string_view> channel;
+  bool included = true;
+  while (!rest.empty()) {
+    const std::string_view from = rest;
+    const PublishedMessage message = TakeMessage(&rest).value_or(PublishedMessage());
+    if (by_interest && std::exchange(channel, message.channel) != message.channel) {
+      included = interest_.Includes(message.channel);
+    }
+    if (included && (same_shard || !message.sharded)) {
+      if (kept.has_value()) kept->append(from.substr(0, from.size() - rest.size()));
+    } else if (!kept.has_value()) {
+      kept.emplace(batch.bytes().substr(0, batch.bytes().size() - from.size()));
+    }
+  }
+  if (!kept.has_value()) return batch;
+  return kept->empty() ? Batch() : Batch::FromBytes(*std::move(kept)).value_or(Batch());
+}
+
+void OutboundStream::Offer(const Parcel& parcel, int64_t now_ms, int64_t* budget) {
+  *budget -= kFilterCost;
+  const bool messages = parcel.kind == Parcel::Kind::kMessages;
+  if ((legacy_ && failed_) || (messages && !same_shard_ && parcel.batch.sharded_count() == parcel.batch.count()))
+    return;
+  used_ms_ = now_ms;
+  if (messages && parcel.at_ms < lease_until_ms_) {
+    Batch wanted = Filter(parcel.batch, same_shard_, /*by_interest=*/true, budget);
+    const size_t count = wanted.count();
+    if (count != 0) backlog_.PushBack({{parcel.kind, std::move(wanted), parcel.at_ms}, /*filtered=*/true, same_shard_});
+    // A lease is only worth renewing while it saves something.
+    if (count != parcel.batch.count() && lease_until_ms_ - now_ms < kUsableLeaseMs / 2) Request(/*lease=*/true, now_ms);
+    if (count == 0) return;
+  } else {
+    backlog_.PushBack({parcel, /*filtered=*/!messages, same_shard_});
+  }
+  if (backlog_.bytes() <= parts_->options.peer_limit) return;
+  if (!keeps_up()) *budget -= kFilterCost * static_cast<int64_t>(parcel.batch.count());
+  Trim(now_ms);
+}
+
+void OutboundStream::Trim(int64_t now_ms) {
+  const RelayOptions& options = parts_->options;
+  const size_t dropped = keeps_up() ? backlog_.Trim(Exchange::kMaxQueuedBytes, 0)
+                                    : backlog_.Trim(options.peer_limit, now_ms - options.max_age_ms);
+  if (!failed_) parts_->counters.dropped += dropped;
+  if (legacy_ && backlog_.has_loss()) backlog_.TakeLoss();
+}
+
+bool OutboundStream::Pump(int64_t now_ms, int64_t* budget) {
+  if (state_ == State::kUp && !legacy_) Request(/*lease=*/true, now_ms);
+  while (state_ == (legacy_ ? State::kUp : State::kOpen) && waiting()) {
+    if (*budget <= 0) return true;
+    if (parts_->links->Unsent(link_) >= std::min(kLinkQueueBytes, window())) break;
+    if (framer_.done()) {
+      if (!TakeNext(now_ms, budget)) break;
+      continue;
+    }
+    const Framer::Frame frame = framer_.Next(now_ms);
+    *budget -= kFrameCost + static_cast<int64_t>(frame.bytes);
+    rate_.OnDrained(frame.bytes);
+    used_ms_ = now_ms;
+    if (frame.message == nullptr) {
+      ++parts_->counters.dropped;
+      continue;
+    }
+    parts_->links->Send(link_, frame.message);
+    if (framer_.done() && unpolled_bytes_ > window() / 8) Poll(now_ms);
+  }
+  return false;
+}
+
+bool OutboundStream::TakeNext(int64_t now_ms, int64_t* budget) {
+  if (sent_bytes_ >= window()) return false;
+  Parcel parcel;
+  if (backlog_.has_loss()) {
+    parcel = backlog_.TakeLoss();
+  } else {
+    const Backlog::Entry& next = backlog_.front();
+    parcel = next.parcel;
+    if (!next.filtered) {
+      const bool leased = legacy_ || parcel.at_ms < lease_until_ms_;
+      if (!leased && asked_ms_ != 0) return false;
+      parcel.batch = Filter(next.parcel.batch, next.same_shard, /*by_interest=*/!legacy_, budget);
+      const size_t eligible = next.parcel.batch.count() - (next.same_shard ? 0 : next.parcel.batch.sharded_count());
+      // Without a lease nothing may be left out, because the node may have new subscribers.
+      if (!leased && parcel.batch.count() != eligible) {
+        Request(/*lease=*/true, now_ms);
+        return false;
+      }
+    }
+    rate_.OnDrained(backlog_.PopFront().parcel.memory() - parcel.batch.bytes().size());
+    *budget -= kFilterCost;
+    if (parcel.kind == Parcel::Kind::kMessages && parcel.batch.count() == 0) return true;
+  }
+  framer_ = Framer(parcel, legacy_);
+  if (legacy_) return true;
+  if (parcel.kind == Parcel::Kind::kMessages) {
+    parts_->counters.sent[0] += parcel.batch.count() - parcel.batch.sharded_count();
+    parts_->counters.sent[1] += parcel.batch.sharded_count();
+  }
+  if (unpolled_bytes_ == 0) unpolled_since_ms_ = now_ms;
+  unpolled_bytes_ += parcel.memory();
+  sent_bytes_ += parcel.memory();
+  sent_.push_back(std::move(parcel));
+  return true;
+}
+
+void OutboundStream::Request(bool lease, int64_t now_ms) {
+  if (lease && asked_ms_ != 0) return;
+  auto frame = std::make_shared<proto::BusMessage>();
+  proto::PublishRequest* const request = frame->mutable_publishrequest();
+  if (state_ == State::kUp) {
+    state_ = State::kOpening;
+    request->set_stream(id_);
+    request->set_first_batch(first_sent_);
+  }
+  request->set_poll(true);
+  request->set_lease(lease);
+  if (lease) asked_ms_ = now_ms;
+  if (framer_.done()) unpolled_bytes_ = 0;
+  parts_->links->Send(link_, frame);
+}
+
+void OutboundStream::Poll(int64_t now_ms) {
+  if (state_ == State::kOpen && unpolled_bytes_ != 0 && framer_.done()) Request(/*lease=*/false, now_ms);
+}
+
+void OutboundStream::Tick(int64_t now_ms) {
+  rate_.OnTick(waiting());
+  if (now_ms - unpolled_since_ms_ >= kPollAfterMs) Poll(now_ms);
+  // A long message is not kept for a node that cannot be reached. Whether it has arrived is unknown.
+  if (state_ == State::kDown && !keeps_up() && sent_bytes_ > parts_->options.peer_limit) {
+    first_sent_ += sent_.size();
+    const size_t kept = backlog_.bytes();
+    RequeueSent();
+    const size_t dropped = backlog_.Trim(kept, 0);
+    if (!failed_) parts_->counters.dropped += dropped;
+  }
+  Trim(now_ms);
+}
+
+void OutboundStream::RequeueSent() {
+  for (; !sent_.empty(); sent_.pop_back()) {
+    backlog_.PushFront({std::move(sent_.back()), /*filtered=*/true, /*same_shard=*/true});
+  }
+  sent_bytes_ = unpolled_bytes_ = 0;
+}
+
+bool OutboundStream::settled() const {
+  return !keeps_up() || ip_.empty() || (!waiting() && sent_.empty() && parts_->links->Unsent(link_) == 0);
+}
+
+bool OutboundStream::idle(int64_t now_ms) const {
+  return link_ != 0 && !connecting() && now_ms - used_ms_ > parts_->options.idle_ms && !waiting() && sent_.empty() &&
+         parts_->links->Unsent(link_) == 0;
+}
+
+// ---- The link
+
+bool OutboundStream::wants_link(int64_t now_ms) const {
+  return link_ == 0 && (waiting() || !sent_.empty()) && !ip_.empty() && now_ms >= retry_ms_;
+}
+
+void OutboundStream::Dial(LinkId link) {
+  link_ = link;
+  state_ = State::kConnecting;
+  parts_->links->Dial(link, ip_, port_);
+}
+
+void OutboundStream::OnLinkUp(int64_t now_ms) {
+  state_ = State::kUp;
+  used_ms_ = now_ms;
+  retry_ms_ = now_ms + kFirstRetryMs;  // in case it breaks at once
+  if (legacy_) retry_delay_ms_ = 0;
+}
+
+void OutboundStream::OnLinkDown(size_t unsent_frames, int64_t now_ms) {
+  if (state_ != (legacy_ ? State::kUp : State::kOpen)) {
+    retry_delay_ms_ = std::clamp(2 * retry_delay_ms_, kFirstRetryMs, kLastRetryMs);
+  }
+  retry_ms_ = std::max(now_ms + retry_delay_ms_, retry_ms_);
+  if (legacy_) parts_->counters.dropped += unsent_frames + (framer_.done() ? 0 : 1);
+  state_ = State::kDown;
+  link_ = 0;
+  framer_ = {};
+  interest_ = {};
+  interest_version_ = 0;
+  lease_until_ms_ = asked_ms_ = 0;
+}
+
+bool OutboundStream::OnReply(const proto::PublishReply& reply) {
+  if (state_ != State::kOpening && state_ != State::kOpen) return false;
+  if (reply.received() < first_sent_ || reply.received() - first_sent_ > sent_.size()) return false;
+  for (; first_sent_ < reply.received(); ++first_sent_, sent_.pop_front()) sent_bytes_ -= sent_.front().memory();
+  if (state_ == State::kOpening) {
+    state_ = State::kOpen;
+    retry_delay_ms_ = 0;
+    rate_ = {};
+    RequeueSent();
+    // No client of the node was subscribed before its process started.
+    backlog_.ForgetBefore(asked_ms_ - static_cast<int64_t>(std::min<uint64_t>(reply.uptime_ms(), INT64_MAX)));
+  }
+  const bool changed = std::exchange(interest_version_, reply.interest_version()) != reply.interest_version();
+  if (changed && !interest_.Apply({reply.interest_version(),
+                                   reply.replaces(),
+                                   {reply.hashes().begin(), reply.hashes().end()},
+                                   reply.prefix_lengths()})) {
+    return false;
+  }
+  if (reply.lease() && asked_ms_ != 0) lease_until_ms_ = std::exchange(asked_ms_, 0) + kUsableLeaseMs;
+  if (!reply.wants_confirmation()) return true;
+  auto frame = std::make_shared<proto::BusMessage>();
+  frame->mutable_publishrequest()->set_interest_version(interest_version_);
+  parts_->links->Send(link_, frame);
+  return true;
+}
+
+}  // namespace skein::bus

@@ -1,0 +1,120 @@
+// This node's messages for one other node: filtered, in order, and sent again after a broken link. The bus thread.
+#ifndef SKEIN_BUS_PUBSUB_OUTBOUND_STREAM_H_
+#define SKEIN_BUS_PUBSUB_OUTBOUND_STREAM_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <string>
+
+#include "bus/api/topology.h"
+#include "bus/pubsub/backlog.h"
+#include "bus/pubsub/framer.h"
+#include "bus/pubsub/interest.h"
+#include "bus/pubsub/relay_parts.h"
+
+namespace skein::proto {
+class PublishReply;
+}
+
+namespace skein::bus {
+
+// Whether a node takes messages fast enough for publishers to wait for it. It counts ticks, so that a pause of this
+// node is not held against the other.
+class DrainRate {
+ public:
+  static constexpr size_t kLeastBytes = 1u << 20;
+  static constexpr int kTicks = 20;
+
+  bool too_slow() const { return too_slow_; }
+  void OnDrained(size_t bytes) {
+    if ((bytes_ += bytes) >= kLeastBytes) *this = {};
+  }
+  void OnTick(bool waiting) {
+    if (waiting && ++ticks_ < kTicks) return;
+    *this = {};
+    too_slow_ = waiting;
+  }
+
+ private:
+  size_t bytes_ = 0;
+  int ticks_ = 0;
+  bool too_slow_ = false;
+};
+
+class OutboundStream {
+ public:
+  // `parts` must outlive this. `id` must differ from that of every earlier stream to the node, and from 0.
+  OutboundStream(RelayParts* parts, uint64_t id) : parts_(parts), id_(id) {}
+
+  // Returns false if the link leads to an outdated address.
+  bool SetNode(const TopologyNode& node, bool same_shard);
+
+  // ---- Messages. `budget` is reduced by the work that was done, in bytes.
+  void Offer(const Parcel& parcel, int64_t now_ms, int64_t* budget);
+  // Sends what it can. Returns whether only the budget has stopped it.
+  bool Pump(int64_t now_ms, int64_t* budget);
+  void Tick(int64_t now_ms);
+  // Asks for an acknowledgement of all that has been sent.
+  void Poll(int64_t now_ms);
+
+  bool waiting() const { return !backlog_.empty() || !framer_.done(); }
+  bool holds_publishers() const { return backlog_.bytes() > parts_->options.peer_limit && keeps_up(); }
+  // Nothing is left that the node is likely to take soon.
+  bool settled() const;
+  bool idle(int64_t now_ms) const;
+  size_t memory() const { return backlog_.bytes() + sent_bytes_; }
+
+  // ---- The link, which the Relay opens and closes
+  LinkId link() const { return link_; }
+  bool connecting() const { return state_ == State::kConnecting; }
+  bool wants_link(int64_t now_ms) const;
+  void Dial(LinkId link);
+  void OnLinkUp(int64_t now_ms);
+  void OnLinkDown(size_t unsent_frames, int64_t now_ms);
+  // Returns false if it is invalid.
+  bool OnReply(const proto::PublishReply& reply);
+
+ private:
+  enum class State : uint8_t { kDown, kConnecting, kUp, kOpening, kOpen };
+
+  bool keeps_up() const { return retry_delay_ms_ == 0 && !rate_.too_slow(); }
+  size_t window() const;
+  // The messages that the node may need.
+  Batch Filter(const Batch& batch, bool same_shard, bool by_interest, int64_t* budget) const;
+  // Moves the next parcel to the framer, or discards it. Returns false if it has to wait.
+  bool TakeNext(int64_t now_ms, int64_t* budget);
+  void Request(bool lease, int64_t now_ms);
+  void Trim(int64_t now_ms);
+  void RequeueSent();
+
+  RelayParts* const parts_;
+  const uint64_t id_;
+
+  std::string ip_;
+  uint16_t port_ = 0;
+  bool same_shard_ = false, failed_ = false, reachable_ = false;
+  bool legacy_ = false;  // its release is older than 0.4.0: it gets everything, and acknowledges nothing
+
+  State state_ = State::kDown;
+  LinkId link_ = 0;
+  int64_t used_ms_ = 0, retry_ms_ = 0;
+  int64_t retry_delay_ms_ = 0;  // not 0: the last attempt to connect has failed
+
+  PeerInterest interest_;
+  uint64_t interest_version_ = 0;
+  int64_t lease_until_ms_ = 0;  // messages that were published earlier may be filtered
+  int64_t asked_ms_ = 0;        // for the lease that has not arrived yet; 0: none
+
+  Backlog backlog_;
+  Framer framer_;
+  std::deque<Parcel> sent_;  // not acknowledged; the last may still be in the framer
+  uint64_t first_sent_ = 0;  // the sequence number of the first
+  size_t sent_bytes_ = 0, unpolled_bytes_ = 0;
+  int64_t unpolled_since_ms_ = 0;
+  DrainRate rate_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_PUBSUB_OUTBOUND_STREAM_H_

@@ -1,0 +1,104 @@
+#include "bus/pubsub/own_interest.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace skein::bus {
+
+void OwnInterest::AssumeLeases(int64_t now_ms) {
+  const storage::MutexLock lock(&mutex_);
+  assumed_until_ms_ = now_ms + kInterestLeaseMs;
+}
+
+bool OwnInterest::Announce(const Topic& topic, int64_t now_ms) {
+  const storage::MutexLock lock(&mutex_);
+  auto found = Find(topic);
+  if (found == entries_.end()) found = Add(topic, now_ms);
+  const auto& [hash, entry] = *found;
+  // A wide entry outlasts the next Shrink only if topics keep arriving fast.
+  const TopicHash exact(topic);
+  const bool few = recent_.size() < 2 * kTopicBurst || recent_.contains(exact.value());
+  Entry& kept = recent_.try_emplace(few ? exact.value() : hash, Entry{entry.version, 0}).first->second;
+  kept.length_bit |= few ? exact.length_bit() : entry.length_bit;
+
+  if (now_ms >= leased_until_ms_) confirmed_ = version();
+  awaited_ |= entry.version > confirmed_;
+  return entry.version <= confirmed_ && now_ms >= assumed_until_ms_;
+}
+
+// Of the entries that include the topic, the oldest, because a confirmed one needs no wait.
+OwnInterest::Entries::iterator OwnInterest::Find(const Topic& topic) {
+  auto oldest = entries_.end();
+  const auto consider = [&](uint32_t hash) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    const auto found = entries_.find(hash);
+    if (found == entries_.end()) return false;
+    if (oldest == entries_.end() || found->second.version < oldest->second.version) oldest = found;
+    return oldest->second.version <= confirmed_;
+  };
+  if (topic.is_prefix || !consider(TopicHash(topic).value())) {
+    TopicHash::AnyPrefix(topic.name, prefix_lengths_, consider);
+  }
+  return oldest;
+}
+
+OwnInterest::Entries::iterator OwnInterest::Add(Topic topic, int64_t now_ms) {
+  const std::string previous = std::exchange(last_added_, topic.name.substr(0, TopicHash::kMaxPrefix));
+  const bool too_often = spent_until_ms_ - now_ms >= kTopicBurst * kTopicIntervalMs;
+  if (order_.size() + 1 >= kMaxInterests) {
+    topic = {"", /*is_prefix=*/true};
+  } else if (too_often || order_.size() >= kMaxExact) {
+    // Names that arrive this fast come from one template, such as "reply:" and an ID.
+    const auto differs = std::ranges::mismatch(topic.name, previous).in1;
+    topic = {{topic.name.begin(), differs}, /*is_prefix=*/true};
+  } else if (now_ms < leased_until_ms_) {
+    spent_until_ms_ = std::max(spent_until_ms_, now_ms) + kTopicIntervalMs;
+  }
+  const TopicHash hash(topic);
+  // The hash can be that of another topic, and then only its length is new.
+  Entry& entry = entries_[hash.value()];
+  entry.version = version() + 1;
+  entry.length_bit |= hash.length_bit();
+  prefix_lengths_ |= hash.length_bit();
+  order_.push_back(hash.value());
+  version_.store(entry.version, std::memory_order_release);
+  return entries_.find(hash.value());
+}
+
+void OwnInterest::Shrink(std::span<const TopicHash> subscribed) {
+  // Publishers send the messages of existing subscriptions with any version.
+  Entries kept;
+  for (const TopicHash& hash : subscribed) kept[hash.value()].length_bit |= hash.length_bit();
+
+  const storage::MutexLock lock(&mutex_);
+  for (const auto& [hash, entry] : std::exchange(recent_, {})) {
+    kept.try_emplace(hash, entry).first->second.length_bit |= entry.length_bit;
+  }
+  const auto known = [this](const auto& one) ABSL_NO_THREAD_SAFETY_ANALYSIS { return entries_.contains(one.first); };
+  if (kept.size() >= kMaxInterests || (kept.size() == entries_.size() && std::ranges::all_of(kept, known))) return;
+  entries_.swap(kept);
+  order_.clear();
+  prefix_lengths_ = 0;
+  for (const auto& [hash, entry] : entries_) {
+    order_.push_back(hash);
+    prefix_lengths_ |= entry.length_bit;
+  }
+  shrunk_ = version() + 1;
+  version_.store(shrunk_, std::memory_order_release);
+}
+
+InterestUpdate OwnInterest::Since(uint64_t known, int64_t lease_until_ms) {
+  const storage::MutexLock lock(&mutex_);
+  leased_until_ms_ = std::max(leased_until_ms_, lease_until_ms);
+  const bool replaces = known < shrunk_;
+  const auto first = replaces ? order_.begin() : order_.end() - static_cast<ptrdiff_t>(version() - known);
+  return {version(), replaces, {first, order_.end()}, prefix_lengths_};
+}
+
+bool OwnInterest::Confirm(uint64_t version) {
+  const storage::MutexLock lock(&mutex_);
+  if (version <= confirmed_) return false;
+  confirmed_ = version;
+  return std::exchange(awaited_, false);
+}
+
+}  // namespace skein::bus

@@ -1,0 +1,69 @@
+// What this node tells publishers about its subscriptions, and how much of it they are known to have. Thread-safe.
+#ifndef SKEIN_BUS_PUBSUB_OWN_INTEREST_H_
+#define SKEIN_BUS_PUBSUB_OWN_INTEREST_H_
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "bus/pubsub/interest.h"
+#include "storage/base/mutex.h"
+
+namespace skein::bus {
+
+// How long a publisher may filter by the interest that it was sent.
+inline constexpr int64_t kInterestLeaseMs = 1000;
+
+class OwnInterest {
+ public:
+  // Beyond this number, new topics are widened to prefixes.
+  static constexpr size_t kMaxExact = 16384;
+  // So are those that exceed this burst, or one per kTopicIntervalMs, while another node filters.
+  static constexpr int64_t kTopicBurst = 64, kTopicIntervalMs = 125;
+
+  // ---- The loops
+  // An earlier process of this node may have granted leases.
+  void AssumeLeases(int64_t now_ms);
+  // Adds the topic if necessary. Returns whether all publishers send its messages already.
+  bool Announce(const Topic& topic, int64_t now_ms);
+  // Keeps only the topics of these subscriptions (at most kMaxExact), and those announced since the last call.
+  void Shrink(std::span<const TopicHash> subscribed);
+
+  // ---- The bus thread
+  uint64_t version() const { return version_.load(std::memory_order_acquire); }
+  // What a publisher with version `known` lacks; 0: everything. It may filter by that until `lease_until_ms`.
+  InterestUpdate Since(uint64_t known, int64_t lease_until_ms = 0);
+  // Every publisher that may filter has this version. Returns whether a subscription may be waiting for that.
+  bool Confirm(uint64_t version);
+
+ private:
+  struct Entry {
+    uint64_t version;  // that added it
+    uint64_t length_bit;
+  };
+  using Entries = std::unordered_map<uint32_t, Entry>;  // by hash
+
+  Entries::iterator Find(const Topic& topic) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  Entries::iterator Add(Topic topic, int64_t now_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  std::atomic<uint64_t> version_{1};  // changed with the mutex
+  storage::Mutex mutex_;
+  Entries entries_ ABSL_GUARDED_BY(mutex_);
+  Entries recent_ ABSL_GUARDED_BY(mutex_);  // they include all that was announced since the last Shrink
+  uint64_t prefix_lengths_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::vector<uint32_t> order_ ABSL_GUARDED_BY(mutex_);  // the hashes; each version since shrunk_ has added one
+  uint64_t shrunk_ ABSL_GUARDED_BY(mutex_) = 1;          // the version
+  uint64_t confirmed_ ABSL_GUARDED_BY(mutex_) = 1;
+  bool awaited_ ABSL_GUARDED_BY(mutex_) = false;
+  int64_t leased_until_ms_ ABSL_GUARDED_BY(mutex_) = 0, assumed_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  int64_t spent_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;  // of the rate of new topics
+  std::string last_added_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_PUBSUB_OWN_INTEREST_H_

@@ -1,0 +1,199 @@
+#include "bus/pubsub/relay.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+namespace {
+
+constexpr int64_t kWorkBudget = 1 << 20;
+
+}  // namespace
+
+// ---- Members
+
+void Relay::SetTopology(TopologyPtr topology) {
+  topology_ = std::move(topology);
+  stale_ = true;
+  if (!peers_.empty() || parts_.exchange->has_departures()) parts_.exchange->WakeBus();
+}
+
+void Relay::FollowTopology(int64_t now_ms) {
+  if (!std::exchange(stale_, false)) return;
+  std::map<std::string, std::unique_ptr<Peer>> former = std::exchange(peers_, {});
+  for (const TopologyNode& node : topology_->nodes) {
+    if (&node == &topology_->me() || node.handshake) continue;
+    if (auto known = former.extract(node.id())) peers_.insert(std::move(known));
+    std::unique_ptr<Peer>& peer = peers_[node.id()];
+    if (peer == nullptr) peer = std::make_unique<Peer>(&parts_, node.id(), random_() | 1);
+    if (!peer->out.SetNode(node, node.shard_id() == topology_->me().shard_id())) {
+      Close(peer->out.link(), "publish-node-changed", now_ms);
+    }
+    if (peer->out.wants_link(now_ms)) MakeReady(peer.get());
+  }
+  for (const auto& [id, peer] : former) {
+    for (const LinkId link : {peer->out.link(), peer->in.link()}) Close(link, "publish-not-a-member", now_ms);
+    std::erase(ready_, peer.get());
+  }
+}
+
+// ---- Sending
+
+void Relay::MakeReady(Peer* peer) {
+  if (!std::exchange(peer->ready, true)) ready_.push_back(peer);
+}
+
+void Relay::MakeReadyAndWake(Peer* peer) {
+  MakeReady(peer);
+  parts_.exchange->WakeBus();
+}
+
+void Relay::PumpReady(int64_t now_ms, int64_t* budget) {
+  while (*budget > 0 && !ready_.empty()) {
+    Peer* const peer = ready_.front();
+    ready_.pop_front();
+    peer->ready = false;
+    if (peer->out.wants_link(now_ms) && connecting_ < parts_.options.max_connecting) {
+      const LinkId link = std::exchange(next_link_, next_link_ + 2);
+      by_link_[link] = peer;
+      ++connecting_;
+      peer->out.Dial(link);
+    }
+    if (peer->out.Pump(now_ms, budget)) MakeReady(peer);
+  }
+}
+
+void Relay::Work(int64_t now_ms) {
+  Exchange& exchange = *parts_.exchange;
+  if (!peers_.empty() || exchange.has_departures()) FollowTopology(now_ms);
+  if (withholds_ || announced_version_ != exchange.interest().version()) UpdateSenders(now_ms);
+  // Half for each step, so that neither starves the other.
+  int64_t budget = kWorkBudget / 2;
+  while (budget > 0) {
+    const std::optional<Parcel> parcel = exchange.TakeDeparture();
+    if (!parcel.has_value()) break;
+    for (const auto& [id, peer] : peers_) {
+      peer->out.Offer(*parcel, now_ms, &budget);
+      if (peer->out.waiting()) MakeReady(peer.get());
+    }
+  }
+  budget = kWorkBudget / 2;
+  PumpReady(now_ms, &budget);
+  exchange.SetPeerFull(std::ranges::any_of(peers_, [](const auto& one) { return one.second->out.holds_publishers(); }));
+  if (!ready_.empty() || exchange.has_departures()) exchange.WakeBus();
+}
+
+void Relay::Tick(int64_t now_ms) {
+  if (peers_.empty()) return;
+  for (const auto& [id, peer] : peers_) {
+    peer->out.Tick(now_ms);
+    if (peer->out.idle(now_ms)) Close(peer->out.link(), "publish-idle", now_ms);
+    if (peer->out.waiting() || peer->out.wants_link(now_ms)) MakeReady(peer.get());
+  }
+  ConfirmInterest(now_ms);
+  Work(now_ms);
+}
+
+bool Relay::Flush(int64_t now_ms) {
+  Work(now_ms);
+  for (const auto& [id, peer] : peers_) peer->out.Poll(now_ms);
+  return !parts_.exchange->has_departures() &&
+         std::ranges::all_of(peers_, [](const auto& one) { return one.second->out.settled(); });
+}
+
+size_t Relay::memory() const {
+  size_t bytes = parts_.partial_bytes;
+  for (const auto& [id, peer] : peers_) bytes += peer->out.memory();
+  return bytes;
+}
+
+// ---- Interest
+
+void Relay::UpdateSenders(int64_t now_ms) {
+  announced_version_ = parts_.exchange->interest().version();
+  withholds_ = false;
+  for (const auto& [id, peer] : peers_) {
+    peer->in.Update(now_ms);
+    withholds_ |= peer->in.withholds();
+  }
+  ConfirmInterest(now_ms);
+}
+
+void Relay::ConfirmInterest(int64_t now_ms) {
+  uint64_t version = parts_.exchange->interest().version();
+  for (const auto& [id, peer] : peers_) version = std::min(version, peer->in.obeyed_version(now_ms));
+  parts_.exchange->ConfirmInterest(version);
+}
+
+// ---- Links
+
+void Relay::Close(LinkId link, const char* reason, int64_t now_ms) {
+  if (link == 0) return;
+  parts_.links->Close(link, reason);
+  OnLinkDown(link, 0, now_ms);
+}
+
+void Relay::OnLinkUp(LinkId link, int64_t now_ms) {
+  const auto found = by_link_.find(link);
+  if (found == by_link_.end()) return;
+  Peer* const peer = found->second;
+  if (parts_.links->PeerOf(link) != peer->id) return Close(link, "publish-another-node", now_ms);
+  peer->out.OnLinkUp(now_ms);
+  MakeReadyAndWake(peer);
+  if (connecting_-- < parts_.options.max_connecting) return;
+  for (const auto& [id, other] : peers_) {
+    if (other->out.wants_link(now_ms)) MakeReady(other.get());
+  }
+}
+
+void Relay::OnLinkDown(LinkId link, size_t unsent_frames, int64_t now_ms) {
+  const auto found = by_link_.find(link);
+  if (found == by_link_.end()) return;
+  Peer* const peer = found->second;
+  by_link_.erase(found);
+  if (link != peer->out.link()) return peer->in.OnLinkDown();
+  connecting_ -= peer->out.connecting() ? 1 : 0;
+  peer->out.OnLinkDown(unsent_frames, now_ms);
+  if (peer->out.wants_link(now_ms)) MakeReadyAndWake(peer);
+}
+
+void Relay::OnWritten(LinkId link) {
+  const auto found = by_link_.find(link);
+  if (found != by_link_.end() && link == found->second->out.link() && found->second->out.waiting()) {
+    MakeReadyAndWake(found->second);
+  }
+}
+
+Relay::Peer* Relay::AdoptInbound(LinkId link, int64_t now_ms) {
+  FollowTopology(now_ms);
+  const auto found = peers_.find(parts_.links->PeerOf(link));
+  if (found == peers_.end()) {
+    ++parts_.counters.refused;
+    Close(link, "publish-by-stranger", now_ms);
+    return nullptr;
+  }
+  // A node dials again only after it has given up its last link, and inbound links are numbered in order.
+  Peer* const peer = found->second.get();
+  Close(std::min(link, peer->in.link()), "publish-replaced", now_ms);
+  if (link < peer->in.link()) return nullptr;
+  peer->in.SetLink(link);
+  return by_link_[link] = peer;
+}
+
+void Relay::OnFrame(LinkId link, const MessagePtr& frame, int64_t now_ms) {
+  const auto found = by_link_.find(link);
+  Peer* const peer = found != by_link_.end() ? found->second : AdoptInbound(link, now_ms);
+  if (peer == nullptr) return;
+  const bool reply = frame->has_publishreply();
+  if (!(reply ? peer->out.OnReply(frame->publishreply()) : peer->in.OnFrame(frame, now_ms))) {
+    ++parts_.counters.refused;
+    return Close(link, "publish-malformed", now_ms);
+  }
+  if (reply && peer->out.waiting()) MakeReadyAndWake(peer);
+  withholds_ |= peer->in.withholds();
+  if (frame->publishrequest().interest_version() != 0) ConfirmInterest(now_ms);
+}
+
+}  // namespace skein::bus

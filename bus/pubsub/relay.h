@@ -1,0 +1,83 @@
+// Carries published messages between the Exchange of this node and those of the other members. The bus thread.
+#ifndef SKEIN_BUS_PUBSUB_RELAY_H_
+#define SKEIN_BUS_PUBSUB_RELAY_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <random>
+#include <string>
+#include <unordered_map>
+#include <utility>
+
+#include "bus/api/topology.h"
+#include "bus/pubsub/inbound_stream.h"
+#include "bus/pubsub/outbound_stream.h"
+#include "bus/pubsub/relay_parts.h"
+
+namespace skein::bus {
+
+class Relay {
+ public:
+  // `links` and `exchange` must outlive this.
+  Relay(Links* links, Exchange* exchange, const RelayOptions& options) : parts_{links, exchange, options} {}
+
+  void SetTopology(TopologyPtr topology);
+  void SetPeerLimit(size_t bytes) { parts_.options.peer_limit = bytes; }
+
+  // Call it whenever the Exchange wakes the bus. It does about a millisecond of work, and asks for another call if more
+  // is left.
+  void Work(int64_t now_ms);
+  // Every 100 ms.
+  void Tick(int64_t now_ms);
+  // For a shutdown: repeat it until it returns true. Then all nodes that keep up have received everything.
+  bool Flush(int64_t now_ms);
+
+  // ---- Events of links for publishing
+  void OnFrame(LinkId link, const MessagePtr& frame, int64_t now_ms);
+  void OnLinkUp(LinkId link, int64_t now_ms);
+  void OnLinkDown(LinkId link, size_t unsent_frames, int64_t now_ms);
+  void OnWritten(LinkId link);
+
+  const RelayCounters& counters() const { return parts_.counters; }
+  // Of the messages that wait or are incomplete. Those that several nodes share count for each.
+  size_t memory() const;
+
+ private:
+  struct Peer {
+    Peer(RelayParts* parts, std::string node_id, uint64_t stream)
+        : id(std::move(node_id)), out(parts, stream), in(parts) {}
+    const std::string id;
+    OutboundStream out;
+    InboundStream in;
+    bool ready = false;  // in ready_
+  };
+
+  // The peers are made when they are first needed.
+  void FollowTopology(int64_t now_ms);
+  void MakeReady(Peer* peer);
+  void MakeReadyAndWake(Peer* peer);
+  void PumpReady(int64_t now_ms, int64_t* budget);
+  void Close(LinkId link, const char* reason, int64_t now_ms);
+  Peer* AdoptInbound(LinkId link, int64_t now_ms);
+  void UpdateSenders(int64_t now_ms);
+  void ConfirmInterest(int64_t now_ms);
+
+  RelayParts parts_;
+  TopologyPtr topology_;
+  bool stale_ = false;  // peers_ is of an older topology
+  std::map<std::string, std::unique_ptr<Peer>> peers_;
+  std::unordered_map<LinkId, Peer*> by_link_;
+  std::deque<Peer*> ready_;
+  size_t connecting_ = 0;
+  LinkId next_link_ = kPublishLinks + 1;
+  uint64_t announced_version_ = 0;
+  bool withholds_ = false;  // an acknowledgement
+  std::mt19937_64 random_{std::random_device{}()};
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_PUBSUB_RELAY_H_

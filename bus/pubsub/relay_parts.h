@@ -1,0 +1,38 @@
+// What the streams of a Relay share. The bus thread.
+#ifndef SKEIN_BUS_PUBSUB_RELAY_PARTS_H_
+#define SKEIN_BUS_PUBSUB_RELAY_PARTS_H_
+
+#include <cstddef>
+#include <cstdint>
+
+#include "bus/link/links.h"
+#include "bus/pubsub/exchange.h"
+
+namespace skein::bus {
+
+struct RelayOptions {
+  size_t peer_limit = 16u << 20;           // bytes that may wait for one node before publishers do
+  size_t partial_limit = size_t{2} << 30;  // bytes of long messages that are still arriving, from all nodes
+  int64_t max_age_ms = 30'000;             // of a message that waits for a node
+  int64_t idle_ms = 15'000;                // after which a link is closed
+  size_t max_connecting = 64;
+};
+
+struct RelayCounters {
+  uint64_t dropped = 0;  // messages, for each node that has not failed
+  uint64_t refused = 0;  // frames from a node that is not a member, and malformed ones
+  // Messages in batches, by PublishedMessage::sharded.
+  uint64_t sent[2] = {}, received[2] = {};
+};
+
+struct RelayParts {
+  Links* links;
+  Exchange* exchange;
+  RelayOptions options;
+  RelayCounters counters = {};
+  size_t partial_bytes = 0;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_PUBSUB_RELAY_PARTS_H_

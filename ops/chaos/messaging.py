@@ -1,0 +1,122 @@
+"""The Pub/Sub load: a publisher and a subscriber on every node. judge/delivery.py checks what they record."""
+
+import concurrent.futures
+import contextlib
+import itertools
+import random
+import threading
+import time
+from typing import Callable
+
+import resp
+from errors import NO_ANSWER
+from fleet import Fleet
+from judge import delivery
+from judge.history import Finding
+from node import Node
+
+PUBLISH_INTERVAL = 0.02
+CHANNEL_SECONDS = 0.5  # then publishers turn to a new channel, and subscribers follow a little later
+SCRIPT = "return redis.call('PUBLISH', ARGV[1], ARGV[2])"
+
+
+class Messaging:
+    """Subscribers keep reading after stop(), until close(), because messages may still be on their way."""
+
+    def __init__(self, fleet: Fleet, prefix: str, seed: int) -> None:
+        self._fleet, self._prefix, self._seed = fleet, prefix, seed
+        self._ids = {node: node.id for node in fleet.data_nodes}
+        self._lock = threading.Lock()  # for the two lists
+        self._publishers: list[delivery.Publisher] = []
+        self._subscribers: list[delivery.Subscriber] = []
+        self._connected: dict[Node, delivery.Subscriber] = {}  # each entry is changed by one thread
+        self._stop, self._closed = threading.Event(), threading.Event()
+        self._threads = concurrent.futures.ThreadPoolExecutor(2 * len(self._ids))
+        self._running: list[concurrent.futures.Future[None]] = []
+
+    def start(self) -> None:
+        for node in self._ids:
+            for client in (self._publish, self._subscribe):
+                self._running.append(self._threads.submit(self._reconnecting, node, client))
+
+    def stop(self) -> None:
+        self._stop.set()
+
+    def close(self) -> None:
+        """Raises what a client has died of."""
+        self._stop.set()
+        self._closed.set()
+        self._threads.shutdown()
+        for client in self._running:
+            client.result()
+
+    def check(self) -> list[Finding]:
+        running = {node.info("server")["run_id"] for node in self._fleet.data_nodes}
+        with self._lock:
+            for publisher in self._publishers:
+                publisher.survived = publisher.run_id in running
+            for one in self._subscribers:
+                one.survived = one.run_id in running and any(one is other for other in list(self._connected.values()))
+            if not any(one.received for one in self._subscribers):
+                return [Finding("message lost", "", "no subscriber has received anything")]
+            return delivery.check(self._publishers, self._subscribers)
+
+    def _channel(self) -> str:
+        return "%schannel:%d" % (self._prefix, time.monotonic() / CHANNEL_SECONDS)
+
+    def _reconnecting(self, node: Node, run: Callable[[Node, resp.Client, str], None]) -> None:
+        while not self._stop.wait(0.05):
+            with contextlib.suppress(*NO_ANSWER), node.client() as client:
+                # A node that has lost its identity is not a member for a while.
+                if client.call("CLUSTER", "MYID").decode() == self._ids[node]:
+                    run(node, client, resp.fields(client.call("INFO", "server"))["run_id"])
+
+    def _publish(self, node: Node, client: resp.Client, run_id: str) -> None:
+        def passes_on() -> bool:
+            return not self._fleet.unsharded or client.call("ROLE")[0] == b"master"
+
+        if not passes_on():
+            return
+        record = delivery.Publisher(str(node), run_id)
+        with self._lock:
+            index = len(self._publishers)
+            self._publishers.append(record)
+        for number in itertools.count():
+            if self._stop.wait(PUBLISH_INTERVAL):
+                return
+            channel = topic = self._channel()
+            if number % 3 == 0:
+                channel, topic = "%spattern:%d" % (self._prefix, number), self._prefix + "pattern:*"
+            command = ("EVAL", SCRIPT, 0) if number % 5 == 0 else ("PUBLISH",)
+            began, promised = time.monotonic(), False
+            try:
+                with contextlib.suppress(resp.Error):  # a node that cannot serve keys may refuse scripts
+                    client.call(*command, channel, "%d %d" % (index, number))
+                    promised = passes_on()
+            finally:
+                with self._lock:
+                    record.messages.append(delivery.Published(began, topic, promised))
+
+    def _subscribe(self, node: Node, client: resp.Client, run_id: str) -> None:
+        record = self._connected[node] = delivery.Subscriber(str(node), run_id)
+        with self._lock:
+            self._subscribers.append(record)
+        chance, due = random.Random("%d %s" % (self._seed, node)), 0.0
+        try:
+            client.send("PSUBSCRIBE", self._prefix + "pattern:*")
+            while not self._closed.is_set():
+                if time.monotonic() > due and not self._stop.is_set():
+                    client.send("SUBSCRIBE", self._channel())
+                    due = time.monotonic() + CHANNEL_SECONDS * chance.uniform(0.5, 1.5)
+                if client.readable(0.05):
+                    self._note(record, client.reply())
+        finally:
+            del self._connected[node]
+
+    def _note(self, record: delivery.Subscriber, reply: list[bytes]) -> None:
+        with self._lock:
+            if reply[0].endswith(b"subscribe"):
+                record.confirmed.setdefault(reply[1].decode(), time.monotonic())
+            else:
+                index, number = map(int, reply[-1].split())
+                record.received.setdefault(index, []).append(number)

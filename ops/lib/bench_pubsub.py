@@ -1,0 +1,136 @@
+"""ops/bench pubsub: the CPU time of all nodes for one published message, and the memory for a million channels."""
+
+import argparse
+import contextlib
+import functools
+import os
+import secrets
+import selectors
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+
+import bench_failover
+import bench_idle
+import bench_log
+import bench_peers
+import launcher
+import peers
+import resp
+import servers
+import terminal
+from bench_peers import Row
+
+FEW, MANY = 3, 30
+PUBLISHERS = 10  # connections, without pipelining
+TEXT = "m" * 100
+CHANNELS = 1_000_000
+SETTLE_SECONDS = 3
+
+Nodes = list[launcher.Server]
+
+
+@contextlib.contextmanager
+def _cluster(binary: str, count: int) -> Iterator[Nodes]:
+    with bench_log.folder() as place, contextlib.ExitStack() as stack:
+        nodes = [stack.enter_context(launcher.Server(binary, os.path.join(place, str(index)), None,
+                                                     **{"cluster-enabled": "yes", "save": ""}))
+                 for index in range(count)]
+        bench_failover.join(nodes, bench_failover.Setup("", count, 1))
+        time.sleep(SETTLE_SECONDS)
+        yield nodes
+
+
+def _stream(nodes: Nodes, messages: int, subscribers: slice) -> int:
+    """The first node publishes. Returns when each subscriber has everything."""
+    with contextlib.ExitStack() as stack:
+        selector = stack.enter_context(selectors.DefaultSelector())
+        for node in nodes[subscribers]:
+            client = stack.enter_context(node.client())
+            client.call("SUBSCRIBE", "news")
+            selector.register(client.socket, selectors.EVENT_READ, [messages * len(resp.encode("message", "news", TEXT))])
+        stack.enter_context(subprocess.Popen(
+            ["redis-benchmark", "-p", str(nodes[0].port), "-c", str(PUBLISHERS), "-n", str(messages), "PUBLISH", "news",
+             TEXT], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        while selector.get_map():
+            ready = selector.select(30)
+            if not ready:
+                raise RuntimeError("a subscriber does not get all messages")
+            for key, _ in ready:
+                data = os.read(key.fd, 1 << 20)
+                if not data:
+                    raise RuntimeError("a subscriber was disconnected")
+                key.data[0] -= len(data)
+                if key.data[0] <= 0:
+                    selector.unregister(key.fileobj)
+    return messages
+
+
+def _requests(nodes: Nodes, messages: int) -> int:
+    """A client of each node subscribes to a new channel, gets a reply from a client of the next, and unsubscribes."""
+    with contextlib.ExitStack() as stack:
+        callers = [stack.enter_context(node.client()) for node in nodes]
+        responders = [stack.enter_context(node.client()) for node in nodes[1:] + nodes[:1]]
+        for _ in range(messages // len(nodes)):
+            channels = ["reply:" + secrets.token_hex(8) for _ in nodes]
+            for senders, command, text, readers in ((callers, "SUBSCRIBE", (), callers),
+                                                    (responders, "PUBLISH", (TEXT,), responders + callers),
+                                                    (callers, "UNSUBSCRIBE", (), callers)):
+                for client, channel in zip(senders, channels):
+                    client.send(command, channel, *text)
+                for client in readers:
+                    client.reply()
+    return messages // len(nodes) * len(nodes)
+
+
+def _million_channels(nodes: Nodes, count: int) -> float:
+    """Returns the KiB by which the resident memory of a publishing node grows."""
+    with nodes[0].client() as publisher, nodes[1].client() as subscriber:
+        publisher.call("PUBLISH", "other", TEXT)
+        before = nodes[0].memory()
+        for _ in range(count // 1000):
+            channels = [secrets.token_hex(8) for _ in range(1000)]
+            subscriber.pipeline([("SUBSCRIBE", channel) for channel in channels])
+            publisher.pipeline([("PUBLISH", "other", TEXT), ("PUBLISH", channels[-1], TEXT)])
+            subscriber.reply()
+        return (nodes[0].memory() - before) / 1024
+
+
+# The number of nodes, the number of messages, and the load.
+LOADS: dict[str, tuple[int, int, Callable[[Nodes, int], int]]] = {
+    "one subscriber, 3 nodes": (FEW, 80_000, functools.partial(_stream, subscribers=slice(1, 2))),
+    "one subscriber, 30 nodes": (MANY, 80_000, functools.partial(_stream, subscribers=slice(1, 2))),
+    "a subscriber on each of 30 nodes": (MANY, 16_000, functools.partial(_stream, subscribers=slice(None))),
+    "a channel for each request, 30 nodes": (MANY, 8_000, _requests)}
+
+
+def _microseconds(nodes: Nodes, load: Callable[[Nodes, int], int], messages: int) -> float:
+    load(nodes, max(messages // 8, len(nodes)))
+    before = bench_idle.cpu_seconds(nodes)
+    messages = load(nodes, messages)
+    return (bench_idle.cpu_seconds(nodes) - before) * 1e6 / messages
+
+
+def pubsub(options: argparse.Namespace) -> Row:
+    share = 8 if options.quick else 1
+    binaries = {"skein": servers.built_node(), "valkey": peers.valkey()}
+    runs: dict[str, dict[str, list[float]]] = {title: {name: [] for name in binaries} for title in LOADS}
+    for _ in range(options.pairs):
+        for count in (FEW, MANY):
+            for name, binary in binaries.items():
+                with _cluster(binary, count) as nodes:
+                    for title, (size, messages, load) in LOADS.items():
+                        if size == count:
+                            runs[title][name].append(_microseconds(nodes, load, messages // share))
+    with _cluster(binaries["skein"], FEW) as nodes:
+        growth = _million_channels(nodes, CHANNELS // share)
+    compared = {title: bench_peers.compare(some) for title, some in runs.items()}
+    if not options.json:
+        bench_peers.show_head("CPU time of all nodes for a message, µs", next(iter(compared.values())))
+        for title, comparison in compared.items():
+            bench_peers.show(title, comparison, 1)
+        bench_peers.show_notes(
+            "medians of %d rounds; messages of %d bytes, without pipelining" % (options.pairs, len(TEXT)),
+            "with %s channels on another node, a publishing node of Skein grew by %d KiB"
+            % (terminal.count(CHANNELS // share), growth))
+    return {"pubsub": compared, "pubsub_growth_kib": growth}
