@@ -1,7 +1,10 @@
 #include "bus/catalog/protocol.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <utility>
+
+#include "absl/strings/str_cat.h"
 
 namespace skein::bus::catalog {
 namespace {
@@ -21,8 +24,8 @@ bool Parse(std::string_view bytes, proto::CatalogMessage* message) {
 
 }  // namespace
 
-Protocol::Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host)
-    : host_(host), random_(seed), acceptor_(OrNew(std::move(saved), topology, &random_), host) {
+Protocol::Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host, bool was_off)
+    : host_(host), was_off_(was_off), random_(seed), acceptor_(OrNew(std::move(saved), topology, &random_), host) {
   peers_.RefreshContents();
   peers_.SetTopology(topology);
 }
@@ -32,6 +35,8 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
   const Peer* const peer = Parse(bytes, &message) ? peers_.TakeStatus(from, message.status()) : nullptr;
   if (peer == nullptr || peer->off()) return;
   const Ballot before = acceptor_.state().version;
+  const bool distrusts = Distrusts(/*certainly=*/false);
+  if (distrusts) message.clear_body();
   switch (message.body_case()) {
     case proto::CatalogMessage::kPrepare:
       // A blocked node changes its users locally, and the first state must not overwrite that.
@@ -51,7 +56,7 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
   }
   if (acceptor_.state().version != before) peers_.ExpectVersion(kCompareAfterMs);
   if (message.wants_status()) peers_.Send(from, {});
-  catch_up_.Consider(from, *peer);
+  if (!distrusts) catch_up_.Consider(from, *peer);
   proposer_.OnStatus(from, *peer);
   proposer_.Advance(/*tick=*/false);
 }
@@ -73,15 +78,39 @@ void Protocol::Tick() {
     peers_.RefreshContents();
     peers_.Probe();
     catch_up_.Tick();
-    if (busy() && stage() == Stage::kBlocked) proposer_.FailAll(peers_.Difference());
+    if (busy() && stage() == Stage::kBlocked) proposer_.FailAll(WhyBlocked());
   }
   proposer_.Advance(tick);
+}
+
+// A minority may have missed that sharing was turned off. A state that this node has promised to take is not that old.
+bool Protocol::Distrusts(bool certainly) const {
+  if (!was_off_ || !acceptor_.state().empty()) return false;
+  size_t holders = 0;
+  bool unpromised = false;
+  for (const auto& [id, peer] : peers_.all()) {
+    holders += !peer.version.empty() || (certainly && !peer.heard) ? 1 : 0;
+    if (!peer.version.empty() && peer.version <= acceptor_.promised()) return false;
+    unpromised |= !peer.version.empty();
+  }
+  return unpromised && 2 * holders <= peers_.all().size() + 1;
+}
+
+std::string Protocol::WhyBlocked() const {
+  for (const auto& [id, peer] : peers_.all()) {
+    if (peer.version.empty()) continue;
+    return absl::StrCat(peer.name,
+                        " has a shared state from before most nodes turned cluster-shared-state off; to discard it, "
+                        "turn the directive off and on there; to take it, delete nodes.conf.shared.old on the other "
+                        "nodes and restart them");
+  }
+  return peers_.Difference();
 }
 
 Stage Protocol::stage() const {
   if (!acceptor_.state().empty()) return Stage::kActive;
   if (std::ranges::any_of(peers_.all(), [](const auto& member) { return !member.second.version.empty(); })) {
-    return Stage::kJoining;
+    return Distrusts(/*certainly=*/true) ? Stage::kBlocked : Stage::kJoining;
   }
   return peers_.Difference().empty() ? Stage::kStarting : Stage::kBlocked;
 }
@@ -89,7 +118,7 @@ Stage Protocol::stage() const {
 std::string Protocol::WaitingFor() const {
   const Stage now = stage();
   if (now == Stage::kJoining) return "this node has not received the shared state yet";
-  if (now == Stage::kBlocked) return peers_.Difference();
+  if (now == Stage::kBlocked) return WhyBlocked();
   std::string obstacle = electorate_.Obstacle();
   return obstacle.empty() && now == Stage::kStarting ? "the nodes have not agreed on the first state yet" : obstacle;
 }

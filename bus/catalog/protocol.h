@@ -29,7 +29,8 @@ class Protocol {
   static constexpr int64_t kTickMs = 100, kBusyTickMs = 5;
 
   // `saved`: what the node has for the cluster of `topology`; with token 0, nothing. `host` must outlive this.
-  Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host);
+  // `was_off`: the node has shared in this cluster before, and its users may have changed since.
+  Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host, bool was_off = false);
   Protocol(const Protocol&) = delete;
   Protocol& operator=(const Protocol&) = delete;
 
@@ -55,7 +56,13 @@ class Protocol {
   static std::string Decline(std::string_view bytes);
 
  private:
+  // Whether the state of other members may be older than this node's own users and libraries. `certainly`: also if all
+  // members that have not reported yet have it.
+  bool Distrusts(bool certainly) const;
+  std::string WhyBlocked() const;
+
   Host* const host_;
+  const bool was_off_;
   Random random_;
   Acceptor acceptor_;
   Peers peers_{&acceptor_, host_};

@@ -44,7 +44,8 @@ void CheckMigrations(const Cluster& cluster, Findings* out) {
       out->push_back({kRisk, "migration-needs-memory", text,
                       "Raise maxmemory on the receiving shard if its machines have room, or add a shard. For a cache, "
                       "set cluster-slot-migration-allow-eviction yes instead, which lets the targets evict keys.",
-                      RaiseLimitCommands(cluster, stall.peer_id())});
+                      RaiseLimitCommands(cluster, stall.peer_id()),
+                      "Nothing with a higher limit. Otherwise the keys that are evicted."});
     } else {
       out->push_back({kRisk,
                       "migration-stalled",

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "bus/api/location.h"
+#include "bus/diagnosis/access_rules.h"
 #include "bus/diagnosis/diagnosis_checks.h"
 #include "bus/diagnosis/diagnosis_stops.h"
 #include "bus/domains/failovers.h"
@@ -197,7 +198,9 @@ std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex pr
   std::vector<Location> copies = {cluster[primary].location()};
   for (const NodeIndex replica : cluster.Up(cluster.replicas(primary))) copies.push_back(cluster[replica].location());
   const Nodes spares = Where(cluster.members(), [&](NodeIndex node) {
-    return IsSpare(cluster, node) &&
+    if (!IsSpare(cluster, node)) return false;
+    const proto::NodeStatus* const source = cluster.account(primary);
+    return (source == nullptr || WhyWeaker(*cluster.account(node), *source).empty()) &&
            (outside == nullptr || cluster[node].location().*outside->domain != copies[0].*outside->domain);
   });
   if (spares.empty()) return AddReplica(cluster, primary);

@@ -184,7 +184,7 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
   Successors successors_{&table_, &own_, &promotion_, &failures_, clock_, &out_};
   PredecessorCleanup cleanup_{&table_, &slots_, &status_, &successors_, &quorum_.groups(), &roles_, clock_};
   LostShards lost_shards_{
-      {&table_, &own_, &slots_, &dirty_, &epochs_, &promotion_, &successors_, &quorum_.groups(), clock_, &out_}};
+      {&table_, &own_, &slots_, &dirty_, &epochs_, &promotion_, &successors_, &quorum_.groups(), &access_check_, clock_, &out_}};
 
   // The engine's own parts.
   ModeSwitch protocol_{&elections_, &quorum_};

@@ -25,6 +25,15 @@ bool AccessCheck::MayCopyFrom(const Node& primary) {
   return now() < allowed_until_ms_;
 }
 
+bool AccessCheck::MayTakeSlots() {
+  const Node* model = nullptr;
+  for (const auto& node : table_.all()) {
+    if (node->self || !node->owner() || !node->reachable()) continue;
+    if (model == nullptr || node->id() == source_) model = node.get();
+  }
+  return model == nullptr || MayCopyFrom(*model);
+}
+
 void AccessCheck::Tend() {
   if (refusal_.empty()) return;
   const Node* const source = table_.Find(source_);
@@ -72,8 +81,8 @@ void AccessCheck::SetRefusal(std::string why) {
   if (!refusal_.empty()) {
     const Node* const source = table_.Find(source_);
     Note(EventKind::kRole,
-         absl::StrCat("does not become a replica of ", source != nullptr ? Name(*source) : source_.Hex(),
-                      " while its own access rules are weaker: ", refusal_, ". Give it the same users and passwords"));
+         absl::StrCat("takes no data automatically while its own access rules are weaker: ", refusal_,
+                      ". Give it the users and passwords of ", source != nullptr ? Name(*source) : source_.Hex()));
   } else if (std::exchange(withdrawn_, false)) {
     own_.record.set_may_form(true);
     own_.Changed();

@@ -1,4 +1,4 @@
-// Keeps this node from becoming a replica automatically while its access rules are weaker than the primary's.
+// Keeps this node from getting data automatically while its access rules are weaker than a primary's.
 #ifndef SKEIN_BUS_PLACEMENT_ACCESS_CHECK_H_
 #define SKEIN_BUS_PLACEMENT_ACCESS_CHECK_H_
 
@@ -25,6 +25,8 @@ class AccessCheck : private AccessCheckParts {
 
   // False until both nodes have reported their rules, so call it repeatedly.
   bool MayCopyFrom(const Node& primary);
+  // The same for slots without keys, by comparing with any reachable owner.
+  bool MayTakeSlots();
   // Each tick. A node that has been refused keeps comparing, and leaves the place to other spare nodes meanwhile.
   void Tend();
 

@@ -29,7 +29,8 @@ void LostShards::Tend() {
   CountReplacements();
   Assess();
   for (const Shard& shard : lost_) {
-    if (automatic_ && !shard.needs_command) TakeOver(shard);
+    const bool due = automatic_ && !shard.needs_command && shard.heir == parts_.table->self()->id();
+    if (due && parts_.access->MayTakeSlots()) TakeOver(shard);
   }
   TendRequests();
 }

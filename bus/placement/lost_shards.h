@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "bus/placement/access_check.h"
 #include "bus/placement/successors.h"
 #include "bus/state/configurations.h"
 #include "bus/state/epochs.h"
@@ -32,6 +33,7 @@ class LostShards {
     const Promotion* promotion;
     const Successors* successors;
     const Configurations* groups;
+    AccessCheck* access;
     Clock clock;
     Outbox* out;
   };

@@ -63,6 +63,15 @@ absl::StatusOr<bus::catalog::Saved> DecodeCatalogFile(std::string_view bytes) {
   return saved;
 }
 
+std::string CatalogPath(const Config& config) {
+  return storage::JoinPath(config.home.empty() ? config.dir : config.home, config.cluster_config_file + ".shared");
+}
+
+bool CatalogFile::WasSetAside(std::string_view cluster) const {
+  const absl::StatusOr<bus::catalog::Saved> old = CatalogFile(fs_, path_ + ".old").Load();
+  return old.ok() && old->cluster == cluster;
+}
+
 absl::StatusOr<bus::catalog::Saved> CatalogFile::Load() const {
   const absl::StatusOr<std::string> bytes = fs_->ReadFile(path_, kMaxCatalogFileBytes);
   if (absl::IsNotFound(bytes.status())) return bus::catalog::Saved();

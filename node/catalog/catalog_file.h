@@ -10,12 +10,14 @@
 
 #include "absl/status/statusor.h"
 #include "bus/catalog/state.h"
+#include "node/config/config.h"
 #include "storage/base/file.h"
 
 namespace skein::node {
 
 inline constexpr std::string_view kCatalogMagic = "SKEIN-SHARED-1\n";
 
+std::string CatalogPath(const Config& config);
 std::string EncodeCatalogRecord(std::string_view payload);
 // Ignores a last record that a crash has left incomplete. DataLoss for any other damage.
 absl::StatusOr<bus::catalog::Saved> DecodeCatalogFile(std::string_view bytes);
@@ -31,6 +33,8 @@ class CatalogFile {
   absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added);
   // Renames the file, if there is one, and logs the reason.
   absl::Status SetAside(std::string_view why);
+  // Whether the file that was last set aside belonged to this cluster.
+  bool WasSetAside(std::string_view cluster) const;
 
  private:
   absl::Status Rewrite(const bus::catalog::Saved& saved);

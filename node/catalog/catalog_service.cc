@@ -19,7 +19,7 @@ CatalogService::~CatalogService() { Stop(); }
 
 absl::Status CatalogService::Open() {
   if (!parts_.node->config()->cluster_enabled) return absl::OkStatus();
-  runner_ = std::make_unique<CatalogRunner>(&parts_, &applier_, [this](const CatalogReport& report) {
+  runner_ = std::make_unique<CatalogRunner>(&parts_, &applier_, &baseline_, [this](const CatalogReport& report) {
     const storage::MutexLock lock(&mutex_);
     report_ = report;
   });

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "node/catalog/acl_file_baseline.h"
 #include "node/catalog/applier.h"
 #include "node/catalog/edits.h"
 #include "storage/base/mutex.h"
@@ -67,6 +68,7 @@ class CatalogService {
   bool AcceptsMember(std::string_view password) const;
   CatalogReport report() const;
   const CatalogApplier& applier() const { return applier_; }
+  AclFileBaseline& acl_file_baseline() { return baseline_; }
   LibraryEditor& library_editor() { return library_editor_; }
 
  private:
@@ -83,6 +85,7 @@ class CatalogService {
   const CatalogParts parts_;
   CatalogApplier applier_{&parts_};
   LibraryEditor library_editor_;
+  AclFileBaseline baseline_;
   std::unique_ptr<CatalogRunner> runner_;  // the thread's, once it runs
   std::thread thread_;
 

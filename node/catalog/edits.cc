@@ -6,7 +6,6 @@
 #include <string_view>
 #include <utility>
 
-#include "node/acl/digest.h"
 #include "node/config/common_directives.h"
 #include "node/config/text.h"
 #include "node/util/random_id.h"
@@ -109,23 +108,33 @@ CatalogEdit DeleteUsersEdit(std::vector<std::string> names, std::shared_ptr<int6
   };
 }
 
-CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config, bool merge) {
+CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config,
+                          std::optional<AclFileBaseline::Digests> baseline) {
   std::map<std::string, std::string> file;
   for (const auto& [name, rules] : users) {
     if (!IsLocalEntry(*config, kUserPrefix, name)) file.emplace(name, rules.Describe());
   }
-  return [file = std::move(file), config = std::move(config), merge](const CatalogEntries& entries, bool) {
+  return [file = std::move(file), config = std::move(config), baseline = std::move(baseline)](
+             const CatalogEntries& entries, bool) {
     CatalogEntries changes;
     const CatalogEntries loaded = WithPrefix(entries, kAclFilePrefix);
-    for (const auto& [name, value] : merge ? loaded : WithPrefix(entries, kUserPrefix)) {
-      if (!file.contains(name) && !IsLocalEntry(*config, kUserPrefix, name)) changes[Cat(kUserPrefix, name)] = nullptr;
+    const auto removed = [&](const std::string& name) {
+      return !file.contains(name) && (!baseline.has_value() || baseline->contains(name));
+    };
+    for (const auto& [name, value] : WithPrefix(entries, kUserPrefix)) {
+      if (removed(name) && !IsLocalEntry(*config, kUserPrefix, name)) changes[Cat(kUserPrefix, name)] = nullptr;
     }
     for (const auto& [name, digest] : loaded) {
-      if (!file.contains(name)) changes[Cat(kAclFilePrefix, name)] = nullptr;
+      if (removed(name)) changes[Cat(kAclFilePrefix, name)] = nullptr;
     }
     for (const auto& [name, rules] : file) {
-      std::string digest = Cat(Digest64(rules));
-      if (const auto last = loaded.find(name); merge && last != loaded.end() && *last->second == digest) continue;
+      std::string digest = AclFileBaseline::DigestOf(rules);
+      if (baseline.has_value()) {
+        const auto own = baseline->find(name);
+        const auto last = loaded.find(name);
+        if ((own != baseline->end() && own->second == digest) || (last != loaded.end() && *last->second == digest))
+          continue;
+      }
       PutEntry(kUserPrefix, name, rules, &changes);
       PutEntry(kAclFilePrefix, name, std::move(digest), &changes);
     }

@@ -5,12 +5,14 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "node/acl/user_definitions.h"
+#include "node/catalog/acl_file_baseline.h"
 #include "node/catalog/entries.h"
 #include "node/config/change.h"
 #include "node/scripting/function_cache.h"
@@ -23,9 +25,10 @@ using CatalogEdit = std::function<absl::StatusOr<CatalogEntries>(const CatalogEn
 
 CatalogEdit SetUserEdit(std::string name, std::vector<std::string> rules, AclEnvironment env);
 CatalogEdit DeleteUsersEdit(std::vector<std::string> names, std::shared_ptr<int64_t> deleted);
-// Replaces all users with those of an ACL file. With `merge`, applies only what has changed in the file since it was
-// last loaded.
-CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config, bool merge);
+// Replaces all users with those of an ACL file. With a `baseline`, applies only what has changed in the file since
+// then, unless another node has applied the same change.
+CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config,
+                          std::optional<AclFileBaseline::Digests> baseline);
 
 // requirepass sets the password of the default user. `config`: the one that the values are checked against.
 CatalogEdit SetSettingsEdit(ConfigPairs pairs, ConfigPtr config, AclEnvironment env);

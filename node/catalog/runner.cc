@@ -5,7 +5,6 @@
 
 #include "glog/logging.h"
 #include "node/acl/access_control.h"
-#include "node/acl/digest.h"
 #include "node/config/text.h"
 #include "node/util/clock.h"
 
@@ -20,10 +19,6 @@ constexpr int64_t kIdleWakeMs = 3'600'000;
 constexpr int64_t kPatienceMs = 3000;
 constexpr char kNoClusterId[] = "the cluster has not formed yet";
 
-std::string CatalogPath(const Config& config) {
-  return storage::JoinPath(config.home.empty() ? config.dir : config.home, config.cluster_config_file + ".shared");
-}
-
 std::string_view StageName(Stage stage) {
   constexpr std::string_view kNames[] = {"starting", "blocked", "joining", "active"};
   return kNames[static_cast<size_t>(stage)];
@@ -31,10 +26,11 @@ std::string_view StageName(Stage stage) {
 
 }  // namespace
 
-CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier,
+CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier, AclFileBaseline* baseline,
                              std::function<void(const CatalogReport&)> publish)
     : parts_(*parts),
       applier_(applier),
+      baseline_(baseline),
       publish_(std::move(publish)),
       file_(storage::RealFileSystem(), CatalogPath(*parts->node->config())),
       started_ms_(ReadMonoMs()) {}
@@ -68,8 +64,9 @@ void CatalogRunner::Follow() {
     if (topology != topology_) protocol_->SetTopology(*topology);
   } else if (enabled_ && !topology->cluster_id.empty()) {
     std::random_device random;
+    const bool was_off = loaded_.state.empty() && file_.WasSetAside(topology->cluster_id);
     protocol_.emplace(std::exchange(loaded_, {}), *topology, uint64_t{random()} << 32 | random(),
-                      static_cast<Host*>(this));
+                      static_cast<Host*>(this), was_off);
     started_ms_ = NowMs();
     for (auto& [until_ms, request] : std::exchange(early_, {})) Submit(std::move(request));
   }
@@ -176,6 +173,7 @@ absl::Status CatalogRunner::Save(const bus::catalog::Saved& saved, const proto::
 
 void CatalogRunner::Apply(const bus::catalog::State& state, const bus::catalog::Changes& changes, bool first) {
   LOG_IF(INFO, first) << "shared state: this node now has the users, settings and functions of the cluster";
+  if (first) baseline_->RecordFile(*parts_.node->config(), parts_.node->acl()->environment());
   applier_->Apply(state.entries, changes, first, {waiting_clients_.begin(), waiting_clients_.end()});
   Describe(state);
 }
@@ -200,7 +198,7 @@ bus::catalog::Entries CatalogRunner::OwnEntries() {
   for (const UserPtr& user : parts_.node->acl()->All()) {
     if (IsLocalEntry(*config, kUserPrefix, user->name())) continue;
     std::string rules = user->rules().Describe();
-    if (!config->aclfile.empty()) PutEntry(kAclFilePrefix, user->name(), Cat(Digest64(rules)), &entries);
+    if (!config->aclfile.empty()) PutEntry(kAclFilePrefix, user->name(), AclFileBaseline::DigestOf(rules), &entries);
     PutEntry(kUserPrefix, user->name(), std::move(rules), &entries);
   }
   for (const auto& [name, source] : parts_.libraries->Get()) entries[Cat(kLibraryPrefix, name)] = source;

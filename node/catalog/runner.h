@@ -19,8 +19,9 @@ namespace skein::node {
 
 class CatalogRunner final : private bus::catalog::Host {
  public:
-  // `parts` and `applier` must outlive this.
-  CatalogRunner(const CatalogParts* parts, CatalogApplier* applier, std::function<void(const CatalogReport&)> publish);
+  // `parts`, `applier` and `baseline` must outlive this.
+  CatalogRunner(const CatalogParts* parts, CatalogApplier* applier, AclFileBaseline* baseline,
+                std::function<void(const CatalogReport&)> publish);
 
   // See CatalogService.
   absl::Status Open();
@@ -49,6 +50,7 @@ class CatalogRunner final : private bus::catalog::Host {
 
   const CatalogParts& parts_;
   CatalogApplier* const applier_;
+  AclFileBaseline* const baseline_;
   const std::function<void(const CatalogReport&)> publish_;
   CatalogFile file_;
   bus::catalog::Saved loaded_;  // until the protocol takes it

@@ -357,6 +357,7 @@ TEST_P(Publishing, AReplicaServesTheShardChannelsOfItsPrimary) {
   TestNode node(Options());
   node.bus().Change([](bus::Topology* t) {
     WithAnotherNode(t);
+    t->nodes[1].SetIdentity({.id = std::string(40, 'b')});  // without an address, so that nothing is dialled
     t->owner.fill(1);
     t->nodes[0].primary = false;
     t->nodes[0].primary_index = 1;

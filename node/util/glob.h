@@ -19,7 +19,9 @@ bool GlobMatch(std::string_view pattern, std::string_view text, GlobCase fold = 
 bool GlobIsLiteral(std::string_view pattern);
 
 // The start of the pattern, up to the first character with a special meaning. Every match starts with it.
-inline std::string_view GlobPrefix(std::string_view pattern) { return pattern.substr(0, pattern.find_first_of("*?[\\")); }
+inline std::string_view GlobPrefix(std::string_view pattern) {
+  return pattern.substr(0, pattern.find_first_of("*?[\\"));
+}
 
 }  // namespace skein::node
 

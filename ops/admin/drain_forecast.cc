@@ -64,10 +64,12 @@ absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_vi
   };
   std::vector<double> rooms;
   double free = 0;
+  bool eviction_allowed = true;
   for (const Node* target : parties.targets) {
     const absl::StatusOr<node::GroupMemory> memory = ReadGroupMemory(cluster, *target);
     if (!memory.ok()) return unchecked(memory.status());
     if (memory->limit() == 0) return absl::OkStatus();
+    eviction_allowed &= memory->allows_eviction;
     rooms.push_back(PlannedRoom(*memory));
     free += static_cast<double>(memory->limit() - std::min(memory->limit(), memory->used));
   }
@@ -80,7 +82,7 @@ absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_vi
   }
   const double total = std::accumulate(bytes.begin(), bytes.end(), 0.0),
                room = std::accumulate(rooms.begin(), rooms.end(), 0.0);
-  if (total > room) return absl::FailedPreconditionError(NoRoomText(cluster, total, room));
+  if (total > room) return absl::FailedPreconditionError(NoRoomText(cluster, total, room, eviction_allowed));
   if (const std::optional<int> slot = FindSlotAtRisk(sources, bytes, rooms)) {
     return absl::FailedPreconditionError(fmt::format(
         "slot {} takes {}, and no primary may have that much room left when its turn comes. Raise maxmemory, "

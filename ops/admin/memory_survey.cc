@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 
 #include "fmt/format.h"
 #include "ops/admin/base/output.h"
@@ -14,6 +15,21 @@ uint64_t InfoBytes(const Reply& info, std::string_view field) {
   return static_cast<uint64_t>(std::max<int64_t>(0, InfoNumber(info.text, field)));
 }
 
+// A volatile policy frees next to nothing if hardly any key has a TTL.
+bool CanEvict(const Reply& info) {
+  const std::string policy = InfoField(info.text, "maxmemory_policy");
+  if (!policy.starts_with("volatile-")) return policy != "noeviction";
+  const auto sum = [&info](std::string_view label) {
+    uint64_t total = 0;
+    for (size_t at = info.text.find("# Keyspace"); (at = info.text.find(label, at)) != std::string::npos;) {
+      at += label.size();
+      total += std::strtoull(info.text.c_str() + at, nullptr, 10);
+    }
+    return total;
+  };
+  return sum(",expires=") >= sum(":keys=") / 10;
+}
+
 }  // namespace
 
 absl::StatusOr<node::GroupMemory> ReadGroupMemory(Cluster& cluster, const Node& primary) {
@@ -24,7 +40,7 @@ absl::StatusOr<node::GroupMemory> ReadGroupMemory(Cluster& cluster, const Node& 
   node::GroupMemory memory{.used = std::max(InfoBytes(state, "cluster_slot_migration_used_memory"),
                                             InfoBytes(info, counts ? "mem_counted_for_evict" : "used_memory")),
                            .maxmemory = InfoBytes(info, "maxmemory"),
-                           .evicts = InfoField(info.text, "maxmemory_policy") != "noeviction",
+                           .evicts = CanEvict(info),
                            .has_evicted = InfoNumber(info.text, "evicted_keys") != 0,
                            .allows_eviction = InfoField(state.text, "cluster_slot_migration_allow_eviction") == "yes"};
   for (const Node* replica : cluster.map().ReplicasOf(primary.id)) {
@@ -67,12 +83,16 @@ absl::Status ReadSlotBytes(Cluster& cluster, const Node& primary, Weights* bytes
 
 std::string BytesText(double bytes) { return ShortSizeText(static_cast<uint64_t>(std::max(0.0, bytes))); }
 
-std::string NoRoomText(const Cluster& cluster, double bytes, double room) {
+std::string NoRoomText(const Cluster& cluster, double bytes, double room, bool eviction_allowed) {
+  const std::string advice = eviction_allowed
+                                 ? "choose a maxmemory-policy that can evict these keys, such as allkeys-lru"
+                                 : fmt::format(
+                                       "accept eviction and OOM errors with:\n  skein-admin config {} set "
+                                       "cluster-slot-migration-allow-eviction yes",
+                                       cluster.entry().Text());
   return fmt::format(
-      "the keys to be moved take {}, and the other primaries have room for {}{}. Raise their maxmemory, or accept "
-      "eviction and OOM errors with:\n  skein-admin config {} set cluster-slot-migration-allow-eviction yes",
-      BytesText(bytes), BytesText(room), bytes <= room ? ", but not for the largest slots" : "",
-      cluster.entry().Text());
+      "the keys to be moved take {}, and the other primaries have room for {}{}. Raise their maxmemory, or {}",
+      BytesText(bytes), BytesText(room), bytes <= room ? ", but not for the largest slots" : "", advice);
 }
 
 }  // namespace skein::admin

@@ -23,7 +23,7 @@ absl::Status ReadSlotBytes(Cluster& cluster, const Node& primary, Weights* bytes
 
 std::string BytesText(double bytes);
 // The refusal of a plan whose keys do not fit, with the ways out.
-std::string NoRoomText(const Cluster& cluster, double bytes, double room);
+std::string NoRoomText(const Cluster& cluster, double bytes, double room, bool eviction_allowed);
 
 }  // namespace skein::admin
 

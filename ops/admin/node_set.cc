@@ -74,6 +74,31 @@ void ReportOutcome(const Outcome& outcome, const absl::Status& status, bool dry_
   output.Result(json);
 }
 
+// After a shared change. It is an error if a running node does not take part, because that one will not get it.
+absl::Status SortBySharedState(Cluster& cluster, const std::vector<Address>& nodes, Outcome* outcome) {
+  const auto status_of = [&](const Address& node) {
+    const absl::StatusOr<Reply> reply = cluster.Call(node, {"CLUSTER", "SHARED-STATE", "STATUS"});
+    // An earlier release does not know the command.
+    const bool unknown =
+        absl::IsAborted(reply.status()) && Message(reply.status()).find("subcommand") != std::string::npos;
+    return reply.ok() ? reply->text : unknown ? "state:off\r\n" : "";
+  };
+  const int64_t changes = InfoNumber(status_of(cluster.entry()), "changes");
+  std::vector<std::string> apart;
+  for (const Address& node : nodes) {
+    const std::string status = status_of(node), state = InfoField(status, "state");
+    const bool changed = node == cluster.entry() || (state == "active" && InfoNumber(status, "changes") >= changes);
+    const bool takes_no_part = state == "off" || state == "blocked";
+    (changed ? outcome->changed : takes_no_part ? outcome->unchanged : outcome->unknown).push_back(node.Text());
+    if (takes_no_part) apart.push_back(node.Text());
+  }
+  if (apart.empty()) return absl::OkStatus();
+  return absl::InternalError(
+      fmt::format("the change is shared and saved, but does not reach {}, where cluster-shared-state is off or "
+                  "blocked. See CLUSTER DOCTOR",
+                  fmt::join(apart, ", ")));
+}
+
 bool HasErrorCode(const absl::Status& status, const std::string& code) {
   return Message(status).find(code + " ") != std::string::npos;
 }
@@ -218,8 +243,10 @@ absl::Status NodeSet::ApplyShared(const Change& change, bool dry_run, Output& ou
   if (sent) status = Run(change.apply, cluster_.entry());
   const bool refused = absl::IsUnauthenticated(status) || (absl::IsAborted(status) && !HasErrorCode(status, "INDOUBT"));
   Outcome outcome;
-  for (const Address& node : nodes_) {
-    (!sent || refused ? outcome.unchanged : status.ok() ? outcome.changed : outcome.unknown).push_back(node.Text());
+  if (sent && status.ok()) {
+    status = SortBySharedState(cluster_, nodes_, &outcome);
+  } else {
+    for (const Address& node : nodes_) (!sent || refused ? outcome.unchanged : outcome.unknown).push_back(node.Text());
   }
   ReportOutcome(outcome, status, dry_run, output);
   if (sent && status.ok()) output.Say("The change is shared and saved. Nodes that are down or join later get it too.");

@@ -141,14 +141,16 @@ absl::Status WeighByMemory(Plan* plan) {
 absl::Status NoRoomToEmpty(const Cluster& cluster, const PlanInput& input) {
   const std::vector<double> in_slots = LoadsOf(input.owners, input.bytes, input.primaries.size());
   double bytes = 0, room = 0;
+  bool eviction_allowed = true;
   for (size_t i = 0; i < input.primaries.size(); ++i) {
     if (input.primaries[i].keeps) {
       room += PlannedRoom(input.primaries[i].memory);
+      eviction_allowed &= input.primaries[i].memory.allows_eviction;
     } else {
       bytes += in_slots[i];
     }
   }
-  return absl::AbortedError(NoRoomText(cluster, bytes, room));
+  return absl::FailedPreconditionError(NoRoomText(cluster, bytes, room, eviction_allowed));
 }
 
 absl::StatusOr<Plan> MakePlan(Cluster& cluster, const std::set<std::string>& emptied, const RebalanceOptions& options,

@@ -207,7 +207,7 @@ def test_a_full_cache_shrinks_only_with_consent(make_cluster: Factory) -> None:
     for node in nodes:
         fill(node, 1200)
     before = keys(*nodes)
-    assert "have room for" in admin("rebalance", at(staying), "--empty", at(leaving), "--dry-run", code=1)
+    assert "have room for" in admin("rebalance", at(staying), "--empty", at(leaving), "--dry-run", code=2)
     admin("drain", at(leaving), "--dry-run", code=2)
     advice = admin("drain", at(leaving), "--yes", code=2).splitlines()[-1].split()
     assert keys(*nodes) == before and not jobs(leaving)
@@ -218,6 +218,15 @@ def test_a_full_cache_shrinks_only_with_consent(make_cluster: Factory) -> None:
 
 
 # ---- Planners
+def test_a_dry_run_knows_that_a_volatile_policy_keeps_keys_without_a_ttl(make_cluster: Factory) -> None:
+    staying, leaving = make_cluster(2, **{**SMALL, "maxmemory_policy": "volatile-lru", CONSENT.replace("-", "_"): "yes"})
+    for node in (staying, leaving):
+        fill(node, 500)
+    assert "choose a maxmemory-policy" in admin("drain", at(leaving), "--dry-run", code=2)
+    admin("config", at(staying), "set", "maxmemory-policy", "allkeys-lru")
+    assert "will be evicted" in admin("drain", at(leaving), "--dry-run")
+
+
 def test_a_drain_goes_around_a_full_target(make_cluster: Factory) -> None:
     leaving, full, roomy = nodes = make_cluster(3, **SMALL)
     fill(leaving, 500)

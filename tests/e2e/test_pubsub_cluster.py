@@ -10,7 +10,8 @@ import pytest
 import harness
 import resp
 from conftest import skein_only
-from replicas import await_that, follow
+from logins import replicate
+from replicas import await_that
 
 pytestmark = skein_only
 
@@ -138,7 +139,7 @@ def test_shard_channels_survive_a_new_secret(make_node: Callable[..., harness.No
     primary, replica = (make_node(cluster_secret=old).start() for _ in range(2))
     harness.form([primary])
     harness.meet(replica, primary)
-    follow(replica, primary)
+    replicate(replica, primary)
     await_that(lambda: primary.call("CLUSTER", "REPLICAS", primary.node_id()))
     with primary.client() as publisher, replica.client() as subscriber:
         subscriber.call("SSUBSCRIBE", "news")

@@ -166,6 +166,68 @@ def test_a_running_cluster_starts_sharing_only_when_its_nodes_agree(make_cluster
     await_status(nodes, state="active", users=1)
 
 
+@pytest.mark.parametrize("remedy", ["discard", "take"])
+def test_a_node_that_missed_turning_it_off_does_not_bring_old_users_back(make_sharing: Factory, remedy: str) -> None:
+    *others, stale = nodes = make_sharing()
+    stale.call("ACL", "SETUSER", "revoked", "on", ">one")
+    stale.terminate()
+    for node in others:
+        node.call("CONFIG", "SET", "cluster-shared-state", "no")
+        await_status([node], state="off")
+        node.call("ACL", "DELUSER", "revoked")
+    for node in others:
+        node.call("CONFIG", "SET", "cluster-shared-state", "yes")
+    stale.start()
+    await_that(lambda: all(status(node)["state"] in ("blocked", "active") for node in others))
+    assert not any(accepts(node, "revoked", "one") for node in others)
+    doctor.await_findings(others[0], "shared-state", saying="turn the directive off and on there")
+    if remedy == "discard":
+        stale.call("CONFIG", "SET", "cluster-shared-state", "no")
+        await_status([stale], state="off")
+        stale.call("ACL", "DELUSER", "revoked")
+        stale.call("CONFIG", "SET", "cluster-shared-state", "yes")
+    else:
+        for node in others:
+            node.terminate()
+            (node.folder / "nodes.conf.shared.old").unlink()
+            node.start()
+    await_status(nodes, state="active", users=1 if remedy == "discard" else 2)
+
+
+def test_a_node_that_is_off_is_named_by_the_tool_and_can_share_again(make_sharing: Factory) -> None:
+    nodes = make_sharing()
+    nodes[0].call("ACL", "SETUSER", "app", "on", ">one")
+    nodes[2].call("CONFIG", "SET", "cluster-shared-state", "no")
+    await_status(nodes[2:], state="off")
+    done = admin("acl", nodes[0], "deluser", "app", check=False)
+    assert done.returncode == 1 and "Not changed: 127.0.0.1:%d\n" % nodes[2].port in done.stdout, done.stdout
+    nodes[2].call("CONFIG", "SET", "cluster-shared-state", "yes")
+    await_status(nodes, state="active", users=1)
+
+
+def test_merging_an_outdated_acl_file_applies_only_its_own_changes(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    files = [tmp_path / name for name in ("first.acl", "second.acl")]
+    for file in files:
+        file.write_text("user app on >old\n")
+    first, second = nodes = [make_node(aclfile=file, **SHARED).start() for file in files]
+    harness.form(nodes)
+    await_status(nodes, state="active", voters=2)
+    first.call("ACL", "SETUSER", "app", "resetpass", ">new")
+    first.call("ACL", "SETUSER", "later", "on", ">one")
+    first.call("ACL", "SAVE")
+    first.call("ACL", "LOAD")
+    second.terminate()
+    files[1].write_text("user app on >old\nuser added on >one\n")
+    second.start().call("CLUSTER", "SHARED-STATE", "MERGE-ACLFILE")
+    assert first.call("ACL", "USERS") == [b"added", b"app", b"default", b"later"] and accepts(first, "app", "new")
+
+    second.call("ACL", "SETUSER", "revoked", "on", ">one")
+    second.call("ACL", "SAVE")
+    first.call("ACL", "DELUSER", "revoked")
+    second.call("CLUSTER", "SHARED-STATE", "MERGE-ACLFILE")
+    assert not accepts(first, "revoked", "one")
+
+
 def test_a_minority_refuses_changes_until_the_lost_nodes_are_forgotten(make_sharing: Factory) -> None:
     survivor, *lost = make_sharing()
     ids = [node.node_id() for node in lost]

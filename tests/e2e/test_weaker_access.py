@@ -61,6 +61,13 @@ def test_a_drain_avoids_a_node_with_a_revoked_user(make_node: Factory) -> None:
     await_that(lambda: not scaled.slots(source), source.log_text, 60)
 
 
+def test_the_doctor_does_not_offer_a_weaker_node_as_a_replica(make_node: Factory) -> None:
+    primary, spare = start(make_node, cluster_bootstrap="yes", **PASSWORD), start(make_node)
+    harness.meet(spare, primary)
+    doctor.await_findings(primary, "weaker-access")
+    assert b"NEW_HOST" in doctor.await_findings(primary, "no-replica")[0][b"commands"][0]
+
+
 def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
     shape = {"cluster_primaries": 1, "cluster_replicas": 1, "masterauth": "secret"}
     primary = start(make_node, cluster_bootstrap="yes", **PASSWORD)
@@ -76,6 +83,20 @@ def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
 
     weak.call("CONFIG", "SET", "requirepass", "secret", "cluster-replicas", 2)
     await_that(lambda: linked(weak), weak.log_text)
+
+
+def test_a_weaker_successor_does_not_take_over_a_lost_shard(make_node: Factory) -> None:
+    shape = {"cluster_primaries": 3, "cluster_replace_lost_shards": "yes"}
+    *others, lost = nodes = [start(make_node, cluster_announce_human_nodename=name, **shape, **PASSWORD) for name in "abc"]
+    harness.introduce(nodes[0], nodes[1:])
+    harness.await_whole(nodes)
+    lost.kill()
+    successor = start(make_node, cluster_announce_human_nodename="c", **shape)
+    harness.introduce(others[0], [successor])
+    await_that(lambda: scaled.slots(successor) or "access rules are weaker" in successor.log_text(), successor.log_text)
+    assert not scaled.slots(successor)
+    successor.call("CONFIG", "SET", "requirepass", "secret")
+    await_that(lambda: scaled.slots(successor), successor.log_text)
 
 
 def test_a_weaker_replica_does_not_migrate(make_node: Factory) -> None:

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
+#include "node/catalog/catalog_service.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
@@ -92,6 +94,9 @@ void AclLoad(Call& call) { LoadAclFile(call, /*merge=*/false); }
 void AclSave(Call& call) {
   if (!HasAclFile(call)) return;
   const absl::Status status = call.node->acl()->Save(AclFilePath(*call.config));
+  if (status.ok() && SharesState(call)) {
+    call.node->catalog()->acl_file_baseline().RecordFile(*call.config, call.node->acl()->environment());
+  }
   if (status.ok()) return call.reply->Ok();
   call.reply->Error(Cat("ERR There was an error trying to save the ACLs: ", std::string(status.message())));
 }
@@ -310,7 +315,14 @@ void LoadAclFile(Call& call, bool merge) {
   if (SharesState(call)) {
     const absl::StatusOr<UserDefinitions> users = ReadUserDefinitions(*call.config, call.node->acl()->environment());
     if (!users.ok()) return refuse(users.status());
-    return ChangeSharedState(call, LoadUsersEdit(*users, call.node->config(), merge));
+    AclFileBaseline* const baseline = &call.node->catalog()->acl_file_baseline();
+    const ConfigPtr config = call.node->config();
+    const auto finish = [baseline, config, loaded = *users](ReplyWriter& reply) {
+      baseline->Record(*config, loaded);
+      reply.Ok();
+    };
+    return ChangeSharedState(
+        call, LoadUsersEdit(*users, config, merge ? std::optional(baseline->Read(*config)) : std::nullopt), finish);
   }
   const ReplicaLockoutCheck lockout(call.node);
   if (const absl::Status status = call.node->acl()->Load(*call.config); !status.ok()) return refuse(status);
