@@ -183,8 +183,8 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
   // Nodes that have lost their data directory.
   Successors successors_{&table_, &own_, &promotion_, &failures_, clock_, &out_};
   PredecessorCleanup cleanup_{&table_, &slots_, &status_, &successors_, &quorum_.groups(), &roles_, clock_};
-  LostShards lost_shards_{
-      {&table_, &own_, &slots_, &dirty_, &epochs_, &promotion_, &successors_, &quorum_.groups(), &access_check_, clock_, &out_}};
+  LostShards lost_shards_{{&table_, &own_, &slots_, &dirty_, &epochs_, &promotion_, &successors_, &quorum_.groups(),
+                           &access_check_, clock_, &out_}};
 
   // The engine's own parts.
   ModeSwitch protocol_{&elections_, &quorum_};

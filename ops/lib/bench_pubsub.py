@@ -43,12 +43,13 @@ def _cluster(binary: str, count: int) -> Iterator[Nodes]:
 
 def _stream(nodes: Nodes, messages: int, subscribers: slice) -> int:
     """The first node publishes. Returns when each subscriber has everything."""
+    expected = messages * len(resp.encode("message", "news", TEXT))
     with contextlib.ExitStack() as stack:
         selector = stack.enter_context(selectors.DefaultSelector())
         for node in nodes[subscribers]:
             client = stack.enter_context(node.client())
             client.call("SUBSCRIBE", "news")
-            selector.register(client.socket, selectors.EVENT_READ, [messages * len(resp.encode("message", "news", TEXT))])
+            selector.register(client.socket, selectors.EVENT_READ, [expected])
         stack.enter_context(subprocess.Popen(
             ["redis-benchmark", "-p", str(nodes[0].port), "-c", str(PUBLISHERS), "-n", str(messages), "PUBLISH", "news",
              TEXT], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))

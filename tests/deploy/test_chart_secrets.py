@@ -74,6 +74,28 @@ def test_rotation_of_the_generated_password(release: Release) -> None:
     assert all(release.ask(pod, "CONFIG", "GET", "masterauth")[1] == "second" for pod in before)
 
 
+def test_shared_users_outlive_the_pods_and_a_rotation(release: Release) -> None:
+    store_passwords(release, "first")
+    release.install("primaries=1", "replicasPerPrimary=2", "sharedState=true", "auth.existingSecret=own",
+                    "reload.seconds=1")
+    pods = release.pods()
+    assert release.call("ACL", "SETUSER", "app", "on", ">one", "+@all") == "OK"
+    for name, pod in pods.items():
+        assert release.ask(name, "CONFIG", "GET", "cluster-announce-machine")[1] == pod["spec"]["nodeName"]
+
+    store_passwords(release, "second")
+    await_login(release, "second")
+    await_login(release, "first", accepted=False)
+    release.access.password = "second"
+    release.delete_pods(*pods)
+    release.settle()
+    await_login(release, "one", user="app")
+    (_, (replica, _)), = release.shards().items()
+    release.delete_pods(replica, volumes=True)
+    release.settle()
+    await_login(release, "one", user="app")
+
+
 class TestOwnSecrets:
     @pytest.fixture(scope="class")
     def release(self, shared_release: Release) -> Release:

@@ -219,7 +219,7 @@ def test_a_full_cache_shrinks_only_with_consent(make_cluster: Factory) -> None:
 
 # ---- Planners
 def test_a_dry_run_knows_that_a_volatile_policy_keeps_keys_without_a_ttl(make_cluster: Factory) -> None:
-    staying, leaving = make_cluster(2, **{**SMALL, "maxmemory_policy": "volatile-lru", CONSENT.replace("-", "_"): "yes"})
+    staying, leaving = make_cluster(2, **{**SMALL, "maxmemory_policy": "volatile-lru", CONSENT: "yes"})
     for node in (staying, leaving):
         fill(node, 500)
     assert "choose a maxmemory-policy" in admin("drain", at(leaving), "--dry-run", code=2)

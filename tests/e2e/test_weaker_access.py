@@ -87,12 +87,12 @@ def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
 
 def test_a_weaker_successor_does_not_take_over_a_lost_shard(make_node: Factory) -> None:
     shape = {"cluster_primaries": 3, "cluster_replace_lost_shards": "yes"}
-    *others, lost = nodes = [start(make_node, cluster_announce_human_nodename=name, **shape, **PASSWORD) for name in "abc"]
+    nodes = [start(make_node, cluster_announce_human_nodename=name, **shape, **PASSWORD) for name in "abc"]
     harness.introduce(nodes[0], nodes[1:])
     harness.await_whole(nodes)
-    lost.kill()
+    nodes[2].kill()
     successor = start(make_node, cluster_announce_human_nodename="c", **shape)
-    harness.introduce(others[0], [successor])
+    harness.introduce(nodes[0], [successor])
     await_that(lambda: scaled.slots(successor) or "access rules are weaker" in successor.log_text(), successor.log_text)
     assert not scaled.slots(successor)
     successor.call("CONFIG", "SET", "requirepass", "secret")

@@ -49,6 +49,6 @@ def check(publishers: list[Publisher], subscribers: list[Subscriber]) -> list[Fi
             missing = [number for number, one in enumerate(publisher.messages[:end]) if number not in arrived
                        and one.promised and one.began > subscriber.confirmed.get(one.topic, float("inf"))]
             if missing:
-                found.append(Finding("message lost", route, "%d are missing, first %d for %s, and the subscriber stayed "
-                                     "connected" % (len(missing), missing[0], publisher.messages[missing[0]].topic)))
+                found.append(Finding("message lost", route, "%d missing without a disconnection, first %d for %s" % (
+                    len(missing), missing[0], publisher.messages[missing[0]].topic)))
     return found
