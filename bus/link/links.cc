@@ -258,6 +258,7 @@ std::vector<LinkView> Links::View() const {
                        link->unsent_bytes, link->io->input_memory()});
     }
   }
+  std::ranges::sort(views, {}, [](const LinkView& view) { return std::pair(view.closing, view.id); });
   return views;
 }
 

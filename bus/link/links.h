@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "bus/link/alarms.h"
 #include "bus/link/close_reason.h"
 #include "bus/link/link.h"
@@ -236,8 +237,8 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   TokenCount inbound_, outbound_, unproven_;
   KeyedCount unproven_by_address_;
 
-  std::map<LinkId, std::unique_ptr<Link>> links_;
-  std::map<LinkId, std::unique_ptr<Link>> closing_;  // borrowed, and to be destroyed by their last completion
+  absl::flat_hash_map<LinkId, std::unique_ptr<Link>> links_;
+  absl::flat_hash_map<LinkId, std::unique_ptr<Link>> closing_;  // borrowed; their last completion destroys them
   std::set<std::pair<int64_t, LinkId>> deadlines_;
   std::set<std::pair<int64_t, LinkId>> renewals_;
   std::mt19937_64 jitter_{std::random_device{}()};

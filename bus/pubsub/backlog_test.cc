@@ -31,6 +31,18 @@ TEST(Backlog, NamesTheChannelsThatItHasDroppedUntilTheyAreTooMany) {
   EXPECT_TRUE(backlog.empty());
 }
 
+TEST(Exchange, PassesOnOnlyWhatMayHaveASubscriber) {
+  Exchange exchange;
+  exchange.subscribed().Count("news", 1);
+  exchange.Deliver(ParcelFor("other", 0));
+  EXPECT_FALSE(exchange.has_arrivals());
+  exchange.Deliver(ParcelFor("news", 0));
+  EXPECT_TRUE(exchange.TakeArrival().has_value());
+  exchange.subscribed().Count("news", -1);
+  exchange.Deliver(ParcelFor("news", 0));
+  EXPECT_FALSE(exchange.has_arrivals());
+}
+
 TEST(ParcelQueue, ReplacesWhatExceedsItsLimitByOneLoss) {
   ParcelQueue queue(/*limit=*/1);
   for (int64_t i = 0; i < 4; ++i) EXPECT_EQ(queue.Push(ParcelFor("c", i)), i == 0);

@@ -25,9 +25,9 @@ Framer::Framer(Parcel parcel, bool legacy)
       done_(legacy && (parcel_.kind != Parcel::Kind::kMessages || rest_.empty())) {}
 
 Framer::Frame Framer::Next(int64_t now_ms) {
-  const size_t before = rest_.size() + text_.size();
+  const size_t before = bytes_left();
   MessagePtr message = legacy_ ? NextLegacy() : NextPart(now_ms);
-  const size_t after = rest_.size() + text_.size();
+  const size_t after = bytes_left();
   if (after == 0) *this = Framer();
   return {std::move(message), before - after};
 }

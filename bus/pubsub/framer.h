@@ -18,6 +18,7 @@ class Framer {
   Framer(Parcel parcel, bool legacy);
 
   bool done() const { return done_; }
+  size_t bytes_left() const { return rest_.size() + text_.size(); }
   struct Frame {
     MessagePtr message;  // null: a message was left out, because the legacy form cannot hold its channel
     size_t bytes;        // of the parcel

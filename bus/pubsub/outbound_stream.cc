@@ -97,11 +97,11 @@ bool OutboundStream::Pump(int64_t now_ms, int64_t* budget) {
   if (state_ == State::kUp && !legacy_) Request(/*lease=*/true, now_ms);
   while (state_ == (legacy_ ? State::kUp : State::kOpen) && waiting()) {
     if (*budget <= 0) return true;
-    if (parts_->links->Unsent(link_) >= std::min(kLinkQueueBytes, window())) break;
     if (framer_.done()) {
       if (!TakeNext(now_ms, budget)) break;
       continue;
     }
+    if (parts_->links->Unsent(link_) >= std::min(kLinkQueueBytes, window())) break;
     const Framer::Frame frame = framer_.Next(now_ms);
     *budget -= kFrameCost + static_cast<int64_t>(frame.bytes);
     rate_.OnDrained(frame.bytes);
@@ -227,6 +227,7 @@ void OutboundStream::OnLinkDown(size_t unsent_frames, int64_t now_ms) {
   }
   retry_ms_ = std::max(now_ms + retry_delay_ms_, retry_ms_);
   if (legacy_) parts_->counters.dropped += unsent_frames + (framer_.done() ? 0 : 1);
+  if (state_ == State::kOpen && !sent_.empty()) rate_.OnLinkLost(sent_bytes_ - framer_.bytes_left());
   state_ = State::kDown;
   link_ = 0;
   framer_ = {};
@@ -242,7 +243,6 @@ bool OutboundStream::OnReply(const proto::PublishReply& reply) {
   if (state_ == State::kOpening) {
     state_ = State::kOpen;
     retry_delay_ms_ = 0;
-    rate_ = {};
     RequeueSent();
     // No client of the node was subscribed before its process started.
     backlog_.ForgetBefore(asked_ms_ - static_cast<int64_t>(std::min<uint64_t>(reply.uptime_ms(), INT64_MAX)));

@@ -2,6 +2,7 @@
 #ifndef SKEIN_BUS_PUBSUB_OUTBOUND_STREAM_H_
 #define SKEIN_BUS_PUBSUB_OUTBOUND_STREAM_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -28,16 +29,22 @@ class DrainRate {
 
   bool too_slow() const { return too_slow_; }
   void OnDrained(size_t bytes) {
-    if ((bytes_ += bytes) >= kLeastBytes) *this = {};
+    const size_t repeated = std::min(bytes, to_repeat_);
+    to_repeat_ -= repeated;
+    if ((bytes_ += bytes - repeated) >= kLeastBytes) *this = {};
   }
+  // Sending them again is no progress: each new link takes some megabytes, even if nobody reads them.
+  void OnLinkLost(size_t unacknowledged) { to_repeat_ += unacknowledged; }
   void OnTick(bool waiting) {
-    if (waiting && ++ticks_ < kTicks) return;
-    *this = {};
-    too_slow_ = waiting;
+    if (!waiting) *this = {};
+    if (!waiting || ++ticks_ < kTicks) return;
+    bytes_ = 0;
+    ticks_ = 0;
+    too_slow_ = true;
   }
 
  private:
-  size_t bytes_ = 0;
+  size_t bytes_ = 0, to_repeat_ = 0;
   int ticks_ = 0;
   bool too_slow_ = false;
 };

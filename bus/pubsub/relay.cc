@@ -76,12 +76,15 @@ void Relay::Work(int64_t now_ms) {
     if (!parcel.has_value()) break;
     for (const auto& [id, peer] : peers_) {
       peer->out.Offer(*parcel, now_ms, &budget);
-      if (peer->out.waiting()) MakeReady(peer.get());
+      if (!peer->out.waiting()) continue;
+      MakeReady(peer.get());
+      full_ |= peer->out.holds_publishers();
     }
   }
   budget = kWorkBudget / 2;
   PumpReady(now_ms, &budget);
-  exchange.SetPeerFull(std::ranges::any_of(peers_, [](const auto& one) { return one.second->out.holds_publishers(); }));
+  full_ = full_ && std::ranges::any_of(peers_, [](const auto& one) { return one.second->out.holds_publishers(); });
+  exchange.SetPeerFull(full_);
   if (!ready_.empty() || exchange.has_departures()) exchange.WakeBus();
 }
 

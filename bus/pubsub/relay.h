@@ -9,9 +9,9 @@
 #include <memory>
 #include <random>
 #include <string>
-#include <unordered_map>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
 #include "bus/api/topology.h"
 #include "bus/pubsub/inbound_stream.h"
 #include "bus/pubsub/outbound_stream.h"
@@ -69,11 +69,12 @@ class Relay {
   TopologyPtr topology_;
   bool stale_ = false;  // peers_ is of an older topology
   std::map<std::string, std::unique_ptr<Peer>> peers_;
-  std::unordered_map<LinkId, Peer*> by_link_;
+  absl::flat_hash_map<LinkId, Peer*> by_link_;
   std::deque<Peer*> ready_;
   size_t connecting_ = 0;
   LinkId next_link_ = kPublishLinks + 1;
   uint64_t announced_version_ = 0;
+  bool full_ = false;       // the backlog of a node that publishers wait for
   bool withholds_ = false;  // an acknowledgement
   std::mt19937_64 random_{std::random_device{}()};
 };

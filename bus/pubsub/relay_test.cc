@@ -37,6 +37,7 @@ class PubSubNode : public LinkHandler {
     uv_timer_start(
         &tick_, [](uv_timer_t* tick) { static_cast<PubSubNode*>(tick->data)->Tick(); }, 100, 100);
     exchange.SetWake([this] { uv_async_send(&wake_); });
+    exchange.subscribed().CountPattern(1);
     exchange.SetLoopHooks({.arrived = [this] { exchange.WakeBus(); }});
     auto listeners = skein::bus::Listen({"127.0.0.1"}, &port);
     CHECK(listeners.ok()) << listeners.status();
@@ -281,6 +282,20 @@ TEST(Relay, AReceiverThatIsBehindHoldsPublishersOnlyForAWhile) {
   EXPECT_GT(dropped, 50u);
   EXPECT_EQ(std::ranges::count(pair.b.heard, "lost flood"), 1);
   EXPECT_EQ(pair.b.heard.size() - 2 + dropped, published);
+}
+
+TEST(DrainRate, DoesNotCountWhatIsSentAgain) {
+  DrainRate rate;
+  rate.OnDrained(4 * DrainRate::kLeastBytes);
+  for (int tick = 0; tick < DrainRate::kTicks; ++tick) {
+    EXPECT_FALSE(rate.too_slow());
+    rate.OnLinkLost(4 * DrainRate::kLeastBytes);
+    rate.OnDrained(4 * DrainRate::kLeastBytes);
+    rate.OnTick(/*waiting=*/true);
+  }
+  EXPECT_TRUE(rate.too_slow());
+  rate.OnDrained(DrainRate::kLeastBytes);
+  EXPECT_FALSE(rate.too_slow());
 }
 
 TEST(Relay, ADeadNodeHoldsNobodyAndGetsNoOldMessagesAfterItsRestart) {

@@ -62,6 +62,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   bus::NoLinks handler;
   bus::Links links(loop.get(), {}, &handler);
   bus::Exchange exchange;
+  exchange.subscribed().CountPattern(1);
   bus::RelayParts parts{&links, &exchange, {.peer_limit = 1000, .partial_limit = 1000}};
   bus::Run({reinterpret_cast<const char*>(data), size}, &parts);
   CHECK_EQ(parts.partial_bytes, 0u);

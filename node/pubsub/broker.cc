@@ -18,7 +18,9 @@ bus::Topic TopicOf(SubscriptionKind kind, std::string_view name) {
 
 }  // namespace
 
-Broker::Broker(uint32_t loops) : sizes_(loops), audiences_(loops) {}
+Broker::Broker(uint32_t loops) : sizes_(loops), audiences_(loops) {
+  for (Audience& audience : audiences_) audience.registry.CountIn(&exchange_.subscribed());
+}
 
 Broker::Receivers Broker::Find(bool sharded, std::string_view channel) const {
   if (!has_subscriptions()) return {};

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "bus/pubsub/channel_counts.h"
 #include "node/util/glob.h"
 
 namespace skein::node {
@@ -33,6 +34,7 @@ bool Registry::Subscribe(Subscriber* subscriber, SubscriptionKind kind, std::str
     made->slot = slot;
     const std::string_view key = made->name;
     if (kind == SubscriptionKind::kPattern) patterns_.Add(key, made.get());
+    Count(kind, key, 1);
     found = names.emplace(key, std::move(made)).first;
   }
   Channel* const channel = found->second.get();
@@ -55,7 +57,13 @@ void Registry::Remove(Subscriber* subscriber, SubscriptionKind kind, Channel* ch
   }
   if (!channel->subscribers.empty()) return;
   if (kind == SubscriptionKind::kPattern) patterns_.Remove(channel->name, channel);
+  Count(kind, channel->name, -1);
   all_[At(kind)].erase(std::string_view(channel->name));
+}
+
+void Registry::Count(SubscriptionKind kind, std::string_view name, int32_t change) {
+  if (counts_ == nullptr) return;
+  kind == SubscriptionKind::kPattern ? counts_->CountPattern(change) : counts_->Count(name, change);
 }
 
 bool Registry::Unsubscribe(Subscriber* subscriber, SubscriptionKind kind, std::string_view name) {

@@ -16,6 +16,10 @@
 #include "absl/functional/function_ref.h"
 #include "node/pubsub/pattern_index.h"
 
+namespace skein::bus {
+class ChannelCounts;
+}
+
 namespace skein::node {
 
 enum class SubscriptionKind : uint8_t { kChannel = 0, kPattern = 1, kShardChannel = 2 };
@@ -53,6 +57,9 @@ class Subscriber {
 
 class Registry {
  public:
+  // From now on, it counts its channels and patterns there. `counts` must outlive this.
+  void CountIn(bus::ChannelCounts* counts) { counts_ = counts; }
+
   // False: it was subscribed already.
   bool Subscribe(Subscriber* subscriber, SubscriptionKind kind, std::string_view name, uint16_t slot = 0);
   // False: it was not subscribed.
@@ -75,9 +82,11 @@ class Registry {
  private:
   using Names = std::unordered_map<std::string_view, std::unique_ptr<Channel>>;  // keys: views of the channels' names
   void Remove(Subscriber* subscriber, SubscriptionKind kind, Channel* channel);
+  void Count(SubscriptionKind kind, std::string_view name, int32_t change);
 
   std::array<Names, kSubscriptionKinds> all_;
   PatternIndex<const Channel*> patterns_;
+  bus::ChannelCounts* counts_ = nullptr;
 };
 
 }  // namespace skein::node

@@ -6,6 +6,7 @@ import functools
 import os
 import secrets
 import selectors
+import statistics
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -37,11 +38,10 @@ def _cluster(binary: str, count: int) -> Iterator[Nodes]:
                                                      **{"cluster-enabled": "yes", "save": ""}))
                  for index in range(count)]
         bench_failover.join(nodes, bench_failover.Setup("", count, 1))
-        time.sleep(SETTLE_SECONDS)
         yield nodes
 
 
-def _stream(nodes: Nodes, messages: int, subscribers: slice) -> int:
+def _stream(nodes: Nodes, messages: int, subscribers: slice) -> None:
     """The first node publishes. Returns when each subscriber has everything."""
     expected = messages * len(resp.encode("message", "news", TEXT))
     with contextlib.ExitStack() as stack:
@@ -64,10 +64,9 @@ def _stream(nodes: Nodes, messages: int, subscribers: slice) -> int:
                 key.data[0] -= len(data)
                 if key.data[0] <= 0:
                     selector.unregister(key.fileobj)
-    return messages
 
 
-def _requests(nodes: Nodes, messages: int) -> int:
+def _requests(nodes: Nodes, messages: int) -> None:
     """A client of each node subscribes to a new channel, gets a reply from a client of the next, and unsubscribes."""
     with contextlib.ExitStack() as stack:
         callers = [stack.enter_context(node.client()) for node in nodes]
@@ -81,7 +80,6 @@ def _requests(nodes: Nodes, messages: int) -> int:
                     client.send(command, channel, *text)
                 for client in readers:
                     client.reply()
-    return messages // len(nodes) * len(nodes)
 
 
 def _million_channels(nodes: Nodes, count: int) -> float:
@@ -98,17 +96,17 @@ def _million_channels(nodes: Nodes, count: int) -> float:
 
 
 # The number of nodes, the number of messages, and the load.
-LOADS: dict[str, tuple[int, int, Callable[[Nodes, int], int]]] = {
-    "one subscriber, 3 nodes": (FEW, 80_000, functools.partial(_stream, subscribers=slice(1, 2))),
-    "one subscriber, 30 nodes": (MANY, 80_000, functools.partial(_stream, subscribers=slice(1, 2))),
-    "a subscriber on each of 30 nodes": (MANY, 16_000, functools.partial(_stream, subscribers=slice(None))),
-    "a channel for each request, 30 nodes": (MANY, 8_000, _requests)}
+LOADS: dict[str, tuple[int, int, Callable[[Nodes, int], None]]] = {
+    "one subscriber, 3 nodes": (FEW, 40_000, functools.partial(_stream, subscribers=slice(1, 2))),
+    "one subscriber, 30 nodes": (MANY, 40_000, functools.partial(_stream, subscribers=slice(1, 2))),
+    "a subscriber on each of 30 nodes": (MANY, 12_000, functools.partial(_stream, subscribers=slice(None))),
+    "a channel for each request, 30 nodes": (MANY, 4_800, _requests)}
 
 
-def _microseconds(nodes: Nodes, load: Callable[[Nodes, int], int], messages: int) -> float:
-    load(nodes, max(messages // 8, len(nodes)))
+def _microseconds(nodes: Nodes, load: Callable[[Nodes, int], None], messages: int) -> float:
+    load(nodes, messages // 2)  # opens the links, and lets subscriptions settle
     before = bench_idle.cpu_seconds(nodes)
-    messages = load(nodes, messages)
+    load(nodes, messages)
     return (bench_idle.cpu_seconds(nodes) - before) * 1e6 / messages
 
 
@@ -116,15 +114,18 @@ def pubsub(options: argparse.Namespace) -> Row:
     share = 8 if options.quick else 1
     binaries = {"skein": servers.built_node(), "valkey": peers.valkey()}
     runs: dict[str, dict[str, list[float]]] = {title: {name: [] for name in binaries} for title in LOADS}
-    for _ in range(options.pairs):
-        for count in (FEW, MANY):
-            for name, binary in binaries.items():
-                with _cluster(binary, count) as nodes:
-                    for title, (size, messages, load) in LOADS.items():
-                        if size == count:
-                            runs[title][name].append(_microseconds(nodes, load, messages // share))
-    with _cluster(binaries["skein"], FEW) as nodes:
-        growth = _million_channels(nodes, CHANNELS // share)
+    with contextlib.ExitStack() as stack:
+        clusters = {(name, count): stack.enter_context(_cluster(binary, count))
+                    for name, binary in binaries.items() for count in (FEW, MANY)}
+        time.sleep(SETTLE_SECONDS)
+        growth = _million_channels(clusters["skein", FEW], CHANNELS // share)
+        titles = list(LOADS)
+        # Figures that are compared are measured one after the other.
+        order = [(title, name) for some in (titles[:2], titles[2:3], titles[3:]) for name in binaries for title in some]
+        for title, name in order * options.pairs:
+            count, messages, load = LOADS[title]
+            runs[title][name].append(_microseconds(clusters[name, count], load, messages // share))
+    scaling = statistics.median(many / few for few, many in zip(*(runs[title]["skein"] for title in titles[:2])))
     compared = {title: bench_peers.compare(some) for title, some in runs.items()}
     if not options.json:
         bench_peers.show_head("CPU time of all nodes for a message, µs", next(iter(compared.values())))
@@ -132,6 +133,7 @@ def pubsub(options: argparse.Namespace) -> Row:
             bench_peers.show(title, comparison, 1)
         bench_peers.show_notes(
             "medians of %d rounds; messages of %d bytes, without pipelining" % (options.pairs, len(TEXT)),
+            "with one subscriber, Skein takes %.2f times as much on %d nodes as on %d" % (scaling, MANY, FEW),
             "with %s channels on another node, a publishing node of Skein grew by %d KiB"
             % (terminal.count(CHANNELS // share), growth))
-    return {"pubsub": compared, "pubsub_growth_kib": growth}
+    return {"pubsub": compared, "pubsub_scaling": scaling, "pubsub_growth_kib": growth}

@@ -185,8 +185,9 @@ def test_the_doctor_names_a_voter_that_cannot_save_its_vote(make_node: MakeNode,
 def test_sentinel_does_not_count_a_voter_that_cannot_save(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
     disks: list[faulty_disk.Disk] = []
     nodes = sentinels.form(with_disks(make_node, faulty_calls, disks))
-    for node, disk in zip(nodes[1:], disks[1:]):
-        disk.set("fsync fail %d" % errno.ENOSPC)
+    disk_of = {node: next(disk for disk in disks if disk.environment() == node.environment) for node in nodes}
+    for node in nodes[1:]:
+        disk_of[node].set("fsync fail %d" % errno.ENOSPC)
         with pytest.raises(resp.Error, match="saving"):
             node.call("CLUSTER", "SAVECONFIG")
 
@@ -196,7 +197,7 @@ def test_sentinel_does_not_count_a_voter_that_cannot_save(make_node: MakeNode, f
         except resp.Error as error:
             return str(error)
     await_that(lambda: "NOQUORUM 1 usable" in verdict(), verdict)
-    disks[1].set()
+    disk_of[nodes[1]].set()
     await_that(lambda: "OK 2 usable" in verdict(), verdict)
 
 

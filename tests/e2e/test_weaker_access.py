@@ -86,7 +86,7 @@ def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
 
 
 def test_a_weaker_successor_does_not_take_over_a_lost_shard(make_node: Factory) -> None:
-    shape = {"cluster_primaries": 3, "cluster_replace_lost_shards": "yes"}
+    shape = {"cluster_primaries": 3, "cluster_replicas": 0, "cluster_replace_lost_shards": "yes"}
     nodes = [start(make_node, cluster_announce_human_nodename=name, **shape, **PASSWORD) for name in "abc"]
     harness.introduce(nodes[0], nodes[1:])
     harness.await_whole(nodes)
