@@ -129,11 +129,17 @@ def _start(nodes: Sequence[LocalNode], undo: Undo) -> None:
 
 
 def _meet(first: Node, others: Sequence[Node]) -> bool:
-    """Whether it knows them all. Sends MEET where no handshake is under way, since a server may give one up."""
+    """Whether all have joined. Sends MEET where no handshake is under way, since a server may give one up."""
     view = first.view()
     for host in {node.announced for node in others} - {row.address[0] for row in view.values()}:
         first.call("CLUSTER", "MEET", host, net.PORT)
-    return all(node.id in view for node in others)
+    if not all(node.id in view for node in others):
+        return False
+    # A node that got its slots just after a seed had led to it accepts only an operator's introduction.
+    unaware = [node for node in others if node.cluster_info()["cluster_known_nodes"] == "1"]
+    for node in unaware:
+        first.call("CLUSTER", "MEET", node.announced, net.PORT)
+    return not unaware
 
 
 def _form(fleet: Fleet, count: int) -> float:
