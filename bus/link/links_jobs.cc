@@ -114,9 +114,10 @@ void Links::OnPoll(uv_poll_t* poll, int status, int events) {
   if (link->state == Link::State::kUp && link->link_class == LinkClass::kPublish) {
     // Behind all others (RunReady).
     if ((events & UV_WRITABLE) != 0 && link->read_wants_write) events |= UV_READABLE;
-    if ((events & UV_WRITABLE) != 0 || link->write_wants_read) link->want_write = true;
+    // A blocked link that is only readable tries to write too, and is watched again if it still cannot.
+    if (link->blocked || link->write_wants_read) link->want_write = true;
     if ((events & UV_READABLE) != 0) link->want_read = true;
-    // A link that is only readable stays watched, which saves two system calls for each read.
+    // Any other stays watched, which saves two system calls for each read.
     if (link->blocked || link->read_wants_write) links->Unwatch(link);
     link->blocked = link->write_wants_read = link->read_wants_write = false;
     return links->MakeReady(link);

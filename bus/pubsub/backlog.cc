@@ -34,7 +34,7 @@ size_t Backlog::Trim(size_t limit, int64_t oldest_ms) {
 
 void Backlog::NoteLoss(const Entry& entry) {
   lost_at_ms_ = std::max(lost_at_ms_, entry.parcel.at_ms);
-  lost_all_ |= entry.parcel.kind == Parcel::Kind::kLostAll;
+  lost_all_ |= entry.parcel.kind >= Parcel::Kind::kLostShardChannels;
   std::optional<PublishedMessage> previous;
   std::string_view rest = entry.parcel.batch.bytes();
   while (!lost_all_ && !rest.empty()) {

@@ -67,8 +67,9 @@ class BatchBuilder {
 struct Parcel {
   enum class Kind : uint8_t {
     kMessages,
-    kLostChannels,  // messages were dropped, and `batch` names their channels
-    kLostAll,       // messages of any channel may have been dropped
+    kLostChannels,       // messages were dropped, and `batch` names their channels
+    kLostShardChannels,  // messages of any shard channel may have been dropped
+    kLostAll,            // messages of any channel may have been dropped
   };
   Kind kind = Kind::kMessages;
   Batch batch = {};

@@ -58,7 +58,9 @@ bool InboundStream::OnBatch(const MessagePtr& frame, int64_t now_ms) {
     if (!DeliverAssembled(now_ms)) return false;
   } else {
     if (part.has_loss()) {
-      parcel.kind = part.loss().all() ? Parcel::Kind::kLostAll : Parcel::Kind::kLostChannels;
+      parcel.kind = part.loss().all()              ? Parcel::Kind::kLostAll
+                    : part.loss().shard_channels() ? Parcel::Kind::kLostShardChannels
+                                                   : Parcel::Kind::kLostChannels;
       parcel.at_ms -= static_cast<int64_t>(std::min<uint64_t>(part.loss().age_ms(), INT64_MAX));
     }
     if (!Deliver(std::move(parcel), Batch::FromFrame(frame))) return false;

@@ -67,7 +67,8 @@ Batch OutboundStream::Filter(const Batch& batch, bool same_shard, bool by_intere
 void OutboundStream::Offer(const Parcel& parcel, int64_t now_ms, int64_t* budget) {
   *budget -= kFilterCost;
   const bool messages = parcel.kind == Parcel::Kind::kMessages;
-  if ((legacy_ && failed_) || (messages && !same_shard_ && parcel.batch.sharded_count() == parcel.batch.count()))
+  if ((legacy_ && (failed_ || !messages)) ||
+      (messages && !same_shard_ && parcel.batch.sharded_count() == parcel.batch.count()))
     return;
   used_ms_ = now_ms;
   if (messages && parcel.at_ms < lease_until_ms_) {

@@ -65,6 +65,7 @@ class OutboundStream {
   // Asks for an acknowledgement of all that has been sent.
   void Poll(int64_t now_ms);
 
+  bool same_shard() const { return same_shard_; }
   bool waiting() const { return !backlog_.empty() || !framer_.done(); }
   bool holds_publishers() const { return backlog_.bytes() > parts_->options.peer_limit && keeps_up(); }
   // Nothing is left that the node is likely to take soon.

@@ -15,9 +15,10 @@ constexpr int64_t kWorkBudget = 1 << 20;
 // ---- Members
 
 void Relay::SetTopology(TopologyPtr topology) {
+  if (topology_ != nullptr && topology_->me().shard_id() != topology->me().shard_id()) shard_published_ms_ = 0;
   topology_ = std::move(topology);
   stale_ = true;
-  if (!peers_.empty() || parts_.exchange->has_departures()) parts_.exchange->WakeBus();
+  if (in_use()) parts_.exchange->WakeBus();
 }
 
 void Relay::FollowTopology(int64_t now_ms) {
@@ -26,17 +27,27 @@ void Relay::FollowTopology(int64_t now_ms) {
   for (const TopologyNode& node : topology_->nodes) {
     if (&node == &topology_->me() || node.handshake) continue;
     if (auto known = former.extract(node.id())) peers_.insert(std::move(known));
-    std::unique_ptr<Peer>& peer = peers_[node.id()];
-    if (peer == nullptr) peer = std::make_unique<Peer>(&parts_, node.id(), random_() | 1);
-    if (!peer->out.SetNode(node, node.shard_id() == topology_->me().shard_id())) {
-      Close(peer->out.link(), "publish-node-changed", now_ms);
-    }
-    if (peer->out.wants_link(now_ms)) MakeReady(peer.get());
+    FollowNode(node, now_ms);
   }
   for (const auto& [id, peer] : former) {
     for (const LinkId link : {peer->out.link(), peer->in.link()}) Close(link, "publish-not-a-member", now_ms);
     std::erase(ready_, peer.get());
   }
+}
+
+void Relay::FollowNode(const TopologyNode& node, int64_t now_ms) {
+  std::unique_ptr<Peer>& peer = peers_[node.id()];
+  const bool is_new = peer == nullptr, same_shard = node.shard_id() == topology_->me().shard_id();
+  if (is_new) peer = std::make_unique<Peer>(&parts_, node.id(), random_() | 1);
+  const bool joins_shard = same_shard && !peer->out.same_shard();
+  if (!peer->out.SetNode(node, same_shard)) Close(peer->out.link(), "publish-node-changed", now_ms);
+  // It may have accepted subscriptions before this node heard that it has joined.
+  int64_t budget = 0;
+  if (is_new && published_ms_ != 0) peer->out.Offer({Parcel::Kind::kLostAll, {}, published_ms_}, now_ms, &budget);
+  if (joins_shard && shard_published_ms_ != 0) {
+    peer->out.Offer({Parcel::Kind::kLostShardChannels, {}, shard_published_ms_}, now_ms, &budget);
+  }
+  if (peer->out.waiting() || peer->out.wants_link(now_ms)) MakeReady(peer.get());
 }
 
 // ---- Sending
@@ -67,13 +78,15 @@ void Relay::PumpReady(int64_t now_ms, int64_t* budget) {
 
 void Relay::Work(int64_t now_ms) {
   Exchange& exchange = *parts_.exchange;
-  if (!peers_.empty() || exchange.has_departures()) FollowTopology(now_ms);
+  if (in_use()) FollowTopology(now_ms);
   if (withholds_ || announced_version_ != exchange.interest().version()) UpdateSenders(now_ms);
   // Half for each step, so that neither starves the other.
   int64_t budget = kWorkBudget / 2;
   while (budget > 0) {
     const std::optional<Parcel> parcel = exchange.TakeDeparture();
     if (!parcel.has_value()) break;
+    if (parcel->batch.sharded_count() != 0) shard_published_ms_ = parcel->at_ms;
+    if (parcel->batch.sharded_count() != parcel->batch.count()) published_ms_ = parcel->at_ms;
     for (const auto& [id, peer] : peers_) {
       peer->out.Offer(*parcel, now_ms, &budget);
       if (!peer->out.waiting()) continue;

@@ -56,7 +56,9 @@ class Relay {
   };
 
   // The peers are made when they are first needed.
+  bool in_use() const { return !peers_.empty() || published_ms_ != 0 || parts_.exchange->has_departures(); }
   void FollowTopology(int64_t now_ms);
+  void FollowNode(const TopologyNode& node, int64_t now_ms);
   void MakeReady(Peer* peer);
   void MakeReadyAndWake(Peer* peer);
   void PumpReady(int64_t now_ms, int64_t* budget);
@@ -73,6 +75,7 @@ class Relay {
   std::deque<Peer*> ready_;
   size_t connecting_ = 0;
   LinkId next_link_ = kPublishLinks + 1;
+  int64_t published_ms_ = 0, shard_published_ms_ = 0;  // the last PUBLISH, and SPUBLISH in this shard; 0: none
   uint64_t announced_version_ = 0;
   bool full_ = false;       // the backlog of a node that publishers wait for
   bool withholds_ = false;  // an acknowledgement

@@ -116,6 +116,7 @@ class PubSubNode : public LinkHandler {
   void Work() {
     while (const std::optional<Parcel> parcel = exchange.TakeArrival()) {
       if (parcel->kind == Parcel::Kind::kLostAll) heard.emplace_back("lost *");
+      if (parcel->kind == Parcel::Kind::kLostShardChannels) heard.emplace_back("lost shard:*");
       parcel->batch.ForEach([&](const PublishedMessage& m) {
         const std::string channel = (m.sharded ? "shard:" : "") + std::string(m.channel);
         heard.push_back(parcel->kind == Parcel::Kind::kMessages ? channel + " " + std::string(m.text)
@@ -196,7 +197,9 @@ TEST_P(RelayModes, BrokenLinksNeitherLoseNorRepeatMessages) {
 
 TEST(Relay, LongMessagesAndChannelsTravelInParts) {
   for (const bool legacy : {false, true}) {
-    PubSubPair pair({.peer_limit = 1 << 20}, {.buffer_limit = 10'000});
+    LinksOptions small;
+    small.buffer_limit = 10'000;
+    PubSubPair pair({.peer_limit = 1 << 20}, small);
     pair.b.legacy = legacy;
     pair.a.Knows({&pair.b});
     // A node of an earlier release gets everything.
@@ -282,6 +285,53 @@ TEST(Relay, AReceiverThatIsBehindHoldsPublishersOnlyForAWhile) {
   EXPECT_GT(dropped, 50u);
   EXPECT_EQ(std::ranges::count(pair.b.heard, "lost flood"), 1);
   EXPECT_EQ(pair.b.heard.size() - 2 + dropped, published);
+}
+
+TEST(Relay, AReplyOnABlockedLinkDoesNotStopItsWriting) {
+  Loop sending, receiving;
+  PubSubNode a(&sending, 'a', {}, {.peer_limit = 256 << 20}), b(&receiving, 'b');
+  a.Knows({&b});
+  b.Knows({&a});
+  const auto both_until = [&](const std::function<bool()>& done) {
+    return sending.Until([&] {
+      receiving.Turn();
+      return done();
+    });
+  };
+  ASSERT_TRUE(b.Subscribe({"c"}));
+  a.Publish("c", "first");
+  ASSERT_TRUE(both_until([&] { return b.heard.size() == 1; }));
+  const std::string text(60'000, 'x');
+  ASSERT_TRUE(sending.Until([&] {
+    for (int i = 0; i < 10; ++i) a.Publish("c", text);
+    return a.links->View().front().waits_for_write;
+  }));
+  auto reply = std::make_shared<proto::BusMessage>();
+  reply->mutable_publishreply()->set_interest_version(b.exchange.interest().version());
+  const uint64_t received = a.links->counters().bytes_received;
+  b.links->Send(b.links->View().front().id, reply);
+  receiving.Turn();
+  ASSERT_TRUE(sending.Until([&] { return a.links->counters().bytes_received != received; }));
+  a.Publish("c", "last");
+  EXPECT_TRUE(both_until([&] { return b.heard.back() == "c last"; }));
+}
+
+TEST(Relay, ANodeThatJoinsIsToldOfTheMessagesThatItDidNotGet) {
+  PubSubPair pair;
+  PubSubNode other(&pair.loop, 'c');
+  other.Knows({&pair.a});
+  ASSERT_TRUE(pair.b.Subscribe(kEverything));
+  // The uptime of a node is rounded up.
+  ASSERT_TRUE(pair.loop.Until([end = MonotonicMs() + 5] { return MonotonicMs() > end; }));
+  pair.a.Knows({&other});
+  pair.a.Publish({{false, "c", "1"}, {true, "c", "2"}});
+  ASSERT_TRUE(pair.a.Flush());
+  pair.a.Knows({&pair.b});
+  ASSERT_TRUE(pair.AwaitHeard(1));
+  pair.a.Knows({&pair.b}, {&pair.b});
+  pair.a.Publish({{true, "c", "3"}});
+  ASSERT_TRUE(pair.AwaitHeard(3));
+  EXPECT_EQ(pair.b.heard, (Texts{"lost *", "lost shard:*", "shard:c 3"}));
 }
 
 TEST(DrainRate, DoesNotCountWhatIsSentAgain) {

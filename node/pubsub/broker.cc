@@ -153,6 +153,9 @@ LoopSet Broker::NoteLoss(const bus::Parcel& loss) {
     if (audience.registry.empty()) continue;
     Inbox& inbox = audience.inbox;
     if (loss.kind == bus::Parcel::Kind::kLostAll) inbox.lost_all_ms = std::max(inbox.lost_all_ms, loss.at_ms);
+    if (loss.kind == bus::Parcel::Kind::kLostShardChannels) {
+      inbox.lost_shard_channels_ms = std::max(inbox.lost_shard_channels_ms, loss.at_ms);
+    }
     loss.batch.ForEach([&](const bus::PublishedMessage& m) {
       audience.registry.ForEachReceiver(m.sharded, m.channel, [&](Subscriber& subscriber, const Channel*) {
         if (subscriber.since_ms <= loss.at_ms) inbox.overrun.insert(&subscriber);

@@ -43,6 +43,7 @@ class Broker {
     bool lost_monitor_lines = false, lost_invalidations = false;
     std::set<const Subscriber*> overrun;  // they have lost a message, and may no longer exist
     int64_t lost_all_ms = 0;              // so may all that were subscribed at this time
+    int64_t lost_shard_channels_ms = 0;   // likewise, if they have a shard channel
   };
 
   explicit Broker(uint32_t loops);
@@ -66,6 +67,8 @@ class Broker {
   void ShrinkInterest();
 
   // ---- Messages
+  // Set when a script has published although other nodes were behind. All scripts then wait for those.
+  std::atomic<bool>& scripts_overflow() { return scripts_overflow_; }
   // Returns the loops to wake. With `earlier`, first moves the inbox of `loop` there.
   LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr);
   // The same for some of the messages that have arrived from other nodes.
@@ -107,7 +110,7 @@ class Broker {
   alignas(64) mutable storage::Mutex mutex_;
   std::vector<Audience> audiences_ ABSL_GUARDED_BY(mutex_);  // by loop
   bus::BatchBuilder for_peers_ ABSL_GUARDED_BY(mutex_);
-  std::atomic<bool> has_for_peers_{false};
+  std::atomic<bool> has_for_peers_{false}, scripts_overflow_{false};
 };
 
 }  // namespace skein::node

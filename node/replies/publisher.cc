@@ -38,6 +38,7 @@ void EncodeMessage(const ListedMessage& message, const Channel* pattern, int res
 bool Publisher::Waits(const CommandInfo& info, Args argv) {
   if (info.subscribes.has_value()) return !Announce(*info.subscribes, argv.subspan(1));
   if (broker_.exchange().congested()) return true;
+  if (broker_.scripts_overflow()) broker_.scripts_overflow() = false;
   // This lasts as long as another loop runs a script, so it does not hold up a command that may not publish at all.
   if (!info.publishes || !broker_.congested()) return false;
   Deliver();
@@ -159,6 +160,7 @@ void Publisher::Publish(Call& call, bool sharded) {
   const size_t receivers =
       outbox_->Publish(sharded ? Kind::kShardChannel : Kind::kChannel, call.argv[1], call.argv[2], for_peers);
   call.reply->Integer(static_cast<int64_t>(receivers));
+  if (call.session == nullptr && for_peers && broker_.exchange().congested()) broker_.scripts_overflow() = true;
   if (call.session != nullptr) static_cast<ClientSession*>(call.session)->needs_primary = true;
 }
 
@@ -195,7 +197,7 @@ void Publisher::Deliver(Broker::Inbox* inbox) {
   // Publishers may be waiting for this.
   if (inbox->messages.bytes() > Broker::kCongestedBytes) loop_->NotifyProgressLater(~LoopSet{0});
   // First, so that no subscriber gets a message that follows a lost one.
-  if (inbox->lost_all_ms != 0 || !inbox->overrun.empty()) CloseOverrun(inbox);
+  if (inbox->lost_all_ms != 0 || inbox->lost_shard_channels_ms != 0 || !inbox->overrun.empty()) CloseOverrun(inbox);
   const bool has_patterns = broker_.registry(loop_->index()).size(SubscriptionKind::kPattern) != 0;
   inbox->messages.ForEach([&](const ListedMessage& message) {
     const bool joins_run = message.kind == Kind::kMonitorLine || message.sharded() || !has_patterns;
@@ -220,19 +222,20 @@ void Publisher::Deliver(Broker::Inbox* inbox) {
 void Publisher::CloseOverrun(Broker::Inbox* inbox) {
   for (ClientSession* s : connections_->sessions()) {
     if (s->subscriber == nullptr || s->st.sentinel) continue;
-    if (inbox->overrun.contains(s->subscriber.get()) ||
-        (s->st.subscribed() && s->subscriber->since_ms <= inbox->lost_all_ms)) {
+    const int64_t lost_ms = std::max(inbox->lost_all_ms, s->st.shard_channels != 0 ? inbox->lost_shard_channels_ms : 0);
+    if (inbox->overrun.contains(s->subscriber.get()) || (s->st.subscribed() && s->subscriber->since_ms <= lost_ms)) {
       CloseForLoss(*s);
     }
   }
   inbox->overrun.clear();
-  inbox->lost_all_ms = 0;
+  inbox->lost_all_ms = inbox->lost_shard_channels_ms = 0;
 }
 
 void Publisher::CloseForLoss(ClientSession& s) {
   if (s.st.close_now) return;
   LOG(WARNING) << "closing subscriber " << s.st.addr
-               << ": it lost a message, because this node or its link to the publisher could not keep up";
+               << ": it may have lost a message. This node or its link to the publisher could not keep up, or the "
+                  "publisher did not know it yet";
   ++loop_->stats().subscribers_overrun;
   s.Close(/*after_replies=*/false);
 }

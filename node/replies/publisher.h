@@ -25,7 +25,8 @@ class Publisher {
 
   // Whether the command must wait: for room for its messages, or until other nodes know of its subscriptions.
   bool MustWait(const ClientSession& s, const CommandInfo& info, Args argv) {
-    return (info.publishes || info.subscribes.has_value() || (info.script && s.has_published)) && Waits(info, argv);
+    const bool may_publish = info.publishes || (info.script && (s.has_published || broker_.scripts_overflow()));
+    return (may_publish || info.subscribes.has_value()) && Waits(info, argv);
   }
   void Tick();
 

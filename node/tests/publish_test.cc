@@ -291,7 +291,7 @@ TEST_P(Publishing, ASubscriptionIsConfirmedOnlyWhenTheNodesThatFilterKnowIt) {
   EXPECT_EQ(clients[3].Ask({"SUBSCRIBE", "covered"}), Confirmation("subscribe", "covered", 1));
 }
 
-TEST_P(Publishing, AFullQueueHoldsBackOnlyClientsThatPublish) {
+TEST_P(Publishing, AFullQueueHoldsBackClientsThatPublish) {
   TestNode node(Options());
   node.bus().Change(WithAnotherNode);
   std::vector<TestClient> clients = Clients(node, 4);
@@ -304,8 +304,15 @@ TEST_P(Publishing, AFullQueueHoldsBackOnlyClientsThatPublish) {
   clients[2].Ask({"SPUBLISH", "a", "m"});
   clients[2].Send(TestClient::Encode({"EXEC"}));
   for (int i = 0; i < 100; ++i) EXPECT_EQ(clients[3].Ask({"EVAL", "return 1", "0"}), ":1\r\n");
+  // A script cannot be known to publish, but the first that does stops those of all other clients.
+  TestClient first(node), second(node);
+  EXPECT_EQ(first.Ask({"EVAL", script, "0"}), ":0\r\n");
+  second.Send(TestClient::Encode({"EVAL", script, "0"}));
+  for (int i = 0; i < 100; ++i) EXPECT_EQ(clients[3].Ask({"PING"}), "+PONG\r\n");
+  EXPECT_FALSE(second.HasInput());
   for (const TestClient& client : clients) EXPECT_FALSE(client.HasInput());
   node.bus().pubsub().SetPeerFull(false);
+  EXPECT_EQ(second.ReadReply(), ":0\r\n");
   EXPECT_EQ(clients[0].ReadReply(), ":0\r\n");
   EXPECT_EQ(clients[1].ReadReply(), ":0\r\n");
   EXPECT_EQ(clients[2].ReadReply(), "*1\r\n:0\r\n");
@@ -323,6 +330,10 @@ TEST_P(Publishing, ALossDisconnectsTheSubscribersThatItConcerns) {
     node.bus().Deliver({{false, channel, "next"}});
     return clients[client].ReadReply().ends_with("next\r\n");
   };
+  TestClient sharded(node);
+  sharded.Ask({"SSUBSCRIBE", "s"});
+  node.bus().Deliver({}, Kind::kLostShardChannels, bus::MonotonicMs());
+  EXPECT_EQ(sharded.ReadToEnd(), "");
   node.bus().Deliver({}, Kind::kLostAll, before);
   node.bus().Deliver({{false, "lost", ""}}, Kind::kLostChannels, before);
   EXPECT_TRUE(still_hears(0, "lost"));
@@ -333,7 +344,7 @@ TEST_P(Publishing, ALossDisconnectsTheSubscribersThatItConcerns) {
   EXPECT_TRUE(still_hears(2, "other"));
   node.bus().Deliver({}, Kind::kLostAll, bus::MonotonicMs());
   EXPECT_FALSE(still_hears(2, "other"));
-  EXPECT_NE(clients[3].Ask({"INFO", "stats"}).find("pubsub_loss_disconnections:3\r\n"), std::string::npos);
+  EXPECT_NE(clients[3].Ask({"INFO", "stats"}).find("pubsub_loss_disconnections:4\r\n"), std::string::npos);
 }
 
 TEST_P(Publishing, ShardChannelsObeyTheSlots) {
