@@ -21,11 +21,12 @@ class ChannelCounts {
   void Count(std::string_view channel, int32_t change) { channels_[BucketOf(channel)] += change; }
   void CountPattern(int32_t change) { patterns_ += change; }
 
+  bool MayHave(std::string_view channel) const { return channels_[BucketOf(channel)] != 0; }
   bool MayMatch(const Batch& batch) const {
     if (patterns_ != 0) return true;
     std::string_view rest = batch.bytes();
     while (const std::optional<PublishedMessage> message = TakeMessage(&rest)) {
-      if (channels_[BucketOf(message->channel)] != 0) return true;
+      if (MayHave(message->channel)) return true;
     }
     return false;
   }

@@ -79,7 +79,7 @@ void Exchange::SetPeerFull(bool full) {
 }
 
 void Exchange::Deliver(Parcel parcel) {
-  if (parcel.kind == Parcel::Kind::kMessages && !subscribed_.MayMatch(parcel.batch)) return;
+  if (parcel.kind == Parcel::Kind::kMessages && !subscribed().MayMatch(parcel.batch)) return;
   if (arrivals_.Push(std::move(parcel)) && hooks_.arrived) hooks_.arrived();
 }
 

@@ -12,7 +12,6 @@
 #include <utility>
 
 #include "bus/pubsub/batch.h"
-#include "bus/pubsub/channel_counts.h"
 #include "bus/pubsub/own_interest.h"
 #include "storage/base/mutex.h"
 
@@ -53,7 +52,7 @@ class Exchange {
   Exchange();
 
   OwnInterest& interest() { return interest_; }
-  ChannelCounts& subscribed() { return subscribed_; }
+  ChannelCounts& subscribed() { return interest_.subscribed(); }
 
   // ---- The loops
   // Before the bus starts.
@@ -91,7 +90,6 @@ class Exchange {
   const int64_t created_ms_;
   LoopHooks hooks_;
   OwnInterest interest_;
-  ChannelCounts subscribed_;
   ParcelQueue departures_{kMaxQueuedBytes}, arrivals_{kMaxArrivedBytes};
   std::atomic<bool> peer_full_{false}, loops_behind_{false};
   storage::Mutex wake_mutex_;

@@ -31,7 +31,8 @@ class DrainRate {
   void OnDrained(size_t bytes) {
     const size_t repeated = std::min(bytes, to_repeat_);
     to_repeat_ -= repeated;
-    if ((bytes_ += bytes - repeated) >= kLeastBytes) *this = {};
+    bytes_ += bytes - repeated;
+    if (bytes_ >= kLeastBytes) *this = {};
   }
   // Sending them again is no progress: each new link takes some megabytes, even if nobody reads them.
   void OnLinkLost(size_t unacknowledged) { to_repeat_ += unacknowledged; }

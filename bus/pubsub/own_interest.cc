@@ -5,6 +5,23 @@
 
 namespace skein::bus {
 
+bool TopicBudget::Spend(const Topic& topic, const ChannelCounts& subscribed, int64_t now_ms) {
+  // By the first age, the sample's subscription has stopped waiting. By the second, it tells nothing any more.
+  constexpr int64_t kLeastAgeMs = kInterestLeaseMs + 200, kMostAgeMs = 15'000;
+  constexpr size_t kMaxSampleBytes = 1024;
+  const int64_t age_ms = sampled_ms_.has_value() ? now_ms - *sampled_ms_ : kMostAgeMs;
+  if (age_ms >= kLeastAgeMs) {
+    brief_ = age_ms < kMostAgeMs && !subscribed.MayHave(sample_);
+    if (!topic.is_prefix && topic.name.size() <= kMaxSampleBytes) {
+      sample_ = topic.name;
+      sampled_ms_ = now_ms;
+    }
+  }
+  if (spent_until_ms_ - now_ms >= kBurst * kCostMs) return false;
+  spent_until_ms_ = std::max(spent_until_ms_, now_ms) + (brief_ ? kBriefCostMs : kCostMs);
+  return true;
+}
+
 void OwnInterest::AssumeLeases(int64_t now_ms) {
   const storage::MutexLock lock(&mutex_);
   assumed_until_ms_ = now_ms + kInterestLeaseMs;
@@ -17,7 +34,7 @@ bool OwnInterest::Announce(const Topic& topic, int64_t now_ms) {
   const auto& [hash, entry] = *found;
   // A wide entry outlasts the next Shrink only if topics keep arriving fast.
   const TopicHash exact(topic);
-  const bool few = recent_.size() < 2 * kTopicBurst || recent_.contains(exact.value());
+  const bool few = recent_.size() < 2 * TopicBudget::kBurst || recent_.contains(exact.value());
   Entry& kept = recent_.try_emplace(few ? exact.value() : hash, Entry{entry.version, 0}).first->second;
   kept.length_bit |= few ? exact.length_bit() : entry.length_bit;
 
@@ -43,15 +60,13 @@ OwnInterest::Entries::iterator OwnInterest::Find(const Topic& topic) {
 
 OwnInterest::Entries::iterator OwnInterest::Add(Topic topic, int64_t now_ms) {
   const std::string previous = std::exchange(last_added_, topic.name.substr(0, TopicHash::kMaxPrefix));
-  const bool too_often = spent_until_ms_ - now_ms >= kTopicBurst * kTopicIntervalMs;
+  const bool too_often = now_ms < leased_until_ms_ && !budget_.Spend(topic, subscribed_, now_ms);
   if (order_.size() + 1 >= kMaxInterests) {
     topic = {"", /*is_prefix=*/true};
   } else if (too_often || order_.size() >= kMaxExact) {
     // Names that arrive this fast come from one template, such as "reply:" and an ID.
     const auto differs = std::ranges::mismatch(topic.name, previous).in1;
     topic = {{topic.name.begin(), differs}, /*is_prefix=*/true};
-  } else if (now_ms < leased_until_ms_) {
-    spent_until_ms_ = std::max(spent_until_ms_, now_ms) + kTopicIntervalMs;
   }
   const TopicHash hash(topic);
   // The hash can be that of another topic, and then only its length is new.

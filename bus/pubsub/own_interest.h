@@ -5,11 +5,13 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
+#include "bus/pubsub/channel_counts.h"
 #include "bus/pubsub/interest.h"
 #include "storage/base/mutex.h"
 
@@ -18,12 +20,28 @@ namespace skein::bus {
 // How long a publisher may filter by the interest that it was sent.
 inline constexpr int64_t kInterestLeaseMs = 1000;
 
+// Limits the rate at which new topics are announced one by one. Each takes two frames for every publisher, which a
+// channel that is used only briefly does not earn back.
+class TopicBudget {
+ public:
+  static constexpr int64_t kBurst = 64, kCostMs = 125, kBriefCostMs = 2000;
+
+  // Returns false if the topic must be widened instead.
+  bool Spend(const Topic& topic, const ChannelCounts& subscribed, int64_t now_ms);
+
+ private:
+  int64_t spent_until_ms_ = 0;
+  std::string sample_;  // a recent channel, which shows whether channels are brief
+  std::optional<int64_t> sampled_ms_;
+  bool brief_ = false;
+};
+
 class OwnInterest {
  public:
   // Beyond this number, new topics are widened to prefixes.
   static constexpr size_t kMaxExact = 16384;
-  // So are those that exceed this burst, or one per kTopicIntervalMs, while another node filters.
-  static constexpr int64_t kTopicBurst = 64, kTopicIntervalMs = 125;
+
+  ChannelCounts& subscribed() { return subscribed_; }
 
   // ---- The loops
   // An earlier process of this node may have granted leases.
@@ -50,6 +68,7 @@ class OwnInterest {
   Entries::iterator Find(const Topic& topic) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   Entries::iterator Add(Topic topic, int64_t now_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
+  ChannelCounts subscribed_;
   std::atomic<uint64_t> version_{1};  // changed with the mutex
   storage::Mutex mutex_;
   Entries entries_ ABSL_GUARDED_BY(mutex_);
@@ -60,7 +79,7 @@ class OwnInterest {
   uint64_t confirmed_ ABSL_GUARDED_BY(mutex_) = 1;
   bool awaited_ ABSL_GUARDED_BY(mutex_) = false;
   int64_t leased_until_ms_ ABSL_GUARDED_BY(mutex_) = 0, assumed_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;
-  int64_t spent_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;  // of the rate of new topics
+  TopicBudget budget_ ABSL_GUARDED_BY(mutex_);
   std::string last_added_ ABSL_GUARDED_BY(mutex_);
 };
 

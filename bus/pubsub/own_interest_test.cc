@@ -64,8 +64,22 @@ TEST_F(FilteringPublisher, HearsLittleOfAChannelForEachRequest) {
     waits += Subscribe({"reply:" + std::to_string(random())}, request) ? 1 : 0;
     if (request % 10'000 == 9999) own_.Shrink({});
   }
-  EXPECT_LT(waits, 2 * OwnInterest::kTopicBurst);
+  EXPECT_LT(waits, 2 * TopicBudget::kBurst);
   EXPECT_FALSE(copy_.Includes("news"));
+}
+
+TEST_F(FilteringPublisher, HearsOfLastingChannelsButNotOfBriefOnesAtTheSameRate) {
+  int64_t now_ms = 0;
+  for (const std::string prefix : {"room:", "reply:"}) {
+    int waits = 0;
+    for (int i = 1; i <= 300; ++i, now_ms += 200) {
+      const std::string name = prefix + std::to_string(i * 7919);
+      waits += Subscribe({name}, now_ms) ? 1 : 0;
+      if (prefix == "room:") own_.subscribed().Count(name, 1);
+    }
+    EXPECT_EQ(copy_.Includes(prefix + "1"), prefix != "room:");
+    EXPECT_TRUE(prefix == "room:" ? waits == 300 : waits < 60) << waits;
+  }
 }
 
 TEST_F(FilteringPublisher, KeepsABoundedCopyOfManyUnrelatedChannels) {
@@ -73,7 +87,8 @@ TEST_F(FilteringPublisher, KeepsABoundedCopyOfManyUnrelatedChannels) {
   for (int64_t i = 0; i < 100'000; ++i) {
     const uint64_t bits = random();
     const std::string name(reinterpret_cast<const char*>(&bits), sizeof(bits));
-    own_.Announce({name}, i * OwnInterest::kTopicIntervalMs);
+    own_.Announce({name}, i * TopicBudget::kCostMs);
+    own_.subscribed().Count(name, 1);
     if (i % 1000 != 0) continue;
     Synchronize();
     ASSERT_TRUE(copy_.Includes(name));

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "bus/link/links_harness.h"
 #include "gtest/gtest.h"
 
@@ -185,7 +186,7 @@ TEST_P(RelayModes, BrokenLinksNeitherLoseNorRepeatMessages) {
     for (int i = 0; i < 30; ++i) {
       const std::string text = std::to_string(i) + std::string(random() % 10 == 0 ? 150'000 : random() % 100, 'x');
       pair.a.Publish({{false, "other", "x"}, {false, name, text}});
-      expected.push_back(name + " " + text);
+      expected.push_back(absl::StrCat(name, " ", text));
       for (auto turns = random() % 4; turns > 0; --turns) pair.loop.Turn();
       if (random() % 20 == 0) (random() % 2 == 0 ? pair.a : pair.b).BreakLinks();
     }
@@ -210,7 +211,7 @@ TEST(Relay, LongMessagesAndChannelsTravelInParts) {
     pair.a.Publish(channel, text);
     pair.a.Publish(long_channel, "");
     pair.a.Publish("after", "y");
-    Texts expected{"before ", channel + " " + text, long_channel + " ", "after y"};
+    Texts expected{"before ", absl::StrCat(channel, " ", text), long_channel + " ", "after y"};
     if (legacy) expected.erase(expected.begin() + 2);
     ASSERT_TRUE(pair.AwaitHeard(expected.size()));
     EXPECT_TRUE(pair.b.heard == expected);
