@@ -16,16 +16,23 @@ constexpr size_t kPage = 4096;
 
 bool IsMapped(size_t capacity) { return capacity >= kMapped; }
 
+// ThreadSanitizer does not follow mremap, and reports a race when another thread gets the old addresses.
+#if !defined(__has_feature)
+constexpr bool kRemaps = true;
+#else
+constexpr bool kRemaps = !__has_feature(thread_sanitizer);
+#endif
+
 void* Map(void* old, size_t old_capacity, size_t size, size_t capacity) {
-  void* p;
-  if (IsMapped(old_capacity)) {
-    p = mremap(old, old_capacity, capacity, MREMAP_MAYMOVE);
-  } else {
-    p = mmap(nullptr, capacity, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  }
+  const bool remaps = kRemaps && IsMapped(old_capacity);
+  void* const p = remaps ? mremap(old, old_capacity, capacity, MREMAP_MAYMOVE)
+                         : mmap(nullptr, capacity, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (p == MAP_FAILED) return nullptr;
-  if (!IsMapped(old_capacity) && old != nullptr) {
-    std::memcpy(p, old, size);
+  if (remaps || old == nullptr) return p;
+  std::memcpy(p, old, size);
+  if (IsMapped(old_capacity)) {
+    munmap(old, old_capacity);
+  } else {
     std::free(old);
   }
   return p;
