@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "bus/state/slots.h"
 #include "glog/logging.h"
 #include "node/replication/recovery/discard_policy.h"
 
