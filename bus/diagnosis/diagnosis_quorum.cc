@@ -147,10 +147,8 @@ Finding NoMajority(const Cluster& cluster, const Shard& shard) {
       absl::StrCat(shard.name, stopped ? " has stopped" : " cannot fail over or change its in-sync copies",
                    ": it has only ", shard.votes),
       shard.repair +
-          "Restart the voters with their original data directories; CLUSTER FORGET does not lower the majority. Only "
-          "if "
-          "they will not return, "
-          "continue without a vote.",
+          "Restart the voters with their original data directories; CLUSTER FORGET does not lower the majority. "
+          "Only if they will not return, continue without a vote.",
       {},
       absl::StrCat("Acknowledged writes, if the unreachable voters have elected another primary.", kOtherSide),
       kRunbook};

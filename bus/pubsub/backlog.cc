@@ -34,7 +34,11 @@ size_t Backlog::Trim(size_t limit, int64_t oldest_ms) {
 
 void Backlog::NoteLoss(const Entry& entry) {
   lost_at_ms_ = std::max(lost_at_ms_, entry.parcel.at_ms);
-  lost_all_ |= entry.parcel.kind >= Parcel::Kind::kLostShardChannels;
+  if (entry.parcel.kind == Parcel::Kind::kGainedSlots || entry.parcel.kind == Parcel::Kind::kLostShardChannels) {
+    lost_shard_channels_ = true;
+    return;
+  }
+  lost_all_ |= entry.parcel.kind == Parcel::Kind::kLostAll;
   std::optional<PublishedMessage> previous;
   std::string_view rest = entry.parcel.batch.bytes();
   while (!lost_all_ && !rest.empty()) {
@@ -52,11 +56,12 @@ void Backlog::NoteLoss(const Entry& entry) {
 }
 
 void Backlog::ForgetBefore(int64_t ms) {
-  if (has_loss() && lost_at_ms_ < ms) TakeLoss();
+  while (has_loss() && lost_at_ms_ < ms) TakeLoss();
   while (!entries_.empty() && front().parcel.at_ms < ms) PopFront();
 }
 
 Parcel Backlog::TakeLoss() {
+  if (std::exchange(lost_shard_channels_, false)) return {Parcel::Kind::kLostShardChannels, {}, lost_at_ms_};
   std::string names;
   for (const std::string& name : std::exchange(lost_channels_, {})) names += name;
   lost_bytes_ = 0;

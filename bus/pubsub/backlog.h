@@ -36,8 +36,8 @@ class Backlog {
   size_t Trim(size_t limit, int64_t oldest_ms);
   // Forgets what is from before `ms`, without a loss.
   void ForgetBefore(int64_t ms);
-  // What was dropped is older than all entries, and must be reported first.
-  bool has_loss() const { return lost_all_ || !lost_channels_.empty(); }
+  // What was dropped is older than all entries, and must be reported first. That can take two parcels.
+  bool has_loss() const { return lost_all_ || lost_shard_channels_ || !lost_channels_.empty(); }
   Parcel TakeLoss();
 
  private:
@@ -48,6 +48,7 @@ class Backlog {
   std::set<std::string, std::less<>> lost_channels_;  // as encoded messages without a text
   size_t lost_bytes_ = 0;                             // of these
   bool lost_all_ = false;                             // they would not fit in a batch
+  bool lost_shard_channels_ = false;
   int64_t lost_at_ms_ = 0;
 };
 

@@ -31,6 +31,18 @@ TEST(Backlog, NamesTheChannelsThatItHasDroppedUntilTheyAreTooMany) {
   EXPECT_TRUE(backlog.empty());
 }
 
+TEST(Backlog, ADroppedReportOfSlotsStandsForAllShardChannels) {
+  Backlog backlog;
+  backlog.PushBack({{Parcel::Kind::kGainedSlots, EncodeSlotRanges({{{1, 2}}}), 1}, true, true});
+  backlog.PushBack({ParcelFor("news", 2), false, false});
+  EXPECT_EQ(backlog.Trim(0, 0), 1u);
+  EXPECT_EQ(backlog.TakeLoss().kind, Parcel::Kind::kLostShardChannels);
+  const Parcel named = backlog.TakeLoss();
+  EXPECT_EQ(named.kind, Parcel::Kind::kLostChannels);
+  EXPECT_EQ(named.batch.count(), 1u);
+  EXPECT_TRUE(backlog.empty());
+}
+
 TEST(Exchange, PassesOnOnlyWhatMayHaveASubscriber) {
   Exchange exchange;
   exchange.subscribed().Count("news", 1);

@@ -74,4 +74,27 @@ void BatchBuilder::Add(const PublishedMessage& message) {
 
 Batch BatchBuilder::Finish() { return Batch::FromBytes(std::exchange(bytes_, {})).value_or(Batch()); }
 
+Batch EncodeSlotRanges(std::span<const SlotRange> ranges) {
+  std::string bytes;
+  for (const SlotRange& range : ranges) {
+    const char name[] = {static_cast<char>(range.first >> 8), static_cast<char>(range.first),
+                         static_cast<char>(range.last >> 8), static_cast<char>(range.last)};
+    AppendMessageHead(/*sharded=*/true, {name, sizeof(name)}, 0, &bytes);
+  }
+  return Batch::FromBytes(std::move(bytes)).value_or(Batch());
+}
+
+std::vector<SlotRange> DecodeSlotRanges(const Batch& batch) {
+  std::vector<SlotRange> ranges;
+  batch.ForEach([&ranges](const PublishedMessage& message) {
+    if (message.channel.size() != 4) return;
+    const auto slot = [&message](size_t at) {
+      return static_cast<uint16_t>(static_cast<uint8_t>(message.channel[at]) << 8 |
+                                   static_cast<uint8_t>(message.channel[at + 1]));
+    };
+    if (slot(0) <= slot(2) && slot(2) < kSlots) ranges.push_back({slot(0), slot(2)});
+  });
+  return ranges;
+}
+
 }  // namespace skein::bus

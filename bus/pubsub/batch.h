@@ -5,9 +5,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "bus/api/topology.h"
 #include "bus/link/message_kind.h"
 
 namespace skein::bus {
@@ -63,11 +66,16 @@ class BatchBuilder {
   std::string bytes_;
 };
 
+// The batch of a parcel of kind kGainedSlots. Decoding skips what is not a range.
+Batch EncodeSlotRanges(std::span<const SlotRange> ranges);
+std::vector<SlotRange> DecodeSlotRanges(const Batch& batch);
+
 // An element of the queues between the loops of two nodes.
 struct Parcel {
   enum class Kind : uint8_t {
     kMessages,
     kLostChannels,       // messages were dropped, and `batch` names their channels
+    kGainedSlots,        // the shard did not own the slots in `batch` until now
     kLostShardChannels,  // messages of any shard channel may have been dropped
     kLostAll,            // messages of any channel may have been dropped
   };

@@ -45,6 +45,7 @@ MessagePtr Framer::NextPart(int64_t now_ms) {
   if (parcel_.kind != Parcel::Kind::kMessages) {
     part->mutable_loss()->set_all(parcel_.kind == Parcel::Kind::kLostAll);
     part->mutable_loss()->set_shard_channels(parcel_.kind == Parcel::Kind::kLostShardChannels);
+    part->mutable_loss()->set_slots(parcel_.kind == Parcel::Kind::kGainedSlots);
     part->mutable_loss()->set_age_ms(static_cast<uint64_t>(std::max<int64_t>(0, now_ms - parcel_.at_ms)));
   }
   return frame;

@@ -60,6 +60,7 @@ bool InboundStream::OnBatch(const MessagePtr& frame, int64_t now_ms) {
     if (part.has_loss()) {
       parcel.kind = part.loss().all()              ? Parcel::Kind::kLostAll
                     : part.loss().shard_channels() ? Parcel::Kind::kLostShardChannels
+                    : part.loss().slots()          ? Parcel::Kind::kGainedSlots
                                                    : Parcel::Kind::kLostChannels;
       parcel.at_ms -= static_cast<int64_t>(std::min<uint64_t>(part.loss().age_ms(), INT64_MAX));
     }

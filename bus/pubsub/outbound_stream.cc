@@ -64,6 +64,12 @@ Batch OutboundStream::Filter(const Batch& batch, bool same_shard, bool by_intere
   return kept->empty() ? Batch() : Batch::FromBytes(*std::move(kept)).value_or(Batch());
 }
 
+int64_t OutboundStream::uninterested_until_ms() const {
+  if (!interest_.empty()) return 0;
+  // Offer renews the lease when half of it is left.
+  return lease_until_ms_ - (asked_ms_ == 0 ? kUsableLeaseMs / 2 : 0);
+}
+
 void OutboundStream::Offer(const Parcel& parcel, int64_t now_ms, int64_t* budget) {
   *budget -= kFilterCost;
   const bool messages = parcel.kind == Parcel::Kind::kMessages;
@@ -91,7 +97,7 @@ void OutboundStream::Trim(int64_t now_ms) {
   const size_t dropped = keeps_up() ? backlog_.Trim(Exchange::kMaxQueuedBytes, 0)
                                     : backlog_.Trim(options.peer_limit, now_ms - options.max_age_ms);
   if (!failed_) parts_->counters.dropped += dropped;
-  if (legacy_ && backlog_.has_loss()) backlog_.TakeLoss();
+  while (legacy_ && backlog_.has_loss()) backlog_.TakeLoss();
 }
 
 bool OutboundStream::Pump(int64_t now_ms, int64_t* budget) {

@@ -66,6 +66,8 @@ class OutboundStream {
   // Asks for an acknowledgement of all that has been sent.
   void Poll(int64_t now_ms);
 
+  // Messages that are published before this time need not be offered, unless a reply arrives or the link is lost.
+  int64_t uninterested_until_ms() const;
   bool same_shard() const { return same_shard_; }
   bool waiting() const { return !backlog_.empty() || !framer_.done(); }
   bool holds_publishers() const { return backlog_.bytes() > parts_->options.peer_limit && keeps_up(); }

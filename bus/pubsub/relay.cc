@@ -2,27 +2,63 @@
 
 #include <algorithm>
 #include <optional>
+#include <vector>
 
 #include "proto/bus.pb.h"
 
 namespace skein::bus {
 namespace {
 
-constexpr int64_t kWorkBudget = 1 << 20;
+constexpr int64_t kWorkBudget = 1 << 20, kParcelCost = 64;
+
+// The slots that a primary's shard has in `after` but not in `before`.
+std::vector<SlotRange> GainedSlots(const Topology& before, const Topology& after) {
+  std::vector<SlotRange> gained;
+  const TopologyNode& me = after.me();
+  for (const SlotRange& range : me.slots) {
+    for (uint32_t slot = range.first; slot <= range.last; ++slot) {
+      const NodeIndex owner = before.owner[slot];
+      if (owner != kNobody && before.nodes[owner].shard_id() == me.shard_id()) continue;
+      if (gained.empty() || gained.back().last + 1u != slot) gained.push_back({static_cast<uint16_t>(slot), 0});
+      gained.back().last = static_cast<uint16_t>(slot);
+    }
+  }
+  return gained;
+}
 
 }  // namespace
 
 // ---- Members
 
-void Relay::SetTopology(TopologyPtr topology) {
+void Relay::SetTopology(TopologyPtr topology, int64_t now_ms) {
   if (topology_ != nullptr && topology_->me().shard_id() != topology->me().shard_id()) shard_published_ms_ = 0;
-  topology_ = std::move(topology);
+  const TopologyPtr before = std::exchange(topology_, std::move(topology));
   stale_ = true;
+  if (before != nullptr) ReportGainedSlots(*before, now_ms);
   if (in_use()) parts_.exchange->WakeBus();
+}
+
+// A replica that was cut off while slots left the shard and returned sees no change, and has kept their subscribers.
+void Relay::ReportGainedSlots(const Topology& before, int64_t now_ms) {
+  const std::string& shard = topology_->me().shard_id();
+  const auto in_shard = [&shard](const TopologyNode& node) { return node.shard_id() == shard; };
+  if (topology_->unsharded || topology_->me().slots == before.me().slots) return;
+  if (before.me().shard_id() != shard || std::ranges::count_if(topology_->nodes, in_shard) < 2) return;
+  const std::vector<SlotRange> gained = GainedSlots(before, *topology_);
+  if (gained.empty()) return;
+  FollowTopology(now_ms);
+  const Parcel parcel{Parcel::Kind::kGainedSlots, EncodeSlotRanges(gained), now_ms};
+  int64_t budget = 0;
+  for (const auto& [id, peer] : peers_) {
+    if (!peer->out.same_shard()) continue;
+    peer->out.Offer(parcel, now_ms, &budget);
+    MakeReady(peer.get());
+  }
 }
 
 void Relay::FollowTopology(int64_t now_ms) {
   if (!std::exchange(stale_, false)) return;
+  audience_until_ms_ = 0;
   std::map<std::string, std::unique_ptr<Peer>> former = std::exchange(peers_, {});
   for (const TopologyNode& node : topology_->nodes) {
     if (&node == &topology_->me() || node.handshake) continue;
@@ -51,6 +87,23 @@ void Relay::FollowNode(const TopologyNode& node, int64_t now_ms) {
 }
 
 // ---- Sending
+
+const std::vector<Relay::Peer*>& Relay::AudienceOf(const Parcel& parcel, int64_t now_ms) {
+  const bool messages = parcel.kind == Parcel::Kind::kMessages;
+  const int64_t at_ms = std::max(now_ms, parcel.at_ms);
+  if (messages && at_ms < audience_until_ms_) return audience_;
+  audience_.clear();
+  audience_until_ms_ = messages ? at_ms + kInterestLeaseMs : 0;
+  for (const auto& [id, peer] : peers_) {
+    const int64_t until_ms = peer->out.uninterested_until_ms();
+    if (messages && at_ms < until_ms) {
+      audience_until_ms_ = std::min(audience_until_ms_, until_ms);
+    } else {
+      audience_.push_back(peer.get());
+    }
+  }
+  return audience_;
+}
 
 void Relay::MakeReady(Peer* peer) {
   if (!std::exchange(peer->ready, true)) ready_.push_back(peer);
@@ -87,10 +140,11 @@ void Relay::Work(int64_t now_ms) {
     if (!parcel.has_value()) break;
     if (parcel->batch.sharded_count() != 0) shard_published_ms_ = parcel->at_ms;
     if (parcel->batch.sharded_count() != parcel->batch.count()) published_ms_ = parcel->at_ms;
-    for (const auto& [id, peer] : peers_) {
+    budget -= kParcelCost;
+    for (Peer* const peer : AudienceOf(*parcel, now_ms)) {
       peer->out.Offer(*parcel, now_ms, &budget);
       if (!peer->out.waiting()) continue;
-      MakeReady(peer.get());
+      MakeReady(peer);
       full_ |= peer->out.holds_publishers();
     }
   }
@@ -172,6 +226,7 @@ void Relay::OnLinkDown(LinkId link, size_t unsent_frames, int64_t now_ms) {
   if (link != peer->out.link()) return peer->in.OnLinkDown();
   connecting_ -= peer->out.connecting() ? 1 : 0;
   peer->out.OnLinkDown(unsent_frames, now_ms);
+  audience_until_ms_ = 0;
   if (peer->out.wants_link(now_ms)) MakeReadyAndWake(peer);
 }
 
@@ -203,6 +258,7 @@ void Relay::OnFrame(LinkId link, const MessagePtr& frame, int64_t now_ms) {
   Peer* const peer = found != by_link_.end() ? found->second : AdoptInbound(link, now_ms);
   if (peer == nullptr) return;
   const bool reply = frame->has_publishreply();
+  if (reply) audience_until_ms_ = 0;
   if (!(reply ? peer->out.OnReply(frame->publishreply()) : peer->in.OnFrame(frame, now_ms))) {
     ++parts_.counters.refused;
     return Close(link, "publish-malformed", now_ms);

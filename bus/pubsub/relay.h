@@ -10,6 +10,7 @@
 #include <random>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "bus/api/topology.h"
@@ -24,7 +25,7 @@ class Relay {
   // `links` and `exchange` must outlive this.
   Relay(Links* links, Exchange* exchange, const RelayOptions& options) : parts_{links, exchange, options} {}
 
-  void SetTopology(TopologyPtr topology);
+  void SetTopology(TopologyPtr topology, int64_t now_ms);
   void SetPeerLimit(size_t bytes) { parts_.options.peer_limit = bytes; }
 
   // Call it whenever the Exchange wakes the bus. It does about a millisecond of work, and asks for another call if more
@@ -57,8 +58,11 @@ class Relay {
 
   // The peers are made when they are first needed.
   bool in_use() const { return !peers_.empty() || published_ms_ != 0 || parts_.exchange->has_departures(); }
+  void ReportGainedSlots(const Topology& before, int64_t now_ms);
   void FollowTopology(int64_t now_ms);
   void FollowNode(const TopologyNode& node, int64_t now_ms);
+  // Leaves out the nodes without subscribers, so that a message costs nothing for them.
+  const std::vector<Peer*>& AudienceOf(const Parcel& parcel, int64_t now_ms);
   void MakeReady(Peer* peer);
   void MakeReadyAndWake(Peer* peer);
   void PumpReady(int64_t now_ms, int64_t* budget);
@@ -72,6 +76,8 @@ class Relay {
   bool stale_ = false;  // peers_ is of an older topology
   std::map<std::string, std::unique_ptr<Peer>> peers_;
   absl::flat_hash_map<LinkId, Peer*> by_link_;
+  std::vector<Peer*> audience_;
+  int64_t audience_until_ms_ = 0;  // it is valid for messages before this time
   std::deque<Peer*> ready_;
   size_t connecting_ = 0;
   LinkId next_link_ = kPublishLinks + 1;

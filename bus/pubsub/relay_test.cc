@@ -63,7 +63,10 @@ class PubSubNode : public LinkHandler {
       node.bus_port = other->port;
       if (other->legacy) node.release = TopologyNode::Release::k03;
     }
-    relay->SetTopology(topology);
+    topology->owner.fill(kNobody);
+    topology->nodes[0].slots = slots;
+    for (const SlotRange& range : slots) std::fill(&topology->owner[range.first], &topology->owner[range.last] + 1, 0);
+    relay->SetTopology(topology, MonotonicMs());
   }
   bool Subscribe(const Topic& topic) {
     return loop_->Until([&] { return exchange.Announce(topic, MonotonicMs()); });
@@ -105,8 +108,9 @@ class PubSubNode : public LinkHandler {
 
   const std::string id;
   uint16_t port;
-  bool legacy = false;  // in the view of others
-  bool frozen = false;  // it ignores frames, so its links must be broken before it continues
+  bool legacy = false;           // in the view of others
+  bool frozen = false;           // it ignores frames, so its links must be broken before it continues
+  std::vector<SlotRange> slots;  // of its next topology
   size_t pongs = 0, up = 0;
   Texts heard;  // "channel text", and "lost channel" or "lost *"
   Exchange exchange;
@@ -118,6 +122,12 @@ class PubSubNode : public LinkHandler {
     while (const std::optional<Parcel> parcel = exchange.TakeArrival()) {
       if (parcel->kind == Parcel::Kind::kLostAll) heard.emplace_back("lost *");
       if (parcel->kind == Parcel::Kind::kLostShardChannels) heard.emplace_back("lost shard:*");
+      if (parcel->kind == Parcel::Kind::kGainedSlots) {
+        for (const SlotRange& range : DecodeSlotRanges(parcel->batch)) {
+          heard.push_back(absl::StrCat("gained ", range.first, "-", range.last));
+        }
+        continue;
+      }
       parcel->batch.ForEach([&](const PublishedMessage& m) {
         const std::string channel = (m.sharded ? "shard:" : "") + std::string(m.channel);
         heard.push_back(parcel->kind == Parcel::Kind::kMessages ? channel + " " + std::string(m.text)
@@ -141,6 +151,10 @@ struct PubSubPair {
   }
   bool AwaitHeard(size_t count) {
     return loop.Until([&] { return b.heard.size() >= count; });
+  }
+  // Until a message is certain to count as later than the start of `b`, whose uptime is rounded up.
+  bool AwaitUptime() {
+    return loop.Until([&] { return MonotonicMs() > b.exchange.created_ms() + 1; });
   }
   // Leaves `a` with a lease.
   void Connect() {
@@ -322,8 +336,7 @@ TEST(Relay, ANodeThatJoinsIsToldOfTheMessagesThatItDidNotGet) {
   PubSubNode other(&pair.loop, 'c');
   other.Knows({&pair.a});
   ASSERT_TRUE(pair.b.Subscribe(kEverything));
-  // The uptime of a node is rounded up.
-  ASSERT_TRUE(pair.loop.Until([end = MonotonicMs() + 5] { return MonotonicMs() > end; }));
+  ASSERT_TRUE(pair.AwaitUptime());
   pair.a.Knows({&other});
   pair.a.Publish({{false, "c", "1"}, {true, "c", "2"}});
   ASSERT_TRUE(pair.a.Flush());
@@ -333,6 +346,25 @@ TEST(Relay, ANodeThatJoinsIsToldOfTheMessagesThatItDidNotGet) {
   pair.a.Publish({{true, "c", "3"}});
   ASSERT_TRUE(pair.AwaitHeard(3));
   EXPECT_EQ(pair.b.heard, (Texts{"lost *", "lost shard:*", "shard:c 3"}));
+}
+
+TEST(Relay, TheShardIsToldOfSlotsThatItGainsBeforeTheirMessages) {
+  PubSubPair pair;
+  PubSubNode other(&pair.loop, 'c');
+  other.Knows({&pair.a});
+  ASSERT_TRUE(pair.b.Subscribe(kEverything));
+  ASSERT_TRUE(pair.AwaitUptime());
+  pair.a.slots = {{0, 300}};
+  pair.a.Knows({&pair.b, &other});
+  for (const std::vector<SlotRange>& slots : {std::vector<SlotRange>{{0, 4}, {300, 300}}, {{0, 300}, {16383, 16383}}}) {
+    pair.a.slots = slots;
+    pair.a.Knows({&pair.b, &other}, {&pair.b});
+  }
+  pair.a.Publish({{true, "c", "1"}});
+  ASSERT_TRUE(pair.AwaitHeard(3));
+  ASSERT_TRUE(pair.a.Flush());
+  EXPECT_EQ(pair.b.heard, (Texts{"gained 5-299", "gained 16383-16383", "shard:c 1"}));
+  EXPECT_EQ(other.heard, Texts());
 }
 
 TEST(DrainRate, DoesNotCountWhatIsSentAgain) {

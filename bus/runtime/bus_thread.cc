@@ -397,7 +397,7 @@ class BusThread : public Bus, private LinkHandler {
   void Publish(TopologyPtr topology) {
     published_ = true;
     links_->SetNodeId(topology->me().id());
-    relay_->SetTopology(topology);
+    relay_->SetTopology(topology, MonotonicMs());
     UpdateStats();  // whoever sees the result of an election also sees it counted
     if (callbacks_.publish) callbacks_.publish(std::move(topology));
   }

@@ -1,6 +1,7 @@
 #include "node/pubsub/broker.h"
 
 #include <algorithm>
+#include <bitset>
 #include <optional>
 #include <utility>
 
@@ -14,6 +15,27 @@ namespace {
 
 bus::Topic TopicOf(SubscriptionKind kind, std::string_view name) {
   return kind == SubscriptionKind::kPattern ? bus::Topic{GlobPrefix(name), /*is_prefix=*/true} : bus::Topic{name};
+}
+
+void NoteGainedSlots(const bus::Parcel& gain, const Registry& registry, Broker::Inbox* inbox) {
+  std::bitset<bus::kSlots> slots;
+  for (const bus::SlotRange& range : bus::DecodeSlotRanges(gain.batch)) {
+    for (uint32_t slot = range.first; slot <= range.last; ++slot) slots.set(slot);
+  }
+  registry.ForEach(SubscriptionKind::kShardChannel, [&](const Channel& channel) {
+    if (!slots[channel.slot]) return;
+    for (const Subscriber* subscriber : channel.subscribers) {
+      if (subscriber->since_ms <= gain.at_ms) inbox->interrupted.emplace(subscriber, channel.name);
+    }
+  });
+}
+
+void NoteLostChannels(const bus::Parcel& loss, const Registry& registry, Broker::Inbox* inbox) {
+  loss.batch.ForEach([&](const bus::PublishedMessage& m) {
+    registry.ForEachReceiver(m.sharded, m.channel, [&](Subscriber& subscriber, const Channel*) {
+      if (subscriber.since_ms <= loss.at_ms) inbox->overrun.insert(&subscriber);
+    });
+  });
 }
 
 }  // namespace
@@ -156,11 +178,8 @@ LoopSet Broker::NoteLoss(const bus::Parcel& loss) {
     if (loss.kind == bus::Parcel::Kind::kLostShardChannels) {
       inbox.lost_shard_channels_ms = std::max(inbox.lost_shard_channels_ms, loss.at_ms);
     }
-    loss.batch.ForEach([&](const bus::PublishedMessage& m) {
-      audience.registry.ForEachReceiver(m.sharded, m.channel, [&](Subscriber& subscriber, const Channel*) {
-        if (subscriber.since_ms <= loss.at_ms) inbox.overrun.insert(&subscriber);
-      });
-    });
+    if (loss.kind == bus::Parcel::Kind::kGainedSlots) NoteGainedSlots(loss, audience.registry, &inbox);
+    if (loss.kind == bus::Parcel::Kind::kLostChannels) NoteLostChannels(loss, audience.registry, &inbox);
     // A loop looks only at an inbox that has a size.
     if (inbox.messages.empty()) sizes_[loop].bytes.store(1, std::memory_order_release);
   }

@@ -14,7 +14,9 @@
 #include <functional>
 #include <memory>
 #include <set>
+#include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -44,6 +46,8 @@ class Broker {
     std::set<const Subscriber*> overrun;  // they have lost a message, and may no longer exist
     int64_t lost_all_ms = 0;              // so may all that were subscribed at this time
     int64_t lost_shard_channels_ms = 0;   // likewise, if they have a shard channel
+    // Shard channels that were subscribed to while their slot was elsewhere. The subscribers may no longer exist.
+    std::set<std::pair<const Subscriber*, std::string>> interrupted;
   };
 
   explicit Broker(uint32_t loops);

@@ -198,6 +198,7 @@ void Publisher::Deliver(Broker::Inbox* inbox) {
   if (inbox->messages.bytes() > Broker::kCongestedBytes) loop_->NotifyProgressLater(~LoopSet{0});
   // First, so that no subscriber gets a message that follows a lost one.
   if (inbox->lost_all_ms != 0 || inbox->lost_shard_channels_ms != 0 || !inbox->overrun.empty()) CloseOverrun(inbox);
+  if (!inbox->interrupted.empty()) EndInterrupted(inbox);
   const bool has_patterns = broker_.registry(loop_->index()).size(SubscriptionKind::kPattern) != 0;
   inbox->messages.ForEach([&](const ListedMessage& message) {
     const bool joins_run = message.kind == Kind::kMonitorLine || message.sharded() || !has_patterns;
@@ -229,6 +230,21 @@ void Publisher::CloseOverrun(Broker::Inbox* inbox) {
   }
   inbox->overrun.clear();
   inbox->lost_all_ms = inbox->lost_shard_channels_ms = 0;
+}
+
+void Publisher::EndInterrupted(Broker::Inbox* inbox) {
+  constexpr auto kKind = SubscriptionKind::kShardChannel;
+  const auto interrupted = std::exchange(inbox->interrupted, {});
+  for (ClientSession* s : connections_->sessions()) {
+    Subscriber* const subscriber = s->subscriber.get();
+    for (auto it = interrupted.lower_bound({subscriber, ""}); it != interrupted.end() && it->first == subscriber;
+         ++it) {
+      const std::string_view name = it->second;
+      const size_t before = subscriber->count(kKind);
+      broker_.Change(loop_->index(), [&](Registry& all) { all.Unsubscribe(subscriber, kKind, name); });
+      if (subscriber->count(kKind) != before) Confirm(*s, kUnsubscribed[static_cast<size_t>(kKind)], kKind, &name);
+    }
+  }
 }
 
 void Publisher::CloseForLoss(ClientSession& s) {

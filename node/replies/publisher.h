@@ -67,6 +67,8 @@ class Publisher {
   void Deliver(Broker::Inbox* inbox);
   // Disconnects the subscribers that have lost a message.
   void CloseOverrun(Broker::Inbox* inbox);
+  // Ends the subscriptions whose slot was elsewhere without this node's knowledge.
+  void EndInterrupted(Broker::Inbox* inbox);
   void DeliverOne(const ListedMessage& message);
   // Messages that have the same receivers are copied to each of them at once.
   void AddToRun(const ListedMessage& message);

@@ -8,6 +8,7 @@ from collections.abc import Callable
 import pytest
 
 import harness
+import migrations
 import resp
 from conftest import skein_only
 from logins import replicate
@@ -159,6 +160,29 @@ def test_shard_channels_survive_a_new_secret(make_node: Callable[..., harness.No
                 node.call("CONFIG", "SET", "cluster-secret", " ".join(secrets))
         await_that(publish)
         assert numbers(subscriber, len(sent)) == sent
+
+
+@pytest.mark.core
+def test_a_replica_that_missed_a_slot_moving_away_and_back_ends_its_subscriptions(
+        make_node: Callable[..., harness.Node]) -> None:
+    secret, slot = "the-secret-of-this-test-cluster", harness.key_slot("b")
+    nodes = [make_node(cluster_secret=secret, cluster_node_timeout=5000).start() for _ in range(2)]
+    harness.form(nodes)
+    primary, other = nodes
+    replica = migrations.join(nodes, make_node(cluster_secret=secret, cluster_node_timeout=5000), primary)
+    with replica.client() as subscriber:
+        for channel in "b", "f":
+            subscriber.call("SSUBSCRIBE", channel)
+        replica.call("CONFIG", "SET", "cluster-secret", "a-secret-that-cuts-off-the-replica")
+        await_that(lambda: not replica.call("CLUSTER", "LINKS"))
+        migrations.move(primary, other, slot, slot)
+        other.call("SPUBLISH", "b", "missed")
+        migrations.move(other, primary, slot, slot)
+        replica.call("CONFIG", "SET", "cluster-secret", secret)
+        for channel in "b", "f":
+            primary.call("SPUBLISH", channel, "later")
+        assert subscriber.reply() == [b"sunsubscribe", b"b", 1]
+        assert subscriber.reply() == [b"smessage", b"f", b"later"]
 
 
 @pytest.mark.upgrade
