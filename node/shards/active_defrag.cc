@@ -145,7 +145,7 @@ bool ActiveDefrag::PaceWrites(bool paces) {
       if (paces && !host.loading()) {
         const uint64_t allocated = host.shard()->keyspace().allocated_bytes();
         const uint64_t before = std::exchange(pass.allocated_bytes, allocated).value_or(allocated);
-        pass_->credit -= static_cast<double>(allocated - std::min(before, allocated));  // a flush resets the count
+        pass_->credit -= static_cast<double>(allocated - std::min(before, allocated));  // a new data set starts at 0
       }
       const bool was_held = std::exchange(pass.held, pass_->credit < 0);
       host.shard()->set_writes_held(pass.held);

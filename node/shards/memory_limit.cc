@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/api/memory_account.h"
+#include "node/runtime/loops.h"
 #include "node/util/random.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/backlog.h"
@@ -22,6 +23,9 @@ constexpr uint64_t kNear = 8, kUnseen = 64;
 // The quota of a round in which shards only sample their keys.
 constexpr uint64_t kOnlySurvey = 1;
 constexpr uint64_t kRetryMs = 1;
+// How far below the limit eviction between batches begins, and for how long after the last eviction.
+constexpr uint64_t kMaxLead = 64 << 10, kLeadShare = 256;
+constexpr int64_t kAheadMs = 10;
 // Too little to make any write wait, even in all shards together.
 constexpr uint64_t kSmallAofBuffer = 16 << 10;
 
@@ -117,7 +121,7 @@ bool MemoryLimit::Exhausted() const {
 void MemoryLimit::AccountForWrite(ShardHost& host) {
   if (const std::optional<uint64_t> before = std::exchange(host.state().allocated_before_write, std::nullopt)) {
     const uint64_t allocated = host.shard()->keyspace().allocated_bytes();
-    small_writes_.Charge(allocated - std::min(*before, allocated));  // a flush resets the count
+    small_writes_.Charge(allocated - std::min(*before, allocated));  // a new data set starts at 0
   }
   // The write may have added the shard's only evictable key. Other loops must see that before they see its size.
   if (!MayEvict(&host) && PolicyOf(loop_->config()) != 0) Survey(host);
@@ -173,6 +177,7 @@ void MemoryLimit::Tend(ShardHost& host) {
   // CLIENT PAUSE promises that the data does not change.
   if (loop_->paused()) return Publish(host);
   MakeRoom(host);
+  if (InRound(&host) && UsedByAll() <= loop_->config().maxmemory) EvictQuota(host);
 }
 
 void MemoryLimit::Tick() {
@@ -225,7 +230,8 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   const uint32_t policy = PolicyOf(loop_->config());
   if (fits || policy == 0) {
     state.unpaid = 0;
-    LeaveRound(host);
+    // A round that has begun early must be completed, or the shard that evicts first would evict for all.
+    if (policy == 0 || used + 2 * Lead() <= limit) LeaveRound(host);
     return fits || !Exhausted();
   }
   if (!MayEvict(&host) || use.surveyed_for.load(std::memory_order_relaxed) != policy) Survey(host);
@@ -237,7 +243,16 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   const uint64_t grown = state.entry_bytes - std::min(before, state.entry_bytes);
   BeginRound();
   PayForGrowth(host, grown, used - limit);
-  const uint64_t quota = use.quota.load(std::memory_order_acquire);
+  if (EvictQuota(host)) BeginRound();
+  if (InRound(&host)) WakeFor(host);
+  if (!Exhausted()) return true;
+  state.unpaid = 0;
+  return false;
+}
+
+bool MemoryLimit::EvictQuota(ShardHost& host) {
+  ShardHost::State& state = host.state();
+  const uint64_t quota = host.memory().quota.load(std::memory_order_acquire);
   bool finished = quota == kOnlySurvey || !MayEvict(&host);
   // A small quota is what the last few writes have added. Putting it off would only make the next pause longer.
   if (!finished && state.evicted < quota && (spent_nanos_ < kMostNanos || quota <= kSmallQuota)) {
@@ -245,14 +260,25 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
     state.evicted += gone.bytes;
     finished = gone.spared || !gone.more;
   }
-  if (quota != 0 && (finished || state.evicted >= quota)) {
-    LeaveRound(host);
-    BeginRound();
+  if (quota == 0 || (!finished && state.evicted < quota)) return false;
+  LeaveRound(host);
+  return true;
+}
+
+uint64_t MemoryLimit::Lead() const {
+  const bool parallel = shards_.count() > 1 && loop_->loops().count() > 1;
+  return parallel ? std::min(loop_->config().maxmemory / kLeadShare, kMaxLead) : 0;
+}
+
+void MemoryLimit::EvictAhead() {
+  if (loop_->now_mono_ms() >= ahead_until_ms_ || Lead() == 0 || PolicyOf(loop_->config()) == 0) return;
+  if (locks_->holds_any() || loop_->paused() || loop_->in_script()) return;
+  BeginRound(Lead());
+  for (ShardHost* host : home_->hosts()) {
+    if (!InRound(host)) continue;
+    spent_nanos_ = 0;  // the batch that follows ends the time slice
+    Tend(*host);
   }
-  if (InRound(&host)) WakeFor(host);
-  if (!Exhausted()) return true;
-  state.unpaid = 0;
-  return false;
 }
 
 void MemoryLimit::PayForGrowth(ShardHost& host, uint64_t grown, uint64_t excess) {
@@ -303,20 +329,20 @@ bool MemoryLimit::HoldsWrite(const ShardWork& work, ShardHost& host) {
   return true;
 }
 
-void MemoryLimit::BeginRound() {
+void MemoryLimit::BeginRound(uint64_t lead) {
   // One loop at a time, and with figures that are later than the last round: otherwise a loop that is preempted here
   // would hand out an excess that has been evicted meanwhile.
   if (std::ranges::any_of(shards_.hosts(), InRound) || shards_.dividing_excess().exchange(true)) return;
-  if (std::ranges::none_of(shards_.hosts(), InRound)) DivideExcess();
+  if (std::ranges::none_of(shards_.hosts(), InRound)) DivideExcess(lead);
   shards_.dividing_excess() = false;
 }
 
-void MemoryLimit::DivideExcess() {
-  const uint64_t limit = loop_->config().maxmemory, used = UsedByAll();
+void MemoryLimit::DivideExcess(uint64_t lead) {
+  const uint64_t limit = loop_->config().maxmemory - lead, used = UsedByAll();
   if (used <= limit) return;
-  const auto assign = [this](ShardHost& host, uint64_t quota) {
+  const auto assign = [this, lead](ShardHost& host, uint64_t quota) {
     host.memory().quota.store(quota, std::memory_order_release);
-    WakeFor(host);
+    if (lead == 0) WakeFor(host);
   };
   bool surveyed = true;
   uint64_t keys = 0, bytes = 0;
@@ -402,6 +428,7 @@ storage::Shard::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
   }
   latencies.Note(LatencyEvent::kEvictionCycle, (now - begin) / 1'000'000);
   spent_nanos_ += now - begin;
+  if (all.keys != 0) ahead_until_ms_ = loop_->now_mono_ms() + kAheadMs;
   host.state().entry_bytes = shard.entry_bytes();
   // In this order: a loop that finds nothing left to evict must also see what has been freed.
   Publish(host);

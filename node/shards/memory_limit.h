@@ -9,6 +9,9 @@
 // have finished, so a busy shard does not lose its keys in place of an idle one. While the rounds are behind, a shard
 // also evicts as much as it grows. If it cannot, its writes wait, and so do large writes to any shard.
 //
+// A batch of writes holds the locks of nearly all shards, while eviction needs only one. As long as rounds follow each
+// other without a pause, loops therefore begin them slightly early, and evict for their home shards between batches.
+//
 // Transient memory (node/api/memory_account.h) never causes eviction or an error. Each kind may take its own limit, and
 // together they may take what is free of maxmemory. Beyond that, writes wait. None of it needs a write to be freed.
 #ifndef SKEIN_NODE_SHARDS_MEMORY_LIMIT_H_
@@ -86,10 +89,16 @@ class MemoryLimit {
   // Whether the node is above its limit with nothing to evict, as far as it has been published.
   bool Exhausted() const;
   void Tick();
+  // Before a batch of so many commands.
+  void BeforeBatch(size_t commands) {
+    if (commands >= kLargeBatch && shards_.short_of_memory()) EvictAhead();
+  }
   // Once in each turn of the loop: continues eviction.
   void OnTurn();
 
  private:
+  static constexpr size_t kLargeBatch = 32;
+
   enum class Overflow : uint8_t { kNone, kDeletedData, kAofBuffer };
 
   Overflow FindOverflow(ShardHost& host);
@@ -118,9 +127,14 @@ class MemoryLimit {
   void PublishSurvey(ShardHost& host, bool may_evict);
   // Evicts for what the shard has grown while the rounds are behind by `excess`.
   void PayForGrowth(ShardHost& host, uint64_t grown, uint64_t excess);
-  // Divides the excess among the shards, unless one of them has not finished the previous round.
-  void BeginRound();
-  void DivideExcess();
+  // Divides the excess over the limit less `lead` among the shards, unless one has not finished the previous round.
+  void BeginRound(uint64_t lead = 0);
+  void DivideExcess(uint64_t lead);
+  // How far below the limit a round may begin.
+  uint64_t Lead() const;
+  void EvictAhead();
+  // Continues the shard's part of the round. Returns whether that has ended.
+  bool EvictQuota(ShardHost& host);
   // Sees to it that a loop evicts the quota.
   void WakeFor(ShardHost& host);
   void LeaveRound(ShardHost& host);
@@ -138,6 +152,7 @@ class MemoryLimit {
   bool helps_all_shards_ = false;  // in its next turn it evicts for them, whoever their home loop is
   bool refresh_due_ = false;       // see RefreshAll
   int64_t spent_nanos_ = 0;        // on eviction in this turn
+  int64_t ahead_until_ms_ = 0;     // the cache counts as overflowing until then
   int64_t seen_over_ms_ = 0;       // the last tick, if the node was above its limit then
 };
 

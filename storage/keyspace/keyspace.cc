@@ -26,7 +26,7 @@ constexpr size_t kBucketsPerEntry = 10;
 
 const Table Database::kEmptyTable;
 
-Database::Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum, LevelTotals* level_totals)
+Database::Database(uint32_t shard_index, uint32_t shard_count, KeyspaceTotals* sum, LevelTotals* level_totals)
     : shard_index_(shard_index),
       shard_count_(shard_count),
       reciprocal_(((uint64_t{1} << 32) + shard_count - 1) / shard_count),
@@ -119,14 +119,14 @@ void Database::InsertIntoTable(const Key& key, Entry* entry) {
   ref.page->tables[local % kPageSlots].Insert(key.hash, entry, &context_, EntryOps::SizeOf(entry));
   ref.occupied |= uint64_t{1} << (local % kPageSlots);
   ++ref.keys;
-  ++keys_;
+  if (keys_++ == 0 && !listed_) sum_->has_unlisted = true;
 }
 
 void Database::Insert(const Key& key, Entry* entry) {
   InsertIntoTable(key, entry);
   const size_t usage = entry->memory_usage();
   CountEntryBytes(key.slot, usage);
-  allocated_bytes_ += usage;
+  sum_->allocated_bytes += usage;
   UpdateIndexes(key, Indexed(), Indexed(entry));
 }
 
@@ -183,7 +183,7 @@ Entry* Database::Put(const Key& key, const StringValue& value, UnixMillis expire
   Entry* const fresh = EntryOps::NewString(key.bytes, value, expire_at, access);
   const size_t fresh_usage = fresh->memory_usage();
   CountEntryBytes(key.slot, fresh_usage - old->memory_usage());
-  allocated_bytes_ += fresh_usage;
+  sum_->allocated_bytes += fresh_usage;
   MutableTable(key.slot).Replace(at, fresh, &context_, EntryOps::SizeOf(fresh));
   UpdateIndexes(key, before, Indexed(fresh));
   return old;
@@ -401,7 +401,7 @@ Keyspace::Keyspace(uint32_t databases, uint32_t shard_index, uint32_t shard_coun
 Keyspace::~Keyspace() = default;
 
 std::unique_ptr<Database> Keyspace::NewDatabase() {
-  auto database = std::make_unique<Database>(shard_index_, shard_count_, &entry_bytes_, &level_totals_);
+  auto database = std::make_unique<Database>(shard_index_, shard_count_, &totals_, &level_totals_);
   database->set_retired(&retired_);
   return database;
 }
@@ -409,10 +409,12 @@ std::unique_ptr<Database> Keyspace::NewDatabase() {
 void Keyspace::Swap(uint32_t a, uint32_t b) {
   const Exclusive exclusive(this);
   databases_[a].swap(databases_[b]);
+  totals_.has_unlisted = true;
 }
 
 std::unique_ptr<Database> Keyspace::Detach(uint32_t db) {
   const Exclusive exclusive(this);
+  totals_.has_unlisted |= databases_[db]->listed_;
   databases_[db]->LeaveSum();
   databases_[db]->set_retired(nullptr);
   return std::exchange(databases_[db], NewDatabase());
@@ -422,23 +424,29 @@ void Keyspace::Attach(uint32_t db, std::unique_ptr<Database> detached) {
   CHECK_EQ(databases_[db]->size(), 0u);
   const Exclusive exclusive(this);
   detached->set_retired(&retired_);
-  detached->JoinSum(&entry_bytes_, &level_totals_);
+  detached->JoinSum(&totals_, &level_totals_);
   databases_[db] = std::move(detached);
+  totals_.has_unlisted = true;
 }
 
 void Keyspace::FreeLater(std::unique_ptr<Database> detached) { reclaimer_->Add(std::move(detached)); }
 
 void Keyspace::FreeLater(Entry* entry) { reclaimer_->Add(entry); }
 
-uint64_t Keyspace::bytes() const {
-  uint64_t sum = reclaimer_->bytes();
-  for (const auto& db : databases_) sum += db->bytes();
-  return sum;
+void Keyspace::ListUsed() const {
+  totals_.has_unlisted = false;
+  used_.clear();
+  for (uint32_t i = 0; i < databases(); ++i) {
+    Database& db = *databases_[i];
+    // One that is empty only now and then stays listed, or each of its first keys would cause this walk.
+    db.listed_ = db.listed_ || db.size() != 0 || db.bytes() != 0;
+    if (db.listed_) used_.push_back(i);
+  }
 }
 
-uint64_t Keyspace::allocated_bytes() const {
+uint64_t Keyspace::live_bytes() const {
   uint64_t sum = 0;
-  for (const auto& db : databases_) sum += db->allocated_bytes();
+  for (const uint32_t i : used_databases()) sum += db(i).bytes();
   return sum;
 }
 

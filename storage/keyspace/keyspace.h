@@ -28,11 +28,19 @@ namespace skein::storage {
 
 class Reclaimer;  // memory that is no longer part of the data, but not yet free
 
+// What a Keyspace keeps track of for all its databases, so that empty ones cost nothing.
+struct KeyspaceTotals {
+  uint64_t entry_bytes = 0;
+  uint64_t allocated_bytes = 0;
+  bool has_unlisted = false;  // Keyspace::used_databases is out of date
+};
+
 class Database {
  public:
-  // For the slots s with s % shard_count == shard_index. The bytes of its entries are also counted in *sum, until
+  // For the slots s with s % shard_count == shard_index. It is also counted in *sum, until
   // LeaveSum; null: nowhere else. `level_totals`: likewise, for its LevelCensus.
-  Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum = nullptr, LevelTotals* level_totals = nullptr);
+  Database(uint32_t shard_index, uint32_t shard_count, KeyspaceTotals* sum = nullptr,
+           LevelTotals* level_totals = nullptr);
   ~Database();
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
@@ -69,7 +77,7 @@ class Database {
     Entry* const fresh = change(old);
     const size_t fresh_usage = fresh->memory_usage();
     CountEntryBytes(key.slot, fresh_usage - usage);
-    allocated_bytes_ += fresh != old ? fresh_usage : fresh_usage - std::min(usage, fresh_usage);
+    sum_->allocated_bytes += fresh != old ? fresh_usage : fresh_usage - std::min(usage, fresh_usage);
     if (fresh != old) MutableTable(key.slot).Replace(at, fresh, &context_, EntryOps::SizeOf(fresh));
     UpdateIndexes(key, before, Indexed(fresh));
   }
@@ -132,18 +140,16 @@ class Database {
   uint64_t bytes() const {
     return entry_bytes_ + context_.bytes + index_context_.bytes + part_expires_.bytes() + unswept_.bytes();
   }
-  // Roughly the bytes that writes have allocated for entries and values so far. Only grows.
-  uint64_t allocated_bytes() const { return allocated_bytes_; }
   // It is no longer part of what *sum is about.
   void LeaveSum() {
-    *sum_ -= entry_bytes_;
+    sum_->entry_bytes -= entry_bytes_;
     sum_ = &sum_of_its_own_;
     level_census_.Leave();
   }
   // After LeaveSum: it is counted in these, as in the constructor.
-  void JoinSum(uint64_t* sum, LevelTotals* level_totals) {
+  void JoinSum(KeyspaceTotals* sum, LevelTotals* level_totals) {
     sum_ = sum;
-    *sum_ += entry_bytes_;
+    sum_->entry_bytes += entry_bytes_;
     level_census_.Join(level_totals);
   }
   // Of the tables, and of the index of expiring keys.
@@ -177,6 +183,8 @@ class Database {
   bool RelocateIndexBucket(uint32_t index, Relocator* relocator);
 
  private:
+  friend class Keyspace;
+
   static constexpr uint32_t kPageSlots = 64;
   struct Page {
     Table tables[kPageSlots];
@@ -232,7 +240,7 @@ class Database {
     const uint32_t local = LocalOf(slot);
     pages_[local / kPageSlots].page->entry_bytes[local % kPageSlots] += more;
     entry_bytes_ += more;
-    *sum_ += more;
+    sum_->entry_bytes += more;
   }
   // Keeps the indexes and their sum in step.
   void UpdateIndexes(const Key& key, const Indexed& before, const Indexed& after);
@@ -247,9 +255,9 @@ class Database {
   std::vector<PageRef> pages_;
   alignas(64) uint64_t keys_ = 0;  // apart from what other threads read
   uint64_t entry_bytes_ = 0;
-  uint64_t allocated_bytes_ = 0;
-  uint64_t sum_of_its_own_ = 0;
-  uint64_t* sum_;
+  KeyspaceTotals* sum_;
+  bool listed_ = false;  // in Keyspace::used_databases
+  KeyspaceTotals sum_of_its_own_;
   TableContext context_;
   // The index has a version of its own, which nobody saves: it holds nothing that the tables do not.
   TableContext index_context_;
@@ -283,6 +291,11 @@ class Keyspace {
   uint32_t databases() const { return static_cast<uint32_t>(databases_.size()); }
   Database& db(uint32_t i) { return *databases_[i]; }
   const Database& db(uint32_t i) const { return *databases_[i]; }
+  // In ascending order. The others are empty, and so may some of these be. Valid until the keyspace changes.
+  std::span<const uint32_t> used_databases() const {
+    if (totals_.has_unlisted) ListUsed();
+    return used_;
+  }
   // For a thread without the shard's lock, which may give it to a Prefetcher until its section ends. Null: not now.
   const Database* PeekDatabase(uint32_t i, const EpochReader::Section& /*section*/) const {
     return exclusive_.load(std::memory_order_acquire) ? nullptr : databases_[i].get();
@@ -312,12 +325,14 @@ class Keyspace {
   // Frees an entry that is in no table, a large one through the reclaimer.
   void FreeLater(Entry* entry);
 
-  // All databases, and what the reclaimer still holds.
-  uint64_t bytes() const;
+  // All databases.
+  uint64_t live_bytes() const;
+  // The same, and what the reclaimer still holds.
+  uint64_t bytes() const { return live_bytes() + reclaiming_bytes(); }
   // The entries of all databases, without their tables. Costs nothing to ask.
-  uint64_t entry_bytes() const { return entry_bytes_; }
-  // The sum of Database::allocated_bytes.
-  uint64_t allocated_bytes() const;
+  uint64_t entry_bytes() const { return totals_.entry_bytes; }
+  // Roughly the bytes that writes have allocated for entries and values so far. Only grows.
+  uint64_t allocated_bytes() const { return totals_.allocated_bytes; }
   // What the LevelCensus of all databases counts. Any thread.
   const LevelTotals& level_totals() const { return level_totals_; }
   // Bytes that wait to be freed.
@@ -328,8 +343,10 @@ class Keyspace {
 
  private:
   std::unique_ptr<Database> NewDatabase();
+  void ListUsed() const;
 
-  uint64_t entry_bytes_ = 0;
+  mutable KeyspaceTotals totals_;
+  mutable std::vector<uint32_t> used_;
   RetiredMemory retired_;
   LevelTotals level_totals_;
   // From here on, members rarely change.

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/shard_testing.h"
 
@@ -121,6 +122,30 @@ TEST_F(EvictionTest, AllGoInTheEndAndAreLogged) {
   ASSERT_EQ(log_.records.size(), 1u);
   EXPECT_NE(log_.records[0].body.find("DEL:evicted"), std::string::npos);
   EXPECT_EQ(Evict({.first = First::kNone}, UINT64_MAX).keys, 0u);
+}
+
+TEST_F(EvictionTest, OnlyDatabasesInUseAreVisited) {
+  const Keyspace& keyspace = shard_.keyspace();
+  const auto used = [&] {
+    uint64_t bytes = 0;
+    for (uint32_t db = 0; db < keyspace.databases(); ++db) bytes += keyspace.db(db).bytes();
+    EXPECT_EQ(keyspace.live_bytes(), bytes);
+    return std::vector(keyspace.used_databases().begin(), keyspace.used_databases().end());
+  };
+  using List = std::vector<uint32_t>;
+  EXPECT_EQ(used(), List());
+  shard_.Begin(now_);
+  for (const uint32_t db : {9, 2}) shard_.SetString(db, "key", "value", kNow + 1000, "set");
+  EXPECT_EQ(used(), (List{2, 9}));
+  shard_.SwapDb(2, 11);
+  EXPECT_EQ(used(), (List{9, 11}));
+  shard_.FlushDb(9, /*lazy=*/false);
+  EXPECT_EQ(used(), List{11});
+  shard_.SetString(9, "key", "value", kNoExpiry, "set");
+  EXPECT_EQ(used(), (List{9, 11}));
+  shard_.End();
+  EXPECT_EQ(Evict({.first = First::kLeastRecent}, UINT64_MAX).keys, 2u);
+  used();
 }
 
 // A cache that asks for keys as people do: few of them most of the time. What it finds is near what a cache finds that

@@ -46,7 +46,7 @@ void Evictor::Consider(uint64_t score, uint32_t db, const Entry& entry) {
 void Evictor::Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
                      Exempt exempt) {
   sample_.clear();
-  for (uint32_t db = 0; db < keyspace.databases(); ++db) {
+  for (const uint32_t db : keyspace.used_databases()) {
     if (keyspace.db(db).size() == 0) continue;
     keyspace.db(db).Sample(Random(), size_t{rule.samples} * kBatch, rule.only_expiring, [&](const Entry& entry) {
       if (exempt(entry.key())) return;
@@ -80,7 +80,7 @@ Evictor::Choice Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule
     return rule.only_expiring ? keyspace.db(db).expiring() : keyspace.db(db).size();
   };
   uint64_t keys = 0;
-  for (uint32_t db = 0; db < keyspace.databases(); ++db) keys += size(db);
+  for (const uint32_t db : keyspace.used_databases()) keys += size(db);
   survey_.keys = keys;
   // After so many tries that find only exempt keys, hardly another key is left.
   constexpr int kMostTries = 256;
@@ -88,8 +88,9 @@ Evictor::Choice Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule
   for (int i = 0; keys != 0 && i < kMostTries; ++i) {
     if (rule.first == EvictionRule::First::kAny) {
       // Each database in proportion to its keys.
-      uint32_t db = 0;
-      for (uint64_t rank = Random() % keys; rank >= size(db); ++db) rank -= size(db);
+      const uint32_t* used = keyspace.used_databases().data();
+      for (uint64_t rank = Random() % keys; rank >= size(*used); ++used) rank -= size(*used);
+      const uint32_t db = *used;
       keyspace.db(db).Sample(Random(), 1, rule.only_expiring, [&](const Entry& entry) { Consider(0, db, entry); });
     } else if (sampled_for_ == 0 || kept_.empty() || (!fresh && kept_.back().score < floor)) {
       Gather(keyspace, rule, access, now, exempt);

@@ -235,7 +235,7 @@ uint64_t Shard::KeyCountInSlot(uint32_t db, uint16_t slot) const {
 
 uint64_t Shard::KeyCountInSlot(uint16_t slot) const {
   uint64_t keys = 0;
-  for (uint32_t db = 0; db < databases(); ++db) keys += KeyCountInSlot(db, slot);
+  for (const uint32_t db : keyspace_->used_databases()) keys += KeyCountInSlot(db, slot);
   return keys;
 }
 
@@ -363,7 +363,7 @@ uint64_t Shard::reclaiming_bytes() const { return keyspace_->reclaiming_bytes();
 Shard::Memory Shard::memory() const {
   const BorrowedValues::Retained values = keyspace_->reclaimer()->borrowed().retained();
   Memory memory{.lazy_free = reclaiming_bytes(), .snapshot_retained = values.bytes, .largest_retained = values.largest};
-  for (uint32_t db = 0; db < databases(); ++db) memory.live += keyspace_->db(db).bytes();
+  memory.live = keyspace_->live_bytes();
   if (snapshot_ != nullptr) {
     memory.snapshot_buffer = snapshot_->buffer_bytes();
     memory.snapshot_retained += snapshot_->detached_bytes();
