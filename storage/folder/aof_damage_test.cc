@@ -169,11 +169,28 @@ TEST_F(Damage, AMarkOfAnotherFileInTheTailIsNotBelieved) {
   EXPECT_EQ(recovery->cut_bytes, 6 + sizeof(forged));
 }
 
+TEST_F(Damage, ZerosUpToTheEndAreReservedSpace) {
+  for (const size_t zeros : {1, 39, 40, 100'000, 2'000'000}) {
+    const auto recovery = Recover(bytes_ + std::string(zeros, '\0'));
+    ASSERT_TRUE(recovery.ok()) << recovery.status();
+    EXPECT_EQ(sink_.bodies, want_);
+    EXPECT_EQ(recovery->cut_bytes, 0u);
+    EXPECT_EQ(recovery->size, bytes_.size());
+    EXPECT_TRUE(recovery->has_zero_tail);
+  }
+}
+
 TEST_F(Damage, AHoleOfZerosIsATornTail) {
-  const auto recovery = Recover(bytes_ + std::string(100'000, '\0'));
+  const auto recovery = Recover(bytes_ + std::string(2'000'000, '\0') + "x");
   ASSERT_TRUE(recovery.ok()) << recovery.status();
   EXPECT_EQ(sink_.bodies, want_);
-  EXPECT_EQ(recovery->cut_bytes, 100'000u);
+  EXPECT_EQ(recovery->cut_bytes, 2'000'001u);
+}
+
+TEST_F(Damage, ZerosInPlaceOfDurableRecordsAreCorruption) {
+  manifest_.shards[0].durable = end_;
+  const std::string erased = bytes_.substr(0, bytes_.find(MarkMagic()));
+  EXPECT_TRUE(absl::IsDataLoss(Recover(erased + std::string(bytes_.size(), '\0')).status()));
 }
 
 TEST_F(Damage, L13_WhatTheManifestKnowsToBeDurableMustBeThere) {

@@ -35,7 +35,9 @@ absl::StatusOr<std::string_view> AofReader::View(uint64_t offset, uint64_t size)
     window_at_ = offset;
     const absl::StatusOr<size_t> got = file_->ReadAt(offset, window_.data(), window_.size());
     if (!got.ok()) return got.status();
-    if (*got < window_.size()) return absl::InternalError(path_ + ": shrank while it was read");
+    // Its writer has released the reserved space.
+    if (*got < window_.size()) size_ = offset + *got;
+    window_.resize(*got);
   }
   return std::string_view(window_).substr(offset - window_at_, size);
 }
@@ -54,7 +56,11 @@ absl::StatusOr<AofReader::Found> AofReader::Next() {
       continue;
     }
     absl::StatusOr<RecordHeader> header = DecodeRecordHeader(*head);
-    if (absl::IsDataLoss(header.status())) return Damaged(std::string(header.status().message()));
+    if (absl::IsDataLoss(header.status())) {
+      const absl::StatusOr<bool> reserved = OnlyZerosFollow();
+      if (!reserved.ok()) return reserved.status();
+      return *reserved ? Found::kEnd : Damaged(std::string(header.status().message()));
+    }
     if (!header.ok()) {
       return absl::Status(header.status().code(),
                           Describe(std::string(header.status().message()) + "; it was written by a newer version"));
@@ -75,13 +81,27 @@ absl::StatusOr<AofReader::Found> AofReader::Next() {
   }
 }
 
+absl::StatusOr<bool> AofReader::OnlyZerosFollow() {
+  // Most damage shows at once, and then the window stays where it is.
+  const absl::StatusOr<std::string_view> first = View(offset_, 1);
+  if (first.ok() && !first->empty() && first->front() != '\0') return false;
+  for (uint64_t at = offset_; at < size_;) {
+    const absl::StatusOr<std::string_view> view = View(at, kWindow);
+    if (!view.ok()) return view.status();
+    if (view->find_first_not_of('\0') != std::string_view::npos) return false;
+    at += view->size();
+  }
+  return true;
+}
+
 bool AofReader::NextIsInWindow() const {
   const uint64_t end = window_at_ + window_.size();
   uint64_t at = offset_;
   const auto head = [&] { return std::string_view(window_).substr(at - window_at_); };
   while (at + kRecordHeaderSize <= end && head().starts_with(MarkMagic())) at += kMarkSize;
   if (at < window_at_ || at + kRecordHeaderSize > end) return false;
-  return RawBodySize(head().data()) <= end - at - kRecordHeaderSize;
+  // Looking for the end of zeros may move the window.
+  return head().front() != '\0' && RawBodySize(head().data()) <= end - at - kRecordHeaderSize;
 }
 
 absl::StatusOr<AofReader::Found> AofReader::NextBatch(size_t limit, std::vector<Item>* items) {
@@ -124,6 +144,7 @@ absl::StatusOr<Lsn> AofReader::HighestMarkAhead() {
       const std::optional<Mark> mark = DecodeMark(view->substr(hit), header_.salt);
       if (mark.has_value()) highest = std::max(highest, mark->durable);
     }
+    if (view->size() < kMarkSize) break;
     // The next view starts so that a mark over the edge lies in it whole.
     at += view->size() - (kMarkSize - 1);
   }

@@ -31,7 +31,7 @@ class AofReader {
 
   enum class Found : uint8_t {
     kRecord,  // record() and body(), checked, valid until the next call
-    kEnd,     // the file ends after a whole record
+    kEnd,     // the file ends after a whole record, or only zeros follow
     kDamage,  // what stands at offset() is no whole record: damage() says why. A torn tail, or worse
   };
   // Goes to the next record; passes over marks. After kEnd and kDamage not called again. Errors, which name file,
@@ -76,6 +76,7 @@ class AofReader {
 
   // A view of `size` bytes at `offset`, fewer at the end of the file; valid until the next call.
   absl::StatusOr<std::string_view> View(uint64_t offset, uint64_t size);
+  absl::StatusOr<bool> OnlyZerosFollow();
   Found Damaged(std::string_view why);
   // Whether the next record, with marks before it, can be taken without moving the window.
   bool NextIsInWindow() const;

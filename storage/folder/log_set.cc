@@ -187,6 +187,8 @@ absl::Status LogSet::OpenTail(uint32_t shard, const ShardRecovery& recovery, Aof
   if (recovery.cut_bytes > 0) {
     LOG(WARNING) << "shard " << shard << ": " << recovery.path << ": truncating a torn tail of " << recovery.cut_bytes
                  << " bytes at offset " << recovery.size << " (LSN " << recovery.end << "): " << recovery.cut_reason;
+  }
+  if (recovery.cut_bytes > 0 || recovery.has_zero_tail) {
     if (absl::Status status = file->file->Truncate(recovery.size); !status.ok()) return status;
     KillPoint("open.tail-cut");
   }

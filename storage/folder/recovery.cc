@@ -237,6 +237,8 @@ class ShardReader {
     result_.end = reader.lsn();
     result_.size = reader.offset();
     result_.marked = reader.marked();
+    result_.has_zero_tail =
+        *found == AofReader::Found::kEnd && until_ != reader.lsn() && reader.offset() < reader.size();
     return *found == AofReader::Found::kDamage ? Judge(&reader, last) : absl::OkStatus();
   }
 

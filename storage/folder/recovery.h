@@ -87,6 +87,7 @@ struct ShardRecovery {
   uint64_t size = 0;       // up to the end of the last whole record
   uint64_t cut_bytes = 0;  // what stands behind it: a torn tail
   std::string cut_reason;
+  bool has_zero_tail = false;                 // reserved space follows instead
   Lsn marked = 0;                             // highest durable LSN of its marks
   UnitParts dependencies, base_dependencies;  // of the whole log, and of its base
   // Whether the files continue after `end`, with a part of an incomplete unit (unit_recovery.h).

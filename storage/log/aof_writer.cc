@@ -124,6 +124,11 @@ void AofWriter::Run() {
     if (drained) break;
     Rest();
   }
+  {
+    // A failure leaves zeros, which are valid.
+    const std::lock_guard<std::mutex> pen(pen_);
+    reserved_.Release(file_.file.get(), file_.size).IgnoreError();
+  }
   if (gave_up_ || state() == State::kPoisoned) {
     LOG(ERROR) << "shard " << options_.shard << ": " << file_.path << ": the log ended with "
                << tail_->published() - durable() << " bytes that are not known to be on disk";
@@ -173,7 +178,7 @@ void AofWriter::AwaitCompany() {
 
 void AofWriter::WriteGroup(Lsn published) {
   // Of a try that failed elsewhere something may be left. (If this fails too, the same bytes are written over it.)
-  if (handed_back_.load(std::memory_order_relaxed)) file_.file->Truncate(file_.size).IgnoreError();
+  if (handed_back_.load(std::memory_order_relaxed)) TruncateFile().IgnoreError();
   Gather(published);
   if (!WriteUntilDone()) return;
   FinishGroup();
@@ -182,6 +187,12 @@ void AofWriter::WriteGroup(Lsn published) {
     LOG(WARNING) << "shard " << options_.shard << ": writing to " << file_.path << " works again";
     SetState(State::kOk, "");
   }
+}
+
+absl::Status AofWriter::TruncateFile() {
+  const absl::Status status = file_.file->Truncate(file_.size);
+  if (status.ok()) reserved_.Forget();
+  return status;
 }
 
 bool AofWriter::WriteUntilDone() {
@@ -200,7 +211,7 @@ bool AofWriter::WriteUntilDone() {
                  << SeeRunbook("disk-full");
     }
     // Back to the last whole record. If this fails too, the same bytes go to the same place later, which is as good.
-    if (const absl::Status cut = file_.file->Truncate(file_.size); !cut.ok() && failures == 1) {
+    if (const absl::Status cut = TruncateFile(); !cut.ok() && failures == 1) {
       LOG(ERROR) << "shard " << options_.shard << ": truncating to " << file_.size << " failed: " << cut.message();
     }
     if (state() != State::kPoisoned) {

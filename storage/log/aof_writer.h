@@ -36,6 +36,7 @@
 #include "storage/log/log_tail.h"
 #include "storage/log/place_index.h"
 #include "storage/log/record.h"
+#include "storage/log/reserved_space.h"
 
 namespace skein::storage {
 
@@ -241,6 +242,8 @@ class AofWriter {
   // The writer thread's: writes one group of whole records, as long as it takes: until it gives up because the writer
   // is to end, or a revival has dropped it.
   void WriteGroup(Lsn published);
+  // Removes all that follows the last whole record.
+  absl::Status TruncateFile();
   // Whether the group has been written.
   bool WriteUntilDone();
   // Whether what a sync has been asked for has been written and awaits it.
@@ -300,6 +303,7 @@ class AofWriter {
   // loop never waits for it.
   std::mutex pen_;
   AofFile file_;  // which file it is, only the writer thread changes
+  ReservedSpace reserved_;
   char mark_[kMarkSize];
   std::vector<iovec> group_;
   uint64_t group_size_ = 0;

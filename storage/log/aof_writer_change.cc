@@ -131,7 +131,10 @@ void AofWriter::ServeRequest() {
 
 absl::Status AofWriter::StartRotation(Request* request, bool* unsettled) {
   if (state() != State::kOk) return absl::FailedPreconditionError(Reason());
-  if (durable() != written()) Sync();
+  // Releases before 0.4.0 accept zeros only in the last file, as a torn tail.
+  const bool shrinks = reserved_.extends_past(file_.size);
+  if (absl::Status status = reserved_.Release(file_.file.get(), file_.size); !status.ok()) return status;
+  if (shrinks || durable() != written()) Sync();
   if (state() != State::kOk) return absl::FailedPreconditionError(Reason());
   KillPoint("rotate.old-synced");
   absl::StatusOr<AofFile> file = request->change.begin(written());
@@ -192,6 +195,7 @@ absl::Status AofWriter::StartRestart(Request* request) {
 
 void AofWriter::Adopt(AofFile file, Lsn lsn) {
   file_ = std::move(file);
+  reserved_.Forget();
   file_size_.store(file_.size, std::memory_order_relaxed);
   dropped_ = true;
   places_.Clear();

@@ -109,6 +109,9 @@ absl::Status AofWriter::PutGroup() {
   const auto now = std::chrono::duration_cast<std::chrono::nanoseconds>(Clock::now().time_since_epoch());
   write_started_.store(now.count(), std::memory_order_relaxed);
   absl::Status status = file_.file->WriteAt(file_.size, group_);
+  if (status.ok() && fsync() == AppendFsync::kAlways) {
+    reserved_.Renew(file_.file.get(), file_.size + group_size_, group_size_);
+  }
   write_started_.store(0, std::memory_order_relaxed);
   return status;
 }

@@ -67,7 +67,7 @@ def damage(node: harness.Node, how: str, shard: int = 0) -> None:
     """The copy ID and the votes stay."""
     path = log_file(node.folder, shard)
     if how == "boundary":
-        os.truncate(path, log_file(backup_of(node), shard).stat().st_size)
+        os.truncate(path, len(log_file(backup_of(node), shard).read_bytes().rstrip(b"\0")))
     elif how == "rollback":
         shutil.copytree(backup_of(node), node.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("nodes.conf*"))
     else:

@@ -37,14 +37,29 @@ static void Record(int fd, int64_t size, int raise) {
   errno = before;
 }
 
+/* Skein writes its records into zeros at the end of a log, which therefore do not count. */
+static off_t UsedSize(int fd, off_t size) {
+  char block[4096];
+  if (pread(fd, block, 8, 0) != 8 || memcmp(block, "SKEINAOF", 8) != 0) return size;
+  while (size > 0) {
+    const off_t from = size > (off_t)sizeof(block) ? size - (off_t)sizeof(block) : 0;
+    ssize_t length = pread(fd, block, (size_t)(size - from), from);
+    while (length > 0 && block[length - 1] == 0) --length;
+    if (length > 0) return from + length;
+    size = from;
+  }
+  return 0;
+}
+
 static int Sync(const char* name, int fd) {
   int (*real)(int);
   *(void**)&real = dlsym(RTLD_NEXT, name);
   struct stat status; /* What is written during the sync does not count. */
   const int regular = fstat(fd, &status) == 0 && S_ISREG(status.st_mode);
+  const off_t size = regular ? UsedSize(fd, status.st_size) : 0;
   while (access(control, F_OK) == 0) usleep(10000);
   const int result = real(fd);
-  if (result == 0 && regular) Record(fd, status.st_size, 1);
+  if (result == 0 && regular) Record(fd, size, 1);
   return result;
 }
 
