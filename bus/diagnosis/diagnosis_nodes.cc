@@ -158,6 +158,30 @@ void CheckClocks(const Cluster& cluster, Findings* out) {
   }
 }
 
+void CheckSyncCost(const Cluster& cluster, Findings* out) {
+  Nodes costly;
+  uint32_t most = 0;
+  for (const NodeIndex node : cluster.Up(cluster.members())) {
+    const proto::NodeStatus* const status = cluster.account(node);
+    if (status == nullptr || status->storage_shards() < 2 || cluster[node].slot_count == 0) continue;
+    const std::string commit = cluster.Setting(node, "write-commit");
+    const bool always = commit == "disk" || commit == "quorum" || cluster.Setting(node, "appendfsync") == "always";
+    if (!always || cluster.Setting(node, "appendonly") != "yes") continue;
+    costly.push_back(node);
+    most = std::max(most, status->storage_shards());
+  }
+  if (costly.empty()) return;
+  out->push_back({kNote,
+                  "many-storage-shards",
+                  absl::StrCat("A batch of writes takes up to ", most, " syncs instead of one on ",
+                               cluster.Names(costly), ", because each storage shard has its own log"),
+                  "If writes are too slow, add new nodes with storage-shards 1 and move the slots to them. Existing "
+                  "data keeps its number of storage shards, and so do its replicas.",
+                  {},
+                  "Nothing.",
+                  "ops/runbooks/shard-count.md"});
+}
+
 void CheckReplicaAuth(const Cluster& cluster, NodeIndex replica, Findings* out) {
   const proto::NodeStatus& status = *cluster.account(replica);
   const NodeIndex primary = cluster[replica].primary_index;
@@ -221,6 +245,7 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
   for (const SharedSetting& shared : kSharedSettings) CheckSetting(cluster, shared, out);
   CheckDatabases(cluster, out);
   CheckClocks(cluster, out);
+  CheckSyncCost(cluster, out);
   for (const NodeIndex node : cluster.members()) {
     if (cluster.answer(node) != nullptr) CheckDisk(cluster, node, out);
     if (cluster.IsUp(node)) CheckLastCopy(cluster, node, out);

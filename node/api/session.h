@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -49,6 +50,7 @@ struct ClientState {
   uint8_t resp = 2;
   bool authenticated = false;
   bool readonly = false, asking = false, no_evict = false, no_touch = false;
+  std::optional<bool> local_reads;  // CLIENT QUORUM-READS; none: the directive decides
   bool tls = false, ipv6 = false;
   bool sentinel = false;                                    // it came by sentinel-port
   bool unix_socket = false;                                 // then both addresses are "/path:0"

@@ -257,7 +257,9 @@ uint32_t LoopCount(const Config& c) {
 
 uint32_t ShardCount(const Config& c) {
   if (!Sharded(c)) return 1;
-  return c.storage_shards != 0 ? c.storage_shards : LoopCount(c);
+  if (c.storage_shards != 0) return c.storage_shards;
+  // Each storage shard syncs its own log.
+  return EffectiveCommit(c) == WriteCommit::kDisk ? 1 : LoopCount(c);
 }
 
 uint16_t BusPort(const Config& c) {

@@ -26,7 +26,8 @@ inline bool DirMoved(const Config& config) { return !config.home.empty() && conf
 // ---- What follows from the directives -------------------------------------------------------------------------------
 // Loops to start: client-loops, or one per available CPU, at least 1 and at most 8.
 uint32_t LoopCount(const Config& config);
-// Shards of an empty data folder: storage-shards, or as many as loops; 1 unless the cluster is sharded.
+// Shards of an empty data folder: storage-shards, or as many as loops. The default is 1 if every write is synced, and
+// the count is always 1 unless the cluster is sharded.
 uint32_t ShardCount(const Config& config);
 // Whether the number of shards was said (then a data folder with another number is refused).
 inline bool ShardsConfigured(const Config& config) { return config.storage_shards != 0; }

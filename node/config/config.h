@@ -24,6 +24,7 @@
 namespace skein::node {
 
 enum class WriteCommit : uint8_t { kMemory, kDisk, kQuorum, kReplica };
+enum class QuorumReads : uint8_t { kLinearizable, kLocal };
 
 struct OutputLimit {  // client-output-buffer-limit <class> <hard> <soft> <seconds>
   uint64_t hard = 0, soft = 0;
@@ -83,7 +84,7 @@ struct Config {
   uint32_t clients_per_loop = 64;
   uint32_t client_loops = 0;  // 0: one per available CPU, at least 1, at most 8
   bool io_uring = true;
-  uint32_t storage_shards = 0;  // 0: as many as loops (1 with cluster-enabled no)
+  uint32_t storage_shards = 0;  // 0: see ShardCount
   uint32_t databases = 16, cluster_databases = 1;
   std::string dir = ".";
   bool appendonly = false;
@@ -105,6 +106,7 @@ struct Config {
   bool skip_unsupported_keys = false;
   storage::AppendFsync appendfsync = storage::AppendFsync::kEverySec;
   WriteCommit write_commit = WriteCommit::kMemory;
+  QuorumReads quorum_reads = QuorumReads::kLinearizable;
   bool lazyfree_lazy_user_del = false, lazyfree_lazy_user_flush = false, lazyfree_lazy_expire = false;
   uint64_t hash_max_listpack_entries = 512, hash_max_listpack_value = 64;
   uint64_t set_max_intset_entries = 512, set_max_listpack_entries = 128, set_max_listpack_value = 64;

@@ -90,6 +90,7 @@ Words FormatEvents(const Config& config) { return {FormatKeyspaceEvents(config.n
 
 constexpr std::array<std::string_view, 3> kFsyncNames = {"always", "everysec", "no"};
 constexpr std::array<std::string_view, 4> kCommitNames = {"memory", "disk", "quorum", "replica"};
+constexpr std::array<std::string_view, 2> kQuorumReadsNames = {"linearizable", "local"};
 
 // Pairs of seconds and changes; "" forgets those said before.
 absl::Status ParseSave(const Words& words, Config* config) {
@@ -252,9 +253,10 @@ void AddData(std::vector<Directive>* rows) {
                   "command delays fewer of them."),
           Bool("io-uring", &Config::io_uring, kImmutable,
                "Batch the socket reads and writes of several clients with io_uring, if the kernel supports it."),
-          Integer("storage-shards", &Config::storage_shards, 0, 256, kImmutable,
-                  "Number of partitions of a new data set, each with its own tables and log; 0: one per loop. Existing "
-                  "data keeps its number, and a replica adopts its primary's."),
+          Integer(
+              "storage-shards", &Config::storage_shards, 0, 256, kImmutable,
+              "Number of partitions of a new data set, each with its own tables and log; 0: one per loop, or one in "
+              "all if every write is synced. Existing data keeps its number, and a replica adopts its primary's."),
           Integer("databases", &Config::databases, 1, 1024, kImmutable,
                   "Number of databases on a standalone node or in an unsharded cluster."),
           Integer("cluster-databases", &Config::cluster_databases, 1, 1024, kImmutable,
@@ -313,6 +315,11 @@ void AddData(std::vector<Directive>* rows) {
                  "When a write is acknowledged: memory (it is in the local log), disk (it is synced locally), replica "
                  "(the replicas have it; like memory if there are none), or quorum (it is synced on every in-sync "
                  "copy, so no failover loses it; set this on all nodes)."),
+          Custom("quorum-reads", 0, ParseNamed<&Config::quorum_reads, kQuorumReadsNames>,
+                 FormatNamed<&Config::quorum_reads, kQuorumReadsNames>,
+                 "How a primary answers read-only commands under write-commit quorum: linearizable (after a round trip "
+                 "to its replicas), or local (at once, so that a replaced primary can return old data). CLIENT "
+                 "QUORUM-READS overrides it for one connection."),
           Bool("lazyfree-lazy-user-del", &Config::lazyfree_lazy_user_del, 0,
                "Make DEL free values in the background, like UNLINK."),
           Bool("lazyfree-lazy-user-flush", &Config::lazyfree_lazy_user_flush, 0,

@@ -242,7 +242,13 @@ TEST(Load, WhatFollowsFromTheDirectives) {
   c.client_loops = 3;
   EXPECT_EQ(ShardCount(c), 3u);
   EXPECT_FALSE(ShardsConfigured(c));
-  c.storage_shards = 2;
+  Config syncing = c;
+  syncing.appendfsync = storage::AppendFsync::kAlways;
+  EXPECT_EQ(ShardCount(syncing), 3u);
+  syncing.appendonly = true;
+  EXPECT_EQ(ShardCount(syncing), 1u);
+  syncing.storage_shards = c.storage_shards = 2;
+  EXPECT_EQ(ShardCount(syncing), 2u);
   EXPECT_EQ(ShardCount(c), 2u);
   c.cluster_enabled = false;
   EXPECT_EQ(ShardCount(c), 1u);

@@ -113,7 +113,6 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
     const ParseResult stopped = Parse(s, limits, {data, size}, &position);
     CommandBatch& batch = *batch_;
     const size_t parsed = batch.size;
-    parts_.connections->io().gathering().CountCommands(parsed);
     if (s.admission.reserved() && !IsOnlyHandshake(batch)) [[unlikely]] {
       ++parts_.loop->stats().rejected;
       responder_.Emit(s, [](ReplyWriter& reply) { reply.Error(kMaxClientsReached); });
@@ -217,6 +216,7 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
     return ExecuteEach(s, limits, size, 0, batch.size);
   locks_.set_batch_size(batch.size);
   const absl::Cleanup ended = [this] { locks_.set_batch_size(0); };
+  parts_.memory->BeforeBatch(batch.size);
   const bool fields = prefetch_.FetchKeys(batch, s.st.db);
   CommandRun::Span run = run_.Plan(s, batch, 0);
   LockShardsOf(batch.range(0, batch.size));

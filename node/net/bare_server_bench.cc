@@ -1,7 +1,7 @@
 // bare_server_bench PORT VALUE-SIZE: a server that only moves bytes, as the floor for `ops/bench loads`.
 //
 // It counts requests without storing them, and answers GET with a fixed value and anything else with +OK. It batches
-// system calls and gathers requests as a node does. The client must read its replies: a send waits for room.
+// system calls as a node does. The client must read its replies: a send waits for room.
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -19,7 +19,6 @@
 
 #include "glog/logging.h"
 #include "node/net/socket_batch.h"
-#include "node/runtime/gathering.h"
 #include "node/util/clock.h"
 
 namespace skein::node {
@@ -97,15 +96,12 @@ class BareServer {
       if (reads_.size() == SocketBatch::kMost || clients_[fd].bulky) Serve();
     }
     Serve();
-    const timespec pause{0, gathering_.PauseNanos(ReadMonoMs())};
-    if (pause.tv_nsec != 0) clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, nullptr);
   }
 
  private:
   static constexpr size_t kReadBytes = size_t{1} << 20;
   struct Client {
     RequestCounter requests;
-    uint32_t gathered = 0;
     bool bulky = false;
   };
 
@@ -126,8 +122,6 @@ class BareServer {
       Client& client = clients_[read.fd];
       client.bulky = read.result > (16 << 10);
       const size_t count = client.requests.Count({read.data, static_cast<size_t>(read.result)});
-      gathering_.Count(&client.gathered);
-      gathering_.CountCommands(count);
       const bool get = client.requests.is_get();
       const std::string_view reply = get ? std::string_view(value_) : "+OK\r\n";
       std::string& replies = get ? values_ : oks_;
@@ -159,7 +153,6 @@ class BareServer {
   std::vector<Client> clients_;  // by descriptor
   std::vector<SocketBatch::Transfer> reads_, sends_;
   SocketBatch sockets_;
-  Gathering gathering_;
 };
 
 }  // namespace

@@ -18,7 +18,7 @@ uint32_t ClientPlacement::Place(uint32_t clients_per_loop) {
   for (uint32_t i = 0; i < loops_->count(); ++i) {
     const EventLoop& loop = loops_->at(i);
     if (loop.in_script()) continue;
-    const bool first = count(i) < clients_per_loop && loop.load() <= kLightLoad;
+    const bool first = count(i) < clients_per_loop && loop.load() < kSaturatedLoad;
     if (first || !best.has_value() || count(i) < count(*best)) best = i;
     if (first) break;
   }

@@ -209,7 +209,6 @@ class ClientSession final : public Session {
   bool executing = false;  // the reply of one of its commands is being written
 
   uint8_t armed = 0;      // UV_READABLE | UV_WRITABLE
-  uint32_t gathered = 0;  // of the loop's Gathering
   bool noted = false;     // in the loop's list of sessions that are read from together
   bool answered = false;  // in its list of sessions whose replies leave together
   bool touched = false;   // in its list of sessions to be flushed

@@ -243,7 +243,6 @@ void SessionIo::TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, 
   s.st.net_in += n;
   stats.net_in += n;
   stats.largest_input = std::max<uint64_t>(stats.largest_input, have + n);
-  gathering_.Count(&s.gathered);
   if (own) {
     s.query.Advance(n);
     if (!connections_->limits().CheckMemory(s)) return;  // before it runs: the last read of a request may be half of it

@@ -18,7 +18,6 @@
 #include "node/net/socket_batch.h"
 #include "node/net/warm_buffers.h"
 #include "node/runtime/event_loop.h"
-#include "node/runtime/gathering.h"
 #include "node/util/fifo.h"
 
 namespace skein::node {
@@ -31,7 +30,6 @@ class SessionIo {
   // On the loop's own thread.
   void OpenRing();
 
-  Gathering& gathering() { return gathering_; }
   // Whether anything has been read since the last call.
   bool TakeWorked() { return std::exchange(worked_, false); }
 
@@ -113,7 +111,6 @@ class SessionIo {
   ConnectionHandler* const handler_;
   std::unique_ptr<char[]> read_buffer_;
   WarmBuffers warm_buffers_;
-  Gathering gathering_;
   bool worked_ = false;
 
   SocketBatch sockets_;

@@ -92,9 +92,20 @@ void CommitQueue::HoldSeveral(ClientSession& s, size_t begin, std::span<const Lo
   }
 }
 
+bool CommitQueue::NeedsProbe(const ClientSession& s, const LogPoint& point) const {
+  // A record that every copy has taken proves as much as a probe.
+  if (!point.fenced || !point.probes || point.wrote != 0) return false;
+  // A write that changed nothing, such as SADD of a member, would be lost if this node had been replaced.
+  return !point.read_only || !s.st.local_reads.value_or(loop_->config().quorum_reads == QuorumReads::kLocal);
+}
+
 void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, bool may_merge) {
   if (s.exec != nullptr) [[unlikely]]
-    return s.exec->points.push_back({point.shard, point.write, point.fenced, point.need});
+    return s.exec->points.push_back({.shard = point.shard,
+                                     .write = point.write,
+                                     .fenced = point.fenced,
+                                     .need = point.need,
+                                     .read_only = point.read_only});
   if (begin >= end) return;
   const uint32_t shard = point.shard;
   // The writes that a failed log holds have been answered with its error. Only write-commit memory lets reads see them.
@@ -102,8 +113,7 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
       [[unlikely]]
     return;
   const bool write = point.write && (point.fenced || points_.separates_writes());
-  // A record that every copy has taken proves as much as a probe.
-  const uint64_t probe = point.fenced && point.probes && point.wrote == 0 ? fence_.RequestProbe() : 0;
+  const uint64_t probe = NeedsProbe(s, point) ? fence_.RequestProbe() : 0;
   const uint64_t from = s.out_base + begin, to = s.out_base + end;
   if (may_merge && !s.barriers.empty()) {
     Barrier& last = s.barriers.back();

@@ -62,7 +62,6 @@ class CommitQueue {
   // that error waits for the fenced writes that arrived with it, and shares their INDOUBT.
   void HoldRefusal(ClientSession& s, size_t begin, RefusalKind refusal);
   // Whether a reply waits for a probe that has not been requested yet (LoopReplication::Probe).
-  bool probe_wanted() const { return fence_.probe_wanted(); }
   bool TakeProbeRequest() { return fence_.TakeProbeRequest(); }
   bool has_held() const { return !held_.empty(); }
   // After the logs have been written: sends what waited for no more than that, and queues the rest.
@@ -102,6 +101,7 @@ class CommitQueue {
     s.wrote[point.shard] = point.wrote;
   }
   void HoldSeveral(ClientSession& s, size_t begin, std::span<const LogPoint> points);
+  bool NeedsProbe(const ClientSession& s, const LogPoint& point) const;
   void AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, bool may_merge);
   void PushBarrier(ClientSession& s, Barrier barrier);
   // Gives the first barrier, a refusal, the commit point of the last write that it still waits for.

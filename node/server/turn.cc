@@ -1,6 +1,4 @@
 // The order of what a loop does in each turn, and at each tick.
-#include <time.h>
-
 #include "node/commands/server/memory_peak.h"
 #include "node/replication/replication_service.h"
 #include "node/server/loop_impl.h"
@@ -51,9 +49,7 @@ bool LoopImpl::EndOfTurn() {
   if (!locks_.WriteLogs()) return false;
   if (loop_.stopped()) return true;
   // After the write, so that replicas get what a restart would find.
-  if (commits_.probe_wanted() && !connections_.io().gathering().DelaysProbe() && commits_.TakeProbeRequest()) {
-    replication_.Probe();
-  }
+  if (commits_.TakeProbeRequest()) replication_.Probe();
   if (replication_.has_senders()) {
     if (commits_.awaits_replicas()) replication_.AskForNew();
     replication_.Send();
@@ -78,16 +74,6 @@ void LoopImpl::BeforeWait() {
     return loop_.Wake();
   }
   loop_.BeginIdle();
-  const timespec pause{0, connections_.io().gathering().PauseNanos(now_mono_ms())};
-  // A pause is short beside a sync, but not beside a replica's acknowledgement.
-  const bool awaits_replica = commits_.awaits_replicas() && commits_.waits().worth_a_look();
-  if (commits_.probe_wanted() && connections_.io().gathering().delays_probe()) {
-    constexpr timespec kProbeDelay{0, Gathering::kPauseNanos};
-    clock_nanosleep(CLOCK_MONOTONIC, 0, &kProbeDelay, nullptr);
-    loop_.Wake();
-  } else if (pause.tv_nsec != 0 && !awaits_replica && !upkeep_.busy()) {
-    clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, nullptr);
-  }
 }
 
 void LoopImpl::Tick() {

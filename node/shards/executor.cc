@@ -339,6 +339,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
     const bool keyed = work.slot != storage::kNoSlot && &locks_->shards().OfSlot(work.slot) == host;
     const bool write = (work.judged_as->flags & kFlagWrite) != 0 || (unit_.may_write && end != 0);
     points.push_back(PointOf(*host, keyed && !whole ? work.slot : storage::kNoSlot, end, write));
+    points.back().read_only = !unit_.may_write;
     host->PublishLibraries();  // before any lock is released
     if (unit_.may_write) memory_->AfterWrite(*host);
     if (!keyed || !unit_.timed.has_value() || host->state().slot_stats == nullptr) continue;

@@ -153,7 +153,7 @@ class Executor {
 };
 
 inline void Executor::FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end, bool write, LogPoint* point) {
-  *point = {.shard = host.index, .write = write, .wrote = end};
+  *point = {.shard = host.index, .write = write, .wrote = end, .read_only = !write};
   if (host.log() == nullptr || (end == 0 && !gating_)) return;
   ShardHost::State& state = host.state();
   storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];

@@ -40,7 +40,6 @@ class TermFence {
     return board_->last_probe() + 1;
   }
   // Whether one must be sent.
-  bool probe_wanted() const { return probe_wanted_; }
   bool TakeProbeRequest() { return std::exchange(probe_wanted_, false); }
   // The highest probe that every awaited copy has answered.
   uint64_t AnsweredProbe() const;

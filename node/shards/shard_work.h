@@ -93,6 +93,7 @@ struct LogPoint {
   storage::Lsn need = 0;   // what the reply must wait for; 0: nothing
   storage::Lsn wrote = 0;  // the end of the record that was appended; 0: none
   bool probes = true;      // false: another point of the same reply proves that the node is still the primary
+  bool read_only = false;  // the command could not have written, so quorum-reads applies to it
 };
 using LogPoints = absl::InlinedVector<LogPoint, 2>;
 

@@ -94,14 +94,14 @@ def test_a_library_is_invisible_until_it_is_committed(make_node: MakeNode, chang
 
 
 @pytest.mark.parametrize("then", ["", "redis.call('GET', 'a')", "redis.call('SET', 'a', 2)"])
-def test_a_write_that_takes_effect_does_not_get_misconf(make_node: MakeNode, then: str) -> None:
+def test_a_script_that_gets_misconf_has_no_effect(make_node: MakeNode, then: str) -> None:
     node = alone(make_node)
     fill_disk(node, "a")
     with pytest.raises(resp.Error):
         node.call("SET", "a", 1)
-    with pytest.raises(resp.Error, match="^INDOUBT "):
+    with pytest.raises(resp.Error, match="^MISCONF "):
         node.call("EVAL", "redis.call('INCR', 'b') " + then, *([1, "b"] if then else [0]))
-    assert node.call("GET", "b") == b"1"
+    assert node.call("GET", "b") is None
 
 
 def test_a_script_that_has_written_does_not_ask_for_a_retry(make_node: MakeNode) -> None:

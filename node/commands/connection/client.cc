@@ -86,6 +86,25 @@ void OnOff(Call& call, bool ClientState::*field) {
 void ClientNoEvict(Call& call) { OnOff(call, &ClientState::no_evict); }
 void ClientNoTouch(Call& call) { OnOff(call, &ClientState::no_touch); }
 
+void ClientQuorumReads(Call& call) {
+  std::optional<bool>& local = call.session->state().local_reads;
+  if (call.argv.size() == 2) {
+    const bool by_default = call.config->quorum_reads == QuorumReads::kLocal;
+    return call.reply->Bulk(local.value_or(by_default) ? "local" : "linearizable");
+  }
+  const bool one = call.argv.size() == 3;
+  if (one && IsWord(call.argv[2], "LOCAL")) {
+    local = true;
+  } else if (one && IsWord(call.argv[2], "LINEARIZABLE")) {
+    local = false;
+  } else if (one && IsWord(call.argv[2], "DEFAULT")) {
+    local.reset();
+  } else {
+    return call.reply->Error("ERR CLIENT QUORUM-READS takes one of LINEARIZABLE, LOCAL and DEFAULT");
+  }
+  call.reply->Ok();
+}
+
 // ---- PAUSE, UNPAUSE, UNBLOCK ---------------------------------------------------------------------------------------
 
 void OnAllLoops(Call& call, std::function<void(Loop&)> change) {
@@ -172,6 +191,8 @@ void ClientHelp(Call& call) {
       "    Keep this connection's commands from counting as key accesses for eviction.",
       "PAUSE <timeout> [WRITE|ALL]",
       "    Hold back all commands, or only writes, for some milliseconds.",
+      "QUORUM-READS [LINEARIZABLE|LOCAL|DEFAULT]",
+      "    Override the directive quorum-reads for this connection, or show the mode in force.",
       "REPLY (ON|OFF|SKIP)",
       "    Switch replies off or on, or suppress only the next one.",
       "SETINFO <option> <value>",
@@ -206,6 +227,7 @@ constexpr CommandSpec kRows[] = {
     OnSession("no-evict", 3, kAdmin, kAclConnection, ClientNoEvict),
     OnSession("no-touch", 3, kAny, kAclConnection, ClientNoTouch),
     OnSession("pause", -3, kAdmin, kAclConnection, ClientPause),
+    OnSession("quorum-reads", -2, kAny, kAclConnection, ClientQuorumReads),
     OnSession("reply", 3, kAny, kAclConnection, ClientReply),
     OnSession("setinfo", 4, kAny, kAclConnection, ClientSetInfo),
     OnSession("setname", 3, kAny, kAclConnection, ClientSetName),
