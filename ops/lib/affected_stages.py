@@ -22,7 +22,7 @@ RULES = [
     ("tests/chaos/* ops/chaos/*", "lint scripts core apps chaos upgrade"),
     ("tests/e2e/test_*.py tests/compat/*", "lint scripts core core-asan e2e upgrade legacy legacy-0.2"),
     ("ops/lib/bench_failover.py ops/lib/library_writers.py", "lint scripts e2e apps"),
-    ("ops/bench ops/lib/bench* ops/lib/private_network.py", "lint scripts e2e"),
+    ("ops/bench ops/lib/bench* ops/load/* ops/lib/private_network.py", "lint scripts e2e"),
     ("ops/admin/kubernetes/*", _NATIVE + " deploy"),
     ("ops/admin/*", _NATIVE + " tsan fuzz e2e deploy"),
     ("ops/aof_tool/*", _NATIVE + " e2e crash"),

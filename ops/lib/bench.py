@@ -30,8 +30,8 @@
   ops/bench fullsync   time of a full synchronization, and its effect on the primary's clients and memory
   ops/bench follow     time of a full synchronization from a Redis primary, and of applying its writes
   ops/bench replica    CPU time that a replica adds to a write on its primary
-  ops/bench quorum     throughput of write-commit quorum against write-commit replica, Valkey with WAITAOF, and the
-                       default mode
+  ops/bench quorum     write-commit quorum with three copies, against the peers with appendfsync always and WAIT 2, on
+                       loopback and with network and disk delays; --only near,far
   ops/bench failover   how long writes stop when a primary or replica is killed or frozen, beside Valkey and etcd;
                        --only quorum-3,quorum-2,default,valkey,etcd
   ops/bench clients    how long client libraries stop writing when the primary is killed or frozen, with default and
@@ -197,8 +197,8 @@ def main() -> int:
     parser.add_argument("--no-peers", action="store_true", help="with scaling and cores: measure only Skein")
     parser.add_argument("--loops", type=numbers, metavar="N,...",
                         help="with cores: numbers of loops besides 1 (powers of two, and the number of cores)")
-    parser.add_argument("--rates", type=numbers, default=[10000, 40000], metavar="R,...",
-                        help="with latency: requests per second (10000,40000)")
+    parser.add_argument("--rates", type=numbers, metavar="R,...",
+                        help="with latency: requests per second (10, 30, 50 and 80 %% of saturation)")
     parser.add_argument("--keys", type=int,
                         help="keys that commands choose among (1,000,000); with memory, fullsync, follow, "
                              "expiry, migration, import: keys written")
@@ -241,14 +241,14 @@ def main() -> int:
         parser.error("--no-peers applies to scaling and cores")
     if not all(1 <= loops <= bench_cores.MAX_LOOPS for loops in options.loops or ()):
         parser.error("--loops takes 1 to %d" % bench_cores.MAX_LOOPS)
-    if not all(100 <= rate <= 1000000 for rate in options.rates):
+    if not all(100 <= rate <= 1000000 for rate in options.rates or ()):
         parser.error("--rates takes 100 to 1000000")
     if options.chart and not os.access(os.path.dirname(os.path.abspath(options.chart)), os.W_OK):
         parser.error("--chart must name a file in a writable directory")
     names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
              "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names, "failover": bench_failover.names,
              "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
-             "datasets": bench_datasets.names, "steady": bench_steady.names,
+             "datasets": bench_datasets.names, "steady": bench_steady.names, "quorum": bench_quorum.names,
              "clients": bench_clients.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")

@@ -1,7 +1,6 @@
-"""ops/bench latency: percentiles without pipelining at fixed request rates (node/net/open_loop_bench.cc)."""
+"""ops/bench latency: percentiles without pipelining at fixed request rates (ops/load/open_loop.cc)."""
 
 import argparse
-import itertools
 import json
 import os
 import random
@@ -17,6 +16,7 @@ from bench_peers import Row
 
 COMMANDS = ("GET", "SET")
 LAYOUTS = ("one_loop", "defaults")
+SHARES = (0.1, 0.3, 0.5, 0.8)  # of the rate at which the faster peer saturates
 PERCENTILES = {"p50_us": "p50", "p99_us": "p99", "p999_us": "p99.9"}
 
 
@@ -36,7 +36,7 @@ def _contestants(layout: str, folder: str, options: argparse.Namespace) -> list[
 
 
 def generator() -> str:
-    return os.environ.get("SKEIN_OPEN_LOOP") or servers.built("//node/net:open_loop_bench")
+    return os.environ.get("SKEIN_OPEN_LOOP") or servers.built("//ops/load:open_loop")
 
 
 def one_run(server: servers.Server, command: str, rate: int, seconds: float, clients: int, keys: int) -> Row:
@@ -48,6 +48,21 @@ def one_run(server: servers.Server, command: str, rate: int, seconds: float, cli
     if done.returncode != 0:
         raise RuntimeError("the load on %s failed: %s" % (server.name, done.stderr.strip()))
     return dict(json.loads(done.stdout))
+
+
+def _rates(some: Sequence[servers.Server], command: str, options: argparse.Namespace) -> list[int]:
+    """Skein does not count, so that the rates do not depend on it."""
+    if options.rates:
+        return list(options.rates)
+
+    def reached(rate: float, seconds: float) -> float:
+        return float(max(one_run(server, command, int(rate), seconds, options.clients, options.keys)["ops_per_second"]
+                         for server in some[1:]))
+    # A backlog makes batches larger, and so the first rate is higher than any that a server keeps up with.
+    saturated = reached(1000000, 0.05)
+    while saturated > 1000 and reached(saturated, 0.3) < 0.98 * saturated:
+        saturated *= 0.85
+    return [max(int(round(saturated * share, -2)), 100) for share in SHARES]
 
 
 def _measure(some: Sequence[servers.Server], command: str, rate: int, options: argparse.Namespace) -> Row:
@@ -77,7 +92,7 @@ def latency(options: argparse.Namespace) -> Row:
         with bench_log.folder() as folder:
             some = _contestants(layout, folder, options)
             with bench_scaling.prepared(some, bench_scaling.CLUSTER, options.keys):
-                for command, rate in itertools.product(commands, options.rates):
+                for command, rate in ((one, rate) for one in commands for rate in _rates(some, one, options)):
                     rows.append({"layout": layout, **_measure(some, command, rate, options)})
                     if not options.json:
                         _show(rows[-1])

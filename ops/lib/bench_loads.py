@@ -125,7 +125,10 @@ def without_handshakes(load: Load, server: servers.Server, requests: int) -> Row
     """As one_run. The cost of a TLS handshake depends on the curve, which each build of OpenSSL chooses differently."""
     run = one_run(load, server, load.arguments, requests)
     if load.tls:
-        run["cpu_us_per_op"] -= one_run(load, server, load.arguments, CLIENTS)["cpu_us_per_op"] * CLIENTS / requests
+        handshakes = one_run(load, server, load.arguments, CLIENTS)
+        run["cpu_us_per_op"] -= handshakes["cpu_us_per_op"] * CLIENTS / requests
+        seconds = requests / run["ops_per_second"] - CLIENTS / handshakes["ops_per_second"]
+        run["ops_per_second"] = (requests - CLIENTS) / seconds
     return run
 
 

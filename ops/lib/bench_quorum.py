@@ -1,137 +1,167 @@
-"""ops/bench quorum: what write-commit quorum costs, against the nearest alternatives.
+"""ops/bench quorum: a primary and two replicas with write-commit quorum, beside the peers' nearest equivalent.
 
-Each cluster has a primary with all slots, its replica, and a third node without data, which can vote.
+That is `appendfsync always`, with WAIT 2 after each pipeline that writes: such a replica syncs before it acknowledges.
+All other settings are the defaults, and no process is pinned.
 """
 
 import argparse
 import contextlib
-import csv
 import dataclasses
-import io
+import itertools
+import json
 import os
+import random
+import statistics
 import subprocess
-from typing import Iterator
+from collections.abc import Iterator
 
+import bench_failover
 import bench_log
 import bench_peers
-import bench_replication
-import peers
+import private_network
 import servers
 import terminal
-from bench_peers import SKEIN, Directives, Row
-from bench_replication import CLIENT_CORE, SERVER_CORE, VALUE
+from bench_peers import SKEIN, Row
 
-KEYS = 100000
-LOG = {"appendonly": "yes", "auto-aof-rewrite-percentage": 0, "enable-debug-command": "local"}
-ALWAYS = {"appendfsync": "always"}
+KEYS, VALUE, REPLICAS = 50000, 64, 2
+ONE_WAY_SECONDS = 0.00075  # of the slow link; ops/load/slow_sync.cc has the disk's delay
+PLACES = {"NEAR": "on loopback", "FAR": "1.5 ms more for a round trip to the replicas, and 1 ms more for a sync"}
+FIGURES = {"ops_per_second": "requests/s", "cpu_us_per_op": "CPU", "p50_us": "p50", "p99_us": "p99"}
 
 
 @dataclasses.dataclass(frozen=True)
-class Goal:
+class Load:
     command: str
-    other: str  # a name in _clusters()
-    words: str
-    ratio: float
+    write_percent: int
+    reads: str = "linearizable"
+
+    def title(self) -> str:
+        return self.command + (", local reads" if self.reads == "local" else "")
 
 
-GOALS = (Goal("SET", "replica", "write-commit replica, always", 0.8),
-         Goal("SET", "valkey", "Valkey, always, WAITAOF", 1.5),
-         Goal("GET", "default", "write-commit memory", 0.7))
+LOADS = (Load("SET", 100), Load("90 % GET", 10), Load("GET", 0), Load("90 % GET", 10, "local"), Load("GET", 0, "local"))
+
+
+@dataclasses.dataclass(frozen=True)
+class Plan:
+    """What the measurement in a private network needs."""
+
+    binaries: dict[str, str]
+    generator: str
+    slow_sync: str  # the library; empty: no delays
+    write_commit: str
+    shapes: list[list[int]]  # connections and pipeline depth
+    rounds: int
+    milliseconds: int
+
+
+def names() -> set[str]:
+    return set(PLACES)
+
+
+def generator() -> str:
+    return servers.built("//ops/load:closed_loop")
+
+
+def slow_sync() -> str:
+    return servers.built("//ops/load:slow_sync.so")
 
 
 @contextlib.contextmanager
-def _cluster(place: str, name: str, directives: Directives, peer: str | None = None) -> Iterator[servers.Server]:
-    """Yields the primary. The other nodes share the client's core."""
-    nodes = [servers.Server(name, os.path.join(place, name, role), core, {**LOG, **directives}, redis=bool(peer),
-                            empty=role != "primary", binary=peer)
-             for role, core in (("primary", SERVER_CORE), ("replica", CLIENT_CORE), ("voter", CLIENT_CORE))]
-    primary, replica, voter = nodes
+def _copies(place: str, name: str, plan: Plan) -> Iterator[list[servers.Server]]:
+    """The primary comes first."""
+    host = private_network.FAR if plan.slow_sync else "127.0.0.1"
+    directives: Row = {"appendonly": "yes", "appendfsync": "always", "auto-aof-rewrite-percentage": 0, "save": "",
+                       "bind": [private_network.NEAR, "127.0.0.1"] if plan.slow_sync else host}
+    if name == SKEIN:
+        directives |= {"write-commit": plan.write_commit, "cluster-announce-ip": host}
+    else:
+        directives |= {"cluster-enabled": "no", "repl-diskless-sync-delay": 0}
+    nodes = [servers.Server(name, os.path.join(place, name, str(index)), os.sched_getaffinity(0), directives,
+                            redis=name != SKEIN, empty=True, binary=plan.binaries[name])
+             for index in range(1 + REPLICAS)]
+    for node in nodes:
+        node.environment = {"LD_PRELOAD": plan.slow_sync}
     with bench_peers.running(nodes):
-        bench_replication.introduce(primary, voter)
-        bench_replication.attach(primary, replica)
-        primary.await_condition(lambda: _in_force(primary), "does not have write-commit quorum in force")
-        primary.fill(0, KEYS, VALUE)
-        yield primary
-        bench_replication.compare(primary, replica)
+        if name == SKEIN:
+            bench_failover.join(list(nodes), bench_failover.Setup("", 1, len(nodes), plan.write_commit))
+        for node in nodes[1:] if name != SKEIN else ():
+            node.call("REPLICAOF", host, nodes[0].port)
+            node.await_condition(lambda: node.info()["master_link_status"] == "up", "does not synchronize")
+        nodes[0].fill(0, KEYS, VALUE)
+        yield nodes
 
 
-def _in_force(primary: servers.Server) -> bool:
-    """Whether writes wait for the replica, if the mode is quorum."""
-    if primary.directives.get("write-commit") != "quorum":
-        return True
-    info = primary.cluster_info()
-    return info["cluster_quorum_state"] == "on" and info["cluster_quorum_in_sync"] == "2"
+def _run(nodes: list[servers.Server], load: Load, shape: list[int], plan: Plan) -> Row:
+    """Returns the FIGURES. CPU time is that of all copies."""
+    primary = nodes[0]
+    if not primary.redis:
+        primary.call("CONFIG", "SET", "quorum-reads", load.reads)
+    words = [plan.generator, primary.port, *shape, load.write_percent, REPLICAS * primary.redis, KEYS, plan.milliseconds]
+    before = sum(node.cpu() for node in nodes)
+    done = subprocess.run(list(map(str, words)), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600,
+                          check=False)
+    spent = sum(node.cpu() for node in nodes) - before
+    if done.returncode != 0:
+        raise RuntimeError("the load on %s failed: %s" % (primary.name, done.stderr.strip()))
+    if not primary.redis and primary.cluster_info().get("cluster_quorum_in_sync", str(len(nodes))) != str(len(nodes)):
+        raise RuntimeError("a replica is no longer in sync, so writes did not wait for it")
+    result = json.loads(done.stdout)
+    return {**result, "cpu_us_per_op": spent * 1e6 / result["requests"]}
 
 
-@contextlib.contextmanager
-def _clusters(place: str, mode: str) -> Iterator[dict[str, servers.Server]]:
-    ours: dict[str, Directives] = {
-        SKEIN: {"write-commit": mode, **ALWAYS}, "replica": {"write-commit": "replica", **ALWAYS}, "default": {}}
-    with contextlib.ExitStack() as stack:
-        primaries = {name: stack.enter_context(_cluster(place, name, {**bench_peers.ONE_LOOP, **directives}))
-                     for name, directives in ours.items()}
-        primaries["valkey"] = stack.enter_context(
-            _cluster(place, "valkey", {**ALWAYS, "repl-diskless-sync-delay": 0}, peers.valkey()))
-        yield primaries
+def measure(fields: Row) -> list[Row]:
+    """Runs in a private network."""
+    plan, rows, order = Plan(**fields), [], random.Random(1)
+    with bench_log.folder() as place, contextlib.ExitStack() as stack:
+        if plan.slow_sync:
+            stack.enter_context(private_network.link(ONE_WAY_SECONDS, 0))
+        sets = [stack.enter_context(_copies(place, name, plan)) for name in plan.binaries]
+        for load, shape in itertools.product(LOADS, plan.shapes):
+            runs: dict[str, list[Row]] = {name: [] for name in plan.binaries}
+            for _ in range(plan.rounds):
+                for nodes in order.sample(sets, len(sets)):
+                    runs[nodes[0].name].append(_run(nodes, load, shape, plan))
+            compared = {name: bench_peers.compare_figure(runs, name, name == "ops_per_second") for name in FIGURES}
+            rows.append({"load": load.title(), "command": load.command, "clients": shape[0], "pipeline": shape[1],
+                         "against": "always, WAIT %d" % REPLICAS, **compared["ops_per_second"], "figures": compared})
+    return rows
 
 
-def _client() -> str:
-    """valkey-benchmark can end each batch with another command."""
-    path = os.path.join(os.path.dirname(peers.valkey()), "valkey-benchmark")
-    if not os.access(path, os.X_OK):
-        raise RuntimeError("%s is not an executable file: run `ops/install bench`" % path)
-    return path
-
-
-def _rate(server: servers.Server, command: str, pipeline: int, seconds: int, clients: int) -> float:
-    """Commands per second, without WAITAOF. The client exits at an error reply."""
-    words = [str(pipeline), command, "key:__rand_int__", *(["__data__"] if command == "SET" else [])]
-    if server.redis:
-        words += [";", "WAITAOF", "1", "1", "0"]
-    done = subprocess.run(["taskset", "-c", str(CLIENT_CORE), _client(), "-p", str(server.port), "-c", str(clients),
-                           "-d", str(VALUE), "-r", str(KEYS), "--duration", str(seconds), "--csv", "--", *words],
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=seconds + 60, check=False)
-    rows = list(csv.DictReader(io.StringIO(done.stdout)))
-    if done.returncode != 0 or len(rows) != 1:
-        raise RuntimeError("valkey-benchmark against %s failed:\n%s%s" % (server.name, done.stdout, done.stderr))
-    if not _in_force(server):
-        raise RuntimeError("the replica is no longer in sync, so writes did not wait for it")
-    return float(rows[0]["rps"]) * pipeline / (pipeline + server.redis)
+def _show(place: str, rows: list[Row]) -> None:
+    line = "  %-22s %8s %9s %12s %12s   %s"
+    terminal.say()
+    terminal.say(terminal.paint("  " + PLACES[place], "bold"))
+    terminal.say(line % ("", "clients", "pipeline", "requests/s", "better peer",
+                         "".join("%-22s" % (label + " ratio") for label in FIGURES.values())))
+    for title, group in itertools.groupby(rows, lambda row: row["load"]):
+        some = list(group)
+        for row in some:
+            terminal.say(line % (title, row["clients"], row["pipeline"], terminal.count(row["medians"][SKEIN]),
+                                 terminal.count(row["medians"][row["better_peer"]]),
+                                 "".join("%(ratio)4.2f (%(low).2f to %(high).2f)   " % row["figures"][name]
+                                         for name in FIGURES)))
+        means = (statistics.geometric_mean(row["figures"][name]["ratio"] for row in some) for name in FIGURES)
+        terminal.say(terminal.paint(line % ("  geometric mean", "", "", "", "",
+                                            "".join("%-22.2f" % mean for mean in means)), "bold"))
 
 
 def quorum(options: argparse.Namespace) -> Row:
-    seconds = 2 if options.quick else 5
+    shapes = [[clients, depth] for clients in sorted({1, options.clients}) for depth in options.command_pipelines]
     rows: list[Row] = []
-    with bench_log.folder() as place, _clusters(place, options.write_commit) as primaries:
-        for pipeline in options.command_pipelines:
-            for command in ("SET", "GET"):
-                goals = [goal for goal in GOALS if goal.command == command]
-                runs: dict[str, list[float]] = {name: [] for name in (SKEIN, *(goal.other for goal in goals))}
-                for _ in range(options.pairs):
-                    for name, rates in runs.items():
-                        rates.append(_rate(primaries[name], command, pipeline, seconds, options.clients))
-                for goal in goals:
-                    rows.append({"command": command, "pipeline": pipeline, "against": goal.words, "goal": goal.ratio,
-                                 **bench_peers.compare({name: runs[name] for name in (SKEIN, goal.other)}, True)})
-                    if not options.json:
-                        _show(rows[-1], options.write_commit, first=len(rows) == 1)
+    for place in options.only if options.what == "quorum" and options.only else PLACES:
+        plan = Plan({SKEIN: servers.built_node(), **bench_peers.binaries()}, generator(),
+                    slow_sync() if place == "FAR" else "", options.write_commit, shapes, options.pairs,
+                    250 if options.quick else 2000)
+        with private_network.started(measure, dataclasses.asdict(plan)) as result:
+            found = [{"place": place.lower(), **row} for row in result()]
+        rows += found
+        if not options.json:
+            _show(place, found)
     if not options.json:
         bench_peers.show_notes(
-            "commands per second; medians of %d rounds of %d s, %d connections, %s values of %d bytes"
-            % (options.pairs, seconds, options.clients, terminal.count(KEYS), VALUE),
-            "the primary on core %d; its replica, a third node and the client on core %d" % (SERVER_CORE, CLIENT_CORE),
-            "Valkey's clients end each batch with WAITAOF 1 1 0, which is not counted")
+            "write-commit %s, three copies; medians of %d rounds, %s values of %d bytes"
+            % (options.write_commit, options.pairs, terminal.count(KEYS), VALUE),
+            "The peers have appendfsync always, and WAIT %d ends each pipeline that writes. They never confirm a read."
+            % REPLICAS)
     return {"quorum": rows}
-
-
-def _show(row: Row, mode: str, first: bool) -> None:
-    line = "  %-17s %-29s %10s %10s  %-22s %s"
-    if first:
-        terminal.say()
-        terminal.say(terminal.paint(line % ("", "against", mode, "other", "ratio", "goal"), "bold"))
-    met = row["ratio"] >= row["goal"]
-    terminal.say(line % ("%s, pipeline %d" % (row["command"], row["pipeline"]), row["against"],
-                         *map(terminal.count, row["medians"].values()),
-                         "%.2f (%.2f to %.2f)" % (row["ratio"], row["low"], row["high"]),
-                         terminal.paint("%.1f %s" % (row["goal"], "met" if met else "missed"),
-                                        "green" if met else "yellow")))

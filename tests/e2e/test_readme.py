@@ -17,6 +17,7 @@ import pytest
 import bench_commands
 import bench_flood
 import bench_latency
+import bench_quorum
 import bench_replay
 import bench_traffic
 import harness
@@ -482,6 +483,18 @@ def test_bench_measures_latency(ops: Ops) -> None:
     assert [list(row["medians"]) for row in rows] == [plain, [*plain, "redis+io", "valkey+io"]]
     assert all(0 < x["p50_us"] < x["p99_us"] <= x["p999_us"] for row in rows for x in row["medians"].values())
     assert ops("bench", "latency", "--no-install", "--rates", 0)[0] == 2
+
+
+@skein_only
+def test_bench_measures_quorum_with_delays(ops: Ops) -> None:
+    bench_quorum.generator(), bench_quorum.slow_sync()  # built outside of the time limit
+    code, said = ops("bench", "quorum", "--no-install", "--quick", "--json", "--pairs", 1, "--only", "far",
+                     "--pipelines", 1, "--clients", 1)
+    assert code == 0, said
+    p50 = {row["load"]: row["figures"]["p50_us"]["medians"] for row in json.loads(said[said.index("{\n"):])["quorum"]}
+    assert list(p50) == [load.title() for load in bench_quorum.LOADS]
+    # The delays are lower bounds, whatever the machine does.
+    assert min(p50["SET"].values()) > 2500 and p50["GET"]["skein"] > 1500
 
 
 @skein_only
