@@ -7,6 +7,7 @@
 
 #include "node/api/command.h"
 #include "node/commands/import_forms.h"
+#include "node/commands/import_json.h"
 #include "node/commands/key_specs.h"
 #include "node/commands/rows.h"
 #include "node/commands/stream/stream.h"
@@ -174,7 +175,7 @@ absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector
   const std::string_view name = spec.name;
   if (name == "msetex") return RunSplitMsetex(runner, shards, argv);
   const bool pairs = name == "mset" || name == "msetnx";
-  // Above 1, each key has its own arguments, as in JSON.MSET.
+  // Above 1, each key has its own arguments.
   const auto step = static_cast<size_t>(spec.keys[0].step);
   if (step == 1 && name != "del" && name != "unlink") {
     return absl::UnimplementedError("its keys belong to several shards: load the file with storage-shards 1");
@@ -191,6 +192,17 @@ absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector
   return absl::OkStatus();
 }
 
+absl::Status RunJsonWrite(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
+                          storage::JsonSource source, const CommandSpec& spec, Args argv) {
+  Runner runner(config, db);
+  const auto run = [&](const CommandSpec& row, Args words) {
+    const storage::Key key(words[1]);
+    return runner.Run(row, shards[key.slot % shards.size()], words, &key);
+  };
+  const auto reject = [&](const UnsupportedTarget& target) { return Overwritten(config, shards, target); };
+  return RunImportedJson({source, db, config.skip_unsupported_keys, shards.size() > 1, run, reject}, spec, argv);
+}
+
 }  // namespace
 
 absl::Status CheckImportedCommand(const std::vector<std::string_view>& argv) {
@@ -200,8 +212,10 @@ absl::Status CheckImportedCommand(const std::vector<std::string_view>& argv) {
 
 absl::Status RunImportedCommand(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
                                 const std::vector<std::string_view>& argv) {
-  const CommandSpec* spec = FindLoggedCommand(argv);
-  if (spec == nullptr || spec->run == nullptr) return UnknownLoggedCommand(argv);
+  const storage::JsonSource source = argv.size() > 1 ? storage::JsonSourceOf(argv[0]) : storage::JsonSource::kRedis;
+  const Args command = Args(argv).subspan(source == storage::JsonSource::kRedis ? 0 : 1);
+  const CommandSpec* spec = FindLoggedCommand(command);
+  if (spec == nullptr || spec->run == nullptr) return UnknownLoggedCommand(command);
   // Before 7.0 Redis logged what it did to its cache of scripts, which is no data.
   if ((spec->flags & kFlagScriptCache) != 0) return absl::OkStatus();
   if (RunsScript(*spec)) {
@@ -210,6 +224,9 @@ absl::Status RunImportedCommand(const Config& config, const std::vector<storage:
   // Redis logs a PFCOUNT that updates the cached cardinality. Here the next PFCOUNT computes it again.
   if (IsWord(argv[0], "pfcount")) return absl::OkStatus();
   if ((spec->flags & kFlagWrite) == 0) return absl::UnimplementedError("it is not a command that changes data");
+  if (std::string_view(spec->name).starts_with("json."))
+    return RunJsonWrite(config, shards, db, source, *spec, command);
+  if (source != storage::JsonSource::kRedis) return UnknownLoggedCommand(argv);
   if (!ArityOk(*spec, argv.size())) return absl::InvalidArgumentError("it has a wrong number of arguments");
   Runner runner(config, db);
   if (spec->scope == Scope::kAllShards) {

@@ -69,9 +69,13 @@ absl::Status NamingCommand(const Argv& argv, const absl::Status& status) {
 
 CommandApplier::CommandApplier(ShardHost* host, ReplicatedWrites* writes, storage::DataSetOptions options,
                                CommandCheck check, uint32_t db, bool valkey)
-    : host_(host), writes_(writes), shards_{host->shard()}, options_(std::move(options)), check_(check), db_(db) {
-  if (valkey) valkey_json_.emplace();
-}
+    : host_(host),
+      writes_(writes),
+      shards_{host->shard()},
+      options_(std::move(options)),
+      check_(check),
+      json_source_(valkey ? storage::JsonSource::kValkey : storage::JsonSource::kRedis),
+      db_(db) {}
 
 absl::Status CommandApplier::Check(const Argv& argv) const {
   const StreamCommand kind = Classify(argv);
@@ -90,16 +94,13 @@ absl::Status CommandApplier::RunOnData(const Argv& argv) {
                  << "' can differ from the primary's, as can that of later commands of this kind; "
                     "skein-admin import makes an exact copy";
   }
-  if (valkey_json_) {
-    const auto run = [this](const Argv& words) { return options_.run_command(shards_, db_, 0, words); };
-    if (absl::Status status = valkey_json_->Prepare(argv, run); !status.ok()) return status;
-  }
   // The payload of a failed RESTORE is read again, to find out whether its key can be skipped.
   const bool read_again =
       options_.skip_unsupported && (IsWord(argv[0], "restore") || IsWord(argv[0], "restore-asking"));
   if (!read_again) host_->shard()->AddDisposable(argv);
   writes_->BeginCommand(db_, argv);
-  absl::Status status = options_.run_command(shards_, db_, 0, argv);
+  absl::Status status =
+      json_.Run(json_source_, argv, [this](const Argv& words) { return options_.run_command(shards_, db_, 0, words); });
   writes_->EndCommand();
   std::string key;
   if (status.ok() || !options_.skip_unsupported || !storage::IsUnsupportedKey(status, &key)) return status;

@@ -4,7 +4,6 @@
 #define SKEIN_NODE_PSYNC_COMMAND_APPLIER_H_
 
 #include <cstdint>
-#include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -52,7 +51,8 @@ class CommandApplier {
   storage::Prefetcher prefetcher_;
   storage::SkipLog skipped_;
   std::set<std::string_view> warned_;  // kinds of commands whose result can differ
-  std::optional<storage::ValkeyJsonReplay> valkey_json_;
+  const storage::JsonSource json_source_;
+  storage::JsonReplay json_;
   uint32_t db_;
   bool ack_requested_ = false;
 };

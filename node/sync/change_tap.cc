@@ -57,7 +57,11 @@ absl::Status ChangeTap::AddKeyEffect(storage::Shard& shard, uint32_t db, storage
     return absl::OkStatus();
   }
   const storage::Entry* const before = shard.keyspace().db(db).Find(storage::Key(key));
-  if (!AddCommands({db, verb, key, ChangeText::Words(words_).subspan(1), before, shard.now()}, dialect_, &record_)) {
+  // COPY needs the support of the replica's module, which RedisBloom lacks.
+  if (verb == storage::Verb::kCopy && before != nullptr && before->type() == storage::ValueType::kModule) {
+    outdated_ = {std::string(words_[1]), static_cast<uint32_t>(NumberInEffect(words_[3])), storage::kCompressQuickly};
+  } else if (!AddCommands({db, verb, key, ChangeText::Words(words_).subspan(1), before, shard.now()}, dialect_,
+                          &record_)) {
     outdated_ = {std::string(key), db, storage::kCompressQuickly};
   }
   return absl::OkStatus();

@@ -118,8 +118,10 @@ absl::Status AofRunner::RunOne(const std::string& path, uint64_t offset, UnixMil
   }
   ++report_->commands;
   const auto run = [&](const auto& words) { return options_.run_command(shards_, db_, annotated, words); };
-  absl::Status status = report_->valkey ? valkey_json_.Prepare(argv, run) : absl::OkStatus();
-  if (status.ok()) status = run(argv);
+  const JsonSource source = !report_->has_rdb ? JsonSource::kUnknown
+                            : report_->valkey ? JsonSource::kValkey
+                                              : JsonSource::kRedis;
+  const absl::Status status = json_.Run(source, argv, run);
   if (status.ok()) return status;
   if (std::string key; IsUnsupportedKey(status, &key)) {
     const std::string why(status.message());

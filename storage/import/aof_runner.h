@@ -37,7 +37,7 @@ class AofRunner {
   const DataSetOptions& options_;
   const std::vector<Shard*> shards_;
   ImportReport* const report_;
-  ValkeyJsonReplay valkey_json_;
+  JsonReplay json_;
   uint32_t db_ = 0;
   // The commands since MULTI, and where it stands.
   struct Queued {

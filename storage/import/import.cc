@@ -129,6 +129,7 @@ class Loader : public RdbVisitor {
 absl::StatusOr<uint64_t> LoadRdb(const DataSetOptions& options, File* file, const std::string& path, UnixMillis now,
                                  const std::vector<std::unique_ptr<Shard>>& shards, ImportReport* report,
                                  const std::vector<bool>& wanted = {}) {
+  report->has_rdb = true;
   Loader loader(options, path, now, shards, wanted, report);
   RdbDecoderOptions decoder;
   decoder.verify_checksum = options.save.checksum;

@@ -45,8 +45,9 @@ struct ImportReport {
   uint64_t commands = 0;  // run
   uint64_t expired = 0;   // keys of an RDB file that were past their time
   uint64_t cut_bytes = 0;
-  std::string cut;      // what was cut, in words; empty if nothing was
-  bool valkey = false;  // Valkey wrote the RDB file
+  std::string cut;       // what was cut, in words; empty if nothing was
+  bool has_rdb = false;  // an RDB file or preamble was read
+  bool valkey = false;   // Valkey wrote it
   SkipLog skipped;
 };
 

@@ -1,8 +1,12 @@
-// Valkey logs and replicates JSON commands as it received them, but Skein runs them as RedisJSON does (docs/json.md).
+// Valkey and Redis log and replicate JSON commands as they received them, and their modules give some of them different
+// results (docs/json.md). So such a command reaches DataSetOptions::run_command behind a word that names its source.
 #ifndef SKEIN_STORAGE_IMPORT_VALKEY_JSON_H_
 #define SKEIN_STORAGE_IMPORT_VALKEY_JSON_H_
 
+#include <cstddef>
+#include <cstdint>
 #include <string_view>
+#include <unordered_set>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -10,17 +14,25 @@
 
 namespace skein::storage {
 
-// One for each file or connection of Valkey.
-class ValkeyJsonReplay {
+// An AOF that does not start with an RDB file has an unknown source.
+enum class JsonSource : uint8_t { kRedis, kValkey, kUnknown };
+
+// The source that the first word of a command names. kRedis if it is an ordinary command, without such a word.
+JsonSource JsonSourceOf(std::string_view first_word);
+
+// One for each file or connection.
+class JsonReplay {
  public:
   using Argv = std::vector<std::string_view>;
 
-  // Call it before each command. It removes, through `run`, the TTLs that valkey-json removed, and warns about the
-  // first command whose result can differ in another way.
-  absl::Status Prepare(const Argv& argv, absl::FunctionRef<absl::Status(const Argv&)> run);
+  // Passes any command to `run`. For a JSON command of Valkey, it also removes the TTLs that valkey-json removed, and
+  // names the keys for which the result can differ.
+  absl::Status Run(JsonSource source, const Argv& argv, absl::FunctionRef<absl::Status(const Argv&)> run);
 
  private:
-  bool warned_ = false;
+  void WarnAbout(std::string_view key);
+
+  std::unordered_set<size_t> warned_;  // hashes of keys
 };
 
 }  // namespace skein::storage

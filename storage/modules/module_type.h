@@ -70,6 +70,9 @@ class ModuleReader {
   virtual bool StringInParts(absl::FunctionRef<void(std::string_view part)> part) = 0;
   // Returns false.
   virtual bool Damaged(std::string_view why) = 0;
+  // For an intact value that Skein cannot hold, so that its key can be skipped. `what`: "a JSON document with …".
+  // Returns false.
+  virtual bool Unsupported(std::string_view what) = 0;
 
  protected:
   ~ModuleReader() = default;

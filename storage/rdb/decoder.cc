@@ -274,6 +274,10 @@ absl::Status Reading::Value(uint8_t type, uint64_t module_id) {
   const bool is_string = type == rdb::kTypeString;
   EntryPtr entry;
   if (!is_string) entry = ReadValue(type, module_id, info_.valkey, &reader_, templates_);
+  if (const std::string what = reader_.Resume(); !what.empty()) {
+    return Skip({RdbUnsupported::Kind::kKey, item_.db, key_, what},
+                fmt::format("key {} is {}", QuoteUserData(key_), what));
+  }
   if (is_string ? !ReadString(&reader_, &value_, &item_.string, &entry) : entry == nullptr) return ValueError();
   // Redis passes over collections of nothing as well.
   if (!is_string && IsNothing(*entry)) return absl::OkStatus();

@@ -4,8 +4,10 @@
 #include <string>
 #include <utility>
 
+#include "glog/logging.h"
 #include "storage/keyspace/module_entry.h"
 #include "storage/rdb/format.h"
+#include "storage/rdb/skip.h"
 
 namespace skein::storage {
 namespace {
@@ -27,6 +29,10 @@ class RdbModuleReader final : public ModuleReader {
     return true;
   }
   bool Damaged(std::string_view why) override { return reader_->status().ok() && reader_->Damaged(why); }
+  bool Unsupported(std::string_view what) override {
+    DCHECK(!peeked_);
+    return reader_->status().ok() && SkipModuleData(reader_) && reader_->PassedOver(what);
+  }
 
   bool Expect(ModuleField field) {
     if (!Peek()) return false;

@@ -7,6 +7,7 @@
 #include <limits>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -68,6 +69,18 @@ class RdbReader {
     return Fail(absl::UnimplementedError(std::string(what) + ", which this version does not support"));
   }
   bool cannot_hold() const { return cannot_hold_; }
+  // CannotHold for a value that has been read to its end.
+  bool PassedOver(std::string_view what) {
+    passed_over_ = what;
+    return CannotHold(what);
+  }
+  // After PassedOver, returns its argument and lets the reader continue. Otherwise returns nothing.
+  std::string Resume() {
+    if (passed_over_.empty()) return {};
+    status_ = absl::OkStatus();
+    cannot_hold_ = false;
+    return std::exchange(passed_over_, {});
+  }
 
  private:
   // A length, or (*encoded) how the string that follows is written.
@@ -86,6 +99,7 @@ class RdbReader {
   RdbScratch packed_;
   absl::Status status_;
   bool cannot_hold_ = false;
+  std::string passed_over_;
 };
 
 }  // namespace skein::storage

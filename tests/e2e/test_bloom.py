@@ -279,3 +279,25 @@ def test_redis_py(node: harness.Node) -> None:
 def test_node_redis(make_cluster: Any) -> None:
     harness.run(["node", harness.ROOT / "tests" / "e2e" / "js" / "node_redis_bloom.js",
                  *(node.port for node in make_cluster(2))])
+
+
+def test_the_sizes_in_the_manual(node: harness.Node) -> None:
+    table = (harness.ROOT / "docs" / "bloom.md").read_text().split("| error rate \\ capacity |")[1].split("\n\n")[0]
+    capacities, _, *rows = [line.replace(",", "").strip("| ").split(" | ") for line in table.splitlines()]
+    assert rows
+    for rate, *cells in rows:
+        for capacity, cell in zip(capacities, cells, strict=True):
+            for strict, size in zip(("yes", "no"), cell.split(" / "), strict=True):
+                node.call("CONFIG", "SET", "bf-strict-error-rate", strict)
+                node.call("DEL", "k")
+                node.call("BF.RESERVE", "k", rate, capacity)
+                assert node.call("BF.INFO", "k", "SIZE") == [int(size)], (rate, capacity, strict)
+
+
+def test_a_filter_with_too_many_layers_is_unsupported(node: harness.Node) -> None:
+    one_layer = valkey_value(blob_first=False)
+    start, layers = one_layer.index(bytes([2, 20, 2, 20])), 1081
+    full_layer = one_layer[start + 2:-1]
+    value = one_layer[:11] + struct.pack(">H", 0x4000 | layers) + one_layer[12:start] + full_layer * (layers - 1)
+    with pytest.raises(resp.Error, match="cannot restore key 'k': the value is a Bloom filter of more than"):
+        node.call("RESTORE", "k", 0, payload(value + one_layer[start:]))

@@ -91,7 +91,8 @@ def test_files_of_the_vendors(make_node: MakeNode, vendor: str) -> None:
 def test_replayed_commands_treat_ttls_as_their_source_did(make_node: MakeNode, vendor: str) -> None:
     valkey, rdb = vendor.startswith("valkey"), (RECORDINGS / vendor / "dump.rdb").read_bytes()
     lines = ["JSON.MSET a $ {} b $ {} c $ {}", *("EXPIREAT %s 4102444800" % key for key in "abc"),
-             "json.set a . 1", "JSON.MSET c $.x 1 b $ 1", "JSON.CLEAR c", "JSON.CLEAR c", "SET end 1"]
+             "json.set a . 1", "JSON.MSET c $.x 1 b $ 1", "JSON.DEL c $[?(@==2)]", "JSON.DEL c $[?(@==3)]",
+             "SET end 1"]
     commands = b"".join(resp.encode(*line.split()) for line in lines)
     loader, follower = make_node(cluster_enabled="no", appendonly="yes"), make_node(cluster_enabled="no").start()
     loader.folder.mkdir(exist_ok=True)
@@ -171,8 +172,8 @@ def test_matches_that_repeat_or_contain_each_other(client: resp.Client, padding:
         ("DEL k $.a..[1,1]", 1, [1]),
         ("SET k $..a 7", b"OK", 7),
         ('MERGE k $.a[1,1] {"a":null,"b":{"c":null}}', b"OK", [1, {"b": {}}]),
-        ("MSET k $.a {} k $.a.b 1 k $.a.b 2", b"OK", {"b": 2}),
-        ("MSET k $.a 1 k $ {} k $.a [1] k $.a[0] 2", b"OK", [2]),
+        ("MSET k $.a[1] {} k $.a[1].b 1 k $.a[1].b 2", b"OK", [1, {"b": 2}]),
+        ('MSET k $.a 1 k $ {"a":0} k $.a [1] k $.a[0] 2', b"OK", [2]),
     ]
     for command, reply, result in cases:
         client.call("JSON.SET", "k", "$", text({"a": [1, {"a": [2, pad]}]}))
@@ -249,6 +250,23 @@ def test_mset_with_a_missing_parent_changes_nothing(client: resp.Client) -> None
         assert client.call("JSON.MGET", "a", "b", ".") == [b"1", b"{}"]
 
 
+@pytest.mark.parametrize("padding", [0, 5000])
+def test_mset_resolves_all_paths_before_it_writes(client: resp.Client, padding: int) -> None:
+    before = {"pad": "x" * padding, "a": [1, 2], "o": {"x": 1, "y": 2}}
+    cases: list[tuple[str, Any]] = [
+        ("$.a[?(@==1)] 2 k $.a[?(@==2)] 3", {"a": [2, 3]}), ("$.a [7,8,9] k $.a[-1] 0", {"a": [7, 0, 9]}),
+        ('$.o {"y":0,"z":0,"x":0} k $.o.x 5', {"o": {"y": 0, "z": 0, "x": 5}}),
+        ("$.o.z 3 k $.o.* 0", {"o": {"x": 0, "y": 0, "z": 3}}),
+        ("$.new {} k $.new.x 1", None), ("$.o [] k $.o.x 1", None), ("$.o [] k $.o.z 1", None),
+    ]
+    for arguments, changed in cases:
+        client.call("JSON.SET", "k", "$", text(before))
+        assert client.call("JSON.MSET", "k", *arguments.split()) == (changed and b"OK"), arguments
+        assert client.call("JSON.GET", "k") == text({**before, **(changed or {})}), arguments
+    with pytest.raises(resp.Error, match="at the root"):
+        client.call("JSON.MSET", "new", "$", "{}", "new", "$.a", 1)
+
+
 def test_unsigned_arithmetic_is_exact(client: resp.Client) -> None:
     client.call("JSON.SET", "k", "$", 2 ** 64 - 1)
     for command, operand in [("INCR", 1), ("MULT", -1), ("MULT", 2 ** 64 - 1), ("POW", 3)]:
@@ -284,6 +302,20 @@ def test_a_slow_search_of_one_long_string_is_rejected(client: resp.Client) -> No
     assert client.call("JSON.STRLEN", "k", '$[?(@=~"[ab]{20}c")]') == []
     with pytest.raises(resp.Error, match="too much work"):
         client.call("JSON.STRLEN", "k", '$[?(@=~"a[ab]{200}c")]')
+
+
+def test_a_search_that_cannot_be_interrupted_is_rejected_in_a_large_document(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text(["a" * 4_000_000]))
+    assert client.call("JSON.STRLEN", "k", '$[?(@=~"^[ab]+c")]') == []
+    with pytest.raises(resp.Error, match="too much work"):
+        client.call("JSON.STRLEN", "k", '$[?(@=~"[ab]{20}c")]')
+
+
+@pytest.mark.parametrize("count", [3, 4097, 5000])
+def test_arithmetic_in_a_large_document(client: resp.Client, count: int) -> None:
+    client.call("JSON.SET", "k", "$", text({"pad": "x" * 300_000, "n": [0] * 5001}))
+    assert client.call("JSON.NUMINCRBY", "k", "$.n[:%d]" % count, 1) == text([1] * count)
+    assert client.call("JSON.GET", "k", "n") == text([1] * count + [0] * (5001 - count))
 
 
 def test_only_slow_regular_expressions_exceed_the_work_limit(client: resp.Client) -> None:

@@ -1,5 +1,7 @@
 #include "node/commands/json/json_lookup.h"
 
+#include <algorithm>
+
 #include "node/commands/module_key.h"
 #include "node/commands/parse.h"
 #include "node/commands/working_memory.h"
@@ -32,6 +34,17 @@ bool ParseJsonText(Call& call, std::string_view* text, std::string* buffer, json
   return parsed.error.empty() || FailJson(call, "ERR ", parsed.error);
 }
 
+bool ParseJsonElements(Call& call, Args texts, const json::ParseOptions& options, std::string* array) {
+  std::string buffer;
+  array->assign("[");
+  for (std::string_view text : texts) {
+    if (!ParseJsonText(call, &text, &buffer, options)) return false;
+    array->append(text).push_back(',');
+  }
+  array->back() = ']';
+  return true;
+}
+
 bool CheckJsonReplySize(Call& call, uint64_t bytes) {
   return bytes <= kMaxJsonReplyBytes || FailJson(call, "ERR the reply would be larger than 1 GiB; select fewer values");
 }
@@ -56,9 +69,24 @@ json::Value JsonKey::root() const { return json::RootOf(stored_); }
 
 bool JsonKey::SelectEach(const json::Path& path, json::MatchVisitor visit) {
   if (!CheckJsonPath(call_, path)) return false;
+  constexpr size_t kSmallDocument = size_t{256} << 10, kFewMatches = 4096;
+  if (root().extent() <= kSmallDocument || !budget_.limited()) return VisitMatches(path, &budget_, visit);
+  // Visits take longer than the search. A first pass without them finds out in time whether the path exceeds a limit.
+  json::Matches first;
+  const auto keep = [&first](const json::Match& match) {
+    if (first.size() <= kFewMatches) first.push_back(match);
+    return true;
+  };
+  if (!VisitMatches(path, &budget_, keep)) return false;
+  if (first.size() <= kFewMatches) return std::all_of(first.begin(), first.end(), visit);
+  json::WorkBudget unlimited = json::WorkBudget::Unlimited();
+  return VisitMatches(path, &unlimited, visit);
+}
+
+bool JsonKey::VisitMatches(const json::Path& path, json::WorkBudget* budget, json::MatchVisitor visit) {
   bool visited = true;
   const std::string_view error =
-      json::SelectEach(path, root(), &budget_, [&](const json::Match& match) { return visited = visit(match); });
+      json::SelectEach(path, root(), budget, [&](const json::Match& match) { return visited = visit(match); });
   return visited && (error.empty() || FailJson(call_, "ERR ", error));
 }
 

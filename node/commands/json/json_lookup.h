@@ -20,6 +20,7 @@ namespace json = storage::json;
 
 // The error texts are those of RedisJSON, including the ones without an error code.
 inline constexpr std::string_view kJsonNoKey = "ERR could not perform this operation on a key that doesn't exist";
+inline constexpr std::string_view kJsonNotRoot = "ERR new objects must be created at the root";
 inline constexpr std::string_view kJsonNoPath = "ERR Path does not exist";
 inline constexpr std::string_view kJsonNoArray = "ERR Path does not exist or not an array";
 inline constexpr std::string_view kJsonNotString = "WRONGTYPE wrong type of path value - expected string";
@@ -30,6 +31,8 @@ bool CheckJsonArity(Call& call, bool valid);
 bool ParseJsonInteger(Call& call, size_t argument, int64_t* value);  // an absent argument leaves the default
 // Makes *text canonical. It may then be a view of `buffer`.
 bool ParseJsonText(Call& call, std::string_view* text, std::string* buffer, json::ParseOptions options = {});
+// Makes one canonical array of the texts. There is at least one.
+bool ParseJsonElements(Call& call, Args texts, const json::ParseOptions& options, std::string* array);
 // Paths can multiply the size of a reply.
 inline constexpr uint64_t kMaxJsonReplyBytes = uint64_t{1} << 30;
 bool CheckJsonReplySize(Call& call, uint64_t bytes);
@@ -62,9 +65,13 @@ class JsonKey {
   bool SelectEach(const json::Path& path, json::MatchVisitor visit);
   bool Spend(size_t work) { return budget_.Spend(work) || FailJson(call_, "ERR ", json::WorkBudget::kExceeded); }
   // For commands that visit every value within the matches.
-  bool SpendOnContent(const json::Matches& matches) { return Spend(TextSizeOf(matches) / 4); }
+  bool SpendOnContent(const json::Matches& matches) {
+    return budget_.SpendUntimed(TextSizeOf(matches) / 4) || FailJson(call_, "ERR ", json::WorkBudget::kExceeded);
+  }
 
  private:
+  bool VisitMatches(const json::Path& path, json::WorkBudget* budget, json::MatchVisitor visit);
+
   Call& call_;
   std::string_view stored_;
   json::WorkBudget budget_{0};

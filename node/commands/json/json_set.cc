@@ -20,41 +20,31 @@ enum class JsonStored : uint8_t { kYes, kNo, kFailed };
 
 JsonStored StoredUnlessFailed(bool succeeded) { return succeeded ? JsonStored::kYes : JsonStored::kFailed; }
 
-// Drops the matches within other matches, and sorts the rest from last to first.
-void KeepOutermost(json::Matches* matches) {
-  if (matches->size() < 2) return;
-  std::sort(matches->begin(), matches->end(), [](const auto& a, const auto& b) { return a.location < b.location; });
-  auto kept = matches->begin();
-  for (auto next = kept + 1; next != matches->end(); ++next) {
-    if (!IsWithin(next->location, kept->location) && ++kept != next) *kept = std::move(*next);
-  }
-  matches->erase(kept + 1, matches->end());
-  std::reverse(matches->begin(), matches->end());
-}
-
 // Continues the text of an object that has no closing bracket yet.
 void BeginJsonMember(std::string_view name, std::string* object) {
   object->append(object->back() == '{' ? "\"" : ",\"").append(name).append("\":");
 }
 
-// Creates the key, or the last member of the path.
-JsonStored CreateJsonValue(Call& call, JsonWriter& writer, const json::Path& path, std::string_view text) {
-  if (!writer.exists()) {
-    if (!path.is_root()) return StoredUnlessFailed(FailJson(call, "ERR new objects must be created at the root"));
-    writer.SetRoot(text);
-    return JsonStored::kYes;
-  }
+// Finds the object to which a path without matches adds its last member.
+JsonStored FindJsonParent(Call& call, const json::Path& path, json::Match* parent) {
   if (!path.is_static()) return StoredUnlessFailed(FailJson(call, "Err wrong static path"));
   const auto steps = path.selectors();
   if (steps.back().kind == json::Selector::Kind::kIndex)
     return StoredUnlessFailed(FailJson(call, "ERR array index out of range"));
+  const bool found = json::Descend(steps.first(steps.size() - 1), parent);
+  return found && parent->value.type() == json::Type::kObject ? JsonStored::kYes : JsonStored::kNo;
+}
+
+// Creates the key, or the last member of the path.
+JsonStored CreateJsonValue(Call& call, JsonWriter& writer, const json::Path& path, std::string_view text) {
+  if (!writer.exists()) {
+    if (!path.is_root()) return StoredUnlessFailed(FailJson(call, kJsonNotRoot));
+    writer.SetRoot(text);
+    return JsonStored::kYes;
+  }
   json::Match parent(writer.root());
-  if (!json::Descend(steps.first(steps.size() - 1), &parent) || parent.value.type() != json::Type::kObject)
-    return JsonStored::kNo;
-  std::string member = "{";
-  BeginJsonMember(steps.back().name, &member);
-  member.append(text).push_back('}');
-  return StoredUnlessFailed(writer.Insert(parent, parent.value.size(), writer.Keep(std::move(member))));
+  if (const JsonStored found = FindJsonParent(call, path, &parent); found != JsonStored::kYes) return found;
+  return StoredUnlessFailed(writer.AddMember(parent, path.selectors().back().name, text));
 }
 
 JsonStored SetJsonValue(Call& call, JsonWriter& writer, const json::Path& path, std::string_view text,
@@ -64,12 +54,54 @@ JsonStored SetJsonValue(Call& call, JsonWriter& writer, const json::Path& path, 
   if (matches.empty() && condition == JsonCondition::kIfPresent) return JsonStored::kNo;
   if (!matches.empty() && condition == JsonCondition::kIfAbsent && path.is_static()) return JsonStored::kNo;
   if (matches.empty() || condition == JsonCondition::kIfAbsent) return CreateJsonValue(call, writer, path, text);
-  KeepOutermost(&matches);
-  for (const json::Match& match : matches) {
-    if (!writer.Set(match, text)) return JsonStored::kFailed;
-    writer.Compact();
+  return StoredUnlessFailed(writer.SetAll(&matches, text));
+}
+
+// Moves matches from the original document to the edited one. kNo if an edit has removed some, which are dropped.
+JsonStored FollowJsonEdits(JsonWriter& writer, json::Matches* matches) {
+  constexpr size_t kWorkOfLevel = 4;
+  const json::Value original = writer.original().root(), edited = writer.root();
+  const json::Matches before = std::exchange(*matches, {});
+  json::Location location;
+  for (const json::Match& match : before) {
+    if (!writer.Spend(kWorkOfLevel * match.location.size())) return JsonStored::kFailed;
+    if (const auto value = json::LocateByNames(original, match.location, edited, &location))
+      matches->emplace_back(*value, location);
   }
-  return JsonStored::kYes;
+  return matches->size() == before.size() ? JsonStored::kYes : JsonStored::kNo;
+}
+
+// Adds a member that the original document lacks to the edited one.
+JsonStored AddLaterJsonMember(Call& call, JsonWriter& writer, const json::Path& path, std::string_view text) {
+  json::Matches parents = {json::Match(writer.original().root())};
+  JsonStored found = FindJsonParent(call, path, &parents.front());
+  if (found == JsonStored::kYes) found = FollowJsonEdits(writer, &parents);
+  if (found != JsonStored::kYes) return found;
+  json::Match& parent = parents.front();
+  if (parent.value.type() != json::Type::kObject) return JsonStored::kNo;
+  const std::string_view name = path.selectors().back().name;
+  uint32_t position = 0;
+  const std::optional<json::Value> member = parent.value.Find(name, &position);
+  if (!member) return StoredUnlessFailed(writer.AddMember(parent, name, text));
+  if (IsImported(call)) return JsonStored::kNo;  // RedisJSON has kept the earlier value
+  parent.location.push_back(position);
+  return StoredUnlessFailed(writer.Set({*member, parent.location}, text));
+}
+
+// For JSON.MSET of a key that it has already written. As in RedisJSON, the path selects in the original document.
+JsonStored SetLaterJsonValue(Call& call, JsonWriter& writer, const json::Path& path, std::string_view text) {
+  if (!CheckJsonPath(call, path)) return JsonStored::kFailed;
+  if (path.is_root()) {
+    writer.SetRoot(text);
+    return JsonStored::kYes;
+  }
+  if (!writer.original().exists()) return StoredUnlessFailed(FailJson(call, kJsonNotRoot));
+  json::Matches matches;
+  if (!writer.original().Select(path, &matches)) return JsonStored::kFailed;
+  if (matches.empty()) return AddLaterJsonMember(call, writer, path, text);
+  KeepOutermost(&matches);
+  const JsonStored found = FollowJsonEdits(writer, &matches);
+  return found != JsonStored::kFailed && writer.SetAll(&matches, text) ? found : JsonStored::kFailed;
 }
 
 void FinishJsonStore(Call& call, JsonWriter& writer, JsonStored stored, std::string_view event) {
@@ -179,7 +211,9 @@ void RunJsonMset(Call& call) {
     }
     std::string_view text = call.argv[i + 2];
     if (!ParseJsonText(call, &text, &buffers.emplace_back())) return;
-    const JsonStored stored = SetJsonValue(call, *writer, json::Path(call.argv[i + 1]), text, JsonCondition::kAlways);
+    const json::Path path(call.argv[i + 1]);
+    const JsonStored stored = writer->edited() ? SetLaterJsonValue(call, *writer, path, text)
+                                               : SetJsonValue(call, *writer, path, text, JsonCondition::kAlways);
     if (stored == JsonStored::kFailed) return;
     // A replayed command has succeeded at its source, so its other values must not be lost.
     if (stored == JsonStored::kNo && !IsImported(call)) return call.reply->Null();
@@ -218,10 +252,7 @@ void RunJsonDel(Call& call) {
       (std::all_of(matches.begin(), matches.end(), in_root) && matches.size() == writer.root().size())) {
     writer.DeleteKey("json.del");
   } else {
-    for (const json::Match& match : matches) {
-      writer.Erase({match.location.data(), match.location.size() - 1}, match.location.back(), 1);
-      writer.Compact();
-    }
+    writer.EraseAll(matches);
     writer.Commit("json.del");
   }
   call.reply->Integer(matches.size());

@@ -163,12 +163,8 @@ bool PowerOverflows(WideInteger base, WideInteger exponent, WideInteger* power) 
 
 // Without an index, appends.
 void InsertJsonElements(Call& call, std::optional<int64_t> index, Args elements) {
-  std::string items = "[", buffer;
-  for (std::string_view text : elements) {
-    if (!ParseJsonText(call, &text, &buffer)) return;
-    items.append(text).push_back(',');
-  }
-  items.back() = ']';
+  std::string items;
+  if (!ParseJsonElements(call, elements, {}, &items)) return;
   const auto insert = [&](JsonWriter& writer, const json::Match& array, JsonResult* result) {
     const int64_t size = array.value.size();
     const int64_t position = !index ? size : *index < 0 ? *index + size : *index;

@@ -15,6 +15,17 @@ bool IsWithin(const json::Location& inner, const json::Location& outer) {
   return inner.size() >= outer.size() && std::equal(outer.begin(), outer.end(), inner.begin());
 }
 
+void KeepOutermost(json::Matches* matches) {
+  if (matches->size() < 2) return;
+  std::sort(matches->begin(), matches->end(), [](const auto& a, const auto& b) { return a.location < b.location; });
+  auto kept = matches->begin();
+  for (auto next = kept + 1; next != matches->end(); ++next) {
+    if (!IsWithin(next->location, kept->location) && ++kept != next) *kept = std::move(*next);
+  }
+  matches->erase(kept + 1, matches->end());
+  std::reverse(matches->begin(), matches->end());
+}
+
 bool JsonWriter::Open() {
   if (!original_.Open(FindToWrite(call_, key_), call_.argv.back().size())) return false;
   base_size_ = original_.root().extent();
@@ -80,10 +91,25 @@ bool JsonWriter::Set(const json::Match& value, std::string_view text) {
   return true;
 }
 
+bool JsonWriter::SetAll(json::Matches* values, std::string_view text) {
+  KeepOutermost(values);
+  for (const json::Match& value : *values) {
+    if (!Set(value, text)) return false;
+    Compact();
+  }
+  return true;
+}
+
 bool JsonWriter::Insert(const json::Match& container, uint32_t position, std::string_view items) {
   if (!Add(json::Edit::Kind::kInsert, container, items)) return false;
   edits_.back().position = position;
   return true;
+}
+
+bool JsonWriter::AddMember(const json::Match& object, std::string_view name, std::string_view text) {
+  std::string member = "{\"";
+  member.append(name).append("\":").append(text).push_back('}');
+  return Insert(object, object.value.size(), Keep(std::move(member)));
 }
 
 void JsonWriter::Erase(json::LocationView container, uint32_t position, uint32_t count) {
@@ -98,6 +124,13 @@ void JsonWriter::Erase(json::LocationView container, uint32_t position, uint32_t
     }
   }
   edits_.push_back({json::Edit::Kind::kErase, json::Location(container.begin(), container.end()), {}, position, count});
+}
+
+void JsonWriter::EraseAll(const json::Matches& values) {
+  for (const json::Match& value : values) {
+    Erase({value.location.data(), value.location.size() - 1}, value.location.back(), 1);
+    Compact();
+  }
 }
 
 bool JsonWriter::Add(json::Edit::Kind kind, const json::Match& target, std::string_view text) {

@@ -32,6 +32,10 @@ class JsonWriter {
   json::Value root();
   bool Select(const json::Path& path, json::Matches* matches) { return original_.SelectIn(root(), path, matches); }
 
+  // The document as it was at the start of the command.
+  JsonKey& original() { return original_; }
+  bool edited() const { return compacted_ || !edits_.empty(); }
+
   // Visits matches of the unedited document from last to first, so that an edit leaves the remaining locations valid.
   // A match that repeats or contains a visited one is shown with its edits.
   bool ForEach(const json::Matches& matches, absl::FunctionRef<bool(size_t index, const json::Match&)> visit);
@@ -46,16 +50,21 @@ class JsonWriter {
   std::string_view Keep(std::string text) { return texts_.emplace_front(std::move(text)); }
   void SetRoot(std::string_view text);
   bool Set(const json::Match& value, std::string_view text);
+  // Applies KeepOutermost first.
+  bool SetAll(json::Matches* values, std::string_view text);
   bool Insert(const json::Match& container, uint32_t position, std::string_view items);
+  // `name` is escaped, and the object lacks it.
+  bool AddMember(const json::Match& object, std::string_view name, std::string_view text);
   bool Append(const json::Match& string, std::string_view text) { return Add(json::Edit::Kind::kAppend, string, text); }
   void Erase(json::LocationView container, uint32_t position, uint32_t count);
+  // `values` are a result of KeepOutermost, without the root.
+  void EraseAll(const json::Matches& values);
 
   // Does nothing if there are no edits.
   void Commit(std::string_view event);
   void DeleteKey(std::string_view event);
 
  private:
-  bool edited() const { return compacted_ || !edits_.empty(); }
   bool Add(json::Edit::Kind kind, const json::Match& target, std::string_view text);
 
   Call& call_;
@@ -72,6 +81,8 @@ class JsonWriter {
 
 // Whether `inner` equals `outer` or lies within it.
 bool IsWithin(const json::Location& inner, const json::Location& outer);
+// Drops the matches within other matches, and sorts the rest from last to first.
+void KeepOutermost(json::Matches* matches);
 
 }  // namespace skein::node
 

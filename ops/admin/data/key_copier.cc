@@ -175,12 +175,16 @@ absl::Status KeyCopier::Write(std::span<const Key> keys, std::span<KeyValue> val
     const Key& key = keys[i];
     KeyValue& value = values[i];
     if (value.unsupported()) {
+      const std::string problem = value.DocumentProblem();
       if (!skip_unsupported_) {
-        return absl::FailedPreconditionError(
-            source_->Describe(key) +
-            " has a type that Skein lacks; delete it on the source, or pass --skip-unsupported");
+        return absl::FailedPreconditionError(source_->Describe(key) +
+                                             (problem.empty() ? " has a type that Skein lacks" : ": " + problem) +
+                                             "; delete it on the source, or pass --skip-unsupported");
       }
-      if (!skipped_.contains(key)) output_->Warn("skipping " + source_->Describe(key) + ", whose type Skein lacks");
+      if (!skipped_.contains(key)) {
+        output_->Warn("skipping " + source_->Describe(key) +
+                      (problem.empty() ? ", whose type Skein lacks" : ": " + problem));
+      }
       if (skipped_.size() < kMaxRememberedSkips) skipped_.insert(key);
       value = {};
     }

@@ -142,8 +142,19 @@ bool KeyValue::unsupported() const {
   storage::RdbInput value(std::string_view(payload).substr(1));
   uint64_t module_id = 0;
   if (type == storage::rdb::kTypeModule && !storage::RdbReader(&value, 0).Length(&module_id)) return true;
-  return type != storage::rdb::kTypeString &&
-         !storage::CanReadValue(type, module_id, version >= storage::rdb::kValkeyVersion);
+  if (type == storage::rdb::kTypeString) return false;
+  return !storage::CanReadValue(type, module_id, version >= storage::rdb::kValkeyVersion) || !DocumentProblem().empty();
+}
+
+std::string KeyValue::DocumentProblem() const {
+  if (!payload.starts_with(static_cast<char>(storage::rdb::kTypeModule))) return "";
+  storage::RdbInput value(std::string_view(payload).substr(1));
+  uint64_t module_id = 0;
+  if (!storage::RdbReader(&value, 0).Length(&module_id) || storage::rdb::ModuleName(module_id) != "ReJSON-RL")
+    return "";
+  storage::PayloadStorage decoded;
+  const absl::Status status = storage::DecodeDumpPayload(payload, &decoded).status();
+  return absl::IsUnimplemented(status) ? std::string(status.message()) : "";
 }
 
 absl::StatusOr<std::vector<uint64_t>> AskEach(Primaries& servers, const Words& command, std::span<const Key> keys) {

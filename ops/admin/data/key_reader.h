@@ -24,8 +24,10 @@ struct KeyValue {
   // From the replies to DUMP and PEXPIRETIME.
   static KeyValue Of(Reply& dump, int64_t time);
   bool is_stream() const;
-  // Whether the key exists with a type that Skein lacks.
+  // Whether the key exists with a type that Skein lacks, or is a JSON document that it cannot hold.
   bool unsupported() const;
+  // Why Skein cannot hold this JSON document: "the value is …". Empty for any other value.
+  std::string DocumentProblem() const;
 };
 
 // The integer reply to `command` KEY for each key, or 0 for a null reply.

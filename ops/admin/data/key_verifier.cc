@@ -22,7 +22,7 @@ absl::Status KeyVerifier::CompareInto(std::span<const Key> keys, KeySet* suspect
     const storage::UnixMillis horizon = storage::WallClock() + kExpiryHorizon;
     for (size_t i = 0; i < run.size(); ++i) {
       if (copier_->IsPending(run[i])) continue;
-      if (originals[i].unsupported() && copies[i].payload.empty()) continue;  // the copier has reported it
+      if (copies[i].payload.empty() && originals[i].unsupported()) continue;  // the copier has reported it
       if (SameValue(originals[i], copies[i], horizon)) {
         ++equal_;
         // The comparison ignores part of a consumer group's state, and whatever is about to expire.

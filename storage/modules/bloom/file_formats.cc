@@ -7,6 +7,7 @@ namespace skein::storage {
 namespace {
 
 constexpr std::string_view kInvalidFilter = "a Bloom filter is malformed or too large";
+constexpr std::string_view kOversizedFilter = "a Bloom filter of more than 16 GiB or 1080 layers";
 
 // Precedes each of Valkey's bitmaps, in the same string.
 struct [[gnu::packed]] ValkeyBlobHead {
@@ -40,6 +41,7 @@ class BitmapLoader {
   }
 
   bool Finish(ModuleReader& in, std::string_view header, ModuleValue& value) {
+    if (size_ > PagedBits::kMaxBytes) return in.Unsupported(kOversizedFilter);
     if (!BloomHeader::IsValid(header)) return in.Damaged(kInvalidFilter);
     BloomFilter::Create(value, header, small_, std::exchange(large_, {}));
     return true;
@@ -144,6 +146,7 @@ bool LoadRedisFilter(ModuleReader& in, ModuleValue& value) {
   uint32_t expansion = 0;
   if (!in.Unsigned(&items) || !ReadNarrow(in, &layers) || !ReadNarrow(in, &flags) || !ReadNarrow(in, &expansion))
     return false;
+  if (layers > BloomHeader::kMaxLayers) return in.Unsupported(kOversizedFilter);
   std::string header(RawBytes(BloomHead{items, layers, flags, expansion}));
   BitmapLoader bitmap;
   for (; layers > 0; --layers) {
@@ -168,6 +171,7 @@ bool LoadValkeyFilter(ModuleReader& in, ModuleValue& value) {
       !in.Unsigned(&random_seed)) {
     return false;
   }
+  if (layers > BloomHeader::kMaxLayers) return in.Unsupported(kOversizedFilter);
   ValkeyHeaderBuilder header(expansion, error, tightening, random_seed == 1);
   BitmapLoader bitmap;
   for (; layers > 0; --layers) {

@@ -34,7 +34,11 @@ class CborReader {
  public:
   CborReader(std::string_view input, std::string* out) : input_(input), out_(*out) {}
 
-  bool ReadDocument() { return ReadValue(0) && input_.empty(); }
+  std::string_view ReadDocument() {
+    if (ReadValue(0) && input_.empty()) return {};
+    if (too_deep_) return kTooDeep;
+    return out_.size() > kMaxDocumentBytes ? kTooLarge : "a JSON document has invalid CBOR";
+  }
 
  private:
   enum class Major : uint8_t { kUnsigned, kNegative, kBytes, kText, kArray, kMap, kTag, kSimple };
@@ -66,7 +70,8 @@ class CborReader {
 
   bool ReadValue(size_t depth) {
     Head head;
-    if (depth > kMaxLoadedDepth || out_.size() > kMaxDocumentBytes || !ReadHead(&head)) return false;
+    too_deep_ = depth > kMaxLoadedDepth;
+    if (too_deep_ || out_.size() > kMaxDocumentBytes || !ReadHead(&head)) return false;
     switch (head.major) {
       case Major::kUnsigned:
         out_.append(std::to_string(head.argument));
@@ -159,10 +164,11 @@ class CborReader {
 
   std::string_view input_;
   std::string& out_;
+  bool too_deep_ = false;
 };
 
 }  // namespace
 
-bool CborToJson(std::string_view cbor, std::string* out) { return CborReader(cbor, out).ReadDocument(); }
+std::string_view CborToJson(std::string_view cbor, std::string* out) { return CborReader(cbor, out).ReadDocument(); }
 
 }  // namespace skein::storage::json

@@ -7,8 +7,9 @@
 
 namespace skein::storage::json {
 
-// Appends JSON text, which must still go through Parse. False if the input is malformed or has no JSON equivalent.
-bool CborToJson(std::string_view cbor, std::string* out);
+// Appends JSON text, which must still go through Parse. Returns a static error message, or nothing. The errors for
+// depth and size are those of Parse.
+[[nodiscard]] std::string_view CborToJson(std::string_view cbor, std::string* out);
 
 }  // namespace skein::storage::json
 

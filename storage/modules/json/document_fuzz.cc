@@ -16,7 +16,7 @@ namespace {
 void CheckCanonical(const Value& value) {
   const std::string text = value.ToText();
   std::string buffer;
-  CHECK(Parse(text, &buffer, {.max_depth = kMaxLoadedDepth}).text == text);
+  CHECK(Parse(text, &buffer, kStoredText).text == text);
   if (value.type() == Type::kString) CHECK_EQ(value.string(&buffer).size(), value.size());
   if (!value.is_container()) return;
   uint32_t position = 0, found = 0;
@@ -30,9 +30,10 @@ void CheckCanonical(const Value& value) {
 
 void FuzzDocument(std::string_view input) {
   std::string decoded, buffer;
-  if (!CborToJson(input, &decoded)) decoded.clear();
+  if (!CborToJson(input, &decoded).empty()) decoded.clear();
   for (const std::string_view text : {input, std::string_view(decoded)}) {
-    for (const ParseOptions& options : {ParseOptions(), ParseOptions{.max_depth = 3, .float_arrays = kFloat16}}) {
+    for (const ParseOptions& options :
+         {ParseOptions(), kStoredText, ParseOptions{.max_depth = 3, .float_arrays = kFloat16}}) {
       if (const Parsed parsed = Parse(text, &buffer, options); parsed.error.empty()) CheckCanonical(Value(parsed.text));
     }
   }

@@ -14,6 +14,24 @@ std::optional<Value> Locate(Value root, LocationView location) {
   return root;
 }
 
+std::optional<Value> LocateByNames(Value from, LocationView location, Value to, Location* found) {
+  found->clear();
+  for (const uint32_t position : location) {
+    if (to.type() != from.type()) return std::nullopt;
+    std::optional<Value> item;
+    found->push_back(position);
+    const auto find = [&](std::string_view name, const Value&) {
+      item = to.type() == Type::kObject ? to.Find(name, &found->back()) : to.At(position);
+      return false;
+    };
+    from.ForEach(find, position);
+    if (!item) return std::nullopt;
+    from = *from.At(position);
+    to = *item;
+  }
+  return to;
+}
+
 bool CanApply(const Value& root, const Edit& edit) {
   const std::optional<Value> target = Locate(root, edit.location);
   if (!target) return false;

@@ -37,6 +37,8 @@ struct Edit {
 };
 
 std::optional<Value> Locate(Value root, LocationView location);
+// The value in `to` that has the same member names and array indexes as `location` has in `from`, and its location.
+std::optional<Value> LocateByNames(Value from, LocationView location, Value to, Location* found);
 // Whether the edit fits the document and keeps it valid. The functions that apply an edit require this.
 bool CanApply(const Value& root, const Edit& edit);
 

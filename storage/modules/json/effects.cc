@@ -1,9 +1,11 @@
 #include "storage/modules/json/effects.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "glog/logging.h"
 #include "storage/modules/json/document.h"
 #include "storage/modules/json/parse.h"
@@ -13,7 +15,7 @@ namespace {
 
 // Empty if it is invalid.
 std::string_view ParseLogged(std::string_view text, std::string* buffer) {
-  const Parsed parsed = Parse(text, buffer, {.max_depth = kMaxLoadedDepth});
+  const Parsed parsed = Parse(text, buffer, kStoredText);
   CHECK(parsed.error != kNoParseMemory) << kNoParseMemory;  // skipping the effect would lose data
   return parsed.text;
 }
@@ -97,11 +99,27 @@ void FillByEffects(const Value& value, const Location& location, ModuleType::Eff
   flush();
 }
 
-// Expresses edits as commands that RedisJSON and valkey-json both execute in the same way.
+// Whether the replica's module is known to read this escaped name, in quotes, as one member. valkey-json turns the path
+// of a new member into a JSON pointer, in which '/' and '~' have a meaning.
+bool IsPortableName(std::string_view name, bool valkey) {
+  const std::string_view punctuation = valkey ? " _-.:@$#+=" : " _-.:@$#+=/~";
+  return !name.empty() && std::ranges::all_of(name, [punctuation](unsigned char c) {
+    return c >= 0x80 || absl::ascii_isalnum(c) || punctuation.find(c) != std::string_view::npos;
+  });
+}
+
+bool HasNulCharacter(const Value& string) {
+  bool found = false;
+  string.Write([&found](std::string_view part) { found = found || part.find("\\u0000") != std::string_view::npos; });
+  return found;
+}
+
+// Expresses edits as commands that are known to give the same document in the replica's module.
 class EditTranslator {
  public:
   // Each command repeats its path, so many of them can be far larger than the document.
-  explicit EditTranslator(size_t document_bytes) : max_path_bytes_(document_bytes + (size_t{64} << 10)) {}
+  EditTranslator(size_t document_bytes, bool valkey)
+      : valkey_(valkey), max_path_bytes_(document_bytes + (size_t{64} << 10)) {}
 
   // False if the replica should get the whole document instead.
   bool usable() const { return portable_ && path_bytes_ <= max_path_bytes_; }
@@ -113,6 +131,9 @@ class EditTranslator {
       target = *target.At(position);
     }
     path_bytes_ += path.size();
+    // The JSON.STRAPPEND of valkey-json cuts both strings at a NUL.
+    if (valkey_ && edit.kind == Edit::Kind::kAppend && (HasNulCharacter(Value(edit.text)) || HasNulCharacter(target)))
+      portable_ = false;
     if (edit.kind == Edit::Kind::kErase) return AddErase(target, path, edit.position, edit.position + edit.count);
     if (edit.kind != Edit::Kind::kInsert) {
       return commands_.push_back(
@@ -144,8 +165,9 @@ class EditTranslator {
   }
 
   std::string StepTo(std::string_view name) {
-    // How the modules read such names in a path is not known.
-    if (name.empty() || name.find('\\') != std::string_view::npos) portable_ = false;
+    // Keeps the deepest path below the 128 KiB that valkey-json accepts.
+    constexpr size_t kMaxNameBytes = 1000;
+    if (name.size() > kMaxNameBytes || !IsPortableName(name, valkey_)) portable_ = false;
     return std::string("[\"").append(name).append("\"]");
   }
   std::string StepTo(const Value& container, uint32_t position) {
@@ -171,6 +193,7 @@ class EditTranslator {
   }
 
   std::vector<std::vector<std::string>> commands_;
+  const bool valkey_;
   const size_t max_path_bytes_;
   size_t path_bytes_ = 0;
   bool portable_ = true;
@@ -195,7 +218,7 @@ bool EffectToCommands(size_t effect, ModuleWords words, std::string_view before,
     emit("JSON.SET", arguments);
     return true;
   }
-  EditTranslator translator(RootOf(before).extent());
+  EditTranslator translator(RootOf(before).extent(), valkey);
   Draft draft(before);
   std::string buffer;
   for (Edit edit; !words.empty(); words = words.subspan(2)) {

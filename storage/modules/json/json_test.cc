@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <bit>
+#include <chrono>
 #include <cmath>
 #include <optional>
 #include <random>
@@ -34,6 +35,21 @@ TEST(Json, MakesTextCanonical) {
   };
   std::string buffer;
   for (const auto& [input, expected] : cases) EXPECT_EQ(Parse(input, &buffer).text, expected) << input;
+}
+
+TEST(Json, StoredTextKeepsTheDigitsThatADoubleWouldChange) {
+  const std::pair<std::string_view, std::string_view> cases[] = {
+      {"[-0, 1.50, 1E+2, 5E-0, 0.1000000000000000000000]", "[-0.0,1.5,100.0,5.0,0.1]"},
+      {"[ 28446744073709551616, -9223372036854775809 ]", "[28446744073709551616,-9223372036854775809]"},
+      {"100000000000000000000", "100000000000000000000"},
+      {R"({"a":1,"a":0.10000000000000001})", R"({"a":0.10000000000000001})"},
+      {"[1.00000000000000000001E+5,1e-400]", "[1.00000000000000000001E+5,1e-400]"},
+  };
+  std::string buffer;
+  for (const auto& [input, expected] : cases) {
+    EXPECT_EQ(Parse(input, &buffer, kStoredText).text, expected) << input;
+    EXPECT_EQ(Parse(expected, &buffer, kStoredText).text, expected);
+  }
 }
 
 TEST(Json, DoublesSurviveTheirText) {
@@ -211,6 +227,21 @@ TEST(Json, AnExpensivePathFailsBeforeItHasUsedTheWholeBudget) {
   Matches matches;
   EXPECT_EQ(Select(Path("$.rows[?" + conditions + "]"), document.root(), &budget, &matches), WorkBudget::kExceeded);
   EXPECT_TRUE(budget.Spend(3 * text.size()));
+}
+
+TEST(Json, RepeatedCheapPassesEndAtTheTimeLimit) {
+  std::string text = "[\"\"", passes = "$[*";
+  while (text.size() < 4'000'000) text.append(",[\"").append(4000, 'a').append("\"]");
+  for (int i = 0; i < 100; ++i) passes += ",*";
+  Draft document;
+  SetDocument(document, text + "]");
+  const std::string path = passes + "].none";
+  Matches matches;
+  WorkBudget patient(text.size(), std::chrono::hours(1)), hasty(text.size(), std::chrono::seconds(0));
+  EXPECT_EQ(Select(Path(path), document.root(), &patient, &matches), "");
+  EXPECT_EQ(Select(Path("$[*].none"), document.root(), &hasty, &matches), "");
+  EXPECT_EQ(Select(Path(path), document.root(), &hasty, &matches), WorkBudget::kExceeded);
+  EXPECT_TRUE(hasty.SpendUntimed(3 * text.size()));
 }
 
 TEST(Json, AnObjectOutlivesItsLabels) {

@@ -14,6 +14,11 @@ namespace {
 constexpr ModuleFormat kJsonText{"ReJSON-RL", 3}, kJsonCbor{"ReJSON-RL", 4};
 constexpr ModuleFormat kJsonFormats[] = {kJsonText, kJsonCbor};
 
+bool RejectJson(ModuleReader& in, std::string_view error) {
+  const std::string_view document = json::UnsupportedDocument(error);
+  return document.empty() ? in.Damaged(error) : in.Unsupported(document);
+}
+
 class JsonModuleType final : public ModuleType {
  public:
   size_t OutsideBytes(std::string_view value) const override { return json::TreeOf(value).memory; }
@@ -38,12 +43,11 @@ class JsonModuleType final : public ModuleType {
     if (!in.String(&text)) return false;
     std::string decoded, buffer;
     if (format.version == kJsonCbor.version) {
-      if (!json::CborToJson(text, &decoded))
-        return in.Damaged("a JSON document has invalid CBOR, or is too deep or large");
+      if (const std::string_view error = json::CborToJson(text, &decoded); !error.empty()) return RejectJson(in, error);
       text = decoded;
     }
-    const json::Parsed parsed = json::Parse(text, &buffer, {.max_depth = json::kMaxLoadedDepth});
-    if (parsed.text.empty()) return in.Damaged(parsed.error);
+    const json::Parsed parsed = json::Parse(text, &buffer, json::kStoredText);
+    if (parsed.text.empty()) return RejectJson(in, parsed.error);
     json::SetDocument(value, parsed.text);
     return true;
   }

@@ -29,6 +29,15 @@ Number Number::Of(std::string_view text) {
   return number;
 }
 
+bool IsInteger(std::string_view text) {
+  const char* const end = text.data() + text.size();
+  int64_t negative = 0;
+  uint64_t positive = 0;
+  const auto read =
+      text.front() == '-' ? std::from_chars(text.data(), end, negative) : std::from_chars(text.data(), end, positive);
+  return read.ec == std::errc() && read.ptr == end;
+}
+
 void AppendDouble(double value, std::string* out) {
   const double magnitude = std::fabs(value);
   const bool fixed = magnitude == 0 || (magnitude >= 1e-5 && magnitude < 1e16);

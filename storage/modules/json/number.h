@@ -17,6 +17,9 @@ struct Number {
   double real = 0;
 };
 
+// Whether a canonical number is written as an integer, and has at most 64 bits. Any other counts as a double.
+bool IsInteger(std::string_view text);
+
 // Appends the shortest text that reads back as this finite value, and not as an integer: 3.0, 0.00001, 1e16.
 void AppendDouble(double value, std::string* out);
 

@@ -22,6 +22,13 @@ namespace dom = simdjson::dom;
 // Each thread keeps a parser for inputs up to this size.
 constexpr size_t kKeptParserBytes = size_t{16} << 10;
 constexpr std::string_view kNotUtf8 = "invalid JSON: the text is not UTF-8";
+constexpr std::string_view kTooManyDigits = "a JSON number has more than 1000 characters";
+constexpr std::string_view kBadNumber = "invalid JSON: a number is malformed or out of range";
+constexpr std::string_view kBadEscape = "invalid JSON: a string has an invalid escape sequence";
+// A number cannot be a tree, so it must fit well into a block.
+constexpr size_t kMaxExactNumberBytes = 1000;
+// Makes an integer a floating-point number of the same value.
+constexpr std::string_view kWidening = "E-0";
 
 bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 bool IsNumberPart(char c) { return IsDigit(c) || c == '.' || c == '-' || c == '+' || c == 'e' || c == 'E'; }
@@ -48,10 +55,19 @@ std::string WithoutHugeIntegers(std::string_view input) {
     int64_t negative;
     uint64_t positive;
     const auto read = *at == '-' ? std::from_chars(at, end, negative) : std::from_chars(at, end, positive);
-    if (read.ec == std::errc::result_out_of_range && read.ptr == end) out.append(".0");
+    if (read.ec == std::errc::result_out_of_range && read.ptr == end) out.append(kWidening);
     at = end;
   }
   return out;
+}
+
+// Those of a number's mantissa, without leading and trailing zeros.
+std::string SignificantDigits(std::string_view number) {
+  std::string digits;
+  for (const char c : number.substr(0, number.find_first_of("eE"))) {
+    if (IsDigit(c) && (c != '0' || !digits.empty())) digits.push_back(c);
+  }
+  return digits.erase(digits.find_last_not_of('0') + 1);
 }
 
 bool HasDuplicateNames(dom::object object) {
@@ -181,12 +197,24 @@ class Canonicalizer {
   [[gnu::noinline]] const char* RewriteNumber(const char* at, const char* end, double number) {
     while (end < limit_ && IsNumberPart(*end)) ++end;
     Omit(at, end);
-    if (std::isfinite(number)) {
-      AppendDouble(number, &out_);
-    } else {
+    if (!std::isfinite(number)) {
       error_ = "a number is out of range for the FPHA type";
+      return end;
     }
+    const size_t start = out_.size();
+    AppendDouble(number, &out_);
+    if (options_.exact_numbers) KeepDigits({at, end}, number, start);
     return end;
+  }
+  // Replaces the double at offset `start` of the result by its token, if that says more.
+  void KeepDigits(std::string_view token, double number, size_t start) {
+    const std::string_view rounded = std::string_view(out_).substr(start);
+    if (token == rounded) return;
+    if (token.ends_with(kWidening) && std::fabs(number) >= 0x1p63) token.remove_suffix(kWidening.size());
+    const bool huge_integer = number != 0 && token.find_first_of(".eE") == std::string_view::npos;
+    if (!huge_integer && SignificantDigits(token) == SignificantDigits(rounded)) return;
+    if (token.size() > kMaxExactNumberBytes) error_ = kTooManyDigits;
+    out_.replace(start, std::string::npos, token);
   }
 
   static bool HasOnlyFloats(dom::array array) {
@@ -249,7 +277,7 @@ bool IsNumberError(Code code) {
 }
 
 std::string_view MessageOf(simdjson::error_code code) {
-  if (IsNumberError(code)) return "invalid JSON: a number is malformed or out of range";
+  if (IsNumberError(code)) return kBadNumber;
   switch (code) {
     case simdjson::MEMALLOC:
       return kNoParseMemory;
@@ -260,7 +288,7 @@ std::string_view MessageOf(simdjson::error_code code) {
     case simdjson::EMPTY:
       return "invalid JSON: the text is empty";
     case simdjson::STRING_ERROR:
-      return "invalid JSON: a string has an invalid escape sequence";
+      return kBadEscape;
     case simdjson::UNESCAPED_CHARS:
       return "invalid JSON: a string has an unescaped control character";
     case simdjson::UNCLOSED_STRING:
@@ -296,6 +324,21 @@ Parsed Parse(std::string_view input, std::string* buffer, const ParseOptions& op
   }
   dom::parser parser;
   return ParseWith(parser, input, buffer, options);
+}
+
+std::string_view UnsupportedDocument(std::string_view error) {
+  static constexpr std::pair<std::string_view, std::string_view> kDocuments[] = {
+      {kNotUtf8, "a JSON document with text that is not UTF-8"},
+      {kBadEscape, "a JSON document with an escape sequence that is not a Unicode character"},
+      {kBadNumber, "a JSON document with a number that is not a finite double"},
+      {kTooManyDigits, "a JSON document with a number of more than 1000 characters"},
+      {kTooDeep, "a JSON document with more than 128 levels of nesting"},
+      {kTooLarge, "a JSON document of more than 512 MiB"},
+  };
+  for (const auto& [cause, document] : kDocuments) {
+    if (cause == error) return document;
+  }
+  return {};
 }
 
 bool IsUtf8(std::string_view bytes) { return bytes.empty() || simdjson::validate_utf8(bytes.data(), bytes.size()); }

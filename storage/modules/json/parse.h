@@ -16,7 +16,12 @@ struct ParseOptions {
   size_t max_depth = kMaxDepth;
   // The precision of arrays that contain only floating-point numbers.
   std::optional<FloatFormat> float_arrays = std::nullopt;
+  // Keeps the digits of a number that a double would change, as valkey-json does.
+  bool exact_numbers = false;
 };
+
+// For text from files and logs, which a server has already accepted.
+inline constexpr ParseOptions kStoredText{.max_depth = kMaxLoadedDepth, .exact_numbers = true};
 
 // Exactly one of the two is empty.
 struct Parsed {
@@ -27,6 +32,10 @@ struct Parsed {
 inline constexpr std::string_view kNoParseMemory = "there is not enough memory to parse the JSON text";
 
 Parsed Parse(std::string_view input, std::string* buffer, const ParseOptions& options = {});
+
+// For an error of Parse that another server's valid document can cause, what that document is: "a JSON document
+// with …". Empty if the text is malformed.
+std::string_view UnsupportedDocument(std::string_view error);
 
 // Temporary memory for each byte of a typical input.
 inline constexpr size_t kParseMemoryFactor = 6;

@@ -231,6 +231,18 @@ Path::Path(std::string_view text) : legacy_(text != "$" && !text.starts_with("$.
   if (text != "$" && text != ".") Parser(text, this).ReadPath();
 }
 
+std::optional<std::string_view> Path::TakeLastName() {
+  size_t last = 0;
+  for (size_t at = 0; at < selectors_.size(); at += selectors_[at].step_size) {
+    if (selectors_[at].recursive) return std::nullopt;
+    last = at;
+  }
+  if (last + 1 != selectors_.size() || selectors_.back().kind != Selector::Kind::kName) return std::nullopt;
+  const std::string_view name = selectors_.back().name;
+  selectors_.pop_back();
+  return name;
+}
+
 bool Path::is_static() const {
   return std::all_of(selectors_.begin(), selectors_.end(), [](const Selector& selector) {
     return selector.kind <= Selector::Kind::kIndex && !selector.recursive && selector.step_size == 1;

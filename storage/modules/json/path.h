@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <forward_list>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -68,6 +69,8 @@ class Path {
   // Whether each step is a single name or index.
   bool is_static() const;
   std::span<const Selector> selectors() const { return selectors_; }
+  // If the last step is a single name and no step is recursive, removes that step and returns the escaped name.
+  std::optional<std::string_view> TakeLastName();
   const Filter& filter(size_t number) const { return filters_[number]; }
 
  private:

@@ -53,7 +53,7 @@ class Evaluator {
 
   std::string_view Run(MatchVisitor visit) {
     Walk(path_.selectors(), root_, [&](const Value& value) {
-      return Retain(1 + location_.size() / kLevelsPerMatch) && Spend(location_.size() / 4) && visit({value, location_});
+      return Retain(1 + location_.size() / kLevelsPerMatch) && SpendOnLocation() && visit({value, location_});
     });
     return error_;
   }
@@ -69,6 +69,9 @@ class Evaluator {
     return false;
   }
   bool Spend(size_t units) { return error_.empty() && (budget_.Spend(units) || Fail(WorkBudget::kExceeded)); }
+  bool SpendOnLocation() {
+    return error_.empty() && (budget_.SpendUntimed(location_.size() / 4) || Fail(WorkBudget::kExceeded));
+  }
   bool Retain(size_t matches) {
     return (retained_ += matches) <= kMaxMatches || !budget_.limited() ||
            Fail("the JSON path matches too many values; select them in parts, for example with slices");
@@ -209,7 +212,11 @@ class Evaluator {
     }
     if (compiled->second.too_large()) return Fail(kTooComplex);
     const std::string_view text = subject.string(&buffer);
-    return Spend(compiled->second.SearchWork(text.size())) && compiled->second.Search(text);
+    const size_t work = compiled->second.SearchWork(text.size());
+    // The time limit cannot interrupt a search. One of at most a unit per byte is fast at any length.
+    if (budget_.limited() && work > std::max(WorkBudget::kUntimedUnits, text.size()))
+      return Fail(WorkBudget::kExceeded);
+    return Spend(work) && compiled->second.Search(text);
   }
 
   const Path& path_;

@@ -68,6 +68,14 @@ void WriteSequence(const Link& link, bool omit_last_comma, absl::FunctionRef<voi
   }
 }
 
+// Different texts can be one double if they are zeros, or if one has kept more digits than a double has.
+bool AreEqualDoubles(std::string_view a, std::string_view b) {
+  constexpr size_t kDigitsOfDouble = 15;
+  if (std::max(a.size(), b.size()) <= kDigitsOfDouble)
+    return (a == "0.0" && b == "-0.0") || (a == "-0.0" && b == "0.0");
+  return !IsInteger(a) && !IsInteger(b) && Number::Of(a).real == Number::Of(b).real;
+}
+
 }  // namespace
 
 Value Value::InLeaf(const Link& leaf, uint32_t position, bool object) {
@@ -181,7 +189,8 @@ bool Value::Equals(const Value& other) const {
   if (!is_large() && !other.is_large()) {
     const std::string_view mine = text(), theirs = other.text();
     if (mine == theirs) return true;
-    if (!is_container()) return (mine == "0.0" && theirs == "-0.0") || (mine == "-0.0" && theirs == "0.0");
+    if (type() == Type::kNumber) return AreEqualDoubles(mine, theirs);
+    if (!is_container()) return false;
   }
   if (size() != other.size()) return false;
   if (!is_container()) return ToText() == other.ToText();

@@ -59,7 +59,7 @@ class Value {
   // Each of these requires its type.
   bool boolean() const { return *at_ == 't'; }
   Number number() const { return Number::Of(text()); }
-  bool is_integer() const { return text().find_first_of(".e") == std::string_view::npos; }
+  bool is_integer() const { return IsInteger(text()); }
   // The unescaped content, which may be a view of `buffer`.
   std::string_view string(std::string* buffer) const;
   std::optional<Value> At(uint32_t position) const;

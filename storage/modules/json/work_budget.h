@@ -1,11 +1,14 @@
 // The work that a command may spend on one document, in units of about one visited value. It allows several passes
-// over a document of any size, but not quadratic work.
+// over a document of any size, but not quadratic work. In a large document those passes take seconds, so the work has a
+// time limit as well.
 #ifndef SKEIN_STORAGE_MODULES_JSON_WORK_BUDGET_H_
 #define SKEIN_STORAGE_MODULES_JSON_WORK_BUDGET_H_
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -14,7 +17,12 @@ namespace skein::storage::json {
 class WorkBudget {
  public:
   static constexpr std::string_view kExceeded =
-      "the JSON path needs too much work; use fewer recursive steps, unions or conditions";
+      "the JSON path needs too much work; use fewer recursive steps, unions or conditions, or search the "
+      "document in parts";
+  // Of the thread's CPU, so that a busy machine does not shorten it.
+  static constexpr std::chrono::milliseconds kTimeLimit{700};
+  // This much work never exceeds the time limit, however slow the machine is.
+  static constexpr size_t kUntimedUnits = 3'000'000;
 
   // While it exists, a part of the document gets no more work than if it were a document of its own. An expensive path
   // thus fails near the start of a large document, instead of using up the budget for all of it.
@@ -36,12 +44,16 @@ class WorkBudget {
   };
 
   // `bytes`: the size of the document and of the values in the command.
-  explicit WorkBudget(size_t bytes) { Allow(bytes); }
+  explicit WorkBudget(size_t bytes, std::chrono::nanoseconds time_limit = kTimeLimit) : time_limit_(time_limit) {
+    Allow(bytes);
+  }
   void Allow(size_t bytes) { left_ += UnitsFor(bytes); }
   static WorkBudget Unlimited() { return WorkBudget(size_t{1} << 60); }
   bool limited() const { return left_ < int64_t{1} << 60; }
   // False once the budget is exceeded.
-  bool Spend(size_t units) {
+  bool Spend(size_t units) { return SpendUntimed(units) && ((timed_ += units) < next_clock_reading_ || HasTime()); }
+  // For work that is charged in advance and then done at once, and for units that stand for memory.
+  bool SpendUntimed(size_t units) {
     left_ -= static_cast<int64_t>(units);
     spent_in_parts_ += static_cast<int64_t>(units);
     return (left_ >= 0 && spent_in_parts_ <= part_limit_) || !limited();
@@ -59,6 +71,13 @@ class WorkBudget {
   static constexpr int64_t kBaseUnits = 2'000'000;
   static int64_t UnitsFor(size_t bytes) { return 4 * static_cast<int64_t>(bytes); }
 
+  // Reading the clock is a system call, which most commands never make.
+  static constexpr size_t kUnitsPerClockReading = 32'768;
+  bool HasTime();
+
+  std::chrono::nanoseconds time_limit_;
+  std::optional<std::chrono::nanoseconds> start_;
+  size_t timed_ = 0, next_clock_reading_ = kUnitsPerClockReading;
   int64_t left_ = kBaseUnits;
   int64_t spent_in_parts_ = 0, part_limit_ = INT64_MAX;
 };
