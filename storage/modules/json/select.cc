@@ -16,6 +16,8 @@ namespace {
 constexpr size_t kMaxMatches = 4'000'000, kLevelsPerMatch = 8;
 constexpr size_t kMaxEvaluationDepth = 2 * kMaxLoadedDepth + 2;
 constexpr size_t kMaxCachedPatterns = 16;
+// Of one search by a regular expression: about the time limit, for the slowest ones.
+constexpr size_t kMaxSearchWork = 3'000'000;
 // Bytes that are scanned for one unit of work.
 constexpr size_t kBytesPerUnit = 64;
 
@@ -214,8 +216,7 @@ class Evaluator {
     const std::string_view text = subject.string(&buffer);
     const size_t work = compiled->second.SearchWork(text.size());
     // The time limit cannot interrupt a search. One of at most a unit per byte is fast at any length.
-    if (budget_.limited() && work > std::max(WorkBudget::kUntimedUnits, text.size()))
-      return Fail(WorkBudget::kExceeded);
+    if (budget_.limited() && work > std::max(kMaxSearchWork, text.size())) return Fail(WorkBudget::kExceeded);
     return Spend(work) && compiled->second.Search(text);
   }
 

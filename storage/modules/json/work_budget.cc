@@ -3,6 +3,17 @@
 #include <ctime>
 
 namespace skein::storage::json {
+namespace {
+
+// This much work never exceeds the time limit, however slow the machine is. The slowest units, which scan strings full
+// of escapes, take 0.7 microseconds. Builds for testing are far slower, and must accept the same ordinary paths.
+#if defined(__OPTIMIZE__)
+constexpr size_t kUntimedUnits = 500'000;
+#else
+constexpr size_t kUntimedUnits = 3'000'000;
+#endif
+
+}  // namespace
 
 bool WorkBudget::HasTime() {
   timespec time{};

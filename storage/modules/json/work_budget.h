@@ -21,8 +21,6 @@ class WorkBudget {
       "document in parts";
   // Of the thread's CPU, so that a busy machine does not shorten it.
   static constexpr std::chrono::milliseconds kTimeLimit{700};
-  // This much work never exceeds the time limit, however slow the machine is.
-  static constexpr size_t kUntimedUnits = 3'000'000;
 
   // While it exists, a part of the document gets no more work than if it were a document of its own. An expensive path
   // thus fails near the start of a large document, instead of using up the budget for all of it.
