@@ -38,6 +38,8 @@ class Scene:
         self.roles = fleet.roles()  # before the fault
         self.hit: set[int] = set()  # the slots whose pause is measured; none: all
         self.down: set[Node] = set()  # stopped, and not yet serving again
+        self.killed_shards: set[Node] = set()  # the primaries that were killed together with all their replicas
+        self.moved_by_key: set[int] = set()  # slots whose keys MIGRATE has deleted from their source
 
     def note(self, words: str) -> None:
         self.trial.events.append((time.monotonic(), words))
@@ -100,7 +102,8 @@ class Scene:
     # ---- Processes ----
 
     def kill(self, *nodes: Node) -> None:
-        if any(set(self.group(primary)) <= set(nodes) for primary in self.roles):
+        if whole := {primary for primary in self.roles if set(self.group(primary)) <= set(nodes)}:
+            self.killed_shards |= whole
             self.gone |= Gone.UNSYNCED
         self._end(nodes, clean=False)
 

@@ -2,9 +2,11 @@
 
 import argparse
 import contextlib
+import dataclasses
 import time
 from typing import Callable, Iterator
 
+import checkpoint
 import process
 import resp
 import steps
@@ -15,10 +17,12 @@ from errors import NO_ANSWER, CannotRun, Unexpected, await_none
 from faults.fault import Fault
 from fleet import Fleet, Roles
 from judge import disk, history, placement, replicas, survival
+from judge.bounds import Bounds
 from judge.history import Finding
 from judge.promise import Gone, Promise
 from messaging import Messaging
 from needs import Need
+from node import Node
 from record import Run, Trial
 from scene import Scene
 from slots import slot_of
@@ -69,8 +73,8 @@ class Trials:
             scene.undo.add("delete the keys under " + load.prefix, lambda: self._delete_keys(scene))
         try:
             with self._messages_checked(scene):
-                self._strike(scene, fault)
-                self._judge(scene, patient=bool(trial.words) and not fault.planted)
+                bounds = self._strike(scene, fault)
+                self._judge(scene, bounds, patient=bool(trial.words) and not fault.planted)
             attribution.check(bool(scene.down))
             trial.judged = True
         except Exception:  # The harness has failed, perhaps before the cluster seemed to.
@@ -94,28 +98,57 @@ class Trials:
             if scene.trial.words:
                 scene.trial.findings += _lasting(messaging.check, 2 * self._fleet.timeout + 10)
 
-    def _strike(self, scene: Scene, fault: Fault) -> None:
-        trial, loaded = scene.trial, self._fleet.can(Need.LOAD)
+    def _strike(self, scene: Scene, fault: Fault) -> Bounds | None:
+        """Returns the bounds of the losses that the configuration allows, if it allows any."""
+        fleet, trial, loaded = self._fleet, scene.trial, self._fleet.can(Need.LOAD)
+        bounds = None
         try:
             if loaded:
-                scene.load.start(self._options.rate, self._fleet.can(Need.REPLICAS))
-                self._calm(scene)
+                scene.load.start(self._options.rate, fleet.can(Need.REPLICAS))
+                bounds = self._checkpoint(scene)
+                self._calm(scene, self._options.calm)
+            owners = fleet.owners() if bounds else {}
             trial.struck = time.monotonic()
-            words = fault.act(scene)
+            try:
+                words = fault.act(scene)
+            finally:
+                bounds = bounds and dataclasses.replace(bounds, volatile=self._volatile(scene, owners))
             trial.healed = time.monotonic()
             if loaded and not fault.planted:
-                self._calm(scene)
+                roles, recovered = bounds and self._healthy_roles(), time.monotonic()
+                self._calm(scene, self._options.calm)
+                # A busy machine can cause another failover, which may lose writes as the fault did.
+                if bounds and roles and roles == self._healthy_roles():
+                    bounds = dataclasses.replace(bounds, recovered=recovered)
             trial.words = words
         except BROKEN as error:
             trial.findings.append(Finding("aborted", "", str(error)))
         finally:
             trial.ended = time.monotonic()
             scene.load.stop()
+        return bounds
 
-    def _calm(self, scene: Scene) -> None:
+    def _checkpoint(self, scene: Scene) -> Bounds | None:
+        """Strict runs allow no loss, and recovery faults have the common keys of their ledger instead."""
+        if self._strict or self._fleet.can(Need.RECOVERY):
+            return None
+        self._calm(scene, 0)
+        spans = [name for span in scene.load.spanning.spans for _, name in span.parts]
+        return Bounds(checkpoint.take(self._fleet, scene.load.prefix, scene.load.names() + spans))
+
+    def _volatile(self, scene: Scene, owners: dict[int, Node]) -> set[int]:
+        """The slots of shards that died without an AOF, and those whose only copy MIGRATE may have left unsynced."""
+        if not self._fleet.can(Need.LOG):
+            return {slot for slot, owner in owners.items() if owner in scene.killed_shards}
+        return scene.moved_by_key if self._promise.may_lose_replicated(scene.gone) else set()
+
+    def _healthy_roles(self) -> Roles | None:
+        return None if self._fleet.why_not_well() else self._fleet.roles()
+
+    def _calm(self, scene: Scene, seconds: float) -> None:
         """Load without a fault, in which every key must be written."""
         began = time.monotonic()
-        time.sleep(self._options.calm)
+        time.sleep(seconds)
 
         def written() -> bool:
             load = scene.load
@@ -127,7 +160,7 @@ class Trials:
             raise Unexpected("some keys cannot be written: " + "; ".join(
                 scene.trial.meter.examples[kind] for kind in scene.trial.meter.between(began).errors))
 
-    def _judge(self, scene: Scene, patient: bool) -> None:
+    def _judge(self, scene: Scene, bounds: Bounds | None, patient: bool) -> None:
         """`patient`: the cluster is given time to recover and to clean up."""
         fleet, found = self._fleet, scene.trial.findings
         seconds = 5 * fleet.timeout + 20 if patient else 0
@@ -140,7 +173,7 @@ class Trials:
         if not fleet.can(Need.LOAD):
             return
         used = set(map(slot_of, scene.load.names() + scene.ballast.keys))
-        found += _lasting(lambda: self._history(scene, seconds), 0)
+        found += _lasting(lambda: self._history(scene, bounds, seconds), 0)
         found += _lasting(lambda: scene.ballast.check(self._promise.may_lose_replicated(scene.gone)), 0)
         if not fleet.unsharded:
             found += _lasting(lambda: placement.strays(fleet, used=used), min(seconds, 5 * fleet.timeout + 5))
@@ -150,7 +183,7 @@ class Trials:
                 and not any(one.kind == scene.trial.planted for one in found)):
             found += _lasting(lambda: disk.compare(fleet), 0)
 
-    def _history(self, scene: Scene, patience: float) -> list[Finding]:
+    def _history(self, scene: Scene, bounds: Bounds | None, patience: float) -> list[Finding]:
         trial, load = scene.trial, scene.load
         trial.pause = load.pause(scene.hit, trial.struck or trial.began, trial.ended)
         trial.excuse = self._promise.excuse(scene.gone)
@@ -163,9 +196,10 @@ class Trials:
             scene.ledger.judge(trial.verdict)
             return survival.unexplained(trial.verdict, gone)
         found = trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))
-        if Gone.EMPTIED in scene.gone and not self._strict:
-            return [one for one in found if one.kind != "stale read"]
-        return found
+        ignored = "stale read" if Gone.EMPTIED in scene.gone and not self._strict else ""
+        if bounds and trial.excuse:
+            found += bounds.exceeded(one for one in trial.verdict.findings if one.kind != ignored)
+        return [one for one in found if one.kind != ignored]
 
     def _load_library(self, roles: Roles) -> None:
         for primary, followers in roles.items():

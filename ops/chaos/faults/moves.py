@@ -39,6 +39,8 @@ def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration
     width = 50 if atomic and scene.fleet.can(Need.LOCAL) else 1
     scene.hit = own & {slot_of(tag) + step for tag in tags for step in range(width)}
     scene.ballast.fill(source, tags, BALLAST * len(tags))
+    if not atomic:
+        scene.moved_by_key |= scene.hit
     return (Atomic if atomic else KeyByKey)(scene.fleet, scene.hit, stays, min(target.slots()))
 
 

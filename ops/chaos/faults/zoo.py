@@ -13,6 +13,7 @@ from errors import await_true
 from faults.fault import Act, Fault, fault
 from judge import disk
 from judge.atomicity import Span
+from judge.bounds import OLD_WRITE_LOST
 from judge.history import Group, Journal, Outcome, Register, ScriptGroup
 from judge.promise import Gone
 from needs import Need
@@ -64,6 +65,12 @@ def plant_hole(scene: Scene) -> str:
 def plant_replicated_loss(scene: Scene) -> str:
     """Removes writes that a replica had, in a fault that may lose others."""
     return _rewrite_journal(scene, lambda writes: [], replicated=True)
+
+
+@_plant(OLD_WRITE_LOST, gone=Gone.UNSYNCED | Gone.UNREPLICATED)
+def plant_old_loss(scene: Scene) -> str:
+    """Removes a write that every copy had before the fault, in a fault that may lose later ones."""
+    return _rewrite_journal(scene, lambda writes: writes[1:])
 
 
 @_plant("duplicate write")

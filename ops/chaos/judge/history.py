@@ -41,6 +41,8 @@ class Finding:
     kind: str
     key: str
     words: str
+    # Of a loss or a stale read: the acknowledged writes that were missing, oldest first.
+    missing: Sequence[Write] = dataclasses.field(default=(), compare=False, repr=False)
 
     def __str__(self) -> str:
         return ": ".join(part for part in (self.kind, self.key, self.words) if part)
@@ -78,8 +80,9 @@ class Register:
             return Finding("value from the future", self.key, "write %d" % number)
         if number >= known or (number and self.writes[number - 1].outcome is Outcome.UNKNOWN):
             return None  # what was never answered may have been carried out late, after what was sent behind it
-        between = sum(1 for write in self.writes[number:known] if write.outcome is Outcome.ACKNOWLEDGED)
-        return Finding("stale read", self.key, "write %d was read after %d acknowledged writes" % (number, between))
+        between = [write for write in self.writes[number:known] if write.outcome is Outcome.ACKNOWLEDGED]
+        return Finding("stale read", self.key, "write %d was read after %d acknowledged writes" % (
+            number, len(between)), between)
 
     def judge_read(self, read: Read) -> Finding | None:
         """Once no more is written."""
@@ -99,8 +102,8 @@ class Register:
         if finding is None or finding.kind != "stale read":
             return finding, 0, 0
         lost = [write for write in self.writes[number:] if write.outcome is Outcome.ACKNOWLEDGED]
-        return (Finding("lost", self.key, "ends at write %d, %d was acknowledged" % (number, known)), len(lost),
-                sum(write.replicated for write in lost))
+        return (Finding("lost", self.key, "ends at write %d, %d was acknowledged" % (number, known), lost),
+                len(lost), sum(write.replicated for write in lost))
 
 
 class Group(Register):
@@ -152,7 +155,7 @@ class Journal(Register):
         # A hole with acknowledged ones behind it is no lost end: what came later was built upon nothing.
         end = max(have, default=0)
         kind = "hole" if any(write.number < end for write in lost) else "lost"
-        return Finding(kind, self.key, words), len(lost), sum(write.replicated for write in lost)
+        return Finding(kind, self.key, words, lost), len(lost), sum(write.replicated for write in lost)
 
 
 @dataclasses.dataclass

@@ -9,6 +9,7 @@ import clients
 import digests
 import steps
 from driver import local_fleet
+from judge.bounds import LATE_WRITE_LOST, OLD_WRITE_LOST, Bounds
 from judge.history import Group, Journal, Outcome, Read, Register, ScriptGroup, Verdict, judge
 from router import Router
 from slots import slot_of
@@ -67,6 +68,17 @@ def test_what_a_replica_had_may_never_be_lost() -> None:
     assert verdict.lost_replicated == 1
     assert [finding.kind for finding in verdict.unexplained(may_lose=True)] == ["lost though replicated"]
     assert verdict.unexplained(may_lose=True, replicas_too=True) == []
+
+
+@pytest.mark.parametrize("verdict, exceeded", [
+    (text(b"1;4;", A, A, A, A), []), (text(b"2;3;4;", A, A, A, A), [OLD_WRITE_LOST]),
+    (text(b"1;2;3;", A, A, A, A), [LATE_WRITE_LOST]), (text(None, A, A, A, A), [OLD_WRITE_LOST, LATE_WRITE_LOST]),
+    (text(b"4;", U, A, A, A), []), (final(b"1", A, A, A), []), (final(None, A, A), [OLD_WRITE_LOST]),
+    (judge([made(Register, A, A, A)], [Read("k", 16, 17, 1)], {"k": b"3"}), []),
+    (judge([made(Register, A, A, A)], [Read("k", 16, 17, 0)], {"k": b"3"}), [OLD_WRITE_LOST])])
+def test_only_writes_between_the_checkpoint_and_the_recovery_may_be_lost(verdict: Verdict, exceeded: list[str]) -> None:
+    assert verdict.findings and [one.kind for one in Bounds(8, 28).exceeded(verdict.findings)] == exceeded
+    assert OLD_WRITE_LOST not in [one.kind for one in Bounds(8, 28, {slot_of("k")}).exceeded(verdict.findings)]
 
 
 def test_a_refused_write_must_not_be_there() -> None:

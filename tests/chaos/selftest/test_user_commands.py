@@ -3,18 +3,21 @@
 import os
 import pathlib
 import shlex
+import shutil
 import signal
 import socketserver
 import sys
 import threading
-from typing import Iterator
+from typing import Callable, Iterator
 
 import pytest
 
 from driver import chaos, local_fleet, output, started
 from errors import await_true
 from fleet import Fleet
+from judge.bounds import OLD_WRITE_LOST
 from needs import Need
+from node import Node
 from targets import namespaces, user_commands
 from targets.local_node import local
 
@@ -27,6 +30,7 @@ class Site(socketserver.TCPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.fleet = fleet
         self.done: list[str] = []
+        self.before_start: Callable[[Node], None] = lambda node: None
 
     def command(self, action: str) -> str:
         return "%s %s $NODE_ID $NODE_HOST:$NODE_PORT@$NODE_BUS_PORT $PEER_HOSTS" % (
@@ -51,6 +55,7 @@ class Handler(socketserver.StreamRequestHandler):
             node.end(action == "stop")
             node.await_end(action == "stop")
         elif action == "start":
+            self.server.before_start(node)
             node.start()
         elif action in ("pause", "resume"):
             node.freeze(action == "pause")
@@ -95,6 +100,28 @@ def test_the_commands_cause_the_fault(site: Site, tmp_path: pathlib.Path, fault:
         pytest.skip("network namespaces need root")
     assert chaos(tmp_path, *site.options(), "--yes", "--only", fault).endswith("1 passed, 0 failed\n")
     assert site.done == actions.split()
+
+
+@pytest.mark.parametrize("fault, damage", [("kill-everything", "none"), ("kill-everything", "no data"),
+                                           ("kill-pair", "no data"), ("kill-everything", "older files")])
+def test_servers_that_lose_synced_writes_fail(fault: str, damage: str, tmp_path: pathlib.Path) -> None:
+    """With appendfsync everysec, these faults may lose recent writes."""
+    (tmp_path / "fleet").mkdir()
+    with local_fleet(tmp_path / "fleet", "--timeout=3000", "--fsync=everysec", "--loopback") as own, Site(own) as site:
+        def harm(node: Node) -> None:
+            if damage != "none":
+                local(node).delete_data()
+            if damage == "older files":
+                shutil.copytree(tmp_path / node.id, local(node).folder / "appendonlydir")
+
+        for node in own.nodes:
+            shutil.copytree(local(node).folder / "appendonlydir", tmp_path / node.id)
+            node.call("ACL", "SETUSER", "default", "-function")  # The loss of the library would give it away.
+        site.before_start = harm
+        threading.Thread(target=site.serve_forever, daemon=True).start()
+        said = chaos(tmp_path, *site.options(), "--yes", "--only", fault, code=int(damage != "none"))
+        site.shutdown()
+    assert (OLD_WRITE_LOST in said) == (damage != "none"), said
 
 
 @pytest.mark.parametrize("fault, commands, words", [
