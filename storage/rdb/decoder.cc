@@ -13,11 +13,13 @@
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/input.h"
+#include "storage/rdb/large_value.h"
 #include "storage/rdb/libraries.h"
 #include "storage/rdb/module_value.h"
 #include "storage/rdb/reader.h"
 #include "storage/rdb/skip.h"
 #include "storage/rdb/value_reader.h"
+#include "storage/rdb/writer.h"
 
 namespace skein::storage {
 namespace {
@@ -84,7 +86,11 @@ class PayloadInput : public RdbInput {
 class Reading {
  public:
   Reading(RdbFileInput* in, const RdbDecoderOptions& options, RdbVisitor* visitor)
-      : in_(in), options_(options), visitor_(visitor), reader_(in, options.max_string) {}
+      : in_(in),
+        options_(options),
+        visitor_(visitor),
+        max_decoded_(visitor->max_decoded()),
+        reader_(in, options.max_string) {}
 
   absl::Status Run();
   const RdbInfo& info() const { return info_; }
@@ -104,6 +110,10 @@ class Reading {
   absl::Status Unknown(uint8_t code);
   absl::Status Item(uint8_t type);
   absl::Status Value(uint8_t type, uint64_t module_id);
+  bool IsLarge(uint8_t type);
+  // `offset`: where the value begins, with its module's ID.
+  absl::Status LargeValue(uint8_t type, uint64_t module_id, uint64_t offset);
+  absl::Status SkipMetadata();
   absl::Status UnsupportedValue(uint8_t type, uint64_t module_id);
   absl::Status ValueError() const;
   // Reports what has been skipped, or refuses it.
@@ -118,6 +128,7 @@ class Reading {
   RdbFileInput* const in_;
   const RdbDecoderOptions& options_;
   RdbVisitor* const visitor_;
+  const uint64_t max_decoded_;
   RdbReader reader_;
   RdbInfo info_;
   uint64_t element_ = 0;
@@ -260,11 +271,13 @@ absl::Status Reading::Item(uint8_t type) {
   if (!reader_.String(&key_, &text)) return reader_.status();
   // The value may push the key out of the window.
   if (text.data() != key_.data()) key_ = text;
+  const uint64_t offset = in_->offset();
   uint64_t module_id = 0;
   if (type == rdb::kTypeModule && !reader_.Length(&module_id)) return reader_.status();
-  absl::Status status = type == rdb::kTypeString || CanReadValue(type, module_id, info_.valkey)
-                            ? Value(type, module_id)
-                            : UnsupportedValue(type, module_id);
+  const bool supported = type == rdb::kTypeString || CanReadValue(type, module_id, info_.valkey);
+  absl::Status status = !supported      ? UnsupportedValue(type, module_id)
+                        : IsLarge(type) ? LargeValue(type, module_id, offset)
+                                        : Value(type, module_id);
   item_ = {.db = item_.db, .key = {}, .string = {}};
   metadata_.clear();
   return status;
@@ -282,15 +295,39 @@ absl::Status Reading::Value(uint8_t type, uint64_t module_id) {
   // Redis passes over collections of nothing as well.
   if (!is_string && IsNothing(*entry)) return absl::OkStatus();
   if (!metadata_.empty()) {
-    absl::Status status = Skip({RdbUnsupported::Kind::kKeyMetadata, item_.db, key_, metadata_},
-                               fmt::format("key {} has metadata of a module ({})", QuoteUserData(key_), metadata_));
-    if (!status.ok()) return status;
+    if (absl::Status status = SkipMetadata(); !status.ok()) return status;
   }
   item_.type = is_string ? ValueType::kString : entry->type();
   item_.entry = entry.get();
   item_.key = key_;
   ++info_.keys;
   return visitor_->OnItem(item_);
+}
+
+absl::Status Reading::SkipMetadata() {
+  return Skip({RdbUnsupported::Kind::kKeyMetadata, item_.db, key_, metadata_},
+              fmt::format("key {} has metadata of a module ({})", QuoteUserData(key_), metadata_));
+}
+
+bool Reading::IsLarge(uint8_t type) {
+  if (max_decoded_ == UINT64_MAX || (type == rdb::kTypeModule && options_.decode_module_values)) return false;
+  return IsLargeValue(type, info_.valkey, max_decoded_, in_);
+}
+
+absl::Status Reading::LargeValue(uint8_t type, uint64_t module_id, uint64_t offset) {
+  item_.key = key_;
+  absl::Status status = metadata_.empty() ? absl::OkStatus() : SkipMetadata();
+  if (status.ok()) status = visitor_->OnLargeValueBegin(item_, type);
+  if (!status.ok()) return status;
+  if (char id[9]; type == rdb::kTypeModule) visitor_->OnLargeValueBytes({id, PutLength(id, module_id)});
+  RdbLargeValue value{type, PayloadVersionOf(type, info_.valkey), in_->file(), offset};
+  in_->SetTap([this](std::string_view bytes) { visitor_->OnLargeValueBytes(bytes); });
+  const bool read = SkipValue(type, info_.valkey, &reader_, &value.memory);
+  in_->SetTap(nullptr);
+  if (!read) return ValueError();
+  value.size = in_->offset() - offset;
+  ++info_.keys;
+  return visitor_->OnLargeValue(item_, value);
 }
 
 absl::Status Reading::Library() {

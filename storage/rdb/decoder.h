@@ -38,6 +38,16 @@ struct RdbUnsupported {
   std::string Describe() const;
 };
 
+// A value that was not decoded. A DUMP payload of it is its type, its bytes, the version and a checksum.
+struct RdbLargeValue {
+  uint8_t type = 0;  // rdb::TypeName
+  uint16_t payload_version = 0;
+  File* file = nullptr;  // has its bytes
+  uint64_t offset = 0;
+  uint64_t size = 0;
+  uint64_t memory = 0;  // an estimate of what it takes when decoded
+};
+
 // What takes what a file holds, in the order of the file. A status other than OK ends the reading with it.
 class RdbVisitor {
  public:
@@ -52,6 +62,15 @@ class RdbVisitor {
   virtual absl::Status OnItem(const RdbItem& item) = 0;
   // Only with RdbDecoderOptions::skip_unsupported. Whoever sets that must tell the user what was skipped.
   virtual absl::Status OnSkipped(const RdbUnsupported& /*skipped*/) { return absl::OkStatus(); }
+
+  // A value of more bytes than this, as written or decompressed, is read in constant memory. Instead of OnItem, it gets
+  // the calls below, in order, with an item that has no value. Only its layout and compression are checked.
+  virtual uint64_t max_decoded() const { return UINT64_MAX; }
+  virtual absl::Status OnLargeValueBegin(const RdbItem& /*item*/, uint8_t /*type*/) { return absl::OkStatus(); }
+  virtual void OnLargeValueBytes(std::string_view /*bytes*/) {}
+  virtual absl::Status OnLargeValue(const RdbItem& /*item*/, const RdbLargeValue& /*value*/) {
+    return absl::InternalError("a large value is not handled");
+  }
 };
 
 struct RdbDecoderOptions {
@@ -61,6 +80,8 @@ struct RdbDecoderOptions {
   std::function<void(uint64_t offset)> progress = {};
   // What RdbUnsupported describes goes to RdbVisitor::OnSkipped instead of ending the reading.
   bool skip_unsupported = false;
+  // Module values are decoded in spite of RdbVisitor::max_decoded, to find those that Skein cannot hold.
+  bool decode_module_values = false;
 };
 
 struct RdbInfo {

@@ -108,8 +108,19 @@ void RdbEncoder::SizeHint(uint32_t db, uint64_t keys, uint64_t expiring) {
   EndCall();
 }
 
-void RdbEncoder::Add(const RdbItem& item) {
+void RdbEncoder::AddKey(const RdbItem& item, uint8_t type) {
   BeginCall();
+  WriteKey(item, type);
+  EndCall();
+}
+
+void RdbEncoder::AddValueBytes(std::string_view bytes) {
+  BeginCall();
+  out_->append(bytes);
+  EndCall();
+}
+
+void RdbEncoder::WriteKey(const RdbItem& item, uint8_t type) {
   SelectDb(item.db);
   char bytes[kMaxHead + 1];
   char* end = bytes;
@@ -117,10 +128,15 @@ void RdbEncoder::Add(const RdbItem& item) {
   if (item.use.kind == KeyUse::Kind::kIdleSeconds) end = PutLength(PutByte(end, rdb::kIdle), item.use.value);
   if (item.use.kind == KeyUse::Kind::kFrequency)
     end = PutByte(PutByte(end, rdb::kFreq), static_cast<uint8_t>(item.use.value));
-  const uint8_t type = TypeToWrite(item, options_);
   end = PutByte(end, type);
   out_->append(bytes, static_cast<size_t>(end - bytes));
   writer_.String(item.key, &keys_);
+}
+
+void RdbEncoder::Add(const RdbItem& item) {
+  BeginCall();
+  const uint8_t type = TypeToWrite(item, options_);
+  WriteKey(item, type);
   if (item.entry == nullptr) {
     writer_.String(item.string, &values_);
   } else {

@@ -57,6 +57,9 @@ class RdbEncoder {
   void SizeHint(uint32_t db, uint64_t keys, uint64_t expiring);
   // Databases may come in any order and come back; keys are not compared.
   void Add(const RdbItem& item);
+  // Instead of Add, for a value that is serialized already (RdbLargeValue): its key, and then its bytes in pieces.
+  void AddKey(const RdbItem& item, uint8_t type);
+  void AddValueBytes(std::string_view bytes);
   void End();
   // Called within Add whenever so much of a large value has been appended: empties *out. False: nothing more is wanted,
   // and what there is means nothing. Null, the default: never.
@@ -69,6 +72,7 @@ class RdbEncoder {
   // Brings the checksum up to the end of *out_.
   void EndCall();
   void SelectDb(uint32_t db);
+  void WriteKey(const RdbItem& item, uint8_t type);
   void Drain();
 
   const RdbEncoderOptions options_;

@@ -20,11 +20,23 @@ RdbFileInput::RdbFileInput(File* file, uint64_t offset, uint64_t size, bool sum,
       read_to_(std::min(offset, size)) {}
 
 uint64_t RdbFileInput::Checksum() {
-  if (sum_ && at_ != summed_to_) {
-    crc_ = RdbCrc64(crc_, {summed_to_, static_cast<size_t>(at_ - summed_to_)});
+  if (at_ != summed_to_) {
+    const std::string_view taken(summed_to_, static_cast<size_t>(at_ - summed_to_));
+    if (sum_) crc_ = RdbCrc64(crc_, taken);
+    if (tap_) tap_(taken);
     summed_to_ = at_;
   }
   return crc_;
+}
+
+std::string_view RdbFileInput::Peek(uint64_t size) {
+  if (size > static_cast<uint64_t>(end_ - at_) && !Refill(size)) return {};
+  return {at_, static_cast<size_t>(end_ - at_)};
+}
+
+void RdbFileInput::SetTap(std::function<void(std::string_view)> tap) {
+  Checksum();
+  tap_ = std::move(tap);
 }
 
 void RdbFileInput::Release(std::string_view taken) {

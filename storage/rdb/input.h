@@ -59,10 +59,15 @@ class RdbFileInput : public RdbInput {
   bool is_stable() const override { return false; }
   void Release(std::string_view taken) override;
 
+  File* file() const { return file_; }
   // Where in the file the next byte is.
   uint64_t offset() const { return read_to_ - static_cast<uint64_t>(end_ - at_); }
   // The checksum of everything taken so far; 0 without `sum`.
   uint64_t Checksum();
+  // The buffered bytes, at least `size` of them, without taking them. Empty where Take would fail.
+  std::string_view Peek(uint64_t size);
+  // From now on, what is taken also goes to `tap`, in pieces and with a delay. The previous tap gets its rest.
+  void SetTap(std::function<void(std::string_view)> tap);
   // Why the file could not be read, or OK.
   const absl::Status& status() const { return status_; }
 
@@ -86,6 +91,7 @@ class RdbFileInput : public RdbInput {
   size_t capacity_ = 0;
   const char* summed_to_ = nullptr;
   uint64_t crc_ = 0;
+  std::function<void(std::string_view)> tap_;  // may be null
   absl::Status status_;
 };
 

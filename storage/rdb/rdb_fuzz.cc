@@ -19,10 +19,22 @@ namespace {
 
 constexpr uint64_t kMaxString = 1 << 20;
 
+struct WithoutDecoding : Remembered {
+  uint64_t max_decoded() const override { return 20; }
+  absl::Status OnLargeValue(const RdbItem& /*item*/, const RdbLargeValue& /*value*/) override {
+    return absl::OkStatus();
+  }
+};
+
 // With the checksum that it should have had, damage is found by what it means or not at all.
 void ReadFile(std::string_view bytes, bool verify) {
   Remembered seen;
-  const auto info = ReadBytes(bytes, &seen, {.verify_checksum = verify, .max_string = kMaxString, .skip_unsupported = !verify});
+  const auto info =
+      ReadBytes(bytes, &seen, {.verify_checksum = verify, .max_string = kMaxString, .skip_unsupported = !verify});
+  WithoutDecoding skipping;
+  const auto skipped =
+      ReadBytes(bytes, &skipping, {.verify_checksum = verify, .max_string = kMaxString, .skip_unsupported = !verify});
+  CHECK(!info.ok() || (skipped.ok() && skipped->size == info->size));
   if (!info.ok()) {
     CHECK(absl::IsDataLoss(info.status()) || absl::IsUnimplemented(info.status())) << info.status();
     return;

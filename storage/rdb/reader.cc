@@ -123,6 +123,22 @@ bool RdbReader::LastingString(std::string* storage, std::string_view* text) {
   return true;
 }
 
+bool RdbReader::SkipString(uint64_t* bytes) {
+  uint64_t stored;
+  bool encoded;
+  if (!LengthOrEncoding(&stored, &encoded)) return false;
+  uint64_t size = stored;
+  if (encoded && stored == rdb::kLzf) {
+    if (!Length(&stored) || !Length(&size)) return false;
+  } else if (encoded) {
+    if (stored > rdb::kInt32) return Damaged("unknown string encoding");
+    size = stored = uint64_t{1} << stored;
+  }
+  if (!SizeAllowed(size)) return false;
+  *bytes += size;
+  return stored <= in_->left() ? InParts(stored, [](std::string_view) {}) : Truncated();
+}
+
 bool RdbReader::InParts(uint64_t size, absl::FunctionRef<void(std::string_view)> part) {
   constexpr uint64_t kPart = 64u << 10;
   while (size > 0) {

@@ -55,6 +55,9 @@ class RdbReader {
   bool String(std::string* storage, std::string_view* text, uint64_t most,
               absl::FunctionRef<void(std::string_view)> part);
 
+  // Reads past a string without decompressing it, and adds its size to *bytes.
+  bool SkipString(uint64_t* bytes);
+
   // As String, with storage that the reader reuses. For listpacks and the like, which are many and small.
   bool PackedString(std::string_view* text) { return String(&packed_.text, text); }
   // As String, but `*text` lives until *storage changes.
