@@ -74,6 +74,43 @@ def test_no_cutover_while_a_writer_runs(make_node: Factory, start_import: Factor
     assert_same_queue(make_node, source, [target], load)
 
 
+@pytest.mark.parametrize("peer, state", [("7.0", "fresh"), ("redis", "saved"), ("valkey", "saved")])
+def test_commands_that_change_nothing_do_not_stop_a_cutover(make_node: Factory, start_import: Factory, peer: str,
+                                                            state: str) -> None:
+    source, target = single(make_node, peer), empty_target(make_node)
+    call_all(source, "GEOADD shops 1 1 a", "RPUSH list 2 1", *["SAVE"] * (state == "saved"))
+    tool = start_import(source, target, "--cutover", "--no-pause", "--method", "scan")
+
+    def finished() -> bool:
+        call_all(source, "GEORADIUS shops 1 1 10 km", "SORT list", "LPOP absent")
+        return tool.process.poll() is not None
+    await_that(finished)
+    tool.finish()
+    assert "still being written to" not in tool.said() and content([target]) == content([source])
+
+
+def test_a_save_does_not_hide_a_write(make_node: Factory, start_import: Factory) -> None:
+    source, target = single(make_node), empty_target(make_node)
+    call_all(source, "SET n 0", "SAVE")
+    tool = start_import(source, target, "--cutover", "--no-pause", "--method", "scan")
+    await_that(lambda: source.call("EVAL", "return redis.call('INCR', 'n')", 0) and source.call("SAVE")
+               and "still being written to" in tool.said())
+    tool.finish()
+    assert content([target]) == content([source])
+
+
+@pytest.mark.parametrize("method", ["replication", "scan"])
+def test_a_source_without_the_memory_command(make_node: Factory, method: str) -> None:
+    source, target = single(make_node, **disabling("MEMORY")), empty_target(make_node)
+    mixed_data.fill(source.port, 1000)
+    source.call("SET", "large", b"x" * (30 << 20))
+    words = ["import", at(source), at(target), "--cutover", "--method", method, "--cutover-timeout", 10000]
+    target.call("CONFIG", "SET", "maxmemory", "25mb")
+    assert "would receive about 30" in admin(*words, code=2)
+    target.call("CONFIG", "SET", "maxmemory", 0)
+    assert "estimated from lengths" in admin(*words) and content([target]) == content([source])
+
+
 def test_the_scan_method_makes_up_for_missed_notifications(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node, notify_keyspace_events="EA"), empty_target(make_node)
     call_all(source, "MSET gone 1 kept 1", "XADD s 1-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >")
@@ -111,8 +148,8 @@ def test_the_dry_run_predicts_the_import(make_node: Factory, side: str, denied: 
     nodes["source"].call("FUNCTION", "LOAD", LIBRARY)
     nodes[side].call("ACL", "SETUSER", "default", "-" + denied)
     words = ["import", *map(at, nodes.values()), "--cutover"]
-    code = 0 if denied in ("psync", "replconf") else 1 if side == "source" and denied in ("memory", "scan") else 2
-    assert denied in admin(*words, "--dry-run", code=code)
+    code = 0 if denied in ("psync", "replconf", "memory") else 1 if side == "source" and denied == "scan" else 2
+    assert denied in admin(*words, "--dry-run", code=code).lower()
     assert nodes["source"].info("stats")["sync_full"] == "0" and nodes["target"].call("DBSIZE") == 0
     admin(*words, code=code)
     assert nodes["target"].call("DBSIZE") == (code == 0)

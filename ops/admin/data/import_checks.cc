@@ -9,6 +9,7 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/key_reader.h"
 #include "ops/admin/data/key_scan.h"
+#include "ops/admin/data/key_sizes.h"
 #include "ops/admin/data/mirror.h"
 #include "ops/admin/data/write_watch.h"
 #include "storage/base/wall_clock.h"
@@ -40,7 +41,7 @@ absl::Status CountKeys(Primaries& source, std::span<const Key> keys, KeyCensus* 
   types.reserve(keys.size());
   for (const Key& key : keys) types.emplace_back(key, Words{"TYPE", key.name});
   RETURN_IF_ERROR(source.Execute(types));
-  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, AskEach(source, {"MEMORY", "USAGE"}, keys));
+  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, EstimateSizes(source, keys));
   for (size_t i = 0; i < keys.size(); ++i) {
     RETURN_IF_ERROR(StatusOf(types[i].address, types[i].reply));
     const std::string& type = types[i].reply.text;
@@ -246,6 +247,11 @@ absl::StatusOr<ImportFindings> CheckImport(Primaries& source, Target& target, co
   RETURN_IF_ERROR(patience.Retry([&] {
     findings = {.demand = census.demand, .method = {}, .problems = {}, .warnings = {}};
     ReportKeys(census, arguments.Has("--skip-unsupported"), &findings);
+    if (source.refuses_memory_usage()) {
+      findings.warnings.emplace_back(
+          "the source refuses MEMORY USAGE, so sizes are estimated from lengths; check that the target has enough "
+          "memory");
+    }
     RETURN_IF_ERROR(CheckBothSides(source, target, commands, arguments, &findings));
     ASSIGN_OR_RETURN(findings.method, ChooseMethod(source, target.primaries(), census.smallest, arguments,
                                                    &findings.problems, &findings.warnings));

@@ -95,7 +95,7 @@ absl::StatusOr<bool> MaySubscribe(Primaries& source, std::vector<std::string>* w
 absl::Status TryKeyCommands(Primaries& source, Primaries& target, std::string_view key, const ImportMethod& method,
                             std::vector<std::string>* problems) {
   std::vector<Words> reads = {Words{"SCAN", "0"}, Words{"EXISTS", key}, Words{"DUMP", key},
-                              Words{"MEMORY", "USAGE", key}, Words{source.before_7() ? "PTTL" : "PEXPIRETIME", key}};
+                              Words{source.before_7() ? "PTTL" : "PEXPIRETIME", key}};
   if (source.before_7()) reads.push_back({"TIME"});
   if (source.before_7() || method.replicates) reads.insert(reads.end(), {Words{"MULTI"}, Words{"EXEC"}});
   ASSIGN_OR_RETURN(std::string refusal, FirstRefusal(source, Trial::kRun, reads));

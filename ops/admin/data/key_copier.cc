@@ -5,6 +5,7 @@
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/command_table.h"
+#include "ops/admin/data/key_sizes.h"
 
 namespace skein::admin {
 namespace {
@@ -77,7 +78,7 @@ absl::Status KeyCopier::Flush(bool everything) {
 }
 
 absl::Status KeyCopier::CopyChanged(std::span<const Key> keys, bool everything) {
-  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, AskEach(*source_, {"MEMORY", "USAGE"}, keys));
+  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, SizesForRuns(*source_, keys));
   for (size_t i = 0; i < keys.size(); ++i) {
     if (sizes[i] < kLargeKeyBytes || large_.Tracks(keys[i])) continue;
     if (!everything && deferred_.size() < kMaxDeferredKeys) {
@@ -108,7 +109,7 @@ absl::Status KeyCopier::Copy(std::span<const Key> keys) {
   std::vector<Key> wanted;
   std::ranges::copy_if(keys, std::back_inserter(wanted),
                        [this](const Key& key) { return !large_.Tracks(key) && !IsPending(key); });
-  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, AskEach(*source_, {"MEMORY", "USAGE"}, wanted));
+  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, SizesForRuns(*source_, wanted));
   std::vector<Key> small;
   std::vector<uint64_t> small_sizes;
   for (size_t i = 0; i < wanted.size(); ++i) {

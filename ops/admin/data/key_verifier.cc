@@ -1,6 +1,7 @@
 #include "ops/admin/data/key_verifier.h"
 
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/key_sizes.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::admin {
@@ -15,7 +16,7 @@ constexpr uint64_t kMaxListedRepairs = 20;
 absl::Status KeyVerifier::Compare(std::span<const Key> keys) { return CompareInto(keys, &suspects_); }
 
 absl::Status KeyVerifier::CompareInto(std::span<const Key> keys, KeySet* suspects) {
-  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, AskEach(*source_, {"MEMORY", "USAGE"}, keys));
+  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, SizesForRuns(*source_, keys));
   return ForEachRun(keys, sizes, [&](std::span<const Key> run) {
     ASSIGN_OR_RETURN(std::vector<KeyValue> originals, ReadValues(*source_, run));
     ASSIGN_OR_RETURN(const std::vector<KeyValue> copies, ReadValues(target_->primaries(), run));

@@ -82,6 +82,9 @@ class Primaries {
   int64_t evicted() const { return evicted_; }
   // Not OK once a primary has restarted with less than half of its keys, or was replaced by such a server.
   const absl::Status& wiped() const { return wiped_; }
+  // Whether they have answered MEMORY USAGE with an error.
+  bool refuses_memory_usage() const { return refuses_memory_usage_; }
+  void set_refuses_memory_usage() { refuses_memory_usage_ = true; }
   Links& links() { return links_; }
 
  private:
@@ -102,6 +105,7 @@ class Primaries {
   Cluster cluster_;
   Links links_;
   bool before_7_;
+  bool refuses_memory_usage_ = false;
   KeySelection selection_;
   Side side_ = Side::kTarget;
   std::function<absl::StatusOr<Address>()> locate_;  // may be null

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
-#include <set>
 #include <string_view>
-#include <vector>
 
 #include "fmt/format.h"
 #include "fmt/ranges.h"
@@ -18,42 +16,68 @@ absl::StatusOr<WriteWatch> WriteWatch::Begin(Primaries* source, const CommandTab
   return watch;
 }
 
-absl::StatusOr<WriteWatch::Counters> WriteWatch::Read() const {
+absl::StatusOr<std::map<Address, WriteWatch::Counters>> WriteWatch::Read() const {
   constexpr std::string_view kPrefix = "cmdstat_";
   RETURN_IF_ERROR(source_->Refresh());
-  Counters counters;
+  std::map<Address, Counters> all;
   for (const Primary& primary : source_->all()) {
-    counters[{primary.address, "run_id"}] = InfoField(primary.info, "run_id");
-    for (const std::string_view line : Split(primary.info, "\r\n")) {
-      if (!line.starts_with(kPrefix) || line.find(":calls=0,") != std::string_view::npos) continue;
-      const std::string name = Lowercase(line.substr(kPrefix.size(), line.find(':') - kPrefix.size()));
-      const CommandTable::Entry* entry = commands_->Find(name);
-      // Before 7.0, subcommands are counted together.
-      if ((entry != nullptr && entry->writes) || name == "xgroup")
-        counters[{primary.address, name}] = line.substr(0, line.find(','));
+    const std::string& info = primary.info;
+    Counters& counters = all[primary.address];
+    counters.run_id = InfoField(info, "run_id");
+    counters.changes = InfoField(info, "rdb_changes_since_last_save");
+    // The time alone would miss a second save within a second.
+    counters.saves = primary.Flushes();
+    for (const char* field : {"rdb_last_save_time", "rdb_saves", "cmdstat_save", "cmdstat_bgsave", "cmdstat_debug"}) {
+      counters.saves.append(InfoField(info, field)).append(";");
     }
-    if (primary.info.find(kPrefix) != std::string::npos) continue;
-    for (const char* field : {"rdb_changes_since_last_save", "rdb_last_save_time"}) {
-      const std::string value = InfoField(primary.info, field);
-      if (value.empty()) {
-        return absl::FailedPreconditionError(fmt::format(
-            "{} reports neither commandstats nor {}, so its writes cannot be detected; restore its RDB files instead",
-            primary.address.Text(), field));
-      }
-      counters[{primary.address, field}] = value;
+    // A server that only imitates Redis may always report 0. Keys without changes must have been saved or loaded.
+    counters.counts_changes = !counters.changes.empty() &&
+                              (counters.changes != "0" || primary.Keys() == 0 || InfoNumber(info, "rdb_saves") > 0 ||
+                               InfoNumber(info, "rdb_last_load_keys_loaded") > 0);
+    for (const std::string_view line : Split(info, "\r\n")) {
+      if (!line.starts_with(kPrefix) || line.find(":calls=0,") != std::string_view::npos) continue;
+      if (!counters.calls) counters.calls.emplace();
+      counters.calls->emplace(Lowercase(line.substr(kPrefix.size(), line.find(':') - kPrefix.size())),
+                              line.substr(0, line.find(',')));
+    }
+    if (!counters.calls && (counters.changes.empty() || InfoField(info, "rdb_last_save_time").empty())) {
+      return absl::FailedPreconditionError(
+          fmt::format("{} reports neither commandstats nor rdb_changes_since_last_save and rdb_last_save_time, so its "
+                      "writes cannot be detected; restore its RDB files instead",
+                      primary.address.Text()));
     }
   }
-  return counters;
+  return all;
+}
+
+void WriteWatch::FindWrites(const Counters& before, const Counters& now, std::set<std::string>* names) const {
+  const bool unchanged = before.changes == now.changes && before.saves == now.saves;
+  if (!before.calls || !now.calls) {
+    if (!unchanged) names->insert("rdb_changes_since_last_save");
+    return;
+  }
+  if (unchanged && now.counts_changes) return;
+  std::map<std::string, std::string> different;
+  std::ranges::set_symmetric_difference(*before.calls, *now.calls, std::inserter(different, different.end()));
+  const bool counted = before.changes != now.changes && before.saves == now.saves;
+  for (const auto& [name, calls] : different) {
+    const CommandTable::Entry* entry = commands_->Find(name);
+    // Before 7.0, subcommands are counted together.
+    if (name == "xgroup" || (entry != nullptr ? entry->writes : counted)) names->insert(name);
+  }
 }
 
 absl::Status WriteWatch::Check() const {
-  ASSIGN_OR_RETURN(const Counters now, Read());
-  Counters different;
-  std::ranges::set_symmetric_difference(first_, now, std::inserter(different, different.end()));
+  ASSIGN_OR_RETURN(const auto all, Read());
   std::set<std::string> names;
-  for (const auto& [counter, value] : different) names.insert(counter.second);
+  for (const auto& [address, now] : all) {
+    const auto before = first_.find(address);
+    if (all.size() != first_.size() || before == first_.end() || before->second.run_id != now.run_id) {
+      return absl::UnavailableError("a primary of the source has restarted or been replaced");
+    }
+    FindWrites(before->second, now, &names);
+  }
   if (names.empty()) return absl::OkStatus();
-  if (names.contains("run_id")) return absl::UnavailableError("a primary of the source has restarted or been replaced");
   return absl::UnavailableError(fmt::format(
       "the source is still being written to ({}); stop its writers, including idle workers", fmt::join(names, ", ")));
 }

@@ -3,16 +3,17 @@
 #define SKEIN_OPS_ADMIN_DATA_WRITE_WATCH_H_
 
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
-#include <utility>
 
 #include "ops/admin/data/command_table.h"
 #include "ops/admin/data/primaries.h"
 
 namespace skein::admin {
 
-// Counts the calls of write commands in INFO commandstats, which includes those in scripts and transactions. Keys that
-// expire do not count.
+// A primary has been written to if it has run a write command, as INFO commandstats shows, unless its count of changes
+// proves that none had an effect. Both include scripts and transactions. Keys that expire do not count.
 class WriteWatch {
  public:
   // The pointers outlive the result. FailedPrecondition if the source has no suitable statistics.
@@ -22,14 +23,22 @@ class WriteWatch {
   absl::Status Check() const;
 
  private:
-  using Counters = std::map<std::pair<Address, std::string>, std::string>;
+  struct Counters {
+    std::string run_id;
+    std::string changes;          // rdb_changes_since_last_save; empty if it is not reported
+    std::string saves;            // differs after anything that resets `changes`
+    bool counts_changes = false;  // `changes` is more than a placeholder
+    std::optional<std::map<std::string, std::string>> calls;  // by command; nothing without commandstats
+  };
 
   WriteWatch(Primaries* source, const CommandTable* commands) : source_(source), commands_(commands) {}
-  absl::StatusOr<Counters> Read() const;
+  absl::StatusOr<std::map<Address, Counters>> Read() const;
+  // Adds the commands, or else the field of INFO, that show a write.
+  void FindWrites(const Counters& before, const Counters& now, std::set<std::string>* names) const;
 
   Primaries* source_;
   const CommandTable* commands_;
-  Counters first_;
+  std::map<Address, Counters> first_;
 };
 
 }  // namespace skein::admin
