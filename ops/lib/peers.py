@@ -8,7 +8,7 @@ FOLDER = pathlib.Path.home() / ".cache" / "skein-peers"
 
 def _server(name: str) -> str:
     variable = "SKEIN_%s_SERVER" % name.upper()
-    program = name if name in ("minio", "etcd") else name.removeprefix("old_") + "-server"
+    program = name if name in ("minio", "rclone", "etcd") else name.removeprefix("old_") + "-server"
     folder = FOLDER.with_name("skein-old-redis") if name == "old_redis" else FOLDER / name
     path = os.path.abspath(os.environ.get(variable) or folder / "bin" / program)
     if not (os.path.isfile(path) and os.access(path, os.X_OK)):
@@ -35,6 +35,11 @@ def valkey() -> str:
 def minio() -> str:
     """The path of MinIO, for the tests of backups. Raises RuntimeError if it is not installed."""
     return _server("minio")
+
+
+def rclone() -> str:
+    """The path of rclone, a second S3 server for those tests. Raises RuntimeError if it is not installed."""
+    return _server("rclone")
 
 
 def etcd() -> str:

@@ -1,5 +1,6 @@
-"""MinIO on the loopback interface, and a proxy that disturbs the requests to it."""
+"""MinIO and rclone on the loopback interface, and a proxy that disturbs the requests to them."""
 
+import base64
 import contextlib
 import dataclasses
 import http.client
@@ -17,12 +18,16 @@ import ports
 import process
 
 KEYS = {"AWS_ACCESS_KEY_ID": "skein-test", "AWS_SECRET_ACCESS_KEY": "only/for+these-tests"}
+KMS_KEY = "test-key"
 SETTINGS = {"MINIO_ROOT_USER": KEYS["AWS_ACCESS_KEY_ID"], "MINIO_ROOT_PASSWORD": KEYS["AWS_SECRET_ACCESS_KEY"],
-            "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off"}
+            "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off",
+            "MINIO_KMS_SECRET_KEY": KMS_KEY + ":" + base64.b64encode(bytes(range(32))).decode()}
 
 
 @dataclasses.dataclass
 class Minio:
+    """Also any other S3 server."""
+
     address: str
     prefix: Sequence[str]  # runs a program where that address can be reached
 
@@ -31,7 +36,8 @@ class Minio:
         return subprocess.run(
             [*self.prefix, "curl", "-q", "--silent", "--fail", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3",
              "--user", ":".join(KEYS.values()), "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD",
-             "--request", method, *(["--data-binary", "@-"] if method == "PUT" else []),
+             *(["--head"] if method == "HEAD" else ["--request", method]),
+             *(["--data-binary", "@-"] if method == "PUT" else []),
              "http://%s/%s" % (self.address, path)], input=body, stdout=subprocess.PIPE, check=True, timeout=60).stdout
 
     def keys(self, bucket: str, query: str = "") -> list[str]:
@@ -45,15 +51,26 @@ class Minio:
 
 
 @contextlib.contextmanager
-def minio(folder: pathlib.Path, prefix: Sequence[str] = ()) -> Iterator[Minio]:
-    server = Minio("127.0.0.1:%d" % ports.reserve(), prefix)
+def _running(server: Minio, folder: pathlib.Path, settings: dict[str, str], *command: str) -> Iterator[Minio]:
     # The shell stops the server when its input ends, even if this process is killed.
-    words = [*prefix, "env", "-i", "HOME=%s" % folder, *map("=".join, SETTINGS.items()),
-             "/bin/sh", "-c", '"$@" & read -r _; kill -9 $!; wait', "sh",
-             peers.minio(), "server", "--quiet", "--address", server.address, str(folder / "data")]
+    words = [*server.prefix, "env", "-i", "HOME=%s" % folder, *map("=".join, settings.items()),
+             "/bin/sh", "-c", '"$@" & read -r _; kill -9 $!; wait', "sh", *command]
     with subprocess.Popen(words, stdin=subprocess.PIPE):
-        assert process.wait_until(server.is_ready, 120, 0.3), "MinIO did not start"
+        assert process.wait_until(server.is_ready, 120, 0.3), command[0] + " did not start"
         yield server
+
+
+def minio(folder: pathlib.Path, prefix: Sequence[str] = ()) -> contextlib.AbstractContextManager[Minio]:
+    server = Minio("127.0.0.1:%d" % ports.reserve(), prefix)
+    return _running(server, folder, SETTINGS, peers.minio(), "server", "--quiet", "--address", server.address,
+                    str(folder / "data"))
+
+
+def rclone(folder: pathlib.Path, bucket: str, check_keys: bool = True) -> contextlib.AbstractContextManager[Minio]:
+    server = Minio("127.0.0.1:%d" % ports.reserve(), ())
+    (folder / "data" / bucket).mkdir(parents=True)
+    return _running(server, folder, {}, peers.rclone(), "serve", "s3", "--quiet", "--addr", server.address,
+                    *(["--auth-key", ",".join(KEYS.values())] if check_keys else []), str(folder / "data"))
 
 
 class Exchange(http.server.BaseHTTPRequestHandler):

@@ -322,6 +322,29 @@ def test_a_restore_repeats_what_a_failover_has_lost(make_cluster: Factory, make_
     assert mixed_data.content(nodes[1:]) == mixed_data.content([source])
 
 
+def test_large_values_of_every_type_are_restored(make_node: Factory, make_cluster: Factory,
+                                                 tmp_path: pathlib.Path) -> None:
+    """They are copied without being decoded."""
+    source = make_node(cluster_enabled="no", enable_debug_command="yes").start()
+    target = make_cluster(2, enable_debug_command="yes")
+    with source.client() as client:
+        for index in range(50):
+            value = b"%5d" % index * 20000
+            client.pipeline([["SADD", "set", value], ["ZADD", "zset", index, value], ["RPUSH", "list", value],
+                             ["HSET", "hash", index, value], ["XADD", "stream", "*", "f", value, "g", index]])
+        for words in (["HPEXPIREAT", "hash", mixed_data.FAR_FUTURE_MS, "FIELDS", 1, 7], ["SETBIT", "bits", 1 << 28, 1],
+                      ["XGROUP", "CREATE", "stream", "g", 0], ["BF.RESERVE", "filter", 0.001, 3000000],
+                      ["XREADGROUP", "GROUP", "g", "c", "COUNT", 2, "STREAMS", "stream", ">"], ["BF.ADD", "filter", 1],
+                      ["XADD", "stream", "IDMP", "producer", "message", "*", "f", 1],
+                      ["JSON.SET", "document", "$", '["%s"]' % ("x" * 5000000)]):
+            client.call(*words)
+    admin("backup", at(source), tmp_path / "backup")
+    admin("restore", tmp_path / "backup", at(target[0]))
+    for key in source.call("KEYS", "*"):
+        owner = harness.owner(target, key.decode())
+        assert owner.call("DEBUG", "DIGEST-VALUE", key) == source.call("DEBUG", "DIGEST-VALUE", key), key
+
+
 def test_a_sparse_bitmap_is_measured_as_it_is_sent(make_node: Factory, tmp_path: pathlib.Path) -> None:
     source = make_node(binary="redis-server", cluster_enabled="no").start()
     target = make_node(cluster_enabled="no", proto_max_bulk_len="1mb").start()

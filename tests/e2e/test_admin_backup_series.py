@@ -87,6 +87,29 @@ def test_retention_deletes_only_older_backups_of_this_cluster(make_cluster: Fact
     assert foreign.name in said and third.name in said
 
 
+@pytest.mark.core
+@pytest.mark.parametrize("loss", ["keys", "bytes"])
+def test_small_backups_never_displace_the_last_large_one(make_node: Factory, tmp_path: pathlib.Path, loss: str) -> None:
+    node, series = make_node(cluster_enabled="no").start(), tmp_path / "series"
+    words, years = ["backup", at(node), series, "--keep", 2, "--cluster-name", "a"], iter(range(2001, 2020))
+
+    def back_up() -> pathlib.Path:
+        made = pathlib.Path(admin_json(*words)["folder"])
+        return made.rename(series / (str(next(years)) + made.name[4:]))
+
+    def fill() -> None:
+        node.call("MSET", "large", random.Random(1).randbytes(50000), *range(200))
+
+    fill()
+    large = [back_up() for _ in range(2)]
+    node.call("DEL", *(range(200) if loss == "keys" else ["large"]))
+    small = [back_up() for _ in range(4)]
+    assert set(series.glob("2*")) == {large[1], *small[2:]}
+    assert loss == "bytes" or "keeping %s (101 keys" % large[1] in admin(*words, "--dry-run")
+    fill()
+    assert {small[3], back_up()} == set(series.glob("2*"))
+
+
 def test_a_single_server_needs_a_name_for_its_series(make_node: Factory, tmp_path: pathlib.Path) -> None:
     words = ["backup", at(make_node(cluster_enabled="no").start()), tmp_path / "series"]
     assert "needs --cluster-name" in admin(*words, "--keep", 1, code=2)

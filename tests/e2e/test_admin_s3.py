@@ -37,8 +37,9 @@ def minio(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Minio]:
 @pytest.fixture(autouse=True)
 def bucket(minio: Minio, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path) -> str:
     """A new bucket. The tool sees none of the user's own AWS or proxy settings."""
-    for name in [name for name in os.environ if name.startswith("AWS_") or name.lower().endswith("_proxy")]:
-        monkeypatch.delenv(name)
+    for name in list(os.environ):
+        if name.startswith(("AWS_", "SKEIN_S3_")) or name.lower().endswith("_proxy"):
+            monkeypatch.delenv(name)
     for name, value in dict(object_store.KEYS, HOME=str(tmp_path), AWS_ENDPOINT_URL="http://" + minio.address).items():
         monkeypatch.setenv(name, value)
     name = uuid.uuid4().hex
@@ -214,7 +215,8 @@ def test_credentials_and_certificates(make_node: Factory, minio: Minio, bucket: 
     assert "no S3 credentials" in admin("backup", at(node), url, code=2)
     (tmp_path / ".aws").mkdir()
     (tmp_path / ".aws" / "credentials").write_text(
-        "[default]\r\n" + "".join("%s = %s\r\n" % (name.lower(), key) for name, key in object_store.KEYS.items()))
+        "[default]\r\n" + "".join("%s = %s\r\n" % (name.lower(), key) for name, key in object_store.KEYS.items()),
+        "utf-8-sig")
     with object_store.serving(lambda exchange: exchange.reply(*exchange.forward(minio.address)),
                               object_store.self_signed(tmp_path)) as port:
         monkeypatch.setenv("AWS_ENDPOINT_URL_S3", "https://127.0.0.1:%d" % port)

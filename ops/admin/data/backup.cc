@@ -145,12 +145,10 @@ void ReportBackupPlan(const Primaries& cluster, const std::string& folder, Outpu
 }
 
 void ReportBackup(const BackupManifest& manifest, const std::string& folder, bool streamed, Output& output) {
-  uint64_t keys = 0;
-  uint64_t bytes = 0;
+  const uint64_t keys = manifest.Keys();
+  const uint64_t bytes = manifest.Bytes();
   Json files = Json::Array();
   for (const BackupFile& file : manifest.files) {
-    keys += file.keys;
-    bytes += file.bytes;
     files.Add(Json::Object()
                   .Set("name", file.name)
                   .Set("keys", file.keys)
@@ -171,10 +169,13 @@ absl::StatusOr<Primaries> OpenBackupSource(const Arguments& arguments) {
       "the primary {} is not a Skein node; use redis-cli --rdb to save its data", cluster.all()[0].address.Text()));
 }
 
-absl::Status TakeBackup(Primaries& cluster, BackupWriter& writer, const Arguments& arguments, Output& output) {
+absl::StatusOr<BackupSize> TakeBackup(Primaries& cluster, BackupWriter& writer, const Arguments& arguments,
+                                      Output& output) {
   if (arguments.dry_run()) {
     ReportBackupPlan(cluster, writer.Text(), output);
-    return absl::OkStatus();
+    uint64_t keys = 0;
+    for (const Primary& primary : cluster.all()) keys += primary.Keys();
+    return BackupSize{.keys = keys};
   }
   const bool streamed = arguments.operands()[1] == kStreamOperand;
   if (!streamed) DeferInterrupts();  // a stream needs no cleanup, and a full pipe would delay the signal
@@ -183,14 +184,14 @@ absl::Status TakeBackup(Primaries& cluster, BackupWriter& writer, const Argument
   ASSIGN_OR_RETURN(const BackupManifest manifest,
                    Backup(&cluster, &writer, &output).Run(patience, arguments.Has("--shared-state")));
   ReportBackup(manifest, writer.Text(), streamed, output);
-  return absl::OkStatus();
+  return BackupSize{manifest.Keys(), manifest.Bytes()};
 }
 
 absl::Status TakeSingleBackup(BackupWriter& writer, const Arguments& arguments, Output& output) {
   if (arguments.Has("--cluster-name")) return absl::InvalidArgumentError("--cluster-name needs --keep");
   RETURN_IF_ERROR(writer.CheckNew());
   ASSIGN_OR_RETURN(Primaries cluster, OpenBackupSource(arguments));
-  return TakeBackup(cluster, writer, arguments, output);
+  return TakeBackup(cluster, writer, arguments, output).status();
 }
 
 absl::StatusOr<std::string> SeriesName(Primaries& cluster, const Arguments& arguments) {
@@ -228,12 +229,12 @@ absl::Status AddToSeries(Store& store, const Arguments& arguments, Output& outpu
     RETURN_IF_ERROR(store.Prepare());
     ASSIGN_OR_RETURN(lock, store.Lock());
     // Under a lock, no incomplete backup is still being written, and the new one may need their space.
-    if (lock != nullptr) RETURN_IF_ERROR(series.DeleteBefore(name, /*keep=*/SIZE_MAX, /*dry_run=*/false, nullptr));
+    if (lock != nullptr) RETURN_IF_ERROR(series.DeleteIncomplete(name));
     RETURN_IF_ERROR(backup->CheckNew());
   }
-  RETURN_IF_ERROR(TakeBackup(cluster, *backup, arguments, output));
-  return series.DeleteBefore(name, keep - 1, arguments.dry_run(),
-                             [&](Store& older) { return RdbFiles::CheckSizes(older, &output); });
+  ASSIGN_OR_RETURN(const BackupSize size, TakeBackup(cluster, *backup, arguments, output));
+  return series.Prune(name, size, keep, arguments.dry_run(),
+                      [&](Store& older) { return RdbFiles::CountListedKeys(older, &output); });
 }
 
 }  // namespace

@@ -24,7 +24,8 @@ Command BackupCommand() {
           .summary = "save a cluster's keys and functions as RDB files",
           .about =
               "The folder or prefix must be new or empty, unless --keep is given. - is standard output. For S3, set\n"
-              "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL.\n"
+              "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL. A pod's or container's\n"
+              "role replaces the keys. SKEIN_S3_SSE=AES256 or aws:kms requests server-side encryption.\n"
               "Every slot is saved exactly once, even if slots move meanwhile.\n"
               "The manifest with the checksums is written last; without it, the backup is incomplete.\n",
           .options = {{"--keep", "N", "add a backup to a series, and keep the newest N of this cluster"},

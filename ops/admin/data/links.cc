@@ -6,6 +6,15 @@
 namespace skein::admin {
 namespace {
 
+absl::Status SendRequests(Connection& connection, std::span<Request* const> requests) {
+  for (const Request* request : requests) {
+    if (request->asking) connection.Queue({"ASKING"});
+    connection.QueueRaw(request->bytes);
+    if (request->send_rest) RETURN_IF_ERROR(request->send_rest(connection));
+  }
+  return connection.Flush();
+}
+
 absl::Status ReceiveReplies(Connection& connection, Request* request) {
   request->reply = {};
   for (int left = request->commands + (request->asking ? 1 : 0); left > 0; --left) {
@@ -74,11 +83,7 @@ absl::Status Links::Exchange(std::span<Request* const> requests) {
     ASSIGN_OR_RETURN(batch.connection, Connect(place));
   }
   for (auto& [place, batch] : batches) {
-    for (const Request* request : batch.requests) {
-      if (request->asking) batch.connection->Queue({"ASKING"});
-      batch.connection->QueueRaw(request->bytes);
-    }
-    batch.status = batch.connection->Flush();
+    batch.status = SendRequests(*batch.connection, batch.requests);
   }
   absl::Status result;
   for (auto& [place, batch] : batches) {

@@ -33,6 +33,8 @@ struct Request {
   uint16_t slot = 0;
   Address address;
   std::string bytes;
+  // If set, sends the rest of the last command after `bytes`. Called again whenever the request is repeated.
+  std::function<absl::Status(Connection&)> send_rest;
   int commands = 0;
   bool asking = false;      // ASKING is sent first
   bool redirected = false;  // it may have run out of order

@@ -94,6 +94,18 @@ std::string Sha256::Finish() {
   return fmt::format("{:02x}", fmt::join(digest, digest + size, ""));
 }
 
+uint64_t BackupManifest::Keys() const {
+  uint64_t keys = 0;
+  for (const BackupFile& file : files) keys += file.keys;
+  return keys;
+}
+
+uint64_t BackupManifest::Bytes() const {
+  uint64_t bytes = 0;
+  for (const BackupFile& file : files) bytes += file.bytes;
+  return bytes;
+}
+
 std::string BackupManifest::Text() const {
   std::string text =
       fmt::format("{}\ncreated {}\n", shared_state.empty() ? kFirstLine : kFirstLineWithSharedState, created);

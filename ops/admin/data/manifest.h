@@ -35,6 +35,9 @@ struct BackupManifest {
   // DataLoss unless the text is intact and assigns every slot to exactly one file.
   static absl::StatusOr<BackupManifest> Parse(std::string_view text);
   std::string Text() const;
+  // Of all files.
+  uint64_t Keys() const;
+  uint64_t Bytes() const;
 };
 
 class Sha256 {

@@ -72,21 +72,14 @@ class Census final : public storage::RdbVisitor {
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {
-    constexpr uint64_t kBytesPerKey = 24;
-    slots_.set(storage::KeySlot(item.key));
-    ++keys_;
-    const std::optional<uint32_t> db = selection_->Place(item.db, item.key);
-    if (!db) return absl::OkStatus();
-    const Key key{*db, std::string(item.key)};
-    if (contents_->demand.keys == 0) contents_->first_key = key;
-    contents_->demand.Add(key, kBytesPerKey + key.name.size() + ValueBytes(item));
     // An entry, such as a sparse bitmap, can be far larger when serialized than in memory.
     const bool small = item.entry == nullptr && item.string.size() < kLargeValueBytes;
-    const uint64_t payload = small ? 0 : PayloadOf(item).size();
-    if (payload > contents_->largest_payload) {
-      contents_->largest_payload = payload;
-      contents_->largest_key = key;
-    }
+    Add(item, ValueBytes(item), [&] { return small ? 0 : PayloadOf(item).size(); });
+    return absl::OkStatus();
+  }
+  uint64_t max_decoded() const override { return kMaxDecodedBytes; }
+  absl::Status OnLargeValue(const storage::RdbItem& item, const storage::RdbLargeValue& value) override {
+    Add(item, value.memory, [&] { return PayloadSize(value); });
     return absl::OkStatus();
   }
   absl::Status OnSkipped(const storage::RdbUnsupported& skipped) override {
@@ -105,6 +98,21 @@ class Census final : public storage::RdbVisitor {
   uint64_t keys() const { return keys_; }
 
  private:
+  void Add(const storage::RdbItem& item, uint64_t memory, absl::FunctionRef<uint64_t()> payload_size) {
+    constexpr uint64_t kBytesPerKey = 24;
+    slots_.set(storage::KeySlot(item.key));
+    ++keys_;
+    const std::optional<uint32_t> db = selection_->Place(item.db, item.key);
+    if (!db) return;
+    const Key key{*db, std::string(item.key)};
+    if (contents_->demand.keys == 0) contents_->first_key = key;
+    contents_->demand.Add(key, kBytesPerKey + key.name.size() + memory);
+    if (const uint64_t payload = payload_size(); payload > contents_->largest_payload) {
+      contents_->largest_payload = payload;
+      contents_->largest_key = key;
+    }
+  }
+
   const std::string path_;
   const KeySelection* const selection_;
   const bool skip_unsupported_;
@@ -135,6 +143,7 @@ absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, c
   const bool latest = arguments.Has("--latest");
   if (!latest && arguments.Has("--cluster-name")) return absl::InvalidArgumentError("--cluster-name needs --latest");
   RdbFiles files(arguments.Has("--skip-unsupported"), output);
+  ASSIGN_OR_RETURN(files.retry_limit_, RetryLimit(arguments));
   for (const std::string& path : operands) {
     std::error_code ignored;  // opening the file reports it
     const bool stream = path == kStreamOperand;
@@ -147,30 +156,49 @@ absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, c
       }
       RETURN_IF_ERROR(files.AddFile(path, std::move(file), std::nullopt));
       files.named_files_.push_back(path);
-    } else if (operands.size() > 1) {
+    } else if (operands.size() > 1 && (latest || !IsUrl(path))) {
       return absl::InvalidArgumentError(path + " is not a file; give either one backup or RDB files");
     } else {
-      RETURN_IF_ERROR(stream ? files.AddStream() : files.AddStore(path, arguments));
+      RETURN_IF_ERROR(stream ? files.AddStream() : files.AddStore(path, operands.size() == 1, arguments));
     }
   }
   return files;
 }
 
-absl::Status RdbFiles::AddStore(const std::string& location, const Arguments& arguments) {
-  ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
-  ASSIGN_OR_RETURN(std::unique_ptr<Store> store, OpenStore(location, retry_limit, output_));
+absl::Status RdbFiles::AddStore(const std::string& location, bool alone, const Arguments& arguments) {
+  ASSIGN_OR_RETURN(std::unique_ptr<Store> store, OpenStore(location, retry_limit_, output_));
   if (arguments.Has("--latest")) {
     std::optional<std::string> cluster;
     if (arguments.Has("--cluster-name")) cluster = arguments.Value("--cluster-name");
     ASSIGN_OR_RETURN(const std::string name, LatestBackup(*store, cluster));
     store = store->Child(name);
     output_->Say("The latest backup is " + store->Text() + ".");
+    return AddBackup(*store);
   }
-  return AddBackup(*store);
+  // A policy may allow listing only below a backup's prefix, so other names are first taken for one.
+  if (alone && !location.ends_with(".rdb")) {
+    ASSIGN_OR_RETURN(const std::vector<std::string> names, store->List());
+    if (!names.empty()) return AddBackup(*store);
+  }
+  auto file = store->OpenAsFile();
+  if (absl::IsNotFound(file.status())) {
+    if (alone) return AddBackup(*store);
+    return absl::InvalidArgumentError(location + " is not a file; give either one backup or RDB files");
+  }
+  RETURN_IF_ERROR(file.status());
+  if (IsSavedStream(**file)) {
+    return absl::InvalidArgumentError(location + " is a backup stream; give - instead, and the file as standard input");
+  }
+  named_files_.push_back(store->Text());
+  return AddFile(store->Text(), *std::move(file), std::nullopt);
 }
 
-absl::Status RdbFiles::CheckSizes(BackupReader& backup, Output* output) {
-  return RdbFiles(/*skip_unsupported=*/false, output).AddBackup(backup);
+absl::StatusOr<uint64_t> RdbFiles::CountListedKeys(BackupReader& backup, Output* output) {
+  RdbFiles files(/*skip_unsupported=*/false, output);
+  RETURN_IF_ERROR(files.AddBackup(backup));
+  uint64_t keys = 0;
+  for (const Input& input : files.inputs_) keys += input.listed ? input.listed->keys : 0;
+  return keys;
 }
 
 absl::Status RdbFiles::AddStream() {
@@ -215,8 +243,9 @@ absl::Status RdbFiles::CheckNoPartMissing() const {
     names_by_folder[storage::DirName(path)].insert(std::filesystem::path(path).filename().string());
   }
   for (const auto& [folder, names] : names_by_folder) {
-    const auto text = storage::RealFileSystem()->ReadFile(storage::JoinPath(folder, kManifestName), kMaxManifestBytes);
-    const absl::StatusOr<BackupManifest> manifest = BackupManifest::Parse(text.value_or(""));
+    ASSIGN_OR_RETURN(const std::unique_ptr<Store> store, OpenStore(folder, retry_limit_, output_));
+    const absl::StatusOr<BackupManifest> manifest = ReadBackupManifest(*store);
+    if (absl::IsDeadlineExceeded(manifest.status())) return manifest.status();
     if (!manifest.ok()) continue;
     for (const BackupFile& file : manifest->files) {
       if (names.contains(file.name)) continue;
@@ -243,6 +272,7 @@ absl::Status RdbFiles::ReadOne(const Input& input, std::string_view label, stora
   Clock::time_point next_progress;
   storage::RdbDecoderOptions options;
   options.skip_unsupported = skip_unsupported_ || !selection_.everything();  // Census then decides
+  options.decode_module_values = !input.listed;  // a backup has only values that Skein has held
   options.progress = [&](uint64_t offset) {
     if (Clock::now() < next_progress) return;
     next_progress = Clock::now() + std::chrono::milliseconds(100);

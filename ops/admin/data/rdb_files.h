@@ -2,6 +2,7 @@
 #ifndef SKEIN_OPS_ADMIN_DATA_RDB_FILES_H_
 #define SKEIN_OPS_ADMIN_DATA_RDB_FILES_H_
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -18,6 +19,9 @@
 
 namespace skein::admin {
 
+// `verify` and `restore` do not hold a larger value in memory.
+inline constexpr uint64_t kMaxDecodedBytes = uint64_t{4} << 20;
+
 struct RdbContents {
   Demand demand;
   storage::Libraries libraries;
@@ -31,7 +35,7 @@ struct RdbContents {
 // Whatever is wrong with the files is reported as DataLoss or FailedPrecondition.
 class RdbFiles {
  public:
-  // `operands` are one folder, S3 URL or "-", or files. `output` outlives the result.
+  // `operands` are one folder, S3 prefix or "-", or files and S3 objects. `output` outlives the result.
   static absl::StatusOr<RdbFiles> Open(std::span<const std::string> operands, const Arguments& arguments,
                                        Output* output);
 
@@ -50,7 +54,7 @@ class RdbFiles {
   const SharedState& shared_state() const { return shared_state_; }
 
   // Reads only the manifest. DataLoss if it is damaged, or a file is missing or has another size.
-  static absl::Status CheckSizes(BackupReader& backup, Output* output);
+  static absl::StatusOr<uint64_t> CountListedKeys(BackupReader& backup, Output* output);
 
  private:
   struct Input {
@@ -62,7 +66,8 @@ class RdbFiles {
   };
 
   RdbFiles(bool skip_unsupported, Output* output) : skip_unsupported_(skip_unsupported), output_(output) {}
-  absl::Status AddStore(const std::string& location, const Arguments& arguments);
+  // `alone`: it is the only operand, and so may be a backup.
+  absl::Status AddStore(const std::string& location, bool alone, const Arguments& arguments);
   absl::Status AddStream();
   absl::Status AddBackup(BackupReader& backup);
   absl::Status AddFile(const std::string& path, std::unique_ptr<storage::File> file, std::optional<BackupFile> listed);
@@ -76,6 +81,7 @@ class RdbFiles {
   KeySelection selection_;
   SharedState shared_state_;
   std::vector<std::string> named_files_;  // the operands that are files
+  std::chrono::seconds retry_limit_{0};
 };
 
 // The DUMP payload with which `restore` sends a value.

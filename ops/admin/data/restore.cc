@@ -22,19 +22,14 @@ class Loader final : public storage::RdbVisitor {
       : target_(target), selection_(selection), slots_(slots), merge_(merge), patience_(patience) {}
 
   absl::Status OnItem(const storage::RdbItem& item) override {
-    const std::optional<uint32_t> db = selection_->Place(item.db, item.key);
-    if (!db) return absl::OkStatus();
-    Key key{*db, std::string(item.key)};
-    if (!slots_[key.slot()]) return absl::OkStatus();
-    const bool expired = item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock();
-    expired_ += expired ? 1 : 0;
-    if (expired && merge_) return absl::OkStatus();
-    // An earlier file may have had an older value.
-    requests_.push_back(expired ? Request(key, {"UNLINK", key.name})
-                                : Target::Restore(key, item.expire_at, PayloadOf(item)));
-    keys_.push_back(std::move(key));
-    bytes_ += requests_.back().bytes.size();
+    Add(item, [&](const Key& key) { return Target::Restore(key, item.expire_at, PayloadOf(item)); });
     return keys_.size() < kRestoreBatchKeys && bytes_ < kRestoreBatchBytes ? absl::OkStatus() : Flush();
+  }
+
+  uint64_t max_decoded() const override { return kMaxDecodedBytes; }
+  absl::Status OnLargeValue(const storage::RdbItem& item, const storage::RdbLargeValue& value) override {
+    Add(item, [&](const Key& key) { return Target::Restore(key, item.expire_at, value); });
+    return Flush();
   }
 
   absl::Status Flush() {
@@ -51,6 +46,20 @@ class Loader final : public storage::RdbVisitor {
   uint64_t expired() const { return expired_; }
 
  private:
+  void Add(const storage::RdbItem& item, absl::FunctionRef<Request(const Key&)> restore) {
+    const std::optional<uint32_t> db = selection_->Place(item.db, item.key);
+    if (!db) return;
+    Key key{*db, std::string(item.key)};
+    if (!slots_[key.slot()]) return;
+    const bool expired = item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock();
+    expired_ += expired ? 1 : 0;
+    if (expired && merge_) return;
+    // An earlier file may have had an older value.
+    requests_.push_back(expired ? Request(key, {"UNLINK", key.name}) : restore(key));
+    keys_.push_back(std::move(key));
+    bytes_ += requests_.back().bytes.size();
+  }
+
   Target* const target_;
   const KeySelection* const selection_;
   const Slots slots_;

@@ -18,6 +18,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kWatchInterval(20);
 constexpr std::chrono::milliseconds kLongestTrustedGap(250);
+// Larger values are copied as the node wrote them. Each of up to 32 threads decodes one value at a time.
+constexpr uint64_t kMaxReencodedBytes = uint64_t{128} << 10;
 
 // The RDB that follows SYNC, as a file that can be read once, from front to back.
 class Transfer final : public ReadOnlyFile {
@@ -79,6 +81,22 @@ class SlotFilter final : public storage::RdbVisitor {
     return status_;
   }
 
+  uint64_t max_decoded() const override { return kMaxReencodedBytes; }
+  absl::Status OnLargeValueBegin(const storage::RdbItem& item, uint8_t type) override {
+    copying_ = result_.slots[storage::KeySlot(item.key)];
+    if (copying_) Encoder().AddKey(item, type);
+    return status_;
+  }
+  void OnLargeValueBytes(std::string_view bytes) override {
+    if (!copying_) return;
+    Encoder().AddValueBytes(bytes);
+    if (buffer_.size() >= storage::RdbEncoder::kDrainFrom) Drain();
+  }
+  absl::Status OnLargeValue(const storage::RdbItem& /*item*/, const storage::RdbLargeValue& /*value*/) override {
+    result_.keys += copying_ ? 1 : 0;
+    return status_;
+  }
+
   absl::StatusOr<BackupFile> Finish() {
     Encoder().End();
     if (!Drain()) return status_;
@@ -109,6 +127,7 @@ class SlotFilter final : public storage::RdbVisitor {
   const Transfer* const transfer_;
   const bool short_backlen_;
   FileWriter* const file_;
+  bool copying_ = false;  // the current large value
   std::string buffer_;
   std::optional<storage::RdbEncoder> encoder_;
   Sha256 sha256_;
@@ -166,6 +185,7 @@ absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& acces
   if (watch.held().none()) return BackupFile();
 
   ASSIGN_OR_RETURN(const std::unique_ptr<FileWriter> file, writer.Create(name));
+  file->Expect(*size);
   Transfer transfer(connection.get(), *size, &progress);
   SlotFilter filter(&transfer, watch.held(), config.At(1).text == "short", file.get());
   RETURN_IF_ERROR(storage::ReadRdb(&transfer, "the snapshot of " + node.Text(), 0, {}, &filter).status());

@@ -4,9 +4,43 @@
 
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
+#include "storage/rdb/crc64.h"
 #include "storage/rdb/encoder.h"
+#include "storage/rdb/format.h"
 
 namespace skein::admin {
+namespace {
+
+// If this fails, the server gets no complete command, because the connection is then closed.
+absl::Status SendPayload(const storage::RdbLargeValue& value, Connection& connection) {
+  constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
+  std::string piece(1, static_cast<char>(value.type));
+  uint64_t checksum = 0;
+  const auto queue = [&] {
+    checksum = storage::RdbCrc64(checksum, piece);
+    connection.QueueRaw(piece);
+  };
+  queue();
+  for (uint64_t sent = 0; sent < value.size; sent += piece.size()) {
+    piece.resize(std::min(kPieceBytes, value.size - sent));
+    ASSIGN_OR_RETURN(const size_t read, value.file->ReadAt(value.offset + sent, piece.data(), piece.size()));
+    if (read == 0) return absl::DataLossError("the file became shorter while it was read");
+    piece.resize(read);
+    queue();
+    RETURN_IF_ERROR(connection.Flush());
+  }
+  piece.resize(sizeof(value.payload_version));
+  storage::PutLittle(piece.data(), value.payload_version);
+  queue();
+  piece.resize(sizeof(checksum));
+  storage::PutLittle(piece.data(), checksum);
+  connection.QueueRaw(piece);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+uint64_t PayloadSize(const storage::RdbLargeValue& value) { return 1 + value.size + storage::rdb::kFooterSize; }
 
 void Demand::Add(const Key& key, uint64_t bytes) {
   bytes_by_slot[key.slot()] += bytes;
@@ -143,6 +177,20 @@ absl::Status Target::CheckMayRestore(const Key& key) {
 Request Target::Restore(const Key& key, storage::UnixMillis expire_at, std::string_view payload) {
   const std::string time = std::to_string(expire_at == storage::kNoExpiry ? 0 : expire_at);
   return Request(key, {"RESTORE", key.name, time, payload, "REPLACE", "ABSTTL"});
+}
+
+Request Target::Restore(const Key& key, storage::UnixMillis expire_at, const storage::RdbLargeValue& value) {
+  // The command with an empty payload is split around it.
+  constexpr std::string_view kEmpty = "$0\r\n";
+  Request request = Restore(key, expire_at, "");
+  const size_t at = request.bytes.rfind(kEmpty);
+  request.send_rest = [value, tail = request.bytes.substr(at + kEmpty.size())](Connection& connection) {
+    RETURN_IF_ERROR(SendPayload(value, connection));
+    connection.QueueRaw(tail);
+    return absl::OkStatus();
+  };
+  request.bytes.replace(at, std::string::npos, fmt::format("${}\r\n", PayloadSize(value)));
+  return request;
 }
 
 absl::Status Target::Write(std::span<const Key> keys, std::span<Request> requests) {

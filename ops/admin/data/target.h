@@ -12,6 +12,7 @@
 #include "ops/admin/data/primaries.h"
 #include "ops/admin/data/target_lock.h"
 #include "storage/base/types.h"
+#include "storage/rdb/decoder.h"
 #include "storage/rdb/libraries.h"
 
 namespace skein::admin {
@@ -50,6 +51,8 @@ class Target {
 
   // Replaces a key by the value in a DUMP payload. Repeating it is harmless.
   static Request Restore(const Key& key, storage::UnixMillis expire_at, std::string_view payload);
+  // The same for a value that is read from its file while it is sent. The file outlives the result.
+  static Request Restore(const Key& key, storage::UnixMillis expire_at, const storage::RdbLargeValue& value);
   // Executes one request for each key. An error names the key.
   absl::Status Write(std::span<const Key> keys, std::span<Request> requests);
   // `policy` as in FUNCTION RESTORE.
@@ -68,6 +71,9 @@ class Target {
   Primaries primaries_;
   uint64_t max_payload_;
 };
+
+// The size of the value's DUMP payload.
+uint64_t PayloadSize(const storage::RdbLargeValue& value);
 
 // Adds or replaces a library. False if it replaces different code.
 bool AddLibrary(std::string_view source, storage::Libraries* libraries);

@@ -52,6 +52,11 @@ void Configure(CURL* curl, const HttpOptions& options) {
   curl_easy_setopt(curl, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
 }
 
+std::string ResponseHeader(CURL* curl, const char* name) {
+  curl_header* header = nullptr;
+  return curl_easy_header(curl, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value : "";
+}
+
 absl::Status TransferError(CURLcode code, const char* detail) {
   const std::string text = detail[0] != '\0' ? detail : curl_easy_strerror(code);
   switch (code) {
@@ -102,12 +107,22 @@ absl::StatusOr<HttpResponse> HttpClient::Send(const HttpRequest& request) {
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &response.status);
   curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after);
   response.retry_after = std::chrono::seconds(std::clamp<curl_off_t>(retry_after, 0, kMaxRetryAfterSeconds));
-  if (curl_header* etag = nullptr; curl_easy_header(curl, "ETag", 0, CURLH_HEADER, -1, &etag) == CURLHE_OK) {
-    response.etag = etag->value;
-  }
+  response.etag = ResponseHeader(curl, "ETag");
+  response.location = ResponseHeader(curl, "Location");
+  response.encryption = ResponseHeader(curl, "x-amz-server-side-encryption");
   curl_easy_reset(curl);  // drops the pointers to this frame, and keeps the connections
   if (code != CURLE_OK) return TransferError(code, detail);
   return response;
+}
+
+std::optional<HttpUrl> HttpUrl::Parse(std::string_view url) {
+  const std::string_view scheme = url.starts_with("http://") ? "http://" : "https://";
+  if (!url.starts_with(scheme)) return std::nullopt;
+  url.remove_prefix(scheme.size());
+  url = url.substr(0, url.find_first_of("?#"));
+  const std::string_view host = url.substr(0, url.find('/'));
+  if (host.empty() || PercentEncoded(host, ":[]") != host) return std::nullopt;
+  return HttpUrl{std::string(scheme), std::string(host), std::string(url.substr(host.size()))};
 }
 
 std::string PercentEncoded(std::string_view text, std::string_view kept) {

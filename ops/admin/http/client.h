@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,6 +32,8 @@ struct HttpResponse {
   long status = 0;
   std::string body;
   std::string etag;
+  std::string location;                 // of a redirection
+  std::string encryption;               // x-amz-server-side-encryption
   std::chrono::seconds retry_after{0};  // at most an hour
 
   bool ok() const { return status / 100 == 2; }
@@ -50,6 +53,15 @@ class HttpClient {
  private:
   HttpOptions options_;
   std::unique_ptr<void, void (*)(void*)> curl_;
+};
+
+struct HttpUrl {
+  std::string scheme;  // "https://" or "http://"
+  std::string host;    // with the port, if any
+  std::string path;    // without the query
+
+  // Nothing for another scheme, and for a URL with a user name or without a host.
+  static std::optional<HttpUrl> Parse(std::string_view url);
 };
 
 // Encodes all but the unreserved characters of RFC 3986 and those in `kept`.

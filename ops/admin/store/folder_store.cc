@@ -96,6 +96,13 @@ class FolderStore final : public Store {
 
   std::unique_ptr<Store> Child(const std::string& name) const override { return OpenFolder(Path(name)); }
 
+  absl::StatusOr<uint64_t> FileSize(const std::string& name) override {
+    std::error_code error;
+    const uint64_t bytes = std::filesystem::file_size(Path(name), error);
+    if (error) return absl::InternalError(fmt::format("{}: {}", Path(name), error.message()));
+    return bytes;
+  }
+
   absl::Status Delete() override {
     std::error_code error;
     std::filesystem::remove(Path(kManifestName), error);

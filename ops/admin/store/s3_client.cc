@@ -23,6 +23,7 @@ namespace {
 constexpr std::chrono::milliseconds kFirstBackoff(100);
 constexpr std::chrono::milliseconds kLongestBackoff(5000);
 constexpr int kMaxListPages = 1000;
+constexpr int kMaxRedirects = 5;
 
 // Empty if OpenSSL does not offer the algorithm.
 std::string Digest(const EVP_MD* algorithm, std::string_view bytes) {
@@ -48,14 +49,18 @@ std::string HmacSha256(std::string_view key, std::string_view bytes) {
 absl::Status CheckResponse(const S3Request& request, const HttpResponse& response) {
   if (response.ok() && request.result.empty()) return absl::OkStatus();
   const XmlElement root = XmlElement::Parse(response.body);
-  if (response.ok() && root.name == request.result) return absl::OkStatus();
+  // Some versions of rclone leave out the suffix.
+  if (response.ok() && (root.name == request.result || root.name + "Result" == request.result)) return absl::OkStatus();
   const std::string code = root.Field("Code");
   const std::string text = code.empty() ? fmt::format("HTTP status {} without an S3 response", response.status)
                                         : fmt::format("{} ({})", code, root.Field("Message"));
   if (response.ok() || response.temporary()) return absl::UnavailableError(text);
-  for (const char* temporary : {"RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch"}) {
+  for (const char* temporary : {"RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch",
+                                "OperationAborted", "ConditionalRequestConflict"}) {
     if (code == temporary) return absl::UnavailableError(text);
   }
+  if (response.status == 409 && code.empty()) return absl::UnavailableError(text);
+  if (code == "ExpiredToken" || code == "TokenRefreshRequired") return absl::UnauthenticatedError(text);
   if (code == "NoSuchKey" || code == "NoSuchUpload") return absl::NotFoundError(text);
   if (response.status == 412) return absl::DataLossError("the object was replaced while it was being read");
   if (code == "NoSuchBucket" || code == "AuthorizationHeaderMalformed" || response.status / 100 == 3) {
@@ -66,7 +71,26 @@ absl::Status CheckResponse(const S3Request& request, const HttpResponse& respons
 
 }  // namespace
 
-HttpRequest SignS3Request(const S3Settings& settings, const S3Request& request, const std::string& time) {
+absl::StatusOr<S3Settings> Redirected(S3Settings settings, const std::string& key, std::string_view location) {
+  const std::optional<HttpUrl> url = HttpUrl::Parse(
+      location.starts_with('/') ? settings.scheme + settings.host + std::string(location) : std::string(location));
+  if (!url || (settings.scheme == "https://" && url->scheme != settings.scheme)) {
+    return absl::AbortedError("the store redirects to an invalid or unencrypted address");
+  }
+  settings.scheme = url->scheme;
+  settings.host = url->host;
+  // The bucket may have moved between the path and the host.
+  const std::string suffix = "/" + PercentEncoded(key, "/");
+  if (url->path.ends_with(suffix)) {
+    settings.path = url->path.substr(0, url->path.size() - suffix.size());
+  } else if (key.empty()) {
+    settings.path = url->path;
+  }
+  return settings;
+}
+
+HttpRequest SignS3Request(const S3Settings& settings, const Credentials& keys, const S3Request& request,
+                          const std::string& time) {
   std::string path = settings.path;
   if (path.empty() || !request.key.empty()) path += "/" + PercentEncoded(request.key, "/");
   std::string query;
@@ -76,7 +100,7 @@ HttpRequest SignS3Request(const S3Settings& settings, const S3Request& request, 
   const std::string payload = HexSha256(request.body);
   std::map<std::string, std::string> headers = request.headers;
   headers.insert({{"host", settings.host}, {"x-amz-content-sha256", payload}, {"x-amz-date", time}});
-  if (!settings.session_token.empty()) headers.emplace("x-amz-security-token", settings.session_token);
+  if (!keys.session_token.empty()) headers.emplace("x-amz-security-token", keys.session_token);
   if (request.method != "GET") headers.emplace("content-type", "application/octet-stream");
   // Buckets with Object Lock require it.
   if (const std::string md5 = request.method == "PUT" ? Digest(EVP_md5(), request.body) : ""; !md5.empty()) {
@@ -95,31 +119,60 @@ HttpRequest SignS3Request(const S3Settings& settings, const S3Request& request, 
   const std::string canonical =
       fmt::format("{}\n{}\n{}\n{}\n{}\n{}", request.method, path, query, lines, names, payload);
   const std::string scope = fmt::format("{}/{}/s3/aws4_request", time.substr(0, time.find('T')), settings.region);
-  std::string key = "AWS4" + settings.secret_key;
+  std::string key = "AWS4" + keys.secret_key;
   for (const std::string_view step : Split(scope, "/")) key = HmacSha256(key, step);
   const std::string signature =
       HmacSha256(key, fmt::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", time, scope, HexSha256(canonical)));
   http.headers.push_back(fmt::format("Authorization: AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",
-                                     settings.access_key, scope, names, absl::BytesToHexString(signature)));
+                                     keys.access_key, scope, names, absl::BytesToHexString(signature)));
   return http;
 }
 
 S3Client::S3Client(S3Settings settings, std::chrono::seconds retry_limit, Output* output)
+    : S3Client(settings, std::make_shared<CredentialCache>(settings.credentials, settings.ca_file, output), retry_limit,
+               output) {}
+
+S3Client::S3Client(S3Settings settings, std::shared_ptr<CredentialCache> credentials, std::chrono::seconds retry_limit,
+                   Output* output)
     : settings_(std::move(settings)),
+      credentials_(std::move(credentials)),
       retry_limit_(retry_limit),
       output_(output),
       http_({.ca_file = settings_.ca_file, .use_proxy = true, .timeout = std::chrono::seconds(60)}) {}
 
+absl::StatusOr<HttpResponse> S3Client::Attempt(const S3Request& request, absl::Status* verdict) {
+  ASSIGN_OR_RETURN(const Credentials keys, credentials_->Get());
+  S3Settings settings = settings_;  // a redirection holds for one request only
+  for (int redirects = 0; redirects <= kMaxRedirects; ++redirects) {
+    const std::string time = fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(std::time(nullptr)));
+    absl::StatusOr<HttpResponse> response = http_.Send(SignS3Request(settings, keys, request, time));
+    if (absl::IsFailedPrecondition(response.status())) {
+      return absl::FailedPreconditionError(Message(response.status()) + "; check AWS_ENDPOINT_URL and AWS_CA_BUNDLE");
+    }
+    if (!response.ok()) return response;
+    if (response->status == 307 && !response->location.empty()) {
+      ASSIGN_OR_RETURN(settings, Redirected(std::move(settings), request.key, response->location));
+      continue;
+    }
+    *verdict = CheckResponse(request, *response);
+    if (absl::IsUnauthenticated(*verdict)) {
+      *verdict = credentials_->Reject(keys) ? absl::UnavailableError(verdict->message())
+                                            : absl::AbortedError(Message(*verdict) + "; renew the credentials");
+    }
+    return response;
+  }
+  return absl::UnavailableError("too many redirections");
+}
+
 absl::StatusOr<HttpResponse> S3Client::Call(const S3Request& request) {
   std::chrono::steady_clock::time_point deadline;
   for (std::chrono::milliseconds backoff = kFirstBackoff;; backoff = std::min(2 * backoff, kLongestBackoff)) {
-    const std::string time = fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(std::time(nullptr)));
-    absl::StatusOr<HttpResponse> response = http_.Send(SignS3Request(settings_, request, time));
-    const absl::Status status = response.ok() ? CheckResponse(request, *response) : response.status();
+    absl::Status status;
+    absl::StatusOr<HttpResponse> response = Attempt(request, &status);
+    status.Update(response.status());
     if (status.ok()) return response;
-    std::string text =
+    const std::string text =
         fmt::format("{} {} at {}: {}", request.method, Url(request.key), settings_.host, Message(status));
-    if (absl::IsFailedPrecondition(response.status())) text += "; check AWS_ENDPOINT_URL and AWS_CA_BUNDLE";
     if (!absl::IsUnavailable(status)) return absl::Status(status.code(), text);
 
     const auto now = std::chrono::steady_clock::now();

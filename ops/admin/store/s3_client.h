@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,7 +38,7 @@ class S3Client {
   // `output` outlives this object.
   S3Client(S3Settings settings, std::chrono::seconds retry_limit, Output* output);
   // A client with connections of its own. May be called on any thread.
-  S3Client Clone() const { return {settings_, retry_limit_, output_}; }
+  S3Client Clone() const { return {settings_, credentials_, retry_limit_, output_}; }
 
   absl::StatusOr<HttpResponse> Call(const S3Request& request);
   // The keys that start with `prefix`, each up to its next slash.
@@ -45,9 +46,16 @@ class S3Client {
   absl::StatusOr<S3Object> Find(const std::string& key);
 
   std::string Url(const std::string& key) const { return "s3://" + settings_.bucket + "/" + key; }
+  const S3Settings& settings() const { return settings_; }
 
  private:
+  S3Client(S3Settings settings, std::shared_ptr<CredentialCache> credentials, std::chrono::seconds retry_limit,
+           Output* output);
+  // One attempt, which follows temporary redirections. An error response is a value, and sets *verdict.
+  absl::StatusOr<HttpResponse> Attempt(const S3Request& request, absl::Status* verdict);
+
   S3Settings settings_;
+  std::shared_ptr<CredentialCache> credentials_;  // shared with the clones
   std::chrono::seconds retry_limit_;
   Output* output_;
   HttpClient http_;
@@ -55,7 +63,11 @@ class S3Client {
 
 // AWS Signature Version 4. `time` is like 20260302T040000Z. libcurl's own signing is not used, because its versions
 // differ in how they canonicalize paths and queries.
-HttpRequest SignS3Request(const S3Settings& settings, const S3Request& request, const std::string& time);
+HttpRequest SignS3Request(const S3Settings& settings, const Credentials& keys, const S3Request& request,
+                          const std::string& time);
+
+// The settings with which to repeat a request for `key` at `location`. Refuses to give up TLS.
+absl::StatusOr<S3Settings> Redirected(S3Settings settings, const std::string& key, std::string_view location);
 
 }  // namespace skein::admin
 

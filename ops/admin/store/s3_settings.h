@@ -2,10 +2,10 @@
 #ifndef SKEIN_OPS_ADMIN_STORE_S3_SETTINGS_H_
 #define SKEIN_OPS_ADMIN_STORE_S3_SETTINGS_H_
 
-#include <functional>
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "ops/admin/store/credentials.h"
 
 namespace skein::admin {
 
@@ -15,14 +15,13 @@ struct S3Settings {
   std::string host;    // with the port, if any
   std::string path;    // of the bucket; empty if its name is part of the host
   std::string region;
-  std::string access_key;
-  std::string secret_key;
-  std::string session_token;
+  CredentialSource credentials;
   std::string ca_file;
+  std::string encryption;  // that the store must apply to new objects, such as "AES256"; empty: its default
+  std::string kms_key_id;
 
-  // `variable` gives the value of an environment variable, or "". Never uses the network.
-  static absl::StatusOr<S3Settings> Read(const std::string& bucket,
-                                         const std::function<std::string(const char*)>& variable);
+  // Never uses the network.
+  static absl::StatusOr<S3Settings> Read(const std::string& bucket, const Variables& variable);
 };
 
 }  // namespace skein::admin

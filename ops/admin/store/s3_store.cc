@@ -1,6 +1,7 @@
 // Backups in S3-compatible object storage.
 #include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <random>
 #include <set>
 #include <utility>
@@ -16,11 +17,36 @@ namespace skein::admin {
 namespace {
 
 constexpr size_t kPartBytes = size_t{8} << 20;
-constexpr int kMaxParts = 10000;         // the limit of S3
-constexpr int kPartsPerDoubling = 1500;  // so that they hold more than a terabyte
+constexpr int kMaxParts = 10000;  // the limit of S3
 constexpr size_t kMaxParallelUploads = 4;
 
-// Holds one part in memory. A file that fits in it takes a single request.
+// The headers of a request that creates an object.
+std::map<std::string, std::string> EncryptionHeaders(const S3Settings& settings) {
+  std::map<std::string, std::string> headers;
+  if (!settings.encryption.empty()) headers.emplace("x-amz-server-side-encryption", settings.encryption);
+  if (!settings.kms_key_id.empty()) headers.emplace("x-amz-server-side-encryption-aws-kms-key-id", settings.kms_key_id);
+  return headers;
+}
+
+// A store without encryption may ignore those headers.
+absl::Status CheckEncrypted(const S3Client& client, const std::string& key, std::string_view confirmed) {
+  const std::string& wanted = client.settings().encryption;
+  if (wanted.empty() || confirmed == wanted) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      fmt::format("the store did not confirm the encryption of {} with {}; enable it there, or unset SKEIN_S3_SSE",
+                  client.Url(key), wanted));
+}
+
+absl::Status PutObject(S3Client& client, const std::string& key, std::string_view body) {
+  const S3Request put{.method = "PUT", .key = key, .headers = EncryptionHeaders(client.settings()), .body = body};
+  ASSIGN_OR_RETURN(const HttpResponse response, client.Call(put));
+  absl::Status status = CheckEncrypted(client, key, response.encryption);
+  if (!status.ok()) client.Call({.method = "DELETE", .key = key, .retry = false}).IgnoreError();
+  return status;
+}
+
+// Holds one part in memory. A file that fits in it takes a single request. All parts but the last have the same size,
+// which Cloudflare R2 requires.
 class Upload final : public FileWriter {
  public:
   Upload(S3Client client, std::string key) : client_(std::move(client)), key_(std::move(key)) {}
@@ -29,12 +55,17 @@ class Upload final : public FileWriter {
     client_.Call({.method = "DELETE", .key = key_, .query = {{"uploadId", upload_id_}}, .retry = false}).IgnoreError();
   }
 
+  void Expect(uint64_t bytes) override {
+    // Half as much again is the margin for a wrong estimate.
+    if (size_ == 0) part_bytes_ = std::max<uint64_t>(kPartBytes, bytes / kMaxParts * 3 / 2);
+  }
+
   absl::Status Append(std::string_view bytes) override {
     size_ += bytes.size();
     while (!bytes.empty()) {
-      if (buffer_.size() == PartSize()) RETURN_IF_ERROR(SendPart());
-      buffer_.reserve(PartSize());
-      const std::string_view taken = bytes.substr(0, PartSize() - buffer_.size());
+      if (buffer_.size() == part_bytes_) RETURN_IF_ERROR(SendPart());
+      buffer_.reserve(part_bytes_);
+      const std::string_view taken = bytes.substr(0, part_bytes_ - buffer_.size());
       buffer_ += taken;
       bytes.remove_prefix(taken.size());
     }
@@ -42,7 +73,7 @@ class Upload final : public FileWriter {
   }
 
   absl::Status Finish() override {
-    if (parts_ == 0) return client_.Call({.method = "PUT", .key = key_, .body = buffer_}).status();
+    if (parts_ == 0) return PutObject(client_, key_, buffer_);
     RETURN_IF_ERROR(SendPart());
     const std::string body = "<CompleteMultipartUpload>" + part_list_ + "</CompleteMultipartUpload>";
     const auto response = client_.Call({.method = "POST",
@@ -61,21 +92,28 @@ class Upload final : public FileWriter {
   }
 
  private:
-  size_t PartSize() const { return kPartBytes << (parts_ / kPartsPerDoubling); }
+  absl::Status Start() {
+    const S3Request start{.method = "POST",
+                          .key = key_,
+                          .query = {{"uploads", ""}},
+                          .headers = EncryptionHeaders(client_.settings()),
+                          .result = "InitiateMultipartUploadResult"};
+    ASSIGN_OR_RETURN(const HttpResponse started, client_.Call(start));
+    upload_id_ = XmlElement::Parse(started.body).Field("UploadId");
+    encryption_ = started.encryption;
+    if (!upload_id_.empty()) return absl::OkStatus();
+    return absl::AbortedError("the store returned no upload ID for " + client_.Url(key_));
+  }
 
   absl::Status SendPart() {
     if (parts_ == kMaxParts) return absl::ResourceExhaustedError(client_.Url(key_) + " exceeds 10000 parts");
-    if (parts_ == 0) {
-      const S3Request start{
-          .method = "POST", .key = key_, .query = {{"uploads", ""}}, .result = "InitiateMultipartUploadResult"};
-      ASSIGN_OR_RETURN(const HttpResponse started, client_.Call(start));
-      upload_id_ = XmlElement::Parse(started.body).Field("UploadId");
-    }
+    if (parts_ == 0) RETURN_IF_ERROR(Start());
     const S3Request part{.method = "PUT",
                          .key = key_,
                          .query = {{"partNumber", std::to_string(++parts_)}, {"uploadId", upload_id_}},
                          .body = buffer_};
     ASSIGN_OR_RETURN(const HttpResponse response, client_.Call(part));
+    RETURN_IF_ERROR(CheckEncrypted(client_, key_, encryption_.empty() ? response.encryption : encryption_));
     part_list_ +=
         fmt::format("<Part><PartNumber>{}</PartNumber><ETag>{}</ETag></Part>", parts_, XmlEscaped(response.etag));
     buffer_.clear();
@@ -84,7 +122,9 @@ class Upload final : public FileWriter {
 
   S3Client client_;
   const std::string key_;
-  std::string upload_id_;  // while a multipart upload is open
+  std::string upload_id_;   // while a multipart upload is open
+  std::string encryption_;  // as confirmed at its start; some stores do that only for each part
+  size_t part_bytes_ = kPartBytes;
   std::string buffer_;
   std::string part_list_;
   int parts_ = 0;
@@ -170,7 +210,7 @@ class S3Store final : public Store {
       return absl::AbortedError(client_->Url(prefix_ + name) +
                                 " has been deleted, perhaps by a later backup with --keep");
     }
-    return client_->Call({.method = "PUT", .key = prefix_ + std::string(kManifestName), .body = manifest}).status();
+    return PutObject(*client_, prefix_ + std::string(kManifestName), manifest);
   }
 
   void Discard(const std::vector<std::string>& names) override {
@@ -182,6 +222,16 @@ class S3Store final : public Store {
   absl::StatusOr<std::unique_ptr<storage::File>> Open(const std::string& name) override {
     ASSIGN_OR_RETURN(S3Object object, client_->Find(prefix_ + name));
     return std::make_unique<RemoteFile>(client_, std::move(object));
+  }
+
+  absl::StatusOr<std::unique_ptr<storage::File>> OpenAsFile() override {
+    if (prefix_.empty()) return Store::OpenAsFile();
+    return S3Store(client_, "").Open(prefix_.substr(0, prefix_.size() - 1));
+  }
+
+  absl::StatusOr<uint64_t> FileSize(const std::string& name) override {
+    ASSIGN_OR_RETURN(const S3Object object, client_->Find(prefix_ + name));
+    return object.bytes;
   }
 
   absl::StatusOr<std::vector<std::string>> List() override {

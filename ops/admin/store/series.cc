@@ -40,6 +40,36 @@ absl::StatusOr<std::vector<std::string>> NewestFirst(Store& store) {
   return names;
 }
 
+struct Examined {
+  bool complete = false;
+  BackupSize size = {};
+  absl::Status damage = {};
+};
+
+absl::StatusOr<Examined> Examine(Store& backup, const BackupSeries::CountKeys& count_keys) {
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, backup.List());
+  if (std::ranges::count(names, kManifestName) == 0) return Examined();
+  Examined found{.complete = true};
+  // A user who may write but not read backups can still list their sizes.
+  uint64_t bytes = 0;
+  for (const std::string& name : names) {
+    if (!name.ends_with(".rdb")) continue;
+    ASSIGN_OR_RETURN(const uint64_t size, backup.FileSize(name));
+    bytes += size;
+  }
+  found.size.bytes = bytes;
+  const absl::StatusOr<uint64_t> keys = count_keys(backup);
+  if (absl::IsDeadlineExceeded(keys.status()) || absl::IsCancelled(keys.status())) return keys.status();
+  if (keys.ok()) found.size.keys = *keys;
+  if (absl::IsDataLoss(keys.status())) found.damage = keys.status();
+  return found;
+}
+
+bool IsMuchLarger(const BackupSize& one, const BackupSize& other) {
+  const auto over_twice = [](std::optional<uint64_t> a, std::optional<uint64_t> b) { return a && b && *a > 2 * *b; };
+  return over_twice(one.keys, other.keys) || over_twice(one.bytes, other.bytes);
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> BackupSeries::NewName() const {
@@ -52,29 +82,65 @@ absl::StatusOr<std::string> BackupSeries::NewName() const {
   }
 }
 
-absl::Status BackupSeries::DeleteBefore(const std::string& name, size_t keep, bool dry_run,
-                                        const std::function<absl::Status(Store&)>& check) const {
-  ASSIGN_OR_RETURN(const std::vector<std::string> names, NewestFirst(*store_));
-  size_t complete_seen = 0;
+absl::Status BackupSeries::DeleteIncomplete(const std::string& name) const {
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, Before(name));
   for (const std::string& older : names) {
-    if (older >= name || ClusterOfBackup(older) != cluster_) continue;
     RETURN_IF_ERROR(CheckInterrupt());
     const std::unique_ptr<Store> backup = store_->Child(older);
-    ASSIGN_OR_RETURN(const bool complete, IsComplete(*backup));
-    if (complete && complete_seen < keep) {
-      const absl::Status intact = check ? check(*backup) : absl::OkStatus();
-      // A user who may write but not read backups can still delete old ones.
-      if (absl::IsDataLoss(intact)) {
-        output_->Warn("warning: a damaged backup does not count for --keep: " + Message(intact));
-      } else {
-        ++complete_seen;
-      }
-      continue;
-    }
-    if (!dry_run) RETURN_IF_ERROR(backup->Delete());
-    output_->Say(fmt::format("{} {}.", dry_run ? "Would delete" : "Deleted", backup->Text()));
+    if (!IsComplete(*backup).value_or(true)) Delete(*backup, /*dry_run=*/false);
   }
   return absl::OkStatus();
+}
+
+absl::Status BackupSeries::Prune(const std::string& name, const BackupSize& size, size_t keep, bool dry_run,
+                                 const CountKeys& count_keys) const {
+  const absl::StatusOr<std::vector<std::string>> names = Before(name);
+  if (!names.ok()) output_->Warn("warning: old backups were not deleted: " + Message(names.status()));
+  size_t kept = 1;
+  BackupSize largest = size;  // of the intact backups that stay
+  for (const std::string& older : names.value_or(std::vector<std::string>())) {
+    RETURN_IF_ERROR(CheckInterrupt());
+    const std::unique_ptr<Store> backup = store_->Child(older);
+    const absl::StatusOr<Examined> found = Examine(*backup, count_keys);
+    if (!found.ok()) {
+      output_->Warn(
+          fmt::format("warning: keeping {}, which cannot be examined: {}", backup->Text(), Message(found.status())));
+      continue;
+    }
+    if (!found->complete || (kept >= keep && !IsMuchLarger(found->size, largest))) {
+      Delete(*backup, dry_run);
+      continue;
+    }
+    if (kept >= keep) {
+      output_->Warn(fmt::format(
+          "warning: keeping {} ({}{}) beyond --keep, because all later backups are less than half as large; if the "
+          "cluster has not lost data, delete it yourself",
+          backup->Text(), found->size.keys ? Count(*found->size.keys, "key") + ", " : "",
+          SizeText(found->size.bytes.value_or(0))));
+    }
+    if (!found->damage.ok()) {
+      output_->Warn("warning: a damaged backup does not count for --keep: " + Message(found->damage));
+      continue;
+    }
+    ++kept;
+    largest = {std::max(largest.keys, found->size.keys), std::max(largest.bytes, found->size.bytes)};
+  }
+  return CheckInterrupt();
+}
+
+absl::StatusOr<std::vector<std::string>> BackupSeries::Before(const std::string& name) const {
+  ASSIGN_OR_RETURN(std::vector<std::string> names, NewestFirst(*store_));
+  std::erase_if(names, [&](const std::string& other) { return other >= name || ClusterOfBackup(other) != cluster_; });
+  return names;
+}
+
+void BackupSeries::Delete(Store& backup, bool dry_run) const {
+  if (const absl::Status status = dry_run ? absl::OkStatus() : backup.Delete(); !status.ok()) {
+    output_->Warn(fmt::format("warning: {} was not deleted, and the next backup will try again: {}", backup.Text(),
+                              Message(status)));
+  } else {
+    output_->Say(fmt::format("{} {}.", dry_run ? "Would delete" : "Deleted", backup.Text()));
+  }
 }
 
 absl::StatusOr<std::string> LatestBackup(Store& store, const std::optional<std::string>& cluster, bool any_cluster) {

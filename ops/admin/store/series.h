@@ -3,14 +3,22 @@
 #define SKEIN_OPS_ADMIN_STORE_SERIES_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "ops/admin/store/store.h"
 
 namespace skein::admin {
+
+// What is unknown is not compared.
+struct BackupSize {
+  std::optional<uint64_t> keys = {};
+  std::optional<uint64_t> bytes = {};
+};
 
 // The backups of one cluster. Nothing else in the store is ever deleted.
 class BackupSeries {
@@ -21,12 +29,22 @@ class BackupSeries {
 
   // Waits for the next second if a backup has begun in this one.
   absl::StatusOr<std::string> NewName() const;
-  // Of the backups before `name`, deletes the incomplete ones, and all but the newest `keep` complete ones. One
-  // for which `check`, which may be null, returns DataLoss does not count towards `keep`.
-  absl::Status DeleteBefore(const std::string& name, size_t keep, bool dry_run,
-                            const std::function<absl::Status(Store&)>& check) const;
+  // Deletes the incomplete backups before `name`. One that cannot be deleted is a warning.
+  absl::Status DeleteIncomplete(const std::string& name) const;
+
+  // The number of keys in a complete backup. DataLoss if it is damaged.
+  using CountKeys = std::function<absl::StatusOr<uint64_t>(Store&)>;
+  // Deletes the backups before the new one, `name`, so that `keep` intact ones remain with it. Spares one that is over
+  // twice as large as every later one. Fails only if it is interrupted: other problems are warnings, because repeating
+  // the backup would shorten the history.
+  absl::Status Prune(const std::string& name, const BackupSize& size, size_t keep, bool dry_run,
+                     const CountKeys& count_keys) const;
 
  private:
+  // The names of this cluster's earlier backups, newest first.
+  absl::StatusOr<std::vector<std::string>> Before(const std::string& name) const;
+  void Delete(Store& backup, bool dry_run) const;
+
   Store* const store_;
   const std::string cluster_;
   Output* const output_;

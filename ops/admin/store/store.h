@@ -25,6 +25,8 @@ inline constexpr uint64_t kMaxManifestBytes = uint64_t{16} << 20;
 class FileWriter {
  public:
   virtual ~FileWriter() = default;
+  // An estimate of the file's size, before the first Append. Without it, a file in object storage is limited to 78 GiB.
+  virtual void Expect(uint64_t /*bytes*/) {}
   virtual absl::Status Append(std::string_view bytes) = 0;
   virtual absl::Status Finish() = 0;
 };
@@ -69,6 +71,10 @@ class Store : public BackupWriter, public BackupReader {
   // The names of its files and subfolders, sorted. None if it does not exist.
   virtual absl::StatusOr<std::vector<std::string>> List() = 0;
   virtual std::unique_ptr<Store> Child(const std::string& name) const = 0;
+  // Needs no permission to read the file.
+  virtual absl::StatusOr<uint64_t> FileSize(const std::string& name) = 0;
+  // The object that has the name of this prefix. NotFound if there is none.
+  virtual absl::StatusOr<std::unique_ptr<storage::File>> OpenAsFile() { return absl::NotFoundError(Text()); }
   // Deletes this backup, starting with its manifest.
   virtual absl::Status Delete() = 0;
   // Excludes other processes that call this. Null in object storage and read-only folders.

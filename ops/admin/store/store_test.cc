@@ -21,7 +21,7 @@ absl::StatusOr<S3Settings> SettingsOf(const std::string& bucket, Texts variables
 }
 
 std::string UrlOf(const absl::StatusOr<S3Settings>& settings) {
-  return settings.ok() ? SignS3Request(*settings, {.key = "a b/c"}, "20260101T000000Z").url : "refused";
+  return settings.ok() ? SignS3Request(*settings, {}, {.key = "a b/c"}, "20260101T000000Z").url : "refused";
 }
 
 std::string Mutated(std::string text, std::mt19937& random) {
@@ -36,7 +36,8 @@ TEST(S3Signature, MatchesThePublishedTestVector) {
       SettingsOf("examplebucket", {{"AWS_SECRET_ACCESS_KEY", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}});
   S3Settings settings = example.value();
   settings.host = "examplebucket.s3.amazonaws.com";
-  EXPECT_THAT(SignS3Request(settings, {.key = "test.txt", .headers = {{"range", "bytes=0-9"}}}, "20130524T000000Z")
+  EXPECT_THAT(SignS3Request(settings, settings.credentials.fixed,
+                            {.key = "test.txt", .headers = {{"range", "bytes=0-9"}}}, "20130524T000000Z")
                   .headers.back(),
               testing::EndsWith("f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"));
 }
@@ -67,6 +68,74 @@ TEST(S3Settings, ReadsProfiles) {
   std::mt19937 random(1);
   for (int i = 0; i < 200; ++i) {
     EXPECT_THAT(UrlOf(read(Mutated(text, random))), testing::AnyOf("refused", testing::EndsWith("/a%20b/c")));
+  }
+}
+
+TEST(S3Settings, ChecksTheEncryption) {
+  EXPECT_EQ(SettingsOf("b", {{"SKEIN_S3_SSE_KMS_KEY_ID", "k"}}).value().encryption, "aws:kms");
+  EXPECT_EQ(UrlOf(SettingsOf("b", {{"SKEIN_S3_SSE", "yes"}})), "refused");
+  EXPECT_EQ(UrlOf(SettingsOf("b", {{"SKEIN_S3_SSE", "AES256"}, {"SKEIN_S3_SSE_KMS_KEY_ID", "k"}})), "refused");
+}
+
+TEST(S3Redirection, KeepsTheKeyAndTls) {
+  const S3Settings settings = SettingsOf("b", {{"AWS_ENDPOINT_URL", "https://one.invalid"}}).value();
+  for (const std::string url : {"https://two.invalid:9/b/a%20b/c", "https://b.two.invalid/a%20b/c"}) {
+    EXPECT_EQ(UrlOf(Redirected(settings, "a b/c", url + "?uploads")), url);
+  }
+  EXPECT_EQ(UrlOf(Redirected(settings, "a b/c", "/x/b/a%20b/c")), "https://one.invalid/x/b/a%20b/c");
+  for (const char* url : {"http://two.invalid/b", "ftp://two.invalid/b", "https://u@two.invalid/b", "b"}) {
+    EXPECT_EQ(UrlOf(Redirected(settings, "", url)), "refused") << url;
+  }
+}
+
+TEST(AwsFile, IsReadAsPeopleSaveIt) {
+  const std::string plain = "[default]\nid = a\nkey = b#;/=\n";
+  std::string little = "\xff\xfe", big = "\xfe\xff";
+  for (const char c : plain) {
+    little += {c, '\0'};
+    big += {'\0', c};
+  }
+  for (const std::string& text : std::vector<std::string>{
+           plain, "\xef\xbb\xbf" + plain, little, big, little.substr(2), big.substr(2),
+           "[default]\rid=a\rkey=b#;/=", " [ Default ] ; mine\n  ID: 'a'  # old\n  token =\n  key = \"b#;/=\"\t\n",
+           "[default]\nid\xc2\xa0= a\n# id = c\nkey = b#;/=\n",
+           "[other]\ns3 =\n\xef\xbb\xbf[default]\n  id = a\n  key = b#;/=\n"}) {
+    EXPECT_EQ(ParseAwsFile(text)["default"], (Texts{{"id", "a"}, {"key", "b#;/="}})) << text;
+  }
+  EXPECT_EQ(ParseAwsFile("[profile  \"a b\"]\nkey = 'c #d'")["profile a b"], (Texts{{"key", "c #d"}}));
+  EXPECT_EQ(DecodedText(std::string("\xff\xfe\xe9\x00\x3d\xd8\x11\xdd", 8)), "\u00e9\U0001f511");
+}
+
+// Choosing a source connects to nothing.
+std::string ServiceOf(Texts variables, const Texts& profile = {}, const std::string& region = "eu-west-1") {
+  const auto source = CredentialSource::Choose([&](const char* name) { return variables[name]; }, profile, region);
+  return source.ok() ? source->url : "refused";
+}
+
+TEST(CredentialSource, BuildsTheAddressOfTheTokenService) {
+  Texts variables = {{"AWS_WEB_IDENTITY_TOKEN_FILE", "token"}};
+  EXPECT_EQ(ServiceOf(variables), "refused");
+  variables["AWS_ROLE_ARN"] = "role";
+  EXPECT_EQ(ServiceOf(variables), "https://sts.eu-west-1.amazonaws.com");
+  EXPECT_EQ(ServiceOf(variables, {}, "cn-north-1"), "https://sts.cn-north-1.amazonaws.com.cn");
+  EXPECT_EQ(ServiceOf(variables, {{"aws_access_key_id", "a"}, {"aws_secret_access_key", "b"}}), "");
+  variables["AWS_ENDPOINT_URL"] = "https://store.invalid";
+  EXPECT_EQ(ServiceOf(variables), "https://store.invalid");
+  variables["AWS_ENDPOINT_URL_STS"] = "https://tokens.invalid";
+  EXPECT_EQ(ServiceOf(variables), "https://tokens.invalid");
+  EXPECT_EQ(ServiceOf({}), "refused");
+}
+
+TEST(CredentialSource, SendsAContainerTokenOnlyLocallyOrWithTls) {
+  EXPECT_EQ(ServiceOf({{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/v2/id"}}), "http://169.254.170.2/v2/id");
+  EXPECT_EQ(ServiceOf({{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", ".agent.invalid/"}}), "refused");
+  for (const char* url : {"http://127.0.0.2:1/a", "http://[::1]:1", "http://localhost", "http://169.254.170.23/v1",
+                          "http://[fd00:ec2::23]/v1", "https://agent.invalid/a?b"}) {
+    EXPECT_EQ(ServiceOf({{"AWS_CONTAINER_CREDENTIALS_FULL_URI", url}}), url);
+  }
+  for (const char* url :
+       {"http://agent.invalid", "http://127.0.0.1.invalid", "http://127.0.0.1:1@agent.invalid", "/v1"}) {
+    EXPECT_EQ(ServiceOf({{"AWS_CONTAINER_CREDENTIALS_FULL_URI", url}}), "refused") << url;
   }
 }
 

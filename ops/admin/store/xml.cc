@@ -52,10 +52,13 @@ XmlElement XmlElement::Parse(std::string_view document) {
   return std::move(tree.open[0].children[0]);
 }
 
-std::string XmlElement::Field(std::string_view child) const {
+const XmlElement& XmlElement::Child(std::string_view child) const {
+  static const XmlElement kAbsent;
   const auto found = std::ranges::find(children, child, &XmlElement::name);
-  return found == children.end() ? "" : found->text;
+  return found == children.end() ? kAbsent : *found;
 }
+
+std::string XmlElement::Field(std::string_view child) const { return Child(child).text; }
 
 std::string XmlEscaped(std::string_view text) {
   return absl::StrReplaceAll(std::string(text), {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}});

@@ -15,6 +15,8 @@ struct XmlElement {
 
   // The root. Its name is empty if the document is malformed, too large or too deep.
   static XmlElement Parse(std::string_view document);
+  // The first such child, or an empty element.
+  const XmlElement& Child(std::string_view child) const;
   // The text of the first such child, or "".
   std::string Field(std::string_view child) const;
 };
