@@ -30,6 +30,9 @@ SETS: dict[str, tuple[str, ...]] = {
     "backups": ("backup.schedule=@daily", "backup.claimName=backups", "restore.claimName=backups"),
     "object storage": ("backup.schedule=@daily", "backup.url=s3://b/p", "backup.secretName=s3", "restore.url=s3://b",
                        "restore.secretName=s3", *MONITORING),
+    "roles": ("backup.schedule=@daily", "backup.url=s3://b/p", "backup.serviceAccountName=writer",
+              "backup.env.AWS_REGION=eu-west-1", "restore.url=s3://b/p", "restore.serviceAccountName=reader",
+              "restore.webIdentity.roleArn=arn:role"),
     "unsharded": ("sharding=false",),
     "witness, tls": ("sharding=false", "witness.enabled=true", "zones={1,2}", "witness.zone=0", "writeCommit=quorum",
                      "tls.enabled=true", "tls.issuer.name=ca", "updateZone=witness"),
@@ -72,6 +75,20 @@ def test_shared_state_brings_the_reloader_and_keeps_its_user_local(render: Rende
     assert {"--cluster-shared-state=yes", "--cluster-local-state=user/skein-reload"} <= set(containers["skein"]["args"])
     assert "reload" in containers and "--shared-state" in json.dumps(of(objects, "CronJob"))
     assert "shared-state" not in json.dumps(render())
+
+
+def test_backups_can_use_a_role(render: Render) -> None:
+    objects = render(*SETS["roles"])
+    backup = of(objects, "CronJob")[0]["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+    restore, = (job["spec"]["template"]["spec"] for job in of(objects, "Job") if "restore" in job["metadata"]["name"])
+    assert (backup["serviceAccountName"], restore["serviceAccountName"]) == ("writer", "reader")
+    assert backup["containers"][0]["env"] == [{"name": "AWS_REGION", "value": "eu-west-1"}]
+    variables = {one["name"]: one["value"] for one in restore["containers"][0]["env"]}
+    mount, = (one for one in restore["containers"][0]["volumeMounts"] if one["name"] == "identity")
+    volume, = (one for one in restore["volumes"] if one["name"] == "identity")
+    assert variables == {"AWS_ROLE_ARN": "arn:role", "AWS_WEB_IDENTITY_TOKEN_FILE": mount["mountPath"] + "/token"}
+    assert volume["projected"]["sources"] == [
+        {"serviceAccountToken": {"path": "token", "audience": "sts.amazonaws.com"}}]
 
 
 def test_lint(helm: Helm) -> None:
@@ -127,6 +144,7 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["reload.enabled=true", "config.user=app on"], "Move the users to auth.usersSecret"),
     (["backup.schedule=@daily"], "schedule needs claimName"),
     (["backup.url=s3://b"], "backup: url and secretName"),
+    (["backup.url=s3://b", "backup.secretName=s", "backup.webIdentity.roleArn=r"], "needs serviceAccountName"),
     (["restore.url=s3://b", "restore.claimName=c"], "either url or a volume"),
     (["sharding=false", "primaries=2"], "there is one primary"),
     (["sharding=false", "replicasPerPrimary=0"], "needs two replicas"),

@@ -74,6 +74,11 @@ backup:
   # With url: a Secret whose keys become environment variables (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION,
   # AWS_ENDPOINT_URL) and files in /etc/skein/s3.
   secretName: ""
+  # Or a ServiceAccount of yours that has a role, through EKS Pod Identity or the annotation eks.amazonaws.com/role-arn.
+  serviceAccountName: ""
+  # Where nothing injects the role: the chart mounts a token of that ServiceAccount, and the tool assumes this role.
+  webIdentity: {roleArn: "", audience: sts.amazonaws.com}
+  env: {}              # variables that are not secret: {AWS_REGION: eu-west-1, SKEIN_S3_SSE: "aws:kms"}
   maxAgeHours: 26      # the alert SkeinBackupTooOld fires after so long without a backup
   keep: 7              # how many; the oldest are deleted after a backup has succeeded
   sharedState: false   # include the shared users, with their password hashes, and settings
@@ -82,7 +87,10 @@ restore:
   claimName: ""        # the PersistentVolumeClaim that has the backups; "" and no url: no restore
   folder: ""           # within it; "": RELEASE-skein
   url: ""              # or object storage, as in backup.url
-  secretName: ""       # as in backup.secretName
+  secretName: ""       # these four as in backup
+  serviceAccountName: ""
+  webIdentity: {roleArn: "", audience: sts.amazonaws.com}
+  env: {}
   backup: ""           # such as 2026-03-02T03-00-00Z-5f0c1d9e27ab; "": the newest
 
 # ---- The node

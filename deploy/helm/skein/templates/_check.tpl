@@ -71,8 +71,10 @@
 {{- range $name, $place := pick $values "backup" "restore" }}
 {{- if and $place.url (or $place.claimName $place.folder) }}
 {{- fail (printf "\n\n%s: give either url or a volume, not both" $name) }}
-{{- else if ne (empty $place.url) (empty $place.secretName) }}
-{{- fail (printf "\n\n%s: url and secretName, a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, need each other" $name) }}
+{{- else if ne (empty $place.url) (empty (or $place.secretName $place.serviceAccountName)) }}
+{{- fail (printf "\n\n%s: url and secretName, a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, need each other; serviceAccountName, a ServiceAccount with a role, can replace the Secret" $name) }}
+{{- else if and (dig "webIdentity" "roleArn" "" $place) (not $place.serviceAccountName) }}
+{{- fail (printf "\n\n%s: webIdentity needs serviceAccountName, the ServiceAccount that the role trusts" $name) }}
 {{- end }}
 {{- end }}
 {{- if and $values.backup.schedule (gt (len (include "skein.name" .)) 45) }}

@@ -48,16 +48,23 @@ The metadata and spec of a pod that runs `skein-admin kubernetes`. Takes a dict:
   account  optional: a ServiceAccount
   claim    optional: a PersistentVolumeClaim to mount at /backups
   s3       optional: a Secret with the variables and files for object storage
+  identity optional: values with serviceAccountName, webIdentity and env, as in .Values.backup
 */}}
 {{- define "skein.adminPod" -}}
 {{- $root := .root -}}
+{{- $identity := .identity | default dict -}}
+{{- $web := $identity.webIdentity | default dict -}}
+{{- $env := deepCopy ($identity.env | default dict) -}}
+{{- with $web.roleArn }}
+{{- $env = merge $env (dict "AWS_ROLE_ARN" . "AWS_WEB_IDENTITY_TOKEN_FILE" "/etc/skein/identity/token") }}
+{{- end -}}
 metadata:
   labels: {{- include "skein.taskLabels" (list $root .task) | nindent 4 }}
 spec:
   {{- include "skein.taskSpec" $root | nindent 2 }}
   automountServiceAccountToken: {{ not (empty .account) }}
-  {{- with .account }}
-  serviceAccountName: {{ . }}
+  {{- with .account | default $identity.serviceAccountName }}
+  serviceAccountName: {{ toYaml . }}
   {{- end }}
   containers:
     - name: {{ .task }}
@@ -73,10 +80,19 @@ spec:
         {{- if $root.Values.formCluster }}
         - --replicas={{ int $root.Values.replicasPerPrimary }}
         {{- end }}
+      {{- with $env }}
+      env:
+        {{- range $name, $value := . }}
+        - {name: {{ quote $name }}, value: {{ quote $value }}}
+        {{- end }}
+      {{- end }}
       resources: {{- toYaml $root.Values.jobs.resources | nindent 8 }}
       securityContext: {{- include "skein.confined" $root | nindent 8 }}
       volumeMounts:
         {{- include "skein.secretMounts" $root | nindent 8 }}
+        {{- if $web.roleArn }}
+        - {name: identity, mountPath: /etc/skein/identity, readOnly: true}
+        {{- end }}
         {{- if .claim }}
         - {name: backups, mountPath: /backups}
         {{- end }}
@@ -90,6 +106,11 @@ spec:
     {{- with .s3 }}
     - name: s3
       secret: {secretName: {{ quote . }}, defaultMode: 0440}
+    {{- end }}
+    {{- if $web.roleArn }}
+    - name: identity
+      projected:
+        sources: [{serviceAccountToken: {path: token, audience: {{ $web.audience | default "sts.amazonaws.com" | quote }}}}]
     {{- end }}
     {{- with .claim }}
     - name: backups

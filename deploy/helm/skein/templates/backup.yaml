@@ -16,7 +16,7 @@ spec:
     spec:
       backoffLimit: 4
       activeDeadlineSeconds: 86400
-      template: {{- include "skein.adminPod" (dict "root" $ "task" "backup" "args" $args "claim" .claimName "s3" .secretName) | nindent 8 }}
+      template: {{- include "skein.adminPod" (dict "root" $ "task" "backup" "args" $args "claim" .claimName "s3" .secretName "identity" .) | nindent 8 }}
 {{- end }}
 {{- end }}
 {{- with .Values.restore }}
@@ -30,6 +30,6 @@ spec:
   # A second attempt would find the keys of the first, and refuse.
   backoffLimit: 0
   activeDeadlineSeconds: 86400
-  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "args" $args "claim" .claimName "s3" .secretName) | nindent 4 }}
+  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "args" $args "claim" .claimName "s3" .secretName "identity" .) | nindent 4 }}
 {{- end }}
 {{- end }}
