@@ -35,6 +35,7 @@ class LogSetForSaver final : public SaverLogs {
   absl::Status InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, Lsn first_incr) override {
     return logs_->InstallBase(shard, {base.sequence, base.path, base.life}, lsn, first_incr);
   }
+  void ApplyRetention(const RetentionPolicy& policy) override { logs_->ApplyRetention(policy); }
   absl::Status Revive(const std::vector<Revival>& logs) override {
     std::vector<LogSet::Revival> all;
     all.reserve(logs.size());

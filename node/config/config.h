@@ -98,6 +98,9 @@ struct Config {
   bool stop_writes_on_bgsave_error = true;
   uint32_t auto_aof_rewrite_percentage = 100;
   uint64_t auto_aof_rewrite_min_size = 64u << 20;
+  bool aof_disable_auto_gc = false;
+  uint32_t aof_retention_seconds = 0;
+  uint64_t aof_retention_max_size = 0;
   uint64_t snapshot_buffer_limit = 8u << 20;  // bytes a shard on their way to a file
   uint64_t snapshot_max_rate = 0;             // bytes a second written by saves and rewrites; 0: no limit
   std::string appenddirname = "appendonlydir";

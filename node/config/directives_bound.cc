@@ -294,6 +294,13 @@ void AddData(std::vector<Directive>* rows) {
               "Rewrite a storage shard's AOF when it has grown by this percentage since the last rewrite; 0: never."),
           Memory("auto-aof-rewrite-min-size", &Config::auto_aof_rewrite_min_size, 0, 0,
                  "Size below which a storage shard's AOF is not rewritten automatically."),
+          Integer("aof-retention-seconds", &Config::aof_retention_seconds, 0, kMaxInt, 0,
+                  "Keep the AOF files that a rewrite supersedes for this long, for point-in-time recovery."),
+          Bool("aof-disable-auto-gc", &Config::aof_disable_auto_gc, 0,
+               "Keep superseded AOF files regardless of their age. The limits on their size still apply."),
+          Memory("aof-retention-max-size", &Config::aof_retention_max_size, 0, 0,
+                 "Maximum size of the superseded AOF files that a node keeps; 0: no limit. They never take more than "
+                 "half of the free disk space."),
           Memory("snapshot-buffer-limit", &Config::snapshot_buffer_limit, 64 << 10, 0,
                  "Buffer size per storage shard for a save or AOF rewrite. At twice this size, writes that would add "
                  "to the buffer wait."),

@@ -107,11 +107,8 @@ std::vector<Group> FileGroups() {
        {{"rdb-key-save-delay", "", "0", Type::kInteger, kMin32, kMax32},
         {"key-load-delay", "", "0", Type::kInteger, kMin32, kMax32}}},
       {Role::kKept,
-       "appendfsync also applies during a rewrite, base files are always in RDB format, and superseded AOF files are "
-       "always removed",
-       {{"no-appendfsync-on-rewrite", "", "no", Type::kBool},
-        {"aof-use-rdb-preamble", "", "yes", Type::kBool},
-        {"aof-disable-auto-gc", "", "no", Type::kBool}}},
+       "appendfsync also applies during a rewrite, and base files are always in RDB format",
+       {{"no-appendfsync-on-rewrite", "", "no", Type::kBool}, {"aof-use-rdb-preamble", "", "yes", Type::kBool}}},
       {Role::kKept, "every AOF record has a timestamp", {{"aof-timestamp-enabled", "", "no", Type::kBool}}},
       {Role::kKept,
        "aof-load-truncated handles an incomplete last record, and other damage requires 'skein-aof repair'",

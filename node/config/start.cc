@@ -92,6 +92,8 @@ storage::SaveOptions SaveOptionsOf(const Config& config) {
   options.rewrite_incremental_sync = config.aof_rewrite_incremental_fsync;
   options.rewrite_percentage = config.auto_aof_rewrite_percentage;
   options.rewrite_min_size = config.auto_aof_rewrite_min_size;
+  options.retention.seconds = config.aof_disable_auto_gc ? INT64_MAX : int64_t{config.aof_retention_seconds};
+  options.retention.max_bytes = config.aof_retention_max_size;
   options.buffer_limit = config.snapshot_buffer_limit;
   options.max_rate = config.snapshot_max_rate;
   options.redis_version = kRedisVersion;

@@ -70,7 +70,7 @@ std::span<const Command> Commands() {
       {"restore",
        "restore an earlier state into a new directory",
        "Copies the data as of a time, or as of given LSNs, into another directory. The earliest possible point is\n"
-       "the newest base file of each storage shard. The source is not changed.\n",
+       "the oldest base file of each storage shard (see aof-retention-seconds). The source is not changed.\n",
        {{"--to-time", "TIME", "include the records logged at or before this time"},
         {"--to-lsn", "SHARD:LSN",
          "include this storage shard's records before the LSN; other shards are copied in full"},

@@ -3,6 +3,7 @@
 
 #include "gtest/gtest.h"
 #include "ops/aof_tool/tool_testing.h"
+#include "storage/base/wall_clock.h"
 #include "storage/folder/manifest.h"
 
 namespace skein::ops {
@@ -67,17 +68,21 @@ TEST_F(ConvertTest, Reshards) {
 }
 
 TEST_F(ConvertTest, RestoresToATime) {
-  Ran ran = Run({"restore", "/data", "--to-time", "2023-11-14T22:13:24Z", "--into", "/then"});
-  // The data is of 2023, the reigns of the node are of today: all that follows the first reign is later than the
-  // moment.
-  EXPECT_EQ(ran.code, kOk) << ran.err;
-  EXPECT_NE(ran.out.find("restored into /then\n"), std::string::npos) << ran.out;
-  EXPECT_EQ(Keys("/then", 2), 0u);
-  ran = Run({"restore", "/data", "--to-time", "2100-01-01T00:00:00Z", "--into", "/all", "--json"});
+  // The log begins with a reign of today.
+  for (const auto& [time, why] :
+       {std::pair("2023-11-14T22:13:24Z", "before the first record"),
+        std::pair("2100-01-01T00:00:00Z", "in the future"), std::pair("20261229", "ambiguous"),
+        std::pair("2026-12-29T12:00:00", "not a valid time")}) {
+    const Ran refused = Run({"restore", "/data", "--to-time", time, "--into", "/then"});
+    EXPECT_EQ(refused.code, kRefused) << time;
+    EXPECT_NE(refused.err.find(why), std::string::npos) << refused.err;
+  }
+  const std::string now = std::to_string(storage::WallClock());
+  Ran ran = Run({"restore", "/data", "--to-time", now, "--into", "/all", "--json"});
   EXPECT_EQ(ran.code, kOk) << ran.err;
   EXPECT_NE(ran.out.find("\"left_records\": 0"), std::string::npos) << ran.out;
   EXPECT_EQ(Keys("/all", 2), kKeys);
-  ran = Run({"restore", "/data", "--to-time", "2100-01-01T00:00:00Z", "--into", "/all"});
+  ran = Run({"restore", "/data", "--to-time", now, "--into", "/all"});
   EXPECT_EQ(ran.code, kRefused) << "there is something already";
 }
 

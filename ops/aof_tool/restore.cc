@@ -3,7 +3,9 @@
 #include "ops/aof_tool/commands.h"
 #include "ops/aof_tool/json.h"
 #include "ops/aof_tool/offline.h"
+#include "ops/aof_tool/restore_time.h"
 #include "ops/aof_tool/text.h"
+#include "storage/base/wall_clock.h"
 
 namespace skein::ops {
 namespace {
@@ -65,13 +67,13 @@ int Restore(const Tool& tool, const Arguments& arguments) {
     return Fail(tool, absl::InvalidArgumentError("one of --to-time and --to-lsn is needed"));
   }
   if (arguments.Has("--to-time")) {
-    options.to_time = ParseTime(arguments.Value("--to-time"));
-    if (!options.to_time.has_value()) {
-      return Fail(
-          tool, absl::InvalidArgumentError(
-                    "--to-time: '" + arguments.Value("--to-time") +
-                    "' is not a valid time: use the form 2026-11-22T01:02:03Z, or seconds or milliseconds since 1970"));
+    const absl::StatusOr<storage::UnixMillis> time = ParseRestoreTime(arguments.Value("--to-time"));
+    if (!time.ok()) return Fail(tool, time.status());
+    if (*time > storage::WallClock()) {
+      return Fail(tool, absl::InvalidArgumentError("--to-time: " + TimeText(*time) +
+                                                   " is in the future; skein-aof dump shows the times of the records"));
     }
+    options.to_time = *time;
   }
   const absl::StatusOr<Folder> folder = FindFolder(tool, arguments);
   if (!folder.ok()) return Fail(tool, folder.status());

@@ -229,6 +229,7 @@ absl::Status LogSet::BeginReign(uint32_t shard, const ShardRecovery& recovery, A
 LogStats LogSet::stats() const {
   LogStats stats;
   stats.enabled = true;
+  stats.retained_size = retained_.bytes();
   const std::lock_guard<std::mutex> lock(sizes_mutex_);
   for (size_t shard = 0; shard < logs_.size(); ++shard) {
     const AofLog& log = *logs_[shard];

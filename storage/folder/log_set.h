@@ -25,6 +25,7 @@
 #include "storage/folder/manifest_store.h"
 #include "storage/folder/options.h"
 #include "storage/folder/recovery.h"
+#include "storage/folder/retained_logs.h"
 #include "storage/log/aof_log.h"
 #include "storage/log/base_head.h"
 
@@ -112,6 +113,8 @@ class LogSet {
   // more. After any error the base's file has been removed, or stays because the manifest's file may list it: it is not
   // for the caller to remove.
   absl::Status InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, Lsn first_incr);
+  // Deletes the retained files that this policy does not allow, and applies it to later rewrites.
+  void ApplyRetention(const RetentionPolicy& policy);
   // A log whose sync has failed, and a synced base with its state at `lsn`.
   struct Revival {
     uint32_t shard;
@@ -171,6 +174,8 @@ class LogSet {
   };
   std::unique_ptr<Hold> HoldIncr(uint32_t shard, uint64_t sequence);
   Manifest::Shard Listed(uint32_t shard) const { return store_->Get(shard); }
+  // The same, with the retained incr files that lead up to the listed ones. HoldIncr takes those too.
+  Manifest::Shard Readable(uint32_t shard) const;
   std::string IncrPath(uint32_t shard, uint64_t sequence) const;
   FileSystem* fs() const { return fs_; }
 
@@ -234,6 +239,8 @@ class LogSet {
   absl::StatusOr<AofFile> BeginIncr(NewIncr* incr, Lsn at, std::vector<Reign> history);
   // Removes what `before` lists of a shard and `after` does not. Failures are logged: it goes at the next start.
   void RemoveUnlisted(uint32_t shard, const Manifest::Shard& before, const Manifest::Shard& after);
+  // Before a rewrite lists the files from `first_incr` on. Returns whether the older ones are to be kept.
+  bool RetainSuperseded(uint32_t shard, Lsn first_incr);
   // Removes the files of a life before that no manifest lists.
   void RemoveLeftovers();
   absl::Status MakeNameDurable(uint32_t shard, const std::string& path, uint64_t* size);
@@ -263,6 +270,10 @@ class LogSet {
   std::vector<std::unique_ptr<AofLog>> logs_;
   bool open_ = false;
   uint64_t remove_step_ = 32u << 20;
+
+  std::mutex retention_mutex_;  // for the policy, and changes of retained_
+  RetentionPolicy retention_;
+  RetainedLogs retained_{fs_};
 
   // What stats() says of the files that are not written to.
   struct Sizes {

@@ -193,6 +193,7 @@ absl::Status LogSet::InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, L
     return status;
   }
   KillPoint("install.folder-synced");
+  const bool retained = RetainSuperseded(shard, first_incr);
   Manifest::Shard before, after;
   const absl::Status listed = store_->Edit([&](Manifest* next) -> absl::Status {
     Manifest::Shard& entry = next->shards[shard];
@@ -214,7 +215,7 @@ absl::Status LogSet::InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, L
     return listed;
   }
   KillPoint("install.listed");
-  RemoveUnlisted(shard, before, after);
+  if (!retained) RemoveUnlisted(shard, before, after);
   logs_[shard]->writer().places().Forget(first_incr);
   KillPoint("install.old-removed");
   const std::lock_guard<std::mutex> lock(sizes_mutex_);
@@ -262,11 +263,15 @@ void LogSet::RemoveUnlisted(uint32_t shard, const Manifest::Shard& before, const
 
 void LogSet::RemoveLeftovers() {
   const Manifest manifest = store_->Get();
+  retained_.Load(dir(), manifest);
   for (uint32_t shard = 0; shard < shard_count(); ++shard) {
     const Manifest::Shard& entry = manifest.shards[shard];
     std::set<std::string> listed;
     for (const Manifest::FileRef& incr : entry.incrs) listed.insert(JoinPath(dir(), IncrName(shard, incr.sequence)));
     if (entry.base.has_value()) listed.insert(JoinPath(dir(), BaseName(shard, entry.base->sequence)));
+    for (const Generation& generation : retained_.Of(shard)) {
+      for (const std::string& name : FileNames(shard, generation)) listed.insert(JoinPath(dir(), name));
+    }
     const std::string shard_dir = JoinPath(dir(), ShardDirName(shard));
     const absl::StatusOr<std::vector<std::string>> names = fs_->List(shard_dir);
     if (!names.ok()) {

@@ -291,7 +291,7 @@ std::string LogSet::IncrPath(uint32_t shard, uint64_t sequence) const {
 
 std::unique_ptr<LogSet::Hold> LogSet::HoldIncr(uint32_t shard, uint64_t sequence) {
   const std::lock_guard<std::mutex> lock(holds_mutex_);
-  const Manifest::Shard listed = store_->Get(shard);
+  const Manifest::Shard listed = Readable(shard);
   for (const Manifest::FileRef& incr : listed.incrs) {
     if (incr.sequence != sequence) continue;
     ++holds_[{shard, sequence}].holds;

@@ -30,6 +30,13 @@ struct SavePoint {
   bool operator==(const SavePoint&) const = default;
 };
 
+// For the files that rewrites supersede.
+struct RetentionPolicy {
+  int64_t seconds = 0;     // aof-retention-seconds, aof-disable-auto-gc; 0: they are deleted at once
+  uint64_t max_bytes = 0;  // aof-retention-max-size; 0: only the free disk space limits them
+  bool operator==(const RetentionPolicy&) const = default;
+};
+
 // Directives; may change at run time (DataSet::SetSaveOptions).
 struct SaveOptions {
   std::string rdb_name = "dump.rdb";      // dbfilename, inside dir
@@ -47,6 +54,7 @@ struct SaveOptions {
   uint64_t buffer_limit = 8u << 20;       // snapshot-buffer-limit, bytes a shard on their way to the file
   uint64_t max_rate = 0;                  // snapshot-max-rate, bytes a second written; 0: no limit
   std::string redis_version = "7.4.0";    // what the files say of who wrote them
+  RetentionPolicy retention = {};
   bool operator==(const SaveOptions&) const = default;
 };
 
@@ -116,6 +124,7 @@ struct LogStats {
   bool enabled = false;
   uint64_t current_size = 0;  // bytes of all incr files
   uint64_t base_size = 0;
+  uint64_t retained_size = 0;  // of superseded files
   uint64_t pending_bytes = 0;
   uint64_t delayed_fsync = 0;
   uint64_t write_errors = 0;

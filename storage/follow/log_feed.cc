@@ -17,7 +17,7 @@ absl::StatusOr<std::unique_ptr<LogFeed>> LogFeed::Open(std::shared_ptr<LogSet> l
   // A rewrite may remove a file between two looks; the next look shows what it has left.
   constexpr int kTries = 3;
   for (int i = 0; i < kTries && feed->held_.empty(); ++i) {
-    const Manifest::Shard listed = feed->logs_->Listed(shard);
+    const Manifest::Shard listed = feed->logs_->Readable(shard);
     if (from < listed.incrs.front().lsn) {
       return absl::NotFoundError("the files of shard " + std::to_string(shard) + " begin at LSN " +
                                  std::to_string(listed.incrs.front().lsn) + ", not at " + std::to_string(from));
@@ -80,7 +80,7 @@ absl::Status LogFeed::ReadOne() {
       continue;
     }
     if (*found == AofReader::Found::kDamage) return absl::DataLossError(reader_->Describe(reader_->damage()));
-    if (held_.size() < 2) HoldFrom(logs_->Listed(shard_));
+    if (held_.size() < 2) HoldFrom(logs_->Readable(shard_));
     if (held_.size() < 2 || held_[1].start != reader_->lsn()) {
       return absl::NotFoundError("rewrites have removed the file of shard " + std::to_string(shard_) +
                                  " that continues from LSN " + std::to_string(reader_->lsn()));

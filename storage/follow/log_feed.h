@@ -35,7 +35,7 @@ class LogFeed {
   // ends or its shard is replaced, and after Cancel.
   absl::StatusOr<std::string_view> Next(Lsn to, size_t max_bytes);
   // Holds the files that rewrites have begun since, as Next does.
-  void HoldNewFiles() { HoldFrom(logs_->Listed(shard_)); }
+  void HoldNewFiles() { HoldFrom(logs_->Readable(shard_)); }
   // Next returns Cancelled from now on, and wakes for it. Any thread.
   void Cancel();
   // Where the next record starts.

@@ -68,6 +68,10 @@ class Backlog {
     return all > own ? all - own : 0;
   }
   uint64_t limit() const { return limit_.load(std::memory_order_relaxed); }
+  bool pinned() {
+    const MutexLock lock(&mutex_);
+    return !cursors_.empty();
+  }
 
   class Cursor {
    public:

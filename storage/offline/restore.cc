@@ -10,6 +10,7 @@
 #include "storage/folder/flip.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/options.h"
+#include "storage/folder/retained_logs.h"
 #include "storage/folder/unit_recovery.h"
 
 namespace skein::storage {
@@ -23,6 +24,7 @@ struct Cut {
   uint64_t offset = 0;  // where the last of them ends
   Lsn end = 0;
   UnixMillis last_time = 0;
+  UnixMillis next_time = INT64_MAX;  // of the first record that is left out
   uint64_t records = 0;
   uint64_t left_records = 0;
   uint64_t left_bytes = 0;
@@ -55,6 +57,25 @@ class Restorer {
                       base_lsn);
     }
     return FindCut(shard, base_lsn, whole->end, cut);
+  }
+
+  // Refuses a time before the first record of a log without a base, or after the AOF was disabled.
+  absl::Status CheckCovered(const std::vector<Cut>& cuts) const {
+    if (!options_.to_time.has_value()) return absl::OkStatus();
+    const std::string wanted = AppendDir(from_) + ": " + TimeText(*options_.to_time);
+    if (manifest_.off != 0 && *options_.to_time > static_cast<UnixMillis>(manifest_.off)) {
+      return absl::FailedPreconditionError(wanted + " lies after the AOF was disabled; the latest point is " +
+                                           TimeText(static_cast<UnixMillis>(manifest_.off)) +
+                                           SeeRunbook("restore-point-in-time"));
+    }
+    UnixMillis first = INT64_MAX;
+    for (size_t i = 0; i < cuts.size(); ++i) {
+      if (manifest_.shards[i].base.has_value() || cuts[i].end != 0) return absl::OkStatus();
+      first = std::min(first, cuts[i].next_time);
+    }
+    if (first == INT64_MAX) return absl::OkStatus();  // the logs are empty
+    return absl::FailedPreconditionError(wanted + " lies before the first record; the earliest point is " +
+                                         TimeText(first) + SeeRunbook("restore-point-in-time"));
   }
 
   // Moves the cuts back until they divide no unit.
@@ -144,6 +165,7 @@ class Restorer {
           past = past || record.end() > limit || (record.end() > base_lsn && !Belongs(shard, record));
           const bool data = record.kind == RecordKind::kData;
           if (past) {
+            if (cut->left_bytes == 0) cut->next_time = record.time;
             cut->left_records += data ? 1 : 0;
             cut->left_bytes += record.end() - record.lsn;
             continue;
@@ -190,6 +212,21 @@ class Restorer {
   std::mutex mutex_;
   uint64_t done_ = 0;
 };
+
+// Goes back through the retained files of a shard, as far as they reach, to a base that is not later than the target.
+absl::Status AddRetained(const RestoreOptions& options, const DataSetOptions& from, uint32_t shard,
+                         Manifest::Shard* entry) {
+  const absl::StatusOr<Generations> all = ReadGenerations(FileSystemOf(from), AppendDir(from), shard, *entry);
+  if (!all.ok()) return all.status();
+  const Generations generations = Connected(*all, *entry);
+  for (auto older = generations.rbegin(); older != generations.rend() && entry->base.has_value(); ++older) {
+    // A base is complete before the files that it supersedes are retired.
+    if (options.to_time ? older->retired <= *options.to_time : entry->base->lsn <= options.to_lsn[shard]) break;
+    entry->base = older->base;
+    entry->incrs.insert(entry->incrs.begin(), older->incrs.begin(), older->incrs.end());
+  }
+  return absl::OkStatus();
+}
 
 // What the copy's manifest says.
 Manifest ManifestOf(const Manifest& from, const std::vector<Cut>& cuts, const std::vector<ShardRecovery>& found) {
@@ -239,7 +276,7 @@ absl::StatusOr<RestoreReport> Restore(const RestoreOptions& options) {
   const absl::StatusOr<std::unique_ptr<FileLock>> to_lock = LockFolder(to);
   if (!to_lock.ok()) return to_lock.status();
   if (absl::Status status = FinishInterrupted(from); !status.ok()) return status;
-  const absl::StatusOr<std::optional<Manifest>> manifest = LoadManifest(from);
+  absl::StatusOr<std::optional<Manifest>> manifest = LoadManifest(from);
   if (!manifest.ok()) return manifest.status();
   if (!manifest->has_value()) {
     return absl::NotFoundError(AppendDir(from) + ": no data set found; specify a directory that contains one" +
@@ -252,10 +289,14 @@ absl::StatusOr<RestoreReport> Restore(const RestoreOptions& options) {
                                          std::to_string(count) + " shards" + SeeRunbook("restore-point-in-time"));
   }
 
+  for (uint32_t i = 0; i < count; ++i) {
+    if (absl::Status status = AddRetained(options, from, i, &(*manifest)->shards[i]); !status.ok()) return status;
+  }
   Restorer restorer(options, from, **manifest);
   std::vector<Cut> cuts(count);
   std::vector<ShardRecovery> found(count);
   absl::Status status = InParallel(count, [&](uint32_t i) { return restorer.Look(i, &cuts[i], &found[i]); });
+  if (status.ok()) status = restorer.CheckCovered(cuts);
   if (status.ok() && count > 1) status = restorer.AlignCuts(found, &cuts);
   if (!status.ok()) return status;
 

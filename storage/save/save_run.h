@@ -48,6 +48,7 @@ class SaverLogs {
   virtual void WakeReplicated() {}
   virtual NewBase NextBase(uint32_t shard) = 0;
   virtual absl::Status InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, Lsn first_incr) = 0;
+  virtual void ApplyRetention(const RetentionPolicy& /*policy*/) {}
   struct Revival {
     uint32_t shard;
     NewBase base;

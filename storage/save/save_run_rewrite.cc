@@ -59,6 +59,7 @@ absl::Status SaveRun::FinishRewrite(Part& part) {
   if (plan_.queue->interrupted()) return absl::CancelledError("cancelled");
   // From here on the manifest on disk may list the base, whatever is answered: it stays.
   part.output.reset();
+  env_.logs->ApplyRetention(plan_.options.retention);
   absl::Status status = env_.logs->InstallBase(part.shard, part.base, lsn, part.first_incr);
   part.done = status.ok();
   return status;

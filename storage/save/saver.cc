@@ -383,7 +383,9 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
   if (SaverLogs* const logs = logs_; logs != nullptr) {
     // Asked without the lock: the logs have locks of their own.
     ticking_ = true;
+    const RetentionPolicy retention = options_.retention;
     lock.unlock();
+    logs->ApplyRetention(retention);
     std::vector<uint32_t> poisoned;
     for (uint32_t i = 0; i < env_.shards; ++i) {
       if (logs->Poisoned(i)) poisoned.push_back(i);

@@ -232,7 +232,7 @@ def test_a_restore_divides_no_unit(make_node: Make, option: str) -> None:
     node = make_primary(make_node)
     if option == "--to-time":
         crash_within(node, [INCREMENT])
-        point, expected = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 60)), 1
+        point, expected = str(time.time_ns() // 1_000_000), 1
     else:
         node.call(*INCREMENT)
         node.kill()

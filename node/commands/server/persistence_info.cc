@@ -80,6 +80,7 @@ std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_
   if (log.enabled) {
     line("aof_current_size", log.current_size);
     line("aof_base_size", log.base_size);
+    line("aof_retained_size", log.retained_size);
     line("aof_pending_rewrite", 0);
     line("aof_buffer_length", log.pending_bytes);
     line("aof_pending_bio_fsync", 0);

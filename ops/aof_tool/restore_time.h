@@ -1,0 +1,18 @@
+// The value of --to-time, for skein-aof and skein-admin.
+#ifndef SKEIN_OPS_AOF_TOOL_RESTORE_TIME_H_
+#define SKEIN_OPS_AOF_TOOL_RESTORE_TIME_H_
+
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "storage/base/types.h"
+
+namespace skein::ops {
+
+// As ParseTime, but a number must have 10 digits (seconds) or 13 (milliseconds): any other is more likely a date, such
+// as 20261229. InvalidArgument, with the forms that are accepted.
+absl::StatusOr<storage::UnixMillis> ParseRestoreTime(std::string_view text);
+
+}  // namespace skein::ops
+
+#endif  // SKEIN_OPS_AOF_TOOL_RESTORE_TIME_H_
