@@ -19,6 +19,7 @@ ROOMS = [
     "catalog",
     "replication",
     "psync",
+    "feed",
     "sync",
     "migration",
     "balance",

@@ -24,10 +24,10 @@ namespace skein::node {
 class LoopReplication;
 class RedisLink;
 
-// The clients of SYNC and PSYNC.
+// The clients of SYNC, PSYNC and CHANGEFEED.
 class SyncService {
  public:
-  // On the session's loop: takes its connection, or writes the error and returns false.
+  // On the session's loop: takes its connection, or writes the error. True if a full synchronization begins.
   virtual bool Begin(Call& call) = 0;
   // For INFO: sets `sync_replicas` and `sync_refusal`.
   virtual void Describe(ReplicationInfo* info) const = 0;

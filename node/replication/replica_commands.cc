@@ -128,6 +128,12 @@ void ReplicationService::Replconf(Call& call) {
     last_backup_time_ = storage::WallClock() / 1000;
     return call.reply->Ok();
   }
+  if (call.argv.size() == 3 && SameName(call.argv[1], "backup-archived")) {
+    const std::optional<int64_t> seconds = ParseInteger(std::string(call.argv[2]));
+    if (!seconds || *seconds < 0) return call.reply->NotAnInteger();
+    last_archived_time_ = *seconds;
+    return call.reply->Ok();
+  }
   static_cast<ClientSession&>(*call.session).replconf.Take(call.argv, call.reply);
 }
 

@@ -69,6 +69,7 @@ ReplicationInfo ReplicationService::Info() const {
   }
   node_->sync_clients().Describe(&info);
   info.last_backup_time = last_backup_time_.load();
+  info.last_archived_time = last_archived_time_.load();
   info.full_sync = copy_.full_sync().phase();
   info.failover = failover_.state();
   info.sync_full = counts_.full.load();

@@ -100,6 +100,7 @@ struct ReplicationInfo {
   std::string primary_id;                     // what the primary calls itself; empty: not known, or it is this node
   FailoverState failover = FailoverState::kNone;
   int64_t last_backup_time = 0;  // Unix seconds
+  int64_t last_archived_time = 0;  // likewise, of backup --follow
   bool backlog_active = false;
   uint64_t backlog_bytes = 0;  // of all shards
   int64_t good_replicas = 0;   // that min-replicas-max-lag lets count

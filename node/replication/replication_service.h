@@ -88,6 +88,7 @@ class ReplicationService final : public Replication, public FlowEvents {
   CoordinatedFailover failover_{node_, &copy_};
   FlowSender::Counts counts_;
   std::atomic<int64_t> last_backup_time_{0};
+  std::atomic<int64_t> last_archived_time_{0};
   std::atomic<bool> stopping_{false};
   RoleDriver driver_;
 };

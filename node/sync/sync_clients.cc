@@ -35,6 +35,10 @@ const char* SyncClients::Refusal(const Call& call) const {
 }
 
 bool SyncClients::Begin(Call& call) {
+  if (std::string_view(call.spec->name) == "changefeed") {
+    feeds_.Begin(call);
+    return false;
+  }
   if (const char* refusal = Refusal(call)) {
     call.reply->Error(refusal);
     return false;
@@ -72,6 +76,7 @@ void SyncClients::Describe(ReplicationInfo* info) const {
 }
 
 void SyncClients::List(std::vector<FlowClient>* clients) const {
+  feeds_.List(clients);
   const std::lock_guard lock(mutex_);
   for (const auto& client : clients_) {
     if (!client->finished()) clients->push_back(client->Describe());
@@ -79,6 +84,7 @@ void SyncClients::List(std::vector<FlowClient>* clients) const {
 }
 
 void SyncClients::Kill(uint64_t client_id) {
+  feeds_.Kill(client_id);
   const std::lock_guard lock(mutex_);
   for (const auto& client : clients_) {
     if (client->Describe().id == client_id) client->End("CLIENT KILL");
@@ -86,6 +92,7 @@ void SyncClients::Kill(uint64_t client_id) {
 }
 
 void SyncClients::EndAll(std::string_view why) {
+  feeds_.EndAll();
   std::vector<std::unique_ptr<SyncClient>> clients;
   {
     const std::lock_guard lock(mutex_);

@@ -1,4 +1,4 @@
-// The clients of SYNC and PSYNC of a node: who is let in, and how they end.
+// The clients of SYNC, PSYNC and CHANGEFEED of a node: who is let in, and how they end.
 #ifndef SKEIN_NODE_SYNC_SYNC_CLIENTS_H_
 #define SKEIN_NODE_SYNC_SYNC_CLIENTS_H_
 
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "node/api/call.h"
+#include "node/feed/feed_clients.h"
 #include "node/replication/host.h"
 #include "node/replication/replication.h"
 #include "node/sync/replica_notes.h"
@@ -37,6 +38,7 @@ class SyncClients final : public SyncService {
   ReplicationHost* const node_;
   std::mutex saving_;
   ReplicaNotes notes_;
+  FeedClients feeds_{node_};
   mutable std::mutex mutex_;
   std::vector<std::unique_ptr<SyncClient>> clients_;
 };

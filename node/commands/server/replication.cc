@@ -78,6 +78,7 @@ constexpr uint32_t kChange = kFlagAdmin | kFlagNoscript | kFlagStale | kFlagNoAs
 constexpr uint32_t kSync = kFlagAdmin | kFlagNoscript | kFlagNoAsyncLoading | kFlagNoMulti;
 
 constexpr CommandSpec kRows[] = {
+    OnSession("changefeed", -3, kSync, 0, Sync),
     OnSession("failover", -1, kFlagAdmin | kFlagNoscript | kFlagStale, 0, Failover),
     OnSession("logsync", -2, kFlagAdmin | kFlagNoscript | kFlagLoading | kFlagStale | kFlagNoMulti, 0, Logsync),
     OnSession("psync", -3, kSync, 0, Sync),

@@ -6,6 +6,7 @@
 #include "node/config/check.h"
 #include "node/replication/loop_replication.h"
 #include "node/shards/replica_commit.h"
+#include "storage/log/backlog.h"
 
 namespace skein::node {
 
@@ -59,7 +60,10 @@ void ReplicaSet::ExpireBacklogs(bool expirable) {
   if (ttl_ms == 0 || ReadMonoMs() - *unused_since_ms_ < ttl_ms) return;
   unused_since_ms_.reset();
   node_->PostToAll([](LoopReplication& loop) {
-    if (!loop.has_senders()) loop.home().KeepBacklogs(false);
+    const auto pinned = [](const ShardHost* host) {  // by a change feed
+      return host->log() != nullptr && host->log()->backlog() != nullptr && host->log()->backlog()->pinned();
+    };
+    if (!loop.has_senders() && std::ranges::none_of(loop.home().hosts(), pinned)) loop.home().KeepBacklogs(false);
   });
 }
 

@@ -8,6 +8,7 @@ namespace skein::node {
 
 absl::Status SnapshotWriter::Write(std::string_view frame) {
   if (unsent_.empty() || !Spill(frame)) {
+    if (refused_ && env_.expendable) return absl::ResourceExhaustedError("it is slow, and the disk has no room for it");
     if (absl::Status status = Flush(); !status.ok()) return status;
     buffer_.assign(frame.begin(), frame.end());
     unsent_ = {buffer_.data(), buffer_.size()};
@@ -20,7 +21,8 @@ bool SnapshotWriter::Spill(std::string_view frame) {
                               << env_.dir;
   if (const absl::Status status = file_.Write(written_, frame); !status.ok()) {
     LOG(WARNING) << env_.name << ": cannot keep its snapshot in a temporary file in " << env_.dir << ": "
-                 << status.message() << "; writes may wait for this replica, up to repl-timeout";
+                 << status.message()
+                 << (env_.expendable ? "" : "; writes may wait for this replica, up to repl-timeout");
     refused_ = true;
     return false;
   }

@@ -31,6 +31,8 @@ class SnapshotWriter {
     std::function<void()> waiting;
     // Whether writes are about to wait for the snapshot.
     std::function<bool()> pressed;
+    // Whether to fail, instead of making writes wait, if the file cannot be written.
+    bool expendable = false;
   };
   explicit SnapshotWriter(Env env) : env_(std::move(env)), file_(env_.dir) {}
 

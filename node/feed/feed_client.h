@@ -1,0 +1,80 @@
+// One client of CHANGEFEED, served by a thread of its own.
+#ifndef SKEIN_NODE_FEED_FEED_CLIENT_H_
+#define SKEIN_NODE_FEED_FEED_CLIENT_H_
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/status/status.h"
+#include "node/feed/feed_request.h"
+#include "node/feed/log_tap.h"
+#include "node/replication/send/snapshot_writer.h"
+#include "storage/base/mutex.h"
+#include "storage/follow/snapshot_stream.h"
+
+namespace skein::node {
+
+class FeedClient {
+ public:
+  FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request);
+  // Waits for the thread, which may need the loops until it has finished().
+  ~FeedClient() { thread_.join(); }
+  FeedClient(const FeedClient&) = delete;
+  FeedClient& operator=(const FeedClient&) = delete;
+
+  // ---- Any thread
+  void End();
+  bool finished() const { return finished_.load(); }
+  FlowClient Describe() const;
+
+ private:
+  // The goals that the taps have been given, until they are sent.
+  struct Round {
+    storage::UnixMillis time;
+    uint64_t requests;
+  };
+
+  void Run();
+  absl::Status Serve();
+  absl::Status OpenTaps();
+  absl::Status SendSnapshots();
+  absl::Status SendSnapshot(uint32_t shard);
+  // Begins a round unless one is open, and sends it if it is committed.
+  absl::Status Poll();
+  absl::Status SendRecords(uint32_t shard);
+  absl::Status Send(const std::vector<std::string_view>& words);
+  // Returns early if the client asks for a checkpoint.
+  absl::Status AwaitInput(int milliseconds);
+  // False, and the feed ends, if it keeps too much of the backlog in memory.
+  bool WithinLimit();
+
+  ReplicationHost* const node_;
+  NewFlow connection_;
+  const FlowClient described_;
+  const FeedRequest request_;
+  std::vector<std::unique_ptr<LogTap>> taps_;
+  std::optional<Round> round_;
+  uint64_t requests_ = 0;
+  std::optional<SnapshotWriter> snapshot_writer_;  // while snapshots are sent
+  std::string message_;
+  bool over_limit_ = false;
+  bool inside_message_ = false;
+
+  storage::Mutex mutex_;
+  storage::SnapshotStream* stream_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  std::atomic<int64_t> sent_ms_;
+  std::atomic<uint64_t> pinned_bytes_{0};
+  std::atomic<bool> ended_{false}, finished_{false};
+  std::thread thread_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FEED_FEED_CLIENT_H_

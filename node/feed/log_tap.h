@@ -1,0 +1,79 @@
+// Reads the committed records of one storage shard for a change feed: from the AOF if there is one, or else from the
+// backlog. The feed's thread; its methods wait for the home loop. An error's message is the reply to the client.
+#ifndef SKEIN_NODE_FEED_LOG_TAP_H_
+#define SKEIN_NODE_FEED_LOG_TAP_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "node/feed/feed_request.h"
+#include "node/replication/loop_replication.h"
+#include "storage/follow/log_feed.h"
+#include "storage/log/backlog.h"
+
+namespace skein::node {
+
+class LogTap {
+ public:
+  // From `from` on, or from the end of the log.
+  static absl::StatusOr<std::unique_ptr<LogTap>> Open(ReplicationHost* node, uint32_t shard,
+                                                      const std::optional<FeedPosition>& from);
+  ~LogTap();
+  LogTap(const LogTap&) = delete;
+  LogTap& operator=(const LogTap&) = delete;
+
+  // On the home loop, with the lock. With `advance`, the end of the log becomes the goal. Fails if the log is no
+  // longer that of this primary.
+  absl::Status Observe(LoopReplication& loop, bool advance);
+  // As of the last Observe.
+  bool goal_committed() const { return committed_ >= goal_.lsn; }
+  const FeedPosition& goal() const { return goal_; }
+
+  // The next bytes up to the goal, which may end inside a record; none at the goal. They live until the next call.
+  absl::StatusOr<std::string_view> Read();
+  storage::Lsn lsn() const { return lsn_; }
+
+  struct SlotEvent {
+    storage::Lsn lsn;
+    storage::UnixMillis time;
+    bool exact;  // the slots changed at this point, and not at some earlier one
+    std::string owned, open;
+  };
+  // Those up to the goal that have not been taken yet.
+  std::vector<SlotEvent> TakeSlotEvents() { return std::exchange(slot_events_, {}); }
+
+  // The bytes that stay in memory only for this reader.
+  uint64_t pinned_bytes() const;
+  // The memory of the shard's keys when the tap was opened.
+  uint64_t data_bytes() const { return data_bytes_; }
+
+ private:
+  LogTap(ReplicationHost* node, uint32_t shard) : node_(node), shard_(shard) {}
+  absl::Status Attach(LoopReplication& loop, const std::optional<FeedPosition>& from);
+  void CollectSlotEvents(const SlotJournal& journal);
+  void Unpin();
+
+  ReplicationHost* const node_;
+  const uint32_t shard_;
+  storage::Lsn lsn_ = 0, committed_ = 0;
+  FeedPosition goal_;
+  uint64_t replacements_ = 0, data_bytes_ = 0;
+  std::unique_ptr<storage::LogFeed> files_;
+  std::unique_ptr<storage::Backlog::Cursor> cursor_;  // instead of files_; used only on the home loop
+  std::string copied_;
+  uint64_t last_slot_entry_ = 0;
+  std::vector<SlotEvent> slot_events_;
+};
+
+// Runs `step` on a loop with the locks of its home shards, and waits for it. Not on a loop's thread.
+absl::Status RunOnLoop(ReplicationHost* node, uint32_t loop, absl::FunctionRef<absl::Status(LoopReplication&)> step);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FEED_LOG_TAP_H_
