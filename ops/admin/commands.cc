@@ -4,6 +4,7 @@
 
 #include "fmt/format.h"
 #include "node/util/version.h"
+#include "ops/admin/archive/commands.h"
 #include "ops/admin/base/output.h"
 #include "ops/admin/data/commands.h"
 
@@ -13,7 +14,7 @@ namespace {
 std::vector<Command> Commands() {
   std::vector<Command> commands = {StatusCommand(), DoctorCommand(), CanStopCommand(), RebalanceCommand(),
                                    DrainCommand(),  ConfigCommand(), AclCommand()};
-  for (Command& command : DataCommands()) commands.push_back(std::move(command));
+  for (Command& command : WithArchiveCommands(DataCommands())) commands.push_back(std::move(command));
   commands.push_back(KubernetesCommand());
   return commands;
 }

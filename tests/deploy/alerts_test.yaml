@@ -131,3 +131,14 @@ tests:
       - expr: count(ALERTS{alertstate="firing",alertname="SkeinBackupTooOld"})
         eval_time: 120m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: the follower reports for 20 minutes, and then stops
+    interval: 1m
+    input_series:
+      - {series: 'skein_last_archived_timestamp_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0+60x20 1200x20'}
+      - {series: 'skein_last_archived_timestamp_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-1"}', values: '0x40'}
+    alert_rule_test:
+      - {eval_time: 21m, alertname: SkeinArchiveBehind}
+    promql_expr_test:
+      - expr: count(ALERTS{alertstate="firing",alertname="SkeinArchiveBehind"})
+        eval_time: 30m
+        exp_samples: [{labels: '{}', value: 1}]

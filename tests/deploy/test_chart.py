@@ -28,6 +28,8 @@ SETS: dict[str, tuple[str, ...]] = {
     "zones": ("zones={a,b,c}", "replicasPerPrimary=2", "updateZone=b"),
     "tls": ("tls.enabled=true", "tls.issuer.name=ca", "tls.issuer.kind=Issuer", "tls.authClients=optional"),
     "backups": ("backup.schedule=@daily", "backup.claimName=backups", "restore.claimName=backups"),
+    "follower": ("backup.follow=true", "backup.claimName=backups", "restore.claimName=backups",
+                 "restore.toTime=2026-03-02T04:00:00Z"),
     "object storage": ("backup.schedule=@daily", "backup.url=s3://b/p", "backup.secretName=s3", "restore.url=s3://b",
                        "restore.secretName=s3", *MONITORING),
     "roles": ("backup.schedule=@daily", "backup.url=s3://b/p", "backup.serviceAccountName=writer",
@@ -143,6 +145,8 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["auth.usersSecret=users", "reload.enabled=false"], "needs the container reload"),
     (["reload.enabled=true", "config.user=app on"], "Move the users to auth.usersSecret"),
     (["backup.schedule=@daily"], "schedule needs claimName"),
+    (["backup.follow=true"], "follow needs claimName"),
+    (["restore.toTime=2026-03-02T04:00:00Z"], "restore: needs claimName"),
     (["backup.url=s3://b"], "backup: url and secretName"),
     (["backup.url=s3://b", "backup.secretName=s", "backup.webIdentity.roleArn=r"], "needs serviceAccountName"),
     (["restore.url=s3://b", "restore.claimName=c"], "either url or a volume"),
@@ -308,7 +312,7 @@ def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tm
 def test_alerts_fire_when_they_should(render: Render, tmp_path: pathlib.Path) -> None:
     if shutil.which("promtool") is None:
         pytest.skip("promtool is not here: run ops/install deploy (Debian's package prometheus)")
-    (rules,) = of(render(*SETS["object storage"], "backup.maxAgeHours=1"), "PrometheusRule")
+    (rules,) = of(render(*SETS["object storage"], "backup.maxAgeHours=1", "backup.follow=true"), "PrometheusRule")
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump(rules["spec"]))
     shutil.copy(HERE / "alerts_test.yaml", tmp_path)
     passes("promtool", "test", "rules", str(tmp_path / "alerts_test.yaml"))

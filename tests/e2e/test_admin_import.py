@@ -186,7 +186,7 @@ def test_the_checks_refuse_before_any_write(make_node: Factory, make_cluster: Fa
     assert len(report["problems"]) == len(wanted) and all(map(re.search, wanted, report["problems"])), report
     assert "one slot: mget" in report["warnings"][0]
     assert "not a Skein node" in admin("import", at(target), at(source), code=2)
-    assert "is a Skein node" in admin("import", at(target), at(target), "--replace", code=2)
+    assert "the same cluster" in admin("import", at(target), at(target), "--replace", code=2)
 
     call_all(source, "DEL big", "SELECT 3", "DEL k", "SELECT 0", "SET k v")
     options = ["import", at(source), at(target), "--replace", "--skip-unsupported", "--ignore-commands"]

@@ -82,6 +82,10 @@ backup:
   maxAgeHours: 26      # the alert SkeinBackupTooOld fires after so long without a backup
   keep: 7              # how many; the oldest are deleted after a backup has succeeded
   sharedState: false   # include the shared users, with their password hashes, and settings
+  follow: false        # also archive every change there, for restore.toTime; needs an image of 0.4.0 or later
+  keepHours: 168       # with follow: how far back a restore can reach
+  snapshotHours: 24    # with follow: the time between snapshots
+  maxLagSeconds: 60    # with follow: the alert SkeinArchiveBehind fires at this lag
 # `helm install` loads a backup into the new cluster. Upgrades ignore these values.
 restore:
   claimName: ""        # the PersistentVolumeClaim that has the backups; "" and no url: no restore
@@ -92,6 +96,8 @@ restore:
   webIdentity: {roleArn: "", audience: sts.amazonaws.com}
   env: {}
   backup: ""           # such as 2026-03-02T03-00-00Z-5f0c1d9e27ab; "": the newest
+  toTime: ""           # or a time that backup.follow has archived, such as "2026-03-02T04:00:00Z"
+  clusterName: ""      # with toTime, if several clusters were archived there at that time
 
 # ---- The node
 image:

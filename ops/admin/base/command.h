@@ -59,6 +59,10 @@ class Arguments {
   static absl::StatusOr<Arguments> Parse(const Command& command, const std::vector<std::string>& words);
 
   const std::vector<std::string>& operands() const { return operands_; }
+  void set_operands(std::vector<std::string> operands) { operands_ = std::move(operands); }
+  void Remove(std::string_view name) {
+    std::erase_if(options_, [name](const auto& option) { return option.first == name; });
+  }
   bool Has(std::string_view name) const;
   // The last value given.
   std::string Value(std::string_view name, std::string_view fallback = "") const;

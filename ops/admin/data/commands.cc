@@ -79,7 +79,7 @@ Command ImportCommand() {
       .operands = "SOURCE TARGET",
       .min_operands = 2,
       .max_operands = 2,
-      .summary = "copy a live Redis or Valkey server or cluster into a cluster",
+      .summary = "copy a live Redis, Valkey or Skein server or cluster into a cluster",
       .about =
           "Checks the source, copies and verifies its keys, and follows its writes until the cutover, which\n"
           "--cutover or SIGUSR1 requests. The cutover pauses the source's writes and leaves them paused, so\n"

@@ -56,6 +56,7 @@ absl::StatusOr<std::string> RefusalOfInvalid(Primaries& servers, const Words& wo
 }
 
 absl::StatusOr<std::string> ReplicationRefusal(Primaries& source) {
+  if (source.is_skein()) return RefusalOfInvalid(source, {"CHANGEFEED", "1", "FROM", "none"}, "invalid position");
   // Before 7.0, an invalid offset starts a full synchronization. Since then, PSYNC cannot be queued.
   ASSIGN_OR_RETURN(std::string refusal, source.before_7()
                                             ? FirstRefusal(source, Trial::kQueue, {Words{"PSYNC", "?", "-1"}})
@@ -141,7 +142,8 @@ absl::StatusOr<ImportMethod> ChooseMethod(Primaries& source, Primaries& target, 
   if (method.replicates) {
     ASSIGN_OR_RETURN(const std::string refusal, ReplicationRefusal(source));
     if (!refusal.empty() && arguments.Has("--method")) {
-      problems->push_back(refusal + "; allow PSYNC and REPLCONF on the source, or pass --method scan");
+      problems->push_back(fmt::format("{}; allow {} on the source, or pass --method scan", refusal,
+                                      source.is_skein() ? "CHANGEFEED (0.4.0 or later)" : "PSYNC and REPLCONF"));
     } else if (!refusal.empty()) {
       warnings->push_back(refusal + "; using the scan method");
       method.replicates = false;

@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/target.h"
 
@@ -31,12 +30,18 @@ absl::StatusOr<ImportSource> ImportSource::Open(std::string_view operand, const 
   }
   RETURN_IF_ERROR(cluster.status());
   ASSIGN_OR_RETURN(Primaries primaries, OpenPrimaries(*std::move(cluster)));
-  if (primaries.is_skein()) {
-    return absl::FailedPreconditionError(
-        fmt::format("the source {} is a Skein node; use backup and restore to copy its data", operand));
-  }
   if (sentinels) primaries.set_locator([locator = sentinels.get()] { return locator->Locate(); });
   return ImportSource(std::move(sentinels), std::move(primaries), arguments.Has("--ignore-sentinel"));
+}
+
+absl::Status ImportSource::CheckNotTarget(const Primaries& target) const {
+  for (const Primary& ours : primaries_.all()) {
+    for (const Primary& theirs : target.all()) {
+      if (InfoField(ours.info, "run_id") != InfoField(theirs.info, "run_id")) continue;
+      return absl::FailedPreconditionError("the source and the target are the same cluster; check the operands");
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<CommandTable> ImportSource::ReadCommands(Primaries& target) {

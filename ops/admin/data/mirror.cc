@@ -123,6 +123,7 @@ absl::Status Mirror::CheckTargetUnused() {
 
 void Mirror::Disconnect() {
   for (auto& [address, feed] : feeds_) feed.Disconnect();
+  for (auto& [address, feed] : key_feeds_) feed.Disconnect();
   subscriptions_.clear();
 }
 
@@ -131,8 +132,9 @@ absl::Status Mirror::ConnectFeeds() {
     return std::ranges::count(source_->all(), entry.first, &Primary::address) == 0;
   };
   std::erase_if(feeds_, is_gone);
+  std::erase_if(key_feeds_, is_gone);
   std::erase_if(subscriptions_, is_gone);
-  if (!method_.replicates) return absl::OkStatus();
+  if (!method_.replicates || source_->is_skein()) return absl::OkStatus();
   absl::Status status;
   std::vector<std::pair<const Primary*, WriteFeed*>> requested;
   for (const Primary& primary : source_->all()) {
@@ -197,11 +199,30 @@ absl::Status Mirror::ReadNotifications(const Primary& primary) {
   }
 }
 
+absl::Status Mirror::ReadKeyFeed(const Primary& primary) {
+  KeyFeed& feed = key_feeds_.try_emplace(primary.address, primary.address, source_->links().access()).first->second;
+  const auto on_key = [this](uint32_t source_db, std::string_view name) {
+    const std::optional<uint32_t> db = source_->selection().Place(source_db, name);
+    if (!db) return;
+    Key key{*db, std::string(name)};
+    verifier_.OnChanged(key);
+    copier_.MarkChanged(std::move(key));
+  };
+  return feed.CatchUp({.on_key = on_key,
+                       .on_libraries = [this] { libraries_changed_ = true; },
+                       .on_all_keys = [this, slots = primary.claim.owned] { Invalidate(slots); },
+                       .between_messages = [this] { return MakeRoom(); }});
+}
+
 absl::Status Mirror::ReadFeeds() {
   if (method_.subscribes) {
     for (const Primary& primary : source_->all()) RETURN_IF_ERROR(ReadNotifications(primary));
   }
   if (!method_.replicates) return absl::OkStatus();
+  if (source_->is_skein()) {
+    for (const Primary& primary : source_->all()) RETURN_IF_ERROR(ReadKeyFeed(primary));
+    return absl::OkStatus();
+  }
   ASSIGN_OR_RETURN(const std::vector<Reply> infos, source_->CallAll({"INFO", "replication"}));
   Words words;
   for (size_t i = 0; i < infos.size(); ++i) {

@@ -11,6 +11,7 @@
 #include "ops/admin/data/notification_feed.h"
 #include "ops/admin/data/slot_passes.h"
 #include "ops/admin/data/target_watch.h"
+#include "ops/admin/feed/key_feed.h"
 
 namespace skein::admin {
 
@@ -50,6 +51,7 @@ class Mirror {
   absl::Status ConnectFeeds();
   absl::Status ReadFeeds();
   absl::Status ReadNotifications(const Primary& primary);
+  absl::Status ReadKeyFeed(const Primary& primary);
   absl::Status MakeRoom();
   // False if the command's keys are unknown.
   bool NoteCommand(const Words& words, const WriteFeed& feed);
@@ -64,6 +66,7 @@ class Mirror {
   SlotPasses passes_;
   TargetWatch target_watch_;
   std::map<Address, WriteFeed> feeds_;
+  std::map<Address, KeyFeed> key_feeds_;  // instead of feeds_, for a source that is Skein
   std::map<Address, NotificationFeed> subscriptions_;
   bool libraries_changed_ = true;
   size_t setbacks_ = 0;  // failovers and broken connections since the copy was last complete

@@ -14,6 +14,7 @@ absl::Status RunServiceRouter(const Release& release, const Arguments& arguments
 absl::Status WritePodSecrets(const Release& release, const Arguments& arguments, Output& output);
 absl::Status WatchPodSecrets(const Release& release, const Arguments& arguments, Output& output);
 absl::Status RunScheduledBackup(const Release& release, const Arguments& arguments, Output& output);
+absl::Status RunFollower(const Release& release, const Arguments& arguments, Output& output);
 absl::Status RunInitialRestore(const Release& release, const Arguments& arguments, Output& output);
 
 }  // namespace skein::admin

@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "ops/admin/archive/commands.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
+#include "ops/admin/data/patience.h"
 #include "ops/admin/kubernetes/actions.h"
 #include "ops/admin/store/series.h"
 
@@ -14,7 +16,7 @@ namespace {
 
 absl::Status RunDataCommand(const Release& release, std::string_view name, std::vector<std::string> words,
                             Output& output) {
-  const std::vector<Command> commands = DataCommands();
+  const std::vector<Command> commands = WithArchiveCommands(DataCommands());
   const Command& command = *std::ranges::find(commands, name, &Command::name);
   ASSIGN_OR_RETURN(const std::vector<std::string> access, release.AccessWords());
   words.insert(words.end(), access.begin(), access.end());
@@ -39,6 +41,18 @@ absl::StatusOr<std::optional<Address>> FindBackupSource(const Release& release) 
   return std::optional(serving->address);
 }
 
+absl::Status RestoreToTime(const Release& release, const Arguments& arguments, std::chrono::seconds timeout,
+                           Output& output) {
+  ASSIGN_OR_RETURN(const Access access, release.MakeAccess());
+  RETURN_IF_ERROR(release.AwaitHealthy(access, timeout, output));
+  RETURN_IF_ERROR(release.Ask(release.Pods().front(), {"PING"}).status());  // checks its identity
+  std::vector<std::string> words = {arguments.Value("--folder"), release.AddressOf(release.Pods().front()).Text()};
+  for (const std::string option : {"--to-time", "--cluster-name"}) {
+    if (arguments.Has(option)) words.push_back(option + "=" + arguments.Value(option));
+  }
+  return RunDataCommand(release, "restore", std::move(words), output);
+}
+
 }  // namespace
 
 absl::Status RunScheduledBackup(const Release& release, const Arguments& arguments, Output& output) {
@@ -57,10 +71,30 @@ absl::Status RunScheduledBackup(const Release& release, const Arguments& argumen
   return RunDataCommand(release, "backup", std::move(words), output);
 }
 
+absl::Status RunFollower(const Release& release, const Arguments& arguments, Output& output) {
+  ASSIGN_OR_RETURN(const int64_t timeout, arguments.Integer("--timeout", 3600, 0, 86400));
+  const std::string folder = arguments.Value("--folder");
+  if (folder.empty()) return absl::InvalidArgumentError("follow needs --folder");
+  std::vector<std::string> words = {"", folder, "--follow", "--group-readable"};
+  for (const std::string option : {"--keep-hours", "--snapshot-hours"}) {
+    if (arguments.Has(option)) words.push_back(option + "=" + arguments.Value(option));
+  }
+  RETURN_IF_ERROR(Patience(std::chrono::seconds(timeout), &output).Retry([&] {
+    for (const std::string& pod : release.Pods()) {
+      const absl::StatusOr<Reply> info = release.Ask(pod, {"CLUSTER", "INFO"});
+      words[0] = release.AddressOf(pod).Text();
+      if (info.ok() && InfoField(info->text, "cluster_state") == "ok") return absl::OkStatus();
+    }
+    return absl::UnavailableError("no pod reports cluster_state:ok");
+  }));
+  return RunDataCommand(release, "backup", std::move(words), output);
+}
+
 absl::Status RunInitialRestore(const Release& release, const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const int64_t timeout, arguments.Integer("--timeout", 3600, 0, 86400));
   const std::string folder = arguments.Value("--folder");
   if (folder.empty()) return absl::InvalidArgumentError("restore needs --folder");
+  if (arguments.Has("--to-time")) return RestoreToTime(release, arguments, std::chrono::seconds(timeout), output);
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
   ASSIGN_OR_RETURN(const std::unique_ptr<Store> store, OpenStore(folder, retry_limit, &output));
   ASSIGN_OR_RETURN(const auto lock, store->Lock());

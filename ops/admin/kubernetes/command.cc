@@ -50,7 +50,7 @@ struct KubernetesAction {
 constexpr KubernetesAction kKubernetesActions[] = {
     {"resize", true, RunResize},        {"roll", true, RunRollout},           {"secrets", false, WritePodSecrets},
     {"reload", false, WatchPodSecrets}, {"backup", true, RunScheduledBackup}, {"restore", true, RunInitialRestore},
-    {"test", true, RunReleaseTest},     {"route", false, RunServiceRouter}};
+    {"test", true, RunReleaseTest},     {"route", false, RunServiceRouter},   {"follow", true, RunFollower}};
 
 absl::Status RunKubernetes(const Arguments& arguments, Output& output) {
   const std::string& name = arguments.operands()[0];
@@ -86,6 +86,7 @@ Command KubernetesCommand() {
               "  secrets   write the node's ACL file from the mounted Secrets\n"
               "  reload    keep applying changed Secrets to the node of this pod\n"
               "  backup    add a backup to --folder, and delete the oldest ones\n"
+              "  follow    archive every change in --folder, until it is stopped\n"
               "  restore   load a backup from --folder into the empty cluster\n"
               "  test      check every node, then write and read a key\n\n"
               "Passwords and certificates come from --files. --dry-run and the options below it do not apply.\n",
@@ -101,6 +102,10 @@ Command KubernetesCommand() {
                       {"--interval", "SECONDS", "reload: the time between checks (10)"},
                       {"--keep", "N", "backup: how many backups to keep (7)"},
                       {"--shared-state", "", "backup: include the shared users and settings"},
+                      {"--keep-hours", "HOURS", "follow: how far back a restore must reach (no limit)"},
+                      {"--snapshot-hours", "HOURS", "follow: the time between snapshots (24)"},
+                      {"--to-time", "TIME", "restore: load what follow has archived, as of this time"},
+                      {"--cluster-name", "NAME", "restore: the cluster, if several were archived at that time"},
                       {"--name", "NAME", "restore: the backup to load (the newest)"},
                       {"--service", "NAME", "test, route: the Service of the clients"},
                       {"--pod", "NAME", "route: the name of this pod"},

@@ -251,7 +251,9 @@ class S3Store final : public Store {
 
   absl::Status Delete() override {
     ASSIGN_OR_RETURN(std::vector<std::string> names, List());
-    std::erase_if(names, [](const std::string& name) { return !name.starts_with("part-") || !name.ends_with(".rdb"); });
+    std::erase_if(names, [](const std::string& name) {
+      return !name.starts_with("part-") || !(name.ends_with(".rdb") || name.ends_with(".log"));
+    });
     names.emplace(names.begin(), kManifestName);
     for (const std::string& name : names) {
       const absl::Status status = client_->Call({.method = "DELETE", .key = prefix_ + name}).status();

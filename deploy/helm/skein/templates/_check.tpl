@@ -68,6 +68,15 @@
 {{- if and $values.backup.schedule (not $values.backup.claimName) (not $values.backup.url) }}
 {{- fail "\n\nbackup: schedule needs claimName, a PersistentVolumeClaim of yours for the backups, or url" }}
 {{- end }}
+{{- if and $values.backup.follow (not $values.backup.claimName) (not $values.backup.url) }}
+{{- fail "\n\nbackup: follow needs claimName, a PersistentVolumeClaim of yours for the backups, or url" }}
+{{- end }}
+{{- if and $values.restore.toTime $values.restore.backup }}
+{{- fail "\n\nrestore: give either toTime or backup, not both" }}
+{{- end }}
+{{- if and $values.restore.clusterName (not $values.restore.toTime) }}
+{{- fail "\n\nrestore.clusterName: needs restore.toTime" }}
+{{- end }}
 {{- range $name, $place := pick $values "backup" "restore" }}
 {{- if and $place.url (or $place.claimName $place.folder) }}
 {{- fail (printf "\n\n%s: give either url or a volume, not both" $name) }}
@@ -80,7 +89,7 @@
 {{- if and $values.backup.schedule (gt (len (include "skein.name" .)) 45) }}
 {{- fail "\n\nbackup: the CronJob's name would exceed the 52 characters that Kubernetes allows: choose a shorter release name" }}
 {{- end }}
-{{- if and (or $values.restore.backup $values.restore.folder) (not $values.restore.claimName) (not $values.restore.url) }}
+{{- if and (or $values.restore.backup $values.restore.folder $values.restore.toTime) (not $values.restore.claimName) (not $values.restore.url) }}
 {{- fail "\n\nrestore: needs claimName, the PersistentVolumeClaim that has the backups, or url" }}
 {{- end }}
 {{- include "skein.checkInstalled" . }}

@@ -18,10 +18,30 @@ spec:
       activeDeadlineSeconds: 86400
       template: {{- include "skein.adminPod" (dict "root" $ "task" "backup" "args" $args "claim" .claimName "s3" .secretName "identity" .) | nindent 8 }}
 {{- end }}
+{{- if .follow }}
+{{- $args := list "follow" (printf "--folder=%s" (.url | default (printf "/backups/%s" $name))) (printf "--keep-hours=%d" (.keepHours | default 168 | int)) (printf "--snapshot-hours=%d" (.snapshotHours | default 24 | int)) }}
+{{- $pod := include "skein.adminPod" (dict "root" $ "task" "follower" "args" $args "claim" .claimName "s3" .secretName "identity" .) | fromYaml }}
+{{- $_ := set $pod.spec "restartPolicy" "Always" }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}-follower
+  labels: {{- include "skein.labels" $ | nindent 4 }}
+spec:
+  replicas: 1
+  # Only one follower may write to an archive.
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {{- pick $pod.metadata.labels "app.kubernetes.io/name" "app.kubernetes.io/instance" | toYaml | nindent 6 }}
+  template: {{- toYaml $pod | nindent 4 }}
+{{- end }}
 {{- end }}
 {{- with .Values.restore }}
 {{- if or .claimName .url }}
 {{- $args := list "restore" (printf "--folder=%s" (.url | default (printf "/backups/%s" (.folder | default $name)))) (printf "--name=%s" (.backup | default "")) }}
+{{- with .toTime }}{{ $args = append $args (printf "--to-time=%s" .) }}{{ end }}
+{{- with .clusterName }}{{ $args = append $args (printf "--cluster-name=%s" .) }}{{ end }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -30,6 +50,6 @@ spec:
   # A second attempt would find the keys of the first, and refuse.
   backoffLimit: 0
   activeDeadlineSeconds: 86400
-  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "args" $args "claim" .claimName "s3" .secretName "identity" .) | nindent 4 }}
+  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "scratch" .toTime "args" $args "claim" .claimName "s3" .secretName "identity" .) | nindent 4 }}
 {{- end }}
 {{- end }}

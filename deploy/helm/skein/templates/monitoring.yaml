@@ -23,6 +23,9 @@ spec:
 {{- if .Values.backup.schedule }}
 {{- $rules = print $rules (.Files.Get "files/backup-alerts.yaml" | replace "HOURS" (.Values.backup.maxAgeHours | default 26 | toString)) }}
 {{- end }}
+{{- if .Values.backup.follow }}
+{{- $rules = print $rules (.Files.Get "files/follower-alerts.yaml" | replace "MAX_LAG" (.Values.backup.maxLagSeconds | default 60 | int | toString)) }}
+{{- end }}
 {{- $limit := "+Inf" }}
 {{- with (.Values.resources.limits).memory }}{{ $limit = include "skein.bytes" (list "resources.limits.memory" .) }}{{ end }}
 ---

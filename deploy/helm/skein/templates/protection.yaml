@@ -13,7 +13,7 @@ spec:
 {{- if .Values.networkPolicy.enabled }}
 {{- $own := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | fromYaml)) }}
 {{- $jobs := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/instance" .Release.Name) "matchExpressions" (list
-      (dict "key" "app.kubernetes.io/name" "operator" "In" "values" (list "skein-test" "skein-scale" "skein-rollout" "skein-backup" "skein-restore")))) }}
+      (dict "key" "app.kubernetes.io/name" "operator" "In" "values" (list "skein-test" "skein-scale" "skein-rollout" "skein-backup" "skein-follower" "skein-restore")))) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,0 +1,216 @@
+#include "ops/admin/archive/chain.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <random>
+#include <utility>
+
+#include "fmt/format.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/manifest.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr std::string_view kChainHead = "skein-changes 1\n";
+constexpr std::string_view kChainPrefix = "changes-";
+
+// False if the line is malformed.
+bool ParseChainLine(std::string_view line, Chain* chain) {
+  const Words words = Split(line, " ");
+  bool valid = true;
+  const auto number = [&](size_t index, uint64_t max = INT64_MAX / 2) {
+    const std::optional<uint64_t> parsed = ops::ParseNumber(words[index], max);
+    valid = valid && parsed.has_value();
+    return parsed.value_or(0);
+  };
+  const auto time = [&](size_t index) { return static_cast<UnixMillis>(number(index)); };
+  const auto is = [&](std::string_view name, size_t size) { return words.size() == size && words[0] == name; };
+  if (is("source", 4)) {
+    chain->cluster = words[1];
+    chain->shard_id = words[2];
+    chain->databases = static_cast<uint32_t>(number(3, UINT16_MAX));
+  } else if (is("times", 3)) {
+    chain->from = time(1);
+    chain->until = time(2);
+  } else if (is("log", 4) && LsnOfPosition(words[3])) {
+    chain->logs.push_back({number(1), number(2), std::string(words[3])});
+  } else if (is("files", 3) && words[2].find('/') == std::string_view::npos) {
+    chain->log_names.push_back({std::string(words[1]), std::string(words[2])});
+  } else if (is("slots", 7) && !chain->logs.empty() && std::string_view("nomi").find(words[4][0]) < 4) {
+    const auto ranges = ParseSlotRanges(words[6]);
+    if (!ranges) return false;
+    chain->roles.push_back({static_cast<uint32_t>(number(1, chain->logs.size() - 1)), number(2), time(3),
+                            static_cast<SlotRole>(words[4][0]), number(5, 1) == 1, *ranges});
+  } else if (words.size() >= 3 && words[0] == "flush") {
+    chain->flushes.push_back({time(1), std::string(line.substr(static_cast<size_t>(words[2].data() - line.data())))});
+  } else {
+    return false;
+  }
+  return valid;
+}
+
+void AddSlotOfShard(int slot, int shards, std::vector<SlotRange>* ranges) {
+  if (ranges->empty() || ranges->back().last + shards != slot) ranges->push_back({slot, slot});
+  ranges->back().last = slot;
+}
+
+Slots SlotsOfRanges(const std::vector<SlotRange>& ranges) {
+  Slots slots;
+  for (const SlotRange range : ranges) {
+    for (int slot = range.first; slot <= range.last; ++slot) slots.set(slot);
+  }
+  return slots;
+}
+
+// NotFound if its snapshot is incomplete, or is being deleted.
+absl::StatusOr<Chain> ReadChain(Store& folder) {
+  ASSIGN_OR_RETURN(Chain first, ReadSegmentManifest(*folder.Child(SegmentName(0))));
+  // The follower deletes a segment without records once there is a later one, so list again if that has happened.
+  for (int attempt = 0;; ++attempt) {
+    ASSIGN_OR_RETURN(const std::vector<std::string> segments, folder.List());
+    for (size_t i = segments.size(); i-- > 0;) {
+      if (!ops::ParseNumber(segments[i])) continue;
+      absl::StatusOr<Chain> chain = ReadSegmentManifest(*folder.Child(segments[i]));
+      if (!absl::IsNotFound(chain.status())) return chain;
+      if (attempt == 0) break;
+    }
+    if (attempt > 0) return first;
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<Chain> Chain::Parse(std::string_view text) {
+  const size_t end = text.rfind("sha256 ");
+  if (end == std::string_view::npos ||
+      text.substr(end) != "sha256 " + Sha256().Add(text.substr(0, end)).Finish() + "\n") {
+    return absl::DataLossError("it does not match its checksum");
+  }
+  if (!text.starts_with(kChainHead)) return absl::FailedPreconditionError("it needs a newer release of skein-admin");
+  Chain chain;
+  for (const std::string_view line : Split(text.substr(kChainHead.size(), end - kChainHead.size()), "\n")) {
+    if (!ParseChainLine(line, &chain)) return absl::DataLossError("malformed line " + Quote(line.substr(0, 100)));
+  }
+  if (chain.logs.empty() || chain.databases == 0 || chain.from == 0) return absl::DataLossError("it is incomplete");
+  return chain;
+}
+
+std::string Chain::Text() const {
+  std::string text =
+      fmt::format("{}source {} {} {}\ntimes {} {}\n", kChainHead, cluster, shard_id, databases, from, until);
+  for (const Log& log : logs) text += fmt::format("log {} {} {}\n", log.start, log.memory, log.position);
+  for (const LogName& names : log_names) text += fmt::format("files {} {}\n", names.segment, names.file);
+  for (const RoleChange& change : roles) {
+    text += fmt::format("slots {} {} {} {} {} {}\n", change.shard, change.lsn, change.time,
+                        static_cast<char>(change.role), change.exact ? 1 : 0, SlotRangesText(change.ranges));
+  }
+  for (const Flush& flush : flushes) text += fmt::format("flush {} {}\n", flush.time, flush.command);
+  return text + "sha256 " + Sha256().Add(text).Finish() + "\n";
+}
+
+std::vector<SlotRole> Chain::LastRoles() const {
+  std::vector<SlotRole> last(kSlots, SlotRole::kNone);
+  for (const RoleChange& change : roles) ForEachSlot(change, [&](int slot) { last[slot] = change.role; });
+  return last;
+}
+
+void Chain::NoteSlots(const FeedMessage& message) {
+  const auto last = std::find_if(roles.rbegin(), roles.rend(), [&](const auto& c) { return c.shard == message.shard; });
+  // A feed that continues repeats the last changes.
+  if (last != roles.rend() && std::pair(message.lsn, message.time) < std::pair(last->lsn, last->time)) return;
+  const std::vector<SlotRole> before = LastRoles();
+  const Slots owned = SlotsOfRanges(message.owned), open = SlotsOfRanges(message.open);
+  const int shards = static_cast<int>(logs.size());
+  std::map<SlotRole, std::vector<SlotRange>> changed;
+  std::vector<SlotRange> doubtful;
+  for (int slot = static_cast<int>(message.shard); slot < kSlots; slot += shards) {
+    const SlotRole role = owned[slot] ? (open[slot] ? SlotRole::kMigrating : SlotRole::kOwner)
+                                      : (open[slot] ? SlotRole::kImporting : SlotRole::kNone);
+    if (role == before[slot]) continue;
+    AddSlotOfShard(slot, shards, &changed[role]);
+    if (!message.exact && before[slot] != SlotRole::kNone) AddSlotOfShard(slot, shards, &doubtful);
+  }
+  if (!doubtful.empty()) {
+    const Lsn archived = LsnOfPosition(logs[message.shard].position).value_or(0);
+    roles.push_back({message.shard, archived, until, SlotRole::kNone, false, std::move(doubtful)});
+  }
+  for (auto& [role, ranges] : changed) {
+    roles.push_back({message.shard, message.lsn, message.time, role, message.exact, std::move(ranges)});
+  }
+}
+
+void Chain::NoteFlush(const Flush& flush) {
+  for (Flush& known : flushes) {
+    if (known.command != flush.command || std::abs(known.time - flush.time) > kSameFlushMs) continue;
+    known.time = std::min(known.time, flush.time);
+    return;
+  }
+  if (flushes.size() < kMaxFlushes) flushes.push_back(flush);
+}
+
+std::string RandomToken() { return fmt::format("{:08x}", std::random_device()()); }
+
+std::string NewChainName(std::string_view cluster, UnixMillis now) {
+  std::string time = ops::TimeText(now).substr(0, 19);
+  std::ranges::replace(time, ':', '-');
+  return fmt::format("{}{}Z-{}-{}", kChainPrefix, time, RandomToken(), cluster);
+}
+
+std::optional<std::string> ClusterOfChain(std::string_view name) {
+  constexpr size_t kHeadSize = std::string_view("changes-2026-03-02T04-00-00Z-01234567-").size();
+  if (!name.starts_with(kChainPrefix) || name.size() <= kHeadSize || name[kHeadSize - 11] != 'Z') return std::nullopt;
+  return std::string(name.substr(kHeadSize));
+}
+
+std::string SegmentName(UnixMillis after) { return fmt::format("{:013}", after); }
+std::string SnapshotName(uint32_t shard) { return fmt::format("part-{}.rdb", shard); }
+
+absl::StatusOr<std::string> ReadManifestText(Store& folder) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, folder.Open(std::string(kManifestName)));
+  ASSIGN_OR_RETURN(const uint64_t size, file->Size());
+  std::string text(std::min(size, kMaxManifestBytes), '\0');
+  RETURN_IF_ERROR(file->ReadAt(0, text.data(), text.size()).status());
+  return text;
+}
+
+absl::StatusOr<Chain> ReadSegmentManifest(Store& segment) {
+  ASSIGN_OR_RETURN(const std::string text, ReadManifestText(segment));
+  absl::StatusOr<Chain> chain = Chain::Parse(text);
+  if (chain.ok()) return chain;
+  return absl::Status(chain.status().code(),
+                      fmt::format("{}/{}: {}", segment.Text(), kManifestName, Message(chain.status())));
+}
+
+absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster,
+                                              Output& output) {
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, archive.List());
+  std::vector<Chain> chains;
+  for (const std::string& name : names) {
+    const std::optional<std::string> owner = ClusterOfChain(name);
+    if (!owner || (cluster && owner != cluster)) continue;
+    RETURN_IF_ERROR(CheckInterrupt());
+    absl::StatusOr<Chain> chain = ReadChain(*archive.Child(name));
+    if (absl::IsDataLoss(chain.status())) output.Warn("warning: ignoring damaged changes: " + Message(chain.status()));
+    if (absl::IsNotFound(chain.status()) || absl::IsDataLoss(chain.status())) continue;
+    RETURN_IF_ERROR(chain.status());
+    chain->name = name;
+    chains.push_back(*std::move(chain));
+  }
+  return chains;
+}
+
+absl::Status DeleteChain(Store& archive, const std::string& name) {
+  const std::unique_ptr<Store> folder = archive.Child(name);
+  ASSIGN_OR_RETURN(const std::vector<std::string> segments, folder->List());
+  // The first goes first, so that what is left never passes for a chain.
+  for (const std::string& segment : segments) {
+    RETURN_IF_ERROR(CheckInterrupt());
+    if (ops::ParseNumber(segment)) RETURN_IF_ERROR(folder->Child(segment)->Delete());
+  }
+  return folder->Delete();
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,101 @@
+// A chain: a snapshot of one shard of a cluster, and the unbroken changes after it. README.md has the format.
+#ifndef SKEIN_OPS_ADMIN_ARCHIVE_CHAIN_H_
+#define SKEIN_OPS_ADMIN_ARCHIVE_CHAIN_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ops/admin/feed/change_feed.h"
+#include "ops/admin/store/store.h"
+
+namespace skein::admin {
+
+using storage::Lsn;
+using storage::UnixMillis;
+
+// What a shard has of a slot. Only a migration that goes key by key has the last two.
+enum class SlotRole : char { kNone = 'n', kOwner = 'o', kMigrating = 'm', kImporting = 'i' };
+
+struct RoleChange {
+  uint32_t shard = 0;  // the storage shard. The change applies to those slots of `ranges` that belong to it
+  Lsn lsn = 0;
+  UnixMillis time = 0;
+  SlotRole role = SlotRole::kNone;
+  bool exact = false;  // false: this is only where knowledge begins or ends
+  std::vector<SlotRange> ranges;
+};
+
+struct Flush {
+  UnixMillis time = 0;
+  std::string command;  // "FLUSHALL", "FLUSHDB 3" or "SWAPDB 0 1"
+};
+
+// The manifest of a segment, which describes its whole chain up to there.
+struct Chain {
+  struct Log {
+    Lsn start = 0;
+    uint64_t memory = 0;   // of the keys in its snapshot
+    std::string position;  // from which the feed continues
+  };
+  // From this segment on, the files with records have this name. Two followers thus never write the same file.
+  struct LogName {
+    std::string segment, file;
+  };
+
+  std::string name;  // of its folder; not in the manifest
+  std::string cluster, shard_id;
+  uint32_t databases = 0;
+  UnixMillis from = 0, until = 0;  // it can restore these times and those between; 0: none yet
+  std::vector<Log> logs;           // by storage shard
+  std::vector<LogName> log_names;
+  std::vector<RoleChange> roles;
+  std::vector<Flush> flushes;
+
+  // DataLoss if it is damaged, and FailedPrecondition if it is of a newer release.
+  static absl::StatusOr<Chain> Parse(std::string_view text);
+  std::string Text() const;
+
+  // Adds what a message of the kind kSlotChange says that is new. Call it before `until` and the positions advance.
+  void NoteSlots(const FeedMessage& message);
+  // The same flush of several storage shards counts once.
+  void NoteFlush(const Flush& flush);
+  // By slot, as of the last change.
+  std::vector<SlotRole> LastRoles() const;
+  template <typename F>
+  void ForEachSlot(const RoleChange& change, F&& fn) const {
+    for (const SlotRange range : change.ranges) {
+      for (int slot = range.first; slot <= range.last; ++slot) {
+        if (static_cast<size_t>(slot) % logs.size() == change.shard) fn(slot);
+      }
+    }
+  }
+};
+
+// A manifest lists no more flushes than this.
+inline constexpr size_t kMaxFlushes = 2000;
+// Flushes of one command on several storage shards or primaries are at most this far apart.
+inline constexpr UnixMillis kSameFlushMs = 1000;
+
+std::string NewChainName(std::string_view cluster, UnixMillis now);
+// Nothing if the name is not that of a chain.
+std::optional<std::string> ClusterOfChain(std::string_view name);
+// A segment is named after the `until` of the one before it. The first, at 0, has the snapshot.
+std::string SegmentName(UnixMillis after);
+std::string SnapshotName(uint32_t shard);
+// Eight hexadecimal digits.
+std::string RandomToken();
+
+// NotFound if the folder has none.
+absl::StatusOr<std::string> ReadManifestText(Store& folder);
+absl::StatusOr<Chain> ReadSegmentManifest(Store& segment);
+// The complete chains of one cluster, or of all. One that is damaged gets a warning, and is left out.
+absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster,
+                                              Output& output);
+absl::Status DeleteChain(Store& archive, const std::string& name);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_ARCHIVE_CHAIN_H_

@@ -1,0 +1,99 @@
+#include "ops/admin/archive/chain_records.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/archive/segment_log.h"
+#include "ops/admin/base/status_macros.h"
+#include "storage/log/unit.h"
+
+namespace skein::admin {
+
+absl::StatusOr<ChainRecords> ChainRecords::Fetch(Store& folder, const ChainPlan& plan, UnixMillis time,
+                                                 Output& output) {
+  ASSIGN_OR_RETURN(std::unique_ptr<ScratchFile> file, ScratchFile::Create());
+  ChainRecords records(plan.chain, BinSpool(std::move(file), plan.chain->logs.size()));
+  for (const Chain::Log& log : plan.chain->logs) records.cuts_.push_back(log.start);
+  RETURN_IF_ERROR(records.Download(folder, time, output));
+  RETURN_IF_ERROR(records.Cut(plan, time));
+  return records;
+}
+
+absl::Status ChainRecords::Download(Store& folder, UnixMillis time, Output& output) {
+  // A record has the time at which its command began, so it can follow a checkpoint with a later time.
+  constexpr UnixMillis kMarginMs = 1000;
+  ASSIGN_OR_RETURN(std::vector<std::string> segments, folder.List());
+  const std::string next = SegmentName(chain_->until);
+  std::erase_if(segments, [&](const std::string& name) { return !ops::ParseNumber(name) || name >= next; });
+  // The manifest of the last segment that is read tells whether any before it is missing.
+  std::vector<Chain::Log> expected = chain_->logs;
+  if (const auto last = std::ranges::upper_bound(segments, SegmentName(time + kMarginMs)); last != segments.end()) {
+    if (const absl::StatusOr<Chain> there = ReadSegmentManifest(*folder.Child(*last)); there.ok()) {
+      expected = there->logs;
+      segments.erase(last + 1, segments.end());
+    }
+  }
+  for (size_t i = 0; i < segments.size(); ++i) {
+    output.Progress("reading changes", i, segments.size());
+    RETURN_IF_ERROR(DownloadSegment(folder, segments[i]));
+  }
+  for (size_t shard = 0; shard < cuts_.size(); ++shard) {
+    if (shard < expected.size() && LsnOfPosition(expected[shard].position) == cuts_[shard]) continue;
+    return absl::DataLossError(fmt::format("{} lacks the changes of storage shard {} from LSN {} on; a file is missing",
+                                           folder.Text(), shard, cuts_[shard]));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ChainRecords::DownloadSegment(Store& folder, const std::string& segment) {
+  const auto later = std::ranges::upper_bound(chain_->log_names, segment, {}, &Chain::LogName::segment);
+  if (later == chain_->log_names.begin()) return absl::OkStatus();
+  const std::unique_ptr<Store> store = folder.Child(segment);
+  const auto file = store->Open(later[-1].file);
+  if (absl::IsNotFound(file.status())) return absl::OkStatus();  // nothing was written then, or the LSNs will tell
+  RETURN_IF_ERROR(file.status());
+  const absl::Status status = ReadSegmentLog(**file, [&](uint32_t shard, Lsn lsn, std::string_view bytes) {
+    if (shard >= cuts_.size() || lsn != cuts_[shard]) return absl::DataLossError("the changes before it are missing");
+    cuts_[shard] += bytes.size();
+    return spool_.Append(shard, bytes);
+  });
+  if (!absl::IsDataLoss(status)) return status;
+  return absl::DataLossError(fmt::format("{}/{}: {}", store->Text(), later[-1].file, Message(status)));
+}
+
+absl::Status ChainRecords::Cut(const ChainPlan& plan, UnixMillis time) {
+  const auto shards = static_cast<uint32_t>(cuts_.size());
+  // Each log ends before its first record that is too late, or that is a part of a unit of which another is cut off.
+  for (bool again = true; std::exchange(again, false);) {
+    bool has_units = false;
+    for (uint32_t shard = 0; shard < shards; ++shard) {
+      RETURN_IF_ERROR(Read(shard, [&](const storage::RecordHeader& header, std::string_view body) -> absl::Status {
+        bool counts = header.time <= time || header.lsn < plan.floors[shard];
+        if (counts && storage::MayBeUnitPart(header, body)) {
+          ASSIGN_OR_RETURN(const storage::UnitParts parts, storage::ReadUnitParts(header, body, shard, shards));
+          counts = std::ranges::all_of(parts, [&](const storage::UnitPart& p) { return p.lsn < cuts_[p.shard]; });
+          has_units = true;
+        }
+        if (!counts) {
+          cuts_[shard] = header.lsn;
+          again = true;
+        }
+        return absl::OkStatus();
+      }));
+    }
+    again = again && has_units;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ChainRecords::Read(uint32_t shard, RecordSplitter::OnRecord on_record) {
+  RecordSplitter splitter(chain_->logs[shard].start);
+  return spool_.Read(shard, [&](std::string_view chunk) {
+    return splitter.Add(chunk, [&](const storage::RecordHeader& header, std::string_view body) {
+      const bool counts = header.kind == storage::RecordKind::kData && header.lsn < cuts_[shard];
+      return counts ? on_record(header, body) : absl::OkStatus();
+    });
+  });
+}
+
+}  // namespace skein::admin

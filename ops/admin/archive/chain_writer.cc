@@ -1,0 +1,129 @@
+#include "ops/admin/archive/chain_writer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+void FindFlushes(const storage::RecordHeader& header, std::string_view body, std::vector<Flush>* flushes) {
+  std::string db = std::to_string(header.db);
+  for (Words words; storage::TakeResp(&body, &words) && !words.empty() && flushes->size() < kMaxFlushes;) {
+    const std::string_view name = words[0].substr(0, words[0].find(':'));
+    if (name == "SELECT") db = words.back();
+    if (name == "FLUSHALL") flushes->push_back({header.time, "FLUSHALL"});
+    if (name == "FLUSHDB") flushes->push_back({header.time, "FLUSHDB " + db});
+    if (name == "SWAPDB" && words.size() == 3) {
+      flushes->push_back({header.time, fmt::format("SWAPDB {} {}", words[1], words[2])});
+    }
+  }
+}
+
+}  // namespace
+
+ChainWriter::ChainWriter(Store* archive, Chain chain, const ChangeFeed& feed)
+    : archive_(archive), folder_(archive->Child(chain.name)), chain_(std::move(chain)) {
+  if (chain_.logs.empty()) {
+    for (const Lsn start : feed.ends()) chain_.logs.push_back({start, 0, ""});
+    snapshots_missing_ = feed.shards();
+  }
+  chain_.databases = std::max(chain_.databases, feed.databases());
+  for (const Lsn start : feed.ends()) splitters_.emplace_back(start, /*skip_single_slot=*/true);
+  segment_name_ = SegmentName(chain_.until);
+  chain_.log_names.push_back({segment_name_, log_name_});
+}
+
+absl::Status ChainWriter::OpenSegment() {
+  if (segment_ != nullptr) return absl::OkStatus();
+  if (chain_.from == 0) RETURN_IF_ERROR(folder_->Prepare());
+  segment_ = folder_->Child(segment_name_);
+  return segment_->Prepare();
+}
+
+absl::Status ChainWriter::Add(const FeedMessage& message) {
+  using Kind = FeedMessage::Kind;
+  if (message.kind == Kind::kSnapshot || message.kind == Kind::kSnapshotEnd) return AddSnapshot(message);
+  if (message.kind == Kind::kRecords) return AddRecords(message);
+  if (message.kind == Kind::kCheckpoint) return AddCheckpoint(message);
+  if (message.kind == Kind::kSlotChange) slot_changes_.push_back(message);
+  return absl::OkStatus();
+}
+
+absl::Status ChainWriter::AddSnapshot(const FeedMessage& message) {
+  if (message.shard + snapshots_missing_ != chain_.logs.size()) return absl::InternalError("unexpected snapshot");
+  RETURN_IF_ERROR(OpenSegment());
+  if (snapshot_ == nullptr) {
+    files_.push_back(SnapshotName(message.shard));
+    ASSIGN_OR_RETURN(snapshot_, segment_->Create(files_.back()));
+  }
+  if (message.kind == FeedMessage::Kind::kSnapshot) return snapshot_->Append(message.bytes);
+  chain_.logs[message.shard].memory = message.number;
+  --snapshots_missing_;
+  return std::exchange(snapshot_, nullptr)->Finish();
+}
+
+absl::Status ChainWriter::AddRecords(const FeedMessage& message) {
+  RETURN_IF_ERROR(OpenSegment());
+  if (!log_) {
+    ASSIGN_OR_RETURN(std::unique_ptr<FileWriter> file, segment_->Create(log_name_));
+    log_.emplace(std::move(file));
+    files_.push_back(log_name_);
+  }
+  RETURN_IF_ERROR(log_->Append(message.shard, message.lsn, message.bytes));
+  return splitters_[message.shard].Add(message.bytes, [&](const storage::RecordHeader& header, std::string_view body) {
+    if (header.kind == storage::RecordKind::kData) FindFlushes(header, body, &flushes_);
+    return absl::OkStatus();
+  });
+}
+
+absl::Status ChainWriter::AddCheckpoint(const FeedMessage& message) {
+  if (snapshots_missing_ != 0) return absl::InternalError("the change feed lacks a snapshot");
+  for (const FeedMessage& change : std::exchange(slot_changes_, {})) chain_.NoteSlots(change);
+  for (const Flush& flush : std::exchange(flushes_, {})) chain_.NoteFlush(flush);
+  for (size_t shard = 0; shard < chain_.logs.size(); ++shard) chain_.logs[shard].position = message.positions[shard];
+  if (chain_.from == 0) chain_.from = message.time;
+  // Segment names must ascend, even if the primary's clock goes back.
+  chain_.until = std::max(message.time, chain_.until + (has_progress_ ? 0 : 1));
+  if (log_) log_->Checkpoint();
+  has_progress_ = true;
+  return absl::OkStatus();
+}
+
+absl::Status ChainWriter::Commit() {
+  RETURN_IF_ERROR(OpenSegment());
+  if (log_) RETURN_IF_ERROR(log_->Finish());
+  log_.reset();
+  // Only another follower can have got there first. Object storage has no lock to prevent that.
+  if (ReadManifestText(*segment_).ok()) {
+    segment_->Discard(files_);
+    return absl::AbortedError("another backup --follow is writing to " + archive_->Text());
+  }
+  RETURN_IF_ERROR(segment_->Commit(files_, chain_.Text()));
+  if (segment_name_ == SegmentName(0)) RETURN_IF_ERROR(SyncArchive());
+  // Each manifest describes the whole chain, so an idle cluster leaves nothing behind.
+  if (empty_segment_ != nullptr) empty_segment_->Delete().IgnoreError();
+  empty_segment_ = files_.empty() ? std::move(segment_) : nullptr;
+  segment_ = nullptr;
+  segment_name_ = SegmentName(chain_.until);
+  files_.clear();
+  has_progress_ = false;
+  return absl::OkStatus();
+}
+
+// A commit makes the name of a segment durable, but not that of a new chain.
+absl::Status ChainWriter::SyncArchive() {
+  return IsUrl(archive_->Text()) ? absl::OkStatus() : storage::RealFileSystem()->SyncDir(archive_->Text());
+}
+
+void ChainWriter::Abandon() {
+  snapshot_.reset();
+  log_.reset();
+  if (segment_ == nullptr || segment_name_ != SegmentName(0)) return;
+  segment_->Delete().IgnoreError();
+  folder_->Delete().IgnoreError();
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,166 @@
+#include "ops/admin/archive/follower.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+#include "storage/base/wall_clock.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr std::chrono::milliseconds kReconnectPause(300);
+// After a snapshot that has failed, because each attempt costs the primary as much as a new replica.
+constexpr std::chrono::seconds kSnapshotPause(10);
+// Every segment repeats these lines of the manifest, so a chain that has more is replaced.
+constexpr size_t kMaxManifestLines = kMaxFlushes - 500;
+
+}  // namespace
+
+const Chain* Follower::Named(const std::string& name) const {
+  const auto found = std::ranges::find(chains_, name, &Chain::name);
+  return found == chains_.end() ? nullptr : &*found;
+}
+
+const Chain* Follower::Newest(const std::string& shard_id) const {
+  const Chain* newest = nullptr;
+  for (const Chain& chain : chains_) {
+    if (chain.shard_id == shard_id && (newest == nullptr || chain.from > newest->from)) newest = &chain;
+  }
+  return newest;
+}
+
+std::string Follower::ShardAt(const Address& address) const {
+  for (const auto& [id, shard] : shards_) {
+    if (shard.current != nullptr && shard.current->primary() == address) return id;
+  }
+  return "";
+}
+
+absl::Status Follower::Step(const PrimaryByShard& primaries) {
+  for (const auto& [id, address] : primaries) shards_.try_emplace(id);
+  for (auto& [id, shard] : shards_) {
+    const auto primary = primaries.find(id);
+    for (std::unique_ptr<Track>* const track : {&shard.current, &shard.successor}) {
+      RETURN_IF_ERROR(Collect(shard, *track));
+      if (*track != nullptr && (primary == primaries.end() || primary->second != (*track)->primary())) (*track)->Stop();
+    }
+    if (shard.current == nullptr) shard.current = std::move(shard.successor);
+    if (primary != primaries.end()) RETURN_IF_ERROR(Advance(id, primary->second, shard));
+  }
+  std::erase_if(shards_, [&](const auto& entry) { return !entry.second.current && !primaries.contains(entry.first); });
+  return absl::OkStatus();
+}
+
+absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track) {
+  if (track == nullptr) return absl::OkStatus();
+  const std::optional<absl::Status> outcome = track->outcome();  // first, so that no progress comes after it
+  if (std::optional<Chain> chain = track->TakeProgress()) {
+    NoteProgress(*std::move(chain), track->primary());
+    shard.last_warning.clear();
+  }
+  if (!outcome) return absl::OkStatus();
+  const std::string name = track->chain_name();
+  if (track->connected() && Named(name) == nullptr) shard.next_snapshot = Clock::now() + kSnapshotPause;
+  track.reset();
+  shard.next_attempt = Clock::now() + kReconnectPause;
+  if (outcome->ok()) return absl::OkStatus();
+  if (absl::IsOutOfRange(*outcome)) {
+    broken_.insert(name);
+  } else if (!absl::IsUnavailable(*outcome)) {
+    return *outcome;
+  }
+  const std::string warning = Message(*outcome) + (broken_.contains(name) ? "; taking a new snapshot" : "; retrying");
+  if (std::exchange(shard.last_warning, warning) != warning) output_->Warn(warning);
+  return absl::OkStatus();
+}
+
+void Follower::NoteProgress(Chain chain, const Address& primary) {
+  if (const auto known = std::ranges::find(chains_, chain.name, &Chain::name); known != chains_.end()) {
+    *known = std::move(chain);
+    return;
+  }
+  output_->Say(fmt::format("Archived a snapshot of {} as of {}.", primary.Text(), ops::TimeText(chain.from)));
+  if (const Chain* const before = Newest(chain.shard_id); before != nullptr && broken_.contains(before->name)) {
+    output_->Warn(fmt::format("warning: the archive has a gap from {} to {}", ops::TimeText(before->until),
+                              ops::TimeText(chain.from)));
+  }
+  chains_.push_back(std::move(chain));
+}
+
+absl::Status Follower::Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard) {
+  if (shard.current == nullptr) {
+    const Chain* chain = Newest(shard_id);
+    if (chain != nullptr && broken_.contains(chain->name)) chain = nullptr;
+    if (Clock::now() < shard.next_attempt || (chain == nullptr && Clock::now() < shard.next_snapshot)) {
+      return absl::OkStatus();
+    }
+    ASSIGN_OR_RETURN(shard.current, Start(shard_id, primary, chain));
+    return absl::OkStatus();
+  }
+  const Chain* const current = Named(shard.current->chain_name());
+  if (current == nullptr) return absl::OkStatus();
+  if (shard.successor != nullptr) {
+    const Chain* const next = Named(shard.successor->chain_name());
+    if (next != nullptr && current->until >= next->from) shard.current->Stop();
+    return absl::OkStatus();
+  }
+  const bool due = current->until - current->from >= options_.snapshot_interval_ms ||
+                   current->roles.size() / current->logs.size() + current->flushes.size() + current->log_names.size() >=
+                       kMaxManifestLines;
+  if (!due || Clock::now() < shard.next_snapshot) return absl::OkStatus();
+  ASSIGN_OR_RETURN(shard.successor, Start(shard_id, primary, nullptr));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::unique_ptr<Track>> Follower::Start(const std::string& shard_id, const Address& primary,
+                                                       const Chain* chain) {
+  Chain fresh;
+  fresh.name = NewChainName(options_.cluster, storage::WallClock());
+  fresh.cluster = options_.cluster;
+  fresh.shard_id = shard_id;
+  ASSIGN_OR_RETURN(std::unique_ptr<Store> archive, options_.open_archive());
+  return std::make_unique<Track>(primary, options_.access, std::move(archive), chain != nullptr ? *chain : fresh);
+}
+
+absl::Status Follower::Finish() {
+  absl::Status status;
+  // A failure leaves the other tracks to finish.
+  while (!shards_.empty()) {
+    status.Update(Step({}));
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+  return status;
+}
+
+UnixMillis Follower::ArchivedUntil() const {
+  std::vector<const Chain*> newest_first;
+  newest_first.reserve(chains_.size());
+  for (const Chain& chain : chains_) newest_first.push_back(&chain);
+  std::ranges::sort(newest_first, std::greater(), &Chain::until);
+  Slots covered;
+  for (const Chain* const chain : newest_first) {
+    const std::vector<SlotRole> roles = chain->LastRoles();
+    for (int slot = 0; slot < kSlots; ++slot) {
+      if (roles[slot] == SlotRole::kOwner || roles[slot] == SlotRole::kMigrating) covered.set(slot);
+    }
+    if (covered.all()) return chain->until;
+  }
+  return 0;
+}
+
+std::vector<std::string> Follower::TakeChainsBefore(UnixMillis cutoff) {
+  std::vector<std::string> names;
+  for (const Chain& chain : chains_) {
+    const auto shard = shards_.find(chain.shard_id);
+    const bool in_use = shard != shards_.end() &&
+                        (Newest(chain.shard_id) == &chain ||
+                         (shard->second.current != nullptr && shard->second.current->chain_name() == chain.name));
+    if (chain.until < cutoff && !in_use) names.push_back(chain.name);
+  }
+  std::erase_if(chains_, [&](const Chain& chain) { return std::ranges::count(names, chain.name) != 0; });
+  for (const std::string& name : names) broken_.erase(name);
+  return names;
+}
+
+}  // namespace skein::admin

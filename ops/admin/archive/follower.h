@@ -1,0 +1,71 @@
+// Keeps a Track on every primary of a cluster, and decides when a chain continues and when a new one begins.
+#ifndef SKEIN_OPS_ADMIN_ARCHIVE_FOLLOWER_H_
+#define SKEIN_OPS_ADMIN_ARCHIVE_FOLLOWER_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "ops/admin/archive/track.h"
+#include "ops/admin/data/patience.h"
+
+namespace skein::admin {
+
+// Used by one thread.
+class Follower {
+ public:
+  struct Options {
+    std::string cluster;
+    Access access;
+    int64_t snapshot_interval_ms = 0;
+    std::function<absl::StatusOr<std::unique_ptr<Store>>()> open_archive;  // a store serves one thread
+  };
+  using PrimaryByShard = std::map<std::string, Address>;
+
+  // `chains` are those that the archive has of this cluster. `output` outlives this object.
+  Follower(Options options, std::vector<Chain> chains, Output* output)
+      : options_(std::move(options)), chains_(std::move(chains)), output_(output) {}
+
+  // Collects progress, and starts and stops tracks. Does not wait. An error is final.
+  absl::Status Step(const PrimaryByShard& primaries);
+  // Archives the last changes, and waits for that.
+  absl::Status Finish();
+
+  // The shard whose feed is being read at this address, or "".
+  std::string ShardAt(const Address& address) const;
+  // The latest time at which every slot is archived; 0: none.
+  UnixMillis ArchivedUntil() const;
+  const std::vector<Chain>& chains() const { return chains_; }
+  // Forgets the chains that end before `cutoff` and are not being written, and returns their names.
+  std::vector<std::string> TakeChainsBefore(UnixMillis cutoff);
+
+ private:
+  struct ShardTracks {
+    std::unique_ptr<Track> current;
+    std::unique_ptr<Track> successor;  // takes a new snapshot while `current` goes on
+    Clock::time_point next_attempt, next_snapshot;
+    std::string last_warning;
+  };
+
+  absl::Status Collect(ShardTracks& shard, std::unique_ptr<Track>& track);
+  void NoteProgress(Chain chain, const Address& primary);
+  absl::Status Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard);
+  // Null `chain`: a new one.
+  absl::StatusOr<std::unique_ptr<Track>> Start(const std::string& shard_id, const Address& primary, const Chain* chain);
+  const Chain* Named(const std::string& name) const;
+  const Chain* Newest(const std::string& shard_id) const;
+
+  const Options options_;
+  std::vector<Chain> chains_;
+  Output* const output_;
+  std::set<std::string> broken_;  // chains that cannot be continued
+  std::map<std::string, ShardTracks> shards_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_ARCHIVE_FOLLOWER_H_

@@ -1,0 +1,48 @@
+#include "ops/admin/archive/key_partition.h"
+
+#include <numeric>
+
+#include "ops/aof_tool/text.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr uint32_t kGroupsPerSlot = 64;
+
+// The keys among the words that follow an effect's own key (storage/FORMAT.md).
+storage::LoggedEffect::Words OtherKeys(const storage::EffectRow& row, storage::LoggedEffect::Words words) {
+  if (row.keys == 2 || row.name == "ZRANGESTORE" || row.name == "SORTSTORE") return words.first(1);
+  if (row.level < storage::kFormulaLevel || row.name == "RESTORE") return {};
+  if (row.name == "BITSTORE") return words.subspan(1);
+  if (row.name.starts_with('Z')) return words.subspan(1, ops::ParseNumber(words[0], words.size() - 1).value_or(0));
+  return words;
+}
+
+}  // namespace
+
+void KeyPartition::Link(const storage::ParsedEffect& effect, storage::LoggedEffect::Words words) {
+  for (const std::string_view other : OtherKeys(*effect.row, words)) {
+    if (parents_.empty()) {
+      parents_.resize(size_t{storage::kSlots} * kGroupsPerSlot);
+      std::iota(parents_.begin(), parents_.end(), 0);
+    }
+    const uint32_t root = RootOf(effect.key);
+    parents_[RootOf(storage::Key(other))] = root;
+  }
+}
+
+uint32_t KeyPartition::RootOf(const storage::Key& key) {
+  // The high bits, because the tables of a bin choose buckets by the low ones.
+  uint32_t group = key.slot * kGroupsPerSlot + static_cast<uint32_t>((key.hash >> 40) % kGroupsPerSlot);
+  while (!parents_.empty() && parents_[group] != group) {
+    parents_[group] = parents_[parents_[group]];
+    group = parents_[group];
+  }
+  return group;
+}
+
+size_t KeyPartition::BinOf(const storage::Key& key) {
+  return (RootOf(key) * uint64_t{0x9e3779b97f4a7c15} >> 32) % bins_;
+}
+
+}  // namespace skein::admin

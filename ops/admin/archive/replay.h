@@ -1,0 +1,16 @@
+// Computes the data of a chain at a time. Its memory does not depend on the number of keys: README.md explains how.
+#ifndef SKEIN_OPS_ADMIN_ARCHIVE_REPLAY_H_
+#define SKEIN_OPS_ADMIN_ARCHIVE_REPLAY_H_
+
+#include "ops/admin/archive/timeline.h"
+#include "storage/rdb/decoder.h"
+
+namespace skein::admin {
+
+// Gives `visitor` the function libraries, and the keys of the plan's slots, including those that have expired.
+absl::Status ReplayChain(Store& archive, const ChainPlan& plan, UnixMillis time, storage::RdbVisitor* visitor,
+                         Output& output);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_ARCHIVE_REPLAY_H_

@@ -1,0 +1,146 @@
+// skein-admin restore --to-time: rebuilds the data of that time as RDB files, which are then restored like any other.
+#include <algorithm>
+#include <map>
+
+#include "fmt/format.h"
+#include "fmt/ranges.h"
+#include "ops/admin/archive/commands.h"
+#include "ops/admin/archive/replay.h"
+#include "ops/admin/archive/spool.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/commands.h"
+#include "ops/admin/data/target.h"
+#include "ops/aof_tool/restore_time.h"
+#include "storage/rdb/encoder.h"
+
+namespace skein::admin {
+namespace {
+
+// Writes the selected keys to an RDB file, and collects the libraries.
+class RebuiltData final : public storage::RdbVisitor {
+ public:
+  RebuiltData(const KeySelection* selection, ScratchFile* file) : selection_(selection), file_(file) {
+    encoder_.set_drain([this] { return Drain(); });
+    encoder_.Begin(/*timed_fields=*/true);
+  }
+
+  absl::Status OnLibrary(std::string_view source) override {
+    AddLibrary(source, &libraries_);
+    return absl::OkStatus();
+  }
+  absl::Status OnItem(const storage::RdbItem& item) override {
+    if (selection_->Place(item.db, item.key)) encoder_.Add(item);
+    if (buffer_.size() >= storage::RdbEncoder::kDrainFrom) Drain();
+    return status_;
+  }
+
+  // In an RDB file, libraries precede the keys, so they get one of their own.
+  absl::Status Finish(ScratchFile* libraries_file) {
+    encoder_.End();
+    if (!Drain()) return status_;
+    storage::RdbEncoder encoder({}, &buffer_);
+    encoder.Begin();
+    encoder.AddLibraries(libraries_);
+    encoder.End();
+    return libraries_file->Append(buffer_);
+  }
+
+ private:
+  bool Drain() {
+    if (status_.ok()) status_ = file_->Append(buffer_);
+    buffer_.clear();
+    return status_.ok();
+  }
+
+  const KeySelection* const selection_;
+  ScratchFile* const file_;
+  std::string buffer_;
+  storage::RdbEncoder encoder_{{}, &buffer_};
+  storage::Libraries libraries_;
+  absl::Status status_;
+};
+
+absl::Status NotCovered(const Store& archive, const std::vector<Period>& restorable, UnixMillis time) {
+  std::vector<std::string> nearest;
+  const auto later = std::ranges::upper_bound(restorable, time, {}, &Period::from);
+  if (later != restorable.begin()) nearest.push_back("the latest time before it is " + ops::TimeText(later[-1].until));
+  if (later != restorable.end()) nearest.push_back("the earliest time after it is " + ops::TimeText(later->from));
+  if (nearest.empty()) nearest.emplace_back("some slots have never been archived");
+  return absl::FailedPreconditionError(fmt::format("{} cannot restore {}: {}; skein-admin backups lists all times",
+                                                   archive.Text(), ops::TimeText(time), fmt::join(nearest, ", and ")));
+}
+
+// The chains of the one cluster that covers this time.
+absl::StatusOr<std::vector<Chain>> ChooseChains(Store& archive, const Arguments& arguments, UnixMillis time,
+                                                Output& output) {
+  std::optional<std::string> cluster;
+  if (arguments.Has("--cluster-name")) cluster = arguments.Value("--cluster-name");
+  ASSIGN_OR_RETURN(std::vector<Chain> chains, ReadChains(archive, cluster, output));
+  std::map<std::string, std::vector<Chain>> by_cluster;
+  for (Chain& chain : chains) by_cluster[chain.cluster].push_back(std::move(chain));
+  if (by_cluster.empty()) {
+    return absl::FailedPreconditionError(fmt::format("{} has no changes{} that backup --follow has archived",
+                                                     archive.Text(),
+                                                     cluster ? " of the cluster " + Quote(*cluster) : ""));
+  }
+  // A cluster that was being archived then counts even if it has a gap, lest another be restored in its place.
+  std::vector<std::string> names, active;
+  for (const auto& [name, its_chains] : by_cluster) {
+    names.push_back(name);
+    if (std::ranges::min(its_chains, {}, &Chain::from).from <= time &&
+        time <= std::ranges::max(its_chains, {}, &Chain::until).until) {
+      active.push_back(name);
+    }
+  }
+  if (names.size() == 1 || active.size() == 1) return std::move(by_cluster[names.size() == 1 ? names[0] : active[0]]);
+  return absl::FailedPreconditionError(
+      fmt::format("{} has the changes of several clusters; pass --cluster-name with one of: {}", archive.Text(),
+                  fmt::join(names, ", ")));
+}
+
+// What restore would otherwise refuse only after the long rebuild.
+absl::Status CheckTargetEarly(const Arguments& arguments, const KeySelection& selection) {
+  const bool replace = arguments.Has("--replace"), merge = arguments.Has("--merge");
+  if (replace && merge) return absl::InvalidArgumentError("--replace and --merge cannot be combined");
+  if (replace && !selection.everything()) {
+    return absl::InvalidArgumentError(
+        "--replace would also delete the keys that are not selected; use --merge with --db, --match and --exclude");
+  }
+  ASSIGN_OR_RETURN(Target target, Target::Open(arguments.operands()[1], arguments));
+  if (replace || merge) return absl::OkStatus();
+  return target.CheckEmpty(selection.everything() ? "pass --replace to delete its data, or --merge to keep it"
+                                                  : "pass --merge to add the selected keys");
+}
+
+}  // namespace
+
+absl::Status RunRestoreToTime(const Arguments& arguments, Output& output) {
+  if (arguments.operands().size() != 2 || arguments.operands()[0] == "-") {
+    return absl::InvalidArgumentError("--to-time needs the folder or S3 prefix of backup --follow, and the target");
+  }
+  for (const char* const option : {"--latest", "--shared-state"}) {
+    if (arguments.Has(option)) return absl::InvalidArgumentError(fmt::format("{} does not apply to --to-time", option));
+  }
+  ASSIGN_OR_RETURN(const UnixMillis time, ops::ParseRestoreTime(arguments.Value("--to-time")));
+  ASSIGN_OR_RETURN(const KeySelection selection, KeySelection::Read(arguments));
+  ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
+  ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, OpenStore(arguments.operands()[0], retry_limit, &output));
+  ASSIGN_OR_RETURN(const std::vector<Chain> chains, ChooseChains(*archive, arguments, time, output));
+  const std::optional<std::vector<ChainPlan>> plans = Timeline(chains).Plan(time);
+  if (!plans) return NotCovered(*archive, Timeline(chains).Restorable(), time);
+  if (!arguments.Has("--askpass")) RETURN_IF_ERROR(CheckTargetEarly(arguments, selection));  // it would ask twice
+
+  output.Say(fmt::format("Rebuilding the data of the cluster {} as of {}.", chains[0].cluster, ops::TimeText(time)));
+  ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> keys, ScratchFile::Create());
+  ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> libraries, ScratchFile::Create());
+  RebuiltData data(&selection, keys.get());
+  for (const ChainPlan& plan : *plans) RETURN_IF_ERROR(ReplayChain(*archive, plan, time, &data, output));
+  RETURN_IF_ERROR(data.Finish(libraries.get()));
+
+  Arguments of_files = arguments;
+  of_files.set_operands({libraries->path(), keys->path(), arguments.operands()[1]});
+  of_files.Remove("--cluster-name");
+  return RunRestore(of_files, output);
+}
+
+}  // namespace skein::admin

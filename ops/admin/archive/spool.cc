@@ -1,0 +1,87 @@
+#include "ops/admin/archive/spool.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+
+#include "ops/admin/base/command.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr size_t kSpoolBufferBytes = size_t{4} << 20;
+
+absl::Status ScratchError(const absl::Status& status) {
+  return absl::InternalError("cannot write a temporary file: " + Message(status) +
+                             "; set TMPDIR to a folder with room for twice the data, plus the archived changes");
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<ScratchFile>> ScratchFile::Create() {
+  const char* const variable = std::getenv("TMPDIR");
+  const std::string folder = variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
+  std::string path = folder + "/skein-restore-XXXXXX";
+  const int fd = mkstemp(path.data());
+  if (fd < 0) return ScratchError(storage::ErrnoStatus(errno, folder));
+  std::unique_ptr<ScratchFile> scratch(new ScratchFile(fd));
+  auto file = storage::RealFileSystem()->Open(path, storage::FileSystem::Mode::kWrite);
+  unlink(path.c_str());
+  if (!file.ok()) return ScratchError(file.status());
+  scratch->file_ = *std::move(file);
+  return scratch;
+}
+
+ScratchFile::~ScratchFile() { close(fd_); }
+
+absl::Status ScratchFile::Append(std::string_view bytes) {
+  const absl::Status status = file_->WriteAt(std::exchange(size_, size_ + bytes.size()), bytes);
+  return status.ok() ? status : ScratchError(status);
+}
+
+absl::Status ScratchFile::Read(uint64_t offset, void* to, size_t size) {
+  return file_->ReadAt(offset, static_cast<char*>(to), size).status();
+}
+
+absl::Status BinSpool::WriteChunk(Bin& bin, std::string_view bytes) {
+  const Place previous = std::exchange(bin.last, {file_->size(), bytes.size()});
+  RETURN_IF_ERROR(file_->Append({reinterpret_cast<const char*>(&previous), sizeof(previous)}));
+  return file_->Append(bytes);
+}
+
+absl::Status BinSpool::Flush() {
+  if (std::exchange(buffered_, 0) == 0) return absl::OkStatus();
+  for (Bin& bin : bins_) {
+    if (!bin.buffer.empty()) RETURN_IF_ERROR(WriteChunk(bin, bin.buffer));
+    std::string().swap(bin.buffer);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status BinSpool::Append(size_t bin, std::string_view bytes) {
+  if (buffered_ + bytes.size() > kSpoolBufferBytes) RETURN_IF_ERROR(Flush());
+  if (bytes.size() > kSpoolBufferBytes) return WriteChunk(bins_[bin], bytes);
+  bins_[bin].buffer += bytes;
+  buffered_ += bytes.size();
+  return absl::OkStatus();
+}
+
+absl::Status BinSpool::Read(size_t bin, absl::FunctionRef<absl::Status(std::string_view chunk)> on_chunk) {
+  RETURN_IF_ERROR(Flush());
+  std::vector<Place> places;
+  for (Place place = bins_[bin].last; place.size != 0;) {
+    places.push_back(place);
+    RETURN_IF_ERROR(file_->Read(place.offset, &place, sizeof(place)));
+  }
+  std::string chunk;
+  for (auto place = places.rbegin(); place != places.rend(); ++place) {
+    chunk.resize(place->size);
+    RETURN_IF_ERROR(file_->Read(place->offset + sizeof(Place), chunk.data(), chunk.size()));
+    RETURN_IF_ERROR(on_chunk(chunk));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,69 @@
+// Temporary files in TMPDIR, which have no name and vanish with the process. Used by one thread.
+#ifndef SKEIN_OPS_ADMIN_ARCHIVE_SPOOL_H_
+#define SKEIN_OPS_ADMIN_ARCHIVE_SPOOL_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "storage/base/file.h"
+
+namespace skein::admin {
+
+class ScratchFile {
+ public:
+  static absl::StatusOr<std::unique_ptr<ScratchFile>> Create();
+  ~ScratchFile();
+  ScratchFile(const ScratchFile&) = delete;
+  ScratchFile& operator=(const ScratchFile&) = delete;
+
+  absl::Status Append(std::string_view bytes);
+  absl::Status Read(uint64_t offset, void* to, size_t size);
+  uint64_t size() const { return size_; }
+  // By which this process can open it again.
+  std::string path() const { return "/proc/self/fd/" + std::to_string(fd_); }
+
+ private:
+  explicit ScratchFile(int fd) : fd_(fd) {}
+
+  const int fd_;
+  std::unique_ptr<storage::File> file_;
+  uint64_t size_ = 0;
+};
+
+// Many sequences of bytes, called bins, in one such file. It buffers a few megabytes for all of them together.
+class BinSpool {
+ public:
+  BinSpool(std::unique_ptr<ScratchFile> file, size_t bins) : file_(std::move(file)), bins_(bins) {}
+
+  absl::Status Append(size_t bin, std::string_view bytes);
+  // Gives a bin from its start, in chunks that never divide what one Append has added.
+  absl::Status Read(size_t bin, absl::FunctionRef<absl::Status(std::string_view chunk)> on_chunk);
+  size_t bins() const { return bins_.size(); }
+
+ private:
+  // Each chunk in the file starts with the place of the one before it in its bin.
+  struct Place {
+    uint64_t offset = 0, size = 0;
+  };
+  struct Bin {
+    Place last;
+    std::string buffer;
+  };
+
+  absl::Status WriteChunk(Bin& bin, std::string_view bytes);
+  absl::Status Flush();
+
+  std::unique_ptr<ScratchFile> file_;
+  std::vector<Bin> bins_;
+  size_t buffered_ = 0;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_ARCHIVE_SPOOL_H_

@@ -1,0 +1,56 @@
+// Archives the change feed of one primary into one chain, on a thread of its own, until the connection ends.
+#ifndef SKEIN_OPS_ADMIN_ARCHIVE_TRACK_H_
+#define SKEIN_OPS_ADMIN_ARCHIVE_TRACK_H_
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "absl/base/thread_annotations.h"
+#include "ops/admin/archive/chain_writer.h"
+#include "storage/base/mutex.h"
+
+namespace skein::admin {
+
+class Track {
+ public:
+  // A chain without logs begins with a snapshot.
+  Track(Address primary, Access access, std::unique_ptr<Store> archive, Chain chain);
+  // Stops, and waits for the thread.
+  ~Track();
+  Track(const Track&) = delete;
+  Track& operator=(const Track&) = delete;
+
+  const Address& primary() const { return primary_; }
+  const std::string& chain_name() const { return chain_name_; }
+  // It archives what the primary has acknowledged by now, if that takes no more than a second, and ends.
+  void Stop() { stopping_ = true; }
+
+  // Whether the primary has accepted the request.
+  bool connected() const { return connected_; }
+  // The chain, if it has grown since the last call.
+  std::optional<Chain> TakeProgress();
+  // Nothing while it runs. The errors are those of ChangeFeed, or of the store.
+  std::optional<absl::Status> outcome() const;
+
+ private:
+  absl::Status Run(Chain chain);
+  absl::Status Follow(ChangeFeed& feed, ChainWriter& writer, absl::Status* feed_error);
+  absl::Status Commit(ChainWriter& writer);
+
+  const Address primary_;
+  const Access access_;
+  const std::unique_ptr<Store> archive_;
+  const std::string chain_name_;
+  std::atomic<bool> stopping_ = false, connected_ = false;
+  mutable storage::Mutex mutex_;
+  std::optional<Chain> progress_ ABSL_GUARDED_BY(mutex_);
+  std::optional<absl::Status> outcome_ ABSL_GUARDED_BY(mutex_);
+  std::thread thread_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_ARCHIVE_TRACK_H_

@@ -1,0 +1,143 @@
+#include "ops/admin/feed/change_feed.h"
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/aof_tool/text.h"
+
+namespace skein::admin {
+
+std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text) {
+  std::vector<SlotRange> ranges;
+  for (const std::string_view range : Split(text, ",")) {
+    const size_t dash = range.find('-');
+    if (dash == std::string_view::npos) return std::nullopt;
+    const auto first = ops::ParseNumber(range.substr(0, dash), kSlots - 1);
+    const auto last = ops::ParseNumber(range.substr(dash + 1), kSlots - 1);
+    if (!first || !last || *last < *first) return std::nullopt;
+    ranges.push_back({static_cast<int>(*first), static_cast<int>(*last)});
+  }
+  return ranges;
+}
+
+std::string SlotRangesText(const std::vector<SlotRange>& ranges) {
+  std::string text;
+  for (const SlotRange range : ranges) text += fmt::format("{}{}-{}", text.empty() ? "" : ",", range.first, range.last);
+  return text;
+}
+
+std::optional<storage::Lsn> LsnOfPosition(std::string_view position) {
+  return ops::ParseNumber(position.substr(position.rfind(':') + 1));
+}
+
+std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
+  constexpr uint64_t kMaxShards = 1024, kMaxDatabases = 65535;
+  FeedMessage message;
+  bool valid = true;
+  const auto number = [&](size_t index, uint64_t max = INT64_MAX) {
+    const std::optional<uint64_t> parsed = ops::ParseNumber(reply.At(index).text, max);
+    valid = valid && parsed.has_value();
+    return parsed.value_or(0);
+  };
+  const auto ranges = [&](size_t index) {
+    const auto parsed = ParseSlotRanges(reply.At(index).text);
+    valid = valid && parsed.has_value();
+    return parsed.value_or(std::vector<SlotRange>());
+  };
+  const auto is = [&](std::string_view name, size_t words, Kind kind) {
+    message.kind = kind;
+    return reply.At(0).text == name && reply.elements.size() == words;
+  };
+  if (shards == 0) {
+    valid = is("begin", 3, Kind::kBegin);
+    message.shard = static_cast<uint32_t>(number(1, kMaxShards));
+    message.number = number(2, kMaxDatabases);
+    return valid && message.shard != 0 && message.number != 0 ? std::optional(std::move(message)) : std::nullopt;
+  }
+  if (is("checkpoint", 3 + shards, Kind::kCheckpoint)) {
+    message.time = static_cast<storage::UnixMillis>(number(1));
+    message.number = number(2);
+    for (uint32_t i = 0; i < shards; ++i) message.positions.push_back(reply.At(3 + i).text);
+    return valid ? std::optional(std::move(message)) : std::nullopt;
+  }
+  message.shard = static_cast<uint32_t>(number(1, shards - 1));
+  if (is("start", 3, Kind::kStart)) {
+    message.lsn = number(2);
+  } else if (is("snapshot", 3, Kind::kSnapshot)) {
+    message.bytes = std::move(reply.elements[2].text);
+  } else if (is("snapshot-end", 3, Kind::kSnapshotEnd)) {
+    message.number = number(2);
+  } else if (is("records", 4, Kind::kRecords)) {
+    message.lsn = number(2);
+    message.bytes = std::move(reply.elements[3].text);
+  } else if (is("slots", 7, Kind::kSlotChange)) {
+    message.lsn = number(2);
+    message.time = static_cast<storage::UnixMillis>(number(3));
+    message.exact = number(4, 1) == 1;
+    message.owned = ranges(5);
+    message.open = ranges(6);
+  } else {
+    valid = false;
+  }
+  return valid ? std::optional(std::move(message)) : std::nullopt;
+}
+
+absl::StatusOr<ChangeFeed> ChangeFeed::Open(const Address& primary, const Access& access,
+                                            const std::vector<std::string>& positions, bool snapshot) {
+  ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(primary, access));
+  Words request = {"CHANGEFEED", "1", !positions.empty() ? "FROM" : snapshot ? "SNAPSHOT" : "NOW"};
+  request.insert(request.end(), positions.begin(), positions.end());
+  connection->Queue(request);
+  RETURN_IF_ERROR(connection->Flush());
+  ChangeFeed feed(std::move(connection));
+  ASSIGN_OR_RETURN(const FeedMessage begin, feed.Receive());
+  feed.databases_ = static_cast<uint32_t>(begin.number);
+  feed.ends_.resize(begin.shard);
+  for (uint32_t shard = 0; shard < begin.shard; ++shard) {
+    ASSIGN_OR_RETURN(const FeedMessage start, feed.Receive());
+    if (start.kind != FeedMessage::Kind::kStart || start.shard != shard) return feed.Malformed();
+    feed.ends_[shard] = start.lsn;
+  }
+  return feed;
+}
+
+absl::Status ChangeFeed::Malformed() const {
+  return absl::InternalError(connection_->address().Text() + " has sent a malformed change feed");
+}
+
+absl::StatusOr<FeedMessage> ChangeFeed::Receive() {
+  ASSIGN_OR_RETURN(Reply reply, connection_->Receive());
+  if (reply.is_error()) {
+    const std::string text =
+        connection_->address().Text() + ": " + reply.text.substr(0, reply.text.find(", with args beginning with"));
+    if (reply.IsError("NOHISTORY")) return absl::OutOfRangeError(text);
+    if (!reply.IsError("ERR") && !reply.IsError("NOPERM") && !reply.IsError("NOAUTH")) {
+      return absl::UnavailableError(text);
+    }
+    return absl::FailedPreconditionError(text + "; this needs Skein 0.4.0 or later, and a user with +changefeed");
+  }
+  std::optional<FeedMessage> message = FeedMessage::Parse(std::move(reply), shards());
+  if (!message) return Malformed();
+  return *std::move(message);
+}
+
+absl::StatusOr<std::optional<FeedMessage>> ChangeFeed::Next(std::chrono::milliseconds wait) {
+  ASSIGN_OR_RETURN(const bool readable, connection_->Readable(wait));
+  if (!readable) return std::optional<FeedMessage>();
+  ASSIGN_OR_RETURN(FeedMessage message, Receive());
+  if (message.kind == FeedMessage::Kind::kRecords) {
+    if (message.lsn != ends_[message.shard]) return Malformed();
+    ends_[message.shard] += message.bytes.size();
+  }
+  for (size_t shard = 0; shard < message.positions.size(); ++shard) {
+    if (LsnOfPosition(message.positions[shard]) != ends_[shard]) return Malformed();
+  }
+  return std::optional(std::move(message));
+}
+
+absl::StatusOr<uint64_t> ChangeFeed::RequestCheckpoint() {
+  connection_->QueueRaw("\n");
+  RETURN_IF_ERROR(connection_->Flush());
+  return ++requests_;
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,74 @@
+// The client's end of CHANGEFEED: the committed changes of one primary. node/feed/README.md has the protocol.
+#ifndef SKEIN_OPS_ADMIN_FEED_CHANGE_FEED_H_
+#define SKEIN_OPS_ADMIN_FEED_CHANGE_FEED_H_
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "ops/admin/base/cluster_map.h"
+#include "ops/admin/base/connection.h"
+#include "storage/base/types.h"
+
+namespace skein::admin {
+
+// Which fields are set depends on the kind.
+struct FeedMessage {
+  enum class Kind : uint8_t { kBegin, kStart, kSnapshot, kSnapshotEnd, kRecords, kSlotChange, kCheckpoint };
+
+  // Nothing if it is malformed, or names a storage shard from `shards` on.
+  static std::optional<FeedMessage> Parse(Reply reply, uint32_t shards);
+
+  Kind kind = Kind::kBegin;
+  uint32_t shard = 0;  // kBegin: how many there are
+  storage::Lsn lsn = 0;
+  storage::UnixMillis time = 0;
+  uint64_t number = 0;  // kBegin: databases; kSnapshotEnd: bytes of memory; kCheckpoint: requests that it answers
+  std::string bytes;
+  bool exact = false;
+  std::vector<SlotRange> owned, open;
+  std::vector<std::string> positions;
+};
+
+// "0-99,200-200".
+std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text);
+std::string SlotRangesText(const std::vector<SlotRange>& ranges);
+std::optional<storage::Lsn> LsnOfPosition(std::string_view position);
+
+// Used by one thread, and not again after an error. OutOfRange means that the primary cannot continue from the given
+// positions, and Unavailable that another attempt may succeed.
+class ChangeFeed {
+ public:
+  // Continues after a checkpoint's `positions`. If there are none, it starts now, with or without a snapshot.
+  static absl::StatusOr<ChangeFeed> Open(const Address& primary, const Access& access,
+                                         const std::vector<std::string>& positions, bool snapshot);
+
+  // Nothing if no message arrives within `wait`.
+  absl::StatusOr<std::optional<FeedMessage>> Next(std::chrono::milliseconds wait);
+  // Asks for a checkpoint that covers every write acknowledged so far. Its `number` will be at least the result.
+  absl::StatusOr<uint64_t> RequestCheckpoint();
+
+  uint32_t shards() const { return static_cast<uint32_t>(ends_.size()); }
+  uint32_t databases() const { return databases_; }
+  // By storage shard, the end of the records that Next has returned.
+  const std::vector<storage::Lsn>& ends() const { return ends_; }
+
+ private:
+  explicit ChangeFeed(std::unique_ptr<Connection> connection) : connection_(std::move(connection)) {}
+  absl::StatusOr<FeedMessage> Receive();
+  absl::Status Malformed() const;
+
+  std::unique_ptr<Connection> connection_;
+  uint32_t databases_ = 0;
+  std::vector<storage::Lsn> ends_;
+  uint64_t requests_ = 0;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_FEED_CHANGE_FEED_H_

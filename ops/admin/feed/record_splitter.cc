@@ -1,0 +1,32 @@
+#include "ops/admin/feed/record_splitter.h"
+
+#include <algorithm>
+
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+
+absl::Status RecordSplitter::Add(std::string_view bytes, OnRecord on_record) {
+  while (!bytes.empty() || missing_ == 0) {
+    const bool skipped = header_ && skip_single_slot_ && header_->slot != storage::kNoSlot;
+    std::string_view piece = bytes.substr(0, std::min<uint64_t>(missing_, bytes.size()));
+    bytes.remove_prefix(piece.size());
+    missing_ -= piece.size();
+    if (!skipped && (missing_ != 0 || !partial_.empty())) piece = partial_.append(piece);
+    if (missing_ != 0) break;
+    if (header_) {
+      if (!skipped) RETURN_IF_ERROR(on_record(*header_, piece));
+      next_ = header_->end();
+      header_.reset();
+      missing_ = storage::kRecordHeaderSize;
+    } else {
+      ASSIGN_OR_RETURN(header_, storage::DecodeRecordHeaderUnsummed(piece));
+      if (header_->lsn != next_) return absl::DataLossError("no record starts at LSN " + std::to_string(next_));
+      missing_ = header_->body_size;
+    }
+    if (!partial_.empty()) std::string().swap(partial_);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin
