@@ -4,6 +4,7 @@ import datetime
 import pathlib
 import random
 import signal
+import struct
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -16,6 +17,8 @@ import migrations
 import mixed_data
 import random_writes
 import resp
+import test_units
+import unsharded
 from conftest import skein_only
 from mixed_data import Writer, content
 from replicas import await_that, caught_up
@@ -200,24 +203,39 @@ def test_every_kind_of_write_is_replayed(make_node: Factory, follow: Factory, tm
     random_writes.assert_same(node, target, ignore="seen-time")
 
 
-def test_transactions_across_storage_shards_are_whole(make_node: Factory, follow: Factory,
-                                                      tmp_path: pathlib.Path) -> None:
-    node = make_node(cluster_bootstrap="yes", cluster_sharding="no", storage_shards=4, client_loops=2).start()
-    keys, place = ["key%d" % index for index in range(16)], tmp_path / "archive"
-    await_that(lambda: node.call("MSET", *(word for key in keys for word in (key, 0))))
+def set_time_of_record(log: pathlib.Path, text: bytes, when: int) -> None:
+    """By the format in ops/admin/archive/README.md."""
+    data, piece = bytearray(log.read_bytes()), 0
+    while (end := piece + 24 + struct.unpack_from("<I", data, piece + 12)[0]) < data.index(text):
+        piece = end
+    struct.pack_into("<q", data, data.rindex(b"*3\r\n", 0, data.index(text)) - 24, when)
+    checksum = 0xffffffff
+    for byte in data[piece:piece + 20] + data[piece + 24:end]:
+        checksum ^= byte
+        for _ in range(8):
+            checksum = checksum >> 1 ^ (0x82f63b78 if checksum & 1 else 0)
+    struct.pack_into("<I", data, piece + 20, checksum ^ 0xffffffff)
+    log.write_bytes(data)
+
+
+def test_a_write_to_several_storage_shards_is_whole(make_node: Factory, follow: Factory,
+                                                    tmp_path: pathlib.Path) -> None:
+    """The first storage shard has a record with a later time before its part, as when loops read the clock apart."""
+    node, place, target = test_units.make_primary(make_node), tmp_path / "archive", standalone(make_node)
     follower = follow(node, place)
+    node.call(*test_units.INCREMENT)
     first = moment()
-    with node.client() as client:
-        for _ in range(100):
-            client.pipeline([["MULTI"], *(["INCR", key] for key in keys), ["EXEC"]] * 5)
+    node.call("SET", test_units.KEYS_OF[0][1], "delayed")
+    node.call(*test_units.INCREMENT)
     last = moment()
     follower.stop()
-    target, seen = standalone(make_node), set()
-    for step in range(6):
-        restore(place, first + (last - first) * step // 5, target)
-        (value,) = set(target.call("MGET", *keys))
-        seen.add(value)
-    assert {b"0", b"500"} < seen
+    restore(place, last, target)
+    assert target.call("MGET", *test_units.KEYS) == [b"2"] * 3
+    (log,) = [path for path in place.glob("changes-*/*/*.log") if b"delayed" in path.read_bytes()]
+    set_time_of_record(log, b"delayed", last + 1)
+    for when in first, last:
+        restore(place, when, target)
+        assert target.call("MGET", *test_units.KEYS) == [b"1"] * 3
 
 
 def test_keys_are_restored_by_pattern(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
@@ -275,6 +293,21 @@ def test_retained_logs_bridge_rewrites_and_a_restart(make_node: Factory, follow:
     assert node.call("GET", "n") == b"2"
 
 
+def test_the_follower_leaves_a_frozen_primary(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
+    (primary, *others), place = unsharded.form(make_node), tmp_path / "archive"
+    follower = follow(primary, place)
+    primary.call("INCR", "n")
+    primary.freeze()
+    unsharded.await_primary(others).call("INCR", "n")
+    end = moment()
+    follower.await_archived(end)
+    print("lag", time.time() - end / 1000)
+    assert len(periods(place)) == 1
+    target = standalone(make_node)
+    restore(place, end, target)
+    assert target.call("GET", "n") == b"2"
+
+
 def test_a_failover_that_loses_archived_writes_begins_anew(make_node: Factory, follow: Factory,
                                                            tmp_path: pathlib.Path) -> None:
     primary, place = standalone(make_node), tmp_path / "archive"
@@ -315,6 +348,13 @@ def test_a_damaged_archive_is_refused(make_node: Factory, follow: Factory, tmp_p
     restore(place, end, node)
     assert node.call("GET", "n") == b"2"
 
+    max(place.glob("changes-*/*/MANIFEST")).write_text("damaged")
+    follower = follow(node, place)
+    follower.stop()
+    (_, before), _ = periods(place)
+    assert "ignoring damaged changes" in follower.said() and "has a gap" in follower.said()
+    restore(place, before, node)
+
 
 @pytest.mark.parametrize("in_bucket", [False, True], ids=["folder", "bucket"])
 def test_old_changes_are_deleted_without_a_gap(make_node: Factory, follow: Factory, tmp_path: pathlib.Path,
@@ -353,7 +393,7 @@ def test_a_stopped_follower_delays_no_writer(make_node: Factory, follow: Factory
 
 
 def test_only_committed_changes_are_sent(make_cluster: Factory, make_node: Factory) -> None:
-    settings = {"write_commit": "replica", "cluster_node_timeout": 60000}
+    settings = {"appendonly": "yes", "write_commit": "replica", "cluster_node_timeout": 60000}
     nodes = make_cluster(1, **settings)
     replica = migrations.join(nodes, make_node(**settings), nodes[0])
     nodes[0].call("SET", "warm", 1)

@@ -65,20 +65,25 @@ Slots SlotsOfRanges(const std::vector<SlotRange>& ranges) {
   return slots;
 }
 
-// NotFound if its snapshot is incomplete, or is being deleted.
-absl::StatusOr<Chain> ReadChain(Store& folder) {
-  ASSIGN_OR_RETURN(Chain first, ReadSegmentManifest(*folder.Child(SegmentName(0))));
+// NotFound if its snapshot is incomplete or being deleted, or no manifest is intact.
+absl::StatusOr<Chain> ReadChain(Store& folder, Output& output) {
+  RETURN_IF_ERROR(ReadManifestText(*folder.Child(SegmentName(0))).status());
+  bool damaged = false;
   // The follower deletes a segment without records once there is a later one, so list again if that has happened.
-  for (int attempt = 0;; ++attempt) {
+  for (const bool last_attempt : {false, true}) {
     ASSIGN_OR_RETURN(const std::vector<std::string> segments, folder.List());
-    for (size_t i = segments.size(); i-- > 0;) {
-      if (!ops::ParseNumber(segments[i])) continue;
-      absl::StatusOr<Chain> chain = ReadSegmentManifest(*folder.Child(segments[i]));
-      if (!absl::IsNotFound(chain.status())) return chain;
-      if (attempt == 0) break;
+    for (auto segment = segments.rbegin(); segment != segments.rend(); ++segment) {
+      if (!ops::ParseNumber(*segment)) continue;
+      absl::StatusOr<Chain> chain = ReadSegmentManifest(*folder.Child(*segment));
+      if (chain.ok()) chain->damaged = damaged;
+      if (!absl::IsNotFound(chain.status()) && !absl::IsDataLoss(chain.status())) return chain;
+      if (!last_attempt) break;
+      if (absl::IsDataLoss(chain.status()) && !std::exchange(damaged, true)) {
+        output.Warn("warning: ignoring damaged changes: " + Message(chain.status()));
+      }
     }
-    if (attempt > 0) return first;
   }
+  return absl::NotFoundError(folder.Text() + " has no intact manifest");
 }
 
 }  // namespace
@@ -192,9 +197,8 @@ absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optiona
     const std::optional<std::string> owner = ClusterOfChain(name);
     if (!owner || (cluster && owner != cluster)) continue;
     RETURN_IF_ERROR(CheckInterrupt());
-    absl::StatusOr<Chain> chain = ReadChain(*archive.Child(name));
-    if (absl::IsDataLoss(chain.status())) output.Warn("warning: ignoring damaged changes: " + Message(chain.status()));
-    if (absl::IsNotFound(chain.status()) || absl::IsDataLoss(chain.status())) continue;
+    absl::StatusOr<Chain> chain = ReadChain(*archive.Child(name), output);
+    if (absl::IsNotFound(chain.status())) continue;
     RETURN_IF_ERROR(chain.status());
     chain->name = name;
     chains.push_back(*std::move(chain));

@@ -3,6 +3,8 @@
 #define SKEIN_OPS_ADMIN_ARCHIVE_CHAIN_H_
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,6 +17,9 @@ namespace skein::admin {
 
 using storage::Lsn;
 using storage::UnixMillis;
+
+// A store serves one thread, so those who have several open it several times.
+using StoreOpener = std::function<absl::StatusOr<std::unique_ptr<Store>>()>;
 
 // What a shard has of a slot. Only a migration that goes key by key has the last two.
 enum class SlotRole : char { kNone = 'n', kOwner = 'o', kMigrating = 'm', kImporting = 'i' };
@@ -45,7 +50,8 @@ struct Chain {
     std::string segment, file;
   };
 
-  std::string name;  // of its folder; not in the manifest
+  std::string name;      // of its folder; not in the manifest
+  bool damaged = false;  // likewise: a later manifest is damaged, so the chain cannot be continued
   std::string cluster, shard_id;
   uint32_t databases = 0;
   UnixMillis from = 0, until = 0;  // it can restore these times and those between; 0: none yet
@@ -91,7 +97,7 @@ std::string RandomToken();
 // NotFound if the folder has none.
 absl::StatusOr<std::string> ReadManifestText(Store& folder);
 absl::StatusOr<Chain> ReadSegmentManifest(Store& segment);
-// The complete chains of one cluster, or of all. One that is damaged gets a warning, and is left out.
+// The complete chains of one cluster, or of all. A damaged manifest gets a warning, and its chain ends before it.
 absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster,
                                               Output& output);
 absl::Status DeleteChain(Store& archive, const std::string& name);

@@ -1,6 +1,7 @@
 #include "ops/admin/archive/chain_records.h"
 
 #include <algorithm>
+#include <future>
 
 #include "fmt/format.h"
 #include "ops/admin/archive/segment_log.h"
@@ -9,56 +10,77 @@
 
 namespace skein::admin {
 
-absl::StatusOr<ChainRecords> ChainRecords::Fetch(Store& folder, const ChainPlan& plan, UnixMillis time,
-                                                 Output& output) {
+absl::StatusOr<ChainRecords> ChainRecords::Fetch(const StoreOpener& open_archive, const ChainPlan& plan,
+                                                 UnixMillis time, Output& output) {
   ASSIGN_OR_RETURN(std::unique_ptr<ScratchFile> file, ScratchFile::Create());
   ChainRecords records(plan.chain, BinSpool(std::move(file), plan.chain->logs.size()));
   for (const Chain::Log& log : plan.chain->logs) records.cuts_.push_back(log.start);
-  RETURN_IF_ERROR(records.Download(folder, time, output));
+  RETURN_IF_ERROR(records.Download(open_archive, time, output));
   RETURN_IF_ERROR(records.Cut(plan, time));
   return records;
 }
 
-absl::Status ChainRecords::Download(Store& folder, UnixMillis time, Output& output) {
+absl::Status ChainRecords::Download(const StoreOpener& open_archive, UnixMillis time, Output& output) {
   // A record has the time at which its command began, so it can follow a checkpoint with a later time.
   constexpr UnixMillis kMarginMs = 1000;
-  ASSIGN_OR_RETURN(std::vector<std::string> segments, folder.List());
+  ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, open_archive());
+  const std::unique_ptr<Store> folder = archive->Child(chain_->name);
+  ASSIGN_OR_RETURN(std::vector<std::string> segments, folder->List());
   const std::string next = SegmentName(chain_->until);
   std::erase_if(segments, [&](const std::string& name) { return !ops::ParseNumber(name) || name >= next; });
   // The manifest of the last segment that is read tells whether any before it is missing.
   std::vector<Chain::Log> expected = chain_->logs;
   if (const auto last = std::ranges::upper_bound(segments, SegmentName(time + kMarginMs)); last != segments.end()) {
-    if (const absl::StatusOr<Chain> there = ReadSegmentManifest(*folder.Child(*last)); there.ok()) {
+    if (const absl::StatusOr<Chain> there = ReadSegmentManifest(*folder->Child(*last)); there.ok()) {
       expected = there->logs;
       segments.erase(last + 1, segments.end());
     }
   }
-  for (size_t i = 0; i < segments.size(); ++i) {
-    output.Progress("reading changes", i, segments.size());
-    RETURN_IF_ERROR(DownloadSegment(folder, segments[i]));
-  }
+  RETURN_IF_ERROR(DownloadSegments(open_archive, segments, output));
   for (size_t shard = 0; shard < cuts_.size(); ++shard) {
     if (shard < expected.size() && LsnOfPosition(expected[shard].position) == cuts_[shard]) continue;
     return absl::DataLossError(fmt::format("{} lacks the changes of storage shard {} from LSN {} on; a file is missing",
-                                           folder.Text(), shard, cuts_[shard]));
+                                           folder->Text(), shard, cuts_[shard]));
   }
   return absl::OkStatus();
 }
 
-absl::Status ChainRecords::DownloadSegment(Store& folder, const std::string& segment) {
-  const auto later = std::ranges::upper_bound(chain_->log_names, segment, {}, &Chain::LogName::segment);
-  if (later == chain_->log_names.begin()) return absl::OkStatus();
-  const std::unique_ptr<Store> store = folder.Child(segment);
-  const auto file = store->Open(later[-1].file);
-  if (absl::IsNotFound(file.status())) return absl::OkStatus();  // nothing was written then, or the LSNs will tell
-  RETURN_IF_ERROR(file.status());
-  const absl::Status status = ReadSegmentLog(**file, [&](uint32_t shard, Lsn lsn, std::string_view bytes) {
+// A day has 20,000 segments, so the latency of object storage matters more than its speed.
+absl::Status ChainRecords::DownloadSegments(const StoreOpener& open_archive, const std::vector<std::string>& segments,
+                                            Output& output) {
+  constexpr size_t kLanes = 8;
+  struct Lane {
+    std::unique_ptr<Store> archive;
+    std::future<absl::StatusOr<SegmentLogReader>> next;
+  };
+  std::vector<Lane> lanes(std::min(kLanes, segments.size()));
+  const auto request = [&](size_t index) {
+    Lane& lane = lanes[index % kLanes];
+    const std::string* const segment = &segments[index];
+    lane.next = std::async(std::launch::async, [chain = chain_, archive = lane.archive.get(), segment] {
+      const auto later = std::ranges::upper_bound(chain->log_names, *segment, {}, &Chain::LogName::segment);
+      if (later == chain->log_names.begin()) return absl::StatusOr<SegmentLogReader>(absl::NotFoundError(""));
+      return SegmentLogReader::Open(*archive->Child(chain->name)->Child(*segment), later[-1].file);
+    });
+  };
+  const auto add_piece = [this](uint32_t shard, Lsn lsn, std::string_view bytes) {
     if (shard >= cuts_.size() || lsn != cuts_[shard]) return absl::DataLossError("the changes before it are missing");
     cuts_[shard] += bytes.size();
-    return spool_.Append(shard, bytes);
-  });
-  if (!absl::IsDataLoss(status)) return status;
-  return absl::DataLossError(fmt::format("{}/{}: {}", store->Text(), later[-1].file, Message(status)));
+    return spool_.Append(shard, {bytes});
+  };
+  for (size_t i = 0; i < lanes.size(); ++i) {
+    ASSIGN_OR_RETURN(lanes[i].archive, open_archive());
+    request(i);
+  }
+  for (size_t i = 0; i < segments.size(); ++i) {
+    output.Progress("reading changes", i, segments.size());
+    // Without a file, nothing was written then, or the LSNs will tell.
+    if (absl::StatusOr<SegmentLogReader> log = lanes[i % kLanes].next.get(); !absl::IsNotFound(log.status())) {
+      RETURN_IF_ERROR(log.ok() ? log->Read(add_piece) : log.status());
+    }
+    if (i + kLanes < segments.size()) request(i + kLanes);
+  }
+  return absl::OkStatus();
 }
 
 absl::Status ChainRecords::Cut(const ChainPlan& plan, UnixMillis time) {

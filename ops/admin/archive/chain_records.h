@@ -14,8 +14,9 @@ namespace skein::admin {
 
 class ChainRecords {
  public:
-  // `folder` is that of the plan's chain. DataLoss if anything that is needed is missing or damaged.
-  static absl::StatusOr<ChainRecords> Fetch(Store& folder, const ChainPlan& plan, UnixMillis time, Output& output);
+  // DataLoss if anything that is needed is missing or damaged.
+  static absl::StatusOr<ChainRecords> Fetch(const StoreOpener& open_archive, const ChainPlan& plan, UnixMillis time,
+                                            Output& output);
 
   // The data records of one storage shard, in order.
   absl::Status Read(uint32_t shard, RecordSplitter::OnRecord on_record);
@@ -23,8 +24,9 @@ class ChainRecords {
 
  private:
   ChainRecords(const Chain* chain, BinSpool spool) : chain_(chain), spool_(std::move(spool)) {}
-  absl::Status Download(Store& folder, UnixMillis time, Output& output);
-  absl::Status DownloadSegment(Store& folder, const std::string& segment);
+  absl::Status Download(const StoreOpener& open_archive, UnixMillis time, Output& output);
+  absl::Status DownloadSegments(const StoreOpener& open_archive, const std::vector<std::string>& segments,
+                                Output& output);
   absl::Status Cut(const ChainPlan& plan, UnixMillis time);
 
   const Chain* chain_;

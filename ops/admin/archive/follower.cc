@@ -81,7 +81,8 @@ void Follower::NoteProgress(Chain chain, const Address& primary) {
     return;
   }
   output_->Say(fmt::format("Archived a snapshot of {} as of {}.", primary.Text(), ops::TimeText(chain.from)));
-  if (const Chain* const before = Newest(chain.shard_id); before != nullptr && broken_.contains(before->name)) {
+  if (const Chain* const before = Newest(chain.shard_id);
+      before != nullptr && (before->damaged || broken_.contains(before->name))) {
     output_->Warn(fmt::format("warning: the archive has a gap from {} to {}", ops::TimeText(before->until),
                               ops::TimeText(chain.from)));
   }
@@ -91,7 +92,7 @@ void Follower::NoteProgress(Chain chain, const Address& primary) {
 absl::Status Follower::Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard) {
   if (shard.current == nullptr) {
     const Chain* chain = Newest(shard_id);
-    if (chain != nullptr && broken_.contains(chain->name)) chain = nullptr;
+    if (chain != nullptr && (chain->damaged || broken_.contains(chain->name))) chain = nullptr;
     if (Clock::now() < shard.next_attempt || (chain == nullptr && Clock::now() < shard.next_snapshot)) {
       return absl::OkStatus();
     }

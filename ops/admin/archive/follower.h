@@ -2,7 +2,6 @@
 #ifndef SKEIN_OPS_ADMIN_ARCHIVE_FOLLOWER_H_
 #define SKEIN_OPS_ADMIN_ARCHIVE_FOLLOWER_H_
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -22,7 +21,7 @@ class Follower {
     std::string cluster;
     Access access;
     int64_t snapshot_interval_ms = 0;
-    std::function<absl::StatusOr<std::unique_ptr<Store>>()> open_archive;  // a store serves one thread
+    StoreOpener open_archive;
   };
   using PrimaryByShard = std::map<std::string, Address>;
 

@@ -15,6 +15,7 @@ namespace skein::admin {
 namespace {
 
 constexpr uint64_t kBinBytes = uint64_t{8} << 20;
+constexpr size_t kRespOverhead = 24;  // of one word, at most
 
 // In a bin, this precedes a key of the snapshot with its DUMP payload, or an effect.
 struct BinEntry {
@@ -120,7 +121,10 @@ class LogReplay final : private storage::RdbVisitor {
       argv = {e.row->name};
       if (e.row->keys > 0) argv.push_back(e.key.bytes);
       argv.insert(argv.end(), words.begin(), words.end());
+      size_t size = 0;
+      for (const std::string_view word : argv) size += word.size() + kRespOverhead;
       body.clear();
+      body.reserve(size + kRespOverhead);  // growing would copy a large value again
       storage::AppendResp(argv, &body);
       const BinEntry entry{header.time, 0, body.size(), e.db, 1};
       if (e.row->keys > 0) return Put(partition_.BinOf(e.key), entry, {}, body);
@@ -131,10 +135,7 @@ class LogReplay final : private storage::RdbVisitor {
   }
 
   absl::Status Put(size_t bin, const BinEntry& entry, std::string_view key, std::string_view value) {
-    std::string bytes;
-    bytes.reserve(sizeof(entry) + key.size() + value.size());
-    bytes.append(reinterpret_cast<const char*>(&entry), sizeof(entry)).append(key).append(value);
-    return bins_.Append(bin, bytes);
+    return bins_.Append(bin, {{reinterpret_cast<const char*>(&entry), sizeof(entry)}, key, value});
   }
 
   static absl::Status ApplyChunk(std::string_view chunk, storage::Shard& shard) {
@@ -193,10 +194,11 @@ class LogReplay final : private storage::RdbVisitor {
 
 }  // namespace
 
-absl::Status ReplayChain(Store& archive, const ChainPlan& plan, UnixMillis time, storage::RdbVisitor* visitor,
-                         Output& output) {
-  const std::unique_ptr<Store> folder = archive.Child(plan.chain->name);
-  ASSIGN_OR_RETURN(ChainRecords records, ChainRecords::Fetch(*folder, plan, time, output));
+absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, UnixMillis time,
+                         storage::RdbVisitor* visitor, Output& output) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, open_archive());
+  const std::unique_ptr<Store> folder = archive->Child(plan.chain->name);
+  ASSIGN_OR_RETURN(ChainRecords records, ChainRecords::Fetch(open_archive, plan, time, output));
   for (uint32_t shard = 0; shard < plan.chain->logs.size(); ++shard) {
     ASSIGN_OR_RETURN(std::unique_ptr<ScratchFile> scratch, ScratchFile::Create());
     LogReplay replay(&plan, shard, &records, std::move(scratch));

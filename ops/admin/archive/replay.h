@@ -8,8 +8,8 @@
 namespace skein::admin {
 
 // Gives `visitor` the function libraries, and the keys of the plan's slots, including those that have expired.
-absl::Status ReplayChain(Store& archive, const ChainPlan& plan, UnixMillis time, storage::RdbVisitor* visitor,
-                         Output& output);
+absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, UnixMillis time,
+                         storage::RdbVisitor* visitor, Output& output);
 
 }  // namespace skein::admin
 

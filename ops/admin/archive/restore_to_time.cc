@@ -124,7 +124,8 @@ absl::Status RunRestoreToTime(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const UnixMillis time, ops::ParseRestoreTime(arguments.Value("--to-time")));
   ASSIGN_OR_RETURN(const KeySelection selection, KeySelection::Read(arguments));
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
-  ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, OpenStore(arguments.operands()[0], retry_limit, &output));
+  const StoreOpener open_archive = [&] { return OpenStore(arguments.operands()[0], retry_limit, &output); };
+  ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, open_archive());
   ASSIGN_OR_RETURN(const std::vector<Chain> chains, ChooseChains(*archive, arguments, time, output));
   const std::optional<std::vector<ChainPlan>> plans = Timeline(chains).Plan(time);
   if (!plans) return NotCovered(*archive, Timeline(chains).Restorable(), time);
@@ -134,7 +135,7 @@ absl::Status RunRestoreToTime(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> keys, ScratchFile::Create());
   ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> libraries, ScratchFile::Create());
   RebuiltData data(&selection, keys.get());
-  for (const ChainPlan& plan : *plans) RETURN_IF_ERROR(ReplayChain(*archive, plan, time, &data, output));
+  for (const ChainPlan& plan : *plans) RETURN_IF_ERROR(ReplayChain(open_archive, plan, time, &data, output));
   RETURN_IF_ERROR(data.Finish(libraries.get()));
 
   Arguments of_files = arguments;

@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstring>
 
+#include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
 #include "storage/log/record.h"
 
@@ -26,6 +27,8 @@ struct PieceHead {
 };
 static_assert(sizeof(PieceHead) == 24);
 
+absl::Status DamagedLog() { return absl::DataLossError("the file is damaged or truncated"); }
+
 }  // namespace
 
 absl::Status SegmentLogWriter::Append(uint32_t shard, storage::Lsn lsn, std::string_view bytes) {
@@ -47,27 +50,38 @@ absl::Status SegmentLogWriter::Finish() {
   return file_->Finish();
 }
 
-absl::Status ReadSegmentLog(storage::File& file, OnLogPiece on_piece) {
-  const auto damaged = [] { return absl::DataLossError("the file is damaged or truncated"); };
-  ASSIGN_OR_RETURN(const uint64_t size, file.Size());
-  // Most files are small, and then take one request in object storage.
-  std::string whole(size <= 4 * kMaxPieceBytes ? size : 0, '\0');
-  RETURN_IF_ERROR(file.ReadAt(0, whole.data(), whole.size()).status());
-  const auto read = [&](uint64_t offset, void* to, size_t bytes) -> absl::Status {
-    if (offset > size || bytes > size - offset) return damaged();
-    if (whole.empty()) return file.ReadAt(offset, static_cast<char*>(to), bytes).status();
-    std::memcpy(to, whole.data() + offset, bytes);
-    return absl::OkStatus();
-  };
+absl::StatusOr<SegmentLogReader> SegmentLogReader::Open(Store& segment, const std::string& name) {
+  SegmentLogReader reader;
+  reader.path_ = storage::JoinPath(segment.Text(), name);
+  ASSIGN_OR_RETURN(reader.file_, segment.Open(name));
+  ASSIGN_OR_RETURN(reader.size_, reader.file_->Size());
+  reader.whole_.resize(reader.size_ <= kMaxPieceBytes ? reader.size_ : 0);
+  RETURN_IF_ERROR(reader.file_->ReadAt(0, reader.whole_.data(), reader.whole_.size()).status());
+  return reader;
+}
+
+absl::Status SegmentLogReader::ReadAt(uint64_t offset, void* to, size_t bytes) {
+  if (offset > size_ || bytes > size_ - offset) return DamagedLog();
+  if (whole_.empty()) return file_->ReadAt(offset, static_cast<char*>(to), bytes).status();
+  std::memcpy(to, whole_.data() + offset, bytes);
+  return absl::OkStatus();
+}
+
+absl::Status SegmentLogReader::Read(OnPiece on_piece) {
+  const absl::Status status = ReadPieces(on_piece);
+  return absl::IsDataLoss(status) ? absl::DataLossError(path_ + ": " + Message(status)) : status;
+}
+
+absl::Status SegmentLogReader::ReadPieces(OnPiece on_piece) {
   PieceHead head;
-  RETURN_IF_ERROR(read(size - sizeof(head), &head, sizeof(head)));
-  if (head.shard != kTrailerShard || head.checksum != head.Checksum({})) return damaged();
+  RETURN_IF_ERROR(ReadAt(size_ - sizeof(head), &head, sizeof(head)));
+  if (head.shard != kTrailerShard || head.checksum != head.Checksum({})) return DamagedLog();
   std::string body;
   for (uint64_t at = 0, end = head.lsn; at < end; at += sizeof(head) + body.size()) {
-    RETURN_IF_ERROR(read(at, &head, sizeof(head)));
+    RETURN_IF_ERROR(ReadAt(at, &head, sizeof(head)));
     body.resize(std::min<size_t>(head.size, kMaxPieceBytes));
-    RETURN_IF_ERROR(read(at + sizeof(head), body.data(), body.size()));
-    if (head.checksum != head.Checksum(body)) return damaged();
+    RETURN_IF_ERROR(ReadAt(at + sizeof(head), body.data(), body.size()));
+    if (head.checksum != head.Checksum(body)) return DamagedLog();
     RETURN_IF_ERROR(on_piece(head.shard, head.lsn, body));
   }
   return absl::OkStatus();

@@ -29,9 +29,24 @@ class SegmentLogWriter {
   uint64_t size_ = 0, valid_ = 0;
 };
 
-using OnLogPiece = absl::FunctionRef<absl::Status(uint32_t shard, storage::Lsn lsn, std::string_view bytes)>;
-// DataLoss if the file is damaged.
-absl::Status ReadSegmentLog(storage::File& file, OnLogPiece on_piece);
+class SegmentLogReader {
+ public:
+  // Reads a small file at once, which takes one request in object storage.
+  static absl::StatusOr<SegmentLogReader> Open(Store& segment, const std::string& name);
+
+  using OnPiece = absl::FunctionRef<absl::Status(uint32_t shard, storage::Lsn lsn, std::string_view bytes)>;
+  // DataLoss, with the name of the file, if it is damaged or `on_piece` says so.
+  absl::Status Read(OnPiece on_piece);
+
+ private:
+  absl::Status ReadPieces(OnPiece on_piece);
+  absl::Status ReadAt(uint64_t offset, void* to, size_t bytes);
+
+  std::string path_;
+  std::unique_ptr<storage::File> file_;
+  uint64_t size_ = 0;
+  std::string whole_;  // empty if it is large
+};
 
 }  // namespace skein::admin
 

@@ -13,6 +13,12 @@ namespace {
 
 constexpr size_t kSpoolBufferBytes = size_t{4} << 20;
 
+size_t SizeOfPieces(std::initializer_list<std::string_view> pieces) {
+  size_t size = 0;
+  for (const std::string_view piece : pieces) size += piece.size();
+  return size;
+}
+
 absl::Status ScratchError(const absl::Status& status) {
   return absl::InternalError("cannot write a temporary file: " + Message(status) +
                              "; set TMPDIR to a folder with room for twice the data, plus the archived changes");
@@ -45,26 +51,28 @@ absl::Status ScratchFile::Read(uint64_t offset, void* to, size_t size) {
   return file_->ReadAt(offset, static_cast<char*>(to), size).status();
 }
 
-absl::Status BinSpool::WriteChunk(Bin& bin, std::string_view bytes) {
-  const Place previous = std::exchange(bin.last, {file_->size(), bytes.size()});
+absl::Status BinSpool::WriteChunk(Bin& bin, std::initializer_list<std::string_view> pieces) {
+  const Place previous = std::exchange(bin.last, {file_->size(), SizeOfPieces(pieces)});
   RETURN_IF_ERROR(file_->Append({reinterpret_cast<const char*>(&previous), sizeof(previous)}));
-  return file_->Append(bytes);
+  for (const std::string_view piece : pieces) RETURN_IF_ERROR(file_->Append(piece));
+  return absl::OkStatus();
 }
 
 absl::Status BinSpool::Flush() {
   if (std::exchange(buffered_, 0) == 0) return absl::OkStatus();
   for (Bin& bin : bins_) {
-    if (!bin.buffer.empty()) RETURN_IF_ERROR(WriteChunk(bin, bin.buffer));
+    if (!bin.buffer.empty()) RETURN_IF_ERROR(WriteChunk(bin, {bin.buffer}));
     std::string().swap(bin.buffer);
   }
   return absl::OkStatus();
 }
 
-absl::Status BinSpool::Append(size_t bin, std::string_view bytes) {
-  if (buffered_ + bytes.size() > kSpoolBufferBytes) RETURN_IF_ERROR(Flush());
-  if (bytes.size() > kSpoolBufferBytes) return WriteChunk(bins_[bin], bytes);
-  bins_[bin].buffer += bytes;
-  buffered_ += bytes.size();
+absl::Status BinSpool::Append(size_t bin, std::initializer_list<std::string_view> pieces) {
+  const size_t size = SizeOfPieces(pieces);
+  if (buffered_ + size > kSpoolBufferBytes) RETURN_IF_ERROR(Flush());
+  if (size > kSpoolBufferBytes) return WriteChunk(bins_[bin], pieces);
+  for (const std::string_view piece : pieces) bins_[bin].buffer += piece;
+  buffered_ += size;
   return absl::OkStatus();
 }
 

@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_ARCHIVE_SPOOL_H_
 
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -41,7 +42,7 @@ class BinSpool {
  public:
   BinSpool(std::unique_ptr<ScratchFile> file, size_t bins) : file_(std::move(file)), bins_(bins) {}
 
-  absl::Status Append(size_t bin, std::string_view bytes);
+  absl::Status Append(size_t bin, std::initializer_list<std::string_view> pieces);
   // Gives a bin from its start, in chunks that never divide what one Append has added.
   absl::Status Read(size_t bin, absl::FunctionRef<absl::Status(std::string_view chunk)> on_chunk);
   size_t bins() const { return bins_.size(); }
@@ -56,7 +57,7 @@ class BinSpool {
     std::string buffer;
   };
 
-  absl::Status WriteChunk(Bin& bin, std::string_view bytes);
+  absl::Status WriteChunk(Bin& bin, std::initializer_list<std::string_view> pieces);
   absl::Status Flush();
 
   std::unique_ptr<ScratchFile> file_;

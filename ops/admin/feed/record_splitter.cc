@@ -12,7 +12,11 @@ absl::Status RecordSplitter::Add(std::string_view bytes, OnRecord on_record) {
     std::string_view piece = bytes.substr(0, std::min<uint64_t>(missing_, bytes.size()));
     bytes.remove_prefix(piece.size());
     missing_ -= piece.size();
-    if (!skipped && (missing_ != 0 || !partial_.empty())) piece = partial_.append(piece);
+    if (!skipped && (missing_ != 0 || !partial_.empty())) {
+      constexpr uint64_t kMaxReserved = uint64_t{1} << 30;
+      if (partial_.empty()) partial_.reserve(std::min(piece.size() + missing_, kMaxReserved));
+      piece = partial_.append(piece);
+    }
     if (missing_ != 0) break;
     if (header_) {
       if (!skipped) RETURN_IF_ERROR(on_record(*header_, piece));
