@@ -54,9 +54,8 @@ void FeedClient::Run() {
   pthread_setname_np(pthread_self(), "changefeed");
   const absl::Status status = Serve();
   taps_.clear();
-  const std::string_view why = over_limit_ ? "it is behind by more than client-output-buffer-limit replica"
-                               : ended_    ? "this node has closed the connection"
-                                           : TextOf(status);
+  std::string why(ended_ ? "this node has closed the connection" : TextOf(status));
+  if (exceeded_ != nullptr) why = std::string("it is behind by more than ") + exceeded_;
   LOG(INFO) << "the change feed of " << described_.addr << " has ended: " << why;
   if (!ended_ && !inside_message_) {
     Buffer error;
@@ -231,10 +230,10 @@ bool FeedClient::WithinLimit() {
   for (const auto& tap : taps_) pinned += tap->pinned_bytes();
   pinned_bytes_ = pinned;
   const uint64_t hard = node_->config()->output_replica.hard;
-  if (pinned <= (hard != 0 ? hard : kWithoutHardLimit)) return true;
-  over_limit_ = true;
-  ended_ = true;
-  return false;
+  if (pinned > (hard != 0 ? hard : kWithoutHardLimit)) exceeded_ = "client-output-buffer-limit replica";
+  if (std::ranges::any_of(taps_, &LogTap::CrowdsDisk)) exceeded_ = "half of the free disk space";
+  if (exceeded_ != nullptr) ended_ = true;
+  return exceeded_ == nullptr;
 }
 
 }  // namespace skein::node

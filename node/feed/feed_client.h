@@ -52,7 +52,7 @@ class FeedClient {
   absl::Status Send(const std::vector<std::string_view>& words);
   // Returns early if the client asks for a checkpoint.
   absl::Status AwaitInput(int milliseconds);
-  // False, and the feed ends, if it keeps too much of the backlog in memory.
+  // False, and the feed ends, if it keeps too much of the log in memory or on the disk.
   bool WithinLimit();
 
   ReplicationHost* const node_;
@@ -64,7 +64,7 @@ class FeedClient {
   uint64_t requests_ = 0;
   std::optional<SnapshotWriter> snapshot_writer_;  // while snapshots are sent
   std::string message_;
-  bool over_limit_ = false;
+  const char* exceeded_ = nullptr;  // the limit that has ended the feed
   bool inside_message_ = false;
 
   storage::Mutex mutex_;

@@ -1,5 +1,7 @@
 #include "node/feed/log_tap.h"
 
+#include <sys/statvfs.h>
+
 #include <algorithm>
 #include <array>
 #include <future>
@@ -131,6 +133,16 @@ absl::StatusOr<std::string_view> LogTap::Read() {
   if (!status.ok()) return status;
   lsn_ += copied_.size();
   return std::string_view(copied_);
+}
+
+bool LogTap::CrowdsDisk() const {
+  const uint64_t unread = std::max(node_->ShardEnd(shard_), lsn_) - lsn_;
+  struct statvfs disk {};
+  if (files_ == nullptr || unread < 4 * kTapReadBytes || statvfs(node_->config()->dir.c_str(), &disk) != 0)
+    return false;
+  // The other storage shards are as far behind.
+  if (unread * node_->shard_count() <= uint64_t{disk.f_bavail} * disk.f_frsize) return false;
+  return absl::IsNotFound(node_->data().flows()->OpenFeed(shard_, lsn_).status());
 }
 
 uint64_t LogTap::pinned_bytes() const { return files_ != nullptr ? 0 : std::max(node_->ShardEnd(shard_), lsn_) - lsn_; }

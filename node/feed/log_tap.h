@@ -50,6 +50,8 @@ class LogTap {
 
   // The bytes that stay in memory only for this reader.
   uint64_t pinned_bytes() const;
+  // Whether files stay on the disk only for this reader, and take more than half of the space that would be free.
+  bool CrowdsDisk() const;
   // The memory of the shard's keys when the tap was opened.
   uint64_t data_bytes() const { return data_bytes_; }
 

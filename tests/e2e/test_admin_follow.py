@@ -1,11 +1,16 @@
 """skein-admin backup --follow, restore --to-time and backups."""
 
+import bisect
+import concurrent.futures
 import datetime
+import os
 import pathlib
 import random
+import re
 import signal
 import struct
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -448,3 +453,74 @@ def test_memory_stays_level_at_ten_times_the_data(make_node: Factory, follow: Fa
         node.kill()
     print(peaks)
     assert all(large < small + 25 for small, large in zip(*peaks)), peaks
+
+
+def test_any_time_matches_the_writer_while_slots_move(make_cluster: Factory, make_node: Factory, follow: Factory,
+                                                      tmp_path: pathlib.Path) -> None:
+    nodes, place = make_cluster(2, storage_shards=2, client_loops=2), tmp_path / "archive"
+    keys = [tag + "n" for tag in migrations.tags_of(range(4))]
+    acknowledged: list[float] = []
+    stopping = threading.Event()
+
+    def write() -> None:
+        with mixed_data.Router(nodes[0].port) as router:
+            while not stopping.is_set():
+                router.run([["INCR", key] for key in keys])
+                acknowledged.append(time.time() * 1000)
+
+    follower = follow(nodes[0], place)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            first = moment()
+            for turn in range(6):
+                migrations.move(nodes[turn % 2], nodes[1 - turn % 2], 0, 3)
+            last = moment()
+        finally:
+            stopping.set()
+    writer.result()
+    follower.stop()
+    manifests = "".join(path.read_text() for path in place.glob("changes-*/*/MANIFEST"))
+    cutovers = sorted({int(when) for when in re.findall(r"^slots 0 \d+ (\d+) o 1 ", manifests, re.MULTILINE)})
+    assert len(periods(place)) == 1 and len([when for when in cutovers if first < when < last]) == 6
+    target = standalone(make_node)
+    for when in (cutover + offset for cutover in cutovers[-6:] for offset in (-3, 0, 3)):
+        restore(place, when, target)
+        # The next round may have begun. A loop stamps the writes of a turn with the time at which the turn began.
+        least, most = (bisect.bisect(acknowledged, when + margin) for margin in (0, 20))
+        assert all(least <= int(value) <= most + 1 for value in target.call("MGET", *keys)), when
+
+
+def test_a_snapshot_that_is_not_read_delays_no_writer(make_node: Factory) -> None:
+    node = standalone(make_node, appendonly="yes", repl_timeout=3600, snapshot_buffer_limit="64kb")
+    commands = [["SET", index, random.randbytes(10_000)] for index in range(4000)]
+    with node.client() as writer, node.client() as feed:
+        writer.pipeline(commands)
+        assert feed.call("CHANGEFEED", 1, "SNAPSHOT")[0] == b"begin"
+        assert writer.pipeline(commands) == [b"OK"] * len(commands)
+        while feed.reply()[0] != b"checkpoint":
+            pass
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
+def test_a_slow_reader_does_not_fill_the_disk(make_node: Factory) -> None:
+    node = make_node(cluster_enabled="no", appendonly="yes", save="")
+    node.folder.mkdir(parents=True, exist_ok=True)
+    harness.run(["mount", "-t", "tmpfs", "-o", "size=128m", "skein-test", node.folder])
+    try:
+        with node.start().client() as feed:
+            feed.call("CHANGEFEED", 1, "NOW")
+            for _ in range(40):
+                for _ in range(10):
+                    node.call("SET", "k", random.randbytes(1 << 20))
+                rewrite(node)
+                try:
+                    for _ in range(5):
+                        while feed.reply()[0] != b"records":
+                            pass
+                except OSError:
+                    break
+        assert "half of the free disk space" in node.log_text()
+    finally:
+        node.kill()
+        harness.run(["umount", node.folder])

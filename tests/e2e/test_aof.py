@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import time
 
 import pytest
 
@@ -69,7 +70,7 @@ def test_L46_examples_of_the_help_work(folder, tmp_path):
             shutil.copytree(folder, root / "lib" / "skein")
             line = example.replace("/var/lib/", str(root / "lib") + "/")
             # The example's moment, as of this data.
-            line = line.replace("2026-11-22T01:02:03Z", str(int(os.stat(folder / "appendonlydir/manifest").st_mtime) + 9))
+            line = line.replace("2026-11-22T01:02:03Z", str(time.time_ns() // 1_000_000))
             words = shlex.split(line)
             assert words[:2] == ["skein-aof", command], example
             code, out, err = outputs(words[1:])
