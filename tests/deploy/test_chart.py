@@ -309,6 +309,18 @@ def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tm
     passes(str(node), *map(in_pod, pod["containers"][0]["args"]), "--check-config")
 
 
+def test_one_follower_keeps_running(render: Render) -> None:
+    objects = render(*SETS["follower"], "backup.keepHours=48")
+    (follower,) = of(objects, "Deployment")
+    pod = follower["spec"]["template"]["spec"]
+    assert follower["spec"]["strategy"] == {"type": "Recreate"} and pod["restartPolicy"] == "Always"
+    assert pod["containers"][0]["args"][:3] == ["follow", "--folder=/backups/kv-skein", "--keep-hours=48"]
+    (job,) = [job["spec"]["template"]["spec"] for job in of(objects, "Job") if "restore" in job["metadata"]["name"]]
+    assert "--to-time=2026-03-02T04:00:00Z" in job["containers"][0]["args"]
+    assert {"name": "scratch", "mountPath": "/var/tmp"} in job["containers"][0]["volumeMounts"]
+    assert {"name": "scratch", "emptyDir": {}} in job["volumes"]
+
+
 def test_alerts_fire_when_they_should(render: Render, tmp_path: pathlib.Path) -> None:
     if shutil.which("promtool") is None:
         pytest.skip("promtool is not here: run ops/install deploy (Debian's package prometheus)")

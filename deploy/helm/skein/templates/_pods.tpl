@@ -47,7 +47,6 @@ The metadata and spec of a pod that runs `skein-admin kubernetes`. Takes a dict:
   args     the action and its own options
   account  optional: a ServiceAccount
   claim    optional: a PersistentVolumeClaim to mount at /backups
-  scratch  optional: whether it needs temporary files
   s3       optional: a Secret with the variables and files for object storage
   identity optional: values with serviceAccountName, webIdentity and env, as in .Values.backup
 */}}
@@ -94,11 +93,12 @@ spec:
         {{- if $web.roleArn }}
         - {name: identity, mountPath: /etc/skein/identity, readOnly: true}
         {{- end }}
-        {{- if .scratch }}
-        - {name: scratch, mountPath: /var/tmp}
-        {{- end }}
         {{- if .claim }}
         - {name: backups, mountPath: /backups}
+        {{- end }}
+        {{- $scratch := and (eq .task "restore") $root.Values.restore.toTime }}
+        {{- if $scratch }}
+        - {name: scratch, mountPath: /var/tmp}
         {{- end }}
       {{- with .s3 }}
         - {name: s3, mountPath: /etc/skein/s3, readOnly: true}
@@ -116,12 +116,12 @@ spec:
       projected:
         sources: [{serviceAccountToken: {path: token, audience: {{ $web.audience | default "sts.amazonaws.com" | quote }}}}]
     {{- end }}
-    {{- if .scratch }}
-    - {name: scratch, emptyDir: {}}
-    {{- end }}
     {{- with .claim }}
     - name: backups
       persistentVolumeClaim: {claimName: {{ quote . }}}
+    {{- end }}
+    {{- if $scratch }}
+    - {name: scratch, emptyDir: {}}
     {{- end }}
 {{- end }}
 

@@ -50,6 +50,6 @@ spec:
   # A second attempt would find the keys of the first, and refuse.
   backoffLimit: 0
   activeDeadlineSeconds: 86400
-  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "scratch" .toTime "args" $args "claim" .claimName "s3" .secretName "identity" .) | nindent 4 }}
+  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "args" $args "claim" .claimName "s3" .secretName "identity" .) | nindent 4 }}
 {{- end }}
 {{- end }}
