@@ -99,7 +99,7 @@ struct ReplicationInfo {
   uint64_t lost_records = 0, lost_bytes = 0;  // set aside: what this node had and the primary it came back to had not
   std::string primary_id;                     // what the primary calls itself; empty: not known, or it is this node
   FailoverState failover = FailoverState::kNone;
-  int64_t last_backup_time = 0;  // Unix seconds
+  int64_t last_backup_time = 0;    // Unix seconds
   int64_t last_archived_time = 0;  // likewise, of backup --follow
   bool backlog_active = false;
   uint64_t backlog_bytes = 0;  // of all shards
