@@ -24,6 +24,7 @@ ROOMS = [
     "migration",
     "balance",
     "sentinel",
+    "forward",
     "http",
     "commands",
     "server",

@@ -79,6 +79,8 @@ struct LoopStats {
   uint64_t script_restarts = 0;
   uint64_t subscribers_overrun = 0;  // disconnected, because a message for them was dropped
   uint64_t clients_moved = 0;        // to other loops
+  // Commands of proxy-port: those that were forwarded, parts that were sent again, and parts that got no reply.
+  uint64_t proxy_commands = 0, proxy_retries = 0, proxy_failures = 0;
 
   // CONFIG RESETSTAT: clears everything but the gauges.
   void ResetCounters() {

@@ -53,6 +53,8 @@ struct ClientState {
   std::optional<bool> local_reads;  // CLIENT QUORUM-READS; none: the directive decides
   bool tls = false, ipv6 = false;
   bool sentinel = false;                                    // it came by sentinel-port
+  bool proxied = false;                                     // it came by proxy-port
+  bool forwarded = false;                                   // it runs the commands of such a client, on any node
   bool unix_socket = false;                                 // then both addresses are "/path:0"
   bool redirect = false;                                    // CLIENT CAPA redirect
   uint32_t channels = 0, patterns = 0, shard_channels = 0;  // subscribed to

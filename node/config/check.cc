@@ -75,6 +75,24 @@ absl::Status CheckSentinel(const Config& c) {
   return fault.empty() ? absl::OkStatus() : BadConfig(Cat("sentinel-primary-name ", fault));
 }
 
+absl::Status CheckProxy(const Config& c) {
+  if (c.proxy_port == 0) return absl::OkStatus();
+  if (!Sharded(c)) {
+    return BadConfig("'proxy-port' needs a sharded cluster: without shards, clients can use the ordinary port");
+  }
+  if (c.cluster_secret.empty() && c.cluster_secret_file.empty()) {
+    return BadConfig(
+        "'proxy-port' without 'cluster-secret': nodes prove with it that they may forward commands; give all nodes "
+        "the same secret");
+  }
+  for (const uint16_t other : {c.port, c.tls_port, c.http_port, BusPort(c)}) {
+    if (other == c.proxy_port)
+      return BadConfig(Cat("'proxy-port ", other, "' is already a client, HTTP or cluster bus port; choose another"));
+  }
+  return ProxyUsesTls(c) && c.tls_port == 0 ? BadConfig("'proxy-tls yes' needs a tls-port and its certificates")
+                                            : absl::OkStatus();
+}
+
 absl::Status CheckPorts(const Config& c) {
   if (ClientPort(c) == 0 && c.unixsocket.empty()) {
     return BadConfig("'port 0' without tls-port or unixsocket: clients could not connect");
@@ -90,6 +108,7 @@ absl::Status CheckPorts(const Config& c) {
   if (c.http_port != 0 && (c.http_port == c.port || c.http_port == c.tls_port)) {
     return BadConfig(Cat("'http-port ", c.http_port, "' is already a client port; choose another"));
   }
+  if (absl::Status status = CheckProxy(c); !status.ok()) return status;
   return CheckSentinel(c);
 }
 

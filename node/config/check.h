@@ -38,6 +38,9 @@ inline bool TlsInUse(const Config& config) {
 inline bool SentinelUsesTls(const Config& config) {
   return config.sentinel_tls == "yes" || (config.sentinel_tls == "auto" && config.port == 0);
 }
+inline bool ProxyUsesTls(const Config& config) {
+  return config.proxy_tls == "yes" || (config.proxy_tls == "auto" && config.port == 0);
+}
 // Whether this node is never promoted automatically. Redis Sentinel honours priority 0, and Redis Cluster does not.
 inline bool NeverPromoted(const Config& config) {
   return config.cluster_replica_no_failover || (config.replica_priority == 0 && Unsharded(config));

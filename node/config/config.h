@@ -171,6 +171,9 @@ struct Config {
   std::string sentinel_primary_name = "mymaster";
   std::string sentinel_tls = "auto";
   bool sentinel_auth = true;
+  uint16_t proxy_port = 0;  // 0: none
+  std::string proxy_tls = "auto";
+  bool proxy_split_transactions = false;
   std::string cluster_preferred_endpoint_type = "ip";  // ip | hostname | unknown-endpoint
   bool cluster_require_full_coverage = true;
   bool cluster_slot_stats_enabled = false;

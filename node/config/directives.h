@@ -91,6 +91,7 @@ std::vector<Directive> AccessDirectives();
 std::vector<Directive> ProcessDirectives();
 std::vector<Directive> TlsDirectives();
 std::vector<Directive> SentinelDirectives();
+std::vector<Directive> ProxyDirectives();
 std::vector<Directive> ReplicationDirectives();
 std::vector<Directive> CompatDirectives();
 }  // namespace internal

@@ -67,6 +67,7 @@ RespLimits Dispatcher::RequestLimits(const ClientSession& s) const {
 }
 
 void Dispatcher::OnClose(ClientSession& s) {
+  if (s.relay != nullptr) s.relay->OnClose();
   if (s.st.sentinel) parts_.sentinel->Forget(s);
   parts_.waits->Forget(s);
   parts_.blocking->Forget(s);
@@ -74,6 +75,16 @@ void Dispatcher::OnClose(ClientSession& s) {
   parts_.publisher->Forget(s);
   parts_.meter->Forget(s.st.id);
   if (s.st.script_debug == ScriptDebug::kRunning) parts_.scripts->EndDebugging(s.st.id);
+}
+
+void Dispatcher::OnLeave(ClientSession& s) {
+  if (s.relay != nullptr) s.relay->OnLeave();
+  transactions_.OnLeave(s);
+}
+
+void Dispatcher::OnArrive(ClientSession& s) {
+  if (s.relay != nullptr) parts_.forward->OnArrive(s);
+  transactions_.OnArrive(s);
 }
 
 size_t Dispatcher::OnInput(ClientSession& s, char* data, size_t size) {
@@ -102,6 +113,8 @@ bool Dispatcher::ContinueExec(ClientSession& s) {
 
 size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
   if (s.st.close_after_reply || s.st.close_now || s.dropped) return size;
+  if (s.is_link()) [[unlikely]]
+    return s.relay->OnInput({data, size});
   size_t position = 0;
   while (position < size) {
     if (position >= kInputSlice) [[unlikely]] {
@@ -121,8 +134,13 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
     }
     if (s.st.sentinel) [[unlikely]] {
       if (const std::optional<size_t> done = ExecuteSentinelBatch(s, size)) return *done;
+    } else if (s.st.proxied) [[unlikely]] {
+      PrepareBatch(s, limits.authenticated);
+      if (const std::optional<size_t> done = ExecuteProxiedBatch(s, limits, {data, size})) return *done;
     } else {
       PrepareBatch(s, limits.authenticated);
+      if (s.st.forwarded) [[unlikely]]
+        ReplaceScans();
       if (const std::optional<size_t> done = ExecuteBatch(s, limits, size)) return *done;
     }
     locks_.UnlockAll();
@@ -131,6 +149,9 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
 
     if (RequestLimits(s) != limits && parsed != 0) [[unlikely]] {
       position = batch.commands[batch.size - 1].end;  // the rest is parsed and checked again
+    } else if (stopped == ParseResult::kError && s.awaits_forwarded()) {
+      responder_.Park(s, Park::kForward);  // the error comes after their replies
+      break;
     } else if (stopped == ParseResult::kError) {
       const std::string& text = batch.parser.error();
       LOG(INFO) << "protocol error from client " << s.st.addr << ": " << ProtocolErrorForLog(text);

@@ -17,6 +17,7 @@
 #include "node/dispatch/batch.h"
 #include "node/dispatch/blocking.h"
 #include "node/dispatch/command_run.h"
+#include "node/dispatch/forward_handler.h"
 #include "node/dispatch/key_prefetch.h"
 #include "node/dispatch/prepared.h"
 #include "node/dispatch/responder.h"
@@ -46,6 +47,7 @@ class Dispatcher final : public ConnectionHandler {
     Blocking* blocking;
     ScriptEngine* scripts;
     SentinelHandler* sentinel;
+    ForwardHandler* forward;
   };
   explicit Dispatcher(const Parts& parts);
   ~Dispatcher();
@@ -53,8 +55,8 @@ class Dispatcher final : public ConnectionHandler {
   void Anticipate(std::span<const Input> inputs) override { prefetch_.GuessKeys(inputs); }
   size_t OnInput(ClientSession& s, char* data, size_t size) override;
   void OnClose(ClientSession& s) override;
-  void OnLeave(ClientSession& s) override { transactions_.OnLeave(s); }
-  void OnArrive(ClientSession& s) override { transactions_.OnArrive(s); }
+  void OnLeave(ClientSession& s) override;
+  void OnArrive(ClientSession& s) override;
 
   Transactions& transactions() { return transactions_; }
   const Transactions& transactions() const { return transactions_; }
@@ -87,6 +89,12 @@ class Dispatcher final : public ConnectionHandler {
   // The same for the commands [begin, end), each with all checks.
   std::optional<size_t> ExecuteEach(ClientSession& s, const RespLimits& limits, size_t size, size_t begin, size_t end);
   std::optional<size_t> ExecuteSentinelBatch(ClientSession& s, size_t size);
+
+  // ---- proxy-port (relayed.cc)
+  std::optional<size_t> ExecuteProxiedBatch(ClientSession& s, const RespLimits& limits, std::string_view input);
+  // A forwarded SCAN runs as CLUSTERSCAN, but needs the permission for SCAN.
+  void ReplaceScans();
+  const CommandSpec& RequestedCommand(const Prepared& p);
 
   Outcome Execute(ClientSession& s, Prepared& p, Args argv);
   // Refuses what cannot run in the session's or the node's present state. False: it can.

@@ -46,6 +46,7 @@ Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
     parts_.scripts->Debug(s, nullptr, argv);
     return Outcome::kStop;
   }
+  if (p.kind == Prepared::Kind::kUnknown && parts_.forward->AcceptLink(s, argv)) return Outcome::kStop;
   if (Refuse(s, p, argv)) return Outcome::kDone;
   if (s.queuing() && IsQueued(p)) return transactions_.Queue(s, p, argv);
   if (p.info->word != TransactionWord::kNone) return transactions_.Execute(s, p, argv);
@@ -85,7 +86,8 @@ bool Dispatcher::Authorize(ClientSession& s, Prepared& p, Args argv, AclContext 
     return false;
   }
   const uint32_t db = context == AclContext::kQueued ? s.transaction->db : s.st.db;
-  const std::optional<std::string> error = acl_.Authorize(*s.st.account, p.spec(), argv, db, context, &s);
+  const CommandSpec& spec = s.st.forwarded ? RequestedCommand(p) : p.spec();
+  const std::optional<std::string> error = acl_.Authorize(*s.st.account, spec, argv, db, context, &s);
   if (error.has_value()) Reject(s, p, [&](ReplyWriter& reply) { reply.Error(*error); });
   return !error.has_value();
 }

@@ -61,6 +61,7 @@ void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed,
     meter_->CountError(error);
     s.needs_primary |=
         error.starts_with("-READONLY ") || error.starts_with("-MASTERDOWN ") || error.substr(1).starts_with(kIsWitness);
+    if (s.st.forwarded && !executed && s.exec == nullptr) s.relay->OnRefusal(start);
   }
   ApplyReplyMode(s, mode, start);
 }

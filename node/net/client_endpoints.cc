@@ -39,13 +39,15 @@ absl::Status ClientEndpoints::Open(const Config& config, bool any_port) {
   if (absl::Status status = BindTcp(config, /*tls=*/true, any_port, &secure); !status.ok()) return status;
   SetTcp(std::move(plain), std::move(secure));
 
-  if (config.sentinel_port != 0) {
+  for (const auto& [port, mark] : {std::pair(config.sentinel_port, &ListenSocket::MarkSentinel),
+                                   std::pair(config.proxy_port, &ListenSocket::MarkProxy)}) {
+    if (port == 0) continue;
     absl::StatusOr<std::vector<ListenSocket>> made =
-        BindAll(config.bind, any_port ? 0 : config.sentinel_port, static_cast<int>(config.tcp_backlog), /*tls=*/false);
+        BindAll(config.bind, any_port ? 0 : port, static_cast<int>(config.tcp_backlog), /*tls=*/false);
     if (!made.ok()) return made.status();
     for (ListenSocket& socket : *made) {
-      socket.MarkSentinel();
-      sentinel_.push_back(std::make_shared<const ListenSocket>(std::move(socket)));
+      (socket.*mark)();
+      fixed_.push_back(std::make_shared<const ListenSocket>(std::move(socket)));
     }
   }
 
@@ -110,7 +112,7 @@ void ClientEndpoints::Close() {
   }
   plain_.clear();
   secure_.clear();
-  sentinel_.clear();
+  fixed_.clear();
   local_.clear();
 }
 
@@ -118,7 +120,7 @@ ListenSockets ClientEndpoints::sockets() const {
   const storage::MutexLock lock(&mutex_);
   ListenSockets all = plain_;
   all.insert(all.end(), secure_.begin(), secure_.end());
-  all.insert(all.end(), sentinel_.begin(), sentinel_.end());
+  all.insert(all.end(), fixed_.begin(), fixed_.end());
   all.insert(all.end(), local_.begin(), local_.end());
   return all;
 }

@@ -1,4 +1,5 @@
-// Where clients can connect: the sockets of bind, port, tls-port, sentinel-port and unixsocket. Any thread.
+// Where clients can connect: the sockets of bind, port, tls-port, sentinel-port, proxy-port and unixsocket.
+// Any thread.
 #ifndef SKEIN_NODE_NET_CLIENT_ENDPOINTS_H_
 #define SKEIN_NODE_NET_CLIENT_ENDPOINTS_H_
 
@@ -42,7 +43,7 @@ class ClientEndpoints {
   mutable storage::Mutex mutex_;
   ListenSockets plain_ ABSL_GUARDED_BY(mutex_);
   ListenSockets secure_ ABSL_GUARDED_BY(mutex_);
-  ListenSockets sentinel_ ABSL_GUARDED_BY(mutex_);  // not moved by Rebind
+  ListenSockets fixed_ ABSL_GUARDED_BY(mutex_);  // sentinel-port and proxy-port, which Rebind does not move
   ListenSockets local_ ABSL_GUARDED_BY(mutex_);
   std::string socket_file_ ABSL_GUARDED_BY(mutex_);
   ino_t socket_inode_ ABSL_GUARDED_BY(mutex_) = 0;

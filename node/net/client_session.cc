@@ -38,10 +38,12 @@ size_t ClientSession::buffered_bytes() const {
   if (transaction != nullptr) bytes += transaction->queued.memory() + transaction->watched_bytes;
   if (exec != nullptr) bytes += exec->reply.size() + exec->made.size() + exec->queued.memory();
   if (partial != nullptr) bytes += sizeof(PartialCommand) + partial->args.capacity() * sizeof(PartialCommand::Range);
+  if (relay != nullptr) bytes += relay->memory();
   return bytes;
 }
 
 bool ClientSession::movable() const {
+  if (relay != nullptr && !relay->movable()) return false;
   const bool ending = closing || dropped || st.close_now || st.close_after_reply;
   const bool waiting = park == Park::kDeferred || exec != nullptr || waits_long();
   return !ending && !waiting && !executing && !st.receives_pushes() && (tls == nullptr || !tls->shaking);

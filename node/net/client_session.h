@@ -19,6 +19,7 @@
 #include "node/api/value_references.h"
 #include "node/net/admission.h"
 #include "node/net/client_memory.h"
+#include "node/net/relay.h"
 #include "node/net/transaction_state.h"
 #include "node/pubsub/registry.h"
 #include "node/resp/resp.h"
@@ -88,6 +89,7 @@ enum class Park : uint8_t {
   kPause,     // CLIENT PAUSE
   kOutput,    // the client does not read its replies; input is still buffered
   kTurn,      // it continues after other clients have had their turn
+  kForward,   // for the replies to commands that have been forwarded (proxy-port)
 };
 
 // What a script takes before it starts, because its last attempt had to be given up without that.
@@ -126,6 +128,7 @@ class ClientSession final : public Session {
             .ipv6 = st.ipv6};
   }
   bool queuing() const { return transaction != nullptr && transaction->queuing; }
+  bool is_link() const { return relay != nullptr && relay->kind() == Relay::Kind::kLink; }
   bool waits_long() const { return st.blocked || park == Park::kPause || st.script_debug == ScriptDebug::kRunning; }
   // Whether it has no ties to its loop that would keep it from moving to another, beyond replies that are held back.
   bool movable() const;
@@ -148,7 +151,8 @@ class ClientSession final : public Session {
   // What may leave now. It may have gaps, unless `references` is empty.
   std::string_view Outgoing();
   // Nothing is owed and nothing is left to send.
-  bool Quiet() const { return out.size() == sent && park != Park::kDeferred && exec == nullptr; }
+  bool Quiet() const { return out.size() == sent && park != Park::kDeferred && exec == nullptr && !awaits_forwarded(); }
+  bool awaits_forwarded() const { return relay != nullptr && relay->owes_replies(); }
   // Appends the push messages that waited for the end of a reply.
   void TakePushes() {
     if (pushes.empty() || exec != nullptr) return;
@@ -157,9 +161,10 @@ class ClientSession final : public Session {
   }
 
   Connections* owner = nullptr;
-  int fd;
+  int fd;                              // -1 for a channel of proxy-port
   uv_poll_t* poll = nullptr;           // freed by its loop
   std::unique_ptr<SecureChannel> tls;  // null: it does not speak TLS
+  std::unique_ptr<Relay> relay;        // null: it has no part in proxy-port
   uint32_t position = 0;               // in the loop's list of sessions
   Admission admission;
   ClientMemory::Account memory;

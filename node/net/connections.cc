@@ -45,9 +45,18 @@ void Connections::Hand(std::unique_ptr<ClientSession> session, bool internal) {
   EventLoop::Current() == loop_ ? adopt() : loop_->Post(adopt, MessageKind::kImmediate);
 }
 
+ClientSession* Connections::AddRelayed(std::unique_ptr<ClientSession> session) {
+  ClientSession* const s = session.get();
+  s->st.id = loop_->loops().NextClientId();
+  s->st.fd = s->fd;
+  s->st.created_ms = s->st.last_active_ms = loop_->now_mono_ms();
+  placement_->Count(loop_->index(), 1);
+  return Attach(std::move(session)) ? s : nullptr;
+}
+
 bool Connections::Attach(std::unique_ptr<ClientSession> session) {
-  auto poll = std::make_unique<uv_poll_t>();
-  if (loop_->draining() || uv_poll_init(loop_->uv(), poll.get(), session->fd) != 0) {
+  auto poll = session->st.forwarded ? nullptr : std::make_unique<uv_poll_t>();
+  if (loop_->draining() || (poll != nullptr && uv_poll_init(loop_->uv(), poll.get(), session->fd) != 0)) {
     placement_->Count(loop_->index(), -1);
     session->owner = this;
     handler_->OnClose(*session);
@@ -56,7 +65,7 @@ bool Connections::Attach(std::unique_ptr<ClientSession> session) {
   ClientSession& s = *session.release();
   s.owner = this;
   s.poll = poll.release();
-  s.poll->data = &s;
+  if (s.poll != nullptr) s.poll->data = &s;
   s.memory = {.client = s.st.id, .loop = loop_->index()};
   s.position = static_cast<uint32_t>(sessions_.size());
   sessions_.push_back(&s);
@@ -76,6 +85,7 @@ void Connections::Remove(ClientSession& s, bool destroy) {
   sessions_.pop_back();
   placement_->Count(loop_->index(), -1);
   loop_->stats().clients = sessions_.size();
+  if (s.st.forwarded) return static_cast<void>(ended_.emplace_back(&s));
   // The session is freed at the end of the turn, when no list has it any more.
   if (!destroy) s.poll->data = nullptr;
   uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(s.poll, nullptr)), [](uv_handle_t* handle) {
@@ -213,6 +223,7 @@ void Connections::Rebalance() {
 // ---- Timeouts
 
 void Connections::Tick() {
+  ended_.clear();
   ScanSessions();
   Rebalance();
 }
@@ -237,7 +248,9 @@ void Connections::ScanSessions() {
     ClientSession& s = *sessions_[--at];
     s.barriers.Release();
     Measure(s);
-    const bool waits_for_client = s.park == Park::kNo || s.park == Park::kOutput;
+    const bool serves_others = s.st.forwarded || s.is_link();
+    const bool waits_for_client =
+        !serves_others && (s.park == Park::kOutput || (s.park == Park::kNo && !s.awaits_forwarded()));
     if (secure_.HandshakeOverdue(s)) {
       ++loop_->stats().tls_handshake_timeouts;
       Close(s);

@@ -40,6 +40,8 @@ class Connections {
   // ---- Beginning and end
   // Any thread. Takes a new session that ClientPlacement has counted for this loop. `internal`: this node itself.
   void Hand(std::unique_ptr<ClientSession> session, bool internal = false);
+  // Takes a session that this loop has made for proxy-port. Null: the loop is stopping, and the session has ended.
+  ClientSession* AddRelayed(std::unique_ptr<ClientSession> session);
   void Close(ClientSession& s);
   // Looks at its close flags at the end of the batch.
   void CloseLater(ClientSession& s);
@@ -67,6 +69,8 @@ class Connections {
     return s.movable() && placement_->LeastLoaded(loop_->index()).has_value();
   }
   void MoveScriptWaiters();
+  // Not while its input is being executed. False: it stays.
+  bool Move(ClientSession& s, uint32_t target);
 
   // Applies timeouts and soft limits, and gives a session away if the loop is saturated.
   void Tick();
@@ -76,7 +80,6 @@ class Connections {
   bool Attach(std::unique_ptr<ClientSession> session);
   // Takes it out of the lists. Its descriptor is no longer watched.
   void Remove(ClientSession& s, bool destroy);
-  bool Move(ClientSession& s, uint32_t target);
   void Rebalance();
   void ScanSessions();
   // Updates the memory statistics of the loop.
@@ -92,6 +95,7 @@ class Connections {
 
   std::vector<ClientSession*> sessions_;
   std::unordered_map<uint64_t, ClientSession*> by_id_;
+  std::vector<std::unique_ptr<ClientSession>> ended_;  // without a socket; freed with the next tick
   std::vector<uint64_t> close_later_, paused_, awaiting_progress_, awaiting_script_;
   Fifo<uint64_t> resume_later_;
   Timer pause_timer_;

@@ -17,7 +17,9 @@ namespace skein::node {
 class ListenSocket {
  public:
   ListenSocket(int fd, bool tls) : fd_(fd), tls_(tls) {}
-  ListenSocket(ListenSocket&& o) noexcept : fd_(o.fd_), tls_(o.tls_), sentinel_(o.sentinel_) { o.fd_ = -1; }
+  ListenSocket(ListenSocket&& o) noexcept : fd_(o.fd_), tls_(o.tls_), sentinel_(o.sentinel_), proxy_(o.proxy_) {
+    o.fd_ = -1;
+  }
   ListenSocket& operator=(ListenSocket&&) = delete;
   ~ListenSocket();
   int fd() const { return fd_; }
@@ -28,11 +30,14 @@ class ListenSocket {
   // It is sentinel-port, on which sentinel-tls decides about TLS.
   bool sentinel() const { return sentinel_; }
   void MarkSentinel() { sentinel_ = true; }
+  // Likewise, proxy-port and proxy-tls.
+  bool proxy() const { return proxy_; }
+  void MarkProxy() { proxy_ = true; }
 
  private:
   int fd_;
   bool tls_;
-  bool sentinel_ = false;
+  bool sentinel_ = false, proxy_ = false;
 };
 
 // Shared by ClientEndpoints and the Listener, which learns of a change later.

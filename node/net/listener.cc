@@ -161,9 +161,9 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
   const ListenSocket& socket = *watch.socket;
   LoopStats& stats = loop_->stats();
   const Config& config = loop_->config();
-  const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.tls();
+  const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.proxy() ? ProxyUsesTls(config) : socket.tls();
   Admission admission = limiter_->Admit();
-  if (const bus::TopologyPtr topology = admission || socket.sentinel() ? nullptr : topology_();
+  if (const bus::TopologyPtr topology = admission || socket.sentinel() || socket.proxy() ? nullptr : topology_();
       topology != nullptr && IsOfOwnShard(peer, *topology)) {
     admission = limiter_->AdmitToReserve();
   }
@@ -193,6 +193,7 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
   session->st.addr = unix_socket ? own : AddressText(peer);
   session->st.laddr = std::move(own);
   session->st.sentinel = socket.sentinel();
+  session->st.proxied = socket.proxy();
   session->st.tls = tls;
   session->st.ipv6 = peer.ss_family == AF_INET6;
   session->st.unix_socket = unix_socket;

@@ -65,7 +65,7 @@ void SessionIo::OpenRing() {
 // ---- Events
 
 void SessionIo::UpdatePoll(ClientSession& s) {
-  if (s.closing) return;
+  if (s.closing || s.st.forwarded) return;
   const bool reading = !s.stop_reading && !s.end_of_input;
   // One that waits, perhaps for ever, is not read from: its end must be noticed all the same.
   uint8_t events = (reading ? UV_READABLE | UV_DISCONNECT : 0) | (s.want_write ? UV_WRITABLE : 0) |
@@ -318,6 +318,8 @@ void SessionIo::FlushUnlessHeld(ClientSession& s) {
 }
 
 void SessionIo::FlushSoon(ClientSession& s) {
+  if (s.st.forwarded) [[unlikely]]
+    return Flush(s);
   if (s.executing || std::exchange(s.answered, true)) return;
   answered_.push_back(&s);
   if (answered_.size() == SocketBatch::kMost) FlushAnswered();
@@ -379,6 +381,10 @@ std::string_view SessionIo::BytesToBatch(ClientSession& s) {
 void SessionIo::Send(ClientSession& s) {
   const std::string_view bytes = s.Outgoing();
   if (bytes.empty()) return;
+  if (s.st.forwarded) [[unlikely]] {
+    s.sent += s.relay->Send(bytes.size());
+    return;
+  }
   if (!s.references.empty()) {
     const size_t slice = loop_->now_mono_ms() - small_reply_ms_ > kOnlyLargeMs ? kLargeSendSlice : kSendSlice;
     return Sent(s, bytes.size(), SendGathered(s, std::min(bytes.size(), slice)));
@@ -423,6 +429,8 @@ void SessionIo::AfterSend(ClientSession& s) {
     s.out_base += std::exchange(s.sent, 0);
   }
   loop_->stats().output_bytes += held - std::exchange(s.counted_output, held);
+  if (s.relay != nullptr) [[unlikely]]
+    s.relay->OnSent();
   if (s.st.close_now || ((s.st.close_after_reply || (s.end_of_input && s.park == Park::kNo)) && s.Quiet())) {
     return connections_->Close(s);
   }

@@ -10,6 +10,7 @@ namespace skein::node {
 bool SessionLimits::Check(ClientSession& s, size_t more) { return CheckOutput(s, more) && CheckMemory(s, more); }
 
 bool SessionLimits::CheckOutput(ClientSession& s, size_t more) {
+  if (s.is_link()) return true;  // its channels have the limits
   const OutputLimit& limit = s.st.listens() ? loop_->config().output_pubsub : loop_->config().output_normal;
   const size_t used = s.output_bytes() + s.pushes.size() + more;
   bool over = limit.hard != 0 && used > limit.hard;

@@ -103,6 +103,12 @@ size_t Registry::CountReceivers(bool sharded, std::string_view channel) const {
   return count;
 }
 
+bool Registry::Holds(const Subscriber& subscriber, SubscriptionKind kind, std::string_view name) const {
+  const auto index = static_cast<size_t>(kind);
+  const auto found = all_[index].find(name);
+  return found != all_[index].end() && subscriber.held_[index].contains(found->second.get());
+}
+
 size_t Registry::subscribers(SubscriptionKind kind, std::string_view name) const {
   const auto found = all_[At(kind)].find(name);
   return found == all_[At(kind)].end() ? 0 : found->second->subscribers.size();

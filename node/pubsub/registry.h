@@ -25,6 +25,11 @@ namespace skein::node {
 enum class SubscriptionKind : uint8_t { kChannel = 0, kPattern = 1, kShardChannel = 2 };
 inline constexpr size_t kSubscriptionKinds = 3;
 
+// Whether keyspace notifications are published to a channel of this name.
+inline bool IsKeyspaceChannel(std::string_view name) {
+  return name.starts_with("__keyspace@") || name.starts_with("__keyevent@");
+}
+
 class Subscriber;
 
 // A channel, or a pattern, that somebody is subscribed to.
@@ -76,6 +81,7 @@ class Registry {
   bool empty() const { return all_[0].empty() && all_[1].empty() && all_[2].empty(); }
   size_t size(SubscriptionKind kind) const { return all_[static_cast<size_t>(kind)].size(); }
   size_t subscribers(SubscriptionKind kind, std::string_view name) const;
+  bool Holds(const Subscriber& subscriber, SubscriptionKind kind, std::string_view name) const;
   // `fn` changes no subscription.
   void ForEach(SubscriptionKind kind, const std::function<void(const Channel&)>& fn) const;
 

@@ -33,6 +33,13 @@ void EncodeMessage(const ListedMessage& message, const Channel* pattern, int res
   reply.Bulk(message.text);
 }
 
+// A client of proxy-port gets each keyspace notification from the primary that made it, and all else from its own node.
+bool ComesAnotherWay(const ClientSession& s, const ListedMessage& message, const HomeShards& home) {
+  if ((!s.st.proxied && !s.st.forwarded) || message.sharded()) [[likely]]
+    return false;
+  return IsKeyspaceChannel(message.channel) ? !home.routing().is_primary() : s.st.forwarded;
+}
+
 }  // namespace
 
 bool Publisher::Waits(const CommandInfo& info, Args argv) {
@@ -140,7 +147,8 @@ void Publisher::DropForeignChannels() {
     const SlotState state = home_->routing().state(channel.slot);
     if (state != SlotState::kForeign && state != SlotState::kNobody) return;
     for (const Subscriber* subscriber : channel.subscribers) {
-      lost.emplace_back(static_cast<ClientSession*>(subscriber->owner), channel.name);
+      auto* const session = static_cast<ClientSession*>(subscriber->owner);
+      if (!session->st.proxied) lost.emplace_back(session, channel.name);
     }
   });
   for (const auto& [session, name] : lost) {
@@ -261,6 +269,7 @@ void Publisher::DeliverOne(const ListedMessage& message) {
   for (Buffer& text : encoded_) text.Clear();
   const auto send = [&](Subscriber& subscriber, const Channel* pattern) {
     auto& s = *static_cast<ClientSession*>(subscriber.owner);
+    if (ComesAnotherWay(s, message, *home_)) return;
     if (std::exchange(last_pattern, pattern) != pattern) {
       for (Buffer& text : encoded_) text.Clear();
     }
@@ -291,6 +300,7 @@ void Publisher::FlushRun() {
   } else {
     const auto send = [&](Subscriber& subscriber, const Channel*) {
       auto& s = *static_cast<ClientSession*>(subscriber.owner);
+      if (ComesAnotherWay(s, first, *home_)) return;
       Buffer& text = encoded_[s.st.resp == 3 ? 1 : 0];
       if (text.empty()) {
         for (const ListedMessage& message : run_) EncodeMessage(message, nullptr, s.st.resp, &text);

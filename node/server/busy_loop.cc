@@ -32,6 +32,7 @@ void BusyLoop::ServeOnce(uint64_t client, absl::FunctionRef<bool()> go_on) {
   parts_.waits->deadlines().Expire();
   connections.ResumeSessions();
   parts_.locks->RunTasks();
+  parts_.forwarder->Advance();
   SendReplies();
   parts_.locks->EndRetries();
   connections.MoveScriptWaiters();
@@ -50,6 +51,7 @@ void BusyLoop::SendReplies() {
   parts_.publisher->Deliver();
   parts_.publisher->SendToPeers();
   parts_.connections->FlushPending();
+  parts_.forwarder->Flush();
 }
 
 bool BusyLoop::stopping() const { return parts_.node->stopping(); }

@@ -14,6 +14,7 @@
 
 namespace skein::node {
 
+class Forwarder;
 class NodeImpl;
 
 class BusyLoop final : public BusyService {
@@ -29,6 +30,7 @@ class BusyLoop final : public BusyService {
     AckWaits* waits;
     Blocking* blocking;
     Dispatcher* dispatcher;
+    Forwarder* forwarder;
     std::optional<Listener>* listener;
   };
   explicit BusyLoop(const Parts& parts) : parts_(parts) {}

@@ -39,12 +39,13 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       blocking_(&loop_, &shared->blocking, &locks_, &home_, &executor_, &outbox_, &connections_, &deferred_),
       role_({node, &loop_, &home_, &connections_, &commits_, &waits_, &blocking_}),
       sentinel_(node, this, &connections_, &role_, FindCommand),
+      forwarder_({node, this, &loop_, &connections_, &meter_, &shared->broker, &shared->scripts}),
       busy_({node, &loop_, &locks_, &connections_, &publisher_, &replication_, &commits_, &waits_, &blocking_,
-             &dispatcher_, &listener_}),
+             &dispatcher_, &forwarder_, &listener_}),
       scripts_({&loop_, &outbox_, &locks_, &home_, &meter_, &executor_, &connections_, &deferred_, &busy_},
                &shared->scripts, &shared->libraries),
       dispatcher_({&loop_, &outbox_, &locks_, &home_, &memory_, &meter_, &executor_, &connections_, &publisher_,
-                   &commits_, &waits_, &blocking_, &scripts_, &sentinel_}),
+                   &commits_, &waits_, &blocking_, &scripts_, &sentinel_, &forwarder_}),
       migration_({node, &loop_, &locks_, &home_, &memory_, &executor_, &commits_, &deferred_, &scripts_},
                  &node->migration_control().loops()),
       tick_(&loop_, [this] { Tick(); }) {
@@ -88,6 +89,7 @@ void LoopImpl::OnGateChanged(const bus::Topology* before) {
     replication_.OnTopology(*topology());
     if (topology()->quorum.governed != (before != nullptr && before->quorum.governed)) OnConfig();
     publisher_.DropForeignChannels();
+    forwarder_.OnTopology();
   }
   migration_.OnGateChanged(before);
   blocking_.Review();
@@ -103,7 +105,7 @@ void LoopImpl::ResetStats() {
 
 void LoopImpl::ForEachSession(const std::function<void(Session&)>& fn) {
   for (ClientSession* s : connections_.sessions()) {
-    if (s->st.close_now) continue;
+    if (s->st.close_now || (s->relay != nullptr && s->relay->hidden())) continue;
     fn(*s);
     if (s->st.close_now) connections_.CloseLater(*s);
   }
@@ -111,11 +113,12 @@ void LoopImpl::ForEachSession(const std::function<void(Session&)>& fn) {
 
 Session* LoopImpl::FindSession(uint64_t client_id) {
   ClientSession* const s = connections_.Find(client_id);
-  return s == nullptr || s->st.close_now ? nullptr : s;
+  return s == nullptr || s->st.close_now || s->is_link() ? nullptr : s;
 }
 
 bool LoopImpl::Unblock(uint64_t client_id, bool with_error) {
   ClientSession* const s = connections_.Find(client_id);
+  if (s != nullptr && s->st.proxied) return s->relay != nullptr && s->relay->Unblock(with_error);
   if (s == nullptr || (s->wait == nullptr && s->block == nullptr)) return false;
   if (s->block != nullptr && !s->block->probe->Cancel()) return false;
   const std::string_view why = with_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : "";
@@ -134,11 +137,12 @@ void LoopImpl::BeginDrain() {
   if (listener_.has_value()) listener_->Stop();
   replication_.Follow(std::nullopt);
   for (ClientSession* s : std::vector<ClientSession*>(connections_.sessions())) {
+    if (s->is_link()) continue;  // see Forwarder::Drain
     s->ConsumeQuery(s->query_buffer_used());
     s->stop_reading = true;
     s->st.close_after_reply = true;
     if (s->wait != nullptr) waits_.Finish(*s, {});
-    if (s->block != nullptr) {
+    if (s->block != nullptr || (s->st.proxied && s->st.blocked)) {
       connections_.Close(*s);
       continue;
     }
@@ -151,6 +155,7 @@ void LoopImpl::Stop() {
   if (loop_.stopped()) return;
   if (listener_.has_value()) listener_->Stop();
   connections_.CloseAll();
+  forwarder_.Stop();
   replication_.Stop();
   migration_.migrator().Stop();
   upkeep_.Stop();

@@ -12,6 +12,7 @@
 #include "node/api/loop.h"
 #include "node/dispatch/blocking.h"
 #include "node/dispatch/dispatcher.h"
+#include "node/forward/forwarder.h"
 #include "node/migration/loop_migration.h"
 #include "node/net/connections.h"
 #include "node/net/listener.h"
@@ -176,6 +177,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   Blocking blocking_;
   PrimaryRole role_;
   SentinelSessions sentinel_;
+  Forwarder forwarder_;
   BusyLoop busy_;
   LoopScripts scripts_;
   Dispatcher dispatcher_;

@@ -307,7 +307,7 @@ absl::Status NodeImpl::Rebind(const Config& before, const Config& next, const bu
   LOG(INFO) << "accepting clients on " << Join(next.bind, " ") << ", port " << next.port << ", tls-port "
             << next.tls_port;
   LOG_IF(WARNING, addresses && (next.cluster_enabled || next.http_port != 0))
-      << "sentinel-port, the cluster bus and http-port keep their addresses until the node restarts";
+      << "sentinel-port, proxy-port, the cluster bus and http-port keep their addresses until the node restarts";
   return absl::OkStatus();
 }
 

@@ -41,6 +41,7 @@ void LoopImpl::EndOfBatch() {
   locks_.RunTasks();
   publisher_.Deliver();
   connections_.FlushPending();
+  forwarder_.Advance();
   publisher_.SendToPeers();
   loop_.FlushWakes();
 }
@@ -55,6 +56,7 @@ bool LoopImpl::EndOfTurn() {
     replication_.Send();
   }
   commits_.ReleaseHeld();
+  forwarder_.Flush();
   if (loop_.draining()) CheckDrained();
   upkeep_.EndOfTurn(connections_.io().TakeWorked());
   locks_.EndRetries();
@@ -70,7 +72,7 @@ void LoopImpl::BeforeWait() {
   }
   loop_.FlushWakes();
   if (locks_.has_unwritten() || commits_.has_held() || commits_.has_acks() || connections_.has_work() ||
-      publisher_.has_work()) {
+      publisher_.has_work() || forwarder_.has_work()) {
     return loop_.Wake();
   }
   loop_.BeginIdle();
@@ -95,6 +97,7 @@ void LoopImpl::Tick() {
   commits_.Tick();
   role_.Update();
   publisher_.Tick();
+  forwarder_.Tick();
   sentinel_.PublishEvents();
   replication_.Tick();
   if (leads) node_->replication_service().Tick();
@@ -102,6 +105,7 @@ void LoopImpl::Tick() {
 }
 
 void LoopImpl::CheckDrained() {
+  forwarder_.Drain();
   if (drained() || !connections_.sessions().empty()) return;
   if (drain_.exchange(Drain::kClientsGone) == Drain::kNo) loop_.loops().Wake(~LoopSet{0});
   // Clients of other loops may still be waiting for this loop's replicas.

@@ -3,7 +3,11 @@
 // A cursor is `FINGERPRINT-{TAG}-POSITION`. The tag hashes to the slot that is being scanned, so clients route a cursor
 // like a key. A position depends on the process's hash seed, which the fingerprint stands for: after a restart,
 // failover or migration, the slot is scanned again from its start.
+//
+// SCAN on proxy-port runs here too. Its cursor is a number: the slot in bits 0..13, the rest of the position up to bit
+// 47, and 15 bits of the fingerprint above.
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -34,6 +38,20 @@ struct ClusterScanQuery {
 
 std::string_view ScanFingerprint(const Call& call) { return std::string_view(call.node->run_id()).substr(0, 8); }
 
+constexpr int kPositionBits = 48;
+
+bool HasNumericCursor(const Call& call) { return call.session != nullptr && call.session->state().forwarded; }
+
+uint64_t ShortFingerprint(const Call& call) { return std::hash<std::string_view>()(ScanFingerprint(call)) & 0x7fff; }
+
+bool ParseNumericCursor(const Call& call, ClusterScanQuery* query) {
+  uint64_t cursor = 0;
+  if (!ParseUint64(call.argv[1], &cursor)) return false;
+  query->slot = cursor % storage::kSlots;
+  if (cursor >> kPositionBits == ShortFingerprint(call)) query->position = cursor & ((uint64_t{1} << kPositionBits) - 1);
+  return true;
+}
+
 // The smallest number that hashes to the slot.
 uint32_t NumericTagOf(uint16_t slot) {
   static const std::vector<uint32_t> kTags = [] {
@@ -62,9 +80,11 @@ bool ParseClusterCursor(std::string_view cursor, std::string_view fingerprint, C
 
 // Returns the error, or null.
 const char* ParseClusterScan(const Call& call, ClusterScanQuery* query) {
+  const bool numeric = HasNumericCursor(call);
+  if (numeric && !ParseNumericCursor(call, query)) return "ERR invalid cursor";
   for (Args words = call.argv.subspan(2); !words.empty(); words = words.subspan(2)) {
     if (words.size() < 2) return "ERR syntax error";
-    if (!IsWord(words[0], "SLOT")) {
+    if (numeric || !IsWord(words[0], "SLOT")) {
       if (const char* const error = query->filter.Set(words[0], words[1])) return error;
     } else if (query->only_slot.has_value()) {
       return "ERR SLOT option can only be specified once";
@@ -72,6 +92,7 @@ const char* ParseClusterScan(const Call& call, ClusterScanQuery* query) {
       return "ERR Invalid or out of range slot";
     }
   }
+  if (numeric) return nullptr;
   if (!ParseClusterCursor(call.argv[1], ScanFingerprint(call), query)) return "ERR Invalid cursor";
   const bool mismatch = !query->initial && query->only_slot.value_or(query->slot) != query->slot;
   return mismatch ? "ERR Cursor slot mismatch with SLOT argument" : nullptr;
@@ -91,9 +112,14 @@ Verdict RouteScan(const Call& call, uint16_t slot) {
 void ReplyScanPage(Call& call, uint32_t slot, uint32_t last, uint64_t position,
                    const std::vector<std::string_view>& keys) {
   call.reply->Array(2);
-  call.reply->Bulk(slot > last ? "0"
-                               : fmt::format("{}-{{{}}}-{}", position == 0 ? "0" : ScanFingerprint(call),
-                                             NumericTagOf(static_cast<uint16_t>(slot)), position));
+  if (slot > last) {
+    call.reply->Bulk("0");
+  } else if (HasNumericCursor(call)) {
+    call.reply->Bulk(std::to_string(position == 0 ? slot : ShortFingerprint(call) << kPositionBits | position));
+  } else {
+    call.reply->Bulk(fmt::format("{}-{{{}}}-{}", position == 0 ? "0" : ScanFingerprint(call),
+                                 NumericTagOf(static_cast<uint16_t>(slot)), position));
+  }
   call.reply->Array(keys.size());
   for (const std::string_view key : keys) call.reply->Bulk(key);
 }

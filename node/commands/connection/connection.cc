@@ -143,9 +143,9 @@ void Hello(Call& call) {
   if (client.sentinel) {
     r.Bulk("sentinel");
   } else {
-    r.Bulk(Sharded(*call.config) ? "cluster" : "standalone");
+    r.Bulk(Sharded(*call.config) && !client.proxied ? "cluster" : "standalone");
     r.Bulk("role");
-    r.Bulk(IsReplica(*call.node) ? "replica" : "master");
+    r.Bulk(IsReplica(*call.node) && !client.proxied ? "replica" : "master");
   }
   r.Bulk("modules");
   client.sentinel ? r.Array(0) : ReplyModuleList(r);

@@ -22,6 +22,7 @@ struct InfoView {
   LoopStats total;
   ReplicationInfo replication;
   std::string* out;
+  bool proxied = false;  // for a client of proxy-port, which sees a standalone primary
 
   template <typename Value>
   void Line(std::string_view field, const Value& value) const {

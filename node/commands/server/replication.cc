@@ -49,7 +49,8 @@ void Sync(Call& call) { call.node->replication()->BeginSync(call); }
 void Replconf(Call& call) { call.node->replication()->Replconf(call); }
 
 void Role(Call& call) {
-  const Replication* const replication = call.node->replication();
+  const bool proxied = call.session != nullptr && call.session->state().proxied;
+  const Replication* const replication = proxied ? nullptr : call.node->replication();
   GatherFigures(call, [replication](ReplyWriter& reply, const Figures& figures) {
     const ReplicationInfo info = replication == nullptr ? ReplicationInfo() : replication->Info();
     const auto offset = static_cast<int64_t>(ReportedOffset(info, figures.offset()));

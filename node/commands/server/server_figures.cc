@@ -103,6 +103,9 @@ LoopStats Figures::Total() const {
     sum.script_restarts += s.script_restarts;
     sum.subscribers_overrun += s.subscribers_overrun;
     sum.clients_moved += s.clients_moved;
+    sum.proxy_commands += s.proxy_commands;
+    sum.proxy_retries += s.proxy_retries;
+    sum.proxy_failures += s.proxy_failures;
   }
   return sum;
 }

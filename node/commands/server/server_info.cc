@@ -63,7 +63,7 @@ void Server(const InfoView& v) {
   v.Line("redis_git_sha1", BuildCommit());
   v.Line("redis_git_dirty", BuildIsDirty() ? 1 : 0);
   v.Line("redis_build_id", fmt::format("{:016x}", BuildId()));
-  v.Line("redis_mode", Sharded(*v.config) ? "cluster" : "standalone");
+  v.Line("redis_mode", Sharded(*v.config) && !v.proxied ? "cluster" : "standalone");
   v.Line("os", fmt::format("{} {} {}", os.sysname, os.release, os.machine));
   v.Line("arch_bits", sizeof(void*) * 8);
   v.Line("monotonic_clock", "POSIX clock_gettime");
@@ -141,7 +141,7 @@ void Modules(const InfoView& v) {
 }
 
 void Cluster(const InfoView& v) {
-  v.Line("cluster_enabled", Sharded(*v.config) ? 1 : 0);
+  v.Line("cluster_enabled", Sharded(*v.config) && !v.proxied ? 1 : 0);
   if (Unsharded(*v.config)) v.Line("cluster_sharding", "no");
 }
 
@@ -217,14 +217,16 @@ std::set<std::string_view> Wanted(Args words) {
 }  // namespace
 
 void RunInfo(Call& call) {
-  GatherFigures(call, [node = call.node, wanted = Wanted(call.argv.subspan(1))](ReplyWriter& reply, const Figures& f) {
+  const bool proxied = call.session != nullptr && (call.session->state().proxied || call.session->state().forwarded);
+  GatherFigures(call, [node = call.node, wanted = Wanted(call.argv.subspan(1)), proxied](ReplyWriter& reply,
+                                                                                        const Figures& f) {
     std::string text;
     const InfoView view{node,
                         node->config(),
                         &f,
                         f.Total(),
-                        node->replication() == nullptr ? ReplicationInfo() : node->replication()->Info(),
-                        &text};
+                        node->replication() == nullptr || proxied ? ReplicationInfo() : node->replication()->Info(),
+                        &text, proxied};
     for (const Section& section : kSections) {
       if (!wanted.contains(section.name)) continue;
       text += fmt::format("{}# {}\r\n", text.empty() ? "" : "\r\n", section.title);

@@ -134,6 +134,9 @@ void SkeinStats(const InfoView& v) {
   v.Line("shard_lock_waits", t.lock_waits);
   v.Line("script_restarts", t.script_restarts);
   v.Line("clients_moved", t.clients_moved);
+  v.Line("proxy_commands", t.proxy_commands);
+  v.Line("proxy_retries", t.proxy_retries);
+  v.Line("proxy_failures", t.proxy_failures);
   v.Line("tls_handshakes", t.tls_handshakes);
   v.Line("tls_handshake_failures", t.tls_handshake_failures);
   v.Line("tls_handshake_timeouts", t.tls_handshake_timeouts);

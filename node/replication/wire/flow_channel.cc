@@ -17,7 +17,7 @@ namespace skein::node {
 FlowChannel::~FlowChannel() {
   if (tls_ != nullptr) tls_->Shutdown();
   tls_.reset();
-  close(fd_);
+  if (fd_ >= 0) close(fd_);
 }
 
 std::string FlowChannel::Address(bool peer) const {

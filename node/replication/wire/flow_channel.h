@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -34,6 +35,8 @@ class FlowChannel {
   std::string Address(bool peer) const;
   bus::TlsStream* tls() const { return tls_.get(); }
   void set_tls(std::unique_ptr<bus::TlsStream> tls) { tls_ = std::move(tls); }
+  // The caller owns the descriptor and the TLS stream from now on.
+  std::pair<int, std::unique_ptr<bus::TlsStream>> Release() { return {std::exchange(fd_, -1), std::move(tls_)}; }
   // Bytes moved, 0 at the end of the stream (Read), or a negative errno; -EAGAIN: nothing now. Once a Write has failed,
   // Read gives what has arrived and then the end: who wants to know all of it reads on until there.
   ssize_t Read(void* to, size_t length);
@@ -56,7 +59,7 @@ class FlowChannel {
  private:
   ssize_t WriteSome(const iovec* pieces, size_t count);
 
-  const int fd_;
+  int fd_;
   std::unique_ptr<bus::TlsStream> tls_;
   int64_t stalled_ms_ = 0;
   std::atomic<uint64_t> written_{0};

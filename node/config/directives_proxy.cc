@@ -1,0 +1,29 @@
+// The directives of proxy-port (node/forward).
+#include <vector>
+
+#include "node/config/directives.h"
+
+namespace skein::node::internal {
+
+std::vector<Directive> ProxyDirectives() {
+  return {
+      {.name = "proxy-port",
+       .type = Directive::Type::kInteger,
+       .flags = Directive::kImmutable,
+       .field = &Config::proxy_port,
+       .max = 65535,
+       .help = "TCP port on which a sharded cluster looks like one standalone server; 0: none. Needs cluster-secret."},
+      {.name = "proxy-split-transactions",
+       .type = Directive::Type::kBool,
+       .field = &Config::proxy_split_transactions,
+       .help = "On proxy-port, run a transaction on several hash slots as one transaction for each slot, which is not "
+               "atomic; no: refuse it."},
+      {.name = "proxy-tls",
+       .type = Directive::Type::kEnum,
+       .field = &Config::proxy_tls,
+       .choices = {"auto", "yes", "no"},
+       .help = "Use TLS on proxy-port; auto: if port is 0."},
+  };
+}
+
+}  // namespace skein::node::internal

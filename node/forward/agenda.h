@@ -1,0 +1,57 @@
+// What the links and relays of one loop have left for the end of the batch, or for later. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_AGENDA_H_
+#define SKEIN_NODE_FORWARD_AGENDA_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <vector>
+
+#include "node/net/connections.h"
+#include "node/net/relay.h"
+#include "node/runtime/timer.h"
+#include "node/util/fifo.h"
+
+namespace skein::node {
+
+class Link;
+
+// Every relay is one.
+class ScheduledRelay : public Relay {
+ public:
+  using Relay::Relay;
+  // Outside of any other session's call stack, except that of a long script. May be called for no reason.
+  virtual void Run() = 0;
+};
+
+class Agenda {
+ public:
+  Agenda(EventLoop* loop, Connections* connections);
+
+  void Schedule(const ClientSession& s) { due_.Push(s.st.id); }
+  // After so long, or with the next WakeSleepers. Replaces an earlier request.
+  void Sleep(const ClientSession& s, int64_t ms);
+  // A link has come up, or the topology has changed.
+  void WakeSleepers();
+  // The link has frames to send.
+  void Add(Link* link) { links_.push_back(link); }
+  void Remove(Link* link) { std::erase(links_, link); }
+
+  bool has_work() const { return !due_.empty() || !links_.empty(); }
+  // Runs the relays that are due, and then lets the links transmit.
+  void Run();
+
+ private:
+  void OnTimer();
+
+  EventLoop* const loop_;
+  Connections* const connections_;
+  Fifo<uint64_t> due_;
+  std::map<uint64_t, int64_t> sleepers_;  // by session, until when
+  std::vector<Link*> links_;
+  Timer timer_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_AGENDA_H_

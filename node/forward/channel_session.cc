@@ -1,0 +1,177 @@
+#include "node/forward/channel_session.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "fmt/format.h"
+#include "node/acl/access_control.h"
+#include "node/forward/inbound_link.h"
+#include "node/util/numbers.h"
+
+namespace skein::node {
+namespace {
+
+// Whether another node, or this one later, may accept the command.
+bool IsTemporary(std::string_view error) {
+  constexpr std::string_view kCodes[] = {"MOVED ", "ASK ", "TRYAGAIN ", "CLUSTERDOWN ", "LOADING ", "READONLY ", "MASTERDOWN "};
+  return std::ranges::any_of(kCodes, [error](std::string_view code) { return error.starts_with(code); });
+}
+
+}  // namespace
+
+ChannelSession* ChannelSession::Open(const ForwardContext* context, InboundLink* link, uint64_t id) {
+  auto session = std::make_unique<ClientSession>(-1, Admission());
+  auto relay = std::make_unique<ChannelSession>(context, link, id, session.get());
+  ChannelSession* const channel = relay.get();
+  session->relay = std::move(relay);
+  session->st.forwarded = session->was_authenticated = true;
+  session->st.laddr = "proxy:0";
+  context->loop->loops().acl().Reset(&session->st);
+  return context->connections->AddRelayed(std::move(session)) != nullptr ? channel : nullptr;
+}
+
+bool ChannelSession::hidden() const { return link_ == nullptr || link_->local(); }
+
+std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
+  UserPtr user = context_->loop->loops().acl().Find(identity.user);
+  const char* const fault =
+      user == nullptr                                                         ? "does not exist"
+      : !user->rules().enabled && !identity.has(ChannelIdentity::kDisabled)   ? "is disabled"
+      : !user->rules().nopass && identity.has(ChannelIdentity::kNoPassword) ? "needs a password"
+                                                                              : nullptr;
+  if (fault != nullptr) {
+    return fmt::format("NOPERM User {} {} on the node that owns the key: give all nodes the same users", identity.user,
+                       fault);
+  }
+  if (identity.db >= UsableDatabases(context_->loop->config()))
+    return "ERR DB index is out of range on the node that owns the key: give all nodes the same cluster-databases";
+  node::LogIn(std::move(user), &s_.st);
+  return "";
+}
+
+void ChannelSession::SetIdentity(const ChannelIdentity& identity) {
+  s_.st.addr = identity.address;
+  if (const std::string error = LogIn(identity); !error.empty()) {
+    const size_t start = s_.out.size();
+    ReplyWriter(&s_.out, 2).Error(fmt::format("{} {}", kDoNotRetry, error));
+    s_.out.data()[start] = kRefusalMark;
+    return s_.Close(/*after_replies=*/true);
+  }
+  s_.st.name = identity.name;
+  s_.st.db = identity.db;
+  s_.st.resp = identity.resp;
+  s_.st.no_touch = identity.has(ChannelIdentity::kNoTouch);
+  s_.st.no_evict = identity.has(ChannelIdentity::kNoEvict);
+  s_.st.asking = identity.has(ChannelIdentity::kAsking);
+  if (!identity.has(ChannelIdentity::kWaits)) return;
+  // The client's writes may have come through earlier channels.
+  s_.wrote.clear();
+  for (const ShardHost* host : context_->node->shards().hosts()) s_.wrote.push_back(host->end());
+  s_.wrote_before_demotion = false;
+}
+
+// ---- Input
+
+void ChannelSession::OnData(std::string_view bytes) {
+  if (s_.st.close_after_reply || s_.st.close_now) return;
+  // A running script reads its arguments from the query buffer.
+  if (s_.executing || !backlog_.empty()) return backlog_.Append(bytes);
+  s_.st.net_in += bytes.size();
+  s_.query.Append(bytes);
+  if (s_.park == Park::kNo) context_->connections->Park(s_, Park::kTurn);
+}
+
+void ChannelSession::Run() {
+  if (s_.executing) return;
+  const Buffer input = std::move(backlog_);
+  if (!input.empty()) OnData(input.view());
+}
+
+void ChannelSession::Abandon(bool finish) {
+  link_ = nullptr;
+  s_.deaf = true;
+  if (!finish || s_.waits_long()) return s_.Close(/*after_replies=*/false);
+  context_->connections->io().Touch(s_);
+}
+
+// ---- Output
+
+size_t ChannelSession::Send(size_t size) {
+  if (awaits_turn_) return 0;
+  const size_t wanted = std::min(size, credit_), allowed = link_->Allowance(wanted);
+  size_t taken = 0;
+  if (s_.references.empty()) {
+    link_->PutData(id_, s_.out.view().substr(s_.sent, taken = allowed));
+  } else {
+    iovec pieces[16];
+    for (const iovec& piece : std::span(pieces, s_.references.Gather(s_.out, s_.sent, s_.sent + allowed, pieces))) {
+      link_->PutData(id_, {static_cast<const char*>(piece.iov_base), piece.iov_len});
+      taken += piece.iov_len;
+    }
+  }
+  credit_ -= taken;
+  s_.st.net_out += taken;
+  awaits_turn_ = taken < wanted;
+  if (awaits_turn_) link_->AwaitTurn(id_);
+  return taken;
+}
+
+void ChannelSession::OnCredit() {
+  credit_ = std::min(credit_ + kChannelCredit, kChannelWindow);
+  context_->connections->io().Touch(s_);
+}
+
+void ChannelSession::Continue() {
+  awaits_turn_ = false;
+  context_->connections->io().Flush(s_);
+}
+
+void ChannelSession::OnSent() {
+  if (!backlog_.empty()) {
+    context_->agenda->Schedule(s_);
+  } else if (link_ == nullptr && (s_.park == Park::kNo || s_.waits_long())) {
+    s_.st.close_now = true;
+  }
+}
+
+// ---- Refusals
+
+std::string_view ChannelSession::TargetOf(std::string_view error) const {
+  const bus::Topology& topology = *context_->api->topology();
+  const bool ask = error.starts_with("ASK ");
+  if (!ask && !error.starts_with("MOVED ")) return kRetryLater;
+  error.remove_prefix(error.find(' ') + 1);
+  uint64_t slot = 0;
+  if (!ParseUint64(error.substr(0, error.find(' ')), &slot) || slot >= bus::kSlots) return kRetryLater;
+  if (ask) {
+    const auto move = std::ranges::find(topology.migrating, slot, &bus::SlotMove::slot);
+    return move != topology.migrating.end() ? std::string_view(move->peer_id) : kRetryLater;
+  }
+  const bus::NodeIndex owner = topology.owner[slot];
+  return owner < topology.nodes.size() ? std::string_view(topology.nodes[owner].id()) : kRetryLater;
+}
+
+// The channel ends here if the entry may send the command again, so that no later one overtakes it. It also ends at any
+// refusal in a transaction: after a refused MULTI, its commands would run one by one.
+void ChannelSession::OnRefusal(size_t start) {
+  const std::string_view error = s_.out.view().substr(start + 1);
+  const bool temporary = IsTemporary(error);
+  const bool multi = s_.last_spec != nullptr && std::string_view(s_.last_spec->name) == "multi";
+  if (!temporary && !multi && !s_.queuing() && !error.starts_with("ERR unknown command")) return;
+  const std::string marked = fmt::format("{}{} {}", kRefusalMark, temporary ? TargetOf(error) : kDoNotRetry, error);
+  s_.out.Truncate(start);
+  s_.out.Append(marked);
+  s_.st.close_after_reply = true;
+}
+
+void ChannelSession::OnClose() {
+  s_.references.Clear();  // the session itself is freed later
+  if (link_ == nullptr) return;
+  const bool unserved = s_.block != nullptr && s_.output_bytes() == 0 && s_.block->probe->Cancel();
+  const bool all_answered = !s_.deaf && (s_.Quiet() || unserved);
+  link_->Put(all_answered ? LinkFrameType::kClose : LinkFrameType::kAbort, id_);
+  std::exchange(link_, nullptr)->Forget(id_);
+}
+
+}  // namespace skein::node

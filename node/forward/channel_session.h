@@ -1,0 +1,63 @@
+// The owner's end of a channel: an ordinary session whose input and output are frames of a link. It therefore has its
+// own user, database, transaction, blocked command, commit barriers and limits. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_CHANNEL_SESSION_H_
+#define SKEIN_NODE_FORWARD_CHANNEL_SESSION_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "node/forward/agenda.h"
+#include "node/forward/forward_context.h"
+#include "node/forward/link_frame.h"
+
+namespace skein::node {
+
+class InboundLink;
+
+class ChannelSession final : public ScheduledRelay {
+ public:
+  // Null if the loop is stopping. Then the entry has been told.
+  static ChannelSession* Open(const ForwardContext* context, InboundLink* link, uint64_t id);
+  ChannelSession(const ForwardContext* context, InboundLink* link, uint64_t id, ClientSession* session)
+      : ScheduledRelay(Kind::kChannel), context_(context), link_(link), id_(id), s_(*session) {}
+
+  // ---- Frames
+  // Only while the session has nothing to run. Closes the channel if the user is not accepted.
+  void SetIdentity(const ChannelIdentity& identity);
+  void OnData(std::string_view bytes);
+  void OnCredit();
+  void CancelBlock(bool with_error) { context_->api->Unblock(s_.st.id, with_error); }
+  // Nobody waits for its replies any more. `finish`: the commands that have arrived still run, unless they block.
+  void Abandon(bool finish);
+  // It is its turn on the link.
+  void Continue();
+
+  // ---- Relay
+  bool hidden() const override;
+  size_t memory() const override { return backlog_.size(); }
+  size_t Send(size_t size) override;
+  void OnRefusal(size_t start) override;
+  void OnSent() override;
+  void OnClose() override;
+  void Run() override;
+
+ private:
+  // The error, or "".
+  std::string LogIn(const ChannelIdentity& identity);
+  // The ID of the node that a MOVED or ASK error names, or kRetryLater.
+  std::string_view TargetOf(std::string_view error) const;
+
+  const ForwardContext* const context_;
+  InboundLink* link_;  // null once it is abandoned
+  const uint64_t id_;
+  ClientSession& s_;
+  Buffer backlog_;  // input that came in the middle of its script
+  size_t credit_ = kChannelWindow;
+  bool awaits_turn_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_CHANNEL_SESSION_H_

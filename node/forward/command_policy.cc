@@ -1,0 +1,119 @@
+#include "node/forward/command_policy.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "node/util/words.h"
+
+namespace skein::node {
+namespace {
+
+constexpr CommandPolicy Refused(const char* error) { return {Route::kRefused, Merge::kFirst, error}; }
+
+// Some clients detect a standalone server by the beginning of this error.
+constexpr CommandPolicy kForClusters = Refused("ERR This instance has cluster support disabled");
+constexpr CommandPolicy kForOneNode =
+    Refused("ERR This command would reach only one node of the cluster behind proxy-port: use skein-admin, or send it "
+            "to the ordinary port of each node");
+
+struct PolicyRow {
+  std::string_view name, subcommand;  // without a subcommand: all that no earlier row names
+  CommandPolicy policy;
+};
+
+// Of commands without keys. Those that are missing run on the entry, unless they are administrative.
+constexpr PolicyRow kPolicies[] = {
+    {"ping", "", {Route::kLocal}},
+    {"publish", "", {Route::kLocal}},
+    {"multi", "", {Route::kTransaction}},
+    {"exec", "", {Route::kTransaction}},
+    {"watch", "", {Route::kTransaction}},
+    {"unwatch", "", {Route::kTransaction}},
+    {"discard", "", {Route::kTransaction}},
+    {"spublish", "", {Route::kShardChannel}},
+    {"scan", "", {Route::kCursor}},
+    {"auth", "", {Route::kConnection}},
+    {"hello", "", {Route::kConnection}},
+    {"reset", "", {Route::kConnection}},
+    {"select", "", {Route::kConnection}},
+    {"client", "tracking",
+     Refused("ERR CLIENT TRACKING is not available on proxy-port: turn client-side caching off, or use a cluster "
+             "client on the ordinary port")},
+    {"client", "pause", kForOneNode},
+    {"client", "unpause", kForOneNode},
+    {"client", "", {Route::kConnection}},
+    {"wait", "", {Route::kWait, Merge::kMinimum}},
+    {"waitaof", "", {Route::kWait, Merge::kMinimum}},
+    {"subscribe", "", {Route::kSubscribe}},
+    {"psubscribe", "", {Route::kSubscribe}},
+    {"ssubscribe", "", {Route::kSubscribe}},
+    {"unsubscribe", "", {Route::kUnsubscribe}},
+    {"punsubscribe", "", {Route::kUnsubscribe}},
+    {"sunsubscribe", "", {Route::kUnsubscribe}},
+    {"dbsize", "", {Route::kAllShards, Merge::kSum}},
+    {"keys", "", {Route::kAllShards, Merge::kJoin}},
+    {"randomkey", "", {Route::kAllShards, Merge::kRandom}},
+    {"flushall", "", {Route::kAllShards}},
+    {"flushdb", "", {Route::kAllShards}},
+    {"script", "load", {Route::kAllNodes}},
+    {"script", "flush", {Route::kAllNodes}},
+    {"script", "kill", {Route::kAllShards, Merge::kAnyOk}},
+    {"script", "debug", Refused("ERR Scripts cannot be debugged on proxy-port: use the ordinary port of a node")},
+    {"function", "kill", {Route::kAllShards, Merge::kAnyOk}},
+    {"function", "help", {Route::kLocal}},
+    {"function", "", {Route::kOneShard}},
+    {"swapdb", "", Refused("ERR SWAPDB is not allowed in a sharded cluster: use an unsharded one")},
+    {"migrate", "", Refused("ERR MIGRATE is not available on proxy-port: use DUMP and RESTORE")},
+    {"cluster", "", kForClusters},
+    {"clusterscan", "", kForClusters},
+    {"asking", "", kForClusters},
+    {"readonly", "", kForClusters},
+    {"readwrite", "", kForClusters},
+    {"config", "get", {Route::kLocal}},
+    {"acl", "setuser", kForOneNode},
+    {"acl", "deluser", kForOneNode},
+    {"acl", "load", kForOneNode},
+    {"acl", "save", kForOneNode},
+    {"acl", "", {Route::kLocal}},
+    {"slowlog", "", {Route::kLocal}},
+    {"commandlog", "", {Route::kLocal}},
+    {"latency", "", {Route::kLocal}},
+    {"module", "", {Route::kLocal}},
+};
+
+CommandPolicy PolicyOfKeys(const CommandSpec& spec) {
+  if (spec.keys.empty() || spec.keys.front().last_key != -1) return {Route::kKeys};
+  const std::string_view name = spec.name;
+  if (name == "mget") return {Route::kSplit, Merge::kByKey};
+  if (name == "mset") return {Route::kSplit};
+  if (name == "del" || name == "unlink" || name == "exists" || name == "touch") return {Route::kSplit, Merge::kSum};
+  return {Route::kKeys};
+}
+
+}  // namespace
+
+CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config) {
+  if (spec.scope == Scope::kShard && spec.route == nullptr) return PolicyOfKeys(spec);
+  const std::string_view name = spec.parent != nullptr ? spec.parent : spec.name;
+  const std::string_view subcommand = spec.parent != nullptr ? spec.name : "";
+  // With shared state, one node makes these changes for the whole cluster.
+  if (name == "function" && (spec.flags & kFlagWrite) != 0 && !config.cluster_shared_state) return {Route::kAllShards};
+  if (name == "acl" && subcommand.ends_with("user") && config.cluster_shared_state) return {Route::kLocal};
+  for (const PolicyRow& row : kPolicies) {
+    if (row.name == name && (row.subcommand.empty() || row.subcommand == subcommand)) return row.policy;
+  }
+  const bool local = spec.scope == Scope::kSession && (spec.flags & (kFlagAdmin | kFlagWrite)) == 0;
+  return local ? CommandPolicy{Route::kLocal} : kForOneNode;
+}
+
+bool MayBlock(const CommandSpec& spec, Args argv) {
+  if ((spec.flags & kFlagBlocking) == 0) return false;
+  return (spec.acl & kAclStream) == 0 || std::ranges::any_of(argv, [](auto word) { return IsWord(word, "block"); });
+}
+
+bool JoinsTransaction(const CommandSpec& spec) {
+  constexpr std::string_view kNames[] = {"echo", "info", "ping", "publish", "select", "time", "unwatch", "wait", "waitaof"};
+  return spec.parent == nullptr && std::find(std::begin(kNames), std::end(kNames), spec.name) != std::end(kNames);
+}
+
+}  // namespace skein::node

@@ -1,0 +1,54 @@
+// What proxy-port does with each command. Pure.
+#ifndef SKEIN_NODE_FORWARD_COMMAND_POLICY_H_
+#define SKEIN_NODE_FORWARD_COMMAND_POLICY_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "node/api/command.h"
+#include "node/config/config.h"
+#include "node/forward/reply_plan.h"
+
+namespace skein::node {
+
+enum class Route : uint8_t {
+  kLocal,         // runs on the entry
+  kConnection,    // likewise, and may change the client's user, database or protocol
+  kKeys,          // runs on the owner of its slot
+  kSplit,         // likewise, and is split if it has several
+  kShardChannel,  // the owner of its first argument's slot
+  kCursor,        // the owner of the slot in its cursor
+  kOneShard,      // the owner of slot 0
+  kAllShards,
+  kAllNodes,  // all primaries, and the other nodes as far as they can be reached
+  kWait,      // the primaries that the client has written to
+  kSubscribe,
+  kUnsubscribe,
+  kTransaction,
+  kRefused,
+};
+
+struct CommandPolicy {
+  Route route;
+  Merge merge = Merge::kFirst;
+  const char* refusal = nullptr;  // kRefused: the error
+};
+
+CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config);
+inline bool IsCommand(const CommandSpec& spec, std::string_view name) { return spec.parent == nullptr && spec.name == name; }
+// The number of words for each key of a command with Route::kSplit.
+inline size_t WordsPerKey(const CommandSpec& spec) { return spec.keys.front().step; }
+// Whether it has to be assumed that running it twice differs from running it once.
+inline bool HasEffect(const CommandSpec& spec) { return (spec.flags & kFlagReadonly) == 0; }
+// Whether a command with keys may wait for another client.
+bool MayBlock(const CommandSpec& spec, Args argv);
+// Whether a command without keys can be sent along with a transaction.
+bool JoinsTransaction(const CommandSpec& spec);
+
+inline constexpr char kMsetArity[] = "ERR wrong number of arguments for 'mset' command";
+inline constexpr char kProxyCrossSlot[] =
+    "CROSSSLOT Keys in request don't hash to the same slot: give them a common hash tag, as in {user1}:a and {user1}:b";
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_COMMAND_POLICY_H_

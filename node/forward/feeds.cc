@@ -1,0 +1,191 @@
+#include "node/forward/feeds.h"
+
+#include <algorithm>
+
+#include "glog/logging.h"
+#include "node/forward/peers.h"
+#include "node/forward/reply_plan.h"
+#include "node/forward/request_queue.h"
+#include "node/shards/routing.h"
+
+namespace skein::node {
+namespace {
+
+size_t MemoryOfName(const std::string& name) { return name.size() + 96; }
+
+}  // namespace
+
+bool Feeds::AreNeeded(SubscriptionKind kind, std::string_view name) {
+  if (kind != SubscriptionKind::kPattern) return kind == SubscriptionKind::kShardChannel || IsKeyspaceChannel(name);
+  const std::string_view prefix = name.substr(0, name.find_first_of("*?[\\"));
+  return IsKeyspaceChannel(prefix) || std::string_view("__keyspace@").starts_with(prefix) ||
+         std::string_view("__keyevent@").starts_with(prefix);
+}
+
+std::vector<bus::NodeIndex> Feeds::SourcesOf(const Name& name) const {
+  const bus::Topology& topology = context_->peers->topology();
+  if (name.first == SubscriptionKind::kShardChannel) {
+    const bus::NodeIndex owner = topology.owner[storage::KeySlot(name.second)];
+    const bool ours = owner != bus::kNobody && !topology.me().primary && topology.me().primary_index == owner;
+    return {ours ? bus::NodeIndex{0} : owner};
+  }
+  std::vector<bus::NodeIndex> sources;
+  for (size_t node = 0; node < topology.nodes.size(); ++node) {
+    if (topology.nodes[node].slot_count != 0) sources.push_back(static_cast<bus::NodeIndex>(node));
+  }
+  return sources;
+}
+
+bool Feeds::IsHeld(const Name& name) const {
+  return s_.subscriber != nullptr &&
+         context_->broker->registry(context_->loop->index()).Holds(*s_.subscriber, name.first, name.second);
+}
+
+// ---- Subscribing
+
+bool Feeds::Subscribe(SubscriptionKind kind, Args names, std::string* error) {
+  constexpr int64_t kRetryMs = 20;
+  const int64_t now = context_->loop->now_mono_ms();
+  if (!subscribing()) {
+    deadline_ms_ = now + ForwardPatienceMs(context_->loop->config());
+    last_error_ = "-CLUSTERDOWN A primary has not confirmed the subscription\r\n";
+    refused_ = false;
+  }
+  bool ready = true;
+  for (const std::string_view text : names) {
+    const Name name(kind, text);
+    if (refused_ || !AreNeeded(kind, text) || IsHeld(name)) continue;
+    const std::vector<bus::NodeIndex> sources = SourcesOf(name);
+    if (wanted_.insert_or_assign(name, std::ranges::count(sources, 0) != 0).second) memory_ += MemoryOfName(name.second);
+    for (const bus::NodeIndex node : sources) ready &= node == 0 || SubscribeOn(node, name);
+  }
+  if (refused_ || (!ready && now > deadline_ms_)) {
+    *error = last_error_;
+    deadline_ms_ = 0;
+    Prune();
+    return true;
+  }
+  if (!ready) context_->agenda->Sleep(s_, kRetryMs);
+  return ready;
+}
+
+bool Feeds::SubscribeOn(bus::NodeIndex node, const Name& name) {
+  OutboundLink* const link = node != bus::kNobody ? context_->peers->LinkTo(node) : nullptr;
+  if (link == nullptr) {
+    last_error_ = "-" + context_->peers->Unreachable(node) + "\r\n";
+    return false;
+  }
+  Feed& feed = feeds_.try_emplace(link->node_id(), this, link->node_id()).first->second;
+  if (feed.channel == nullptr) {
+    ChannelIdentity identity = IdentityOf(s_.st);
+    identity.resp = 3;
+    feed.channel = link->Open(identity, &feed);
+  }
+  const auto [entry, added] = feed.names.emplace(name, false);
+  if (added) Request(feed, name, /*subscribes=*/true);
+  return entry->second;
+}
+
+void Feeds::Request(Feed& feed, const Name& name, bool subscribes) {
+  constexpr std::string_view kCommands[][2] = {
+      {"UNSUBSCRIBE", "SUBSCRIBE"}, {"PUNSUBSCRIBE", "PSUBSCRIBE"}, {"SUNSUBSCRIBE", "SSUBSCRIBE"}};
+  const std::string_view words[] = {kCommands[static_cast<size_t>(name.first)][subscribes ? 1 : 0], name.second};
+  Buffer text;
+  AppendCommand(words, &text);
+  feed.channel->Send(text.view());
+  feed.requests.Push(Feed::Request{name, subscribes});
+}
+
+void Feeds::Prune() {
+  if (subscribing()) return;
+  std::erase_if(wanted_, [this](const auto& entry) {
+    if (IsHeld(entry.first)) return false;
+    for (auto& [id, feed] : feeds_) {
+      if (feed.names.erase(entry.first) != 0) Request(feed, entry.first, /*subscribes=*/false);
+    }
+    memory_ -= MemoryOfName(entry.first.second);
+    return true;
+  });
+  std::erase_if(feeds_, [](const auto& entry) {
+    if (entry.second.names.empty()) entry.second.channel->Close();
+    return entry.second.names.empty();
+  });
+}
+
+void Feeds::Close() {
+  for (const auto& [id, feed] : feeds_) feed.channel->Close();
+  feeds_.clear();
+}
+
+// ---- Messages
+
+void Feeds::OnReply(Feed& feed, std::string_view reply) {
+  std::string_view rest = reply;
+  TakeReplyHeader(&rest);
+  const std::string_view type = reply.front() == '>' ? TakeBulkReply(&rest) : "";
+  if (!type.ends_with("message")) return OnAnswer(feed, reply);
+  const SubscriptionKind kind = type == "message"    ? SubscriptionKind::kChannel
+                                : type == "pmessage" ? SubscriptionKind::kPattern
+                                                     : SubscriptionKind::kShardChannel;
+  if (!IsHeld({kind, std::string(TakeBulkReply(&rest))})) return;
+  if (s_.st.resp == 3) return context_->connections->Push(s_, reply);
+  context_->connections->Push(s_, "*");
+  context_->connections->Push(s_, reply.substr(1));
+}
+
+void Feeds::OnAnswer(Feed& feed, std::string_view reply) {
+  const bool failed = reply.front() != '>';
+  std::string_view rest = reply;
+  TakeReplyHeader(&rest);
+  const bool subscribed = !failed && !TakeBulkReply(&rest).ends_with("unsubscribe");
+  // An owner unsubscribes by itself from the channels of a slot that it has lost.
+  if (feed.requests.empty() ||
+      (!failed && (feed.requests.front().subscribes != subscribed ||
+                   feed.requests.front().name.second != TakeBulkReply(&rest)))) {
+    return Disconnect();
+  }
+  const Feed::Request request = std::move(feed.requests.front());
+  feed.requests.Pop();
+  const auto entry = feed.names.find(request.name);
+  if (!request.subscribes || entry == feed.names.end()) return;
+  if (!failed) {
+    entry->second = true;
+    if (feed.requests.empty()) context_->agenda->Schedule(s_);
+    return;
+  }
+  feed.names.erase(entry);
+  const bool marked = reply.front() == kRefusalMark;
+  const std::string_view error = reply.substr(marked ? reply.find(' ') + 1 : 1);
+  if (error.starts_with("MOVED ")) return;
+  last_error_ = std::string("-").append(error);
+  refused_ = marked ? reply.substr(1).starts_with(kDoNotRetry) : !error.starts_with("CLUSTERDOWN ");
+}
+
+// ---- Gaps
+
+void Feeds::OnEnd(Feed& feed) {
+  if (std::ranges::any_of(feed.names, [this](const auto& entry) { return entry.second && IsHeld(entry.first); }))
+    Disconnect();
+  feeds_.erase(feeds_.find(feed.node_id));
+}
+
+void Feeds::Review() {
+  const Peers& peers = *context_->peers;
+  for (const auto& [name, native] : wanted_) {
+    if (!IsHeld(name)) continue;
+    for (const bus::NodeIndex node : SourcesOf(name)) {
+      if (node == bus::kNobody) return Disconnect();
+      const auto feed = feeds_.find(peers.topology().nodes[node].id());
+      if (node == 0 ? !native : feed == feeds_.end() || !feed->second.names.contains(name)) return Disconnect();
+    }
+  }
+}
+
+void Feeds::Disconnect() {
+  if (s_.st.close_after_reply || s_.st.close_now) return;
+  LOG(INFO) << "closing subscriber " << s_.st.addr
+            << " of proxy-port: it may have missed a message, because a primary has failed or slots have moved";
+  s_.Close(/*after_replies=*/true);
+}
+
+}  // namespace skein::node

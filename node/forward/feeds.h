@@ -1,0 +1,89 @@
+// The subscriptions of a client of proxy-port whose messages do not reach every node: keyspace notifications, and the
+// shard channels of other shards. The loop's thread.
+//
+// The client subscribes on its own node as usual. Before that, a feed subscribes in its name on each other node that
+// makes such messages. If a message may have been missed, the client is disconnected.
+#ifndef SKEIN_NODE_FORWARD_FEEDS_H_
+#define SKEIN_NODE_FORWARD_FEEDS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "node/forward/forward_context.h"
+#include "node/forward/outbound_link.h"
+#include "node/pubsub/registry.h"
+#include "node/util/fifo.h"
+
+namespace skein::node {
+
+class Feeds {
+ public:
+  static bool AreNeeded(SubscriptionKind kind, std::string_view name);
+
+  Feeds(const ForwardContext* context, ClientSession* session) : context_(context), s_(*session) {}
+
+  // Returns whether the feeds of these names are ready, or cannot be: then `error` is the reply. Otherwise the session
+  // will be scheduled, and must ask again.
+  bool Subscribe(SubscriptionKind kind, Args names, std::string* error);
+  bool subscribing() const { return deadline_ms_ != 0; }
+  // The client's command has run, or will before anything else happens to it.
+  void OnSubscribed() { deadline_ms_ = 0; }
+  // Ends what the client is no longer subscribed to.
+  void Prune();
+  // Slots have other owners.
+  void Review();
+  void Close();
+  size_t memory() const { return memory_; }
+
+ private:
+  using Name = std::pair<SubscriptionKind, std::string>;
+
+  struct Feed final : ChannelUser {
+    Feed(Feeds* its_owner, std::string its_node_id) : owner(its_owner), node_id(std::move(its_node_id)) {}
+    void OnReply(std::string_view reply, Buffer*) override { owner->OnReply(*this, reply); }
+    void OnBacklog() override { channel->GiveCredit(); }
+    void OnEnd(ChannelEnd) override { owner->OnEnd(*this); }
+
+    struct Request {
+      Name name;
+      bool subscribes;
+    };
+    Feeds* const owner;
+    const std::string node_id;
+    ForwardChannel* channel = nullptr;
+    std::map<Name, bool> names;  // true: confirmed
+    Fifo<Request> requests;      // that have not been answered
+  };
+
+  // The nodes that make the messages. 0 also stands for a replica that gets them from its primary.
+  std::vector<bus::NodeIndex> SourcesOf(const Name& name) const;
+  bool IsHeld(const Name& name) const;
+  // Returns whether the node has confirmed it.
+  bool SubscribeOn(bus::NodeIndex node, const Name& name);
+  void Request(Feed& feed, const Name& name, bool subscribes);
+  void OnReply(Feed& feed, std::string_view reply);
+  void OnAnswer(Feed& feed, std::string_view reply);
+  void OnEnd(Feed& feed);
+  void Disconnect();
+
+  const ForwardContext* const context_;
+  ClientSession& s_;
+  std::map<Name, bool> wanted_;  // true: this node itself was among its sources
+  std::map<std::string, Feed, std::less<>> feeds_;
+  size_t memory_ = 0;
+  // Of the subscription that is being made.
+  int64_t deadline_ms_ = 0;
+  std::string last_error_;
+  bool refused_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_FEEDS_H_

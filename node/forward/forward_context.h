@@ -1,0 +1,33 @@
+// The parts of a loop that everything in this folder works with.
+#ifndef SKEIN_NODE_FORWARD_FORWARD_CONTEXT_H_
+#define SKEIN_NODE_FORWARD_FORWARD_CONTEXT_H_
+
+#include "node/api/loop.h"
+#include "node/net/connections.h"
+#include "node/pubsub/broker.h"
+#include "node/replication/host.h"
+#include "node/runtime/event_loop.h"
+#include "node/scripting/sources.h"
+#include "node/stats/command_meter.h"
+
+namespace skein::node {
+
+class Agenda;
+class Peers;
+
+struct ForwardContext {
+  ReplicationHost* node;
+  Loop* api;
+  EventLoop* loop;
+  Connections* connections;
+  CommandMeter* meter;
+  Broker* broker;
+  ScriptSources* scripts;
+  // The Forwarder sets these.
+  Agenda* agenda = nullptr;
+  Peers* peers = nullptr;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_FORWARD_CONTEXT_H_

@@ -1,0 +1,111 @@
+#include "node/forward/forwarder.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/forward/inbound_link.h"
+#include "node/forward/peers.h"
+#include "node/forward/proxy_client.h"
+
+namespace skein::node {
+
+Forwarder::Forwarder(const ForwardContext& context)
+    : context_(context), agenda_(context.loop, context.connections), peers_(std::make_unique<Peers>(&context_)) {
+  context_.agenda = &agenda_;
+  context_.peers = peers_.get();
+}
+
+Forwarder::~Forwarder() = default;
+
+template <typename Fn>
+void Forwarder::ForEachClient(Fn fn) {
+  for (ClientSession* s : context_.connections->sessions()) {
+    if (s->st.proxied && s->relay != nullptr) fn(static_cast<ProxyClient&>(*s->relay));
+  }
+}
+
+std::vector<InboundLink*> Forwarder::Accepted() {
+  std::vector<InboundLink*> links;
+  std::erase_if(accepted_, [&](uint64_t id) {
+    ClientSession* const s = context_.connections->Find(id);
+    if (s != nullptr) links.push_back(static_cast<InboundLink*>(s->relay.get()));
+    return s == nullptr;
+  });
+  return links;
+}
+
+// ---- Sessions
+
+std::optional<Outcome> Forwarder::Forward(ClientSession& s, const Prepared& p, Args argv, std::string_view input) {
+  if (s.relay == nullptr) [[unlikely]]
+    s.relay = std::make_unique<ProxyClient>(&context_, &s);
+  if (peers_->epoch() == 0) [[unlikely]]
+    OnTopology();
+  return static_cast<ProxyClient&>(*s.relay).Forward(p, argv, input);
+}
+
+bool Forwarder::AcceptLink(ClientSession& s, Args argv) {
+  if (argv[0] != kLinkCommand || !Sharded(context_.loop->config())) return false;
+  if (s.st.proxied || s.relay != nullptr || s.transaction != nullptr || s.st.receives_pushes()) return false;
+  InboundLink::Accept(&context_, s, argv);
+  if (s.is_link()) accepted_.push_back(s.st.id);
+  return true;
+}
+
+void Forwarder::OnArrive(ClientSession& s) {
+  if (s.is_link()) {
+    static_cast<InboundLink&>(*s.relay).OnArrive(&context_);
+    return accepted_.push_back(s.st.id);
+  }
+  auto client = std::make_unique<ProxyClient>(&context_, &s);
+  client->queue().written() = std::move(static_cast<ProxyClient&>(*s.relay).queue().written());
+  s.relay = std::move(client);
+}
+
+// ---- The loop's turn
+
+void Forwarder::Transmit() {
+  agenda_.Run();
+  context_.connections->FlushPending();
+}
+
+void Forwarder::TransmitAndResume() {
+  // A command on this node's own keys takes two passes.
+  constexpr int kPasses = 3;
+  for (int pass = 0; pass < kPasses && has_work(); ++pass) {
+    Transmit();
+    context_.connections->ResumeSessions();
+  }
+}
+
+void Forwarder::OnTopology() {
+  if (context_.loop->config().proxy_port == 0 || context_.node->starting() || !peers_->Refresh()) return;
+  agenda_.WakeSleepers();
+  ForEachClient([](ProxyClient& client) { client.ReviewFeeds(); });
+}
+
+void Forwarder::Tick() {
+  constexpr int64_t kSweepMs = 10'000;
+  const int64_t now = context_.loop->now_mono_ms();
+  const int64_t elapsed_ms = now - std::exchange(ticked_ms_, now);
+  for (InboundLink* const link : Accepted()) link->Tick(elapsed_ms);
+  if (context_.loop->config().proxy_port == 0) return;
+  OnTopology();
+  peers_->Tick(elapsed_ms);
+  if (now - swept_ms_ < kSweepMs) return;
+  swept_ms_ = now;
+  peers_->ForgetScripts();
+  ForEachClient([](ProxyClient& client) { client.queue().CloseIdleChannels(); });
+}
+
+void Forwarder::Drain() {
+  for (InboundLink* const link : Accepted()) {
+    if (!link->has_channels()) link->SayGoodbye();
+  }
+  if (std::ranges::none_of(context_.connections->sessions(), [](const ClientSession* s) { return s->st.proxied; }))
+    Stop();
+}
+
+void Forwarder::Stop() { peers_->Stop(); }
+
+}  // namespace skein::node

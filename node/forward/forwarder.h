@@ -1,0 +1,63 @@
+// proxy-port on one loop: the entry for its own clients, and the owner for the links that it has accepted. Start with
+// README.md. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_FORWARDER_H_
+#define SKEIN_NODE_FORWARD_FORWARDER_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "node/dispatch/forward_handler.h"
+#include "node/forward/agenda.h"
+#include "node/forward/forward_context.h"
+
+namespace skein::node {
+
+class InboundLink;
+
+class Forwarder final : public ForwardHandler {
+ public:
+  explicit Forwarder(const ForwardContext& context);
+  ~Forwarder();
+
+  std::optional<Outcome> Forward(ClientSession& s, const Prepared& p, Args argv, std::string_view input) override;
+  bool AcceptLink(ClientSession& s, Args argv) override;
+  void OnArrive(ClientSession& s) override;
+
+  bool has_work() const { return agenda_.has_work(); }
+  // Sends the frames and replies that have been made.
+  void Flush() {
+    if (has_work()) [[unlikely]]
+      Transmit();
+  }
+  // The same, and also runs the commands that become ready by that.
+  void Advance() {
+    if (has_work()) [[unlikely]]
+      TransmitAndResume();
+  }
+  void OnTopology();
+  void Tick();
+  // While the loop drains: closes the links once no client needs them.
+  void Drain();
+  void Stop();
+
+ private:
+  void Transmit();
+  void TransmitAndResume();
+  template <typename Fn>
+  void ForEachClient(Fn fn);
+  // Returns the links that this loop has accepted.
+  std::vector<InboundLink*> Accepted();
+
+  ForwardContext context_;
+  Agenda agenda_;
+  std::unique_ptr<Peers> peers_;
+  std::vector<uint64_t> accepted_;  // sessions; some may have ended or moved
+  int64_t ticked_ms_ = 0, swept_ms_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_FORWARDER_H_

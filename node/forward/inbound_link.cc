@@ -1,0 +1,133 @@
+#include "node/forward/inbound_link.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "glog/logging.h"
+#include "node/api/refusals.h"
+#include "node/replication/wire/flow_proof.h"
+
+namespace skein::node {
+namespace {
+
+// An entry has at most two for each of its clients.
+constexpr size_t kMaxChannels = size_t{1} << 20;
+
+}  // namespace
+
+void InboundLink::Accept(const ForwardContext* context, ClientSession& s, Args argv) {
+  ReplyWriter reply(&s.out, 2);
+  const bus::Topology* const topology = context->api->topology();
+  if (argv.size() != 4 || argv[1] != kLinkVersion) return reply.Error("ERR unsupported version of PROXYLINK");
+  if (context->node->starting() || topology == nullptr) return reply.Error(kLoading);
+  if (context->node->secrets() == nullptr) return reply.Error("ERR it has no cluster-secret");
+  auto link = std::make_unique<InboundLink>(context);
+  link->about_ = AboutLink(std::string(argv[2].substr(0, 64)), topology->me().id());
+  if (!FromHex(argv[3], &link->about_.dialler_nonce)) return reply.Error("ERR invalid nonce");
+  link->about_.acceptor_nonce = bus::NewNonce();
+  reply.Status(HexOf(link->about_.acceptor_nonce));
+  link->SetSession(&s);
+  s.relay = std::move(link);
+}
+
+bool InboundLink::OnProof(const LinkFrame& frame) {
+  size_t secret = 0;
+  if (!CheckProof(frame, bus::TrustRole::kDialler, about_, &secret)) return false;
+  PutProof(bus::TrustRole::kAcceptor, about_, secret);
+  proven_ = session_->was_authenticated = session_->st.no_evict = true;
+  session_->admission = Admission();
+  context_->agenda->Schedule(*session_);
+  return true;
+}
+
+// A link cannot move once it has channels, so links are spread over the loops at their start.
+void InboundLink::Run() {
+  const auto target = static_cast<uint32_t>(session_->st.id % context_->loop->loops().count());
+  if (target == context_->loop->index() || has_channels()) return;
+  context_->agenda->Remove(this);
+  Transmit();
+  moving_ = true;
+  // After a move, only the other loop may touch the link.
+  if (!context_->connections->Move(*session_, target)) moving_ = false;
+}
+
+bool InboundLink::OnFrame(const LinkFrame& frame) {
+  if (!proven_) return OnProof(frame);
+  switch (frame.type) {
+    case LinkFrameType::kPing:
+      Put(LinkFrameType::kPing, 0);
+      return true;
+    case LinkFrameType::kScript:
+      context_->scripts->Add(frame.payload, /*stays=*/false);
+      return true;
+    case LinkFrameType::kOpen:
+      return Open(frame);
+    default:
+      // The entry may not know yet that the channel has been closed.
+      const auto found = channels_.find(frame.channel);
+      return found == channels_.end() || OnChannelFrame(*found->second, frame);
+  }
+}
+
+bool InboundLink::Open(const LinkFrame& frame) {
+  const std::optional<ChannelIdentity> identity = ParseIdentity(frame.payload);
+  if (!identity.has_value() || channels_.contains(frame.channel) || channels_.size() >= kMaxChannels) return false;
+  if (ChannelSession* const channel = ChannelSession::Open(context_, this, frame.channel)) {
+    channels_.emplace(frame.channel, channel);
+    channel->SetIdentity(*identity);
+  }
+  return true;
+}
+
+bool InboundLink::OnChannelFrame(ChannelSession& channel, const LinkFrame& frame) {
+  switch (frame.type) {
+    case LinkFrameType::kData:
+      channel.OnData(frame.payload);
+      return true;
+    case LinkFrameType::kCredit:
+      channel.OnCredit();
+      return true;
+    case LinkFrameType::kUnblock:
+      channel.CancelBlock(/*with_error=*/!frame.payload.empty());
+      return true;
+    case LinkFrameType::kClose:
+      channel.Abandon(/*finish=*/true);
+      Forget(frame.channel);
+      return true;
+    case LinkFrameType::kIdentity: {
+      const std::optional<ChannelIdentity> identity = ParseIdentity(frame.payload);
+      if (identity.has_value()) channel.SetIdentity(*identity);
+      return identity.has_value();
+    }
+    default:
+      return false;
+  }
+}
+
+void InboundLink::Continue(uint64_t channel) {
+  if (const auto found = channels_.find(channel); found != channels_.end()) found->second->Continue();
+}
+
+void InboundLink::Tick(int64_t elapsed_ms) {
+  // Otherwise the blocked commands of an entry that has vanished would take elements for ever.
+  constexpr int64_t kLeastPatienceMs = 10'000;
+  if (CountSilence(elapsed_ms) <= std::max(kLeastPatienceMs, 2 * context_->loop->config().cluster_node_timeout)) return;
+  LOG(WARNING) << "closing the proxy link from " << session_->st.addr << ": it has been silent for " << silent_ms_
+               << " ms";
+  session_->Close(/*after_replies=*/false);
+}
+
+void InboundLink::SayGoodbye() {
+  if (session_->st.close_after_reply) return;
+  Put(LinkFrameType::kGoodbye, 0);
+  Transmit();
+  session_->Close(/*after_replies=*/true);
+}
+
+void InboundLink::OnClose() {
+  Link::OnClose();
+  for (const auto& [id, channel] : std::exchange(channels_, {})) channel->Abandon(/*finish=*/false);
+}
+
+}  // namespace skein::node

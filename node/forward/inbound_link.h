@@ -1,0 +1,52 @@
+// The owner's end of a link: makes a session for each channel that the entry opens. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_INBOUND_LINK_H_
+#define SKEIN_NODE_FORWARD_INBOUND_LINK_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "absl/container/flat_hash_map.h"
+#include "node/forward/channel_session.h"
+#include "node/forward/link.h"
+
+namespace skein::node {
+
+class InboundLink final : public Link {
+ public:
+  explicit InboundLink(const ForwardContext* context) : Link(context) {}
+  // Answers `PROXYLINK version node-id nonce`, and makes the session a link unless that is an error.
+  static void Accept(const ForwardContext* context, ClientSession& s, Args argv);
+
+  // It has come to this loop.
+  void OnArrive(const ForwardContext* context) {
+    context_ = context;
+    moving_ = false;
+  }
+  bool has_channels() const { return !channels_.empty(); }
+  // The channel's session has ended, or goes on without the link.
+  void Forget(uint64_t channel) { channels_.erase(channel); }
+  void Tick(int64_t elapsed_ms);
+  // Closes the link, and tells the entry that nothing else has run. It has no channels.
+  void SayGoodbye();
+
+  // ---- Relay
+  bool movable() const override { return moving_; }
+  void Run() override;
+  void OnClose() override;
+
+ private:
+  bool OnFrame(const LinkFrame& frame) override;
+  void Continue(uint64_t channel) override;
+  bool OnProof(const LinkFrame& frame);
+  bool Open(const LinkFrame& frame);
+  bool OnChannelFrame(ChannelSession& channel, const LinkFrame& frame);
+
+  bus::Introduction about_;
+  absl::flat_hash_map<uint64_t, ChannelSession*> channels_;
+  bool moving_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_INBOUND_LINK_H_

@@ -1,0 +1,129 @@
+#include "node/forward/link.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "glog/logging.h"
+
+namespace skein::node {
+namespace {
+
+// A small frame waits behind about this much of large requests or replies.
+constexpr size_t kLinkBacklog = size_t{256} << 10;
+
+}  // namespace
+
+bus::Introduction AboutLink(std::string dialler_id, std::string acceptor_id) {
+  bus::Introduction about;
+  about.purpose = "proxy link";
+  about.min_version = about.max_version = about.version = 1;
+  about.dialler_id = std::move(dialler_id);
+  about.acceptor_id = std::move(acceptor_id);
+  return about;
+}
+
+// ---- Output
+
+void Link::List() {
+  if (!closed_ && !std::exchange(listed_, true)) context_->agenda->Add(this);
+}
+
+void Link::Put(LinkFrameType type, uint64_t channel, std::string_view payload) {
+  AppendLinkFrameHeader(type, channel, payload.size(), &pending_);
+  pending_.Append(payload);
+  List();
+}
+
+void Link::PutData(uint64_t channel, std::string_view bytes) {
+  for (size_t at = 0; at < bytes.size(); at += kMaxLinkData)
+    Put(LinkFrameType::kData, channel, bytes.substr(at, kMaxLinkData));
+}
+
+bool Link::has_room() const {
+  return pending_.size() + (session_ != nullptr ? session_->output_bytes() : 0) < kLinkBacklog;
+}
+
+size_t Link::Allowance(size_t bytes) const {
+  return bytes <= kMaxLinkData ? bytes : has_room() ? std::min(bytes, 4 * kMaxLinkData) : 0;
+}
+
+void Link::AwaitTurn(uint64_t channel) {
+  turns_.Push(channel);
+  List();
+}
+
+void Link::Transmit() {
+  while (!turns_.empty() && has_room()) {
+    const uint64_t channel = turns_.front();
+    turns_.Pop();
+    Continue(channel);
+  }
+  listed_ = false;
+  if (pending_.empty()) return;
+  if (local()) {
+    // What the other end does with them may add more.
+    Buffer frames = std::move(pending_);
+    other_end_->OnInput(frames.view());
+    frames.Clear();
+    if (pending_.empty()) pending_ = std::move(frames);
+    if (!turns_.empty()) List();
+  } else {
+    session_->out.Append(pending_.view());
+    pending_.Clear();
+    context_->connections->io().Touch(*session_);
+  }
+  if (pending_.empty() && pending_.capacity() > 4 * kLinkBacklog) pending_.Release();
+}
+
+void Link::OnSent() {
+  if (!turns_.empty() && has_room()) List();
+}
+
+void Link::OnClose() {
+  closed_ = true;
+  context_->agenda->Remove(this);
+}
+
+// ---- Input
+
+size_t Link::OnInput(std::string_view input) {
+  silent_ms_ = 0;
+  std::string_view rest = input;
+  for (LinkFrame frame{};;) {
+    const LinkParse result = TakeLinkFrame(&rest, proven_ ? kMaxLinkPayload : bus::kProofBytes, &frame);
+    if (result == LinkParse::kIncomplete) return input.size() - rest.size();
+    if (result == LinkParse::kFrame && OnFrame(frame)) continue;
+    CHECK(!local());
+    LOG(WARNING) << "closing the proxy link with " << session_->st.addr << ": "
+                 << (proven_ ? "it has sent an invalid frame" : "it has not proven that it knows cluster-secret");
+    session_->Close(/*after_replies=*/false);
+    return input.size();
+  }
+}
+
+int64_t Link::CountSilence(int64_t elapsed_ms) {
+  const int64_t tick_ms = 1000 / std::max<uint32_t>(1, context_->loop->config().hz);
+  return silent_ms_ += std::min(elapsed_ms, 2 * tick_ms);
+}
+
+// ---- Proofs
+
+bool Link::CheckProof(const LinkFrame& frame, bus::TrustRole role, const bus::Introduction& about,
+                      size_t* secret) const {
+  const bus::SecretsPtr secrets = context_->node->secrets();
+  bus::Proof proof{};
+  if (frame.type != LinkFrameType::kProof || frame.payload.size() != proof.size() || secrets == nullptr) return false;
+  std::ranges::copy(frame.payload, proof.begin());
+  const int found = secrets->Check(role, about, proof);
+  *secret = static_cast<size_t>(found);
+  return found >= 0;
+}
+
+void Link::PutProof(bus::TrustRole role, const bus::Introduction& about, size_t secret) {
+  const bus::SecretsPtr secrets = context_->node->secrets();
+  if (secrets == nullptr || secret >= secrets->size()) return session_->Close(/*after_replies=*/false);
+  const bus::Proof proof = secrets->Prove(secret, role, about);
+  Put(LinkFrameType::kProof, 0, std::string(proof.begin(), proof.end()));
+}
+
+}  // namespace skein::node

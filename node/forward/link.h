@@ -1,0 +1,83 @@
+// One end of a link: collects the frames of a batch, and gives channels with much to send equal turns.
+//
+// A link to another node is a session of its loop, and so shares its system calls with the clients'. The link of a loop
+// to its own node is a pair of ends without a socket. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_LINK_H_
+#define SKEIN_NODE_FORWARD_LINK_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "bus/trust/trust.h"
+#include "node/forward/agenda.h"
+#include "node/forward/forward_context.h"
+#include "node/forward/link_frame.h"
+#include "node/util/fifo.h"
+
+namespace skein::node {
+
+inline constexpr std::string_view kLinkCommand = "PROXYLINK", kLinkVersion = "1";
+
+// What the two ends prove to each other.
+bus::Introduction AboutLink(std::string dialler_id, std::string acceptor_id);
+
+class Link : public ScheduledRelay {
+ public:
+  // Call one of these once.
+  void SetSession(ClientSession* session) { session_ = session; }
+  void SetOtherEnd(Link* other) {
+    other_end_ = other;
+    proven_ = true;
+  }
+
+  // The other end has proven that it is a member.
+  bool proven() const { return proven_; }
+  bool local() const { return other_end_ != nullptr; }
+
+  void Put(LinkFrameType type, uint64_t channel, std::string_view payload = {});
+  void PutData(uint64_t channel, std::string_view bytes);
+  // How many of these bytes a channel may put now. Small amounts never wait.
+  size_t Allowance(size_t bytes) const;
+  // Continue will be called when it is the channel's turn.
+  void AwaitTurn(uint64_t channel);
+  // For the Agenda.
+  void Transmit();
+
+  // ---- Relay
+  bool hidden() const override { return proven_; }
+  size_t OnInput(std::string_view input) override;
+  void OnSent() override;
+  void OnClose() override;
+
+ protected:
+  explicit Link(const ForwardContext* context) : ScheduledRelay(Kind::kLink), context_(context) {}
+
+  // False: the frame violates the protocol.
+  virtual bool OnFrame(const LinkFrame& frame) = 0;
+  virtual void Continue(uint64_t channel) = 0;
+
+  bool CheckProof(const LinkFrame& frame, bus::TrustRole role, const bus::Introduction& about, size_t* secret) const;
+  void PutProof(bus::TrustRole role, const bus::Introduction& about, size_t secret);
+  // The time since the last input, without that for which this loop itself has stalled.
+  int64_t CountSilence(int64_t elapsed_ms);
+
+  const ForwardContext* context_;
+  ClientSession* session_ = nullptr;
+  bool proven_ = false;
+  int64_t silent_ms_ = 0;
+
+ private:
+  bool has_room() const;
+  void List();
+
+  Link* other_end_ = nullptr;
+  Buffer pending_;
+  Fifo<uint64_t> turns_;
+  bool listed_ = false, closed_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_LINK_H_

@@ -1,0 +1,81 @@
+// The frames of a link. The protocol is in README.md. Pure.
+#ifndef SKEIN_NODE_FORWARD_LINK_FRAME_H_
+#define SKEIN_NODE_FORWARD_LINK_FRAME_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "node/util/buffer.h"
+
+namespace skein::node {
+
+// The numbers are part of the protocol.
+enum class LinkFrameType : uint8_t {
+  kProof = 1,
+  kPing = 2,
+  kOpen = 3,
+  kIdentity = 4,
+  kData = 5,
+  kCredit = 6,
+  kUnblock = 7,
+  kScript = 8,
+  kClose = 9,
+  kAbort = 10,
+  kGoodbye = 11,
+};
+
+struct LinkFrame {
+  LinkFrameType type;
+  uint64_t channel;
+  std::string_view payload;
+};
+
+inline constexpr size_t kLinkFrameHeader = 12;
+inline constexpr size_t kMaxLinkPayload = size_t{512} << 10;
+// The most data in one frame. A session does not have to grow a buffer for the remainder of such a frame.
+inline constexpr size_t kMaxLinkData = (size_t{16} << 10) - kLinkFrameHeader;
+// How many bytes of a channel's replies may be on their way without a kCredit, and how many one kCredit stands for.
+inline constexpr size_t kChannelWindow = size_t{512} << 10, kChannelCredit = kChannelWindow / 2;
+
+// The first byte of a reply after which the owner has closed the channel. RESP has no such type, so no script can
+// produce it. Then follow a word, a space and the error. The word is the ID of the node to ask instead, or one of these.
+inline constexpr char kRefusalMark = '?';
+inline constexpr std::string_view kRetryLater = "later", kDoNotRetry = "never";
+
+// `size` bytes of payload must follow.
+void AppendLinkFrameHeader(LinkFrameType type, uint64_t channel, size_t size, Buffer* out);
+
+enum class LinkParse : uint8_t { kFrame, kIncomplete, kTooLarge };
+// Takes a frame off the front of `input`.
+LinkParse TakeLinkFrame(std::string_view* input, size_t max_payload, LinkFrame* frame);
+
+// For whom a channel runs commands.
+struct ChannelIdentity {
+  enum Flag : uint8_t {
+    kNoPassword = 1,  // the entry lets anybody be this user
+    kDisabled = 2,    // the user has been disabled on the entry since the client logged in
+    kNoTouch = 4,
+    kNoEvict = 8,
+    kAsking = 16,  // as if ASKING had been sent
+    kWaits = 32,   // WAIT follows, and covers all that the node has written so far
+  };
+
+  std::string_view user, address, name;
+  uint32_t db = 0;
+  uint8_t resp = 2;
+  uint8_t flags = 0;
+
+  bool has(Flag flag) const { return (flags & flag) != 0; }
+  bool operator==(const ChannelIdentity&) const = default;
+};
+
+// Texts are cut at 64 KiB.
+void AppendIdentity(const ChannelIdentity& identity, Buffer* out);
+// The result points into `payload`.
+std::optional<ChannelIdentity> ParseIdentity(std::string_view payload);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_LINK_FRAME_H_

@@ -1,0 +1,182 @@
+#include "node/forward/outbound_link.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "fmt/format.h"
+#include "node/forward/peers.h"
+#include "node/forward/reply_plan.h"
+#include "node/replication/wire/flow_proof.h"
+
+namespace skein::node {
+
+// ---- Channels
+
+void ForwardChannel::Send(std::string_view commands) {
+  if (unsent_.empty()) {
+    const size_t allowed = link_->Allowance(commands.size());
+    link_->PutData(id_, commands.substr(0, allowed));
+    commands.remove_prefix(allowed);
+    if (!commands.empty()) link_->AwaitTurn(id_);
+  }
+  unsent_.Append(commands);
+}
+
+void ForwardChannel::Continue() {
+  const size_t allowed = link_->Allowance(unsent_.size() - unsent_done_);
+  link_->PutData(id_, unsent_.view().substr(unsent_done_, allowed));
+  unsent_done_ += allowed;
+  if (unsent_done_ >= unsent_.size() - unsent_done_) unsent_.Consume(std::exchange(unsent_done_, 0));
+  unsent_.empty() ? unsent_.Release() : link_->AwaitTurn(id_);
+}
+
+void ForwardChannel::SetIdentity(const ChannelIdentity& identity) {
+  link_->PutIdentity(LinkFrameType::kIdentity, id_, identity);
+}
+
+void ForwardChannel::Unblock(bool with_error) { link_->Put(LinkFrameType::kUnblock, id_, with_error ? "error" : ""); }
+
+void ForwardChannel::GiveCredit() {
+  for (; needs_credit(); received_ -= kChannelCredit) link_->Put(LinkFrameType::kCredit, id_);
+}
+
+void ForwardChannel::Close() {
+  link_->PutData(id_, unsent_.view().substr(unsent_done_));
+  link_->Put(LinkFrameType::kClose, id_);
+  link_->channels_.erase(uint64_t{id_});
+}
+
+bool ForwardChannel::OnData(std::string_view bytes) {
+  received_ += bytes.size();
+  while (!bytes.empty()) {
+    std::string_view reply = bytes.substr(0, scanner_.Scan(bytes));
+    bytes.remove_prefix(reply.size());
+    const bool assembled = !scanner_.complete() || !reply_.empty();
+    if (assembled) {
+      reply_.Append(reply);
+      if (!scanner_.complete()) break;
+      reply = reply_.view();
+    }
+    const bool refusal = reply.starts_with(kRefusalMark);
+    user_->OnReply(reply, assembled ? &reply_ : nullptr);
+    reply_.Release();
+    if (refusal) return false;
+  }
+  if (needs_credit() || !reply_.empty()) user_->OnBacklog();
+  return true;
+}
+
+// ---- The link
+
+void OutboundLink::Greet() {
+  about_ = AboutLink(context_->peers->topology().me().id(), node_id_);
+  about_.dialler_nonce = bus::NewNonce();
+  const std::string nonce = HexOf(about_.dialler_nonce);
+  const std::string_view words[] = {kLinkCommand, kLinkVersion, about_.dialler_id, nonce};
+  AppendCommand(words, &session_->out);
+  context_->connections->io().Touch(*session_);
+}
+
+void OutboundLink::OnChallenge(std::string_view line) {
+  challenged_ = true;
+  if (line.starts_with('+') && FromHex(line.substr(1), &about_.acceptor_nonce)) {
+    failure_ = "the two nodes do not have the same cluster-secret";
+    return PutProof(bus::TrustRole::kDialler, about_, 0);
+  }
+  Fail(line.starts_with("-ERR unknown command") ? "its release has no proxy-port: upgrade it"
+                                                : fmt::format("it has answered {}", line.substr(0, 200)));
+}
+
+size_t OutboundLink::OnInput(std::string_view input) {
+  pinged_at_ms_ = -1;
+  if (challenged_ || local()) return Link::OnInput(input);
+  const size_t end = input.find("\r\n");
+  if (end == input.npos && input.size() < kMaxLine) return 0;
+  OnChallenge(input.substr(0, end));
+  return input.size();  // nothing else comes before our proof has arrived
+}
+
+bool OutboundLink::OnFrame(const LinkFrame& frame) {
+  if (size_t secret = 0; !proven_) {
+    if (!CheckProof(frame, bus::TrustRole::kAcceptor, about_, &secret)) return false;
+    proven_ = true;
+    failure_.clear();
+    context_->peers->OnProven(*this);
+    return true;
+  }
+  switch (frame.type) {
+    case LinkFrameType::kData:
+      if (const auto found = channels_.find(frame.channel);
+          found != channels_.end() && !found->second->OnData(frame.payload)) {
+        End(frame.channel, ChannelEnd::kClosed);
+      }
+      return true;
+    case LinkFrameType::kClose:
+    case LinkFrameType::kAbort:
+      End(frame.channel, frame.type == LinkFrameType::kClose ? ChannelEnd::kClosed : ChannelEnd::kAborted);
+      return true;
+    case LinkFrameType::kGoodbye:
+      EndAll(ChannelEnd::kClosed);
+      Fail("it is shutting down");
+      return true;
+    default:
+      return frame.type == LinkFrameType::kPing;
+  }
+}
+
+void OutboundLink::PutIdentity(LinkFrameType type, uint64_t channel, const ChannelIdentity& identity) {
+  Buffer payload;
+  AppendIdentity(identity, &payload);
+  Put(type, channel, payload.view());
+}
+
+ForwardChannel* OutboundLink::Open(const ChannelIdentity& identity, ChannelUser* user) {
+  const uint64_t id = ++last_channel_;
+  PutIdentity(LinkFrameType::kOpen, id, identity);
+  return channels_.emplace(id, std::make_unique<ForwardChannel>(this, id, user)).first->second.get();
+}
+
+void OutboundLink::Supply(const std::shared_ptr<Script>& script) {
+  if (local() || script->source.size() > kMaxLinkPayload) return;
+  if (supplied_.size() >= ScriptSources::kMaxPassing) ForgetScripts();
+  if (supplied_.insert(script).second) Put(LinkFrameType::kScript, 0, script->source);
+}
+
+void OutboundLink::Continue(uint64_t channel) {
+  if (const auto found = channels_.find(channel); found != channels_.end()) found->second->Continue();
+}
+
+void OutboundLink::End(uint64_t channel, ChannelEnd end) {
+  if (const auto ended = channels_.extract(channel)) ended.mapped()->user_->OnEnd(end);
+}
+
+void OutboundLink::EndAll(ChannelEnd end) {
+  for (const auto& [id, channel] : std::exchange(channels_, {})) channel->user_->OnEnd(end);
+}
+
+void OutboundLink::Tick(int64_t elapsed_ms, bool deposed) {
+  constexpr int64_t kPingAfterMs = 500, kDeposedPatienceMs = 500, kLeastPatienceMs = 2000;
+  CountSilence(elapsed_ms);
+  if (pinged_at_ms_ < 0) {
+    if (silent_ms_ < kPingAfterMs) return;
+    pinged_at_ms_ = silent_ms_;
+    if (proven_) Put(LinkFrameType::kPing, 0);
+  }
+  const int64_t patience_ms =
+      deposed ? kDeposedPatienceMs : std::max(kLeastPatienceMs, context_->loop->config().cluster_node_timeout);
+  if (silent_ms_ - pinged_at_ms_ > patience_ms) Fail(fmt::format("it has been silent for {} ms", silent_ms_));
+}
+
+void OutboundLink::Fail(std::string why) {
+  failure_ = std::move(why);
+  context_->peers->OnFailed(*this, failure_);
+  session_->Close(/*after_replies=*/false);
+}
+
+void OutboundLink::OnClose() {
+  Link::OnClose();
+  context_->peers->OnFailed(*this, failure_.empty() ? "it has closed the connection" : failure_);
+  EndAll(ChannelEnd::kLost);
+}
+
+}  // namespace skein::node

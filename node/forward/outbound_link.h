@@ -1,0 +1,120 @@
+// The entry's end of a link, and of its channels. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_OUTBOUND_LINK_H_
+#define SKEIN_NODE_FORWARD_OUTBOUND_LINK_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
+#include "node/forward/link.h"
+#include "node/forward/reply_scanner.h"
+
+namespace skein::node {
+
+class OutboundLink;
+
+// Why a channel has ended, and what is known of its unanswered commands.
+enum class ChannelEnd : uint8_t {
+  kClosed,   // they have not run
+  kLost,     // the link has broken: they may have run
+  kAborted,  // the owner has disconnected the client, for a limit or by CLIENT KILL
+};
+
+// Its methods must not close a channel. OnEnd must not append to a session's output either: see Relay.
+class ChannelUser {
+ public:
+  // If `storage` is not null, it holds just this reply, and may be taken.
+  virtual void OnReply(std::string_view reply, Buffer* storage) = 0;
+  // After the replies of a frame, if the channel needs credit or holds a part of a reply.
+  virtual void OnBacklog() = 0;
+  // The channel no longer exists.
+  virtual void OnEnd(ChannelEnd end) = 0;
+
+ protected:
+  ~ChannelUser() = default;
+};
+
+class ForwardChannel {
+ public:
+  ForwardChannel(OutboundLink* link, uint64_t id, ChannelUser* user) : link_(link), id_(id), user_(user) {}
+
+  OutboundLink* link() const { return link_; }
+  size_t memory() const { return unsent_.size() + reply_.size(); }
+
+  void Send(std::string_view commands);
+  // Only while all its commands have been answered.
+  void SetIdentity(const ChannelIdentity& identity);
+  void Unblock(bool with_error);
+  // The owner stops sending replies unless it gets credit.
+  bool needs_credit() const { return received_ >= kChannelCredit; }
+  void GiveCredit();
+  // Destroys it. The user is not called.
+  void Close();
+
+ private:
+  friend class OutboundLink;
+
+  void Continue();
+  // False: the last reply was a refusal, which ends the channel.
+  bool OnData(std::string_view bytes);
+
+  OutboundLink* const link_;
+  const uint64_t id_;
+  ChannelUser* const user_;
+  Buffer unsent_;
+  size_t unsent_done_ = 0;
+  ReplyScanner scanner_;
+  Buffer reply_;         // the beginning of one
+  size_t received_ = 0;  // and not yet credited
+};
+
+class OutboundLink final : public Link {
+ public:
+  OutboundLink(const ForwardContext* context, std::string node_id) : Link(context), node_id_(std::move(node_id)) {}
+  // After SetSession. Peers is told when the link is proven, and when it ends.
+  void Greet();
+
+  const std::string& node_id() const { return node_id_; }
+  // Only if it is proven.
+  ForwardChannel* Open(const ChannelIdentity& identity, ChannelUser* user);
+  // Makes sure that the node has the script before it runs what is sent next.
+  void Supply(const std::shared_ptr<Script>& script);
+  // The node may have evicted them.
+  void ForgetScripts() { supplied_.clear(); }
+  // `deposed`: the node has failed or is no primary, so it gets little time to answer.
+  void Tick(int64_t elapsed_ms, bool deposed);
+  void Fail(std::string why);
+
+  // ---- Relay
+  bool hidden() const override { return true; }
+  size_t OnInput(std::string_view input) override;
+  void OnClose() override;
+  void Run() override {}
+
+ private:
+  friend class ForwardChannel;
+
+  bool OnFrame(const LinkFrame& frame) override;
+  void Continue(uint64_t channel) override;
+  void OnChallenge(std::string_view line);
+  void PutIdentity(LinkFrameType type, uint64_t channel, const ChannelIdentity& identity);
+  void End(uint64_t channel, ChannelEnd end);
+  void EndAll(ChannelEnd end);
+
+  const std::string node_id_;  // empty for this node
+  bus::Introduction about_;
+  bool challenged_ = false;
+  int64_t pinged_at_ms_ = -1;  // of silence; -1: no ping is unanswered
+  std::string failure_;
+  uint64_t last_channel_ = 0;
+  absl::flat_hash_map<uint64_t, std::unique_ptr<ForwardChannel>> channels_;
+  absl::flat_hash_set<std::shared_ptr<Script>> supplied_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_OUTBOUND_LINK_H_

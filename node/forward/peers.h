@@ -1,0 +1,77 @@
+// The links of one loop to the nodes of the cluster, including its own, and the topology by which it routes. A link is
+// opened when it is first needed. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_PEERS_H_
+#define SKEIN_NODE_FORWARD_PEERS_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "node/forward/inbound_link.h"
+#include "node/forward/outbound_link.h"
+#include "node/replication/wire/dialer.h"
+
+namespace skein::node {
+
+class Peers {
+ public:
+  explicit Peers(const ForwardContext* context);
+
+  // Adopts the loop's topology. Returns whether any slot has another owner.
+  bool Refresh();
+  // After the first Refresh.
+  const bus::Topology& topology() const { return *topology_; }
+  // Changes with the owner of any slot.
+  uint64_t epoch() const { return epoch_; }
+  // kNobody if there is none.
+  bus::NodeIndex Find(std::string_view node_id) const;
+  bus::NodeIndex PrimaryOf(std::string_view shard_id) const;
+
+  // Null if the link is not ready. The Agenda's sleepers are woken when one is.
+  OutboundLink* LinkTo(bus::NodeIndex node) {
+    if (node == 0) return &to_self_;
+    OutboundLink* const link = by_index_[node]->link;
+    return link != nullptr && link->proven() ? link : Dial(node);
+  }
+  // The error for a client whose command has waited in vain for this link.
+  std::string Unreachable(bus::NodeIndex node) const;
+
+  // ---- For links
+  void OnProven(OutboundLink& link);
+  void OnFailed(OutboundLink& link, std::string_view why);
+
+  void Tick(int64_t elapsed_ms);
+  void ForgetScripts();
+  // Closes all links.
+  void Stop();
+
+ private:
+  struct Peer {
+    bus::NodeIndex index = bus::kNobody;
+    OutboundLink* link = nullptr;  // owned by its session
+    std::unique_ptr<Dialer> dialer;
+    FlowWatch watch;
+    std::string address, failure;
+    int64_t dialed_ms = 0;
+  };
+
+  // Returns null.
+  OutboundLink* Dial(bus::NodeIndex node);
+  void Advance(const std::string& id, Peer& peer);
+  void Fail(Peer& peer, std::string_view why);
+
+  const ForwardContext* const context_;
+  OutboundLink to_self_;
+  InboundLink from_self_;
+  bus::TopologyPtr topology_;
+  uint64_t epoch_ = 0;
+  std::map<std::string, Peer, std::less<>> peers_;  // by node ID
+  std::vector<Peer*> by_index_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_PEERS_H_

@@ -1,0 +1,250 @@
+#include "node/forward/proxy_client.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "node/acl/access_control.h"
+#include "node/api/refusals.h"
+#include "node/forward/peers.h"
+#include "node/util/numbers.h"
+#include "node/util/words.h"
+
+namespace skein::node {
+
+std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::string_view input) {
+  if (s_.output_bytes() > SessionLimits::kMinOutputMark &&
+      context_->connections->limits().Postpones(s_, input.size())) [[unlikely]] {
+    context_->connections->Park(s_, Park::kOutput);
+    return Outcome::kAgain;
+  }
+  if (!queue_.accepts()) return Await(/*until_empty=*/false);
+  if (!p.recognized()) [[unlikely]] {
+    if (transaction_ != nullptr) transaction_->broken = true;
+    return queue_.empty() ? std::nullopt : std::optional(Await(/*until_empty=*/true));
+  }
+  const CommandSpec& spec = p.spec();
+  const Command c{p, spec, argv, input.substr(0, p.end - p.begin), PolicyOf(spec, context_->loop->config())};
+  const Route route = c.policy.route;
+  const bool local = route == Route::kLocal || route == Route::kConnection || route == Route::kUnsubscribe;
+  // QUIT and RESET are not queued.
+  if (local && (transaction_ == nullptr || IsCommand(spec, "quit") || IsCommand(spec, "reset"))) return RunLocally(c);
+  // The dispatcher has the error for a subscriber.
+  if (s_.st.subscribed() && s_.st.resp == 2 && route != Route::kSubscribe) return RunLocally(c);
+  if (!s_.st.account->needs_no_check()) {
+    if (const std::optional<Outcome> refused = Authorize(c)) return refused;
+  }
+  s_.last_spec = &spec;
+  if (context_->peers->epoch() == 0) [[unlikely]]
+    return Refuse(c, kLoading);
+  if (route == Route::kTransaction) return OnTransactionCommand(c);
+  if (transaction_ != nullptr) return Queue(c);
+  switch (route) {
+    case Route::kRefused:
+      return Refuse(c, c.policy.refusal);
+    case Route::kSubscribe:
+      return Subscribe(c);
+    case Route::kAllShards:
+    case Route::kAllNodes:
+      return SendToAll(c);
+    case Route::kWait:
+      return SendWait(c);
+    default:
+      if (p.kind != Prepared::Kind::kCrossSlot) return SendToSlot(c);
+      return route == Route::kSplit ? SendSplit(c) : Refuse(c, kProxyCrossSlot);
+  }
+}
+
+Outcome ProxyClient::Await(bool until_empty) {
+  queue_.Await(until_empty);
+  return Outcome::kAgain;
+}
+
+Outcome ProxyClient::Refuse(const Command& c, std::string_view error) {
+  Buffer reply;
+  if (transaction_ != nullptr && c.p.info->word == TransactionWord::kExec) {
+    if (watching() && !queue_.empty()) return Await(/*until_empty=*/true);
+    Discard();
+    ReplyWriter(&reply, 2).Error(std::string("EXECABORT Transaction discarded because of: ").append(error));
+  } else {
+    if (transaction_ != nullptr) transaction_->broken = true;
+    ReplyWriter(&reply, 2).Error(error);
+  }
+  ++c.p.info->stats.rejected_calls;
+  queue_.Answer(reply.view());
+  return Outcome::kDone;
+}
+
+std::optional<Outcome> ProxyClient::Authorize(const Command& c) {
+  AccessControl& acl = context_->loop->loops().acl();
+  if (!acl.Refresh(&s_.st.account)) {
+    s_.st.close_after_reply = true;
+    return Outcome::kDone;
+  }
+  const bool queued = transaction_ != nullptr && c.policy.route != Route::kTransaction;
+  const std::optional<std::string> error =
+      acl.Authorize(*s_.st.account, c.spec, c.argv, queued ? transaction_->db : s_.st.db,
+                    queued ? AclContext::kQueued : AclContext::kTopLevel, &s_);
+  return error.has_value() ? std::optional(Refuse(c, *error)) : std::nullopt;
+}
+
+// ---- On this node
+
+std::optional<Outcome> ProxyClient::RunLocally(const Command& c) {
+  if (!queue_.empty()) return Await(/*until_empty=*/true);
+  if (c.policy.route == Route::kConnection) queue_.ForgetIdentity();
+  const bool resets = IsCommand(c.spec, "reset");
+  if (resets) Discard();
+  if (feeds_ != nullptr && (resets || c.policy.route == Route::kUnsubscribe)) {
+    prunes_feeds_ = true;
+    context_->agenda->Schedule(s_);
+  }
+  return std::nullopt;
+}
+
+std::optional<Outcome> ProxyClient::Subscribe(const Command& c) {
+  if (!queue_.empty()) return Await(/*until_empty=*/true);
+  const SubscriptionKind kind = *c.p.info->subscribes;
+  const Args names = c.argv.subspan(1);
+  if (std::ranges::none_of(names, [kind](auto name) { return Feeds::AreNeeded(kind, name); })) return std::nullopt;
+  if (feeds_ == nullptr) feeds_ = std::make_unique<Feeds>(context_, &s_);
+  std::string error;
+  if (!feeds_->Subscribe(kind, names, &error)) return Await(/*until_empty=*/true);
+  if (error.empty()) {
+    feeds_->OnSubscribed();
+    if (prunes_feeds_) context_->agenda->Schedule(s_);
+    return std::nullopt;
+  }
+  queue_.Answer(error);
+  return Outcome::kDone;
+}
+
+// ---- On other nodes
+
+uint16_t ProxyClient::SlotOf(const Command& c) const {
+  if (c.p.key_index >= 0) return c.p.slot;
+  if (c.policy.route == Route::kShardChannel) return storage::KeySlot(c.argv[1]);
+  uint64_t cursor = 0;
+  return c.policy.route == Route::kCursor && ParseUint64(c.argv[1], &cursor) ? cursor % storage::kSlots
+                                                                             : storage::kNoSlot;
+}
+
+std::shared_ptr<Script> ProxyClient::ScriptOf(const Command& c) const {
+  const std::string_view name = c.spec.name;
+  if (!c.p.info->script || !name.starts_with("eval")) return nullptr;
+  if (name.starts_with("evalsha")) return context_->scripts->Find(LowerAscii(c.argv[1]));
+  context_->scripts->Add(c.argv[1], /*stays=*/false);
+  return nullptr;
+}
+
+Outcome ProxyClient::SendToSlot(const Command& c) {
+  const bool blocks = MayBlock(c.spec, c.argv);
+  const bool keyless = c.p.key_index < 0 && c.policy.route != Route::kShardChannel;
+  if (blocks || keyless) {
+    if (!queue_.empty()) return Await(/*until_empty=*/true);
+    queue_.RunAlone();
+    s_.st.blocked = blocks;
+  }
+  const uint16_t slot = SlotOf(c);
+  RequestPart& part = queue_.AddPart(c.text);
+  part.slot = slot != storage::kNoSlot ? slot : 0;
+  part.write = HasEffect(c.spec);
+  part.runs_script = c.p.info->script;
+  if (part.runs_script) {
+    if (std::shared_ptr<Script> script = ScriptOf(c)) part.scripts.push_back(std::move(script));
+  }
+  queue_.Submit();
+  return Outcome::kDone;
+}
+
+Outcome ProxyClient::SendSplit(const Command& c) {
+  const size_t step = WordsPerKey(c.spec);
+  if ((c.argv.size() - 1) % step != 0) return Refuse(c, kMsetArity);
+  auto plan = std::make_unique<ReplyPlan>();
+  plan->write = HasEffect(c.spec);
+  plan->commands.emplace_back().merge = c.policy.merge;
+  const auto add = [&](uint16_t slot, Args words) {
+    RequestPart& part = queue_.AddPart(words);
+    part.slot = slot;
+    part.write = plan->write;
+    return part.index;
+  };
+  SplitBySlot(c.argv, step, add, &plan->commands.front());
+  queue_.Submit(std::move(plan));
+  return Outcome::kDone;
+}
+
+Outcome ProxyClient::SendToAll(const Command& c) {
+  if (!queue_.empty()) return Await(/*until_empty=*/true);
+  const bus::Topology& topology = context_->peers->topology();
+  const bool needs_keys = c.spec.scope == Scope::kAllShards;
+  if (topology.slots_assigned == 0 || (needs_keys && topology.slots_assigned != bus::kSlots))
+    return Refuse(c, "CLUSTERDOWN Not all hash slots are served: see CLUSTER DOCTOR on a node's ordinary port");
+  auto plan = std::make_unique<ReplyPlan>();
+  plan->write = (c.spec.flags & kFlagWrite) != 0;
+  plan->commands.emplace_back().merge = c.policy.merge;
+  for (const bus::TopologyNode& node : topology.nodes) {
+    const bool optional = node.slot_count == 0;
+    if (optional && (c.policy.route != Route::kAllNodes || !(node.myself || node.reachable()))) continue;
+    RequestPart& part = queue_.AddPart(c.text);
+    part.kind = optional ? RequestPart::Kind::kOptional : RequestPart::Kind::kShard;
+    part.target = optional ? node.id() : node.shard_id();
+    part.write = plan->write;
+  }
+  queue_.RunAlone();
+  queue_.Submit(std::move(plan));
+  return Outcome::kDone;
+}
+
+Outcome ProxyClient::SendWait(const Command& c) {
+  if (!queue_.empty()) return Await(/*until_empty=*/true);
+  const bus::Topology& topology = context_->peers->topology();
+  WrittenShards& written = queue_.TakeStockOfWrites();
+  if (!written.DropReplaced(topology)) return Refuse(c, kWritesMayBeLost);
+  for (const WrittenShards::Entry& entry : written.entries()) {
+    RequestPart& part = queue_.AddPart(c.text);
+    part.kind = RequestPart::Kind::kWait;
+    part.target = entry.node_id;
+  }
+  if (written.entries().empty()) queue_.AddPart(c.text).slot = 0;
+  auto plan = std::make_unique<ReplyPlan>();
+  plan->commands.emplace_back().merge = c.policy.merge;
+  queue_.RunAlone([&written](std::string_view reply) {
+    if (!reply.starts_with('-') && !reply.ends_with(":0\r\n")) written.Confirm();
+  });
+  s_.st.blocked = true;
+  queue_.Submit(std::move(plan));
+  return Outcome::kDone;
+}
+
+// ---- Relay
+
+bool ProxyClient::movable() const {
+  return queue_.empty() && transaction_ == nullptr && !watching() && feeds_ == nullptr;
+}
+
+size_t ProxyClient::memory() const {
+  return queue_.memory() + (transaction_ != nullptr ? transaction_->memory() : 0) +
+         (feeds_ != nullptr ? feeds_->memory() : 0);
+}
+
+void ProxyClient::OnClose() {
+  queue_.CloseChannels();
+  if (feeds_ != nullptr) feeds_->Close();
+}
+
+bool ProxyClient::Unblock(bool with_error) {
+  if (s_.st.blocked) queue_.Unblock(with_error);
+  return s_.st.blocked;
+}
+
+void ProxyClient::Run() {
+  if (s_.executing) return;
+  if (prunes_feeds_ && !feeds_->subscribing()) {
+    feeds_->Prune();
+    prunes_feeds_ = false;
+  }
+  queue_.Run();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,88 @@
+// A client of proxy-port: decides what becomes of each of its commands. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_PROXY_CLIENT_H_
+#define SKEIN_NODE_FORWARD_PROXY_CLIENT_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "node/dispatch/prepared.h"
+#include "node/forward/command_policy.h"
+#include "node/forward/feeds.h"
+#include "node/forward/proxy_transaction.h"
+#include "node/forward/request_queue.h"
+
+namespace skein::node {
+
+class ProxyClient final : public ScheduledRelay {
+ public:
+  ProxyClient(const ForwardContext* context, ClientSession* session)
+      : ScheduledRelay(Kind::kClient), context_(context), s_(*session), queue_(context, session) {}
+
+  // See ForwardHandler.
+  std::optional<Outcome> Forward(const Prepared& p, Args argv, std::string_view input);
+  RequestQueue& queue() { return queue_; }
+  // Slots have other owners.
+  void ReviewFeeds() {
+    if (feeds_ != nullptr) feeds_->Review();
+  }
+
+  // ---- Relay
+  bool movable() const override;
+  bool owes_replies() const override { return !queue_.empty(); }
+  size_t memory() const override;
+  void OnSent() override { queue_.Pace(); }
+  void OnClose() override;
+  void OnLeave() override { queue_.CloseChannels(); }
+  bool Unblock(bool with_error) override;
+  void Run() override;
+
+ private:
+  struct Command {
+    const Prepared& p;
+    const CommandSpec& spec;
+    Args argv;
+    std::string_view text;
+    CommandPolicy policy;
+  };
+
+  Outcome Await(bool until_empty);
+  Outcome Refuse(const Command& c, std::string_view error);
+  // Nothing: the command is allowed.
+  std::optional<Outcome> Authorize(const Command& c);
+  std::optional<Outcome> RunLocally(const Command& c);
+  std::optional<Outcome> Subscribe(const Command& c);
+
+  Outcome SendToSlot(const Command& c);
+  Outcome SendSplit(const Command& c);
+  Outcome SendToAll(const Command& c);
+  Outcome SendWait(const Command& c);
+  // kNoSlot if it has no key.
+  uint16_t SlotOf(const Command& c) const;
+  // Remembers the script of an EVAL, and returns that of an EVALSHA if it is known.
+  std::shared_ptr<Script> ScriptOf(const Command& c) const;
+
+  // ---- Transactions (proxy_client_multi.cc)
+  Outcome OnTransactionCommand(const Command& c);
+  Outcome Watch(const Command& c);
+  Outcome Queue(const Command& c);
+  // The error if the command cannot be queued, or null.
+  const char* CheckQueued(const Command& c) const;
+  Outcome Exec(const Command& c);
+  // Also ends WATCH. The queue is empty if there is one.
+  void Discard();
+  bool watching() const { return watched_slot_ != storage::kNoSlot; }
+
+  const ForwardContext* const context_;
+  ClientSession& s_;
+  RequestQueue queue_;
+  std::unique_ptr<ProxyTransaction> transaction_;
+  uint16_t watched_slot_ = storage::kNoSlot;
+  std::unique_ptr<Feeds> feeds_;  // null: it has never needed any
+  bool prunes_feeds_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_PROXY_CLIENT_H_

@@ -1,0 +1,60 @@
+// The commands that a client of proxy-port has sent since MULTI, grouped by slot. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_PROXY_TRANSACTION_H_
+#define SKEIN_NODE_FORWARD_PROXY_TRANSACTION_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "node/forward/request_queue.h"
+
+namespace skein::node {
+
+class ProxyTransaction {
+ public:
+  // `multi`: the command as the client has sent it. `watched_slot` may be kNoSlot.
+  ProxyTransaction(std::string_view multi, uint32_t its_db, uint16_t watched_slot)
+      : db(its_db), multi_(multi), watched_slot_(watched_slot) {}
+
+  // Whether a command on this slot leaves it with only one.
+  bool Fits(uint16_t slot) const;
+  bool is_split() const { return groups_.size() > 1; }
+  size_t memory() const { return memory_; }
+
+  // A command without keys has kNoSlot, and runs with the previous one. `script` may be null.
+  void Add(uint16_t slot, std::string_view text, bool write, std::shared_ptr<Script> script);
+  void AddSplit(Args argv, size_t words_per_key, Merge merge, bool write);
+  // Adds a part for each slot, and submits them.
+  void Submit(std::string_view exec, RequestQueue* queue);
+
+  uint32_t db;           // in which the next command will run
+  bool selects = false;  // it has a SELECT
+  bool broken = false;   // a command was refused
+
+ private:
+  struct Group {
+    uint16_t slot = storage::kNoSlot;
+    uint32_t commands = 0;
+    bool write = false;
+    Buffer text;
+    std::vector<std::shared_ptr<Script>> scripts;
+  };
+
+  uint32_t GroupFor(uint16_t slot);
+  uint32_t Append(uint16_t slot, std::string_view text, bool write);
+
+  const std::string multi_;
+  const uint16_t watched_slot_;
+  std::vector<Group> groups_;
+  absl::flat_hash_map<uint16_t, uint32_t> by_slot_;  // all but the first
+  uint32_t last_ = 0;
+  ReplyPlan plan_;
+  size_t memory_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_PROXY_TRANSACTION_H_

@@ -1,0 +1,53 @@
+// Splitting a command by slot, and making one reply out of the replies to its parts. Pure.
+#ifndef SKEIN_NODE_FORWARD_REPLY_PLAN_H_
+#define SKEIN_NODE_FORWARD_REPLY_PLAN_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/inlined_vector.h"
+#include "absl/functional/function_ref.h"
+#include "node/api/call.h"
+#include "node/resp/reply.h"
+
+namespace skein::node {
+
+enum class Merge : uint8_t {
+  kFirst,    // they all say the same
+  kByKey,    // arrays with an element for each key
+  kSum,      // of integers
+  kMinimum,  // of integers, or of each place in arrays of integers
+  kJoin,     // arrays
+  kRandom,   // any that is not null
+  kAnyOk,    // a success, or else the most telling error
+};
+
+struct ReplyPlan {
+  struct Command {
+    Merge merge = Merge::kFirst;
+    absl::InlinedVector<uint32_t, 16> parts;  // that run a piece of it
+    absl::InlinedVector<uint32_t, 16> keys;   // kByKey: for each key, its piece
+  };
+
+  // Each part is a transaction, whose reply has an element for each of its pieces. Otherwise there is one command.
+  bool transaction = false;
+  bool write = false;
+  absl::InlinedVector<Command, 1> commands;
+};
+
+// Splits a command whose arguments are groups of `step` words that begin with a key. `add` gets the words of each piece
+// and returns its part. Keys of one slot stay in order.
+void SplitBySlot(Args argv, size_t step, absl::FunctionRef<uint32_t(uint16_t slot, Args words)> add,
+                 ReplyPlan::Command* command);
+
+void AppendCommand(Args words, Buffer* out);
+
+// `replies` has one for each part, and is used up. A part whose reply is empty does not count.
+void MergeReplies(const ReplyPlan& plan, std::span<std::string_view> replies, ReplyWriter* out);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_REPLY_PLAN_H_

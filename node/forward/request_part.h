@@ -1,0 +1,60 @@
+// What one node runs of a client's request: a command, a piece of a split command, or a whole transaction.
+#ifndef SKEIN_NODE_FORWARD_REQUEST_PART_H_
+#define SKEIN_NODE_FORWARD_REQUEST_PART_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "node/forward/reply_plan.h"
+#include "node/scripting/sources.h"
+#include "node/util/buffer.h"
+#include "storage/base/slot.h"
+
+namespace skein::node {
+
+struct RequestPart {
+  enum class Kind : uint8_t {
+    kSlot,      // goes to the owner of `slot`
+    kWatch,     // likewise; it makes its channel the watching one
+    kWatched,   // a transaction on the watching channel; it is aborted instead of being sent again
+    kShard,     // goes to the primary of the shard `target`
+    kOptional,  // goes to the node `target` if that can be reached, and its reply is ignored
+    kWait,      // WAIT or WAITAOF, for the node `target`
+  };
+  enum class State : uint8_t {
+    kWaiting,  // it has had no effect, and is to be sent (again); `reply` may say why
+    kSent,
+    kFinished,  // it has run, or may have
+    kFailed,    // it has had no effect, and `reply` is its error
+  };
+
+  // ---- What to run
+  Kind kind = Kind::kSlot;
+  bool write = false;
+  bool runs_script = false;  // so an error in its reply may be any text
+  uint16_t slot = storage::kNoSlot;
+  uint32_t preamble = 0;  // replies that precede the one that counts: those to MULTI and the queued commands
+  std::string target;
+  std::vector<std::shared_ptr<Script>> scripts;  // that it calls by digest
+
+  // ---- Set by the RequestQueue
+  State state = State::kWaiting;
+  bool redirected = false, asking = false;  // the next attempt goes to the node `target`
+  uint32_t skipped = 0;                     // of the preamble
+  uint32_t index = 0;                       // in its request
+  uint64_t text_begin = 0;
+  size_t text_size = 0;
+  Buffer reply;
+
+  // ---- Of the whole request, in its first part
+  bool muted = false;
+  uint32_t count = 1, unfinished = 1;
+  std::unique_ptr<ReplyPlan> plan;  // null: the reply is that of its only part
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_REQUEST_PART_H_

@@ -1,0 +1,338 @@
+#include "node/forward/request_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/acl/user.h"
+#include "node/forward/peers.h"
+#include "node/net/reply_mode.h"
+
+namespace skein::node {
+namespace {
+
+using PartKind = RequestPart::Kind;
+using PartState = RequestPart::State;
+
+// No further request is accepted beyond these.
+constexpr size_t kMostParts = 1024, kMostText = size_t{1} << 20;
+// Beyond this much of replies that wait for an earlier one, only that one's channel gets credit.
+constexpr size_t kMostHeld = size_t{1} << 20;
+
+}  // namespace
+
+ChannelIdentity IdentityOf(const ClientState& client) {
+  const UserRules& rules = client.account->rules();
+  const int flags = (rules.nopass ? ChannelIdentity::kNoPassword : 0) | (rules.enabled ? 0 : ChannelIdentity::kDisabled) |
+                    (client.no_touch ? ChannelIdentity::kNoTouch : 0) | (client.no_evict ? ChannelIdentity::kNoEvict : 0);
+  return {client.account->name(), client.addr, client.name, client.db, client.resp, static_cast<uint8_t>(flags)};
+}
+
+bool RequestQueue::accepts() const {
+  if (empty()) return true;
+  return !alone_ && waiting_ == 0 && epoch_ == context_->peers->epoch() && parts_.size() < kMostParts &&
+         text_base_ + text_.size() - parts_.front().text_begin < kMostText;
+}
+
+void RequestQueue::Await(bool until_empty) {
+  awaits_empty_ = until_empty;
+  context_->connections->Park(s_, Park::kForward);
+}
+
+size_t RequestQueue::memory() const {
+  size_t bytes = text_.size() + held_ + parts_.size() * sizeof(RequestPart);
+  for (const auto& lane : lanes_) bytes += lane->channel->memory();
+  return bytes;
+}
+
+// ---- Adding
+
+RequestPart& RequestQueue::NewPart(size_t text_begin) {
+  const auto index = static_cast<uint32_t>(end() - submitted_);
+  RequestPart& part = parts_.Push();
+  part.index = index;
+  part.text_begin = text_base_ + text_begin;
+  part.text_size = text_.size() - text_begin;
+  return part;
+}
+
+RequestPart& RequestQueue::AddPart(std::string_view text) {
+  text_.Append(text);
+  return NewPart(text_.size() - text.size());
+}
+
+RequestPart& RequestQueue::AddPart(Args words) {
+  const size_t begin = text_.size();
+  AppendCommand(words, &text_);
+  return NewPart(begin);
+}
+
+void RequestQueue::Answer(std::string_view reply) {
+  const bool muted = s_.muted();
+  ApplyReplyMode(s_, s_.st.reply_mode, s_.out.size());
+  if (reply.starts_with('-')) context_->meter->CountError(reply);
+  if (muted) return;
+  if (empty()) return s_.out.Append(reply);
+  SetReply(NewPart(text_.size()), reply);
+  Finish(submitted_++, PartState::kFinished);
+}
+
+void RequestQueue::RunAlone(std::function<void(std::string_view)> on_reply) {
+  alone_ = true;
+  on_reply_ = std::move(on_reply);
+}
+
+void RequestQueue::Submit(std::unique_ptr<ReplyPlan> plan) {
+  const uint64_t first = std::exchange(submitted_, end());
+  RequestPart& head = at(first);
+  head.count = head.unfinished = static_cast<uint32_t>(end() - first);
+  head.plan = std::move(plan);
+  head.muted = s_.muted();
+  ApplyReplyMode(s_, s_.st.reply_mode, s_.out.size());
+  ++context_->loop->stats().proxy_commands;
+  ++s_.st.total_commands;
+  epoch_ = context_->peers->epoch();
+  const bool begins = CanBegin(first);
+  for (uint64_t number = first; number < end(); ++number) {
+    if (!begins || !Send(number)) Postpone(at(number));
+  }
+}
+
+// ---- Sending
+
+bus::NodeIndex RequestQueue::NodeFor(const RequestPart& part) const {
+  const Peers& peers = *context_->peers;
+  if (part.kind == PartKind::kShard) return peers.PrimaryOf(part.target);
+  if (part.kind == PartKind::kOptional || part.kind == PartKind::kWait || part.redirected)
+    return peers.Find(part.target);
+  return peers.topology().owner[part.slot];
+}
+
+OutboundLink* RequestQueue::LinkFor(RequestPart& part) {
+  const bus::NodeIndex node = NodeFor(part);
+  OutboundLink* const link = node != bus::kNobody ? context_->peers->LinkTo(node) : nullptr;
+  if (link == nullptr) SetReply(part, "-" + context_->peers->Unreachable(node) + "\r\n");
+  return link;
+}
+
+RequestQueue::Lane* RequestQueue::FindLane(const OutboundLink* link) const {
+  for (const auto& lane : lanes_) {
+    if (lane->channel->link() == link) return lane.get();
+  }
+  return nullptr;
+}
+
+RequestQueue::Lane* RequestQueue::WatchingLane() const {
+  const auto found = std::ranges::find(lanes_, true, &Lane::watching);
+  return found != lanes_.end() ? found->get() : nullptr;
+}
+
+bool RequestQueue::CanBegin(uint64_t first) {
+  const RequestPart& head = at(first);
+  if (head.plan == nullptr || !head.plan->write || head.unfinished != head.count) return true;
+  bool all = true;
+  for (uint64_t number = first; number < first + head.count; ++number)
+    all &= at(number).kind == PartKind::kOptional || LinkFor(at(number)) != nullptr;
+  return all;
+}
+
+bool RequestQueue::Send(uint64_t number) {
+  RequestPart& part = at(number);
+  Lane* lane = part.kind == PartKind::kWatched ? WatchingLane() : nullptr;
+  OutboundLink* const link = lane != nullptr ? lane->channel->link() : LinkFor(part);
+  if (link == nullptr) return false;
+  if (lane == nullptr) lane = FindLane(link);
+  const uint8_t flags = part.asking ? ChannelIdentity::kAsking : part.kind == PartKind::kWait ? ChannelIdentity::kWaits : 0;
+  if (lane == nullptr || lane->identity != identity_ || flags != 0) [[unlikely]] {
+    if (lane != nullptr && !lane->sent.empty()) return false;
+    ChannelIdentity identity = IdentityOf(s_.st);
+    identity.flags |= flags;
+    if (lane == nullptr) {
+      lane = lanes_.emplace_back(std::make_unique<Lane>(this)).get();
+      lane->channel = link->Open(identity, lane);
+    } else {
+      lane->channel->SetIdentity(identity);
+    }
+    lane->identity = identity_;
+  }
+  for (const std::shared_ptr<Script>& script : part.scripts) link->Supply(script);
+  lane->channel->Send(text_.view().substr(part.text_begin - text_base_, part.text_size));
+  lane->sent.Push(number);
+  lane->used = true;
+  part.state = PartState::kSent;
+  part.skipped = 0;
+  ++in_flight_;
+  return true;
+}
+
+// ---- Channels
+
+void RequestQueue::CloseLanes(absl::FunctionRef<bool(Lane&)> which) {
+  std::erase_if(lanes_, [&](const std::unique_ptr<Lane>& lane) {
+    if (!which(*lane)) return false;
+    lane->channel->Close();
+    return true;
+  });
+}
+
+bool RequestQueue::watch_intact() const { return watching_lanes_ == 1 && WatchingLane() != nullptr; }
+
+void RequestQueue::EndWatch(bool used) {
+  watching_lanes_ = 0;
+  CloseLanes([used](Lane& lane) { return std::exchange(lane.watching, false) && !used; });
+}
+
+void RequestQueue::Unblock(bool with_error) {
+  for (const auto& lane : lanes_) {
+    if (!lane->sent.empty()) lane->channel->Unblock(with_error);
+  }
+}
+
+void RequestQueue::CloseIdleChannels() {
+  CloseLanes([](Lane& lane) { return !std::exchange(lane.used, false) && lane.sent.empty() && !lane.watching; });
+  parts_.Release();
+  if (lanes_.empty() && empty()) text_.Release();
+}
+
+void RequestQueue::CloseChannels() {
+  CloseLanes([](Lane&) { return true; });
+}
+
+WrittenShards& RequestQueue::TakeStockOfWrites() {
+  for (const auto& lane : lanes_) lane->wrote = false;
+  return written_;
+}
+
+// ---- Receiving
+
+void RequestQueue::OnReply(Lane& lane, std::string_view reply, Buffer* storage) {
+  if (lane.sent.empty()) return;  // the owner refuses a channel whose commands have all been answered
+  const uint64_t number = lane.sent.front();
+  RequestPart& part = at(number);
+  if (part.skipped < part.preamble && reply.front() != kRefusalMark) {
+    ++part.skipped;
+    return;
+  }
+  lane.sent.Pop();
+  --in_flight_;
+  if (waiting_ != 0 && in_flight_ == 0) context_->agenda->Schedule(s_);
+  if ((reply.front() == '-' || reply.front() == kRefusalMark) && TakeRefusal(number, reply)) [[unlikely]]
+    return Deliver();
+  rounds_ = 0;
+  if ((part.write && !lane.wrote) || part.kind == PartKind::kWatch) NoteSuccess(lane, part);
+  if (number == first_ && part.plan == nullptr && storage == nullptr && on_reply_ == nullptr) [[likely]] {
+    if (!part.muted) s_.out.Append(reply);
+    PopRequest();
+  } else {
+    SetReply(part, storage != nullptr || part.kind == PartKind::kOptional ? "" : reply);
+    if (storage != nullptr && part.kind != PartKind::kOptional) {
+      part.reply = std::move(*storage);
+      held_ += part.reply.size();
+    }
+    Finish(number, PartState::kFinished);
+  }
+  Deliver();
+}
+
+void RequestQueue::NoteSuccess(Lane& lane, const RequestPart& part) {
+  if (part.kind == PartKind::kWatch) {
+    watching_lanes_ += std::exchange(lane.watching, true) ? 0 : 1;
+    return;
+  }
+  const OutboundLink& link = *lane.channel->link();
+  const bus::NodeIndex node = link.local() ? 0 : context_->peers->Find(link.node_id());
+  if (node != bus::kNobody) written_.Add(context_->peers->topology().nodes[node]);
+  lane.wrote = true;
+}
+
+void RequestQueue::SetReply(RequestPart& part, std::string_view reply) {
+  held_ += reply.size() - part.reply.size();
+  part.reply.Clear();
+  part.reply.Append(reply);
+}
+
+void RequestQueue::Finish(uint64_t number, PartState state) {
+  RequestPart& part = at(number);
+  part.state = state;
+  --at(number - part.index).unfinished;
+}
+
+void RequestQueue::WriteReply() {
+  RequestPart& head = parts_.front();
+  if (head.plan == nullptr && on_reply_ == nullptr && !head.muted && s_.out.empty() &&
+      head.reply.size() > kMaxLinkData) {
+    held_ -= head.reply.size();
+    s_.out = std::move(head.reply);
+    return head.reply.Release();
+  }
+  const size_t start = s_.out.size();
+  if (head.plan == nullptr) {
+    s_.out.Append(head.reply.view());
+  } else {
+    absl::InlinedVector<std::string_view, 32> replies;
+    for (uint32_t i = 0; i < head.count; ++i) replies.push_back(parts_[i].reply.view());
+    ReplyWriter writer(&s_.out, s_.st.resp);
+    MergeReplies(*head.plan, {replies.data(), replies.size()}, &writer);
+  }
+  if (on_reply_ != nullptr) std::exchange(on_reply_, nullptr)(s_.out.view().substr(start));
+  if (head.muted) s_.out.Truncate(start);
+}
+
+void RequestQueue::PopRequest() {
+  for (uint32_t left = parts_.front().count; left > 0; --left, ++first_) {
+    RequestPart& part = parts_.front();
+    held_ -= part.reply.size();
+    part.reply.Release();
+    part.plan.reset();
+    parts_.Pop();
+  }
+  const size_t done = empty() ? text_.size() : parts_.front().text_begin - text_base_;
+  if (done < text_.size() - done) return;
+  text_.Consume(done);
+  text_base_ += done;
+  if (text_.capacity() > kMaxLinkData) text_.empty() ? text_.Release() : text_.Shrink();
+}
+
+void RequestQueue::Deliver() {
+  while (!empty() && parts_.front().unfinished == 0) {
+    WriteReply();
+    PopRequest();
+  }
+  if (empty()) {
+    alone_ = s_.st.blocked = false;
+    rounds_ = 0;
+  }
+  if (held_ + s_.output_bytes() > ReplyLimit::kStep) context_->connections->limits().Check(s_);
+  context_->connections->io().Touch(s_);
+  if (s_.park != Park::kForward) return;
+  if (empty() || (!awaits_empty_ && parts_.size() <= kMostParts / 2 && accepts()))
+    context_->connections->Park(s_, Park::kTurn);
+}
+
+void RequestQueue::OnBacklog() {
+  starved_ = true;
+  if (context_->connections->limits().CheckMemory(s_)) Pace();
+}
+
+void RequestQueue::Pace() {
+  if (!starved_) return;
+  if (context_->connections->limits().Postpones(s_, s_.query_buffer_used())) {
+    // Its input must be read meanwhile, because it may not read before it has written its whole pipeline.
+    if (s_.park != Park::kForward) return;
+    s_.park = Park::kOutput;
+    s_.stop_reading = context_->loop->draining();
+    return context_->connections->io().Touch(s_);
+  }
+  starved_ = false;
+  for (const auto& lane : lanes_) {
+    if (!lane->channel->needs_credit()) continue;
+    // Parts are sent again only when all others have been answered.
+    const bool needed = lane->sent.empty() || waiting_ != 0 || lane->sent.front() < first_ + parts_.front().count;
+    if (needed || held_ < kMostHeld) {
+      lane->channel->GiveCredit();
+    } else {
+      starved_ = true;
+    }
+  }
+}
+
+}  // namespace skein::node

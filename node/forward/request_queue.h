@@ -1,0 +1,150 @@
+// The requests of one client that have not been answered: sends their parts, sends again what has had no effect, and
+// writes the replies in order. README.md has the rules. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_REQUEST_QUEUE_H_
+#define SKEIN_NODE_FORWARD_REQUEST_QUEUE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "node/forward/forward_context.h"
+#include "node/forward/outbound_link.h"
+#include "node/forward/request_part.h"
+#include "node/forward/written_shards.h"
+#include "node/util/fifo.h"
+
+namespace skein::node {
+
+ChannelIdentity IdentityOf(const ClientState& client);
+// How long a command waits for a node that can run it.
+int64_t ForwardPatienceMs(const Config& config);
+
+class RequestQueue {
+ public:
+  RequestQueue(const ForwardContext* context, ClientSession* session) : context_(context), s_(*session) {}
+
+  bool empty() const { return parts_.empty(); }
+  // Whether another request may be added.
+  bool accepts() const;
+  // Parks the session until the queue accepts requests, or until it is empty.
+  void Await(bool until_empty);
+  size_t memory() const;
+
+  // ---- Adding a request
+  // One that is answered here.
+  void Answer(std::string_view reply);
+  // The result is valid until the next call. The second form encodes a command.
+  RequestPart& AddPart(std::string_view text);
+  RequestPart& AddPart(Args words);
+  // Before Submit, with no earlier request in the queue: none is accepted until this one is answered.
+  void RunAlone(std::function<void(std::string_view reply)> on_reply = nullptr);
+  // Sends the parts that have been added.
+  void Submit(std::unique_ptr<ReplyPlan> plan = nullptr);
+
+  // ---- Channels
+  // The client's user, database or protocol is about to change. The queue is empty.
+  void ForgetIdentity() { ++identity_; }
+  // Whether the channel of the client's WATCH still exists, and has all watched keys.
+  bool watch_intact() const;
+  void BreakWatch() { watching_lanes_ += 2; }
+  // `used`: the owner forgets the keys by itself, because of EXEC. Otherwise the queue is empty.
+  void EndWatch(bool used);
+  void Unblock(bool with_error);
+  // Closes those that have not been used since the last call.
+  void CloseIdleChannels();
+  void CloseChannels();
+  // With the queue empty, before a WAIT.
+  WrittenShards& TakeStockOfWrites();
+  WrittenShards& written() { return written_; }
+
+  // Lets the owners send more replies, unless the client has too many unread.
+  void Pace();
+  // When the Agenda says so.
+  void Run();
+
+ private:
+  // The client's channel to one node.
+  struct Lane final : ChannelUser {
+    explicit Lane(RequestQueue* its_queue) : queue(its_queue) {}
+    void OnReply(std::string_view reply, Buffer* storage) override { queue->OnReply(*this, reply, storage); }
+    void OnBacklog() override { queue->OnBacklog(); }
+    void OnEnd(ChannelEnd end) override { queue->OnEnd(*this, end); }
+
+    RequestQueue* const queue;
+    ForwardChannel* channel = nullptr;
+    Fifo<uint64_t> sent;  // numbers of parts
+    uint64_t identity = 0;
+    bool used = true, watching = false;
+    bool wrote = false;  // and written_ knows
+  };
+
+  RequestPart& at(uint64_t number) { return parts_[number - first_]; }
+  uint64_t end() const { return first_ + parts_.size(); }
+  RequestPart& NewPart(size_t text_begin);
+
+  // ---- Sending
+  bus::NodeIndex NodeFor(const RequestPart& part) const;
+  // Null if there is none yet. Then the part has the reason.
+  OutboundLink* LinkFor(RequestPart& part);
+  Lane* FindLane(const OutboundLink* link) const;
+  Lane* WatchingLane() const;
+  // False: it stays waiting.
+  bool Send(uint64_t number);
+  // A write on several nodes begins only when all can be reached.
+  bool CanBegin(uint64_t first);
+  void CloseLanes(absl::FunctionRef<bool(Lane&)> which);
+
+  // ---- Receiving
+  void OnReply(Lane& lane, std::string_view reply, Buffer* storage);
+  void OnBacklog();
+  void NoteSuccess(Lane& lane, const RequestPart& part);
+  void SetReply(RequestPart& part, std::string_view reply);
+  void Finish(uint64_t number, RequestPart::State state);
+  void Deliver();
+  void WriteReply();
+  void PopRequest();
+
+  // ---- Failures (request_recovery.cc)
+  // Returns whether the reply says that the part has not run. Then it has been dealt with.
+  bool TakeRefusal(uint64_t number, std::string_view reply);
+  void OnEnd(Lane& lane, ChannelEnd end);
+  void Postpone(RequestPart& part);
+  void Fail(uint64_t number, std::string_view reply);
+  void Recover();
+  void FailUnrepeatable();
+  void Resend();
+  void GiveUp();
+
+  const ForwardContext* const context_;
+  ClientSession& s_;
+  Fifo<RequestPart> parts_;
+  uint64_t first_ = 0;      // the number of the first
+  uint64_t submitted_ = 0;  // the number behind the last that has been submitted
+  Buffer text_;             // of the parts
+  uint64_t text_base_ = 0;
+  size_t held_ = 0;  // bytes of the parts' replies
+  uint32_t in_flight_ = 0, waiting_ = 0;
+  uint64_t epoch_ = 0;  // of Peers, by which those in flight were routed
+
+  std::vector<std::unique_ptr<Lane>> lanes_;
+  uint64_t identity_ = 0;
+  uint32_t watching_lanes_ = 0;  // since the first WATCH, including lost ones
+  WrittenShards written_;
+
+  bool alone_ = false, awaits_empty_ = false, starved_ = false;
+  std::function<void(std::string_view)> on_reply_;
+
+  // Since the last progress: attempts, and the times of the first and the last.
+  uint32_t rounds_ = 0;
+  int64_t stalled_since_ms_ = 0, resent_ms_ = 0;
+  bool rested_ = false;  // it has slept since the last attempt
+  int64_t gave_up_ms_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_REQUEST_QUEUE_H_

@@ -1,0 +1,187 @@
+// What the RequestQueue does with parts that were refused, could not be sent, or have lost their link.
+#include <algorithm>
+#include <bitset>
+#include <string>
+
+#include "node/api/refusals.h"
+#include "node/forward/peers.h"
+#include "node/forward/request_queue.h"
+
+namespace skein::node {
+namespace {
+
+using SlotBits = std::bitset<storage::kSlots>;
+
+std::string ErrorReply(std::string_view error) { return std::string("-").append(error).append("\r\n"); }
+
+// Whether an ordinary error says that the command has had no effect, and may succeed elsewhere or later. These come
+// after a command has started: it was blocked when its slot moved, or it was a read that could not be confirmed.
+bool IsLateRefusal(std::string_view error, const RequestPart& part) {
+  if (error.starts_with(kDeposed) || error.starts_with(kQuorumOverdue) || error.starts_with(kPipelineInDoubt))
+    return true;
+  if (part.runs_script) return false;
+  return error.starts_with("MOVED ") || error.starts_with("ASK ") || error.starts_with("TRYAGAIN ") ||
+         error.starts_with("CLUSTERDOWN ");
+}
+
+// The error for a part that has waited in vain. `last` is that of its last attempt, if it had one.
+std::string FinalError(std::string_view last) {
+  if (last.empty()) return ErrorReply("CLUSTERDOWN The command was not sent, because a shard is unavailable");
+  if (last.starts_with("-MOVED ") || last.starts_with("-ASK "))
+    return ErrorReply("TRYAGAIN The slot is being moved to another shard");
+  return std::string(last);
+}
+
+}  // namespace
+
+int64_t ForwardPatienceMs(const Config& config) {
+  constexpr int64_t kLeastMs = 5000;
+  return std::max(kLeastMs, 2 * config.cluster_node_timeout);
+}
+
+void RequestQueue::Postpone(RequestPart& part) {
+  part.state = RequestPart::State::kWaiting;
+  if (waiting_++ == 0 || in_flight_ == 0) context_->agenda->Schedule(s_);
+}
+
+void RequestQueue::Fail(uint64_t number, std::string_view reply) {
+  RequestPart& part = at(number);
+  if (part.state == RequestPart::State::kWaiting) --waiting_;
+  SetReply(part, part.kind == RequestPart::Kind::kOptional ? "" : reply);
+  Finish(number, RequestPart::State::kFailed);
+}
+
+bool RequestQueue::TakeRefusal(uint64_t number, std::string_view reply) {
+  RequestPart& part = at(number);
+  std::string_view error = reply.substr(1, reply.size() - std::min<size_t>(reply.size(), 3)), advice = kRetryLater;
+  if (reply.front() == kRefusalMark) {
+    advice = error.substr(0, error.find(' '));
+    error.remove_prefix(std::min(advice.size() + 1, error.size()));
+  } else if (!IsLateRefusal(error, part)) {
+    return false;
+  }
+  if (advice == kDoNotRetry) {
+    const std::string_view prefix = part.preamble != 0 ? "EXECABORT Transaction discarded because of: " : "";
+    Fail(number, ErrorReply(std::string(prefix).append(error)));
+    return true;
+  }
+  SetReply(part, ErrorReply(error));
+  part.asking = error.starts_with("ASK ");
+  // A WATCH waits until its slot has moved: the transaction may use keys that are still on the other node.
+  part.redirected = advice != kRetryLater && (part.kind == RequestPart::Kind::kSlot ||
+                                              (part.kind == RequestPart::Kind::kWatch && !part.asking));
+  part.asking &= part.redirected;
+  if (part.redirected) part.target = advice;
+  Postpone(part);
+  return true;
+}
+
+void RequestQueue::OnEnd(Lane& lane, ChannelEnd end) {
+  const OutboundLink& link = *lane.channel->link();
+  if (end == ChannelEnd::kLost) written_.OnLost(link.node_id());
+  if (end == ChannelEnd::kAborted) s_.Close(/*after_replies=*/false);
+  for (; !lane.sent.empty(); lane.sent.Pop()) {
+    RequestPart& part = at(lane.sent.front());
+    --in_flight_;
+    part.redirected = part.asking = false;
+    if (end == ChannelEnd::kClosed || !part.write) {
+      Postpone(part);
+      continue;
+    }
+    ++context_->loop->stats().proxy_failures;
+    SetReply(part, ErrorReply(std::string(kInDoubt) + " the connection to the primary of its slot was lost"));
+    Finish(lane.sent.front(), RequestPart::State::kFinished);
+  }
+  std::erase_if(lanes_, [&lane](const auto& other) { return other.get() == &lane; });
+  context_->agenda->Schedule(s_);
+}
+
+void RequestQueue::Run() {
+  if (waiting_ != 0 && in_flight_ == 0 && !s_.st.close_now) Recover();
+  Deliver();
+  Pace();
+}
+
+void RequestQueue::Recover() {
+  constexpr uint32_t kQuickRounds = 3;
+  constexpr int64_t kLongestRestMs = 80, kHurriedPatienceMs = 250, kAcceptedMs = 1000;
+  const int64_t now = context_->loop->now_mono_ms();
+  // A blocking command that was not refused soon had been accepted.
+  if (s_.st.blocked && !rested_ && now - resent_ms_ > kAcceptedMs) rounds_ = 0;
+  if (rounds_ == 0) stalled_since_ms_ = now;
+  FailUnrepeatable();
+  if (const int64_t waited_ms = now - stalled_since_ms_; waited_ms > kHurriedPatienceMs) {
+    // The rest of a long pipeline does not wait again for what its beginning has waited for in vain. A client that has
+    // timed out and disconnected may repeat its write, so this one must not run later.
+    const bool hurried = stalled_since_ms_ - gave_up_ms_ < kHurriedPatienceMs || context_->loop->draining() ||
+                         !ConnectionProbe(s_.fd).Connected();
+    if (hurried || waited_ms > ForwardPatienceMs(context_->loop->config())) GiveUp();
+  }
+  if (waiting_ == 0) return;
+  if (rounds_ < kQuickRounds || rested_) {
+    ++rounds_;
+    rested_ = false;
+    resent_ms_ = now;
+    Resend();
+    if (in_flight_ != 0) return;
+  }
+  rested_ = true;
+  context_->agenda->Sleep(s_, std::min(kLongestRestMs, int64_t{1} << std::min(rounds_, 16u)));
+}
+
+void RequestQueue::FailUnrepeatable() {
+  constexpr int64_t kOptionalPatienceMs = 500;
+  const bus::Topology& topology = context_->peers->topology();
+  SlotBits overtaken;
+  for (uint64_t number = end(); number-- > first_;) {
+    RequestPart& part = at(number);
+    if (part.state == RequestPart::State::kFinished && part.slot != storage::kNoSlot) overtaken.set(part.slot);
+    if (part.state != RequestPart::State::kWaiting) continue;
+    const bus::NodeIndex node = NodeFor(part);
+    if (part.kind == RequestPart::Kind::kWatched) {
+      Fail(number, s_.st.resp == 3 ? "_\r\n" : "*-1\r\n");
+    } else if (part.kind == RequestPart::Kind::kWait) {
+      if (node == bus::kNobody || !topology.nodes[node].primary) Fail(number, ErrorReply(kWritesMayBeLost));
+    } else if (part.kind == RequestPart::Kind::kOptional) {
+      if (context_->loop->now_mono_ms() - stalled_since_ms_ > kOptionalPatienceMs) Fail(number, "");
+    } else if (part.slot != storage::kNoSlot && overtaken[part.slot]) {
+      ++context_->loop->stats().proxy_failures;
+      Fail(number, ErrorReply(std::string(kPipelineInDoubt) + " the primary of its slot has failed"));
+    }
+  }
+}
+
+void RequestQueue::Resend() {
+  epoch_ = context_->peers->epoch();
+  SlotBits begun;
+  SlotBits held;  // an earlier part of the slot is not on the channel that the next would take
+  bool begins = true;
+  for (uint64_t number = first_; number < end(); ++number) {
+    RequestPart& part = at(number);
+    if (part.index == 0 && part.unfinished != 0) begins = CanBegin(number);
+    if (part.state != RequestPart::State::kWaiting) continue;
+    const bool has_slot = part.slot != storage::kNoSlot;
+    if (has_slot && held[part.slot]) continue;
+    // Behind another part of its slot, it must take the same channel.
+    if (has_slot && begun[part.slot]) part.redirected = part.asking = false;
+    const bool sent = begins && Send(number);
+    if (has_slot) (!sent || part.redirected ? held : begun).set(part.slot);
+    if (sent) {
+      --waiting_;
+      ++context_->loop->stats().proxy_retries;
+    } else if (in_flight_ == 0 && rounds_ > 2) {
+      part.redirected = part.asking = false;  // the named node may have failed
+    }
+  }
+}
+
+void RequestQueue::GiveUp() {
+  for (uint64_t number = first_; number < end(); ++number) {
+    if (at(number).state != RequestPart::State::kWaiting) continue;
+    ++context_->loop->stats().proxy_failures;
+    Fail(number, FinalError(at(number).reply.view()));
+  }
+  gave_up_ms_ = s_.query_buffer_used() != 0 ? context_->loop->now_mono_ms() : 0;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,54 @@
+// The primaries that a client has written to, for WAIT and WAITAOF. Pure.
+#ifndef SKEIN_NODE_FORWARD_WRITTEN_SHARDS_H_
+#define SKEIN_NODE_FORWARD_WRITTEN_SHARDS_H_
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "bus/api/topology.h"
+
+namespace skein::node {
+
+inline constexpr char kWritesMayBeLost[] =
+    "UNBLOCKED a primary failed or was replaced after the client's last write to it, which may be lost";
+
+class WrittenShards {
+ public:
+  struct Entry {
+    std::string shard_id, node_id;
+    bool confirmed = false;  // a replica has all of the writes
+    bool lost = false;       // the link to the node has broken since
+  };
+
+  void Add(const bus::TopologyNode& node) {
+    std::erase_if(entries_, [&](const Entry& e) { return e.shard_id == node.shard_id(); });
+    entries_.push_back({node.shard_id(), node.id()});
+  }
+  void OnLost(std::string_view node_id) {
+    for (Entry& entry : entries_) entry.lost |= entry.node_id == node_id;
+  }
+  void Confirm() {
+    for (Entry& entry : entries_) entry.confirmed = true;
+  }
+  // Forgets the nodes that can no longer answer for their writes. False: some of those were not confirmed.
+  bool DropReplaced(const bus::Topology& topology) {
+    bool confirmed = true;
+    std::erase_if(entries_, [&](const Entry& entry) {
+      const auto is_it = [&](const bus::TopologyNode& node) { return node.primary && node.id() == entry.node_id; };
+      const bool replaced = (entry.lost && !entry.confirmed) || std::ranges::none_of(topology.nodes, is_it);
+      confirmed &= !replaced || entry.confirmed;
+      return replaced;
+    });
+    return confirmed;
+  }
+  const std::vector<Entry>& entries() const { return entries_; }
+
+ private:
+  std::vector<Entry> entries_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_WRITTEN_SHARDS_H_

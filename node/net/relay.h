@@ -1,0 +1,54 @@
+// What node/forward attaches to a session that has a part in proxy-port. The thread of the session's loop.
+#ifndef SKEIN_NODE_NET_RELAY_H_
+#define SKEIN_NODE_NET_RELAY_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+namespace skein::node {
+
+// OnSent and OnClose are called while other sessions' output is being sent, so they must not append to any.
+class Relay {
+ public:
+  enum class Kind : uint8_t {
+    kClient,   // a client of proxy-port
+    kLink,     // a connection between two nodes, which carries frames instead of commands
+    kChannel,  // runs one client's commands on the node that owns the keys; it has no socket
+  };
+
+  explicit Relay(Kind kind) : kind_(kind) {}
+  virtual ~Relay() = default;
+  Relay(const Relay&) = delete;
+  Relay& operator=(const Relay&) = delete;
+
+  Kind kind() const { return kind_; }
+  // CLIENT LIST and CLIENT KILL do not see it.
+  virtual bool hidden() const { return false; }
+  virtual bool movable() const { return false; }
+  virtual bool owes_replies() const { return false; }
+  // Counts towards the session's limits.
+  virtual size_t memory() const { return 0; }
+
+  // The session has sent what it could.
+  virtual void OnSent() = 0;
+  virtual void OnClose() = 0;
+  // It is about to move to another loop.
+  virtual void OnLeave() {}
+
+  // kClient: CLIENT UNBLOCK. False if it is not blocked.
+  virtual bool Unblock(bool /*with_error*/) { return false; }
+  // kLink: returns how much of the input is done with.
+  virtual size_t OnInput(std::string_view /*input*/) { return 0; }
+  // kChannel: takes up to `size` bytes of the session's unsent output, and returns how many.
+  virtual size_t Send(size_t /*size*/) { return 0; }
+  // kChannel: the error from `start` on in the session's output refuses a command that has not run.
+  virtual void OnRefusal(size_t /*start*/) {}
+
+ private:
+  const Kind kind_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_NET_RELAY_H_
