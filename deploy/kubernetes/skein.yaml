@@ -21,7 +21,7 @@ spec:
             matchLabels:
               app.kubernetes.io/instance: skein
               app.kubernetes.io/name: skein
-    - ports: [{port: redis}]
+    - ports: [{port: redis}, {port: proxy}]
     - ports: [{port: http}]
 
 ---
@@ -109,6 +109,23 @@ spec:
     app.kubernetes.io/instance: skein
   ports:
     - {name: redis, port: 6379, targetPort: redis}
+---
+# The whole cluster as one server, for clients without cluster support.
+apiVersion: v1
+kind: Service
+metadata:
+  name: skein-proxy
+  labels:
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/instance: skein
+    app.kubernetes.io/version: "0.4.0"
+spec:
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/instance: skein
+  ports:
+    - {name: redis, port: 6379, targetPort: proxy}
 
 ---
 apiVersion: apps/v1
@@ -186,6 +203,7 @@ spec:
             - --cluster-announce-hostname=$(POD_NAME).skein-nodes.$(POD_NAMESPACE).svc.cluster.local
             - --cluster-announce-human-nodename=$(POD_NAME)
             - --cluster-announce-machine=$(NODE_NAME)
+            - --proxy-port=6380
             - --aclfile=/run/skein/users.acl
             - --include=/run/skein/auth.conf
           env:
@@ -197,6 +215,7 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: bus, containerPort: 16379}
             - {name: http, containerPort: 9121}
+            - {name: proxy, containerPort: 6380}
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 1

@@ -61,6 +61,10 @@ class Plan:
         """Where the node at this port answers as a Sentinel: the next ports above those of the clients."""
         return port + self.total if self.unsharded else None
 
+    def proxy_port(self, port: int) -> int | None:
+        """Where the node at this port serves clients without cluster support: likewise."""
+        return None if self.unsharded else port + self.total
+
     def first_primary_of(self, port):
         """The primary that the replica at this port gets when the cluster is formed."""
         return self.port + (port - self.port) % self.nodes
@@ -129,7 +133,7 @@ def check_ports(plan, already=()):
         if port in already:
             continue
         for wanted, what in ((port, "clients"), (port + BUS_OFFSET, "the cluster bus"), (plan.http_port(port), "HTTP"),
-                             (plan.sentinel_port(port), "Sentinel")):
+                             (plan.sentinel_port(port), "Sentinel"), (plan.proxy_port(port), "proxy-port")):
             if wanted and not ports.is_free(wanted):
                 raise Problem("port %d (%s of node %d) is taken by %s; choose another first port with --port"
                               % (wanted, what, port, ports.holder(wanted) or "another process"))
@@ -148,6 +152,10 @@ def make_secret() -> None:
         file.write(secrets.token_hex(32) + "\n")
 
 
+def has_proxy(plan: Plan) -> bool:
+    return not plan.unsharded and (FOLDER / SECRET_FILE).exists()
+
+
 def _configuration(plan, port):
     http_port = plan.http_port(port)
     return "\n".join([
@@ -160,6 +168,7 @@ def _configuration(plan, port):
         "cluster-node-timeout 5000",
         *(["cluster-quorum-timeout 400"] if plan.write_commit == "quorum" else []),
         *(["cluster-secret-file ../" + SECRET_FILE, "cluster-shared-state yes"] if (FOLDER / SECRET_FILE).exists() else []),
+        *(["proxy-port %d" % plan.proxy_port(port)] if has_proxy(plan) else []),
         "appendonly yes",
         "appendfsync everysec",
         *(["write-commit " + plan.write_commit] if plan.write_commit != "memory" else []),

@@ -252,6 +252,17 @@ def test_the_quorum_timeout_reaches_only_images_that_know_it(render: Render) -> 
     assert timeouts("image.tag=0.3.0") == timeouts("quorumTimeout=0") == []
 
 
+def test_the_proxy_service_leads_to_the_proxy_port(render: Render) -> None:
+    objects = render("proxy.type=LoadBalancer")
+    (service,) = (one["spec"] for one in of(objects, "Service") if one["metadata"]["name"] == "kv-skein-proxy")
+    container = of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"][0]
+    (port,) = (one for one in container["ports"] if one["name"] == service["ports"][0]["targetPort"])
+    assert service["type"] == "LoadBalancer" and "--proxy-port=%d" % port["containerPort"] in container["args"]
+    assert {"port": port["name"]} in of(objects, "NetworkPolicy")[0]["spec"]["ingress"][1]["ports"]
+    for value in ("proxy.enabled=false", "sharding=false", "image.tag=0.3.0"):
+        assert not re.search('proxy"|proxy-port', json.dumps(render(value)))
+
+
 def test_pods_announce_their_machine_if_the_image_can(render: Render) -> None:
     def containers(*values: str) -> list[dict[str, Any]]:
         sets = of(render("sharding=false", "witness.enabled=true", *values), "StatefulSet")

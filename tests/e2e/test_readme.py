@@ -239,6 +239,14 @@ def test_up_unsharded_fails_over_and_keeps_its_data(ops: Ops) -> None:
     assert ops(*up, "--unsharded", "--nodes", 3)[0] == 2
 
 
+def test_up_prints_one_address_for_all_shards(ops: Ops) -> None:
+    code, said = ops("up", "--no-install", "--port", free_ports(3), "--replicas", 0)
+    assert code == 0, said
+    client = ["redis-cli", "-u", re.findall(r"one URL +(\S+)", said)[0]]
+    assert harness.run([*client, "MSET", "a", 1, "b", 2]).stdout == "OK\n"
+    assert harness.run([*client, "MGET", "a", "b"]).stdout == "1\n2\n"
+
+
 def test_up_names_a_busy_port(ops: Ops, make_node: Callable[..., Any]) -> None:
     node = make_node().start()
     code, said = ops("up", "--no-install", "--port", node.port)

@@ -159,6 +159,11 @@ reload:
 service:
   type: ClusterIP      # the others help only with sharding: false, since cluster clients connect to each pod
   annotations: {}
+# The Service `...-proxy`, on which a sharded cluster looks like one server (proxy-port).
+proxy:
+  enabled: true
+  type: ClusterIP      # NodePort or LoadBalancer for clients outside Kubernetes
+  annotations: {}
 # A Service for each pod, for clients outside Kubernetes. All clients are then redirected to these addresses.
 external:
   enabled: false

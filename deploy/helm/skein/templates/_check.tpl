@@ -10,7 +10,7 @@
       "cluster-preferred-endpoint-type" "endpointType" "tls-cert-file" "tls.secretName" "tls-key-file" "tls.secretName"
       "tls-ca-cert-file" "tls.secretName" "tls-auth-clients" "tls.authClients" "tls-cluster" "tls.enabled"
       "tls-replication" "tls.enabled" "cluster-auto-balance" "autoBalance" "cluster-sharding" "sharding"
-      "cluster-quorum-timeout" "quorumTimeout" "cluster-announce-machine" ""
+      "cluster-quorum-timeout" "quorumTimeout" "cluster-announce-machine" "" "proxy-port" "proxy.enabled"
       "cluster-witness" "witness.enabled" "sentinel-port" "" "sentinel-primary-name" "sentinel.primaryName" "sentinel-auth" "sentinel.auth" }}
 {{- range $name, $_ := $values.config }}
 {{- if hasKey $own (lower $name) }}

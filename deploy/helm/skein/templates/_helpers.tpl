@@ -7,7 +7,7 @@ replaces the default size.
 {{- $_ := set .Values "zones" (toStrings (.Values.zones | default list)) }}
 {{- $_ = set .Values "updateZone" (toString .Values.updateZone) }}
 {{- range $name, $default := dict "rollout" (dict "guarded" true) "jobs" (dict "resources" .Values.reload.resources)
-      "backup" dict "restore" dict "external" dict "sharding" true "sentinel" dict "witness" dict }}
+      "backup" dict "restore" dict "external" dict "sharding" true "sentinel" dict "witness" dict "proxy" dict }}
 {{- if not (hasKey $.Values $name) }}{{ $_ = set $.Values $name $default }}{{ end }}
 {{- end }}
 {{- $_ = set .Values.witness "zone" (dig "zone" "" .Values.witness | toString) }}
@@ -25,6 +25,11 @@ replaces the default size.
 {{/* The headless Service: every pod, ready or not. */}}
 {{- define "skein.nodes" -}}
 {{ include "skein.name" . }}-nodes
+{{- end }}
+
+{{/* Not empty if the nodes have a proxy-port. */}}
+{{- define "skein.proxy" -}}
+{{ if and .Values.sharding .Values.proxy.enabled (not (regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag))) }}true{{ end }}
 {{- end }}
 
 {{- define "skein.secret" -}}

@@ -27,7 +27,7 @@ spec:
   ingress:
     - ports: [{port: bus}]
       from: {{- toYaml (list $own) | nindent 8 }}
-    - ports: [{port: redis}{{ if not .Values.sharding }}, {port: sentinel}{{ end }}]
+    - ports: [{port: redis}{{ if not .Values.sharding }}, {port: sentinel}{{ end }}{{ if include "skein.proxy" . }}, {port: proxy}{{ end }}]
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml (concat (list $own $jobs) .) | nindent 8 }}
       {{- end }}

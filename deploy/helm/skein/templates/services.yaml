@@ -35,6 +35,23 @@ spec:
   {{- end }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
+{{- if include "skein.proxy" . }}
+---
+# The whole cluster as one server, for clients without cluster support.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "skein.name" . }}-proxy
+  labels: {{- include "skein.labels" . | nindent 4 }}
+  {{- with .Values.proxy.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.proxy.type | default "ClusterIP" }}
+  selector: {{- include "skein.selector" . | nindent 4 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: proxy}
+{{- end }}
 {{- include "skein.checkExternal" . }}
 {{- if .Values.external.enabled }}
 {{- $external := .Values.external }}

@@ -122,6 +122,9 @@ spec:
             {{- /* Not in the ConfigMap, which pods of 0.3.0 read too during an upgrade. */}}
             {{- if not (regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag)) }}
             - --cluster-announce-machine=$(NODE_NAME)
+            {{- if include "skein.proxy" . }}
+            - --proxy-port=6380
+            {{- end }}
             {{- if and (eq .Values.writeCommit "quorum") .Values.quorumTimeout }}
             - --cluster-quorum-timeout={{ int .Values.quorumTimeout }}
             {{- end }}
@@ -168,6 +171,9 @@ spec:
             - {name: http, containerPort: 9121}
             {{- if not .Values.sharding }}
             - {name: sentinel, containerPort: 26379}
+            {{- end }}
+            {{- if include "skein.proxy" . }}
+            - {name: proxy, containerPort: 6380}
             {{- end }}
           startupProbe:
             httpGet: {path: /livez, port: http}
