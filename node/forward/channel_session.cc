@@ -14,7 +14,8 @@ namespace {
 
 // Whether another node, or this one later, may accept the command.
 bool IsTemporary(std::string_view error) {
-  constexpr std::string_view kCodes[] = {"MOVED ", "ASK ", "TRYAGAIN ", "CLUSTERDOWN ", "LOADING ", "READONLY ", "MASTERDOWN "};
+  constexpr std::string_view kCodes[] = {"MOVED ",   "ASK ",      "TRYAGAIN ",  "CLUSTERDOWN ",
+                                         "LOADING ", "READONLY ", "MASTERDOWN "};
   return std::ranges::any_of(kCodes, [error](std::string_view code) { return error.starts_with(code); });
 }
 
@@ -35,11 +36,10 @@ bool ChannelSession::hidden() const { return link_ == nullptr || link_->local();
 
 std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
   UserPtr user = context_->loop->loops().acl().Find(identity.user);
-  const char* const fault =
-      user == nullptr                                                         ? "does not exist"
-      : !user->rules().enabled && !identity.has(ChannelIdentity::kDisabled)   ? "is disabled"
-      : !user->rules().nopass && identity.has(ChannelIdentity::kNoPassword) ? "needs a password"
-                                                                              : nullptr;
+  const char* const fault = user == nullptr                                                       ? "does not exist"
+                            : !user->rules().enabled && !identity.has(ChannelIdentity::kDisabled) ? "is disabled"
+                            : !user->rules().nopass && identity.has(ChannelIdentity::kNoPassword) ? "needs a password"
+                                                                                                  : nullptr;
   if (fault != nullptr) {
     return fmt::format("NOPERM User {} {} on the node that owns the key: give all nodes the same users", identity.user,
                        fault);
@@ -157,7 +157,7 @@ std::string_view ChannelSession::TargetOf(std::string_view error) const {
 void ChannelSession::OnRefusal(size_t start) {
   const std::string_view error = s_.out.view().substr(start + 1);
   const bool temporary = IsTemporary(error);
-  const bool multi = s_.last_spec != nullptr && std::string_view(s_.last_spec->name) == "multi";
+  const bool multi = s_.state().last_command == "multi";
   if (!temporary && !multi && !s_.queuing() && !error.starts_with("ERR unknown command")) return;
   const std::string marked = fmt::format("{}{} {}", kRefusalMark, temporary ? TargetOf(error) : kDoNotRetry, error);
   s_.out.Truncate(start);

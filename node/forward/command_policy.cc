@@ -12,9 +12,9 @@ constexpr CommandPolicy Refused(const char* error) { return {Route::kRefused, Me
 
 // Some clients detect a standalone server by the beginning of this error.
 constexpr CommandPolicy kForClusters = Refused("ERR This instance has cluster support disabled");
-constexpr CommandPolicy kForOneNode =
-    Refused("ERR This command would reach only one node of the cluster behind proxy-port: use skein-admin, or send it "
-            "to the ordinary port of each node");
+constexpr CommandPolicy kForOneNode = Refused(
+    "ERR This command would reach only one node of the cluster behind proxy-port: use skein-admin, or send it "
+    "to the ordinary port of each node");
 
 struct PolicyRow {
   std::string_view name, subcommand;  // without a subcommand: all that no earlier row names
@@ -112,7 +112,8 @@ bool MayBlock(const CommandSpec& spec, Args argv) {
 }
 
 bool JoinsTransaction(const CommandSpec& spec) {
-  constexpr std::string_view kNames[] = {"echo", "info", "ping", "publish", "select", "time", "unwatch", "wait", "waitaof"};
+  constexpr std::string_view kNames[] = {"echo", "info",    "ping", "publish", "select",
+                                         "time", "unwatch", "wait", "waitaof"};
   return spec.parent == nullptr && std::find(std::begin(kNames), std::end(kNames), spec.name) != std::end(kNames);
 }
 

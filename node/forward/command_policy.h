@@ -35,7 +35,9 @@ struct CommandPolicy {
 };
 
 CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config);
-inline bool IsCommand(const CommandSpec& spec, std::string_view name) { return spec.parent == nullptr && spec.name == name; }
+inline bool IsCommand(const CommandSpec& spec, std::string_view name) {
+  return spec.parent == nullptr && spec.name == name;
+}
 // The number of words for each key of a command with Route::kSplit.
 inline size_t WordsPerKey(const CommandSpec& spec) { return spec.keys.front().step; }
 // Whether it has to be assumed that running it twice differs from running it once.

@@ -56,7 +56,8 @@ bool Feeds::Subscribe(SubscriptionKind kind, Args names, std::string* error) {
     const Name name(kind, text);
     if (refused_ || !AreNeeded(kind, text) || IsHeld(name)) continue;
     const std::vector<bus::NodeIndex> sources = SourcesOf(name);
-    if (wanted_.insert_or_assign(name, std::ranges::count(sources, 0) != 0).second) memory_ += MemoryOfName(name.second);
+    if (wanted_.insert_or_assign(name, std::ranges::count(sources, 0) != 0).second)
+      memory_ += MemoryOfName(name.second);
     for (const bus::NodeIndex node : sources) ready &= node == 0 || SubscribeOn(node, name);
   }
   if (refused_ || (!ready && now > deadline_ms_)) {
@@ -139,9 +140,8 @@ void Feeds::OnAnswer(Feed& feed, std::string_view reply) {
   TakeReplyHeader(&rest);
   const bool subscribed = !failed && !TakeBulkReply(&rest).ends_with("unsubscribe");
   // An owner unsubscribes by itself from the channels of a slot that it has lost.
-  if (feed.requests.empty() ||
-      (!failed && (feed.requests.front().subscribes != subscribed ||
-                   feed.requests.front().name.second != TakeBulkReply(&rest)))) {
+  if (feed.requests.empty() || (!failed && (feed.requests.front().subscribes != subscribed ||
+                                            feed.requests.front().name.second != TakeBulkReply(&rest)))) {
     return Disconnect();
   }
   const Feed::Request request = std::move(feed.requests.front());

@@ -40,7 +40,8 @@ inline constexpr size_t kMaxLinkData = (size_t{16} << 10) - kLinkFrameHeader;
 inline constexpr size_t kChannelWindow = size_t{512} << 10, kChannelCredit = kChannelWindow / 2;
 
 // The first byte of a reply after which the owner has closed the channel. RESP has no such type, so no script can
-// produce it. Then follow a word, a space and the error. The word is the ID of the node to ask instead, or one of these.
+// produce it. Then follow a word, a space and the error. The word is the ID of the node to ask instead, or one of
+// these.
 inline constexpr char kRefusalMark = '?';
 inline constexpr std::string_view kRetryLater = "later", kDoNotRetry = "never";
 

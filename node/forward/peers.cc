@@ -145,9 +145,8 @@ void Peers::Tick(int64_t elapsed_ms) {
       peer.link->Tick(elapsed_ms, node.fail || node.slot_count == 0);
     }
   }
-  std::erase_if(peers_, [](const auto& entry) {
-    return entry.second.index == bus::kNobody && entry.second.dialer == nullptr;
-  });
+  std::erase_if(peers_,
+                [](const auto& entry) { return entry.second.index == bus::kNobody && entry.second.dialer == nullptr; });
 }
 
 void Peers::ForgetScripts() {

@@ -13,8 +13,8 @@
 namespace skein::node {
 
 std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::string_view input) {
-  if (s_.output_bytes() > SessionLimits::kMinOutputMark &&
-      context_->connections->limits().Postpones(s_, input.size())) [[unlikely]] {
+  if (s_.output_bytes() > SessionLimits::kMinOutputMark && context_->connections->limits().Postpones(s_, input.size()))
+      [[unlikely]] {
     context_->connections->Park(s_, Park::kOutput);
     return Outcome::kAgain;
   }

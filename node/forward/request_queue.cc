@@ -22,8 +22,9 @@ constexpr size_t kMostHeld = size_t{1} << 20;
 
 ChannelIdentity IdentityOf(const ClientState& client) {
   const UserRules& rules = client.account->rules();
-  const int flags = (rules.nopass ? ChannelIdentity::kNoPassword : 0) | (rules.enabled ? 0 : ChannelIdentity::kDisabled) |
-                    (client.no_touch ? ChannelIdentity::kNoTouch : 0) | (client.no_evict ? ChannelIdentity::kNoEvict : 0);
+  const int flags =
+      (rules.nopass ? ChannelIdentity::kNoPassword : 0) | (rules.enabled ? 0 : ChannelIdentity::kDisabled) |
+      (client.no_touch ? ChannelIdentity::kNoTouch : 0) | (client.no_evict ? ChannelIdentity::kNoEvict : 0);
   return {client.account->name(), client.addr, client.name, client.db, client.resp, static_cast<uint8_t>(flags)};
 }
 
@@ -141,7 +142,9 @@ bool RequestQueue::Send(uint64_t number) {
   OutboundLink* const link = lane != nullptr ? lane->channel->link() : LinkFor(part);
   if (link == nullptr) return false;
   if (lane == nullptr) lane = FindLane(link);
-  const uint8_t flags = part.asking ? ChannelIdentity::kAsking : part.kind == PartKind::kWait ? ChannelIdentity::kWaits : 0;
+  const uint8_t flags = part.asking                    ? ChannelIdentity::kAsking
+                        : part.kind == PartKind::kWait ? ChannelIdentity::kWaits
+                                                       : 0;
   if (lane == nullptr || lane->identity != identity_ || flags != 0) [[unlikely]] {
     if (lane != nullptr && !lane->sent.empty()) return false;
     ChannelIdentity identity = IdentityOf(s_.st);
@@ -239,8 +242,7 @@ void RequestQueue::NoteSuccess(Lane& lane, const RequestPart& part) {
     return;
   }
   const OutboundLink& link = *lane.channel->link();
-  const bus::NodeIndex node = link.local() ? 0 : context_->peers->Find(link.node_id());
-  if (node != bus::kNobody) written_.Add(context_->peers->topology().nodes[node]);
+  written_.Add(link.local() ? context_->peers->topology().me().id() : link.node_id());
   lane.wrote = true;
 }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -115,6 +116,7 @@ class RequestQueue {
   void Postpone(RequestPart& part);
   void Fail(uint64_t number, std::string_view reply);
   void Recover();
+  bool IsOutOfPatience();
   void FailUnrepeatable();
   void Resend();
   void GiveUp();
@@ -142,7 +144,10 @@ class RequestQueue {
   uint32_t rounds_ = 0;
   int64_t stalled_since_ms_ = 0, resent_ms_ = 0;
   bool rested_ = false;  // it has slept since the last attempt
+
+  // When it last gave up, and the errors that it has waited on in vain.
   int64_t gave_up_ms_ = 0;
+  std::set<std::string, std::less<>> futile_;
 };
 
 }  // namespace skein::node

@@ -68,8 +68,8 @@ bool RequestQueue::TakeRefusal(uint64_t number, std::string_view reply) {
   SetReply(part, ErrorReply(error));
   part.asking = error.starts_with("ASK ");
   // A WATCH waits until its slot has moved: the transaction may use keys that are still on the other node.
-  part.redirected = advice != kRetryLater && (part.kind == RequestPart::Kind::kSlot ||
-                                              (part.kind == RequestPart::Kind::kWatch && !part.asking));
+  part.redirected = advice != kRetryLater &&
+                    (part.kind == RequestPart::Kind::kSlot || (part.kind == RequestPart::Kind::kWatch && !part.asking));
   part.asking &= part.redirected;
   if (part.redirected) part.target = advice;
   Postpone(part);
@@ -104,19 +104,13 @@ void RequestQueue::Run() {
 
 void RequestQueue::Recover() {
   constexpr uint32_t kQuickRounds = 3;
-  constexpr int64_t kLongestRestMs = 80, kHurriedPatienceMs = 250, kAcceptedMs = 1000;
+  constexpr int64_t kLongestRestMs = 80, kAcceptedMs = 1000;
   const int64_t now = context_->loop->now_mono_ms();
   // A blocking command that was not refused soon had been accepted.
   if (s_.st.blocked && !rested_ && now - resent_ms_ > kAcceptedMs) rounds_ = 0;
   if (rounds_ == 0) stalled_since_ms_ = now;
   FailUnrepeatable();
-  if (const int64_t waited_ms = now - stalled_since_ms_; waited_ms > kHurriedPatienceMs) {
-    // The rest of a long pipeline does not wait again for what its beginning has waited for in vain. A client that has
-    // timed out and disconnected may repeat its write, so this one must not run later.
-    const bool hurried = stalled_since_ms_ - gave_up_ms_ < kHurriedPatienceMs || context_->loop->draining() ||
-                         !ConnectionProbe(s_.fd).Connected();
-    if (hurried || waited_ms > ForwardPatienceMs(context_->loop->config())) GiveUp();
-  }
+  if (IsOutOfPatience()) GiveUp();
   if (waiting_ == 0) return;
   if (rounds_ < kQuickRounds || rested_) {
     ++rounds_;
@@ -127,6 +121,20 @@ void RequestQueue::Recover() {
   }
   rested_ = true;
   context_->agenda->Sleep(s_, std::min(kLongestRestMs, int64_t{1} << std::min(rounds_, 16u)));
+}
+
+bool RequestQueue::IsOutOfPatience() {
+  constexpr int64_t kLeastPatienceMs = 250, kRememberedMs = 1000;
+  const int64_t now = context_->loop->now_mono_ms();
+  // The rest of a long pipeline does not wait again for what its beginning has waited for in vain.
+  if (now - gave_up_ms_ > kRememberedMs) futile_.clear();
+  for (size_t i = 0; i < parts_.size() && !futile_.empty(); ++i) {
+    if (parts_[i].state == RequestPart::State::kWaiting && futile_.contains(parts_[i].reply.view())) return true;
+  }
+  if (now - stalled_since_ms_ <= kLeastPatienceMs) return false;
+  // A client that has timed out and disconnected may repeat its write, so this one must not run later.
+  return now - stalled_since_ms_ > ForwardPatienceMs(context_->loop->config()) || context_->loop->draining() ||
+         !ConnectionProbe(s_.fd).Connected();
 }
 
 void RequestQueue::FailUnrepeatable() {
@@ -176,12 +184,15 @@ void RequestQueue::Resend() {
 }
 
 void RequestQueue::GiveUp() {
+  constexpr size_t kMostRemembered = 64;
   for (uint64_t number = first_; number < end(); ++number) {
     if (at(number).state != RequestPart::State::kWaiting) continue;
     ++context_->loop->stats().proxy_failures;
-    Fail(number, FinalError(at(number).reply.view()));
+    const std::string_view last = at(number).reply.view();
+    if (!last.empty() && futile_.size() < kMostRemembered) futile_.emplace(last);
+    Fail(number, FinalError(last));
   }
-  gave_up_ms_ = s_.query_buffer_used() != 0 ? context_->loop->now_mono_ms() : 0;
+  gave_up_ms_ = context_->loop->now_mono_ms();
 }
 
 }  // namespace skein::node

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "bus/api/topology.h"
@@ -12,19 +13,26 @@
 namespace skein::node {
 
 inline constexpr char kWritesMayBeLost[] =
-    "UNBLOCKED a primary failed or was replaced after the client's last write to it, which may be lost";
+    "UNBLOCKED a primary failed or was replaced after the client wrote to it: those writes may be lost";
 
 class WrittenShards {
  public:
   struct Entry {
-    std::string shard_id, node_id;
+    std::string node_id;
     bool confirmed = false;  // a replica has all of the writes
     bool lost = false;       // the link to the node has broken since
   };
 
-  void Add(const bus::TopologyNode& node) {
-    std::erase_if(entries_, [&](const Entry& e) { return e.shard_id == node.shard_id(); });
-    entries_.push_back({node.shard_id(), node.id()});
+  void Add(const std::string& node_id) {
+    constexpr size_t kMostEntries = 4096;
+    const auto entry = std::ranges::find(entries_, node_id, &Entry::node_id);
+    if (entry != entries_.end()) {
+      entry->lost &= !std::exchange(entry->confirmed, false);
+    } else if (entries_.size() < kMostEntries) {
+      entries_.push_back({node_id});
+    } else {
+      entries_.back() = {.node_id = node_id, .lost = true};
+    }
   }
   void OnLost(std::string_view node_id) {
     for (Entry& entry : entries_) entry.lost |= entry.node_id == node_id;

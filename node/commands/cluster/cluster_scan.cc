@@ -48,7 +48,8 @@ bool ParseNumericCursor(const Call& call, ClusterScanQuery* query) {
   uint64_t cursor = 0;
   if (!ParseUint64(call.argv[1], &cursor)) return false;
   query->slot = cursor % storage::kSlots;
-  if (cursor >> kPositionBits == ShortFingerprint(call)) query->position = cursor & ((uint64_t{1} << kPositionBits) - 1);
+  if (cursor >> kPositionBits == ShortFingerprint(call))
+    query->position = cursor & ((uint64_t{1} << kPositionBits) - 1);
   return true;
 }
 

@@ -218,22 +218,23 @@ std::set<std::string_view> Wanted(Args words) {
 
 void RunInfo(Call& call) {
   const bool proxied = call.session != nullptr && (call.session->state().proxied || call.session->state().forwarded);
-  GatherFigures(call, [node = call.node, wanted = Wanted(call.argv.subspan(1)), proxied](ReplyWriter& reply,
-                                                                                        const Figures& f) {
-    std::string text;
-    const InfoView view{node,
-                        node->config(),
-                        &f,
-                        f.Total(),
-                        node->replication() == nullptr || proxied ? ReplicationInfo() : node->replication()->Info(),
-                        &text, proxied};
-    for (const Section& section : kSections) {
-      if (!wanted.contains(section.name)) continue;
-      text += fmt::format("{}# {}\r\n", text.empty() ? "" : "\r\n", section.title);
-      section.write(view);
-    }
-    reply.Verbatim("txt", text);
-  });
+  GatherFigures(
+      call, [node = call.node, wanted = Wanted(call.argv.subspan(1)), proxied](ReplyWriter& reply, const Figures& f) {
+        std::string text;
+        const InfoView view{node,
+                            node->config(),
+                            &f,
+                            f.Total(),
+                            node->replication() == nullptr || proxied ? ReplicationInfo() : node->replication()->Info(),
+                            &text,
+                            proxied};
+        for (const Section& section : kSections) {
+          if (!wanted.contains(section.name)) continue;
+          text += fmt::format("{}# {}\r\n", text.empty() ? "" : "\r\n", section.title);
+          section.write(view);
+        }
+        reply.Verbatim("txt", text);
+      });
 }
 
 }  // namespace skein::node
