@@ -21,7 +21,7 @@ constexpr size_t kMessageBytes = size_t{256} << 10;
 
 bool IsOnlyHandshake(const CommandBatch& batch) {
   for (size_t i = 0; i < batch.size; ++i) {
-    if (!IsReplicationHandshake(batch.argv(i))) return false;
+    if (!IsReplicationHandshake(batch.argv(i)) && batch.argv(i)[0] != kLinkCommand) return false;
   }
   return true;
 }

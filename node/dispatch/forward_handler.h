@@ -11,6 +11,9 @@
 
 namespace skein::node {
 
+// With which another node opens a link. It is not in the command table.
+inline constexpr std::string_view kLinkCommand = "PROXYLINK";
+
 // Serves the sessions of proxy-port (node/forward).
 class ForwardHandler {
  public:

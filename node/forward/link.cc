@@ -31,12 +31,21 @@ void Link::List() {
 void Link::Put(LinkFrameType type, uint64_t channel, std::string_view payload) {
   AppendLinkFrameHeader(type, channel, payload.size(), &pending_);
   pending_.Append(payload);
+  last_data_channel_.reset();
   List();
 }
 
 void Link::PutData(uint64_t channel, std::string_view bytes) {
-  for (size_t at = 0; at < bytes.size(); at += kMaxLinkData)
+  // The commands of a pipeline share a frame.
+  if (channel == last_data_channel_ && pending_.size() - last_data_at_ + bytes.size() <= kMaxLinkData) {
+    pending_.Append(bytes);
+    return ExtendLinkFrame(pending_.data() + last_data_at_, bytes.size());
+  }
+  for (size_t at = 0; at < bytes.size(); at += kMaxLinkData) {
+    last_data_at_ = pending_.size();
     Put(LinkFrameType::kData, channel, bytes.substr(at, kMaxLinkData));
+    last_data_channel_ = channel;
+  }
 }
 
 bool Link::has_room() const {
@@ -60,6 +69,7 @@ void Link::Transmit() {
   }
   listed_ = false;
   if (pending_.empty()) return;
+  last_data_channel_.reset();
   if (local()) {
     // What the other end does with them may add more.
     Buffer frames = std::move(pending_);

@@ -7,10 +7,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "bus/trust/trust.h"
+#include "node/dispatch/forward_handler.h"
 #include "node/forward/agenda.h"
 #include "node/forward/forward_context.h"
 #include "node/forward/link_frame.h"
@@ -18,7 +20,7 @@
 
 namespace skein::node {
 
-inline constexpr std::string_view kLinkCommand = "PROXYLINK", kLinkVersion = "1";
+inline constexpr std::string_view kLinkVersion = "1";
 
 // What the two ends prove to each other.
 bus::Introduction AboutLink(std::string dialler_id, std::string acceptor_id);
@@ -74,6 +76,9 @@ class Link : public ScheduledRelay {
 
   Link* other_end_ = nullptr;
   Buffer pending_;
+  // If the last frame of pending_ is data: its channel, and where it begins.
+  std::optional<uint64_t> last_data_channel_;
+  size_t last_data_at_ = 0;
   Fifo<uint64_t> turns_;
   bool listed_ = false, closed_ = false;
 };

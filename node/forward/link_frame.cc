@@ -30,6 +30,13 @@ void AppendLinkFrameHeader(LinkFrameType type, uint64_t channel, size_t size, Bu
   AppendNumber(channel, out);
 }
 
+void ExtendLinkFrame(char* header, size_t bytes) {
+  uint32_t head = 0;
+  std::memcpy(&head, header, sizeof(head));
+  head += static_cast<uint32_t>(bytes << 8);
+  std::memcpy(header, &head, sizeof(head));
+}
+
 LinkParse TakeLinkFrame(std::string_view* input, size_t max_payload, LinkFrame* frame) {
   std::string_view rest = *input;
   uint32_t head = 0;

@@ -47,6 +47,8 @@ inline constexpr std::string_view kRetryLater = "later", kDoNotRetry = "never";
 
 // `size` bytes of payload must follow.
 void AppendLinkFrameHeader(LinkFrameType type, uint64_t channel, size_t size, Buffer* out);
+// So many bytes have been appended to the payload of the frame with this header.
+void ExtendLinkFrame(char* header, size_t bytes);
 
 enum class LinkParse : uint8_t { kFrame, kIncomplete, kTooLarge };
 // Takes a frame off the front of `input`.

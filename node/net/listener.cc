@@ -47,13 +47,13 @@ bool IsLoopback(const sockaddr_storage& a) {
   return IN6_IS_ADDR_LOOPBACK(&in);
 }
 
-// Whether another node of this shard has that address.
-bool IsOfOwnShard(const sockaddr_storage& peer, const bus::Topology& topology) {
+// Whether another node has that address: one of this shard, or of any.
+bool IsOfMember(const sockaddr_storage& peer, const bus::Topology& topology, bool any_shard) {
   std::string ip = AddressText(peer);
   ip.erase(ip.rfind(':'));
   if (ip.starts_with('[')) ip = ip.substr(1, ip.size() - 2);
   return std::ranges::any_of(topology.nodes, [&](const bus::TopologyNode& node) {
-    return !node.myself && node.shard_id() == topology.me().shard_id() && node.ip() == ip;
+    return !node.myself && (any_shard || node.shard_id() == topology.me().shard_id()) && node.ip() == ip;
   });
 }
 
@@ -164,7 +164,7 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
   const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.proxy() ? ProxyUsesTls(config) : socket.tls();
   Admission admission = limiter_->Admit();
   if (const bus::TopologyPtr topology = admission || socket.sentinel() || socket.proxy() ? nullptr : topology_();
-      topology != nullptr && IsOfOwnShard(peer, *topology)) {
+      topology != nullptr && IsOfMember(peer, *topology, /*any_shard=*/config.proxy_port != 0)) {
     admission = limiter_->AdmitToReserve();
   }
   if (!admission) {

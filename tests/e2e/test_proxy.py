@@ -189,7 +189,8 @@ def test_the_state_of_a_connection_reaches_the_owners(nodes: Nodes) -> None:
         assert client.pipeline([["HELLO", 3], ["HGETALL", "a"]])[1] == {b"f": b"1"}
         assert client.pipeline([["MULTI"], ["SELECT", 2], ["SET", "b", 2], ["EXEC"], ["EXISTS", "a", "b"]])[-1] == 1
         assert client.pipeline([["MULTI"], ["RESET"], ["HGETALL", "a"], ["GET", "b"]])[2:] == [[b"f", b"0"], None]
-        for command in (["CLIENT", "REPLY", "SKIP"], ["INCR", "c"], ["CLIENT", "REPLY", "OFF"], ["MSET", "b", 1, "d", 1]):
+        for command in (["CLIENT", "REPLY", "SKIP"], ["INCR", "c"], ["CLIENT", "REPLY", "OFF"],
+                        ["MSET", "b", 1, "d", 1]):
             client.send(*command)
         assert client.pipeline([["CLIENT", "REPLY", "ON"], ["MGET", "b", "c"]]) == [b"OK", [b"1", b"1"]]
 
@@ -234,7 +235,8 @@ def test_scripts_and_functions_reach_all_shards(nodes: Nodes, entry: harness.Nod
     with connect(entry) as client, connect(nodes[2]) as other:
         digest = client.call("SCRIPT", "LOAD", source)
         assert all(node.call("SCRIPT", "EXISTS", digest) == [1] for node in nodes)
-        assert client.call("SCRIPT", "FLUSH") == b"OK" and error_of(other, "EVALSHA", digest, 1, "b").startswith("NOSCRIPT")
+        assert client.call("SCRIPT", "FLUSH") == b"OK"
+        assert error_of(other, "EVALSHA", digest, 1, "b").startswith("NOSCRIPT")
         calls = [["EVALSHA", digest, 1, tag] for tag in TAGS]
         assert client.pipeline([["EVAL", source, 1, "b"], *calls])[1:] == [tag.encode() for tag in TAGS]
         client.call("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function(keys) return keys[1] end)")
@@ -300,3 +302,18 @@ def test_large_values_and_a_pipeline_that_is_written_before_it_is_read(nodes: No
         assert client.pipeline([["MSET", "a", large, "b", large], ["MGET", "b", "a"]]) == [b"OK", [large, large]]
         commands = [command for key in KEYS * 10 for command in (["SET", key, value], ["GET", key])]
         assert client.pipeline(commands) == [b"OK", value] * 3000
+
+
+def test_a_client_keeps_its_state_when_it_moves_to_another_loop(make_node: proxies.MakeNode) -> None:
+    nodes = proxies.form(make_node, clients_per_loop=100)
+    clients = [connect(nodes[0]) for _ in range(8)]
+    for client in clients:
+        client.pipeline([["SELECT", 1], ["MSET", "{b}x", "x" * 1000, "{b}y", "y" * 1000, "a", "theirs"]])
+    work = [["LCS", "{b}x", "{b}y", "LEN"]] * 50
+
+    def moved() -> bool:
+        assert random.choice(clients).pipeline(work) == [0] * 50
+        return int(nodes[0].info("stats")["clients_moved"]) > 4
+
+    await_that(moved)
+    assert all(client.pipeline([["GET", "a"], ["WAIT", 0, 0]]) == [b"theirs", 0] for client in clients)

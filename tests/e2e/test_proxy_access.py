@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 import harness
+import private_network
 import proxies
 import resp
 from conftest import skein_only
@@ -114,3 +115,25 @@ def test_client_limits(make_node: MakeNode) -> None:
         with connect(nodes[0]) as refused:
             assert b"max number of clients" in refused.raw_reply()
         assert admitted.call("EXISTS", *proxies.TAGS) == 1
+
+
+def test_a_primary_at_maxclients_accepts_links(make_node: MakeNode) -> None:
+    nodes = proxies.form(make_node)
+    with nodes[2].client() as only, connect(nodes[0]) as client:
+        only.call("CONFIG", "SET", "maxclients", 1)
+        assert client.call("INCR", "a") == 1
+        with nodes[2].client() as refused:
+            assert "max number of clients" in error_of(refused, "GET", "a")
+
+
+def ping_from_afar(folder: str) -> str:
+    with private_network.link(0, 0), harness.Node(folder, bind=["127.0.0.1", private_network.NEAR], proxy_port=7100,
+                                                  cluster_secret=proxies.SECRET, protected_mode="yes"):
+        with resp.Client(7100, private_network.FAR) as client:
+            return client.raw_reply().decode()
+
+
+def test_protected_mode(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONPATH", "%s:%s" % (harness.ROOT / "tests", harness.ROOT / "tests" / "e2e"))
+    with private_network.started(ping_from_afar, str(tmp_path)) as result:
+        assert result().startswith("-DENIED")

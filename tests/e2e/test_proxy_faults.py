@@ -103,7 +103,8 @@ def test_blocked_clients_follow_their_slot_and_watchers_are_aborted(make_node: M
         nodes[1].call("RPUSH", "b", "job")
         nodes[1].call("SET", "{b}w", "theirs")
         assert waiter.reply() == [b"b", b"job"] and subscriber.at_end()
-        assert watcher.pipeline([["MULTI"], ["SET", "{b}w", "ours"], ["EXEC"], ["GET", "{b}w"]])[2:] == [None, b"theirs"]
+        assert watcher.pipeline([["MULTI"], ["SET", "{b}w", "ours"], ["EXEC"]])[2] is None
+        assert watcher.call("GET", "{b}w") == b"theirs"
 
 
 @pytest.mark.parametrize("entry", [0, 1, 3], ids=["old primary", "other shard", "new primary"])
@@ -155,7 +156,8 @@ def test_a_restart_is_a_pause(make_node: MakeNode) -> None:
 
 def test_a_dead_shard_delays_only_its_own_clients(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node, cluster_require_full_coverage="no", cluster_node_timeout=2500, appendonly="yes")
-    with connect(nodes[1]) as piped, connect(nodes[1]) as split, connect(nodes[1]) as flusher, connect(nodes[1]) as other:
+    with contextlib.ExitStack() as stack:
+        piped, split, flusher, other = (stack.enter_context(connect(nodes[1])) for _ in range(4))
         other.call("MSET", "b", 1, "c", 1)
         nodes[0].kill()
         await_that(lambda: "cannot forward commands" in nodes[1].log_text())
