@@ -46,6 +46,7 @@ class Fleet:
         self.patience = max(90.0, 10 * self.timeout)  # seconds that recovery may take
         self.quorum = self.all_set("write-commit", "quorum")
         self.unsharded = nodes[0].cluster_info().get("cluster_sharding") == "no"
+        self.proxy_port = 0  # if set, clients send their commands to this port of any node
         self.links_churn = False  # among so many links that are made anew, one is always on its way
 
     @property

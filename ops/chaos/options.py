@@ -30,7 +30,7 @@ SUITE_DEFAULTS: dict[str, dict[str, Any]] = {
 # The options that only some targets take.
 ONLY_FOR = {
     ("local",): ("node", "upgrade_from", "primaries", "replicas", "shards", "fsync", "write_commit", "set", "network",
-                 "faulty_disk", "idle", "keep", "zoo", "suite", "unsharded", "witness"),
+                 "faulty_disk", "idle", "keep", "zoo", "suite", "unsharded", "witness", "proxy"),
     ("cluster",): (*(action + "_command" for action in user_commands.ACTIONS), "command_timeout"),
     ("cluster", "containers", "pods"): ("user", "cacert", "cert", "key", "clean_up"),
     ("containers", "pods"): ("port",),
@@ -107,6 +107,7 @@ def _add_local(add: Callable[..., object]) -> None:
     add("--replicas", type=number(0, 100), metavar="N", help="replicas per primary (1)")
     add("--unsharded", action="store_true", default=None, help="cluster-sharding no: one primary and two replicas")
     add("--witness", action="store_true", default=None, help="--unsharded with one replica and a witness")
+    add("--proxy", action="store_true", default=None, help="the clients use proxy-port, on any node")
     add("--shards", type=number(1, 1000), metavar="N", help="storage shards and client loops per node (2)")
     add("--fsync", choices=("always", "everysec", "no"), help="appendfsync (everysec)")
     add("--write-commit", choices=("memory", "disk", "replica", "quorum"), help="the commit mode (memory)")
@@ -177,6 +178,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     options.unsharded = options.unsharded or options.witness
     if options.unsharded and options.primaries not in (None, 1):
         parser.error("an unsharded cluster has one primary: remove --primaries")
+    if options.proxy and (options.unsharded or options.upgrade_from):
+        parser.error("--proxy does not work with --unsharded, --witness or --upgrade-from")
     if options.rate and options.rate < 50:
         parser.error("--rate must be 0, or at least 50")
     options.linearizable |= options.write_commit == "quorum"

@@ -1,6 +1,7 @@
 """A cluster client that follows MOVED and ASK, and never repeats a call that may have run. One thread each.
 
 It finds nodes by their ids, so it connects only to those of the fleet, and works through forwarded ports.
+With --proxy it is a plain client instead, which stays with any node until a call fails.
 """
 
 import contextlib
@@ -10,7 +11,8 @@ from typing import Any, Callable
 
 import resp
 import steps
-from errors import NO_ANSWER
+from connection import Connection
+from errors import NO_ANSWER, Unexpected
 from fleet import Fleet
 from judge.history import Outcome
 from node import Node, Row, parse_address
@@ -48,6 +50,7 @@ def _on_primary(ask: Callable[[resp.Client], Any], connection: resp.Client) -> A
 class Router:
     def __init__(self, fleet: Fleet) -> None:
         self._quorum, self._unsharded = fleet.quorum, fleet.unsharded
+        self._proxy_port = fleet.proxy_port
         self._nodes = {node.id.encode(): node for node in fleet.data_nodes}
         self._ranges: list[tuple[int, int, Node]] = []
         self._moved: dict[int, Node] = {}  # since the ranges were read
@@ -72,6 +75,8 @@ class Router:
         return outcome is Outcome.ACKNOWLEDGED and reply >= 1
 
     def _route(self, slot: int, ask: Callable[[resp.Client], Any], read: bool) -> Answer:
+        if self._proxy_port:
+            return self._through_proxy(ask)
         if read and self._unsharded:
             ask = functools.partial(_on_primary, ask)
         if self._owner(slot) is None:
@@ -93,11 +98,25 @@ class Router:
         self._refresh()
         return reply, outcome
 
+    def _through_proxy(self, ask: Callable[[resp.Client], Any]) -> Answer:
+        entry = next(iter(self._connections), None) or random.choice(list(self._nodes.values()))
+        reply, outcome = self._ask(entry, ask)
+        if outcome is not Outcome.ACKNOWLEDGED:
+            if reply.startswith(("MOVED ", "ASK ")):
+                raise Unexpected("the proxy-port of %s has answered %s" % (entry, reply))
+            self._drop(entry)
+        return reply, outcome
+
+    def _connect(self, node: Node) -> resp.Client:
+        if self._proxy_port:
+            return Connection((node.address[0], self._proxy_port), ANSWER_SECONDS, None)
+        return node.client(ANSWER_SECONDS)
+
     def _ask(self, node: Node, ask: Callable[[resp.Client], Any], asking: bool = False) -> Answer:
         self._last = node
         try:
             if node not in self._connections:
-                self._connections[node] = node.client(ANSWER_SECONDS)
+                self._connections[node] = self._connect(node)
             if asking:
                 self._connections[node].call("ASKING")
         except NO_ANSWER as error:

@@ -3,6 +3,7 @@
 import argparse
 import os
 import pathlib
+import secrets
 import shutil
 import time
 from typing import Sequence
@@ -34,8 +35,8 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
         raise CannotRun("--upgrade-from names the program under test")
     if skein != _is_skein(first):
         raise CannotRun("skein-node and other servers cannot be in one cluster: see --upgrade-from")
-    if not skein and (options.tls or options.write_commit or options.unsharded):
-        raise CannotRun("--tls, --write-commit, --unsharded and --witness need skein-node")
+    if not skein and (options.tls or options.write_commit or options.unsharded or options.proxy):
+        raise CannotRun("--tls, --write-commit, --proxy, --unsharded and --witness need skein-node")
     libraries = _libraries(options, folder, wanted if skein else wanted - {Need.DISK})
     with uninterrupted():
         network = NETWORKS[options.network]()
@@ -51,6 +52,7 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
               *network.OFFERS, *libraries}
     only_if = {Need.SKEIN: skein, Need.SEEDS: skein, Need.TLS: options.tls, Need.UPGRADE: options.upgrade_from}
     fleet = Fleet("", nodes, network, {need for need in offers if only_if.get(need, True)}, options.timeout)
+    fleet.proxy_port = net.PROXY_PORT if options.proxy else 0
     fleet.place = "%s on this machine (%s%s), formed in %.1f s" % (
         os.path.basename(binary), options.network, ", TLS" if options.tls else "", _form(fleet, options.primaries))
     return fleet
@@ -106,6 +108,8 @@ def _directives(options: argparse.Namespace, skein: bool) -> dict[str, object]:
         directives.update({"client-loops": options.shards, "storage-shards": options.shards})
         if options.unsharded:
             directives.update({"cluster-sharding": "no", "storage-shards": 1})
+        if options.proxy:
+            directives.update({"proxy-port": net.PROXY_PORT, "cluster-secret": secrets.token_hex(16)})
         if options.write_commit:
             directives["write-commit"] = options.write_commit
         if options.network == "namespaces":

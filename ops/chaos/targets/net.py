@@ -9,6 +9,7 @@ from needs import Need
 from node import Node
 
 PORT, BUS_PORT = 7000, 17000  # of every local node
+PROXY_PORT = 7100  # likewise, with --proxy
 
 
 class Network:

@@ -10,7 +10,7 @@ import enum
 import socket
 import struct
 import threading
-from typing import BinaryIO, Iterator, Sequence
+from typing import Any, BinaryIO, Iterator, Sequence
 
 from connection import ignoring_peer_errors
 from needs import Need
@@ -54,6 +54,7 @@ class Flow:
     held_at: Point | None = None
     snapshot_lsn: int | None = None
     acknowledged: bool = False  # the replica has acknowledged the snapshot
+    proxy_link: bool = False  # it is no flow, and passes unchanged
 
 
 class Relay(net.Loopback):
@@ -160,7 +161,10 @@ class Relay(net.Loopback):
                 with self._changed:
                     flow.replica, flow.shard = words[2].decode(), int(words[5].split(b"/")[0])
                     self._changed.wait_for(lambda: flow.replica not in self._blocked or flow not in self._flows)
+            flow.proxy_link = words[0] == b"PROXYLINK"
             yield command
+            if flow.proxy_link:
+                yield from _bytes(stream)
         for kind, frame in _frames(stream):
             if kind == ACKNOWLEDGEMENT and flow.snapshot_lsn is not None:
                 flow.acknowledged |= _lsn(frame) >= flow.snapshot_lsn
@@ -169,6 +173,8 @@ class Relay(net.Loopback):
     def _from_primary(self, flow: Flow, stream: BinaryIO) -> Iterator[bytes]:
         for line in stream:
             yield line
+            if flow.proxy_link:
+                yield from _bytes(stream)
             if line.startswith(b"+FULL "):
                 yield from self._snapshot(flow, stream)
             if line.startswith((b"+FULL ", b"+CONTINUE ")):
@@ -203,6 +209,11 @@ def _command(stream: BinaryIO) -> tuple[bytes, list[bytes]]:
         parts.append(stream.readline())
         parts.append(stream.read(int(parts[-1][1:]) + 2))
     return b"".join(parts), [part[:-2] for part in parts[2::2]]
+
+
+def _bytes(stream: Any) -> Iterator[bytes]:
+    while data := stream.read1():
+        yield data
 
 
 def _frames(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
