@@ -41,6 +41,7 @@
   ops/bench idle       traffic and CPU time of 120 nodes without clients, beside Valkey or another build
   ops/bench pubsub     CPU time of all nodes for a published message, on 3 and 30 nodes, beside Valkey
   ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
+  ops/bench proxy      CPU time that proxy-port adds to a request, and its latency, beside twemproxy
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
   ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
                        Skein: lost writes, cutover time, and the tool's memory, also at ten times the size
@@ -82,6 +83,7 @@ import bench_log
 import bench_memory
 import bench_migration
 import bench_peers
+import bench_proxy
 import bench_pubsub
 import bench_quorum
 import bench_replication
@@ -178,7 +180,7 @@ def main() -> int:
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
-                                 "pubsub", "all"))
+                                 "pubsub", "proxy", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads and cores: also write a chart, as SVG")
@@ -269,6 +271,7 @@ def main() -> int:
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
              "datasets": bench_datasets.datasets,
+             "proxy": bench_proxy.proxy,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow, "json": bench_json.documents,
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
