@@ -63,6 +63,9 @@ void ChannelSession::SetIdentity(const ChannelIdentity& identity) {
   s_.st.resp = identity.resp;
   s_.st.no_touch = identity.has(ChannelIdentity::kNoTouch);
   s_.st.no_evict = identity.has(ChannelIdentity::kNoEvict);
+  s_.st.local_reads.reset();
+  if (identity.has(ChannelIdentity::kLocalReads)) s_.st.local_reads = true;
+  if (identity.has(ChannelIdentity::kLinearizableReads)) s_.st.local_reads = false;
   s_.st.asking = identity.has(ChannelIdentity::kAsking);
   if (!identity.has(ChannelIdentity::kWaits)) return;
   // The client's writes may have come through earlier channels.

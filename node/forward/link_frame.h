@@ -61,8 +61,10 @@ struct ChannelIdentity {
     kDisabled = 2,    // the user has been disabled on the entry since the client logged in
     kNoTouch = 4,
     kNoEvict = 8,
-    kAsking = 16,  // as if ASKING had been sent
-    kWaits = 32,   // WAIT follows, and covers all that the node has written so far
+    kAsking = 16,      // as if ASKING had been sent
+    kWaits = 32,       // WAIT follows, and covers all that the node has written so far
+    kLocalReads = 64,  // CLIENT QUORUM-READS; with neither, the owner's directive decides
+    kLinearizableReads = 128,
   };
 
   std::string_view user, address, name;

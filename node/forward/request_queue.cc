@@ -24,7 +24,9 @@ ChannelIdentity IdentityOf(const ClientState& client) {
   const UserRules& rules = client.account->rules();
   const int flags =
       (rules.nopass ? ChannelIdentity::kNoPassword : 0) | (rules.enabled ? 0 : ChannelIdentity::kDisabled) |
-      (client.no_touch ? ChannelIdentity::kNoTouch : 0) | (client.no_evict ? ChannelIdentity::kNoEvict : 0);
+      (client.no_touch ? ChannelIdentity::kNoTouch : 0) | (client.no_evict ? ChannelIdentity::kNoEvict : 0) |
+      (client.local_reads == true ? ChannelIdentity::kLocalReads : 0) |
+      (client.local_reads == false ? ChannelIdentity::kLinearizableReads : 0);
   return {client.account->name(), client.addr, client.name, client.db, client.resp, static_cast<uint8_t>(flags)};
 }
 

@@ -6,6 +6,7 @@ import signal
 import pytest
 
 import harness
+import proxies
 import resp
 from conftest import skein_only
 from quorum import PATIENT, MakeNode, await_value, form
@@ -100,3 +101,13 @@ def test_a_replaced_primary_redirects_local_reads(make_node: MakeNode) -> None:
     await_that(lambda: primary.call("ROLE")[0] == b"slave")
     with pytest.raises(resp.Error, match="^MOVED "):
         primary.call("GET", "b")
+
+
+def test_the_override_holds_through_proxy_port(make_node: MakeNode) -> None:
+    primary, entry, _, replica, _ = proxies.form(make_node, (0, 1), **{**proxies.QUORUM, **PATIENT})
+    with proxies.connect(entry) as client:
+        client.call("SET", "b", "committed")
+        replica.freeze()
+        assert client.pipeline([("CLIENT", "QUORUM-READS", "LOCAL"), ("GET", "b")]) == [b"OK", b"committed"]
+        primary.call("CONFIG", "SET", "quorum-reads", "local")
+        assert waits(primary, client, ("CLIENT", "QUORUM-READS", "LINEARIZABLE"), ("GET", "b"))
