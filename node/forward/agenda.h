@@ -33,6 +33,7 @@ class Agenda {
   void Sleep(const ClientSession& s, int64_t ms);
   // A link has come up, or the topology has changed.
   void WakeSleepers();
+  bool sleeps(const ClientSession& s) const { return sleepers_.contains(s.st.id); }
   // The link has frames to send.
   void Add(Link* link) { links_.push_back(link); }
   void Remove(Link* link) { std::erase(links_, link); }

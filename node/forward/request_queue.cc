@@ -304,6 +304,7 @@ void RequestQueue::Deliver() {
   if (empty()) {
     alone_ = s_.st.blocked = false;
     rounds_ = 0;
+    rested_ = false;
   }
   if (held_ + s_.output_bytes() > ReplyLimit::kStep) context_->connections->limits().Check(s_);
   context_->connections->io().Touch(s_);

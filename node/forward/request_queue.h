@@ -143,7 +143,7 @@ class RequestQueue {
   // Since the last progress: attempts, and the times of the first and the last.
   uint32_t rounds_ = 0;
   int64_t stalled_since_ms_ = 0, resent_ms_ = 0;
-  bool rested_ = false;  // it has slept since the last attempt
+  bool rested_ = false;  // it has gone to sleep since the last attempt
 
   // When it last gave up, and the errors that it has waited on in vain.
   int64_t gave_up_ms_ = 0;

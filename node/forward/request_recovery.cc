@@ -111,7 +111,7 @@ void RequestQueue::Recover() {
   if (rounds_ == 0) stalled_since_ms_ = now;
   FailUnrepeatable();
   if (IsOutOfPatience()) GiveUp();
-  if (waiting_ == 0) return;
+  if (waiting_ == 0 || (rested_ && context_->agenda->sleeps(s_))) return;
   if (rounds_ < kQuickRounds || rested_) {
     ++rounds_;
     rested_ = false;

@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import signal
 import threading
+import time
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -85,7 +86,9 @@ def test_no_command_overtakes_a_refused_one(make_node: MakeNode) -> None:
     proxies.move_keys(nodes[0], nodes[1], "{b}there")
     with connect(nodes[2]) as client:
         client.send_raw(resp.encode("MGET", "{b}here", "{b}there") + resp.encode("SET", "{b}here", "new"))
-        await_that(lambda: int(nodes[2].info("stats")["proxy_retries"]) > 10)
+        began = time.monotonic()
+        await_that(lambda: int(nodes[2].info("stats")["proxy_retries"]) > 30)
+        assert time.monotonic() - began > 0.3, "it does not rest between attempts"
         assert nodes[0].call("GET", "{b}here") == b"old"
         proxies.end_key_by_key(nodes[0], nodes[1], SLOT)
         assert (client.reply(), client.reply()) == ([b"old", b"old"], b"OK")
