@@ -7,10 +7,11 @@ node/replication/PROTOCOL.md describes what passes through it.
 import contextlib
 import dataclasses
 import enum
+import io
 import socket
 import struct
 import threading
-from typing import Any, BinaryIO, Iterator, Sequence
+from typing import BinaryIO, Iterator, Sequence
 
 from connection import ignoring_peer_errors
 from needs import Need
@@ -54,6 +55,7 @@ class Flow:
     held_at: Point | None = None
     snapshot_lsn: int | None = None
     acknowledged: bool = False  # the replica has acknowledged the snapshot
+    challenged: bool = False  # the replica has to prove that it knows cluster-secret
     proxy_link: bool = False  # it is no flow, and passes unchanged
 
 
@@ -154,7 +156,7 @@ class Relay(net.Loopback):
                 self._stalls[stall] = True
                 self._changed.wait_for(lambda: stall not in self._stalls or flow not in self._flows)
 
-    def _from_replica(self, flow: Flow, stream: BinaryIO) -> Iterator[bytes]:
+    def _from_replica(self, flow: Flow, stream: io.BufferedReader) -> Iterator[bytes]:
         while not flow.replica:
             command, words = _command(stream)
             if words[0].upper() == b"LOGSYNC":
@@ -165,13 +167,16 @@ class Relay(net.Loopback):
             yield command
             if flow.proxy_link:
                 yield from _bytes(stream)
+        if stream.peek(1) and flow.challenged:
+            yield _command(stream)[0]
         for kind, frame in _frames(stream):
             if kind == ACKNOWLEDGEMENT and flow.snapshot_lsn is not None:
                 flow.acknowledged |= _lsn(frame) >= flow.snapshot_lsn
             yield frame
 
-    def _from_primary(self, flow: Flow, stream: BinaryIO) -> Iterator[bytes]:
+    def _from_primary(self, flow: Flow, stream: io.BufferedReader) -> Iterator[bytes]:
         for line in stream:
+            flow.challenged |= line.startswith(b"+CHALLENGE ")
             yield line
             if flow.proxy_link:
                 yield from _bytes(stream)
@@ -211,7 +216,7 @@ def _command(stream: BinaryIO) -> tuple[bytes, list[bytes]]:
     return b"".join(parts), [part[:-2] for part in parts[2::2]]
 
 
-def _bytes(stream: Any) -> Iterator[bytes]:
+def _bytes(stream: io.BufferedReader) -> Iterator[bytes]:
     while data := stream.read1():
         yield data
 
