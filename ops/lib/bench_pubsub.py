@@ -120,9 +120,11 @@ def pubsub(options: argparse.Namespace) -> Row:
         time.sleep(SETTLE_SECONDS)
         growth = _million_channels(clusters["skein", FEW], CHANNELS // share)
         titles = list(LOADS)
-        # Figures that are compared are measured one after the other.
-        order = [(title, name) for some in (titles[:2], titles[2:3], titles[3:]) for name in binaries for title in some]
-        for title, name in order * options.pairs:
+        # Figures that are compared are measured one after the other. All rounds with one subscriber come first, because
+        # a node keeps receiving a channel for a while after its subscriber has left.
+        order = [(title, name) for some in (titles[:2], titles[2:3], titles[3:]) for _ in range(options.pairs)
+                 for name in binaries for title in some]
+        for title, name in order:
             count, messages, load = LOADS[title]
             runs[title][name].append(_microseconds(clusters[name, count], load, messages // share))
     scaling = statistics.median(many / few for few, many in zip(*(runs[title]["skein"] for title in titles[:2])))
