@@ -97,7 +97,8 @@ def _run(nodes: list[servers.Server], load: Load, shape: list[int], plan: Plan) 
     primary = nodes[0]
     if not primary.redis:
         primary.call("CONFIG", "SET", "quorum-reads", load.reads)
-    words = [plan.generator, primary.port, *shape, load.write_percent, REPLICAS * primary.redis, KEYS, plan.milliseconds]
+    words = [plan.generator, primary.port, *shape, load.write_percent, REPLICAS * primary.redis, KEYS,
+             plan.milliseconds]
     before = sum(node.cpu() for node in nodes)
     done = subprocess.run(list(map(str, words)), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600,
                           check=False)
