@@ -92,6 +92,7 @@ std::vector<SlotRange> DecodeSlotRanges(const Batch& batch) {
       return static_cast<uint16_t>(static_cast<uint8_t>(message.channel[at]) << 8 |
                                    static_cast<uint8_t>(message.channel[at + 1]));
     };
+    if (!ranges.empty() && slot(0) <= ranges.back().last) return;
     if (slot(0) <= slot(2) && slot(2) < kSlots) ranges.push_back({slot(0), slot(2)});
   });
   return ranges;

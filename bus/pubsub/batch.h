@@ -66,7 +66,7 @@ class BatchBuilder {
   std::string bytes_;
 };
 
-// The batch of a parcel of kind kGainedSlots. Decoding skips what is not a range.
+// The batch of a parcel of kind kGainedSlots. Decoding skips what is not a range above the last one.
 Batch EncodeSlotRanges(std::span<const SlotRange> ranges);
 std::vector<SlotRange> DecodeSlotRanges(const Batch& batch);
 

@@ -98,6 +98,9 @@ bool InboundStream::Deliver(Parcel parcel, std::optional<Batch> batch) {
     parts_->counters.received[0] += batch->count() - batch->sharded_count();
     parts_->counters.received[1] += batch->sharded_count();
   }
+  if (parcel.kind == Parcel::Kind::kGainedSlots) {
+    batch = EncodeSlotRanges(parts_->gains.OnReported(DecodeSlotRanges(*batch), parcel.at_ms));
+  }
   parcel.batch = *std::move(batch);
   parts_->exchange->Deliver(std::move(parcel));
   return true;

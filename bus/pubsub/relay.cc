@@ -11,21 +11,6 @@ namespace {
 
 constexpr int64_t kWorkBudget = 1 << 20, kParcelCost = 64;
 
-// The slots that a primary's shard has in `after` but not in `before`.
-std::vector<SlotRange> GainedSlots(const Topology& before, const Topology& after) {
-  std::vector<SlotRange> gained;
-  const TopologyNode& me = after.me();
-  for (const SlotRange& range : me.slots) {
-    for (uint32_t slot = range.first; slot <= range.last; ++slot) {
-      const NodeIndex owner = before.owner[slot];
-      if (owner != kNobody && before.nodes[owner].shard_id() == me.shard_id()) continue;
-      if (gained.empty() || gained.back().last + 1u != slot) gained.push_back({static_cast<uint16_t>(slot), 0});
-      gained.back().last = static_cast<uint16_t>(slot);
-    }
-  }
-  return gained;
-}
-
 }  // namespace
 
 // ---- Members
@@ -40,12 +25,11 @@ void Relay::SetTopology(TopologyPtr topology, int64_t now_ms) {
 
 // A replica that was cut off while slots left the shard and returned sees no change, and has kept their subscribers.
 void Relay::ReportGainedSlots(const Topology& before, int64_t now_ms) {
-  const std::string& shard = topology_->me().shard_id();
-  const auto in_shard = [&shard](const TopologyNode& node) { return node.shard_id() == shard; };
-  if (topology_->unsharded || topology_->me().slots == before.me().slots) return;
-  if (before.me().shard_id() != shard || std::ranges::count_if(topology_->nodes, in_shard) < 2) return;
   const std::vector<SlotRange> gained = GainedSlots(before, *topology_);
   if (gained.empty()) return;
+  if (topology_->me().slots.empty()) return parts_.gains.OnSeen(gained, now_ms);
+  const auto in_shard = [this](const TopologyNode& node) { return node.shard_id() == topology_->me().shard_id(); };
+  if (std::ranges::count_if(topology_->nodes, in_shard) < 2) return;
   FollowTopology(now_ms);
   const Parcel parcel{Parcel::Kind::kGainedSlots, EncodeSlotRanges(gained), now_ms};
   int64_t budget = 0;

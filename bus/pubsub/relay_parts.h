@@ -7,6 +7,7 @@
 
 #include "bus/link/links.h"
 #include "bus/pubsub/exchange.h"
+#include "bus/pubsub/slot_gains.h"
 
 namespace skein::bus {
 
@@ -31,6 +32,7 @@ struct RelayParts {
   RelayOptions options;
   RelayCounters counters = {};
   size_t partial_bytes = 0;
+  SlotGains gains = {};
 };
 
 }  // namespace skein::bus

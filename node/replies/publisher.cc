@@ -44,6 +44,9 @@ bool ComesAnotherWay(const ClientSession& s, const ListedMessage& message, const
 
 bool Publisher::Waits(const CommandInfo& info, Args argv) {
   if (info.subscribes.has_value()) return !Announce(*info.subscribes, argv.subspan(1));
+  // During a cutover, the new owner may already have confirmed subscriptions.
+  const storage::SlotSet* const frozen = home_->frozen_slots();
+  if (frozen != nullptr && info.publishes_to_shard && frozen->test(storage::KeySlot(argv[1]))) return true;
   if (broker_.exchange().congested()) return true;
   if (broker_.scripts_overflow()) broker_.scripts_overflow() = false;
   // This lasts as long as another loop runs a script, so it does not hold up a command that may not publish at all.
@@ -160,6 +163,9 @@ void Publisher::DropForeignChannels() {
 // ---- Publishing
 
 void Publisher::Publish(Call& call, bool sharded) {
+  if (const uint16_t slot = sharded ? storage::KeySlot(call.argv[1]) : 0; sharded && home_->routing().given()[slot]) {
+    return home_->routing().WriteRedirect(Verdict::kHandingOver, slot, *call.config, call.caller, call.reply);
+  }
   const bus::Topology* const topology = home_->topology();
   // In an unsharded cluster messages travel only from the primary, as they do in Redis replication.
   // While the node loads its data, they wait for the bus to start.

@@ -23,7 +23,8 @@ class Publisher {
   Publisher(EventLoop* loop, MessageOutbox* outbox, HomeShards* home, Connections* connections)
       : loop_(loop), outbox_(outbox), broker_(outbox->broker()), home_(home), connections_(connections) {}
 
-  // Whether the command must wait: for room for its messages, or until other nodes know of its subscriptions.
+  // Whether the command must wait: for room for its messages, for the cutover of its channel's slot, or until other
+  // nodes know of its subscriptions.
   bool MustWait(const ClientSession& s, const CommandInfo& info, Args argv) {
     const bool may_publish = info.publishes || (info.script && (s.has_published || broker_.scripts_overflow()));
     return (may_publish || info.subscribes.has_value()) && Waits(info, argv);

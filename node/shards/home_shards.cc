@@ -130,6 +130,7 @@ void HomeShards::Freeze(int64_t until_mono_ms) {
 }
 
 void HomeShards::FreezeSlots(const std::shared_ptr<const storage::SlotSet>& slots) {
+  frozen_slots_ = slots;
   for (ShardHost* host : hosts_) {
     host->state().holds.Freeze(slots);
     UpdateSealedSlots(*host);

@@ -42,6 +42,8 @@ class HomeShards {
   const Routing& routing() const { return *gate_.routing; }
   const bus::Topology* topology() const { return routing().topology(); }
   bool frozen() const { return frozen_until_ms_ != 0; }
+  // See FreezeSlots. Null: none.
+  const storage::SlotSet* frozen_slots() const { return frozen_slots_.get(); }
 
   // Runs `fn` with the locks of all home shards. False: a script holds one of them.
   bool WithLocks(const std::function<void()>& fn);
@@ -86,6 +88,7 @@ class HomeShards {
   std::vector<ShardHost*> hosts_;
   WriteGate gate_;
   int64_t frozen_until_ms_ = 0;  // CLOCK_MONOTONIC; 0: it is not frozen
+  std::shared_ptr<const storage::SlotSet> frozen_slots_;
 };
 
 }  // namespace skein::node

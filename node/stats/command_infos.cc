@@ -100,6 +100,7 @@ CommandInfo* CommandInfos::Of(const CommandSpec* spec) {
     info->script = RunsScript(*spec);
     info->for_scripts = ScriptsMayCall(*spec);
     info->publishes = std::string_view(spec->name).ends_with("publish");
+    info->publishes_to_shard = std::string_view(spec->name) == "spublish";
     info->subscribes = SubscriptionOf(*spec);
     const bool admin = (spec->flags & kFlagAdmin) != 0;
     info->runs_in_script = (spec->flags & kFlagAllowBusy) != 0 || (!admin && (spec->acl & kAclScripting) == 0);

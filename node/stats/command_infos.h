@@ -35,6 +35,7 @@ struct CommandInfo {
   bool script = false;       // it runs one
   bool for_scripts = false;  // they may call it
   bool publishes = false;
+  bool publishes_to_shard = false;
   std::optional<SubscriptionKind> subscribes;
   bool runs_in_script = false;   // a loop can run it for another client in the middle of a long script
   bool answers_at_once = false;  // inside a transaction, it never defers its reply

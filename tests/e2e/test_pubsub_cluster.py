@@ -185,6 +185,26 @@ def test_a_replica_that_missed_a_slot_moving_away_and_back_ends_its_subscription
         assert subscriber.reply() == [b"smessage", b"f", b"later"]
 
 
+@pytest.mark.parametrize("on_replica", [False, True], ids=["primary", "replica"])
+def test_a_subscription_at_the_target_of_a_migration_holds(make_node: Callable[..., harness.Node],
+                                                           on_replica: bool) -> None:
+    nodes = [make_node(client_loops=2).start() for _ in range(2)]
+    harness.form(nodes)
+    source, target = nodes
+    listener = migrations.join(nodes, make_node(), target) if on_replica else target
+    slots = {harness.key_slot(str(number)): str(number) for number in range(200)}
+    for slot in sorted(slots)[:25]:
+        channel = slots[slot]
+        with source.client() as publisher, listener.client() as subscriber:
+            migrations.begin(source, target, slot, slot)
+            while isinstance(subscriber.pipeline([("SSUBSCRIBE", channel)])[0], resp.Error):
+                assert migrations.jobs(source)[0]["state"] != "failed"
+            assert isinstance(publisher.pipeline([("SPUBLISH", channel, "unheard")])[0], resp.Error)
+            migrations.ended(source)
+            target.call("SPUBLISH", channel, "heard")
+            assert subscriber.reply() == [b"smessage", channel.encode(), b"heard"]
+
+
 @pytest.mark.upgrade
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 def test_a_node_of_the_previous_release_gets_everything(make_node: Callable[..., harness.Node]) -> None:

@@ -78,6 +78,9 @@ def test_a_connection_overrides_the_directive(make_node: MakeNode, default: str,
     for arguments in ["stale"], ["LOCAL", "LOCAL"]:
         with pytest.raises(resp.Error, match="LINEARIZABLE, LOCAL and DEFAULT"):
             primary.call("CLIENT", "QUORUM-READS", *arguments)
+    with primary.client() as client, pytest.raises(resp.Error, match="not allowed inside a transaction"):
+        client.call("MULTI")
+        client.call(*override)
 
 
 @pytest.mark.parametrize("when_down", ["no", "yes"])

@@ -227,7 +227,7 @@ constexpr CommandSpec kRows[] = {
     OnSession("no-evict", 3, kAdmin, kAclConnection, ClientNoEvict),
     OnSession("no-touch", 3, kAny, kAclConnection, ClientNoTouch),
     OnSession("pause", -3, kAdmin, kAclConnection, ClientPause),
-    OnSession("quorum-reads", -2, kAny, kAclConnection, ClientQuorumReads),
+    OnSession("quorum-reads", -2, kAny | kFlagNoMulti, kAclConnection, ClientQuorumReads),
     OnSession("reply", 3, kAny, kAclConnection, ClientReply),
     OnSession("setinfo", 4, kAny, kAclConnection, ClientSetInfo),
     OnSession("setname", 3, kAny, kAclConnection, ClientSetName),
