@@ -37,6 +37,9 @@ constexpr int64_t kOnlyLargeMs = 100;
 
 std::unique_ptr<char[]> NewReadBuffer() { return std::make_unique_for_overwrite<char[]>(kSmallRemainder + kReadSize); }
 
+// Whether its input is kept for later. The end of a blocked client's connection arrives only behind all its input.
+bool BuffersInput(const ClientSession& s) { return s.park == Park::kOutput || (s.park != Park::kNo && s.st.blocked); }
+
 ssize_t OrErrno(ssize_t result) { return result < 0 ? -errno : result; }
 
 ssize_t SendGathered(const ClientSession& s, size_t size) {
@@ -67,7 +70,7 @@ void SessionIo::OpenRing() {
 void SessionIo::UpdatePoll(ClientSession& s) {
   if (s.closing || s.st.forwarded) return;
   const bool reading = !s.stop_reading && !s.end_of_input;
-  // One that waits, perhaps for ever, is not read from: its end must be noticed all the same.
+  // A paused client is not read from, but its end must be noticed.
   uint8_t events = (reading ? UV_READABLE | UV_DISCONNECT : 0) | (s.want_write ? UV_WRITABLE : 0) |
                    (s.waits_long() ? UV_DISCONNECT : 0);
   if (s.tls != nullptr) events = connections_->secure().Events(s, events);
@@ -204,7 +207,8 @@ void SessionIo::Decrypt(bus::TlsStream& stream, SocketBatch::Transfer* read) {
 }
 
 void SessionIo::Read(ClientSession& s) {
-  if ((s.park != Park::kNo && s.park != Park::kOutput) || s.end_of_input) {
+  const bool buffers = BuffersInput(s);
+  if ((s.park != Park::kNo && !buffers) || s.end_of_input) {
     // Lazily disarmed: most parks are over before the client sends more.
     s.stop_reading = true;
     return UpdatePoll(s);
@@ -212,9 +216,9 @@ void SessionIo::Read(ClientSession& s) {
   char* data = read_buffer_.get();
   const size_t have = s.query_buffer_used();
   size_t room = kReadSize;
-  const bool own = have > kSmallRemainder || s.park == Park::kOutput;
+  const bool own = have > kSmallRemainder || buffers;
   if (own) {
-    room = s.park == Park::kOutput ? kReadSize : kSmallRead;
+    room = buffers ? kReadSize : kSmallRead;
     if (s.partial != nullptr && s.partial->needed() > have) {
       room = std::min(s.partial->needed() - have, std::max(kGrowStep, have));
     }
@@ -233,7 +237,7 @@ void SessionIo::TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, 
   LoopStats& stats = loop_->stats();
   ++stats.reads;
   if (n <= 0) {
-    if ((n < 0 || s.Quiet()) && s.park != Park::kOutput) return connections_->Close(s);
+    if ((n < 0 || s.Quiet() || s.st.blocked) && s.park != Park::kOutput) return connections_->Close(s);
     // The client has finished sending; what it is owed still goes out.
     s.end_of_input = true;
     return UpdatePoll(s);
@@ -270,7 +274,7 @@ void SessionIo::Process(ClientSession& s, char* data, size_t size, bool own) {
   s.st.last_active_ms = loop_->now_mono_ms();
   if (s.out.capacity() == 0) warm_buffers_.Lend(&s.out);
   if (s.park == Park::kOutput && !limits.Postpones(s, size)) s.park = Park::kNo;
-  const size_t done = s.park == Park::kOutput ? 0 : handler_->OnInput(s, data, size);
+  const size_t done = BuffersInput(s) ? 0 : handler_->OnInput(s, data, size);
   if (s.closing) return;
   s.ConsumeQuery(own ? done : s.query_buffer_used());
   if (!own) s.query.Append({data + done, size - done});

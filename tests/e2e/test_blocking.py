@@ -273,3 +273,20 @@ def test_each_of_many_keys_of_one_slot_wakes_who_waits_for_it(node):
         for key, client in ((keys[-1], for_all), (keys[0], for_one)):
             node.call("RPUSH", key, "element")
             assert client.reply() == [key.encode(), b"element"]
+
+
+@pytest.mark.parametrize("behind", [20, 2000])
+@pytest.mark.parametrize("leaves", [False, True], ids=["stays", "leaves"])
+def test_a_long_pipeline_behind_a_blocking_command(node: harness.Node, behind: int, leaves: bool) -> None:
+    with clients(node, 1) as (client,):
+        wait(node, client, "BLPOP", "jobs", 0)
+        client.send_raw(resp.encode("SET", "key", "x" * 10_000) * behind)
+        if leaves:
+            client.close()
+            blocked(node, 0)
+        assert node.call("EXISTS", "key") == 0
+        node.call("RPUSH", "jobs", "job")
+        if leaves:
+            assert node.call("LPOP", "jobs") == b"job"
+        else:
+            assert [client.reply() for _ in range(behind + 1)] == [[b"jobs", b"job"]] + [b"OK"] * behind
