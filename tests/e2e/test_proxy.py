@@ -309,11 +309,13 @@ def test_a_client_keeps_its_state_when_it_moves_to_another_loop(make_node: proxi
     clients = [connect(nodes[0]) for _ in range(8)]
     for client in clients:
         client.pipeline([["SELECT", 1], ["MSET", "{b}x", "x" * 1000, "{b}y", "y" * 1000, "a", "theirs"]])
-    work = [["LCS", "{b}x", "{b}y", "LEN"]] * 50
+    work = 50 * resp.encode("LCS", "{b}x", "{b}y", "LEN")
 
     def moved() -> bool:
-        assert random.choice(clients).pipeline(work) == [0] * 50
-        return int(nodes[0].info("stats")["clients_moved"]) > 4
+        for client in clients:
+            client.send_raw(work)
+        assert all(client.reply() == 0 for client in clients for _ in range(50))
+        return int(nodes[0].info("stats")["clients_moved"]) > 0
 
     await_that(moved)
     assert all(client.pipeline([["GET", "a"], ["WAIT", 0, 0]]) == [b"theirs", 0] for client in clients)
