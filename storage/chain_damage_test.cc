@@ -96,6 +96,8 @@ class ChainDamage : public testing::Test {
     ASSERT_TRUE(whole.status.ok()) << whole.status;
     EXPECT_EQ(whole.data, states_.at(end_));
     EXPECT_EQ(whole.recovery.cut_bytes, 0u);
+    files_[last_].resize(whole.recovery.size);  // without the reserved space
+    start_->SetBytes(last_, files_[last_]);
     EXPECT_EQ(whole.recovery.keys, 2u);
     EXPECT_GT(end_, durable_);
   }

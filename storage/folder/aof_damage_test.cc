@@ -48,7 +48,9 @@ class Damage : public testing::Test {
     ASSERT_TRUE(whole.ok()) << whole.status();
     EXPECT_EQ(sink_.bodies, want_);
     EXPECT_EQ(whole->cut_bytes, 0u);
-    EXPECT_EQ(whole->size, bytes_.size());
+    ASSERT_EQ(bytes_.find_first_not_of('\0', whole->size), std::string::npos);
+    bytes_.resize(whole->size);  // without the reserved space
+    fs_->SetBytes(kIncr, bytes_);
     end_ = whole->end;
   }
 

@@ -234,8 +234,8 @@ TEST_F(WriterTest, L15_AFullDiskTurnsWritesOffUntilThereIsRoom) {
   EXPECT_TRUE(AwaitDurable(Append("before")));
   const Lsn durable = log().durable();
   const uint64_t size = fs_.Bytes(kIncr).size();
-  fs_.SetRoom(70);  // a mark and half a header fit
-  const Lsn end = Append(std::string(500, 'x'));
+  fs_.SetRoom(70);
+  const Lsn end = Append(std::string(ReservedSpace::kStep + 500, 'x'));
   EXPECT_TRUE(progress_.Await([&] { return !log().MayWrite().ok(); }));
   const absl::Status refusal = log().MayWrite();
   EXPECT_EQ(refusal.code(), absl::StatusCode::kFailedPrecondition);
@@ -270,7 +270,7 @@ TEST_F(WriterTest, AFailedWriteLeavesWholeRecordsInTheFile) {
     return 0;
   });
   fs_.SetRoom(100);
-  EXPECT_TRUE(AwaitDurable(Append(std::string(300, 'y'))));
+  EXPECT_TRUE(AwaitDurable(Append(std::string(ReservedSpace::kStep + 300, 'y'))));
   EXPECT_GE(tries_.load(), 4);
   EXPECT_EQ(torn_.load(), 0);
   fs_.SetHook(nullptr);

@@ -35,6 +35,10 @@ TEST_F(ChangeTest, ARotationGoesOnInANewFile) {
     const LogStats stats = set().stats();
     uint64_t bytes = 0;
     for (const Manifest::FileRef& incr : Entry().incrs) bytes += fs_.Bytes(kDir + IncrName(0, incr.sequence)).size();
+    if (fsync == AppendFsync::kAlways) {
+      const std::string last = fs_.Bytes(kDir + IncrName(0, sequence + 1));
+      bytes -= last.size() - (last.find_last_not_of('\0') + 1);  // reserved space does not count
+    }
     EXPECT_EQ(stats.current_size, bytes);
     EXPECT_EQ(stats.shards[0].incr_size, bytes);
     ExpectAllOn(fs_.AfterPowerLoss(1));

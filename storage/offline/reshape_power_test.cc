@@ -59,12 +59,16 @@ std::string Everything(FaultFileSystem* fs) {
   return text;
 }
 
-// Every one of the `originals` still stands somewhere, byte for byte.
+// Every one of the `originals` still stands somewhere, byte for byte. A power loss can restore a log's reserved zeros.
 void ExpectKept(const Files& originals, FaultFileSystem* fs, const std::string& what) {
   const Files found = AllFiles(fs);
   for (const auto& [path, bytes] : originals) {
     bool kept = false;
-    for (const auto& [where, there] : found) kept = kept || there == bytes;
+    for (const auto& [where, there] : found) {
+      const bool padded = path.ends_with(".aof") && there.starts_with(bytes) &&
+                          there.find_first_not_of('\0', bytes.size()) == std::string::npos;
+      kept = kept || there == bytes || padded;
+    }
     ASSERT_TRUE(kept) << what << ": " << path << " is lost\n" << fs->Tree();
   }
 }
