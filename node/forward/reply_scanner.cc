@@ -39,7 +39,8 @@ size_t ReplyScanner::Scan(std::string_view bytes) {
       case State::kString: {
         const size_t taken = std::min<uint64_t>(number_, bytes.size() - at);
         at += taken;
-        if ((number_ -= taken) == 0) EndValue();
+        number_ -= taken;
+        if (number_ == 0) EndValue();
       }
     }
   }
