@@ -181,11 +181,12 @@ def test_ordinary_values_are_accepted(helm: Helm, tmp_path: pathlib.Path, text: 
     assert expected in done.stdout, done.stderr
 
 
-def test_the_production_example(helm: Helm, tmp_path: pathlib.Path) -> None:
-    (example,) = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
-    (tmp_path / "values.yaml").write_text(example)
-    done = helm("template", "kv", str(CHART), "--values", str(tmp_path / "values.yaml"))
-    assert "write-commit quorum" in done.stdout and "kind: CronJob" in done.stdout, done.stderr
+def test_the_examples_of_the_readme(helm: Helm, tmp_path: pathlib.Path) -> None:
+    production, role = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
+    for example, expected in (production, "write-commit quorum"), (role, "serviceAccountName"):
+        (tmp_path / "values.yaml").write_text(example)
+        done = helm("template", "kv", str(CHART), "--values", str(tmp_path / "values.yaml"))
+        assert expected in done.stdout and "kind: CronJob" in done.stdout, done.stderr
 
 
 def test_the_defaults_leave_half_of_two_cpus_free(render: Render) -> None:
