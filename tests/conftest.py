@@ -9,11 +9,14 @@ import tempfile
 import pytest
 
 import faulty_disk
-import harness
 import launcher
 import redis_server
-import runbooks
 import sanitizers
+from support import harness, runbooks
+
+# The modules with further fixtures.
+pytest_plugins = ["support." + name for name in ("browser", "buckets", "client_processes", "imports", "loading",
+                                                 "quorum_trio", "replica_groups")]
 
 REPORTS = pytest.StashKey[sanitizers.Reports]()
 
@@ -34,7 +37,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("unsanitized")])
         items[:] = [item for item in items if not item.get_closest_marker("unsanitized")]
     # The many short files of tests/e2e come last, so that the workers finish together.
-    items.sort(key=lambda item: item.path.parent.name == "e2e")
+    items.sort(key=lambda item: item.path.parents[1].name == "e2e")
 
 
 @pytest.hookimpl(trylast=True)

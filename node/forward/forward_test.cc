@@ -1,4 +1,4 @@
-// The pure parts of this folder. tests/e2e/test_proxy*.py test the whole.
+// The pure parts of this folder. tests/e2e/proxy/test_proxy*.py test the whole.
 #include <string>
 #include <string_view>
 #include <vector>

@@ -165,7 +165,7 @@ TEST_P(ReplicationOf, NodesStopWhateverTheirFlowsDo) {
   EXPECT_FALSE(replica.linked() && replica.node().replication()->data_age_ms() < 0);
 }
 
-// Not by files, which tests/e2e/test_catch_up.py loses; by memory, which every restart loses.
+// Not by files, which tests/e2e/replication/test_catch_up.py loses; by memory, which every restart loses.
 TEST(Replication, APrimaryThatRestartsTakesFromItsReplicasWhatItLacks) {
   const Live::Options options{.cluster = true, .logs = false, .loops = 2, .shards = 3, .configure = [](Config* c) {
                                 c->cluster_node_timeout = 5000;

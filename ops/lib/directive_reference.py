@@ -6,7 +6,8 @@ import subprocess
 import sys
 from typing import NamedTuple
 
-import servers
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from benchmarks import servers  # noqa: E402
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "directives.md"
 TEMPLATE = """\

@@ -8,7 +8,7 @@ import signal
 import subprocess
 from typing import Any, Iterator
 
-import harness
+from support import harness
 
 FOLDER = pathlib.Path(__file__).resolve().parent
 INTERPRETERS = {".py": "/usr/bin/python3", ".rb": "/usr/bin/ruby", ".js": "node"}

@@ -23,7 +23,7 @@ import peers
 import process
 import resp
 import sentinel_hosts
-import servers
+from benchmarks import servers
 from targets import namespaces
 
 KINDS = ["kill", "pause", "partition", "planned"]

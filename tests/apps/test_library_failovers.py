@@ -7,16 +7,13 @@ from collections.abc import Iterator
 
 import pytest
 
-import bench_failover
 import drivers
-import harness
-import library_writers
-import sentinels
-import unsharded
+from benchmarks import bench_failover, library_writers
+from benchmarks.library_writers import Writer
 from conftest import skein_only
-from library_writers import Writer
-from quorum import MakeNode
-from replicas import await_that
+from support import harness, sentinels, unsharded
+from support.quorum import MakeNode
+from support.replicas import await_that
 
 pytestmark = skein_only
 

@@ -13,11 +13,9 @@ from collections.abc import Iterator
 
 import pytest
 
-import harness
-import migrations
-import proxies
 from conftest import skein_only
-from replicas import await_that
+from support import harness, migrations, proxies
+from support.replicas import await_that
 
 pytestmark = skein_only
 FOLDER = pathlib.Path(__file__).resolve().parent

@@ -7,8 +7,8 @@ from typing import Callable
 import pytest
 
 import drivers
-import harness
-from harness import Node
+from support import harness
+from support.harness import Node
 
 
 @pytest.fixture

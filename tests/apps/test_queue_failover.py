@@ -5,10 +5,10 @@ from typing import Callable
 import pytest
 
 import drivers
-import harness
 from conftest import skein_only
-from harness import Node
-from replicas import Wire, await_that, linked, replication
+from support import harness
+from support.harness import Node
+from support.replicas import Wire, await_that, linked, replication
 
 pytestmark = skein_only
 

@@ -8,13 +8,11 @@ import signal
 import pytest
 
 import drivers
-import harness
 import job_queues
-import sentinels
-import unsharded
 from conftest import skein_only
-from quorum import MakeNode
-from replicas import await_that
+from support import harness, sentinels, unsharded
+from support.quorum import MakeNode
+from support.replicas import await_that
 from targets import namespaces
 
 pytestmark = skein_only

@@ -19,7 +19,7 @@ def _missing(reason: str, commands: str) -> Known:
     return Known(reason, r"(%s)[:|]" % "|".join(map(re.escape, commands.split())), "None$")
 
 
-# docs/commands.md describes them for users. tests/e2e/test_compat.py fails on entries that no longer apply.
+# docs/commands.md describes them for users. tests/e2e/commands/test_compat.py fails on entries that no longer apply.
 ALL = [
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
     _missing("modules cannot be loaded", "module|load module|loadex module|unload"),

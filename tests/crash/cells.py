@@ -10,16 +10,15 @@ import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "ops" / "lib"))
-sys.path.insert(0, str(ROOT / "tests" / "e2e"))
+sys.path[:0] = [str(ROOT / folder) for folder in ("ops", "ops/lib", "tests")]
 
-import harness  # noqa: E402
 import log_judge  # noqa: E402
 import newer_types  # noqa: E402
-import workload  # noqa: E402
 import resp  # noqa: E402
 import scripts  # noqa: E402
+import workload  # noqa: E402
 from model import Scores, now_ms  # noqa: E402
+from support import harness  # noqa: E402
 
 CLIENTS = 4
 # A folder is left for a new one after so many rounds: a log that nothing rewrites only grows.

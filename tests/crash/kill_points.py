@@ -39,7 +39,7 @@ def names():
 
 def places():
     """What there is to visit: "POINT" of a node, "COMMAND:POINT" of ops/aof, and at any instant, ":random"."""
-    # Those of migrations need a cluster: tests/e2e/test_migration_faults.py visits them.
+    # Those of migrations need a cluster: tests/e2e/resharding/test_migration_faults.py visits them.
     points = [point for point in names() if not point.startswith("migrate.")]
     listed = [point for point in points if point.split(".")[0] in SCENARIOS or replica_kills.place_of(point)]
     listed += ["%s:%s" % (replica_kills.WIPED, point) for point in replica_kills.WIPED_PLACES]
@@ -346,7 +346,7 @@ def _redis_folder(folder, chance):
                              for index, (key, value) in enumerate(wanted.items())])
             if with_log:
                 client.call("BGREWRITEAOF")
-                process.wait_until(lambda: resp.fields(client.call("INFO"))["aof_rewrite_in_progress"] == "0", 20)
+                assert process.wait_until(lambda: resp.fields(client.call("INFO"))["aof_rewrite_in_progress"] == "0", 20)
                 client.pipeline([("APPEND", key, "+") for key in list(wanted)[:100]])
                 for key in list(wanted)[:100]:
                     wanted[key] += b"+"

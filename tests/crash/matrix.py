@@ -24,15 +24,14 @@ import time
 import zlib
 
 import cells
-import bazel
-import harness
 import kill_points
 import resp
 import terminal
 import tool_kills
 from cells import Failure
+from support import harness
+from toolchain import bazel
 from workload import Wrong
-
 
 POWER_LOSS = "//tests/crash:power_loss"
 AOF = "//ops:skein-aof"

@@ -11,14 +11,14 @@ import shutil
 import subprocess
 
 import cells
-import workload
 import digests
-import harness
 import log_judge
 import process
 import resp
 import scripts
+import workload
 from cells import Failure, Node, contents
+from support import harness
 
 # Where each of them is met: which of the two dies, and how often at most it comes there before it does.
 SYNC, RECORDS, PARTING, PROMOTION, CATCH_UP = "full sync", "records", "parting", "promotion", "catch-up"

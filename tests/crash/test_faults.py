@@ -11,23 +11,14 @@ import time
 
 import pytest
 
-import faulty_disk
 import process
 import resp
 from cells import Node
+from disks import Disk
 
 SHARDS = 2
 EIO, ENOSPC, EROFS = 5, 28, 30
 VALUE = "v" * 1000
-
-
-class Disk(faulty_disk.Disk):
-    """The folder of a node under libfaulty_disk.so, and what is wrong with it."""
-
-    def __init__(self, folder, library):
-        self.data = folder / "data"
-        self.data.mkdir()
-        super().__init__(library, self.data, folder / "control")
 
 
 class Ledger:

@@ -2,10 +2,10 @@
 
 import pytest
 
-import harness
 import process
 from cells import Node
-from test_faults import Disk
+from disks import Disk
+from support import harness
 
 NODE_TIMEOUT = 1.5
 

@@ -8,12 +8,12 @@ import random
 
 import pytest
 
-import workload
-import harness
 import log_judge
+import workload
 from commands import Transaction, any_command
 from model import LIBRARY, Held, OpenExpiry, now_ms
 from scripts import Script
+from support import harness
 
 SHARDS = 4
 SESSIONS = 3

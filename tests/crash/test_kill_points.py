@@ -9,8 +9,8 @@ import pytest
 
 import kill_points
 import matrix
-import runbooks
 import tool_kills
+from support import runbooks
 
 CORE = ()
 

@@ -8,8 +8,8 @@ import secrets
 import pytest
 
 import cells
-import harness
 import matrix
+from support import harness
 
 POWER_LOSS = os.environ.get("SKEIN_POWER_LOSS") or harness.ROOT / "bazel-bin" / "tests" / "crash" / "power_loss"
 CORE = ("1-always-calm-1", "2-no-rewrite-1", "4-everysec-rewrite-2")

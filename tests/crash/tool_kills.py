@@ -13,10 +13,10 @@ import subprocess
 import tempfile
 import time
 
-import harness
 import scripts
 from cells import Failure, Node, contents
 from model import now_ms
+from support import harness
 
 SHARDS, NEW_SHARDS = 3, 2
 KEYS = 2000

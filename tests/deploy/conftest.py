@@ -6,22 +6,19 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 from typing import Any, Callable, Generator, Iterator
 
 import pytest
 
+from debian_root import binaries, clean, installed, packages, system  # noqa: F401
+from kubernetes import local, tools
+from kubernetes.cluster import Cluster, Failed
+from kubernetes.namespace import Namespace
+from kubernetes.release import Release
+from programs import PROGRAMS
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path.insert(0, str(ROOT / "ops" / "lib"))
-
-from debian_root import binaries, clean, installed, packages, system  # noqa: E402, F401
-from kubernetes import local, tools  # noqa: E402
-from kubernetes.cluster import Cluster, Failed  # noqa: E402
-from kubernetes.namespace import Namespace  # noqa: E402
-from kubernetes.release import Release  # noqa: E402
-from programs import PROGRAMS  # noqa: E402
-
 CHART = ROOT / "deploy" / "helm" / "skein"
 Objects = list[dict[str, Any]]
 NAMESPACES: list[Namespace] = []  # that exist now

@@ -10,15 +10,13 @@ from typing import Any, Callable, Iterator
 
 import pytest
 
-import harness
-import job_queue
 import launcher
-import mixed_data
-import object_store
 import ports
 import process
+from benchmarks import mixed_data
 from debian_root import IN_ROOT, entering, install_chaos, run
-from import_sources import MANAGED, Import, Watched, single
+from support import harness, job_queue, object_store
+from support.import_sources import MANAGED, Import, Watched, single
 
 Factory = Callable[..., harness.Node]
 HOME = "/srv/$NODE_PORT"

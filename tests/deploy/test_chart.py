@@ -14,6 +14,7 @@ import certificates
 from conftest import CHART, ROOT, Objects
 from kubernetes import tools
 from programs import PROGRAMS
+from rendered_chart import MONITORING, of, passes, queries
 
 HERE = pathlib.Path(__file__).resolve().parent
 JS = HERE / "js"
@@ -22,7 +23,6 @@ yaml = pytest.importorskip("yaml", reason="python3-yaml is not here: run ops/ins
 Helm = Callable[..., "subprocess.CompletedProcess[str]"]
 Render = Callable[..., Objects]
 
-MONITORING = ("metrics.podMonitor.enabled=true", "metrics.alerts.enabled=true", "metrics.dashboard.enabled=true")
 SETS: dict[str, tuple[str, ...]] = {
     "default": (),
     "zones": ("zones={a,b,c}", "replicasPerPrimary=2", "updateZone=b"),
@@ -53,18 +53,6 @@ SETS: dict[str, tuple[str, ...]] = {
     "network": ("networkPolicy.clients[0].podSelector.matchLabels.app=web",
                 "networkPolicy.monitoring[0].namespaceSelector.matchLabels.name=monitoring"),
 }
-
-
-def of(objects: Objects, kind: str) -> Objects:
-    return [one for one in objects if one["kind"] == kind]
-
-
-def passes(*words: str) -> str:
-    """What a program says that has to find nothing wrong."""
-    done = subprocess.run(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          check=False)
-    assert done.returncode == 0, done.stdout
-    return done.stdout
 
 
 def configuration(objects: Objects) -> str:
@@ -363,23 +351,9 @@ def test_plain_manifests_are_current(helm: Helm) -> None:
     passes(str(ROOT / "ops" / "manifests"), "--check")
 
 
-def queries(objects: Objects) -> list[str]:
-    """Those of the dashboard, as Grafana would send them, and those of the alerts."""
-    (dashboard,) = [one for one in of(objects, "ConfigMap") if one["metadata"]["name"].endswith("-dashboard")]
-    panels = json.loads(next(iter(dashboard["data"].values())))["panels"]
-    found = [target["expr"].replace("$__rate_interval", "5m") for panel in panels for target in panel["targets"]]
-    (rules,) = of(objects, "PrometheusRule")
-    return found + [rule["expr"] for rule in rules["spec"]["groups"][0]["rules"]]
-
-
 def test_queries_are_well_formed(render: Render, tmp_path: pathlib.Path) -> None:
     if shutil.which("promtool") is None:
         pytest.skip("promtool is not here: run ops/install deploy (Debian's package prometheus)")
     rules = [{"record": "one:%d" % number, "expr": text} for number, text in enumerate(queries(render(*MONITORING)))]
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": [{"name": "all", "rules": rules}]}))
     assert "%d rules found" % len(rules) in passes("promtool", "check", "rules", str(tmp_path / "rules.yaml"))
-
-
-def metric_names(objects: Objects) -> set[str]:
-    """All that the dashboard and the alerts ask a node for."""
-    return {name for text in queries(objects) for name in re.findall(r"\b((?:redis|skein)_\w+)\{", text)}

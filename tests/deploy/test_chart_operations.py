@@ -9,7 +9,7 @@ from kubernetes.cluster import Failed, Object, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.namespace import Namespace
 from kubernetes.release import CHART, Release, flags, image_values, is_ready
-from test_chart_upgrades import run_commands
+from release_tasks import back_up, run_commands
 
 KEYS = 2000
 
@@ -18,13 +18,6 @@ def claim_backups(namespace: Namespace, volume: str = "") -> None:
     spec: Object = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     namespace.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
                      "spec": spec | ({"volumeName": volume} if volume else {})})
-
-
-def back_up(release: Release, job: str) -> str:
-    """Returns the log."""
-    release.namespace.kubectl("create", "job", "--from=cronjob/kv-skein-backup", job)
-    release.namespace.kubectl("wait", "--for=condition=Complete", "--timeout=180s", "job/" + job)
-    return release.namespace.kubectl("logs", "job/" + job)
 
 
 def test_a_deleted_namespace_is_restored_from_its_backup(local_cluster: LocalCluster,

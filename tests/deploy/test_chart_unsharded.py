@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-import object_store
 from kubernetes.cluster import Failed, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.namespace import Namespace
 from kubernetes.release import Release
-from test_chart_operations import back_up
+from release_tasks import back_up
+from support import object_store
 
 Fault = Callable[[LocalCluster, Release, str], contextlib.AbstractContextManager[None]]
 

@@ -2,19 +2,17 @@
 
 import concurrent.futures
 import pathlib
-import re
-import shlex
 import subprocess
 from typing import Any
 
 import pytest
 
-import releases
 from kubernetes.cluster import Failed, image_values, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.release import CHART, Release, is_ready
 from programs import ROOT
-from test_pods import use_certificate
+from release_tasks import run_commands, use_certificate
+from test_runner import releases
 
 KEYS = 300
 
@@ -30,16 +28,6 @@ def refusal(release: Release, *values: str) -> str:
     with pytest.raises(Failed) as caught:
         release.upgrade(*values, wait=False)
     return str(caught.value)
-
-
-def run_commands(release: Release, text: str) -> None:
-    """Runs the kubectl commands of a message as a user would."""
-    cluster = release.namespace.cluster
-    kubectl = shlex.join(cluster.command("kubectl"))
-    commands = re.findall(r"^  (kubectl .*)", text, re.MULTILINE)
-    assert commands, text
-    for command in commands:
-        cluster.run("bash", "-euo", "pipefail", "-c", command.replace("kubectl ", kubectl + " "))
 
 
 def rollout_log(release: Release) -> str:

@@ -14,11 +14,11 @@ from typing import Any, Iterator
 
 import pytest
 
-import architectures
 import ports
 import process
 import resp
 from programs import PROGRAMS, ROOT
+from toolchain import architectures
 
 DEBIAN = "docker.io/library/debian:12-slim"
 TAG = "localhost/skein:test"
@@ -159,7 +159,7 @@ def test_scanners_find_the_libraries(podman: Podman, image: str, tmp_path: pathl
 
 
 def refusal(*words: Any, **environment: str) -> str:
-    done = subprocess.run(["/usr/bin/python3", "-B", ROOT / "ops" / "lib" / "image.py", *words],
+    done = subprocess.run(["/usr/bin/python3", "-B", ROOT / "ops" / "lib" / "run.py", "packages.image", *words],
                           env=dict(os.environ, **environment), stdin=subprocess.DEVNULL, capture_output=True, text=True,
                           timeout=60, check=False)
     assert done.returncode == 2 and done.stderr.startswith("ops/image: "), done.stderr
@@ -183,6 +183,6 @@ def test_the_programs_start_on_the_architecture_that_the_image_declares(
     container = podman("create", "--pull=never", "--arch", architecture.name, image).strip()
     podman("export", "--output", tmp_path / "image.tar", container)
     subprocess.run(["tar", "-C", tmp_path, "-xf", tmp_path / "image.tar"], check=True)
-    emulator = [str(ROOT / "ops" / "lib" / "with-arm64")] if architecture.foreign else []
+    emulator = [str(ROOT / "ops" / "toolchain" / "with-arm64")] if architecture.foreign else []
     for name in PROGRAMS:
         assert name in subprocess.check_output([*emulator, "chroot", str(tmp_path), name, "--help"], text=True)

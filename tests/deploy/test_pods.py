@@ -6,12 +6,12 @@ from typing import Any, Callable
 
 import pytest
 
-import certificates
 import resp
 from kubernetes.cluster import wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.release import Release
-from test_chart import MONITORING, metric_names
+from release_tasks import use_certificate
+from rendered_chart import MONITORING, metric_names
 
 PASSWORD = "a \"word\" \\ of ours"
 
@@ -23,14 +23,6 @@ def lose(cluster: LocalCluster, release: Release, *names: str) -> None:
         release.namespace.kubectl("delete", "pods", *names, "--wait=false")
     release.await_successors({name: before[name] for name in names})
     release.settle()
-
-
-def use_certificate(release: Release, folder: pathlib.Path, serial: int) -> None:
-    """Puts a certificate of a new authority into the Secret kv-tls."""
-    certificates.authority(folder)
-    names = ["*.kv-skein-nodes.%s.svc.cluster.local" % release.namespace.name, "kv-skein"]
-    release.namespace.apply(certificates.secret(folder, "kv-tls", serial, names))
-    release.access.authority = (folder / "ca.crt").read_text()
 
 
 class Faults:

@@ -12,12 +12,12 @@ import pytest
 from redis.cluster import RedisCluster
 
 import faulty_disk
-import harness
 import process
 import resp
 from conftest import ROOT, Objects
 from prometheus import PATIENCE, prometheus
-from test_chart import MONITORING, of, passes
+from rendered_chart import MONITORING, of, passes
+from support import harness
 
 pytestmark = pytest.mark.skipif(shutil.which("prometheus") is None,
                                 reason="prometheus is not here: run ops/install deploy")

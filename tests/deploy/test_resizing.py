@@ -8,7 +8,7 @@ import pytest
 from kubernetes.cluster import Failed, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.release import Release
-from test_pods import use_certificate
+from release_tasks import use_certificate
 
 KEYS = 30000
 

@@ -5,11 +5,11 @@ import subprocess
 
 import pytest
 
-import releases
 from kubernetes.cluster import image_values, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.release import CHART, Release
 from programs import ROOT
+from test_runner import releases
 
 KEYS = 3000
 

@@ -1,4 +1,4 @@
-// The bitmap and the error rate. The commands and formats are tested in tests/e2e/test_bloom.py.
+// The bitmap and the error rate. The commands and formats are tested in tests/e2e/commands/test_bloom.py.
 #include <deque>
 #include <optional>
 #include <random>

@@ -1,4 +1,4 @@
-// ioredis, node-redis or GLIDE as a writer; see ops/lib/library_writers.py.
+// ioredis, node-redis or GLIDE as a writer; see ops/benchmarks/library_writers.py.
 'use strict';
 
 const { setTimeout: pause } = require('timers/promises');

@@ -1,5 +1,5 @@
 <?php
-// Predis or phpredis as a writer; see ops/lib/library_writers.py.
+// Predis or phpredis as a writer; see ops/benchmarks/library_writers.py.
 require 'Predis/autoload.php';
 
 const TIMEOUT = 0.5;

@@ -1,4 +1,4 @@
-"""redis-py as a writer; see ops/lib/library_writers.py."""
+"""redis-py as a writer; see ops/benchmarks/library_writers.py."""
 
 import sys
 import time

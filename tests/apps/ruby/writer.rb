@@ -1,4 +1,4 @@
-# redis-rb as a writer; see ops/lib/library_writers.py.
+# redis-rb as a writer; see ops/benchmarks/library_writers.py.
 require 'redis'
 
 _, mode, settings, *ports = ARGV

@@ -12,7 +12,6 @@ import pytest
 
 import campaign
 import options
-import package_chaos
 import watchdog
 from attribution import Attribution
 from driver import local_fleet, output, started
@@ -22,6 +21,7 @@ from faults.fault import Act, Fault
 from fleet import Fleet
 from judge.history import Finding
 from node import Node
+from packages import package_chaos
 from record import Trial
 from rounds import Job, Round
 from targets import tool

@@ -13,7 +13,7 @@ from typing import Iterator
 import pytest
 
 import rootfs
-import servers
+from benchmarks import servers
 from driver import output, started
 from errors import CannotRun, await_true
 from targets import tool

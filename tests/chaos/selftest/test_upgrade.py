@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-import servers
+from benchmarks import servers
 from driver import chaos
 
 pytestmark = pytest.mark.upgrade

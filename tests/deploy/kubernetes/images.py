@@ -9,9 +9,8 @@ import subprocess
 import tarfile
 from typing import Any
 
-import package_files
-import package_image
 from kubernetes import tools
+from packages import package_files, package_image
 
 PAUSE = """
 #include <signal.h>

@@ -1,5 +1,5 @@
 // Feeds in lists (ioredis) and tags in sets (GLIDE). Arguments: feeds or tags, then ports of the nodes. What it is asked
-// and answers is said in ../traffic.py; `lost` is what contradicts what was just written.
+// and answers is said in ../python/traffic.py; `lost` is what contradicts what was just written.
 'use strict';
 
 const readline = require('readline');

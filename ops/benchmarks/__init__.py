@@ -1,0 +1,1 @@
+"""The modes of ops/bench, and the servers, data and loads that they use."""

@@ -1,0 +1,164 @@
+"""ops/bench quorum: a primary and two replicas with write-commit quorum, beside the peers' nearest equivalent.
+
+That is `appendfsync always`, with WAIT 2 after each pipeline that writes: such a replica syncs before it acknowledges.
+All other settings are the defaults, and no process is pinned.
+"""
+
+import argparse
+import contextlib
+import dataclasses
+import itertools
+import json
+import os
+import random
+import statistics
+import subprocess
+from collections.abc import Iterator
+
+import terminal
+from benchmarks import bench_failover, bench_log, bench_peers, private_network, servers
+from benchmarks.bench_peers import SKEIN, Row
+
+KEYS, VALUE, REPLICAS = 50000, 64, 2
+ONE_WAY_SECONDS = 0.00075  # of the slow link; ops/benchmarks/load/slow_sync.cc has the disk's delay
+PLACES = {"NEAR": "on loopback", "FAR": "1.5 ms more for a round trip to the replicas, and 1 ms more for a sync"}
+FIGURES = {"ops_per_second": "requests/s", "cpu_us_per_op": "CPU", "p50_us": "p50", "p99_us": "p99"}
+
+
+@dataclasses.dataclass(frozen=True)
+class Load:
+    command: str
+    write_percent: int
+    reads: str = "linearizable"
+
+    def title(self) -> str:
+        return self.command + (", local reads" if self.reads == "local" else "")
+
+
+LOADS = (Load("SET", 100), Load("90 % GET", 10), Load("GET", 0), Load("90 % GET", 10, "local"), Load("GET", 0, "local"))
+
+
+@dataclasses.dataclass(frozen=True)
+class Plan:
+    """What the measurement in a private network needs."""
+
+    binaries: dict[str, str]
+    generator: str
+    slow_sync: str  # the library; empty: no delays
+    write_commit: str
+    shapes: list[list[int]]  # connections and pipeline depth
+    rounds: int
+    milliseconds: int
+
+
+def names() -> set[str]:
+    return set(PLACES)
+
+
+def generator() -> str:
+    return servers.built("//ops/benchmarks/load:closed_loop")
+
+
+def slow_sync() -> str:
+    return servers.built("//ops/benchmarks/load:slow_sync.so")
+
+
+@contextlib.contextmanager
+def _copies(place: str, name: str, plan: Plan) -> Iterator[list[servers.Server]]:
+    """The primary comes first."""
+    host = private_network.FAR if plan.slow_sync else "127.0.0.1"
+    directives: Row = {"appendonly": "yes", "appendfsync": "always", "auto-aof-rewrite-percentage": 0, "save": "",
+                       "bind": [private_network.NEAR, "127.0.0.1"] if plan.slow_sync else host}
+    if name == SKEIN:
+        directives |= {"write-commit": plan.write_commit, "cluster-announce-ip": host}
+    else:
+        directives |= {"cluster-enabled": "no", "repl-diskless-sync-delay": 0}
+    nodes = [servers.Server(name, os.path.join(place, name, str(index)), os.sched_getaffinity(0), directives,
+                            redis=name != SKEIN, empty=True, binary=plan.binaries[name])
+             for index in range(1 + REPLICAS)]
+    for node in nodes:
+        node.environment = {"LD_PRELOAD": plan.slow_sync}
+    with bench_peers.running(nodes):
+        if name == SKEIN:
+            bench_failover.join(list(nodes), bench_failover.Setup("", 1, len(nodes), plan.write_commit))
+        for node in nodes[1:] if name != SKEIN else ():
+            node.call("REPLICAOF", host, nodes[0].port)
+            node.await_condition(lambda: node.info()["master_link_status"] == "up", "does not synchronize")
+        nodes[0].fill(0, KEYS, VALUE)
+        yield nodes
+
+
+def _run(nodes: list[servers.Server], load: Load, shape: list[int], plan: Plan) -> Row:
+    """Returns the FIGURES. CPU time is that of all copies."""
+    primary = nodes[0]
+    if not primary.redis:
+        primary.call("CONFIG", "SET", "quorum-reads", load.reads)
+    words = [plan.generator, primary.port, *shape, load.write_percent, REPLICAS * primary.redis, KEYS,
+             plan.milliseconds]
+    before = sum(node.cpu() for node in nodes)
+    done = subprocess.run(list(map(str, words)), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600,
+                          check=False)
+    spent = sum(node.cpu() for node in nodes) - before
+    if done.returncode != 0:
+        raise RuntimeError("the load on %s failed: %s" % (primary.name, done.stderr.strip()))
+    if not primary.redis and primary.cluster_info().get("cluster_quorum_in_sync", str(len(nodes))) != str(len(nodes)):
+        raise RuntimeError("a replica is no longer in sync, so writes did not wait for it")
+    result = json.loads(done.stdout)
+    return {**result, "cpu_us_per_op": spent * 1e6 / result["requests"]}
+
+
+def measure(fields: Row) -> list[Row]:
+    """Runs in a private network."""
+    plan, rows, order = Plan(**fields), [], random.Random(1)
+    with bench_log.folder() as place, contextlib.ExitStack() as stack:
+        if plan.slow_sync:
+            stack.enter_context(private_network.link(ONE_WAY_SECONDS, 0))
+        sets = [stack.enter_context(_copies(place, name, plan)) for name in plan.binaries]
+        for load, shape in itertools.product(LOADS, plan.shapes):
+            runs: dict[str, list[Row]] = {name: [] for name in plan.binaries}
+            for _ in range(plan.rounds):
+                for nodes in order.sample(sets, len(sets)):
+                    runs[nodes[0].name].append(_run(nodes, load, shape, plan))
+            compared = {name: bench_peers.compare_figure(runs, name, name == "ops_per_second") for name in FIGURES}
+            rows.append({"load": load.title(), "command": load.command, "clients": shape[0], "pipeline": shape[1],
+                         "against": "always, WAIT %d" % REPLICAS, **compared["ops_per_second"], "figures": compared})
+    return rows
+
+
+def _show(place: str, rows: list[Row]) -> None:
+    line = "  %-22s %8s %9s %12s %12s   %s"
+    terminal.say()
+    terminal.say(terminal.paint("  " + PLACES[place], "bold"))
+    terminal.say(line % ("", "clients", "pipeline", "requests/s", "better peer",
+                         "".join("%-22s" % (label + " ratio") for label in FIGURES.values())))
+    for title, group in itertools.groupby(rows, lambda row: row["load"]):
+        some = list(group)
+        for row in some:
+            terminal.say(line % (title, row["clients"], row["pipeline"], terminal.count(row["medians"][SKEIN]),
+                                 terminal.count(row["medians"][row["better_peer"]]),
+                                 "".join("%(ratio)4.2f (%(low).2f to %(high).2f)   " % row["figures"][name]
+                                         for name in FIGURES)))
+        means = (statistics.geometric_mean(row["figures"][name]["ratio"] for row in some) for name in FIGURES)
+        terminal.say(terminal.paint(line % ("  geometric mean", "", "", "", "",
+                                            "".join("%-22.2f" % mean for mean in means)), "bold"))
+
+
+def quorum(options: argparse.Namespace) -> Row:
+    shapes = [[clients, depth] for clients in sorted({1, options.clients}) for depth in options.command_pipelines]
+    rows: list[Row] = []
+    for place in options.only if options.what == "quorum" and options.only else PLACES:
+        plan = Plan({SKEIN: servers.built_node(), **bench_peers.binaries()}, generator(),
+                    slow_sync() if place == "FAR" else "", options.write_commit, shapes, options.pairs,
+                    250 if options.quick else 2000)
+        with private_network.started(measure, dataclasses.asdict(plan)) as result:
+            found = [{"place": place.lower(), **row} for row in result()]
+        rows += found
+        if not options.json:
+            _show(place, found)
+    if not options.json:
+        bench_peers.show_notes(
+            "write-commit %s, three copies; medians of %d rounds, %s values of %d bytes"
+            % (options.write_commit, options.pairs, terminal.count(KEYS), VALUE),
+            "The peers have appendfsync always, and WAIT %d ends each pipeline that writes. They never confirm a read."
+            % REPLICAS)
+    return {"quorum": rows}

@@ -1,0 +1,1 @@
+"""ops/up, ops/status and ops/down."""

@@ -1,0 +1,1 @@
+"""ops/package and ops/image: the Debian packages, the archive and the container image."""

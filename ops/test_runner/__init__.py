@@ -1,0 +1,1 @@
+"""ops/test: its stages and linters."""

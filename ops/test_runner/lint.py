@@ -1,0 +1,127 @@
+"""Linters. Files that the first release already had, under any name, are not linted.
+
+C++: clang-format and clang-tidy. Python: flake8, and mypy for everything but tests. All Markdown pages: links.
+"""
+
+import pathlib
+import re
+import shutil
+import subprocess
+
+import terminal
+from test_runner import checkout, clang_tidy, links, releases
+from toolchain import bazel
+
+# The version of Debian 12 and CI. Others format the same code differently.
+FORMATTER = "clang-format-14"
+
+
+def files_since(commit: str, changes: str) -> set[str]:
+    """The tracked files that differ from the commit, selected as by git diff --diff-filter."""
+    done = subprocess.run(["git", "-c", "diff.renameLimit=0", "diff", "--find-renames", "--diff-filter=" + changes,
+                           "--name-only", "-z", commit, "--"],
+                          cwd=bazel.ROOT, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    if done.returncode != 0:
+        raise RuntimeError("git cannot compare with a release: the linters need a clone with its history "
+                           "(git fetch --unshallow).\n%s" % done.stderr.decode(errors="replace").strip())
+    return {name for name in done.stdout.decode().split("\0") if name and (bazel.ROOT / name).is_file()}
+
+
+def moved_since(commit: str, *folders: str) -> set[str]:
+    """The later names of the commit's files in the folders. A single comparison misses those that also changed much."""
+    def git(*arguments: str) -> list[str]:
+        return subprocess.check_output(["git", "-c", "diff.renameLimit=0", *arguments], cwd=bazel.ROOT,
+                                       stdin=subprocess.DEVNULL, text=True).splitlines()
+
+    original = set(git("ls-tree", "-r", "--name-only", commit))
+    moved: set[str] = set()
+    for line in git("log", "--reverse", "--topo-order", "--find-renames", "--diff-filter=R", "--name-status",
+                    "--format=", commit + "..", "--", *folders):
+        _, before, after = line.split("\t")
+        if before in original or before in moved:
+            moved.add(after)
+    return moved
+
+
+def is_test(name: str) -> bool:
+    path = pathlib.PurePath(name)
+    return path.parts[0] == "tests" or path.name.startswith("test_") or path.stem.endswith("_test")
+
+
+def check(names: list[str], tool: str, *options: str) -> bazel.Counts:
+    """Runs a tool once for all files. Its findings must begin with `file:line:`."""
+    counts = bazel.Counts()
+    if not names:
+        return counts
+    done = subprocess.run([tool, *options, *names], cwd=bazel.ROOT, env=bazel.environment(), stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace", check=False)
+    failed: set[str] = set()
+    if done.returncode != 0:
+        terminal.say(done.stdout.rstrip())
+        failed = set(re.findall(r"^([^\s:]+):\d+:", done.stdout, re.MULTILINE)) or set(names)
+    counts.passed = len(set(names) - failed)
+    for name in sorted(failed):
+        counts.fail("lint %s %s" % (tool, name))
+    return counts
+
+
+def formatting(sources: list[str]) -> bazel.Counts:
+    if not shutil.which(FORMATTER):
+        return bazel.Counts(skips=["lint clang-format: %s is not installed" % FORMATTER])
+    return check(sources, FORMATTER, "--dry-run", "-Werror")
+
+
+def analysis(sources: list[str], full: bool) -> bazel.Counts:
+    """Unless `full`, clang-tidy reads only the files that have changed since the last release, newest first."""
+    if not shutil.which(clang_tidy.PROGRAM):
+        return bazel.Counts(skips=["lint clang-tidy: %s is not installed" % clang_tidy.PROGRAM])
+    changed = [name for name in checkout.newest_first(bazel.ROOT, releases.LATEST) if name in sources]
+    return clang_tidy.run(sources) if full else clang_tidy.run_incrementally(changed)
+
+
+def prefetches() -> bazel.Counts:
+    """GCC can remove a bare prefetch without a warning, so only one header may use it."""
+    header = "storage/base/prefetch.h"
+    counts = bazel.Counts()
+    for name in bazel.tracked_files():
+        source = name.endswith((".cc", ".h")) and not is_test(name) and name != header
+        if source and b"__builtin_prefetch" in (bazel.ROOT / name).read_bytes():
+            counts.fail("lint %s: use %s instead of __builtin_prefetch" % (name, header))
+    counts.passed = int(not counts.failed)
+    return counts
+
+
+def run(full: bool) -> bazel.Counts:
+    moved = moved_since(releases.FIRST, "bus", "node/replication", "ops", "tests")
+    new = sorted(files_since(releases.FIRST, "A") - moved)
+    sources = [name for name in new if name.endswith((".cc", ".h"))]
+    python = [name for name in new if name.endswith(".py")]
+    counts = formatting(sources)
+    counts.add(check(python, "flake8"))
+    counts.add(check([name for name in python if not is_test(name)], "mypy"))
+    counts.add(analysis(sources, full))
+    counts.add(prefetches())
+    for page in links.pages():
+        broken = links.broken(page)
+        for line in broken:
+            counts.fail("lint links %s" % line)
+        counts.passed += not broken
+    return counts
+
+
+def scripts() -> bazel.Counts:
+    """All shell scripts pass shellcheck, and all Python files compile."""
+    counts = bazel.Counts()
+    shell = []
+    for name in bazel.tracked_files():
+        text = (bazel.ROOT / name).read_bytes()
+        if text.startswith((b"#!/bin/bash", b"#!/bin/sh", b"#!/usr/bin/env bash")):
+            shell.append(name)
+        elif name.endswith(".py"):
+            try:
+                compile(text, name, "exec")
+                counts.passed += 1
+            except SyntaxError as error:
+                counts.fail("scripts %s: %s" % (name, error))
+    counts.add(check(shell, "shellcheck", "--format=gcc"))
+    return counts

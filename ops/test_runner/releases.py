@@ -1,0 +1,35 @@
+"""The released commits, and builds of them for upgrade tests."""
+
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+from toolchain import bazel
+
+FIRST = "4b1a1fa2d9623da738a465d02f40573bd307b275"
+SECOND = "a7601cc6b5f5cf7c6dac779ed9454beefc98aa2c"
+THIRD = "ca12e69a80de25d91e13a0d9b0a151c8b8b8e23b"
+LATEST = "2f4184e956dae0bbe09da8a2252c9c431eb1672f"
+
+CACHE = pathlib.Path.home() / ".cache" / "skein-releases"
+
+
+def build(commit: str, target: str = "//node:skein-node") -> pathlib.Path:
+    """A program of a commit, built from the git history on first use."""
+    program = CACHE / commit / target.partition(":")[2]
+    if program.exists():
+        return program
+    with tempfile.TemporaryDirectory(prefix="skein-release-") as work:
+        source = pathlib.Path(work, "source")
+        subprocess.run(["git", "clone", "--quiet", "--shared", "--no-checkout", bazel.ROOT, source], check=True)
+        subprocess.run(["git", "checkout", "--quiet", "--detach", commit], cwd=source, check=True)
+        subprocess.run(["bazel", "--batch", "--output_base=%s/output" % work, "build", *bazel.progress_options(),
+                        "-c", "opt", target],
+                       cwd=source, env=bazel.environment(), stdin=subprocess.DEVNULL, check=True)
+        program.parent.mkdir(parents=True, exist_ok=True)
+        partial = program.with_suffix(".partial")
+        partial.unlink(missing_ok=True)
+        shutil.copy(source / "bazel-bin" / target[2:].replace(":", "/"), partial)
+        partial.rename(program)
+    return program

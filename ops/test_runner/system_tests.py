@@ -1,0 +1,68 @@
+"""Builds the programs that the system tests start, and runs those tests with pytest."""
+
+import os
+import subprocess
+import tempfile
+from collections.abc import Sequence
+
+from test_runner import releases
+from toolchain import bazel
+
+FOLDERS = ["tests/e2e", "tests/apps", "tests/crash", "tests/chaos/selftest"]
+PROGRAMS = {"SKEIN_NODE": "//node:skein-node", "SKEIN_AOF": "//ops:skein-aof",
+            "SKEIN_ADMIN": "//ops/admin:skein-admin",
+            "SKEIN_POWER_LOSS": "//tests/crash:power_loss", "SKEIN_FAULTY_DISK": "//tests/crash:libfaulty_disk.so"}
+SANITIZERS = {"asan": "address", "tsan": "thread"}
+# The tests spend most of their time waiting.
+WORKERS = min(2 * len(os.sched_getaffinity(0)), 16)
+
+
+def build() -> dict[str, str]:
+    """Builds the optimised programs, and returns the environment variables that name them."""
+    return dict(zip(PROGRAMS, map(str, bazel.programs(["-c", "opt"], *PROGRAMS.values()))))
+
+
+def run(stage: str, folders: list[str], markers: str, variables: dict[str, str] | None = None,
+        workers: int = WORKERS, wrapper: Sequence[str] = ()) -> bazel.Counts:
+    environment = bazel.environment() | build() | (variables or {})
+    with tempfile.TemporaryDirectory(prefix="skein-%s-" % stage) as work:
+        report = os.path.join(work, "report.xml")
+        code = subprocess.run([*wrapper, "/usr/bin/python3", "-m", "pytest", "-p", "no:cacheprovider", "-q",
+                               "--tb=short", "--durations=10", "--junitxml=" + report, "-n", str(workers),
+                               "-m", markers, *folders],
+                              cwd=bazel.ROOT, env=environment | {"PYTHONDONTWRITEBYTECODE": "1"},
+                              stdin=subprocess.DEVNULL, check=False).returncode
+        passed, failed, skipped = bazel.count_cases(report) or (0, [], [])
+    counts = bazel.Counts(passed, ["%s %s" % (stage, name) for name in failed],
+                          ["%s %s" % (stage, name) for name in skipped])
+    if code != 0 and not failed:
+        counts.fail("%s: pytest ended with exit code %d" % (stage, code))
+    return counts
+
+
+def marked_files(marker: str) -> list[str]:
+    """The files that have tests with the marker. Every worker would need seconds to import the others."""
+    return [str(path.relative_to(bazel.ROOT)) for folder in FOLDERS
+            for path in sorted((bazel.ROOT / folder).rglob("test_*.py"))
+            if "mark." + marker in path.read_text("utf-8")]
+
+
+def core() -> bazel.Counts:
+    return run("core", marked_files("core"), "core")
+
+
+def sanitized_core(config: str) -> bazel.Counts:
+    node, = bazel.programs(bazel.sanitizer_options(config), PROGRAMS["SKEIN_NODE"])
+    return run("core-" + config, marked_files("core"), "core and not unsanitized",
+               {"SKEIN_NODE": str(node), "SKEIN_SANITIZER": SANITIZERS[config], "SKEIN_LOOPS": "4"})
+
+
+def beside_release(marker: str, commit: str) -> bazel.Counts:
+    """Runs the marked tests, which also start nodes of that release."""
+    return run(marker, marked_files(marker), marker, {"SKEIN_PREVIOUS_NODE": str(releases.build(commit))})
+
+
+def deploy() -> bazel.Counts:
+    counts = run("deploy", ["tests/deploy"], "", workers=0)
+    counts.add(run("deploy", FOLDERS, "deploy", workers=0))
+    return counts

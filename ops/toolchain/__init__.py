@@ -1,0 +1,1 @@
+"""Chooses, installs and runs Bazel and the compiler."""

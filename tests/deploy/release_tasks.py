@@ -1,0 +1,33 @@
+"""An operator's tasks on an installed release of the chart."""
+
+import pathlib
+import re
+import shlex
+
+import certificates
+from kubernetes.release import Release
+
+
+def back_up(release: Release, job: str) -> str:
+    """Returns the log."""
+    release.namespace.kubectl("create", "job", "--from=cronjob/kv-skein-backup", job)
+    release.namespace.kubectl("wait", "--for=condition=Complete", "--timeout=180s", "job/" + job)
+    return release.namespace.kubectl("logs", "job/" + job)
+
+
+def run_commands(release: Release, text: str) -> None:
+    """Runs the kubectl commands of a message as a user would."""
+    cluster = release.namespace.cluster
+    kubectl = shlex.join(cluster.command("kubectl"))
+    commands = re.findall(r"^  (kubectl .*)", text, re.MULTILINE)
+    assert commands, text
+    for command in commands:
+        cluster.run("bash", "-euo", "pipefail", "-c", command.replace("kubectl ", kubectl + " "))
+
+
+def use_certificate(release: Release, folder: pathlib.Path, serial: int) -> None:
+    """Puts a certificate of a new authority into the Secret kv-tls."""
+    certificates.authority(folder)
+    names = ["*.kv-skein-nodes.%s.svc.cluster.local" % release.namespace.name, "kv-skein"]
+    release.namespace.apply(certificates.secret(folder, "kv-tls", serial, names))
+    release.access.authority = (folder / "ca.crt").read_text()

@@ -1,0 +1,40 @@
+"""bus-io-threads: auto as it comes, a number for who asks for one; changed while the node runs."""
+
+import os
+
+import pytest
+
+import process
+import resp
+from support import harness
+
+
+def workers(node):
+    """Threads that the process really has."""
+    found = 0
+    for task in os.listdir("/proc/%d/task" % node.process.pid):
+        try:
+            with open("/proc/%d/task/%s/comm" % (node.process.pid, task), encoding="ascii") as file:
+                found += file.read().startswith("bus-io-")
+        except FileNotFoundError:
+            pass
+    return found
+
+
+def test_a_quiet_node_has_no_workers_until_it_is_told_to(make_node):
+    nodes = [make_node().start() for _ in range(3)]
+    harness.form(nodes)
+    node = nodes[0]
+    assert node.call("CONFIG", "GET", "bus-io-threads") == [b"bus-io-threads", b"auto"]
+    assert (workers(node), node.cluster_info()["cluster_bus_io_threads"]) == (0, "0")
+    for value, count in (("2", 2), ("auto", None), ("3", 3), ("1", 1), ("0", 0), ("AUTO", 0)):
+        assert node.call("CONFIG", "SET", "bus-io-threads", value) == b"OK"
+        assert node.call("CONFIG", "GET", "bus-io-threads")[1] == value.lower().encode()
+        if count is not None:
+            assert process.wait_until(lambda: workers(node) == count, 10), workers(node)
+            assert node.cluster_info()["cluster_bus_io_threads"] == str(count)
+    for value in ("-1", "65", "many", ""):
+        with pytest.raises(resp.Error) as caught:
+            node.call("CONFIG", "SET", "bus-io-threads", value)
+        assert "'auto' or between 0 and 64" in str(caught.value)
+    harness.await_whole(nodes)

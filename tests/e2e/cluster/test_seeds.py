@@ -1,0 +1,141 @@
+"""Nodes that find each other by cluster-seeds, and again after all of them came back at other addresses."""
+
+import concurrent.futures
+import contextlib
+
+import pytest
+
+import process
+import resp
+from support import harness
+from support.formation import known
+
+TIMEOUT_MS = 1000
+
+
+def test_nodes_join_without_a_meet_and_move(make_node):
+    ports = [harness.free_port() for _ in range(3)]
+    seeds = ["localhost:%d" % (port + 10000) for port in ports]
+    common = {"cluster_node_timeout": TIMEOUT_MS, "protected_mode": "yes"}
+    nodes = [make_node(port=ports[0], cluster_bootstrap="yes", cluster_seeds=seeds, **common).start()]
+    nodes += [make_node(port=port, cluster_seeds=seeds, **common).start() for port in ports[1:]]
+    for node in nodes:
+        assert process.wait_until(lambda: known(node, 3), 20), node.call("CLUSTER", "NODES").decode()
+    harness.await_whole(nodes)
+    ids = [node.node_id() for node in nodes]
+    assert nodes[0].call("CONFIG", "GET", "cluster-seeds")[1].decode().split() == seeds
+
+    # Every node comes back at ports that the others do not know.
+    for node in nodes:
+        node.terminate()
+    ports = [harness.free_port() for _ in range(3)]
+    seeds = ["127.0.0.1:%d" % (port + 10000) for port in ports]
+    for node, port in zip(nodes, ports):
+        node.port = node.directives["port"] = port
+        node.directives["cluster_seeds"] = ",".join(seeds)
+        node.start()
+    for node in nodes:
+        assert process.wait_until(lambda: known(node, 3), 30), node.call("CLUSTER", "NODES").decode()
+    harness.await_whole(nodes)
+    assert [node.node_id() for node in nodes] == ids
+
+
+def test_seeds_at_run_time_and_what_is_no_seed(make_node):
+    first = make_node(cluster_bootstrap="yes").start()
+    late = make_node().start()
+    assert late.call("CONFIG", "SET", "cluster-seeds", "localhost:%d" % (first.port + 10000)) == b"OK"
+    assert process.wait_until(lambda: known(late, 2) and known(first, 2), 20)
+    with pytest.raises(resp.Error) as caught:
+        late.call("CONFIG", "SET", "cluster-seeds", "localhost:0")
+    assert "'localhost:0' has no valid bus port" in str(caught.value)
+
+
+def test_a_wrong_name_does_not_merge_two_clusters(make_node):
+    one = make_node(cluster_bootstrap="yes").start()
+    two = make_node(cluster_bootstrap="yes", cluster_seeds="127.0.0.1:%d" % (one.port + 10000)).start()
+    assert process.wait_until(lambda: "belongs to another cluster" in two.log_text(), 20), two.log_text()[-2000:]
+    for node in (one, two):
+        assert node.cluster_info()["cluster_known_nodes"] == "1"
+        assert node.cluster_info()["cluster_state"] == "ok"
+
+
+def members(node):
+    with contextlib.suppress(OSError, resp.Error):
+        return {line.split()[0] for line in node.call("CLUSTER", "NODES").decode().splitlines()}
+    return set()
+
+
+def test_new_nodes_started_at_once_become_one_cluster(make_node):
+    """Two such clusters at a time; the new nodes of each may find each other before the one that has the slots."""
+    for _ in range(3):
+        clusters = []
+        for _ in range(2):
+            ports = [harness.free_port() for _ in range(3)]
+            seeds = ["127.0.0.1:%d" % (port + 10000) for port in ports]
+            clusters.append([make_node(port=port, cluster_seeds=seeds, cluster_node_timeout=TIMEOUT_MS,
+                                       cluster_bootstrap="yes" if port == ports[0] else "no") for port in ports])
+        nodes = [node for cluster in clusters for node in cluster]
+        with concurrent.futures.ThreadPoolExecutor(len(nodes)) as starts:
+            list(starts.map(lambda node: node.start(), nodes))
+        for cluster in clusters:
+            harness.await_whole(cluster)
+            for node in cluster:
+                assert "another cluster" not in node.log_text()
+        for node in nodes:
+            node.terminate()
+
+
+def test_two_clusters_stay_two_when_one_gets_an_address_of_the_other(make_node):
+    ports = [harness.free_port() for _ in range(4)]
+    clusters = []
+    for first, second in (ports[:2], ports[2:]):
+        whole = make_node(port=first, cluster_node_timeout=TIMEOUT_MS, cluster_bootstrap="yes").start()
+        late = make_node(port=second, cluster_node_timeout=TIMEOUT_MS, cluster_seeds="127.0.0.1:%d" % (first + 10000))
+        clusters.append([whole, late.start()])
+        harness.await_whole(clusters[-1])
+    everybody = " ".join("127.0.0.1:%d" % (port + 10000) for port in ports)
+    ids = [{node.node_id() for node in cluster} for cluster in clusters]
+    moving = [cluster[1] for cluster in clusters]
+    for node in moving:
+        node.terminate()
+    for cluster in clusters:
+        assert cluster[0].call("CONFIG", "SET", "cluster-seeds", everybody) == b"OK"
+    for node, port in zip(moving, (ports[3], ports[1])):
+        node.port = node.directives["port"] = port
+        node.directives["cluster_seeds"] = everybody.replace(" ", ",")
+        node.start()
+    for cluster, known_ids in zip(clusters, ids):
+        harness.await_whole(cluster)
+        assert all(members(node) == known_ids for node in cluster)
+    # Nor does an operator's word make them one.
+    one, two = clusters[0][0], clusters[1][0]
+    assert one.call("CLUSTER", "MEET", "127.0.0.1", two.port) == b"OK"
+    assert process.wait_until(lambda: "belongs to another cluster: not met" in one.log_text(), 20)
+    # The other side calls back and is told the same; until then it shows whom it is being met by.
+    assert process.wait_until(lambda: all(members(node) == known_ids for cluster, known_ids in zip(clusters, ids)
+                                          for node in cluster), 20)
+    # Reset, a node can change.
+    changing = clusters[1][1]
+    for node in (two, changing):
+        assert node.call("CONFIG", "SET", "cluster-seeds", "") == b"OK"
+    assert changing.call("CLUSTER", "RESET") == b"OK"
+    assert one.call("CLUSTER", "MEET", "127.0.0.1", changing.port) == b"OK"
+    assert process.wait_until(lambda: len(members(changing)) == 3 and len(members(one)) == 3, 20), members(changing)
+
+
+def test_a_name_for_people_and_a_changed_announcement(make_node):
+    one = make_node(cluster_announce_human_nodename="alpha").start()
+    two = make_node().start()
+    assert one.call("CONFIG", "SET", "cluster-announce-hostname", "one.example") == b"OK"
+    harness.form([one, two])
+
+    def line():
+        return next(line for line in two.call("CLUSTER", "NODES").decode().splitlines()
+                    if line.startswith(one.node_id()))
+
+    assert process.wait_until(lambda: ",one.example " in line(), 10), line()
+    assert "(alpha, 127.0.0.1:" in two.log_text()
+    assert one.call("CONFIG", "SET", "cluster-announce-hostname", "") == b"OK"
+    assert process.wait_until(lambda: ",one.example " not in line(), 10), line()
+    with pytest.raises(resp.Error):
+        one.call("CONFIG", "SET", "cluster-announce-human-nodename", "a b")

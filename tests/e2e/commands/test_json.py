@@ -1,0 +1,405 @@
+"""JSON commands: recorded replies, paths, large documents, limits and clients.
+
+test_module_types.py covers what JSON has in common with other types.
+"""
+
+import json
+import random
+import runpy
+import shlex
+import shutil
+import socket
+import types
+from typing import Any, Callable, Iterator
+
+import pytest
+import redis
+
+import resp
+from conftest import skein_only
+from support import harness
+from support.memory_use import peak
+from support.replicas import await_that, caught_up, follow, replication
+from support.scripted_primary import full_sync, scripted_link
+from support.sync_stream import ask, read_bulk, read_change
+
+# Not imported, because ops/chaos has a module of the same name.
+record = types.SimpleNamespace(**runpy.run_path(str(harness.ROOT / "tests" / "compat" / "record.py")))
+
+pytestmark = skein_only
+RECORDINGS = harness.ROOT / "tests" / "compat" / "modules"
+MakeNode = Callable[..., harness.Node]
+
+
+def text(value: Any) -> bytes:
+    return json.dumps(value, separators=(",", ":"), ensure_ascii=False).encode()
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[harness.Node]:
+    with harness.Node(tmp_path_factory.mktemp("primary"), cluster_enabled="no") as primary:
+        yield primary
+
+
+@pytest.fixture(scope="module")
+def replica(node: harness.Node, tmp_path_factory: pytest.TempPathFactory) -> Iterator[harness.Node]:
+    with harness.Node(tmp_path_factory.mktemp("replica"), cluster_enabled="no") as server:
+        follow(server, node)
+        yield server
+
+
+@pytest.fixture
+def client(node: harness.Node, replica: harness.Node) -> Iterator[resp.Client]:
+    """After the test, the replica must have the same documents."""
+    with node.client(timeout=300) as connection:
+        connection.call("FLUSHALL")
+        yield connection
+    caught_up(node, replica)
+    keys = node.call("KEYS", "*")
+    assert sorted(replica.call("KEYS", "*")) == sorted(keys)
+    assert [key for key in keys if replica.call("JSON.MGET", key, "$") != node.call("JSON.MGET", key, "$")] == []
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("name", ["json", "json-resp3", "json-edges", "json-errors"])
+def test_recorded_replies(client: resp.Client, name: str) -> None:
+    lines = (RECORDINGS / (name + ".txt")).read_text().splitlines()
+    differences = []
+    for number, (line, expected) in enumerate(zip(lines, lines[1:]), 1):
+        if line.startswith("! resp"):
+            client.call("HELLO", line.split()[2])
+        elif line.startswith("> "):
+            client.send(*record.split_words(line[2:]))
+            reply = record.escape(client.raw_reply())
+            if reply != expected and not (name == "json-errors" and reply[0] == expected[0] == "-"):
+                differences.append("%d: %s\n  got  %s\n  want %s" % (number, line, reply, expected))
+    assert not differences, "\n".join(differences[:20])
+
+
+@pytest.mark.parametrize("vendor", ["redis-8.8", "valkey-9.1"])
+def test_files_of_the_vendors(make_node: MakeNode, vendor: str) -> None:
+    server = make_node(cluster_enabled="no")
+    server.folder.mkdir(exist_ok=True)
+    shutil.copy(RECORDINGS / vendor / "dump.rdb", server.folder)
+    server.start()
+    rows = [line.split(b"\t") for line in (RECORDINGS / vendor / "expected.tsv").read_bytes().splitlines()]
+    expected = {key: content for key, kind, _, content in rows if kind == b"ReJSON-RL"}
+    assert {key: server.call("JSON.GET", key) for key in expected} == expected
+
+
+@pytest.mark.parametrize("vendor", ["redis-8.8", "valkey-9.1"])
+def test_replayed_commands_treat_ttls_as_their_source_did(make_node: MakeNode, vendor: str) -> None:
+    valkey, rdb = vendor.startswith("valkey"), (RECORDINGS / vendor / "dump.rdb").read_bytes()
+    lines = ["JSON.MSET a $ {} b $ {} c $ {}", *("EXPIREAT %s 4102444800" % key for key in "abc"),
+             "json.set a . 1", "JSON.MSET c $.x 1 b $ 1", "JSON.DEL c $[?(@==2)]", "JSON.DEL c $[?(@==3)]",
+             "SET end 1"]
+    commands = b"".join(resp.encode(*line.split()) for line in lines)
+    loader, follower = make_node(cluster_enabled="no", appendonly="yes"), make_node(cluster_enabled="no").start()
+    loader.folder.mkdir(exist_ok=True)
+    (loader.folder / "appendonly.aof").write_bytes(rdb + commands)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        follower.call("REPLICAOF", *listener.getsockname())
+        with scripted_link(listener, full_sync(rdb) + commands, valkey):
+            await_that(lambda: follower.call("EXISTS", "end"))
+    for server in (loader.start(), follower):
+        assert [server.call("TTL", key) == -1 for key in "abc"] == [valkey, valkey, False]
+        server.terminate()
+        assert server.log_text().count("can differ from Valkey's") == int(valkey)
+
+
+def test_commands_for_a_redis_replica_give_the_same_documents(make_node: MakeNode) -> None:
+    """Another node plays the replica, because the peers have no modules."""
+    source, copy = (make_node(cluster_enabled="no").start() for _ in range(2))
+    lines = (RECORDINGS / "json.txt").read_text().splitlines()
+    commands = [record.split_words(line[2:]) for line in lines if line.startswith("> JSON")]
+    read = ["JSON.MGET", *("{t}j%d" % i for i in range(4)), "$"]
+    with ask(source, "SYNC") as stream, source.client() as writer, copy.client() as replayer:
+        read_bulk(stream)
+        for command in commands:
+            expected = writer.pipeline([command, ["SET", "{t}end", 1], read])[-1]
+            for change in iter(lambda: read_change(stream), [b"SET", b"{t}end", b"1"]):
+                replayer.call(*change)
+            assert replayer.call(*read) == expected, command
+
+
+def test_commands_for_a_redis_replica_do_not_outgrow_the_document(make_node: MakeNode) -> None:
+    source, document = make_node(cluster_enabled="no").start(), text({"n" * 1000: {"a": [1] * 3000}})
+    with ask(source, "SYNC") as stream:
+        read_bulk(stream)
+        for command in (["JSON.DEL", "k", "$.*.a[1:-1]"], ["JSON.NUMINCRBY", "k", "$.*.a[*]", "1"],
+                        ["JSON.MERGE", "k", "$.*", json.dumps(dict.fromkeys(range(3000), 1))]):
+            source.call("JSON.SET", "k", "$", document)
+            source.call(*command)
+            source.call("SET", "end", 1)
+            changes = list(iter(lambda: read_change(stream), [b"SET", b"end", b"1"]))
+            assert sum(len(resp.encode(*change)) for change in changes) < 100_000
+
+
+def test_an_imported_command_may_nest_as_deeply_as_in_valkey(make_node: MakeNode) -> None:
+    server, document = make_node(cluster_enabled="no", appendonly="yes"), b"[" * 128 + b"]" * 128
+    server.folder.mkdir(exist_ok=True)
+    (server.folder / "appendonly.aof").write_bytes(resp.encode("JSON.SET", "k", "$", document))
+    assert server.start().call("JSON.GET", "k") == document
+
+
+def test_example_in_the_manual(client: resp.Client) -> None:
+    lines = (harness.ROOT / "docs" / "json.md").read_text().split("```")[1].splitlines()[1:]
+    for command, reply in zip(lines[::2], lines[1::2], strict=True):
+        assert client.call(*shlex.split(command)[1:]) == reply.encode()
+
+
+def test_paths(client: resp.Client) -> None:
+    rows = [{"n": 1, "s": "a1"}, {"n": 2.0, "s": "b c", "t": [1, {"x": 1, "y": 2}]}]
+    client.call("JSON.SET", "k", "$", text({"r": rows, "q\"'\\\n": 1, "": 2, "$id": 3, "o": {"y": 2, "x": 1}}))
+    for path, expected in {
+        r"""$["q\"'\\\n"]""": [1], r"""$['q"\'\\\u000a']""": [1], "$['']": [2], "$id": 3, "$.$id": [3],
+        "$.r.[ 1 , 0 ].n": [2, 1], "$.r[?@.n==2].s": ["b c"], "$.r[?(!@.t)].n": [1], "$.r[?(@.t[*] == $.o)].n": [2],
+        r"$.r[?(@.s =~ '\d$')].n": [1], r"$.r[?(@.s =~ '\\d$')].n": [1], r"$.r[?(@.s =~ '\bc')].n": [2],
+        "$.r[?(@.s =~ $.r[0].s)].n": [1], "$.r[?(@.s =~ '(')]": [], "$.r[4294967296]": [],
+        "$.r[-99999999999999999999:99999999999999999999:99999999999999999999].n": [1],
+    }.items():
+        assert json.loads(client.call("JSON.GET", "k", path)) == expected, path
+
+
+@pytest.mark.parametrize("padding", [0, 5000])
+def test_matches_that_repeat_or_contain_each_other(client: resp.Client, padding: int) -> None:
+    pad = "x" * padding
+    cases: list[tuple[str, Any, Any]] = [
+        ("NUMINCRBY k $.a[0,0] 2", b"[3,5]", [5, {"a": [2, pad]}]),
+        ("ARRINSERT k $..a 0 0", [3, 3], [0, 1, {"a": [0, 2, pad]}]),
+        ("ARRPOP k $['a','a','a'] 0", [b"1", text({"a": [2, pad]}), None], []),
+        ("ARRTRIM k $..a 1 1", [1, 1], [{"a": [pad]}]),
+        ("DEL k $.a..[1,1]", 1, [1]),
+        ("SET k $..a 7", b"OK", 7),
+        ('MERGE k $.a[1,1] {"a":null,"b":{"c":null}}', b"OK", [1, {"b": {}}]),
+        ("MSET k $.a[1] {} k $.a[1].b 1 k $.a[1].b 2", b"OK", [1, {"b": 2}]),
+        ('MSET k $.a 1 k $ {"a":0} k $.a [1] k $.a[0] 2', b"OK", [2]),
+    ]
+    for command, reply, result in cases:
+        client.call("JSON.SET", "k", "$", text({"a": [1, {"a": [2, pad]}]}))
+        assert client.call(*("JSON." + command).split()) == reply, command
+        assert client.call("JSON.GET", "k") == text({"a": result}), command
+        client.call("RENAME", "k", command)
+
+
+def test_large_document_follows_a_model(client: resp.Client) -> None:
+    draw = random.Random(1)
+    array: list[Any] = list(range(5000))
+    members: dict[str, Any] = {"m%d" % i: i for i in range(1000)}
+    model: dict[str, Any] = {"array": array, "in": [{"object": members}], "string": ""}
+    client.call("JSON.SET", "k", "$", json.dumps(model))
+    for _ in range(200):
+        string = 'é"]\n\\\x01' * draw.choice([0, 1, 2, 30, 400])
+        value = draw.choice([string, [string, {}], {"a": string}, 0.5, True])
+        index, name = draw.randrange(len(array) - 30), "m%d" % draw.randrange(1500)
+        array.insert(index, value)
+        assert client.call("JSON.ARRINSERT", "k", "array", index, json.dumps(value)) == len(array)
+        assert client.call("JSON.ARRPOP", "k", "array", index // 2) == text(array.pop(index // 2))
+        assert client.call("JSON.DEL", "k", "$.array[%d:%d:2]" % (index + 5, index + 25)) == 10
+        del array[index + 5:index + 25:2]
+        members[name] = value
+        client.call("JSON.SET", "k", "$.in[0].object." + name, json.dumps(value))
+        gone = draw.sample(list(members), 3)
+        client.call("JSON.MERGE", "k", "$.in[0]", text({"object": dict.fromkeys(gone)}))
+        for name in gone:
+            del members[name]
+        model["string"] += string
+        assert client.call("JSON.STRAPPEND", "k", "string", json.dumps(string)) == len(model["string"].encode())
+    assert client.call("JSON.GET", "k") == text(model)
+    assert client.call("JSON.GET", "k", "INDENT", " ", "NEWLINE", "\n", "SPACE", " ").decode() == json.dumps(
+        model, indent=1, ensure_ascii=False)
+    assert client.call("JSON.RESP", "k", "string").decode() == model["string"]
+    assert client.call("JSON.ARRINDEX", "k", "in", json.dumps(model["in"][0], sort_keys=True)) == 0
+
+
+def test_small_changes_log_little(node: harness.Node, client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text({"a": [1] * 50000, "o": dict.fromkeys(range(9000), 1), "s": "x" * 99999}))
+    for command in ["SET k $.o.5 2", "SET k $.o.new 2", "DEL k $.o.7", "NUMINCRBY k $.a[9] 1", "ARRINSERT k $.a 99 0",
+                    'STRAPPEND k $.s "y"', 'MERGE k $ {"o":{"1":null,"2":3}}', "DEL k $.a[100:9000]",
+                    "ARRTRIM k $.a 5000 30000", "CLEAR k $.o"]:
+        before = int(replication(node)["master_repl_offset"])
+        client.call(*("JSON." + command).split())
+        assert 0 < int(replication(node)["master_repl_offset"]) - before < 300, command
+
+
+def test_failed_commands_change_nothing(client: resp.Client) -> None:
+    document = text({"n": [1, 2 ** 63 - 1, 1], "a": [[1], [], [1]], "w": [0] * 2000, "s": "x",
+                     "d": json.loads("[" * 126 + "]" * 126)})
+    client.call("JSON.SET", "k", "$", document)
+    for command, error in [
+        ("NUMINCRBY k $.n[*] 1", "overflow"), ("NUMPOWBY k $.n[*] 2", "overflow"),
+        ("ARRINSERT k $.a[*] 1 0", "out of bounds"), ("ARRAPPEND k $.n 1 {", "invalid JSON"),
+        ("MSET {k}new $ 1 k $.s 1 k $.n[7] 1", "out of range"), ("SET k $ [1e9] FPHA FP16", "out of range"),
+        ("ARRAPPEND k $.d..* []", "127 levels"), ("SET k $.s " + "[" * 127 + "]" * 127, "127 levels"),
+        ("SET k $ " + "[" * 5000 + "]" * 5000, "127 levels"),
+        ('SET k $.w[*] "%s"' % ("x" * 300000), "512 MiB|OOM"),
+        ("GET k INDENT " + "x" * 100000, "1 GiB"),
+        ("DEL k $..*..*..*..*..*..none", "too much work"), ("DEL k $.d" + "[0,0]" * 60, "too much work"),
+        ("DEL k $" + ".a" * 10001, "10000 selectors"), ("DEL k $[?" + "(" * 5000, "32 levels"),
+        ("DEL k $[?(@=~'%s')]" % ("x" * 5000), "regular expression"),
+    ]:
+        with pytest.raises(resp.Error, match=error):
+            client.call(*("JSON." + command).split())
+        assert client.call("JSON.MGET", "k", "{k}new", ".") == [document, None]
+
+
+def test_mset_with_a_missing_parent_changes_nothing(client: resp.Client) -> None:
+    client.call("JSON.MSET", "a", "$", 1, "b", "$", "{}")
+    for rest in ["b $.x.y 1", "b $ 1 b $.x 1"]:
+        assert client.call("JSON.MSET", "a", "$", 2, *rest.split()) is None
+        assert client.call("JSON.MGET", "a", "b", ".") == [b"1", b"{}"]
+
+
+@pytest.mark.parametrize("padding", [0, 5000])
+def test_mset_resolves_all_paths_before_it_writes(client: resp.Client, padding: int) -> None:
+    before = {"pad": "x" * padding, "a": [1, 2], "o": {"x": 1, "y": 2}}
+    cases: list[tuple[str, Any]] = [
+        ("$.a[?(@==1)] 2 k $.a[?(@==2)] 3", {"a": [2, 3]}), ("$.a [7,8,9] k $.a[-1] 0", {"a": [7, 0, 9]}),
+        ('$.o {"y":0,"z":0,"x":0} k $.o.x 5', {"o": {"y": 0, "z": 0, "x": 5}}),
+        ("$.o.z 3 k $.o.* 0", {"o": {"x": 0, "y": 0, "z": 3}}),
+        ("$.new {} k $.new.x 1", None), ("$.o [] k $.o.x 1", None), ("$.o [] k $.o.z 1", None),
+    ]
+    for arguments, changed in cases:
+        client.call("JSON.SET", "k", "$", text(before))
+        assert client.call("JSON.MSET", "k", *arguments.split()) == (changed and b"OK"), arguments
+        assert client.call("JSON.GET", "k") == text({**before, **(changed or {})}), arguments
+    with pytest.raises(resp.Error, match="at the root"):
+        client.call("JSON.MSET", "new", "$", "{}", "new", "$.a", 1)
+
+
+def test_unsigned_arithmetic_is_exact(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", 2 ** 64 - 1)
+    for command, operand in [("INCR", 1), ("MULT", -1), ("MULT", 2 ** 64 - 1), ("POW", 3)]:
+        with pytest.raises(resp.Error, match="overflow"):
+            client.call("JSON.NUM%sBY" % command, "k", "$", operand)
+    for operand, result in [(-1, 2 ** 64 - 2), (-2 ** 63, 2 ** 63 - 2), (2 ** 63, 2 ** 64 - 2)]:
+        assert client.call("JSON.NUMINCRBY", "k", ".", operand) == client.call("JSON.GET", "k") == text(result)
+
+
+def test_filters_compare_unsigned_integers_exactly(client: resp.Client) -> None:
+    ids = [-2 ** 63, 2 ** 63 - 1, 2 ** 63, 10 ** 19 - 1, 10 ** 19, 2 ** 64 - 2, 2 ** 64 - 1]
+    client.call("JSON.SET", "k", "$", text(ids))
+    for position, number in enumerate(ids):
+        assert client.call("JSON.GET", "k", "$[?(@==%d)]" % number) == text([number])
+        assert client.call("JSON.GET", "k", "$[?(@<%d)]" % number) == text(ids[:position])
+
+
+def test_formatting_repeated_matches_counts_as_work(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text([{"a": "x" * 100_000}]))
+    path = "$[0%s]" % (",0" * 150)
+    for command in (["RESP"], ["OBJKEYS"], ["GET", "SPACE", " "], ["GET", "SPACE", " ", "$"]):
+        with pytest.raises(resp.Error, match="too much work"):
+            client.call("JSON." + command[0], "k", *command[1:], path)
+
+
+def test_a_condition_on_a_small_value_may_search_a_large_one(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text({"small": [1, 2, 3, 4, 5, 6], "large": [0] * 400_000 + [2]}))
+    assert client.call("JSON.GET", "k", "$.small[?(@==$.large[*])]") == b"[2]"
+
+
+def test_a_slow_search_of_one_long_string_is_rejected(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text(["".join(random.Random(1).choices("ab", k=500_000))]))
+    assert client.call("JSON.STRLEN", "k", '$[?(@=~"[ab]{20}c")]') == []
+    with pytest.raises(resp.Error, match="too much work"):
+        client.call("JSON.STRLEN", "k", '$[?(@=~"a[ab]{200}c")]')
+
+
+def test_a_search_that_cannot_be_interrupted_is_rejected_in_a_large_document(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text(["a" * 4_000_000]))
+    assert client.call("JSON.STRLEN", "k", '$[?(@=~"^[ab]+c")]') == []
+    with pytest.raises(resp.Error, match="too much work"):
+        client.call("JSON.STRLEN", "k", '$[?(@=~"[ab]{20}c")]')
+
+
+@pytest.mark.parametrize("count", [3, 4097, 5000])
+def test_arithmetic_in_a_large_document(client: resp.Client, count: int) -> None:
+    client.call("JSON.SET", "k", "$", text({"pad": "x" * 300_000, "n": [0] * 5001}))
+    assert client.call("JSON.NUMINCRBY", "k", "$.n[:%d]" % count, 1) == text([1] * count)
+    assert client.call("JSON.GET", "k", "n") == text([1] * count + [0] * (5001 - count))
+
+
+def test_only_slow_regular_expressions_exceed_the_work_limit(client: resp.Client) -> None:
+    draw = random.Random(1)
+    client.call("JSON.SET", "k", "$", text(["".join(draw.choices("ab", k=180)) for _ in range(10000)]))
+    for pattern, count in [("^.{0,100}$", 0), (r"^\\p{L}+$", 10000), ("[a-z0-9._]+@[a-z]{2,20}", 0)]:
+        assert len(client.call("JSON.STRLEN", "k", '$[?(@=~"%s")]' % pattern)) == count
+    with pytest.raises(resp.Error, match="too much work"):
+        client.call("JSON.STRLEN", "k", '$[?(@=~"a.{170}c"%s)]' % ('||@=~"b.{170}c"' * 20))
+
+
+def test_writes_with_many_matches(node: harness.Node, client: resp.Client) -> None:
+    numbers = list(range(9000))
+    client.call("JSON.SET", "k", "$", text([2 ** 63 - 1, *numbers, 2 ** 63 - 1]))
+    with pytest.raises(resp.Error, match="overflow"):
+        client.call("JSON.NUMINCRBY", "k", "$[1:]", 1)
+    assert client.call("JSON.GET", "k", "$[1:-1]") == text(numbers)
+    for command, result in [
+        ("NUMINCRBY k $[*] 1", [n + 1 for n in numbers]), ("NUMINCRBY k $[0:,0:] 1", [n + 2 for n in numbers]),
+        ("DEL k $[::2]", numbers[1::2]), ("CLEAR k $[*]", [0] * 9000), ("MERGE k $[*] 3", [3] * 9000),
+        ("MSET k $[0] 5 k $[*] 1 k $[0] 2", [2] + [1] * 8999), ("MSET k $[*] 1 k $ [1] k $[0] 2", [2]),
+    ]:
+        client.call("JSON.SET", "k", "$", text(numbers))
+        client.call("EXPIRE", "k", 9999)
+        before = int(replication(node)["master_repl_offset"])
+        client.call(*("JSON." + command).split())
+        assert int(replication(node)["master_repl_offset"]) - before < 2 * len(text(numbers)), command
+        assert client.call("JSON.GET", "k") == text(result) and client.call("TTL", "k") > 0, command
+        client.call("RENAME", "k", command)
+
+
+def test_wildcard_arithmetic_needs_little_memory(make_node: MakeNode) -> None:
+    server, count = make_node(cluster_enabled="no").start(), 150000
+    with server.client(timeout=300) as connection:
+        if b"jemalloc" not in connection.call("INFO", "memory"):
+            pytest.skip("sanitizers retain freed memory")
+        connection.call("JSON.SET", "k", "$", text([0] * count))
+        before = peak(server)
+        assert connection.call("JSON.NUMINCRBY", "k", "$[*]", 1) == text([1] * count)
+        assert peak(server) - before < 100 * count
+
+
+def test_deep_matches_are_limited_by_their_memory(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", "[" * 127 + ",".join(["123456789"] * 260000) + "]" * 127)
+    with pytest.raises(resp.Error, match="too many values"):
+        client.call("JSON.DEL", "k", "$" + "[0]" * 126 + "[*]")
+
+
+def test_events(node: harness.Node, replica: harness.Node, client: resp.Client) -> None:
+    commands = ['set k $ {"a":[1,2],"s":"","b":true}', "mset k $.n 1", 'merge k $ {"n":2,"m":3}', "toggle k b",
+                "numincrby k $..* 1", "nummultby k n 2", "numpowby k n 2", 'strappend k s "x"', "arrappend k a 1",
+                "arrinsert k a 0 1", "arrpop k a", "arrtrim k a 1 1", "clear k a", "del k a", "del k"]
+    with node.client() as near, replica.client() as far:
+        for listener in (near, far):
+            listener.call("CONFIG", "SET", "notify-keyspace-events", "Kd")
+            listener.call("SUBSCRIBE", "__keyspace@0__:k")
+        for command in commands:
+            words = ("json." + command).split()
+            client.call(*words)
+            assert client.call("JSON.DEL", "k", "$.none") == 0
+            assert near.reply()[2] == far.reply()[2] == words[0].encode()
+
+
+def test_redis_py(node: harness.Node, client: resp.Client) -> None:
+    api: Any = redis.Redis(port=node.port, decode_responses=True).json()
+    assert api.set("k", ".", {"n": 1, "s": "é", "on": True, "list": [1]})
+    assert api.set("k", "n", 2, nx=True) is None
+    assert api.numincrby("k", "$.n", 1.5) == [2.5]
+    assert api.strappend("k", "!", "s") == api.strlen("k", "s") == 3
+    assert api.toggle("k", "on") is False
+    assert api.arrappend("k", "list", "x", {"y": None}) == 3
+    assert api.arrinsert("k", "$.list", 0, 0) == [4]
+    assert api.arrindex("k", "list", "x") == 2
+    assert api.arrpop("k", "list") == {"y": None}
+    assert api.arrtrim("k", "list", 1, 2) == api.arrlen("k", "list") == 2
+    assert api.resp("k", "list") == ["[", 1, "x"]
+    assert (api.type("k"), api.objlen("k"), api.objkeys("k")) == ("object", 4, ["n", "s", "on", "list"])
+    assert api.clear("k", "list") == api.delete("k", "on") == 1
+    assert api.get("k", "n", "s") == {"n": 2.5, "s": "é!"}
+    assert api.mget(["k", "none"], ".") == [{"n": 2.5, "s": "é!", "list": []}, None]
+    assert api.debug("MEMORY", "k") > 0 and api.debug("HELP")
+    assert api.pipeline().set("k", "$", [1]).get("k").forget("k").execute() == [True, [1], 1]
+
+
+def test_node_redis(cluster: list[harness.Node]) -> None:
+    script = harness.ROOT / "tests" / "e2e" / "js" / "node_redis_json.js"
+    assert json.loads(harness.run(["node", script, *(member.port for member in cluster)]).stdout)["done"]

@@ -1,0 +1,94 @@
+"""Eviction and expiry let clients through, and are fair across databases and storage shards."""
+
+import itertools
+from collections.abc import Callable
+
+import pytest
+
+import process
+import sanitizers
+from conftest import skein_only
+from support import harness
+
+pytestmark = [skein_only, pytest.mark.core]
+MakeNode = Callable[..., harness.Node]
+
+
+def fill(node: harness.Node, tag: str, count: int, *options: object) -> None:
+    script = "for i = ARGV[1], ARGV[1] + 999 do redis.call('SET', KEYS[1] .. i, unpack(ARGV, 2)) end"
+    with node.client(timeout=60) as client:
+        for first in range(0, count, 1000):
+            client.call("EVAL", script, 1, "{%s}" % tag, first, "v" * 100, *options)
+
+
+def used(node: harness.Node) -> int:
+    return int(node.info("memory")["used_memory_dataset"])
+
+
+def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", client_loops=1, maxmemory_policy="allkeys-lru").start()
+    fill(node, "a", 60000)
+    with node.client(timeout=60) as client:
+        # The write starts the eviction. Each CONFIG SET takes a turn of the loop, however fast this client reads.
+        lower = ["CONFIG", "SET", "maxmemory", used(node) // 10]
+        sizes = client.pipeline([lower, ["SET", "k", "v"], ["DBSIZE"]] * 3)[2::3]
+        assert 30000 < sizes[-1] < 60000
+        assert process.wait_until(lambda: client.call("DBSIZE") < 7000, 60)
+        assert client.call("DBSIZE") > 4000
+
+
+def test_a_command_on_all_storage_shards_is_served_while_all_loops_evict(make_node: MakeNode) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=8, storage_shards=8, maxmemory_policy="allkeys-lru",
+                     maxmemory_samples=64)
+    node.start().await_state("ok")
+    keys = 64000 if sanitizers.KIND or sanitizers.EMULATED else 320000
+    for tag in {harness.key_slot(str(i)) % 8: str(i) for i in range(100)}.values():
+        fill(node, tag, keys // 8)
+    with node.client(timeout=60) as client:
+        client.call("CONFIG", "SET", "maxmemory", used(node) // 10)
+        sizes, left = {keys}, harness.within(120)
+        while min(sizes) > keys // 4 and left():
+            sizes.add(client.call("DBSIZE"))
+    # A slower machine evicts fewer keys between two answers, not more.
+    steps = [after - before for before, after in itertools.pairwise(sorted(sizes))]
+    assert min(sizes) <= keys // 4 and max(steps) < keys // 5, steps
+
+
+@pytest.mark.parametrize("loops", (1, 2))
+def test_random_eviction_takes_the_same_share_of_each_storage_shard(make_node: MakeNode, loops: int) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=loops, storage_shards=2, maxmemory_policy="allkeys-random")
+    node.start().await_state("ok")
+    counts = {"a": 40000, "b": 4000}
+    for tag, count in counts.items():
+        fill(node, tag, count)
+    limit = used(node) // 2
+    # With a limit, a write makes its loop publish its usage, which is otherwise up to a tick old.
+    node.call("CONFIG", "SET", "maxmemory", limit * 4)
+    for tag in counts:
+        node.call("SET", tag, "v")
+    node.call("CONFIG", "SET", "maxmemory", limit)
+    assert process.wait_until(lambda: used(node) <= limit * 1.02, 60)
+    for tag, count in counts.items():
+        assert 0.3 < node.call("CLUSTER", "COUNTKEYSINSLOT", node.call("CLUSTER", "KEYSLOT", tag)) / count < 0.7
+
+
+def test_a_large_database_does_not_delay_expiry_in_another(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no").start()
+    fill(node, "session", 40000, "EX", 86400)
+    with node.client() as client:
+        client.pipeline([["SELECT", 1]] + [["SET", i, 1, "PX", 300] for i in range(1000)])
+        assert process.wait_until(lambda: client.call("DBSIZE") == 0, 30)
+
+
+def test_a_few_expired_keys_among_many_are_found_in_one_sweep(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", notify_keyspace_events="Ex").start()
+    fill(node, "session", 40000, "EX", 86400)
+    with node.client(timeout=60) as subscriber:
+        subscriber.call("SUBSCRIBE", "__keyevent@0__:expired")
+        fill(node, "first", 1000, "PX", 1)
+        events = [subscriber.reply()[2]]
+        fill(node, "later", 1000, "PX", 1)
+        # Sampling would need more than a thousand ticks.
+        assert process.wait_until(lambda: node.call("DBSIZE") == 40000, 30)
+        events += [subscriber.reply()[2] for _ in range(1999)]
+    assert len(set(events)) == 2000

@@ -1,0 +1,39 @@
+"""GET sends a large string from where it is stored. Its reply must still be what a copy would have been."""
+
+import random
+from collections.abc import Callable
+
+import pytest
+
+import process
+import resp
+from support import harness
+
+pytestmark = pytest.mark.core
+MakeNode = Callable[..., harness.Node]
+SIZES = (16383, 16384, 65536, 65537, 3_000_000)
+
+
+@pytest.mark.parametrize("appendonly", ("no", "yes"))
+def test_a_slow_reader_gets_the_values_as_they_were(make_node: MakeNode, appendonly: str) -> None:
+    node = make_node(cluster_enabled="no", appendonly=appendonly, appendfsync="always").start()
+    generator = random.Random(1)
+    commands: list[list[object]] = []
+    expected: list[object] = []
+    for size in SIZES * 3:
+        value = generator.randbytes(size)
+        commands += [["SET", size, value], ["GET", size], ["SETRANGE", size, 9, "x"], ["GET", size]]
+        expected += [b"OK", value, size, value[:9] + b"x" + value[10:]]
+    with node.client() as client:
+        client.send_raw(b"".join(resp.encode(*words) for words in [*commands, ["SET", "done", 1]]))
+        process.wait_until(lambda: node.call("EXISTS", "done"), 2)  # unless the node waits for the reader
+        assert [i for i, reply in enumerate(expected) if client.reply() != reply] == []
+
+
+def test_a_skipped_reply_leaves_nothing_behind(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no").start()
+    node.call("MSET", "a", "a" * 100_000, "b", "b" * 100_000)
+    with node.client() as client:
+        commands = (["GET", "b"], ["CLIENT", "REPLY", "SKIP"], ["GET", "a"], ["MGET", "b"], ["PING"])
+        client.send_raw(b"".join(resp.encode(*words) for words in commands))
+        assert [client.reply() for _ in range(3)] == [b"b" * 100_000, [b"b" * 100_000], b"PONG"]

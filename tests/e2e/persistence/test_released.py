@@ -1,0 +1,88 @@
+"""What a released version wrote opens whole, and what it offered by name is still there (tests/released)."""
+
+import pathlib
+import shutil
+
+import pytest
+
+import process
+from conftest import skein_only
+from support import harness
+from support.admin_tool import Factory, admin, at
+from support.released_data import RELEASED, RELEASES, expected, held
+
+pytestmark = [skein_only, pytest.mark.core]
+
+
+@pytest.fixture(params=RELEASES)
+def released(request: pytest.FixtureRequest) -> pathlib.Path:
+    return RELEASED / request.param
+
+
+def opened(make_node, folder: pathlib.Path, name: str, **directives) -> harness.Node:
+    """A node of its own copy of a released folder."""
+    node = make_node(name, appendonly="yes", **directives)
+    shutil.copytree(folder / name, node.folder, dirs_exist_ok=True)
+    return node
+
+
+def test_a_single_node_opens_whole(make_node, released):
+    node = opened(make_node, released, "single", cluster_enabled="no", databases=16).start()
+    want = expected(released / "single.tsv")
+    assert len(want) > 50 and held(node, 16) == want
+    # It is a data set like any other: written to, and there again.
+    node.call("SET", "new", "1")
+    node.kill()
+    node.start()
+    with node.client() as client:
+        assert client.call("GET", "new") == b"1"
+        assert client.call("DBSIZE") == 1 + sum(database == 0 and kind != "function" for database, kind, _ in want)
+
+
+def test_a_replica_group_opens_whole_and_goes_on(make_node, released):
+    want = expected(released / "cluster.tsv")
+    assert len(want) > 50
+    primary = opened(make_node, released, "primary", storage_shards=2).start()
+    primary.await_state("ok")
+    assert held(primary) == want
+    assert primary.cluster_info()["cluster_slots_assigned"] == "16384"
+    # Both remember each other, at addresses of then; a seed says where they live now.
+    replica = opened(make_node, released, "replica", cluster_seeds="127.0.0.1:%d" % (primary.port + 10000)).start()
+    assert primary.node_id() != replica.node_id()
+
+    def follows() -> bool:
+        info = replica.info("replication")
+        return info["role"] == "slave" and info["master_link_status"] == "up"
+
+    assert process.wait_until(follows, 30), replica.info("replication")
+    assert held(replica) == want
+    with primary.client() as client:
+        client.call("SET", "new", "1")
+        assert client.call("WAIT", 1, 10000) == 1
+    assert (0, "string", b"new") in held(replica)
+
+
+@pytest.mark.parametrize("release", [name for name in RELEASES if (RELEASED / name / "backup").is_dir()])
+def test_a_backup_is_restored_whole(make_cluster: Factory, release: str) -> None:
+    nodes = make_cluster(2)
+    admin("verify", RELEASED / release / "backup")
+    admin("restore", RELEASED / release / "backup", at(nodes[0]))
+    assert held(nodes[0]) | held(nodes[1]) == expected(RELEASED / release / "cluster.tsv")
+
+
+@pytest.mark.unsanitized  # The allocator fields of INFO need jemalloc.
+def test_every_name_still_works(make_node, released):
+    def names(table: str) -> set[str]:
+        return set((released / table).read_text(encoding="ascii").split())
+
+    node = make_node(cluster_bootstrap="yes", appendonly="yes", client_loops=2, storage_shards=2).start()
+    with node.client() as client:
+        offered = set()
+        for row in client.call("COMMAND"):
+            offered.add(row[0].decode())
+            offered |= {subcommand[0].decode() for subcommand in row[9]}
+        settings = client.call("CONFIG", "GET", "*")
+        answered = {name.decode() for name in settings[::2]}
+    assert names("commands.txt") - offered == set()
+    assert names("directives.txt") - answered == set()
+    assert names("info-fields.txt") - set(node.info()) - set(node.cluster_info()) == set()

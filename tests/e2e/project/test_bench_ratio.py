@@ -1,0 +1,23 @@
+"""How ops/bench turns rounds into a ratio."""
+
+from benchmarks import bench_cores, bench_peers
+
+RUNS = {"skein": [1.0, 2.0, 4.0], "redis": [3.0, 3.0, 20.0], "valkey": [2.0, 8.0, 6.0]}
+
+
+def test_the_ratio_is_the_median_of_the_pairs_with_the_better_peer() -> None:
+    cost = bench_peers.compare(RUNS)
+    assert [cost[name] for name in ("better_peer", "low", "ratio", "high")] == ["redis", 1.5, 3, 5]
+    rate = bench_peers.compare(RUNS, more_is_better=True)
+    assert [rate[name] for name in ("better_peer", "low", "ratio", "high")] == ["valkey", 1 / 4, 1 / 2, 2 / 3]
+
+
+def test_the_sweep_ends_at_the_number_of_cores() -> None:
+    assert [bench_cores.sweep(cores) for cores in (2, 12)] == [[1, 2], [1, 2, 4, 8, 12]]
+
+
+def test_waiting_for_locks_does_not_improve_the_estimate() -> None:
+    points = [{"loops": loops, "medians": {"skein": {"ops_per_second": rate, "lock_share": share}}}
+              for loops, rate, share in ((1, 100, 0.5), (2, 125, 0.3125))]
+    assert [one["speedup"] for one in bench_cores.estimates(points)] == 2 * [{8: 16 / 9, 16: 32 / 17}]
+    assert not bench_cores.estimates([{"loops": 1, "medians": {"skein": {"ops_per_second": 100}}}])

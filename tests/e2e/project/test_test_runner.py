@@ -1,0 +1,154 @@
+"""ops/test: what it counts, which stages it chooses, and how it continues. The stages are replaced by quick ones."""
+
+import dataclasses
+import fnmatch
+import functools
+import os
+import pathlib
+import subprocess
+import sys
+
+import pytest
+
+from test_runner import affected_stages, checkout, run_tests
+from toolchain import bazel
+
+pytestmark = [pytest.mark.core, pytest.mark.unsanitized]
+
+
+@dataclasses.dataclass
+class Runner:
+    root: pathlib.Path
+    ran: list[str] = dataclasses.field(default_factory=list)
+    failing: str = ""
+    interrupted: str = ""
+
+    def stage(self, name: str, _: object) -> bazel.Counts:
+        if name == self.interrupted:
+            raise KeyboardInterrupt
+        self.ran.append(name)
+        return bazel.Counts(10, [name] if name == self.failing else [])
+
+    def run(self, *arguments: str) -> int:
+        self.ran = []
+        return run_tests.run(run_tests.parse_options(["--no-install", *arguments]))
+
+    def write(self, name: str, text: str = "") -> None:
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(text)
+
+    def commit(self) -> None:
+        checkout.git(self.root, "add", "--all")
+        checkout.git(self.root, "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--no-gpg-sign",
+                     "--message=test")
+
+
+@pytest.fixture
+def runner(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Runner:
+    made = Runner(tmp_path)
+    checkout.git(tmp_path, "init")
+    made.write(".gitignore", (bazel.ROOT / ".gitignore").read_text())
+    made.commit()
+    monkeypatch.setattr(bazel, "ROOT", tmp_path)
+    for name, stage in run_tests.ALL_STAGES.items():
+        monkeypatch.setattr(stage, "run", functools.partial(made.stage, name))
+    return made
+
+
+def test_static_checks_are_counted_apart_and_fail_the_run(runner: Runner, capfd: pytest.CaptureFixture[str]) -> None:
+    runner.failing = "lint"
+    assert runner.run("--only=lint", "--only=scripts", "--only=core") == 1
+    assert capfd.readouterr().out.splitlines()[-2:] == ["static checks: 20 clean, 1 with findings",
+                                                        "10 passed, 0 failed"]
+
+
+def test_resuming_repeats_only_what_has_not_passed(runner: Runner, capfd: pytest.CaptureFixture[str]) -> None:
+    stages = list(run_tests.STAGES)
+    runner.failing, runner.interrupted = "sim", "e2e"
+    with pytest.raises(KeyboardInterrupt):
+        runner.run("--full")
+    runner.failing = runner.interrupted = ""
+    assert runner.run("--full", "--resume") == 0
+    assert runner.ran == ["sim"] + stages[stages.index("e2e"):]
+    assert capfd.readouterr().out.endswith("\n%d passed, 0 failed\n" % (10 * (len(stages) - 2)))
+
+
+def test_a_result_holds_only_for_the_same_files_and_tier(runner: Runner) -> None:
+    def repeats(*arguments: str) -> bool:
+        assert runner.run("--only=asan", *arguments) == 0
+        return runner.ran == ["asan"]
+
+    assert repeats() and repeats() and not repeats("--resume")
+    runner.write("node/new.cc")
+    assert repeats("--resume")
+    runner.commit()
+    assert not repeats("--resume")
+    assert repeats("--resume", "--full")
+
+
+def test_changed_files_select_the_stages(runner: Runner) -> None:
+    assert runner.run("--changed") == 0 and runner.ran == []
+    runner.write("tests/model/quorum.pml")
+    assert runner.run("--changed") == 0 and runner.ran == ["lint", "scripts", "model"]
+    runner.commit()
+    runner.write("deploy/Containerfile")
+    assert runner.run("--changed", "HEAD~") == 0 and runner.ran == ["lint", "scripts", "model", "deploy"]
+    assert checkout.newest_first(runner.root, "HEAD~") == ["deploy/Containerfile", "tests/model/quorum.pml"]
+    runner.write("unknown/file")
+    assert runner.run("--changed") == 0 and runner.ran == list(run_tests.STAGES)
+    with pytest.raises(SystemExit, match="2"):
+        runner.run("--changed", "no-such-branch")
+
+
+def test_another_platform_runs_only_by_name(runner: Runner) -> None:
+    assert runner.run("--full") == 0 and "arm64" not in runner.ran
+    assert runner.run("--only=arm64") == 0 and runner.ran == ["arm64"]
+
+
+def test_a_copy_has_the_uncommitted_changes(runner: Runner, tmp_path_factory: pytest.TempPathFactory) -> None:
+    runner.write("changed")
+    runner.write("deleted")
+    runner.commit()
+    runner.write("changed", "text")
+    runner.write("new/file")
+    (runner.root / "deleted").unlink()
+    copy = tmp_path_factory.mktemp("copy")
+    checkout.copy(runner.root, copy)
+    assert checkout.fingerprint(copy) == checkout.fingerprint(runner.root)
+
+
+def test_the_rules_name_existing_files_and_stages() -> None:
+    files = bazel.tracked_files()
+    for patterns, stages in affected_stages.RULES:
+        assert [pattern for pattern in patterns.split() if not fnmatch.filter(files, pattern)] == []
+        assert set(stages.split()) <= set(run_tests.STAGES)
+
+
+def test_an_interrupt_lets_the_bazel_client_cancel_its_command() -> None:
+    client = "trap 'echo cancelled; exit' TERM; while kill -USR1 $PPID; do sleep 0.1; done"
+    script = """if True:
+        import signal, sys
+        sys.path.append("..")
+        from toolchain import bazel
+        def interrupt(number, frame):
+            if "wait" in frame.f_code.co_name:
+                signal.signal(number, signal.SIG_IGN)
+                raise KeyboardInterrupt
+        signal.signal(signal.SIGUSR1, interrupt)
+        bazel.run_client(["sh", "-c", sys.argv[1]])"""
+    done = subprocess.run([sys.executable, "-B", "-c", script, client], cwd=bazel.ROOT / "ops" / "lib",
+                          capture_output=True, text=True, timeout=60)
+    assert done.stdout == "cancelled\n" and "KeyboardInterrupt" in done.stderr
+
+
+def test_a_full_cache_loses_linked_programs_before_older_objects(tmp_path: pathlib.Path,
+                                                                 monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(run_tests, "DISK_CACHE", tmp_path)
+    monkeypatch.setattr(run_tests, "LINKED_PROGRAM_BYTES", 100)
+    for second, (name, size) in enumerate({"old.o": 10, "new.o": 10, "old": 100, "new": 100}.items()):
+        (tmp_path / name).write_bytes(bytes(size))
+        os.utime(tmp_path / name, (second, second))
+    for limit, kept in ((120, {"old.o", "new.o", "new"}), (10, {"new.o"})):
+        monkeypatch.setattr(run_tests, "DISK_CACHE_LIMIT", limit)
+        run_tests.trim_disk_cache()
+        assert set(os.listdir(tmp_path)) == kept

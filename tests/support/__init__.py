@@ -1,0 +1,1 @@
+"""What the system tests share. A test file imports from here, never from another test file."""

@@ -1,0 +1,48 @@
+"""Clusters of primaries with replicas."""
+
+import pytest
+
+from support import harness
+from support.cluster_replicas import replicate
+from support.replicas import await_that, linked, replication
+
+PATIENCE = 60
+
+
+def view(node):
+    """{id: (flags, id of its primary or "-", slots)} as a node sees it."""
+    seen = {}
+    for line in node.call("CLUSTER", "NODES").decode().splitlines():
+        words = line.split(" ")
+        seen[words[0]] = (set(words[2].split(",")) - {"myself"}, words[3], tuple(words[8:]))
+    return seen
+
+
+def await_agreed(nodes):
+    """All see the same nodes in the same roles, nobody as failed, and every replica follows."""
+    def agreed():
+        views = [view(node) for node in nodes]
+        return (all(seen == views[0] for seen in views) and len(views[0]) == len(nodes) and
+                not any({"fail", "fail?", "handshake"} & flags for flags, _, _ in views[0].values()) and
+                all(node.cluster_info()["cluster_state"] == "ok" for node in nodes) and
+                all(replication(node)["role"] == "master" or linked(node) for node in nodes))
+
+    await_that(agreed, lambda: "\n".join(node.call("CLUSTER", "NODES").decode() for node in nodes), PATIENCE)
+
+
+@pytest.fixture
+def make_groups(make_node):
+    """make_groups((2, 1, 0)): three primaries with so many replicas each, as [(primary, [replica, ...]), ...]."""
+    def make(sizes, **directives):
+        primaries = [make_node(**directives).start() for _ in sizes]
+        replicas = [[make_node(**directives).start() for _ in range(size)] for size in sizes]
+        harness.form(primaries)
+        for primary, its in zip(primaries, replicas):
+            for replica in its:
+                harness.introduce(primaries[0], [replica])
+                await_that(lambda: primary.node_id() in view(replica), "they do not meet", PATIENCE)
+                replicate(replica, primary)
+        await_agreed([*primaries, *(replica for its in replicas for replica in its)])
+        return list(zip(primaries, replicas))
+
+    return make

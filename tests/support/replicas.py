@@ -1,0 +1,186 @@
+"""What tests of replication share: asking primaries and replicas, writing to them, cutting the wire between them."""
+
+import contextlib
+import signal
+import socket
+import threading
+from typing import Any, Callable
+
+import process
+import resp
+import sanitizers
+from support import harness
+
+TIMEOUT = 30 * sanitizers.SLOWDOWN
+
+
+def await_that(what: Callable[[], Any], message: str | Callable[[], Any] = "not in time",
+               timeout: float = TIMEOUT) -> None:
+    def tried() -> Any:
+        try:
+            return what()
+        except (OSError, resp.Error):
+            return False
+
+    assert process.wait_until(tried, timeout), message() if callable(message) else message
+
+
+def replication(node: harness.Node) -> dict[str, str]:
+    return node.info("replication")
+
+
+def linked(node: harness.Node) -> bool:
+    return replication(node).get("master_link_status") == "up"
+
+
+def follow(replica: harness.Node, primary: harness.Node) -> None:
+    assert replica.call("REPLICAOF", "127.0.0.1", primary.port) == b"OK"
+    await_that(lambda: linked(replica), lambda: "no link: %s\n%s" % (replication(replica), replica.log_text()[-2000:]))
+
+
+def caught_up(primary: harness.Node, replica: harness.Node) -> None:
+    def equal() -> bool:
+        return replication(primary)["master_repl_offset"] == replication(replica)["master_repl_offset"]
+
+    await_that(equal, lambda: "%s\n%s" % (replication(primary), replication(replica)))
+
+
+def content(node: harness.Node) -> dict[bytes, tuple[Any, Any]]:
+    """Everything in database 0, with expiries: what must be the same on both sides."""
+    found: dict[bytes, tuple[Any, Any]] = {}
+    with node.client() as client:
+        cursor = 0
+        while True:
+            cursor, keys = client.call("SCAN", cursor, "COUNT", 1000)
+            values = client.pipeline([("GET", key) for key in keys])
+            times = client.pipeline([("PEXPIRETIME", key) for key in keys])
+            found.update(zip(keys, zip(values, times)))
+            cursor = int(cursor)
+            if cursor == 0:
+                return found
+
+
+def same(primary: harness.Node, replica: harness.Node) -> None:
+    caught_up(primary, replica)
+    assert content(primary) == content(replica)
+
+
+class Load(threading.Thread):
+    """Writes to a node until it is stopped; a lost connection is made anew."""
+
+    def __init__(self, node: harness.Node, size: int = 100) -> None:
+        super().__init__(daemon=True)
+        self.node, self.size, self.count = node, size, 0
+        self.ended = threading.Event()
+        self.start()
+
+    def run(self) -> None:
+        while not self.ended.is_set():
+            try:
+                with self.node.client() as client:
+                    while not self.ended.is_set():
+                        client.call("SET", "key:%d" % (self.count % 5000), ("%d:" % self.count).ljust(self.size, "x"))
+                        client.call("INCR", "count")
+                        if self.count % 7 == 0:
+                            client.call("DEL", "key:%d" % (self.count * 13 % 5000))
+                        if self.count % 11 == 0:
+                            client.call("PEXPIRE", "key:%d" % (self.count % 5000), 300000)
+                        self.count += 1
+            except (OSError, resp.Error):
+                self.ended.wait(0.01)
+
+    def reach(self, count: int) -> None:
+        goal = self.count + count
+        await_that(lambda: self.count >= goal, "the load stands still")
+
+    def stop(self) -> None:
+        self.ended.set()
+        self.join(TIMEOUT)
+
+
+class Wire(threading.Thread):
+    """A proxy between a replica and its primary, which can be cut and mended."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__(daemon=True)
+        self.target = port
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self.listener.getsockname()[1]
+        self.whole = True
+        self.limit: int | None = None  # bytes that a connection carries each way before it stands still
+        self.held: bytes | None = None  # data that contains this waits
+        self.stalled: list[tuple[str, int]] = []  # the flows, by node ID and storage shard, that carry nothing
+        self.open: list[socket.socket] = []
+        self.start()
+
+    def run(self) -> None:
+        while True:
+            try:
+                near, _ = self.listener.accept()
+            except OSError:
+                return
+            if not self.whole:
+                near.close()
+                continue
+            try:
+                far = socket.create_connection(("127.0.0.1", self.target))
+            except OSError:
+                near.close()
+                continue
+            self.open += [near, far]
+            threading.Thread(target=self.join_ends, args=(near, far), daemon=True).start()
+
+    def join_ends(self, near: socket.socket, far: socket.socket) -> None:
+        with near, far:
+            handshake = bytearray()
+            back = threading.Thread(target=self.carry, args=(far, near, handshake), daemon=True)
+            back.start()
+            self.carry(near, far, handshake)
+            back.join()
+
+    def is_stalled(self, handshake: bytearray) -> bool:
+        return any(node.encode() in handshake and b"\n%d/" % shard in handshake for node, shard in self.stalled)
+
+    def carry(self, source: socket.socket, sink: socket.socket, handshake: bytearray) -> None:
+        carried = 0
+        try:
+            while data := source.recv(65536):
+                handshake += data[:1000 - len(handshake)] if b"LOGSYNC" in data else b""
+                process.wait_until(lambda: not self.is_stalled(handshake), 1000)
+                process.wait_until(lambda: (held := self.held) is None or held not in data, 1000)
+                sink.sendall(data)
+                carried += len(data)
+                process.wait_until(lambda: self.limit is None or carried <= self.limit, 1000)
+        except OSError:
+            pass
+        for one in (source, sink):
+            try:
+                one.shutdown(socket.SHUT_RDWR)
+            except OSError:
+                pass
+
+    def cut(self) -> None:
+        self.whole = False
+        for one in self.open:
+            try:
+                one.shutdown(socket.SHUT_RDWR)
+            except OSError:
+                pass
+        self.open = []
+
+    def mend(self) -> None:
+        self.whole = True
+
+
+def served(node):
+    await_that(lambda: node.call("GET", "none") is None and node.call("SET", "none", "1") == b"OK" and
+               node.call("DEL", "none") == 1, lambda: node.log_text()[-3000:])
+
+
+@contextlib.contextmanager
+def frozen(node):
+    node.freeze()
+    try:
+        yield
+    finally:
+        node.process.send_signal(signal.SIGCONT)
