@@ -20,6 +20,7 @@ struct FaultFileSystem::Node {
   std::string bytes;
   std::string synced;
   std::vector<Change> changes;
+  size_t synced_changes = 0;  // the number of changes before those in `changes`
   // A folder: its names, those that were synced, and what was changed since; a change may set several names at once
   // (a rename), null removes.
   Names names;
@@ -82,12 +83,15 @@ class FaultFile : public File {
     size_t begun;
     {
       const std::lock_guard<std::mutex> lock(fs_->mutex_);
-      begun = node_->changes.size();
+      begun = node_->synced_changes + node_->changes.size();
     }
     if (absl::Status status = fs_->Ask(FaultFileSystem::Op::kSync, path_); !status.ok()) return status;
     if (fs_->syncs_lie_.load()) return absl::OkStatus();
     const std::lock_guard<std::mutex> lock(fs_->mutex_);
-    const auto end = node_->changes.begin() + static_cast<ptrdiff_t>(begun);
+    // A sync through another descriptor may have finished in the meantime.
+    const size_t count = begun - std::min(begun, node_->synced_changes);
+    node_->synced_changes += count;
+    const auto end = node_->changes.begin() + static_cast<ptrdiff_t>(count);
     for (auto change = node_->changes.begin(); change != end; ++change) {
       if (change->truncate) {
         node_->synced.resize(change->offset);
@@ -407,6 +411,7 @@ void FaultFileSystem::SetBytes(const std::string& path, std::string_view bytes) 
   const NodePtr node = Find(path);
   CHECK(node != nullptr && !node->is_dir) << path;
   node->bytes = node->synced = bytes;
+  node->synced_changes += node->changes.size();
   node->changes.clear();
 }
 

@@ -135,5 +135,27 @@ TEST(FaultFile, LosesWhatWasNotSynced) {
   EXPECT_EQ(fs.AfterKill()->Bytes("/kept").size(), 206u);
 }
 
+TEST(FaultFile, OverlappingSyncsCoverOnlyEarlierWrites) {
+  FaultFileSystem fs;
+  ASSERT_TRUE(fs.ReplaceFile("/file", "").ok());
+  const auto first = fs.Open("/file", Mode::kWrite);
+  const auto second = fs.Open("/file", Mode::kWrite);
+  ASSERT_TRUE((*first)->WriteAt(0, "early").ok());
+  fs.SetHook([&](FaultFileSystem::Op, const std::string&) {
+    fs.SetHook(nullptr);
+    EXPECT_TRUE((*second)->Sync().ok());
+    EXPECT_TRUE((*second)->WriteAt(5, " late").ok());
+    return 0;
+  });
+  ASSERT_TRUE((*first)->Sync().ok());
+  bool lost_late_write = false;
+  for (uint64_t seed = 0; seed < 100; ++seed) {
+    const std::string kept = fs.AfterPowerLoss(seed)->Bytes("/file");
+    EXPECT_TRUE(kept.starts_with("early"));
+    lost_late_write = lost_late_write || kept == "early";
+  }
+  EXPECT_TRUE(lost_late_write);
+}
+
 }  // namespace
 }  // namespace skein::storage
