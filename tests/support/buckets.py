@@ -23,7 +23,7 @@ def minio(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Minio]:
         yield server
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def bucket(minio: Minio, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path) -> str:
     """A new bucket. The tool sees none of the user's own AWS or proxy settings."""
     for name in list(os.environ):

@@ -17,7 +17,7 @@ from support.backups import filled, finish, start_admin
 from support.buckets import holding, peak_megabytes, through
 from support.object_store import Exchange, Minio
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.usefixtures("bucket")]
 
 
 def test_a_cluster_is_restored_from_a_bucket(make_cluster: Factory, minio: Minio, bucket: str,

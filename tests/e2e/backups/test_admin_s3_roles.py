@@ -17,7 +17,7 @@ from support.admin_tool import Factory, admin, admin_json, at
 from support.buckets import holding
 from support.object_store import Exchange
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.usefixtures("bucket")]
 ROLE = "arn:aws:iam::1:role/a+b"
 ANSWER = """<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/">
 <AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>%(AccessKeyId)s</AccessKeyId>

@@ -14,7 +14,7 @@ from support.backups import filled
 from support.buckets import holding, peak_megabytes, through
 from support.object_store import Exchange, Minio
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.usefixtures("bucket")]
 
 
 @pytest.fixture(params=["minio", "rclone"])
