@@ -3,6 +3,7 @@
 import os
 import pathlib
 import shutil
+import sys
 
 import peers
 
@@ -12,7 +13,8 @@ _CHECKOUT = (_ROOT / "WORKSPACE").exists()
 
 def skein_node() -> str:
     if _CHECKOUT:
-        import servers  # It needs Bazel, and is not packaged.
+        sys.path.append(str(_ROOT / "ops"))
+        from benchmarks import servers  # It needs Bazel, and is not packaged.
         return servers.built_node()
     path = os.environ.get("SKEIN_NODE") or shutil.which("%s/bin/skein-node" % _ROOT) or shutil.which("skein-node")
     if not path:
