@@ -45,6 +45,7 @@ struct MemberIdentity {
   std::string zone = "";      // availability-zone, or empty
   ClientAddress client = {};
   std::string machine = "";  // cluster-announce-machine, or empty
+  std::string name = "";     // cluster-announce-human-nodename, or empty
 };
 
 // Whether a replica group shall gain slots or lose them (engine/scaling.cc). The numbers are part of the protocol.
@@ -79,6 +80,7 @@ struct TopologyNode {
   const std::string& shard_id() const { return identity->shard_id; }
   const std::string& ip() const { return identity->ip; }
   const std::string& hostname() const { return identity->hostname; }
+  const std::string& name() const { return identity->name; }
   const std::string& zone() const { return identity->zone; }
   Location location() const { return Location::Of(zone(), identity->machine, ip()); }
   void SetIdentity(MemberIdentity is) { identity = std::make_shared<const MemberIdentity>(std::move(is)); }

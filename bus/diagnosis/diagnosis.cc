@@ -82,6 +82,16 @@ Nodes Cluster::Down(const Nodes& nodes) const {
   return Where(nodes, [this](NodeIndex node) { return node != kNobody && !IsUp(node); });
 }
 
+Nodes Cluster::Lost(const Nodes& nodes) const {
+  return Where(Down(nodes), [this](NodeIndex node) { return !(*this)[node].handshake && answer(node) == nullptr; });
+}
+
+Nodes Cluster::OutageCauses(NodeIndex owner, bool lacks_copies) const {
+  Nodes nodes = lacks_copies ? ShardNodes(owner) : Nodes{owner};
+  if (!HasMajority(owner)) nodes.insert(nodes.end(), Voters(owner).begin(), Voters(owner).end());
+  return Lost(nodes);
+}
+
 bool Cluster::IsComplete(NodeIndex node) const {
   if (answer(node) == nullptr || !answer(node)->has_copy()) return !(*this)[node].loading;
   const auto& logs = answer(node)->copy().log();

@@ -31,6 +31,7 @@ struct Finding {
   std::vector<std::string> commands = {};  // shell lines, in order; words like NEW_HOST are placeholders
   std::string may_lose = "Nothing.";
   std::string runbook = "";
+  std::vector<NodeIndex> caused_by = {};  // the unreachable nodes that explain it, if any (causes.h)
 };
 const char* SeverityName(Finding::Severity severity);
 

@@ -52,6 +52,9 @@ void CheckMigrations(const Cluster& cluster, Findings* out) {
                       text,
                       "Remove the cause. Automatic balancing and drains then continue; repeat other migrations.",
                       {cluster.Command(nodes[0], "CLUSTER GETSLOTMIGRATIONS")}});
+      const Nodes peer =
+          Where(cluster.members(), [&](NodeIndex node) { return cluster[node].id() == stall.peer_id(); });
+      out->back().caused_by = cluster.Lost(peer);
     }
   }
 }

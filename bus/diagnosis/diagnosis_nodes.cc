@@ -216,6 +216,7 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   if (!account.not_ready().empty() && !explained && !slots_missing && !stopped) {
     add(kRisk, "not-ready", "is not ready: " + account.not_ready(), "Wait, and check its progress.",
         "INFO persistence replication");
+    out->back().caused_by = cluster.Lost({cluster[node].primary_index});
   } else if (account.data_age_ms() > kSilentPrimaryMs && !explained && !primary_down) {
     add(kRisk, "replication-stalled",
         absl::StrCat("has not heard from its primary for ", account.data_age_ms() / 1000, " s"),
@@ -236,6 +237,9 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
     add(kNote, "links-missing",
         absl::StrCat("has bus links to ", account.linked(), " of ", account.members() - 1, " other nodes"),
         "Check that it can reach the bus port of every node.", "CLUSTER NODES");
+    // It stops counting a member once it has flagged it as failed.
+    const Nodes lost = cluster.Lost(cluster.members());
+    if (account.linked() + 1 + lost.size() >= cluster.members().size()) out->back().caused_by = lost;
   }
 }
 

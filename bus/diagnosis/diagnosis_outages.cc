@@ -1,5 +1,6 @@
 // Unreachable nodes and unserved slots.
 #include <algorithm>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -65,13 +66,26 @@ void CheckMembership(const Cluster& cluster, Findings* out) {
        "Its own keys, if another node has taken over its slots."});
 }
 
+// The lost nodes that keep any shard from serving.
+Nodes AllOutageCauses(const Cluster& cluster) {
+  if (cluster.Lost(cluster.members()).empty()) return {};
+  std::set<NodeIndex> causes;
+  for (const NodeIndex owner : cluster.owners()) {
+    const bool stopped = !StopReason(cluster.topology(), owner, cluster.account(owner)).empty();
+    for (const NodeIndex node : cluster.OutageCauses(owner, stopped)) causes.insert(node);
+  }
+  return {causes.begin(), causes.end()};
+}
+
 void CheckState(const Cluster& cluster, Findings* out) {
+  const Nodes causes = AllOutageCauses(cluster);
   if (!cluster.topology().ok) {
     out->push_back({kProblem,
                     "cluster-down",
                     "The cluster is down: " + cluster.topology().why_not_ok,
                     "Resolve the other findings. If there are none, read the recent events.",
                     {cluster.Command(0, "CLUSTER EVENTS")}});
+    out->back().caused_by = causes;
     return;
   }
   for (const NodeIndex node : cluster.members()) {
@@ -82,6 +96,7 @@ void CheckState(const Cluster& cluster, Findings* out) {
                     absl::StrCat(cluster.Name(node), " considers the cluster down: ", account->fail_reason()),
                     "Ask that node for its diagnosis.",
                     {cluster.Command(node, "CLUSTER DOCTOR")}});
+    out->back().caused_by = causes;
   }
 }
 
@@ -147,6 +162,7 @@ void CheckWitnesses(const Cluster& cluster, NodeIndex primary, Nodes* reported, 
                   absl::StrCat("Nothing, unless one of them was promoted in the meantime.", kSplitBrain),
                   kLostMajority};
   for (const NodeIndex node : gone) finding.commands.push_back(Forget(cluster, primary, node));
+  finding.caused_by = cluster.Lost(gone);
   reported->insert(reported->end(), gone.begin(), gone.end());
   out->push_back(std::move(finding));
 }
@@ -331,6 +347,7 @@ void CheckOutages(const Cluster& cluster, Findings* out) {
     const Nodes& replicas = cluster.replicas(primary);
     const Nodes reachable = cluster.Up(replicas);
     out->push_back(reachable.empty() ? LostShard(cluster, primary) : LostPrimary(cluster, primary, reachable));
+    out->back().caused_by = cluster.OutageCauses(primary, /*lacks_copies=*/reachable.empty());
     // An unreachable replica may hold the best copy, so it is not offered for removal by itself.
     reported.insert(reported.end(), replicas.begin(), replicas.end());
     reported.push_back(primary);
@@ -350,7 +367,8 @@ void CheckOutages(const Cluster& cluster, Findings* out) {
                     {Forget(cluster, 0, node)},
                     "Nothing, provided that the node is stopped. It owns no slots. If its shard has lost data, "
                     "restart it instead: its copy cannot be compared while it is down.",
-                    kLostNode});
+                    kLostNode,
+                    {node}});
   }
 }
 

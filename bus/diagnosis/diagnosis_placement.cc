@@ -65,6 +65,12 @@ void CheckSpares(const Cluster& cluster, Findings* out) {
   out->push_back({kNote, "nodes-missing", text,
                   "Start empty nodes with the same cluster-seeds, cluster-primaries and cluster-replicas, or lower "
                   "those numbers on all nodes."});
+  const PlacementStatus& wanted = cluster.topology().placement;
+  const Nodes usable =
+      Where(cluster.members(), [&](NodeIndex node) { return !cluster[node].witness && !cluster[node].leaving; });
+  if (usable.size() - excluded.size() >= size_t{wanted.primaries} * (1 + wanted.replicas)) {
+    out->back().caused_by = cluster.Lost(usable);
+  }
 }
 
 void CheckSpread(const Cluster& cluster, Findings* out) {
@@ -83,6 +89,7 @@ void CheckSpread(const Cluster& cluster, Findings* out) {
                   "If this finding stays, check that the replica has cluster-auto-balance yes, and read its events: a "
                   "failover that fails is retried at growing intervals.",
                   {cluster.Command(plan[0], "CLUSTER EVENTS")}});
+  out->back().caused_by = cluster.Lost(cluster.members());
 }
 
 }  // namespace

@@ -193,6 +193,7 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
                                            : "Wait until a replica has caught up, and check its progress.",
                     shard.replicas.empty() ? NewReplicaCommands(cluster, shard.primary)
                                            : std::vector{cluster.Command(shard.replicas[0], "INFO replication")}});
+    out->back().caused_by = cluster.Lost(cluster.ShardNodes(shard.primary));
   }
   const proto::NodeStatus* const primary = shard.primary == kNobody ? nullptr : cluster.account(shard.primary);
   for (const NodeIndex replica : shard.replicas) {
@@ -232,6 +233,7 @@ void CheckVoters(const Cluster& cluster, const Shard& shard, Findings* out) {
                     absl::StrCat(shard.name, " loses its majority if one more voter fails: it has ", shard.votes),
                     "Restart the voters, or add a node with write-commit quorum, which replaces one of them.",
                     {cluster.Command(shard.primary, kMeet)}});
+    out->back().caused_by = cluster.Lost(voters);
   }
 }
 
@@ -304,6 +306,9 @@ void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, 
     }
   }
   if (out->size() == before) return;
+  const bool has_primary = cluster.IsUp(owner) && !HasLostCopy(cluster, owner);
+  const Nodes causes = cluster.OutageCauses(node, /*lacks_copies=*/has_primary || shard.successors.empty());
+  for (size_t i = before; i < out->size(); ++i) (*out)[i].caused_by = causes;
   const auto add = [&](const Nodes& nodes) { needed->insert(needed->end(), nodes.begin(), nodes.end()); };
   add(shard.configuration.members);
   if (!cluster.IsUp(owner) || !shard.stopped.empty()) add(cluster.ShardNodes(node));

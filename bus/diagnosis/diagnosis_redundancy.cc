@@ -29,6 +29,17 @@ bool IsSpare(const Cluster& cluster, NodeIndex index) {
          cluster.replicas(index).empty() && cluster.account(index) != nullptr && cluster.account(index)->keys() == 0;
 }
 
+// The lost nodes of these primaries' shards. Empty if one has lost none, because their return would not help it.
+Nodes LostCopies(const Cluster& cluster, const Nodes& primaries) {
+  Nodes all;
+  for (const NodeIndex primary : primaries) {
+    const Nodes lost = cluster.Lost(cluster.ShardNodes(primary));
+    if (lost.empty()) return {};
+    all.insert(all.end(), lost.begin(), lost.end());
+  }
+  return all;
+}
+
 void CheckReplicas(const Cluster& cluster, Findings* out) {
   const Nodes alone = Where(cluster.Up(cluster.owners()), [&](NodeIndex primary) {
     // A governed shard is reported as one-in-sync-copy.
@@ -38,6 +49,7 @@ void CheckReplicas(const Cluster& cluster, Findings* out) {
   out->push_back({kRisk, "no-replica", "No working replica for " + cluster.Names(alone),
                   "Restart the replica, or add an empty node as one. Repeat for each primary.",
                   NewReplicaCommands(cluster, alone[0])});
+  out->back().caused_by = LostCopies(cluster, alone);
 }
 
 void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
@@ -51,6 +63,7 @@ void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
                     "Restart any node that is down, or add another replica. A witness (cluster-witness yes) also "
                     "counts, and needs only CLUSTER MEET.",
                     AddReplica(cluster, primary)});
+    out->back().caused_by = cluster.Lost(cluster.members());
   } else if (std::ranges::all_of(replicas, [&](NodeIndex node) { return cluster[node].no_failover; })) {
     out->push_back({kRisk,
                     "failover-disabled",
@@ -60,6 +73,8 @@ void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
                     {cluster.Command(replicas[0], cluster[replicas[0]].traits.priority == 0
                                                       ? "CONFIG SET cluster-replica-no-failover no replica-priority 100"
                                                       : "CONFIG SET cluster-replica-no-failover no")}});
+    out->back().caused_by =
+        Where(LostCopies(cluster, {primary}), [&](NodeIndex node) { return !cluster[node].no_failover; });
   }
 }
 
@@ -106,7 +121,14 @@ Finding WithMoreVotes(const Cluster& cluster, const Domains& domains, const std:
                       Finding finding) {
   const bool governed = cluster.Configuration(owner) != nullptr;
   absl::StrAppend(&finding.fix, "Spread the voters over at least three ", domains.level.name, "s: ");
-  if (governed || cluster.owners().size() < 3) {
+  const bool chooses_voters = governed || cluster.owners().size() < 3;
+  // With fewer domains, the finding stays when all nodes are back. A replaced primary is still listed as a primary.
+  if (domains.nodes.size() >= 3) {
+    finding.caused_by = Where(cluster.Lost(cluster.members()), [&](NodeIndex node) {
+      return domains.Of(cluster[node]) != name && (chooses_voters || cluster[node].primary);
+    });
+  }
+  if (chooses_voters) {
     absl::StrAppend(&finding.fix, "add nodes with ", governed ? "write-commit quorum" : "cluster-witness yes",
                     " there. Shards choose their voters by themselves.");
     finding.commands = {cluster.Command(0, "CLUSTER MEET NEW_HOST NEW_PORT")};
@@ -133,6 +155,8 @@ void ReportWeak(const Cluster& cluster, const StopForecast& forecast, const Doma
     return out->push_back(WithMoreVotes(cluster, domains, weak.names[0], weak.shard.owner, std::move(finding)));
   }
   absl::StrAppend(&finding.fix, "Add a replica outside that ", domains.level.name, ", and ask again.");
+  finding.caused_by = Where(LostCopies(cluster, {weak.shard.owner}),
+                            [&](NodeIndex node) { return domains.Of(cluster[node]) != weak.names[0]; });
   const bool holds_primary = domains.Of(cluster[weak.shard.owner]) == weak.names[0];
   finding.commands = holds_primary ? NewReplicaCommands(cluster, weak.shard.owner, &domains.level)
                                    : AddReplica(cluster, weak.shard.owner);
@@ -178,6 +202,11 @@ void CheckZones(const Cluster& cluster, const StopForecast& forecast, Findings* 
   out->push_back({kRisk, "shard-in-one-zone", "No replica in another zone for " + cluster.Names(together),
                   "Add a replica in another zone. Repeat for each primary.",
                   NewReplicaCommands(cluster, together[0], &kZoneLevel)});
+  const auto spans_zones = [&](NodeIndex owner) {
+    return std::ranges::any_of(cluster.ShardNodes(owner),
+                               [&](NodeIndex node) { return cluster[node].zone() != cluster[owner].zone(); });
+  };
+  if (std::ranges::all_of(together, spans_zones)) out->back().caused_by = LostCopies(cluster, together);
 }
 
 void CheckHosts(const Cluster& cluster, const StopForecast& forecast, Findings* out) {

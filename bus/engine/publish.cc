@@ -75,7 +75,8 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   const Record& r = node.record();
   t.identity = r.identity;
   if (r.ip.empty() && !node.seen_ip.empty()) {
-    t.SetIdentity({r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone, r.client, r.machine});
+    t.SetIdentity(
+        {r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone, r.client, r.machine, r.name});
   }
   t.port = r.port;
   t.tls_port = r.tls_port;

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "bus/diagnosis/causes.h"
 #include "bus/diagnosis/diagnosis.h"
 #include "node/util/json.h"
 
@@ -64,6 +65,8 @@ void Describe(const ClusterView& view, const bus::TopologyNode& node, const Told
   json->Object();
   json->Text("id", node.id());
   json->Text("shard", node.shard_id());
+  json->Text("name", node.name());
+  json->Text("zone", node.zone());
   json->Text("ip", node.ip());
   json->Text("hostname", node.hostname());
   json->Number("port", node.client_port(/*tls=*/false));
@@ -117,6 +120,7 @@ void AddCluster(const ClusterView& view, Json* json) {
   json->Flag("ok", cluster.ok);
   json->Text("why", cluster.ok ? "" : cluster.why_not_ok);
   json->Number("epoch", cluster.current_epoch);
+  json->Flag("sharded", cluster.version != 0 && !cluster.unsharded);
   json->Number("slots_assigned", cluster.slots_assigned);
 }
 
@@ -149,25 +153,40 @@ void AddQuorum(const ClusterView& view, Json* json) {
   json->End();
 }
 
+// Leaves the object open.
+void BeginFinding(const bus::Finding& finding, Json* json) {
+  json->Line();
+  json->Object();
+  json->Text("severity", bus::SeverityName(finding.severity));
+  json->Text("code", finding.code);
+  json->Text("text", finding.text);
+  json->Text("fix", finding.fix);
+  json->Array("commands");
+  for (const std::string& command : finding.commands) json->Text("", command);
+  json->End();
+  json->Text("may_lose", finding.may_lose);
+  json->Text("runbook", finding.runbook);
+}
+
 void AddFindings(const ClusterView& view, Json* json) {
   std::vector<const proto::NodeStatus*> accounts;
   for (const bus::TopologyNode& node : view.cluster->nodes) {
     const Told* const told = view.told(node.id());
     accounts.push_back(told == nullptr ? nullptr : &told->account);
   }
+  const std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, accounts, view.unix_ms);
   json->Array("findings");
-  for (const bus::Finding& finding : bus::Diagnose(*view.cluster, accounts, view.unix_ms)) {
-    json->Line();
-    json->Object();
-    json->Text("severity", bus::SeverityName(finding.severity));
-    json->Text("code", finding.code);
-    json->Text("text", finding.text);
-    json->Text("fix", finding.fix);
-    json->Array("commands");
-    for (const std::string& command : finding.commands) json->Text("", command);
+  for (const bus::Finding& finding : findings) {
+    BeginFinding(finding, json);
     json->End();
-    json->Text("may_lose", finding.may_lose);
-    json->Text("runbook", finding.runbook);
+  }
+  json->End();
+  json->Array("groups");
+  for (const bus::FindingGroup& group : bus::GroupByCause(*view.cluster, accounts, findings)) {
+    BeginFinding(group.summary, json);
+    json->Array("consequences");
+    for (const size_t index : group.consequences) json->Number("", index);
+    json->End();
     json->End();
   }
   json->End();

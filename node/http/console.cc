@@ -17,6 +17,7 @@ namespace skein::node {
 namespace {
 
 constexpr std::string_view kCluster = "/cluster.json", kNodes = "/nodes/", kJson = ".json";
+constexpr std::string_view kHistory = "/history.json";
 constexpr char kJsonType[] = "application/json";
 
 // The id in /nodes/ID.json; empty: it is no such path.
@@ -34,6 +35,14 @@ const ConsoleFile* FileAt(std::string_view path) {
   return nullptr;
 }
 
+std::vector<std::string> MembersToAsk(const bus::Topology& cluster) {
+  std::vector<std::string> ids;
+  for (const bus::TopologyNode& node : cluster.nodes) {
+    if (!node.handshake && (!node.fail || bus::MayAnswer(node))) ids.push_back(node.id());
+  }
+  return ids;
+}
+
 // HTTP Basic (RFC 7617).
 ConsoleAccess::Login LogInWith(const char* authorization, const ConsoleAccess& access) {
   std::string pair;
@@ -49,10 +58,16 @@ ConsoleAccess::Login LogInWith(const char* authorization, const ConsoleAccess& a
 Console::Console(ConsoleSources sources, const std::function<void()>& wake)
     : sources_(std::move(sources)),
       brief_(sources_.inquire, /*details=*/false, wake),
-      detailed_(sources_.inquire, /*details=*/true, wake) {}
+      detailed_(sources_.inquire, /*details=*/true, wake),
+      history_(sources_.inquire, wake, ReadMonoMs()) {}
+
+void Console::Tick() {
+  const int64_t now = ReadMonoMs();
+  if (history_.IsDue(now)) history_.Collect(MembersToAsk(*sources_.cluster()), now);
+}
 
 bool Console::Has(std::string_view path) {
-  return path == kCluster || path.starts_with(kNodes) || FileAt(path) != nullptr;
+  return path == kCluster || path == kHistory || path.starts_with(kNodes) || FileAt(path) != nullptr;
 }
 
 Console::Entry Console::Admit(const char* authorization, bool local) const {
@@ -78,10 +93,7 @@ bool Console::Settled(std::string_view path) {
   const int64_t now = ReadMonoMs();
   const bus::TopologyPtr cluster = sources_.cluster();
   if (path == kCluster) {
-    std::vector<std::string> ids;
-    for (const bus::TopologyNode& node : cluster->nodes) {
-      if (!node.handshake && (!node.fail || bus::MayAnswer(node))) ids.push_back(node.id());
-    }
+    const std::vector<std::string> ids = MembersToAsk(*cluster);
     const bool own = detailed_.Refresh({cluster->me().id()}, now);
     return brief_.Refresh(ids, now) && own;
   }
@@ -96,6 +108,7 @@ bool Console::Settled(std::string_view path) {
 std::optional<Console::Page> Console::Get(std::string_view path) const {
   if (const ConsoleFile* const file = FileAt(path)) return Page{file->type, std::string(file->text)};
   const int64_t now = ReadMonoMs();
+  if (path == kHistory) return Page{kJsonType, history_.ToJson(now, storage::WallClock())};
   const bus::TopologyPtr cluster = sources_.cluster();
   const ClusterView view{cluster.get(), storage::WallClock(),
                          [this, now](const std::string& id) { return brief_.Find(id, now); },

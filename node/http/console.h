@@ -2,6 +2,7 @@
 //
 //   /                    the page, from node/http/console/
 //   /cluster.json        the cluster as this node sees it, and what its members say of themselves
+//   /history.json        the last hour of every member's load
 //   /nodes/ID.json       one member, with its slow log and events
 #ifndef SKEIN_NODE_HTTP_CONSOLE_H_
 #define SKEIN_NODE_HTTP_CONSOLE_H_
@@ -14,6 +15,7 @@
 
 #include "bus/api/topology.h"
 #include "node/http/accounts.h"
+#include "node/http/load_history.h"
 
 namespace skein::node {
 
@@ -42,6 +44,9 @@ class Console {
   // `wake` on any thread: Settled may say something else now.
   Console(ConsoleSources sources, const std::function<void()>& wake);
 
+  // Keeps the history. Call it after each `wake`, and at least once a second.
+  void Tick();
+
   // Whether the path is one of the console's.
   static bool Has(std::string_view path);
   // As clients are let in: with a name and password that AUTH would take (`authorization`: the header of HTTP Basic, or
@@ -59,6 +64,7 @@ class Console {
  private:
   const ConsoleSources sources_;
   Accounts brief_, detailed_;
+  LoadHistory history_;
 };
 
 }  // namespace skein::node

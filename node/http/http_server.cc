@@ -247,6 +247,7 @@ void HttpServer::Run() {
     uint64_t wakes;
     [[maybe_unused]] const ssize_t n = read(wake_fd_, &wakes, sizeof(wakes));
     if (now >= accept_again_ms_) Accept();
+    console_.Tick();
     TendQuery();
     TendAsking();
     MHD_run(daemon_);

@@ -7,32 +7,11 @@
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
+#include "ops/admin/findings.h"
 #include "ops/admin/node_status.h"
 
 namespace skein::admin {
 namespace {
-
-// The fields are those of CLUSTER DOCTOR.
-struct Finding {
-  std::string severity;
-  std::string code;
-  std::string text;
-  std::string fix;
-  std::vector<std::string> commands = {};
-  std::string may_lose = "Nothing.";
-  std::string runbook = "";
-};
-
-Finding FindingOf(const Reply& reply) {
-  Finding finding{.severity = reply.Field("severity").text,
-                  .code = reply.Field("code").text,
-                  .text = reply.Field("text").text,
-                  .fix = reply.Field("fix").text,
-                  .may_lose = reply.Field("may-lose").text,
-                  .runbook = reply.Field("runbook").text};
-  for (const Reply& command : reply.Field("commands").elements) finding.commands.push_back(command.text);
-  return finding;
-}
 
 // Without failed primaries, which CLUSTER DOCTOR reports.
 std::vector<NodeStatus> AskPrimaries(const Cluster& cluster) {
@@ -46,7 +25,7 @@ std::vector<NodeStatus> AskPrimaries(const Cluster& cluster) {
 }
 
 // Keeps the most severe findings first.
-void AddOpenSlots(const Cluster& cluster, std::vector<Finding>* findings) {
+void AddOpenSlots(const Cluster& cluster, std::vector<FindingGroup>* findings) {
   std::vector<std::string> marks, unknown;
   for (const NodeStatus& node : AskPrimaries(cluster)) {
     const std::string name = node.address.Text();
@@ -66,58 +45,72 @@ void AddOpenSlots(const Cluster& cluster, std::vector<Finding>* findings) {
                                  cluster.entry().Text())},
         .runbook = "docs/moving-data.md#key-by-key"};
     const auto after_problems =
-        std::ranges::find_if(*findings, [](const Finding& f) { return f.severity != "problem"; });
-    findings->insert(after_problems, std::move(open));
+        std::ranges::find_if(*findings, [](const FindingGroup& f) { return f.summary.severity != "problem"; });
+    findings->insert(after_problems, FindingGroup{std::move(open)});
   }
   if (!unknown.empty()) {
     findings->push_back(
-        {.severity = "note",
-         .code = "open-slots-unknown",
-         .text = fmt::format("Not every primary could be checked for unfinished slot migrations ({}).",
-                             fmt::join(unknown, "; ")),
-         .fix = "Run doctor again when every primary is reachable from this host with the same credentials."});
+        {Finding{.severity = "note",
+                 .code = "open-slots-unknown",
+                 .text = fmt::format("Not every primary could be checked for unfinished slot migrations ({}).",
+                                     fmt::join(unknown, "; ")),
+                 .fix = "Run doctor again when every primary is reachable from this host with the same credentials."}});
   }
 }
 
-void PrintFinding(const Finding& finding, Output& output) {
-  const std::string& severity = finding.severity;
-  const Style style = severity == "problem" ? Style::kRed : severity == "risk" ? Style::kYellow : Style::kBold;
-  output.Write(Paint(SafeText(severity), style));
-  output.Say(fmt::format(" ({}): {}", finding.code, finding.text));
-  output.Say("  Fix: " + finding.fix);
-  for (const std::string& command : finding.commands) output.Say("    " + command);
-  output.Say("  May lose: " + finding.may_lose);
-  if (!finding.runbook.empty()) output.Say("  See: " + finding.runbook);
+void PrintAdvice(const Finding& finding, const std::string& indent, Output& output) {
+  output.Say(fmt::format("{}Fix: {}", indent, finding.fix));
+  for (const std::string& command : finding.commands) output.Say(fmt::format("{}  {}", indent, command));
+  output.Say(fmt::format("{}May lose: {}", indent, finding.may_lose));
+  if (!finding.runbook.empty()) output.Say(fmt::format("{}See: {}", indent, finding.runbook));
+}
+
+void PrintGroup(const FindingGroup& group, bool verbose, Output& output) {
+  output.Write(FindingLine(group.summary));
+  PrintAdvice(group.summary, "  ", output);
+  const auto in_full = [&](const Finding& finding) { return verbose || finding.severity == "problem"; };
+  if (!group.consequences.empty()) {
+    output.Say(std::ranges::all_of(group.consequences, in_full) ? "  Consequences:"
+                                                                : "  Consequences (--verbose shows every fix):");
+  }
+  for (const Finding& finding : group.consequences) {
+    output.Write("    " + FindingLine(finding));
+    if (in_full(finding)) PrintAdvice(finding, "      ", output);
+  }
   output.Say("");
 }
 
-Json FindingJson(const Finding& finding) {
-  Json json = Json::Object(), commands = Json::Array();
-  json.Set("severity", finding.severity).Set("code", finding.code).Set("text", finding.text);
-  json.Set("fix", finding.fix).Set("runbook", finding.runbook);
-  for (const std::string& command : finding.commands) commands.Add(command);
-  return json.Set("commands", commands).Set("may_lose", finding.may_lose);
+// As CLUSTER DOCTOR lists them without GROUPED.
+Json UngroupedJson(const std::vector<FindingGroup>& groups) {
+  std::vector<Finding> findings;
+  for (const FindingGroup& group : groups) {
+    if (!group.is_cause()) findings.push_back(group.summary);
+    findings.insert(findings.end(), group.consequences.begin(), group.consequences.end());
+  }
+  std::ranges::stable_sort(findings, {}, [](const Finding& f) {
+    return f.severity == "problem" ? 0 : f.severity == "risk" ? 1 : 2;
+  });
+  Json list = Json::Array();
+  for (const Finding& finding : findings) list.Add(FindingJson(finding));
+  return list;
 }
 
 absl::Status RunDoctor(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(arguments.operands()[0], arguments));
   if (!cluster.map().clustered) return NotClustered(cluster.entry());
-  ASSIGN_OR_RETURN(const Reply reply, cluster.Call(cluster.entry(), {"CLUSTER", "DOCTOR"}));
-  std::vector<Finding> findings;
-  std::ranges::transform(reply.elements, std::back_inserter(findings), FindingOf);
+  ASSIGN_OR_RETURN(std::vector<FindingGroup> findings, ReadFindings(cluster));
   AddOpenSlots(cluster, &findings);
   size_t problems = 0, risks = 0;
-  Json list = Json::Array();
-  for (const Finding& finding : findings) {
-    problems += finding.severity == "problem" ? 1 : 0;
-    risks += finding.severity == "risk" ? 1 : 0;
-    PrintFinding(finding, output);
-    list.Add(FindingJson(finding));
+  for (const FindingGroup& group : findings) {
+    problems += group.summary.severity == "problem" ? 1 : 0;
+    risks += group.summary.severity == "risk" ? 1 : 0;
+    PrintGroup(group, arguments.Has("--verbose"), output);
   }
   output.Say(fmt::format("{}, {} and {}, as seen by {}.", Count(problems, "problem"), Count(risks, "risk"),
                          Count(findings.size() - problems - risks, "note"), cluster.entry().Text()));
   const bool ok = problems == 0 && (risks == 0 || !arguments.Has("--strict"));
-  output.Result(Json::Object().Set("ok", ok).Set("findings", list));
+  output.Result(
+      Json::Object().Set("ok", ok).Set("findings", UngroupedJson(findings)).Set("groups", GroupsJson(findings)));
   return ok ? absl::OkStatus() : AlreadyReported();
 }
 
@@ -133,7 +126,8 @@ Command DoctorCommand() {
               "Shows the findings of CLUSTER DOCTOR, and slots whose key-by-key migration is unfinished. A problem\n"
               "affects clients now; a risk may affect them after one more failure.\n"
               "Exits with 1 if there is a problem. Changes nothing.\n",
-          .options = {{"--strict", "", "also exit with 1 if there is a risk"}},
+          .options = {{"--strict", "", "also exit with 1 if there is a risk"},
+                      {"--verbose", "", "show the fix for every consequence of unreachable nodes"}},
           .examples = {"skein-admin doctor 127.0.0.1:7000"},
           .run = RunDoctor};
 }

@@ -70,7 +70,8 @@ absl::Status ReadNodeStatus(Access access, NodeStatus* node) {
     if (InfoNumber(info, "loading_total_bytes") != 0) node->loaded_percent = InfoField(info, "loading_loaded_perc");
     return absl::OkStatus();
   }
-  if (InfoField(info, "cluster_enabled") == "1" || InfoField(info, "cluster_sharding") == "no") {
+  node->unsharded = InfoField(info, "cluster_sharding") == "no";
+  if (InfoField(info, "cluster_enabled") == "1" || node->unsharded) {
     RETURN_IF_ERROR(ReadClusterStatus(*connection, node));
   } else {
     node->primary = InfoField(info, "role") == "master";

@@ -21,9 +21,11 @@ struct NodeStatus {
   State state = State::kSilent;
   absl::Status error;
   std::string loaded_percent;  // while loading, if known
+  std::string name, zone;      // of an unreachable node, if the caller has learned them from another
 
   // The rest is set only for a node that is up.
   std::string id;
+  bool unsharded = false;
   bool primary = false;
   bool witness = false;  // also counts as a primary
   std::string primary_id;

@@ -14,6 +14,7 @@
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
+#include "ops/admin/findings.h"
 #include "ops/admin/node_status.h"
 
 namespace skein::admin {
@@ -30,6 +31,7 @@ struct Totals {
   int64_t epoch = 0;
   std::set<std::string> quorum_states;
   bool well = true;
+  bool unsharded = false;
 };
 
 Totals TotalsOf(const NodeStatuses& nodes) {
@@ -37,6 +39,7 @@ Totals TotalsOf(const NodeStatuses& nodes) {
   for (const NodeStatus& node : nodes) {
     totals.well = totals.well && node.up() && node.cluster_state == "ok" && (node.primary || node.following);
     totals.up += node.up() ? 1 : 0;
+    totals.unsharded = totals.unsharded || node.unsharded;
     totals.served |= node.slots;
     if (node.primary || node.id.empty()) totals.keys += node.keys;
     totals.epoch = std::max(totals.epoch, node.epoch);
@@ -132,8 +135,13 @@ std::string SlotBar(const Slots& slots) {
 enum Column : uint8_t { kName, kRole, kBar, kRanges, kKeys, kMemory, kClients, kRate, kLinks, kColumns };
 using Row = std::array<std::string, kColumns>;
 
+std::string NameAndZone(const NodeStatus& node) {
+  if (node.zone.empty()) return node.name;
+  return fmt::format("{}{}in zone {}", node.name, node.name.empty() ? "" : " ", node.zone);
+}
+
 Row RowOf(const NodeStatus& node, const NodeStatuses& nodes) {
-  if (!node.up()) return {SafeText(node.address.Text()), "", SlotBar({})};
+  if (!node.up()) return {SafeText(node.address.Text()), SafeText(NameAndZone(node)), SlotBar({})};
   return {SafeText(node.address.Text()),
           SafeText(RoleText(node, nodes)),
           SlotBar(node.slots),
@@ -145,7 +153,7 @@ Row RowOf(const NodeStatus& node, const NodeStatuses& nodes) {
           fmt::format("{} out, {} in", node.links_out, node.links_in)};
 }
 
-std::string Table(const NodeStatuses& nodes) {
+std::string Table(const NodeStatuses& nodes, bool unsharded) {
   constexpr Style kBarStyles[] = {Style::kCyan, Style::kMagenta, Style::kYellow, Style::kBlue, Style::kGreen};
   std::vector<Row> rows = {{"node", "role", "slots", "", "keys", "memory", "clients", "ops/s", "links"}};
   for (const NodeStatus& node : nodes) rows.push_back(RowOf(node, nodes));
@@ -157,6 +165,7 @@ std::string Table(const NodeStatuses& nodes) {
   std::string table;
   for (size_t i = 0; i < rows.size(); ++i) {
     for (size_t column = 0; column < kColumns; ++column) {
+      if (unsharded && (column == kBar || column == kRanges)) continue;
       const std::string& text = rows[i][column];
       const std::string padding(widths[column] - std::min(widths[column], text.size()), ' ');
       std::string cell = column >= kKeys && column <= kRate ? padding + text : text + padding;
@@ -175,13 +184,46 @@ std::string Table(const NodeStatuses& nodes) {
 std::string Headline(const Totals& totals, size_t nodes) {
   const std::string verdict =
       totals.well ? Paint("the cluster is healthy", Style::kGreen) : Paint("the cluster is not healthy", Style::kRed);
-  std::string text =
-      fmt::format("{} of {} nodes up, {} of {} slots served, {} keys, epoch {}", totals.up, nodes,
-                  NumberText(totals.served.count()), NumberText(kSlots), NumberText(totals.keys), totals.epoch);
+  std::string text = fmt::format("{} of {} nodes up", totals.up, nodes);
+  if (!totals.unsharded) {
+    text += fmt::format(", {} of {} slots served", NumberText(totals.served.count()), NumberText(kSlots));
+  }
+  text += fmt::format(", {} keys, epoch {}", NumberText(totals.keys), totals.epoch);
   if (!totals.quorum_states.empty()) {
     text += fmt::format(", write-commit quorum {}", fmt::join(totals.quorum_states, "/"));
   }
   return "  " + Paint(verdict, Style::kBold) + ": " + SafeText(text) + "\n\n";
+}
+
+// Asks a running node about those that are not, and fills in their names and zones. Empty if it cannot tell, as with
+// Redis or a user who may not run CLUSTER DOCTOR.
+std::vector<FindingGroup> ExplainOutage(const Access& access, NodeStatuses* nodes) {
+  const auto running = std::ranges::find_if(*nodes, &NodeStatus::up);
+  if (running == nodes->end() || std::ranges::all_of(*nodes, &NodeStatus::up)) return {};
+  absl::StatusOr<Cluster> cluster = Cluster::Open(running->address, access);
+  if (!cluster.ok()) return {};
+  std::vector<FindingGroup> causes = ReadFindings(*cluster).value_or(std::vector<FindingGroup>());
+  std::erase_if(causes, [](const FindingGroup& group) { return !group.is_cause(); });
+  for (const FindingGroup& cause : causes) {
+    for (const FindingGroup::LostNode& lost : cause.nodes) {
+      const Node* const known = cluster->map().Find(lost.id);
+      for (NodeStatus& node : *nodes) {
+        if (known == nullptr || node.up() || node.address != known->address) continue;
+        node.name = lost.name;
+        node.zone = lost.zone;
+      }
+    }
+  }
+  return causes;
+}
+
+std::string CausesText(const std::vector<FindingGroup>& causes) {
+  std::string text;
+  for (const FindingGroup& cause : causes) {
+    text += "\n  " + FindingLine(cause.summary);
+    for (const Finding& finding : cause.consequences) text += "    " + FindingLine(finding);
+  }
+  return causes.empty() ? "" : text + "\n  skein-admin doctor shows the fixes.\n";
 }
 
 Json NodeJson(const NodeStatus& node, const NodeStatuses& nodes) {
@@ -190,6 +232,8 @@ Json NodeJson(const NodeStatus& node, const NodeStatuses& nodes) {
   json.Set("address", node.address.Text()).Set("state", kStates[static_cast<size_t>(node.state)]);
   json.Set("health", HealthOf(node, nodes.size()).text);
   if (!node.error.ok()) json.Set("error", Message(node.error));
+  if (!node.name.empty()) json.Set("name", node.name);
+  if (!node.zone.empty()) json.Set("zone", node.zone);
   if (!node.up()) return json;
   Json slots = Json::Array();
   for (const auto& [first, last] : RangesOf(node.slots)) slots.Add(Json::Array().Add(first).Add(last));
@@ -251,11 +295,12 @@ absl::Status RunStatus(const Arguments& arguments, Output& output) {
     access = cluster->access();
   }
   while (true) {
-    const NodeStatuses nodes = GroupedByShard(ReadNodeStatuses(cluster ? AddressesOf(*cluster) : addresses, access));
+    NodeStatuses nodes = GroupedByShard(ReadNodeStatuses(cluster ? AddressesOf(*cluster) : addresses, access));
+    const std::vector<FindingGroup> causes = ExplainOutage(access, &nodes);
     const Totals totals = TotalsOf(nodes);
-    const std::string text = Headline(totals, nodes.size()) + Table(nodes);
+    const std::string text = Headline(totals, nodes.size()) + Table(nodes, totals.unsharded) + CausesText(causes);
     output.Write(watch ? WithTime(text) : text);
-    output.Result(StatusJson(nodes, totals));
+    output.Result(StatusJson(nodes, totals).Set("groups", GroupsJson(causes)));
     if (!watch) return totals.well ? absl::OkStatus() : AlreadyReported();
     if (std::ferror(stdout) != 0 || !Sleep(std::chrono::seconds(1)).ok()) return absl::OkStatus();
     if (cluster) cluster->Refresh().IgnoreError();  // the last known nodes are then shown as down

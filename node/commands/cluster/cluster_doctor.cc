@@ -10,9 +10,11 @@
 #include <utility>
 #include <vector>
 
+#include "bus/diagnosis/causes.h"
 #include "bus/diagnosis/diagnosis.h"
 #include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
+#include "node/util/words.h"
 #include "proto/bus.pb.h"
 #include "storage/base/wall_clock.h"
 
@@ -21,12 +23,13 @@ namespace {
 
 using MemberStatuses = std::span<const proto::NodeStatus* const>;
 
-void WriteFinding(const bus::Finding& finding, ReplyWriter& reply) {
+// The caller adds `more_fields` to the map.
+void WriteFinding(const bus::Finding& finding, size_t more_fields, ReplyWriter& reply) {
   const auto field = [&reply](std::string_view name, std::string_view value) {
     reply.Bulk(name);
     reply.Bulk(value);
   };
-  reply.Map(7);
+  reply.Map(7 + more_fields);
   field("severity", bus::SeverityName(finding.severity));
   field("code", finding.code);
   field("text", finding.text);
@@ -40,8 +43,42 @@ void WriteFinding(const bus::Finding& finding, ReplyWriter& reply) {
 
 void WriteDiagnosis(const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
   const std::vector<bus::Finding> findings = bus::Diagnose(topology, accounts, storage::WallClock());
+  const std::vector<bus::FindingGroup> groups = bus::GroupByCause(topology, accounts, findings);
+  std::vector<std::string_view> causes(findings.size(), "");
+  for (const bus::FindingGroup& group : groups) {
+    for (const size_t index : group.consequences) causes[index] = group.summary.text;
+  }
   reply.Array(findings.size());
-  for (const bus::Finding& finding : findings) WriteFinding(finding, reply);
+  for (size_t i = 0; i < findings.size(); ++i) {
+    WriteFinding(findings[i], 1, reply);
+    reply.Bulk("cause");
+    reply.Bulk(causes[i]);
+  }
+}
+
+void WriteLostNode(const bus::TopologyNode& node, ReplyWriter& reply) {
+  reply.Map(3);
+  reply.Bulk("id");
+  reply.Bulk(node.id());
+  reply.Bulk("name");
+  reply.Bulk(node.name());
+  reply.Bulk("zone");
+  reply.Bulk(node.zone());
+}
+
+void WriteGroupedDiagnosis(const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
+  const std::vector<bus::Finding> findings = bus::Diagnose(topology, accounts, storage::WallClock());
+  const std::vector<bus::FindingGroup> groups = bus::GroupByCause(topology, accounts, findings);
+  reply.Array(groups.size());
+  for (const bus::FindingGroup& group : groups) {
+    WriteFinding(group.summary, 2, reply);
+    reply.Bulk("nodes");
+    reply.Array(group.nodes.size());
+    for (const bus::NodeIndex node : group.nodes) WriteLostNode(topology.nodes[node], reply);
+    reply.Bulk("consequences");
+    reply.Array(group.consequences.size());
+    for (const size_t index : group.consequences) WriteFinding(findings[index], 0, reply);
+  }
 }
 
 void WriteStopVerdict(const bus::StopVerdict& verdict, ReplyWriter& reply) {
@@ -125,7 +162,11 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
 
 }  // namespace
 
-void ClusterDoctor(Call& call) { std::make_shared<StatusSurvey>(call, WriteDiagnosis)->AskNextBatch(); }
+void ClusterDoctor(Call& call) {
+  const bool grouped = call.argv.size() == 3 && IsWord(call.argv[2], "GROUPED");
+  if (call.argv.size() > 2 && !grouped) return call.reply->SyntaxError();
+  std::make_shared<StatusSurvey>(call, grouped ? WriteGroupedDiagnosis : WriteDiagnosis)->AskNextBatch();
+}
 
 void ClusterCanStop(Call& call) {
   constexpr size_t kMaxNames = 1000;

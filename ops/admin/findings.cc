@@ -1,0 +1,65 @@
+#include "ops/admin/findings.h"
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+Finding FindingOf(const Reply& reply) {
+  Finding finding{.severity = reply.Field("severity").text,
+                  .code = reply.Field("code").text,
+                  .text = reply.Field("text").text,
+                  .fix = reply.Field("fix").text,
+                  .may_lose = reply.Field("may-lose").text,
+                  .runbook = reply.Field("runbook").text};
+  for (const Reply& command : reply.Field("commands").elements) finding.commands.push_back(command.text);
+  return finding;
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<FindingGroup>> ReadFindings(Cluster& cluster) {
+  ASSIGN_OR_RETURN(Reply reply, cluster.Try(cluster.entry(), {"CLUSTER", "DOCTOR", "GROUPED"}));
+  if (reply.is_error()) {
+    ASSIGN_OR_RETURN(reply, cluster.Call(cluster.entry(), {"CLUSTER", "DOCTOR"}));
+  }
+  std::vector<FindingGroup> groups;
+  for (const Reply& entry : reply.elements) {
+    FindingGroup& group = groups.emplace_back(FindingGroup{FindingOf(entry)});
+    for (const Reply& node : entry.Field("nodes").elements) {
+      group.nodes.push_back({node.Field("id").text, node.Field("name").text, node.Field("zone").text});
+    }
+    for (const Reply& one : entry.Field("consequences").elements) group.consequences.push_back(FindingOf(one));
+  }
+  return groups;
+}
+
+std::string FindingLine(const Finding& finding) {
+  const std::string& severity = finding.severity;
+  const Style style = severity == "problem" ? Style::kRed : severity == "risk" ? Style::kYellow : Style::kBold;
+  return Paint(SafeText(severity), style) + SafeText(fmt::format(" ({}): {}\n", finding.code, finding.text));
+}
+
+Json FindingJson(const Finding& finding) {
+  Json json = Json::Object(), commands = Json::Array();
+  json.Set("severity", finding.severity).Set("code", finding.code).Set("text", finding.text);
+  json.Set("fix", finding.fix).Set("runbook", finding.runbook);
+  for (const std::string& command : finding.commands) commands.Add(command);
+  return json.Set("commands", commands).Set("may_lose", finding.may_lose);
+}
+
+Json GroupsJson(const std::vector<FindingGroup>& groups) {
+  Json list = Json::Array();
+  for (const FindingGroup& group : groups) {
+    Json nodes = Json::Array(), consequences = Json::Array();
+    for (const FindingGroup::LostNode& node : group.nodes) {
+      nodes.Add(Json::Object().Set("id", node.id).Set("name", node.name).Set("zone", node.zone));
+    }
+    for (const Finding& finding : group.consequences) consequences.Add(FindingJson(finding));
+    list.Add(FindingJson(group.summary).Set("nodes", nodes).Set("consequences", consequences));
+  }
+  return list;
+}
+
+}  // namespace skein::admin
