@@ -28,7 +28,8 @@ void LoadHistory::Collect(const std::vector<std::string>& ids, int64_t now_ms) {
   const int64_t since_ms = *collecting_since_ms_;
   if (!accounts_.Refresh(ids, now_ms) && now_ms < since_ms + kCollectMs) return;
 
-  const int64_t interval_ms = std::max<int64_t>(kMinIntervalMs, kMinIntervalMs * std::ssize(ids) / kMembersPerMinInterval);
+  const int64_t interval_ms =
+      std::max<int64_t>(kMinIntervalMs, kMinIntervalMs * std::ssize(ids) / kMembersPerMinInterval);
   Sample sample{now_ms, interval_ms, {}};
   sample.readings.reserve(ids.size());
   for (const std::string& id : ids) {

@@ -13,14 +13,15 @@ export function address(node) {
 }
 
 /** @param {Member} node */
-export const title = (node) => node.says?.name || address(node);
+export const title = (node) => node.name || address(node);
 
 /** @param {Member} node */
 export const isReplica = (node) => !node.is_primary || !!node.says?.follows;
 
-/** @param {Member} node */
-export const role = (node) =>
-  (isReplica(node) ? "replica" : node.slot_count > 0 ? "primary" : node.is_witness ? "witness" : "no slots");
+/** @param {Cluster} cluster @param {Member} node */
+export const role = (cluster, node) =>
+  (isReplica(node) ? "replica" : node.slot_count > 0 ? "primary" : node.is_witness ? "witness"
+    : cluster.sharded ? "no slots" : "spare");
 
 /** Undefined unless write-commit quorum governs the shard. @param {Cluster} cluster @param {string} shard */
 export const configuration = (cluster, shard) => cluster.quorum?.shards.find(({ id }) => id === shard);

@@ -52,6 +52,7 @@ const alike = (a, b) => a.nodeName === b.nodeName && keyOf(a) === keyOf(b);
  * @param {Element} fresh
  */
 export function morph(old, fresh) {
+  if (old instanceof HTMLDetailsElement) fresh.toggleAttribute("open", old.open);
   for (const { name } of [...old.attributes]) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   morphChildren(old, [...fresh.childNodes]);
@@ -64,14 +65,19 @@ export function morph(old, fresh) {
 export function morphChildren(parent, wanted) {
   /** @type {Map<string, ChildNode>} */
   const keyed = new Map();
-  for (const child of parent.childNodes) {
+  const wantedKeys = new Set(wanted.map(keyOf));
+  for (const child of [...parent.childNodes]) {
     const key = keyOf(child);
-    if (key !== null) keyed.set(key, child);
+    if (key === null) continue;
+    // Removed first, or its siblings would be moved past it and lose the focus.
+    if (!wantedKeys.has(key) || keyed.has(key)) child.remove();
+    else keyed.set(key, child);
   }
   let next = parent.firstChild;
   for (const want of wanted) {
     const key = keyOf(want);
     const found = key === null ? next : (keyed.get(key) ?? null);
+    if (key !== null) keyed.delete(key);
     if (found === null || !alike(found, want)) {
       parent.insertBefore(want, next);
       continue;

@@ -40,16 +40,18 @@ export function took(micros) {
   return ms < 1000 ? `${ms < 10 ? ms.toFixed(1) : whole.format(ms)} ms` : `${(ms / 1000).toFixed(1)} s`;
 }
 
-/**
- * The time of day; with the date where that is another.
- * @param {number} unixMs
- * @param {number} nowMs
- */
-export function clock(unixMs, nowMs) {
+const twoDigits = (/** @type {number} */ n) => String(n).padStart(2, "0");
+
+/** 23:59:59, in local time. @param {number} unixMs */
+export function timeOfDay(unixMs) {
   const then = new Date(unixMs);
-  const time = then.toLocaleTimeString("en-GB");
-  const today = new Date(nowMs).toDateString() === then.toDateString();
-  return today ? time : `${then.toLocaleDateString("en-GB", { day: "numeric", month: "short" })} ${time}`;
+  return [then.getHours(), then.getMinutes(), then.getSeconds()].map(twoDigits).join(":");
+}
+
+/** 2026-12-31 23:59:59, in local time. @param {number} unixMs */
+export function dateAndTime(unixMs) {
+  const then = new Date(unixMs);
+  return `${[then.getFullYear(), then.getMonth() + 1, then.getDate()].map(twoDigits).join("-")} ${timeOfDay(unixMs)}`;
 }
 
 /** @param {number} n @param {string} one @param {string} [many] */

@@ -1,32 +1,82 @@
 // @ts-check
-// The last minute or so of each figure, kept by the page while it is open.
+// The last hour of each figure: the node's samples, followed by the finer ones of this page.
 
-const LONGEST = 90, SHORTEST = 15;
+import { isReplica } from "./cluster.js";
 
-/** @typedef {(number | undefined)[]} Samples oldest first; undefined: a gap */
-/** @type {Map<string, Samples>} */
-const rings = new Map();
-let rounds = 0;
+/** @typedef {import("./types.js").Sample} Sample */
+/** @typedef {Exclude<keyof import("./types.js").Reading, "replica">} Metric */
+/**
+ * @typedef {object} Series
+ * @property {number} from Unix time in ms; the same for all series
+ * @property {number} to
+ * @property {{at: number, value: number}[][]} runs the stretches between gaps, oldest first
+ */
 
-/** The figures that are remembered from now on are those of a later moment. */
-export function advance() {
-  ++rounds;
+const MINUTE = 60_000;
+export const RANGES = { "1 hour": 60 * MINUTE, "5 minutes": 5 * MINUTE };
+const MAX_LIVE_SAMPLES = 300, MAX_POINTS = 240, MAX_DELAY_MS = 6000;
+
+/** @type {Sample[]} */
+let stored = [];
+/** @type {Sample[]} */
+let live = [];
+
+/** @param {Sample[]} samples of history.json */
+export function load(samples) {
+  stored = samples;
 }
+
+/** @param {Sample} sample @param {number} at the time of the next */
+const isFollowedAt = (sample, at) => at >= sample.unix_ms && at <= sample.unix_ms + sample.interval_ms + MAX_DELAY_MS;
+
+/** @param {import("./types.js").Cluster} cluster @param {number} intervalMs until the next call */
+export function record(cluster, intervalMs) {
+  const last = live.at(-1);
+  // The node's samples cover the time in which the page was hidden.
+  if (last && !isFollowedAt(last, cluster.unix_ms)) live = [];
+  /** @type {Sample["nodes"]} */
+  const nodes = {};
+  for (const node of cluster.nodes) if (node.says) nodes[node.id] = { ...node.says, replica: isReplica(node) };
+  live = [...live.slice(1 - MAX_LIVE_SAMPLES), { unix_ms: cluster.unix_ms, interval_ms: intervalMs, nodes }];
+}
+
+/** @param {Sample} sample @param {Metric} metric */
+function total(sample, metric) {
+  const values = Object.values(sample.nodes).flatMap((one) => (metric === "keys" && one.replica ? [] : one[metric] ?? []));
+  return values.length === 0 ? undefined : values.reduce((a, b) => a + b);
+}
+
+/** The latest value for the whole cluster. @param {Metric} metric */
+export const currentTotal = (metric) => total(live[live.length - 1], metric);
 
 /**
- * @param {string} what
- * @param {number | undefined} value
+ * Covers less than `range` while the history is shorter. Samples that are close together are averaged.
+ * @param {keyof RANGES} range
+ * @param {Metric} metric
+ * @param {string} [id] of a node; without it, the cluster's total
+ * @returns {Series}
  */
-export function remember(what, value) {
-  const samples = rings.get(what) ?? [];
-  samples.push(value);
-  if (samples.length > LONGEST) samples.shift();
-  rings.set(what, samples);
-}
-
-/** All are as long, so that lines that stand side by side have one scale of time. @param {string} what */
-export function recent(what) {
-  const samples = rings.get(what) ?? [];
-  const length = Math.min(Math.max(rounds, SHORTEST), LONGEST);
-  return [...Array(length - samples.length).fill(undefined), ...samples];
+export function series(range, metric, id) {
+  const samples = [...stored.filter((sample) => sample.unix_ms < live[0].unix_ms), ...live];
+  const to = live[live.length - 1].unix_ms;
+  const from = Math.max(to - RANGES[range], Math.min(samples[0].unix_ms, to - MINUTE));
+  const step = 1000 * Math.ceil((to - from) / MAX_POINTS / 1000);
+  /** @type {{at: number, value: number, count: number}[][]} */
+  const runs = [];
+  /** @type {Sample | undefined} */
+  let previous;
+  for (const sample of samples) {
+    const at = sample.unix_ms, value = id ? sample.nodes[id]?.[metric] : total(sample, metric);
+    if (at < from || value === undefined) continue;
+    if (!previous || !isFollowedAt(previous, at)) runs.push([]);
+    previous = sample;
+    const run = runs[runs.length - 1], point = run.at(-1);
+    if (point && Math.floor(point.at / step) === Math.floor(at / step)) {
+      point.value += (value - point.value) / ++point.count;
+      point.at = at;
+    } else {
+      run.push({ at, value, count: 1 });
+    }
+  }
+  return { from, to, runs };
 }

@@ -5,7 +5,8 @@ import { address, isReplica, role, shards, syncState, title } from "./cluster.js
 import { slotMap } from "./charts.js";
 import { h } from "./dom.js";
 import { brief, bytes, count, duration, GAP, plural } from "./format.js";
-import { behind, events, figure, nodeLink, section, slowCommands } from "./parts.js";
+import { behind, figure, loadSection, nodeLink, past, section, slowCommands } from "./parts.js";
+import { timeline } from "./timeline.js";
 
 /** @typedef {import("./types.js").Cluster} Cluster */
 /** @typedef {import("./types.js").Member} Member */
@@ -18,11 +19,10 @@ export function nodeView(cluster, id, details) {
   return [
     back,
     heading(cluster, node),
-    figures(node),
-    node.slot_count > 0 ? section("Slots", slots(cluster, node)) : null,
-    h("div", { class: "columns", "data-key": "lately" },
-      section("Slow commands", details ? slowCommands(details, cluster, false) : h("p", { class: "quiet" }, "…")),
-      section("Recent events on this node", details ? events(details, cluster) : h("p", { class: "quiet" }, "…"))),
+    figures(cluster, node),
+    cluster.sharded && node.slot_count > 0 ? section("Slots", slots(cluster, node)) : null,
+    details ? timeline("Events on this node", details.events, cluster) : null,
+    details ? section("Slow commands", slowCommands(details, cluster, false)) : null,
     h("p", { class: "quiet id", "data-key": "id" }, "Node ", h("code", {}, node.id)),
   ];
 }
@@ -38,37 +38,38 @@ function heading(cluster, node) {
   else if (node.says?.follows) relation = [` of ${node.says.follows}`];
   else if (others.length > 0) relation = [" with ", ...others.flatMap((one, i) => [i > 0 ? ", " : "", nodeLink(one)])];
   const says = node.says;
-  const facts = [syncState(cluster, node), says?.zone ? `zone ${says.zone}` : "",
+  const facts = [syncState(cluster, node), node.zone ? `zone ${node.zone}` : "",
     says?.version ? `version ${says.version}` : "", `epoch ${node.epoch}`].filter((text) => text !== "").join(" · ");
   return h("div", { class: "heading", "data-key": "heading" },
     h("h1", {}, h("i", { class: `dot ${node.state}`, role: "img", "aria-label": node.state }), title(node)),
-    h("p", {}, says?.name ? `${address(node)} · ` : "", node.state === "ok" ? "" : `${node.state} · `,
-      role(node), ...relation, ` · ${facts}`),
+    h("p", {}, node.name ? `${address(node)} · ` : "", node.state === "ok" ? "" : `${node.state} · `,
+      role(cluster, node), ...relation, ` · ${facts}`),
     node.says?.not_ready ? h("p", { class: "warn" }, `Not ready: ${node.says.not_ready}`) : null);
 }
 
-/** @param {Member} node */
-function figures(node) {
+/** A node that does not answer still has its charts. @param {Cluster} cluster @param {Member} node */
+function figures(cluster, node) {
   const says = node.says;
-  if (!says) return h("p", { class: "quiet", "data-key": "figures" }, "No statistics are available for this node.");
-  const looked = says.hits + says.misses;
-  const of = (/** @type {string} */ what) => `${what} ${node.id}`;
+  /** @param {string} name @param {import("./history.js").Metric} metric @param {typeof brief} format @param {string} [more] */
+  const charted = (name, metric, format, more) =>
+    figure(name, format(says?.[metric]), more, past(cluster, metric, format, node.id));
   const rate = (/** @type {number | undefined} */ n) => (n === undefined ? GAP : `${bytes(n)}/s`);
-  return h("dl", { class: "figures", "data-key": "figures" },
-    figure("Operations per second", brief(says.commands), of("commands")),
-    figure("Memory", bytes(says.memory), of("memory"), says.max_memory > 0
-      ? `data ${bytes(says.data)}, limit ${bytes(says.max_memory)}` : `data ${bytes(says.data)}, no limit`),
-    figure("CPU", says.cpu_percent === undefined ? GAP : `${says.cpu_percent.toFixed(0)} %`, of("cpu"),
-      `${plural(says.loops, "loop")}, ${plural(says.storage_shards, "storage shard")}`),
-    figure("Network in", rate(says.bytes_in), of("in")),
-    figure("Network out", rate(says.bytes_out), of("out")),
-    figure("Clients", count(says.clients), of("clients"), `limit ${count(says.max_clients)}`),
-    figure("Keys", count(says.keys), of("keys"), `${brief(says.expired)} expired, ${brief(says.evicted)} evicted`),
-    figure("Hit rate", looked > 0 ? `${((100 * says.hits) / looked).toFixed(1)} %` : GAP, undefined,
-      `of ${brief(looked)} lookups`),
-    isReplica(node) ? figure("Replication lag", behind(says), of("behind")) : null,
-    figure("Links", says.members > 0 ? `${says.linked} of ${says.members - 1}` : GAP, undefined, "to other nodes"),
-    figure("Uptime", duration(says.uptime_ms)));
+  const percent = (/** @type {number | undefined} */ n) => (n === undefined ? GAP : `${n.toFixed(1)} %`);
+  const lookups = says ? says.hits + says.misses : 0;
+  return loadSection(
+    charted("Operations per second", "commands", brief),
+    charted("Keys", "keys", count, says && `${brief(says.expired)} expired, ${brief(says.evicted)} evicted`),
+    charted("Memory", "memory", bytes,
+      says && `data ${bytes(says.data)}, ${says.max_memory > 0 ? `limit ${bytes(says.max_memory)}` : "no limit"}`),
+    charted("Clients", "clients", count, says && `limit ${count(says.max_clients)}`),
+    charted("CPU", "cpu_percent", percent,
+      says && `${plural(says.loops, "loop")}, ${plural(says.storage_shards, "storage shard")}`),
+    charted("Network in", "bytes_in", rate),
+    charted("Network out", "bytes_out", rate),
+    figure("Replication lag", says && isReplica(node) ? behind(says) : GAP, "", past(cluster, "behind", bytes, node.id)),
+    says && figure("Hit rate", lookups > 0 ? percent((100 * says.hits) / lookups) : GAP, `of ${brief(lookups)} lookups`),
+    says && figure("Links", says.members > 0 ? `${says.linked} of ${says.members - 1}` : GAP, "to other nodes"),
+    says && figure("Uptime", duration(says.uptime_ms)));
 }
 
 /** @param {Cluster} cluster @param {Member} node */

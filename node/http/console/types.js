@@ -1,5 +1,5 @@
 // @ts-check
-// What cluster.json and nodes/ID.json hold (node/http/cluster_json.cc).
+// What cluster.json and nodes/ID.json hold (node/http/cluster_json.cc), and history.json (load_history.cc).
 
 /**
  * What a node says of itself. Rates are missing until it has been asked twice.
@@ -37,6 +37,8 @@
  * @typedef {object} Member
  * @property {string} id
  * @property {string} shard its replica group
+ * @property {string} name also of a failed node
+ * @property {string} zone likewise
  * @property {string} ip
  * @property {string} hostname
  * @property {number} port
@@ -52,7 +54,26 @@
  */
 
 /** @typedef {{node: string, unix_ms: number, micros: number, text: string, client: string}} Slow */
-/** @typedef {{unix_ms: number, kind: string, times: number, text: string}} Happened */
+
+/**
+ * @typedef {object} Happened
+ * @property {number} unix_ms
+ * @property {string} kind
+ * @property {number} times
+ * @property {string} text
+ * @property {string} [node_name]
+ * @property {"info" | "warning"} [severity]
+ * @property {number} [duration_ms] of a failover or migration
+ */
+
+/**
+ * @typedef {Pick<Says, "keys" | "memory" | "clients" | "behind" | "commands" | "bytes_in" | "bytes_out" | "cpu_percent">
+ *   & {replica: boolean}} Reading
+ * @typedef {object} Sample an entry of `samples` in history.json
+ * @property {number} unix_ms
+ * @property {number} interval_ms until the next is due
+ * @property {Record<string, Reading>} nodes by ID; only those that answered
+ */
 
 /**
  * An entry of CLUSTER DOCTOR (bus/diagnosis/diagnosis.h).
@@ -82,9 +103,11 @@
  * @property {boolean} ok
  * @property {string} why it is not
  * @property {number} epoch
+ * @property {boolean} sharded
  * @property {number} slots_assigned
  * @property {Member[]} nodes
  * @property {Finding[]} [findings] most severe first; in cluster.json only
+ * @property {(Finding & {consequences: number[]})[]} [groups] the same by cause, with indexes of `findings`
  * @property {{state: "off" | "starting" | "on" | "stopping", shards: Configuration[]}} [quorum] in cluster.json only
  * @property {Slow[]} slow newest first
  * @property {Happened[]} events newest first
