@@ -44,7 +44,10 @@ class Page:
     def texts(self, selector: str) -> list[str]:
         """What is to be read in all elements of a kind."""
         return self.driver.execute_script(
-            "return [...document.querySelectorAll(arguments[0])].map((element) => element.innerText)", selector)
+            "return [...document.querySelectorAll(arguments[0])].map((e) => e.innerText ?? e.textContent)", selector)
+
+    def find(self, selector: str) -> Any:
+        return self.driver.find_element("css selector", selector)
 
     def text(self) -> str:
         return "\n".join(self.texts("body"))

@@ -8,8 +8,9 @@ import pytest
 
 import process
 from conftest import skein_only
-from support import harness
+from support import doctor, harness
 from support.browser import PATIENCE, Page, get
+from support.stateful_set import Pods
 
 # Selenium is imported where it is used: the default tier collects this file without having it installed.
 pytestmark = [skein_only,
@@ -43,8 +44,7 @@ def test_all_nodes_are_shown_and_a_failover_is_followed(make_groups: Callable[..
 
     first.kill()
     page.await_that(lambda: "failed" in page.row(first) and "primary" in page.row(successor))
-    page.await_that(lambda: page.texts(".problems .what")[0] == "127.0.0.1:%d has failed" % first.port)
-    assert "CLUSTER FORGET" in page.texts(".problems code")[0] and "May lose: " in page.texts(".problems li")[0]
+    page.await_that(lambda: page.texts(".problems .what")[0] == "Node 127.0.0.1:%d is unreachable" % first.port)
     page.await_that(lambda: page.texts(".health") == ["The cluster is available, with 2 problems"])
     assert any("fail" in text for text in page.texts(".log .kind"))
 
@@ -76,7 +76,7 @@ def test_texts_of_users_are_texts(make_node: Callable[..., harness.Node], chromi
 def test_the_password_is_asked_for(make_node: Callable[..., harness.Node], chromium: Any) -> None:
     node = make_node(cluster_enabled="no", requirepass="se:cret").launch()
     assert process.wait_until(lambda: answers(node), PATIENCE)
-    for path in ("/", "/main.js", "/cluster.json", "/nodes/%s.json" % ("0" * 40)):
+    for path in ("/", "/main.js", "/cluster.json", "/history.json", "/nodes/%s.json" % ("0" * 40)):
         for login in ("", "default:wrong", "default:", "admin:se:cret"):
             status, headers, body = get(node, path, login)
             assert status == 401 and headers["WWW-Authenticate"].startswith("Basic "), (path, login)
@@ -122,3 +122,69 @@ def test_it_is_read_on_a_phone_and_on_a_desk(make_cluster: Callable[..., list[ha
             assert not page.is_too_wide()
     finally:
         page.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
+
+
+def test_a_lost_zone_is_one_finding(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    pods = Pods(make_node, zones="aabbcc", write_commit="quorum", storage_shards=1)
+    observer, lost = pods.nodes[0], pods.nodes[4:]
+    doctor.await_findings(observer, "", 0)
+    for node in (*lost, observer):
+        node.kill()
+    page = Page(chromium, observer.start())
+    page.await_that(lambda: page.texts(".problems .warn .what") == page.texts(".problems .what")
+                    == ["Zone c is unreachable: pod-4 and pod-5"])
+    assert page.row(lost[0]).startswith("pod-4\n127.0.0.1:%d · c" % lost[0].port)
+
+    assert "CLUSTER FORGET" not in page.text()
+    page.find(".consequence[data-key^=node-down] .severity").click()
+    page.find("button[value='by zone']").click()
+    assert [text.split(",")[0] for text in page.texts(".nodes .name")] == ["a 2 nodes", "b 2 nodes", "c 2 nodes"]
+    assert "CLUSTER FORGET" in page.text(), "the fix stays open when the page is redrawn"
+    try:
+        for width in WIDTHS:
+            page.resize(width)
+            assert not page.is_too_wide()
+    finally:
+        page.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
+    assert page.complaints() == []
+
+
+def test_charts_show_the_time_before_the_page_was_opened(make_cluster: Callable[..., list[harness.Node]],
+                                                         chromium: Any) -> None:
+    lost, observer, _ = make_cluster(3)
+    lost_id = lost.node_id()
+    doctor.write_keys(lost, 77)
+    assert process.wait_until(lambda: '"keys":77' in get(observer, "/history.json")[2], PATIENCE, 0.2)
+    lost.kill()
+    page = Page(chromium, observer)
+    page.await_that(lambda: page.texts("[data-key=Keys] :is(b, .peak)") == ["0", "peak 77"])
+    page.await_that(lambda: any(" fail: " in text for text in page.texts(".mark title")))
+    page.driver.execute_script("location.hash = '#/nodes/%s'" % lost_id)
+    page.await_that(lambda: page.texts("[data-key=Keys] :is(b, .peak)") == ["–", "peak 77"])
+
+
+def test_a_chart_covers_its_range_and_leaves_gaps(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    page = Page(chromium, make_node(cluster_bootstrap="yes").start())
+    page.await_that(lambda: page.texts("[name=range][aria-pressed=true]") == ["1 hour"])
+    # Two hours of samples, without an answer from minute 80 to minute 90. The result is in minutes.
+    assert page.driver.execute_script("""
+        const { load, record, series } = await import("./history.js");
+        load([...Array(720).keys()].map((i) =>
+          ({ unix_ms: i * 10000, interval_ms: 10000, nodes: i > 480 && i < 540 ? {} : { a: { keys: i } } })));
+        record({ unix_ms: 7200000, nodes: [] }, 1000);
+        return ["1 hour", "5 minutes"].map((range) => series(range, "keys").runs.map((run) =>
+          [run[0], run.at(-1)].map(({ at }) => Math.round(at / 60000))));
+    """) == [[[60, 80], [90, 120]], [[115, 120]]]
+
+
+@pytest.mark.parametrize("directives", [{"cluster_sharding": "no", "cluster_bootstrap": "yes"},
+                                        {"cluster_enabled": "no"}], ids=["unsharded", "standalone"])
+def test_only_a_sharded_cluster_has_slots(make_node: Callable[..., harness.Node], chromium: Any,
+                                          directives: dict[str, str]) -> None:
+    node = make_node(**directives).start()
+    page = Page(chromium, node)
+    page.await_that(lambda: "primary" in page.row(node))
+    assert page.texts(".slots") == [] and "Slots" not in page.text() and "16,384" not in page.text()
+    page.find(".is-node a").click()
+    page.await_that(lambda: "Hit rate" in page.text())
+    assert page.texts(".slots") == [] and page.complaints() == []
