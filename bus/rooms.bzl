@@ -12,6 +12,7 @@ ROOMS = [
     "diagnosis",
     "state",
     "catalog",
+    "timeline",
     "gossip",
     "ownership",
     "placement",

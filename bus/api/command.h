@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "bus/api/fact.h"
 #include "bus/api/topology.h"
 
 namespace skein::bus {
@@ -114,6 +115,13 @@ enum class FailoverKind : uint8_t { kAgreed, kForce, kTakeover, kPrimaryLostData
 struct FailoverCommand {
   FailoverKind kind;
   bool accept_data_loss = false;  // kTakeover needs it under write-commit quorum
+  FailoverCause agreed_cause = FailoverCause::kRequested;
+
+  FailoverCause cause() const {
+    if (kind == FailoverKind::kAgreed) return agreed_cause;
+    if (kind == FailoverKind::kForce) return FailoverCause::kForced;
+    return kind == FailoverKind::kTakeover ? FailoverCause::kTakeover : FailoverCause::kLostData;
+  }
 };
 
 // SENTINEL FAILOVER: another node is to act as on FailoverCommand kAgreed. Answered once the request has been sent.
@@ -125,6 +133,7 @@ struct RequestFailoverCommand {
 // kAgreed. Answered "OK" once this node is its replica and that is durable, else with an error within a bounded time.
 struct HandOverCommand {
   std::string successor = {};  // the only replica to consider, by node ID; empty: any
+  FailoverCause cause = FailoverCause::kRequested;
 };
 
 // What a member says of itself (the console). The reply's text is a proto::NodeStatus, serialized; an error if the
@@ -137,6 +146,12 @@ struct InquireCommand {
 // Sends a message of bus/catalog to a member, if there is a link. Answered at once.
 struct CatalogCommand {
   std::string id;
+  std::string message;
+};
+
+// The same for bus/timeline, to several members.
+struct TimelineCommand {
+  std::vector<std::string> ids;
   std::string message;
 };
 
@@ -162,7 +177,7 @@ using OperatorCommand =
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
                  InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand,
-                 RequestFailoverCommand, CatalogCommand>;
+                 RequestFailoverCommand, CatalogCommand, TimelineCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

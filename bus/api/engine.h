@@ -23,6 +23,7 @@
 #include "bus/api/copy_report.h"
 #include "bus/api/disk_report.h"
 #include "bus/api/event_kind.h"
+#include "bus/api/fact.h"
 #include "bus/api/topology.h"
 
 namespace skein::proto {
@@ -237,10 +238,15 @@ struct CatalogEffect {
   std::string from;  // 40 hex digits
   std::string message;
 };
+// The same for bus/timeline.
+struct TimelineEffect {
+  std::string from;
+  std::string message;
+};
 
 using Effect = std::variant<SendEffect, DialEffect, CloseEffect, PersistEffect, PublishEffect, ReplyEffect,
                             WritableUntilEffect, NoteEffect, PromoteEffect, FreezeWritesEffect, ResolveEffect,
-                            DescribeEffect, CheckPortEffect, ProbeAnsweredEffect, CatalogEffect>;
+                            DescribeEffect, CheckPortEffect, ProbeAnsweredEffect, CatalogEffect, TimelineEffect, Fact>;
 using Effects = std::vector<Effect>;
 
 inline constexpr size_t kVoteRefusals = 12;

@@ -68,6 +68,7 @@ void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
   const bool agreed = c.kind == FailoverKind::kAgreed || lost_data;
   if (std::string why = WhyRefused(c.kind, *primary); !why.empty()) return out_->Fail(request, std::move(why));
   if (promotion_->pending()) return out_->Reply(request);  // on its way already
+  out_->Add(Fact{Fact::Type::kFailoverAsked, c.cause()});
   candidacy_->Cancel();
   by_hand_ = ByHand();
   if (agreed) {
@@ -116,7 +117,7 @@ bool ManualFailover::Offer(const Node& replica) {
       (self.has_disk_fault(kStateFileFails) && !HasMajorityWithout(self))) {
     return false;
   }
-  SendHandOver(replica, proto::HAND_OVER_STAND, 0);
+  SendHandOver(replica, proto::HAND_OVER_STAND, 0, FailoverCause::kDisk);
   return true;
 }
 
@@ -129,10 +130,11 @@ void ManualFailover::AskToFreeze(Node* primary) {
   out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*primary), " to hand over"));
 }
 
-void ManualFailover::SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token) {
+void ManualFailover::SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token, FailoverCause cause) {
   auto m = std::make_shared<proto::BusMessage>();
   m->mutable_hand_over()->set_step(step);
   m->mutable_hand_over()->set_token(token);
+  m->mutable_hand_over()->set_cause(static_cast<uint32_t>(cause));
   if (step == proto::HAND_OVER_FROZEN) {
     for (uint64_t p : data_->positions) m->mutable_hand_over()->add_positions(p);
     m->mutable_hand_over()->set_abstains(freeze_.abstains);
@@ -160,7 +162,7 @@ void ManualFailover::On(uint64_t request, const HandOverCommand& c) {
   if (!SuccessorCanWrite(*table_->self(), right_->established()))
     return out_->Fail(request, "ERR too few primaries are reachable to confirm another one");
   hand_over_ = {request, clock_.now() + kHandOverMs, best->id(), false};
-  SendHandOver(*best, proto::HAND_OVER_STAND, 0);
+  SendHandOver(*best, proto::HAND_OVER_STAND, 0, c.cause);
   out_->Note(EventKind::kRole, absl::StrCat("hands over to ", Name(*best)));
 }
 
@@ -175,6 +177,7 @@ void ManualFailover::OnMessage(Node* from, const proto::HandOver& m) {
       if (from != primary || promotion_->pending() || by_hand_.until_ms != 0) break;
       if (table_->self()->has_disk_fault(kPreventsPromotion)) break;
       candidacy_->Cancel();
+      out_->Add(Fact{Fact::Type::kFailoverAsked, ToFailoverCause(m.cause())});
       return AskToFreeze(primary);
     case proto::HAND_OVER_FREEZE:
       return FreezeFor(from, m.token());

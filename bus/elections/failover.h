@@ -94,7 +94,7 @@ class ManualFailover {
   bool MustAbstain(const Node& replica) const;
   void SendFrozen(const Node& replica);
   bool FreezeIsOver() const;
-  void SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token);
+  void SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token, FailoverCause cause = {});
   bool HasAllWrites() const;
 
   const NodeTable* table_;

@@ -260,6 +260,9 @@ void EngineCore::OnMessage(const MessageEvent& event) {
     case Body::kCatalog:
       heartbeat_only_ = pace_.Many();
       return out_.Add(CatalogEffect{from->id().Hex(), m.catalog()});
+    case Body::kTimeline:
+      heartbeat_only_ = pace_.Many();
+      return out_.Add(TimelineEffect{from->id().Hex(), m.timeline()});
     default:
       if (!protocol_.OnMessage(from, m)) ++stats_.messages_refused;  // of a newer version: counted, otherwise ignored
   }
@@ -314,9 +317,10 @@ bool EngineCore::FailoverInProgress() const {
 }
 
 void EngineCore::OnOperator(const OperatorEvent& event) {
-  // A console asks often, and has a limit of its own. A catalog message waits for nothing.
+  // A console asks often, and has a limit of its own. A relayed message waits for nothing.
   if (!std::holds_alternative<InquireCommand>(event.command) &&
-      !std::holds_alternative<CatalogCommand>(event.command) && sizes().waiting >= kMaxPending) {
+      !std::holds_alternative<CatalogCommand>(event.command) &&
+      !std::holds_alternative<TimelineCommand>(event.command) && sizes().waiting >= kMaxPending) {
     return out_.Fail(event.request, "ERR too many cluster commands wait for the disk or the data plane");
   }
   commands_.OnOperator(event);

@@ -51,6 +51,15 @@ void OperatorCommands::On(uint64_t request, const CatalogCommand& c) {
   out_.Add(ReplyEffect{request, {}});  // without waiting for a topology
 }
 
+void OperatorCommands::On(uint64_t request, const TimelineCommand& c) {
+  auto message = std::make_shared<proto::BusMessage>();
+  message->set_timeline(c.message);
+  for (const std::string& id : c.ids) {
+    if (const Node* const node = table_.FindHex(id); node != nullptr && !node->self) SendTo(*node, message);
+  }
+  out_.Add(ReplyEffect{request, {}});
+}
+
 void OperatorCommands::On(uint64_t request, const MeetCommand& c) {
   unsigned char address[sizeof(in6_addr)];
   uint32_t bus_port = c.bus_port != 0 ? c.bus_port : c.port + 10000u;

@@ -83,6 +83,7 @@ class OperatorCommands : private OperatorCommandsParts {
 
  private:
   void On(uint64_t request, const CatalogCommand& c);
+  void On(uint64_t request, const TimelineCommand& c);
   void On(uint64_t request, const MeetCommand& c);
   void On(uint64_t request, const ForgetCommand& c);
   void On(uint64_t request, const ResetCommand& c);

@@ -51,8 +51,9 @@ void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped
     request_ = {configuration->term, clock_.now() + kRepeatRequestMs};
     out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*primary), " to resign"));
   }
+  out_->Add(Fact{Fact::Type::kFailoverAsked, c.cause()});
   if (!waits) return out_->Reply(request);
-  unanswered_ = {request, c.kind, clock_.now() + kResignMs};
+  unanswered_ = {request, c, clock_.now() + kResignMs};
 }
 
 void QuorumFailover::TendUnanswered() {
@@ -61,7 +62,7 @@ void QuorumFailover::TendUnanswered() {
   if (!ready && clock_.now() < asked.until_ms) return;
   unanswered_.reset();
   if (own_->record.primary_id().empty()) return out_->Reply(asked.request);
-  if (ready) return On(asked.request, FailoverCommand{asked.kind}, /*stopped=*/false);
+  if (ready) return On(asked.request, asked.command, /*stopped=*/false);
   out_->Fail(asked.request,
              "ERR This replica has not caught up with its primary, so its copy may lack acknowledged writes. Check "
              "its link in INFO replication, and wait until CLUSTER INFO shows cluster_quorum_copy_verified:1. If the "
@@ -99,6 +100,7 @@ void QuorumFailover::TakeOver(uint64_t request) {
   first.slots = ToRanges(slots);
   ++first.takeovers;
   first.assigned_unix_ms = clock_.unix_ms();
+  out_->Add(Fact{Fact::Type::kFailoverAsked, FailoverCause::kTakeover});
   group_->Found(std::move(first), /*takeover=*/true);
   out_->Note(EventKind::kQuorum, "CLUSTER FAILOVER TAKEOVER: acknowledged writes of this shard may be lost");
   out_->Reply(request);
@@ -122,7 +124,7 @@ void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
   if (!freezing()) return out_->Fail(request, "ERR no replica is in sync");
   const quorum::ConfigurationPtr configuration = group_->newest();
   const bool decisive = configuration->HasVoter(table_->self()->id()) && ReachableVoters() <= configuration->majority();
-  shutdown_ = {request, freeze_.until_ms, decisive};
+  shutdown_ = {request, freeze_.until_ms, decisive, c.cause};
 }
 
 void QuorumFailover::OnMessage(const Node& from, const proto::Resignation& message) {
@@ -131,6 +133,7 @@ void QuorumFailover::OnMessage(const Node& from, const proto::Resignation& messa
   if (message.granted()) {
     if (from.id() != configuration->primary || std::cmp_greater(message.stopped_size(), quorum::kMaxMembers)) return;
     group_->candidate().Force(configuration->term, clock_.now() + kResignMs);
+    out_->Add(Fact{Fact::Type::kFailoverAsked, ToFailoverCause(message.cause())});
     request_ = {};
     stopped_.clear();
     for (const std::string& id : message.stopped()) stopped_.push_back(NodeId::FromBytes(id).value_or(NodeId()));
@@ -158,6 +161,7 @@ void QuorumFailover::Send(const Node& to, uint64_t term, bool granted) {
   message->mutable_resignation()->set_term(term);
   message->mutable_resignation()->set_granted(granted);
   message->mutable_resignation()->set_leaving(handing_over());
+  message->mutable_resignation()->set_cause(static_cast<uint32_t>(shutdown_.cause));
   if (const quorum::Leader* const leader = group_->leader()) {
     for (const NodeId& id : leader->in_sync().stopped()) message->mutable_resignation()->add_stopped(id.Bytes());
     if (handing_over() && !shutdown_.lingers) message->mutable_resignation()->add_stopped(table_->self()->id().Bytes());

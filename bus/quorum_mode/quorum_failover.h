@@ -55,7 +55,7 @@ class QuorumFailover {
   // A CLUSTER FAILOVER that is answered once this copy may stand for election.
   struct Unanswered {
     uint64_t request;
-    FailoverKind kind;
+    FailoverCommand command;
     int64_t until_ms;
   };
   // This replica's request that the primary of `term` resign.
@@ -67,6 +67,7 @@ class QuorumFailover {
     uint64_t request = 0;  // 0: none
     int64_t until_ms = 0;
     bool lingers = false;  // until it has been removed, which needs its own vote
+    FailoverCause cause = FailoverCause::kHandedOver;
   };
 
   size_t ReachableVoters() const;

@@ -255,6 +255,7 @@ void QuorumGroup::Propose(bool end) {
     parts_.out->Note(EventKind::kQuorum,
                      absl::StrCat("proposes to remove ", node != nullptr ? Name(*node) : removal.member.node.Hex(),
                                   " from the in-sync set: it ", removal.reason));
+    parts_.out->Add(Fact{.type = Fact::Type::kRemoving, .node = removal.member.node.Hex(), .reason = removal.reason});
   }
 }
 

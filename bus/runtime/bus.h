@@ -23,6 +23,9 @@
 namespace skein::bus {
 
 class Exchange;
+namespace timeline {
+class Service;
+}
 
 // Instead of a number of threads: they come when the bus's I/O is worth them, and go when it is not.
 inline constexpr uint32_t kAutoIoThreads = UINT32_MAX;
@@ -205,6 +208,8 @@ class Bus {
   virtual void GetEvents(std::function<void(std::vector<ClusterEvent>)> done) = 0;
   virtual void ResetEvents() = 0;
   virtual void GetLinks(std::function<void(std::vector<LinkInfo>)> done) = 0;
+  // Any thread. It lives as long as the bus; null only in tests.
+  virtual timeline::Service* timeline() { return nullptr; }
   // Any thread: bus-io-threads at run time, 0 to 64 or kAutoIoThreads. Loses no message.
   virtual void SetIoThreads(uint32_t threads) = 0;
   // Any thread: for new links at once; links proven otherwise are made anew, one after the other, within

@@ -23,6 +23,7 @@
 #include "bus/runtime/report_pace.h"
 #include "bus/runtime/shared_stats.h"
 #include "bus/runtime/state_file.h"
+#include "bus/timeline/service.h"
 #include "bus/util/mailbox.h"
 #include "bus/util/quiet_signals.h"
 #include "bus/util/resolver.h"
@@ -38,6 +39,7 @@ constexpr size_t kTasksPerTurn = 64;
 constexpr int64_t kFlushMs = 1000;
 
 OperatorReply ErrorReply(std::string text) { return {OperatorReply::Kind::kError, std::move(text), 0}; }
+Now ReadClocks() { return {MonotonicMs(), UnixMs()}; }
 
 class BusThread : public Bus, private LinkHandler {
  public:
@@ -50,7 +52,13 @@ class BusThread : public Bus, private LinkHandler {
         listeners_(std::move(listeners)),
         bus_port_(bus_port),
         engine_(std::move(engine)),
-        mailbox_(kMailboxLimit, [this] { uv_async_send(&wake_); }) {}
+        mailbox_(kMailboxLimit, [this] { uv_async_send(&wake_); }),
+        timeline_(
+            StatePath(options.dir, options.config_file) + ".timeline",
+            [this](std::vector<std::string> ids, std::string message) {
+              SendTimeline({std::move(ids), std::move(message)});
+            },
+            ReadClocks) {}
 
   ~BusThread() override { BusThread::Stop().IgnoreError(); }
 
@@ -115,6 +123,7 @@ class BusThread : public Bus, private LinkHandler {
 
   int64_t writable_until_ms() const override { return writable_until_.load(std::memory_order_acquire); }
   uint16_t bus_port() const override { return bus_port_; }
+  timeline::Service* timeline() override { return &timeline_; }
 
   BusStats stats() const override {
     BusStats stats = stats_.Get();
@@ -122,7 +131,7 @@ class BusThread : public Bus, private LinkHandler {
     return stats;
   }
   void GetLinks(std::function<void(std::vector<LinkInfo>)> done) override {
-    if (!mailbox_.Post([this, done] { done(LinkInfos()); })) done({});
+    if (!mailbox_.Post([this, done] { done(LinkInfos(*links_)); })) done({});
   }
 
   void GetEvents(std::function<void(std::vector<ClusterEvent>)> done) override {
@@ -172,12 +181,21 @@ class BusThread : public Bus, private LinkHandler {
   }
 
   absl::Status Stop() override {
+    timeline_.Stop();  // first, so that its last entry is still sent
     mailbox_.PostAlways([this] { stopping_ = true; });
     if (thread_.joinable()) thread_.join();
     return stopped_;
   }
 
  private:
+  void SendTimeline(TimelineCommand send) {
+    mailbox_.Post([this, send = std::move(send)]() mutable {
+      // It must not overflow a link that carries heartbeats.
+      if (send.message.size() > LinkBufferLimit(options_.link_buffer_limit) / 4) return;
+      Command(std::move(send), [](const OperatorReply&) {});
+    });
+  }
+
   // ---- The bus thread
 
   void Main() {
@@ -333,7 +351,7 @@ class BusThread : public Bus, private LinkHandler {
     }
     stepping_ = true;
     effects_.clear();
-    engine_->Step(event, {MonotonicMs(), UnixMs()}, &effects_);
+    engine_->Step(event, ReadClocks(), &effects_);
     for (Effect& effect : effects_) std::visit([this](auto& e) { Do(e); }, effect);
     effects_.clear();
     stepping_ = false;
@@ -369,6 +387,8 @@ class BusThread : public Bus, private LinkHandler {
   void Do(CatalogEffect& effect) {
     if (callbacks_.catalog) callbacks_.catalog(std::move(effect.from), std::move(effect.message));
   }
+  void Do(TimelineEffect& effect) { timeline_.OnMessage(std::move(effect.from), std::move(effect.message)); }
+  void Do(Fact& fact) { timeline_.OnFact(std::move(fact)); }
   void Do(PromoteEffect& effect) {
     pace_.ExpectCommands(MonotonicMs());
     ScheduleReport();
@@ -398,22 +418,12 @@ class BusThread : public Bus, private LinkHandler {
     published_ = true;
     links_->SetNodeId(topology->me().id());
     relay_->SetTopology(topology, MonotonicMs());
+    timeline_.OnTopology(topology);
     UpdateStats();  // whoever sees the result of an election also sees it counted
     if (callbacks_.publish) callbacks_.publish(std::move(topology));
   }
 
   void UpdateStats() { stats_.Update(*links_, relay_->counters(), engine_->stats(), persist_failures_); }
-
-  std::vector<LinkInfo> LinkInfos() const {
-    std::vector<LinkInfo> infos;
-    for (LinkView& view : links_->View()) {
-      if (!view.up) continue;
-      infos.push_back({view.outbound, view.link_class == LinkClass::kPublish, std::move(view.peer_id),
-                       view.create_unix_ms, view.waits_for_write ? "rw" : "r", view.send_bytes + view.receive_bytes,
-                       view.send_bytes, view.jobs, view.closing});
-    }
-    return infos;
-  }
 
   // ---- Set before the thread starts
   BusOptions options_;
@@ -430,6 +440,7 @@ class BusThread : public Bus, private LinkHandler {
 
   // ---- Any thread
   Mailbox mailbox_;
+  timeline::Service timeline_;
   uv_async_t wake_{};
   std::atomic<uint64_t> fenced_{0};
   std::atomic<int64_t> writable_until_{0};

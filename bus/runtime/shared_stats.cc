@@ -1,5 +1,7 @@
 #include "bus/runtime/shared_stats.h"
 
+#include <utility>
+
 #include "proto/bus.pb.h"
 
 namespace skein::bus {
@@ -64,6 +66,17 @@ void SharedStats::Update(const Links& links, const RelayCounters& publishing, co
 BusStats SharedStats::Get() const {
   const storage::MutexLock lock(&mutex_);
   return stats_;
+}
+
+std::vector<LinkInfo> LinkInfos(const Links& links) {
+  std::vector<LinkInfo> infos;
+  for (LinkView& view : links.View()) {
+    if (!view.up) continue;
+    infos.push_back({view.outbound, view.link_class == LinkClass::kPublish, std::move(view.peer_id),
+                     view.create_unix_ms, view.waits_for_write ? "rw" : "r", view.send_bytes + view.receive_bytes,
+                     view.send_bytes, view.jobs, view.closing});
+  }
+  return infos;
 }
 
 }  // namespace skein::bus

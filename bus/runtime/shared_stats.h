@@ -29,6 +29,9 @@ class SharedStats {
   BusStats stats_ ABSL_GUARDED_BY(mutex_);
 };
 
+// For CLUSTER LINKS. The bus thread.
+std::vector<LinkInfo> LinkInfos(const Links& links);
+
 }  // namespace skein::bus
 
 #endif  // SKEIN_BUS_RUNTIME_SHARED_STATS_H_

@@ -71,7 +71,8 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
   }
   if (cluster.ok && view.now_ms >= next_command_ms_) {
     if (view.has_data && ShallSucceed(cluster)) {
-      commands.emplace_back(bus::FailoverCommand{bus::FailoverKind::kAgreed});
+      commands.emplace_back(
+          bus::FailoverCommand{.kind = bus::FailoverKind::kAgreed, .agreed_cause = bus::FailoverCause::kDrain});
       next_command_ms_ = view.now_ms + kFailoverAgainMs;
     } else if (HasItsShare(cluster)) {
       commands.emplace_back(bus::MarkCommand::kFilled);
@@ -80,7 +81,8 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
   }
   if (ShallSpreadZones(view)) {
     LOG(INFO) << "balancing: taking over from the primary, to spread the primaries over the zones and hosts";
-    commands.emplace_back(bus::FailoverCommand{bus::FailoverKind::kAgreed});
+    commands.emplace_back(
+        bus::FailoverCommand{.kind = bus::FailoverKind::kAgreed, .agreed_cause = bus::FailoverCause::kSpread});
   }
 
   WatchLeases(view);

@@ -1,7 +1,6 @@
 #include "node/http/cluster_json.h"
 
 #include <algorithm>
-#include <climits>
 #include <cstddef>
 #include <utility>
 #include <vector>
@@ -14,7 +13,6 @@ namespace skein::node {
 namespace {
 
 constexpr size_t kMostSlow = 24;
-constexpr int kMostEvents = 32;
 
 const char* StateOf(const bus::TopologyNode& node) {
   if (node.handshake) return "joining";
@@ -98,16 +96,36 @@ void AddSlow(const proto::SlowCommand& slow, const std::string& id, Json* json) 
   json->End();
 }
 
-void AddEvents(const Told* told, int most, Json* json) {
+void AddTimeline(const bus::timeline::Entries& entries, Json* json) {
+  json->Array("events");
+  for (const bus::timeline::EntryPtr& entry : entries) {
+    json->Line();
+    json->Object();
+    json->Number("unix_ms", entry->unix_ms());
+    json->Text("kind", entry->kind());
+    json->Number("times", entry->times());
+    json->Text("text", entry->text());
+    json->Text("node_name", entry->node().name());
+    json->Text("severity", bus::timeline::SeverityOf(*entry));
+    if (entry->has_duration_ms()) json->Number("duration_ms", entry->duration_ms());
+    json->End();
+  }
+  json->End();
+}
+
+// The CLUSTER EVENTS of one node.
+void AddEvents(const bus::TopologyNode& node, const Told* told, Json* json) {
   json->Array("events");
   const int count = told == nullptr ? 0 : told->account.event_size();
-  for (int i = count - 1; i >= std::max(0, count - most); --i) {
+  for (int i = count - 1; i >= 0; --i) {
     const proto::RecentEvent& event = told->account.event(i);
     json->Object();
     json->Number("unix_ms", event.unix_ms());
     json->Text("kind", event.kind());
     json->Number("times", event.times());
     json->Text("text", event.text());
+    json->Text("node_name", bus::timeline::Named(node).name());
+    json->Text("severity", event.kind() == "fail" ? "warning" : "info");
     json->End();
   }
   json->End();
@@ -214,7 +232,7 @@ std::string ClusterJson(const ClusterView& view) {
   json.Array("slow");
   for (const auto& [command, id] : slow) AddSlow(*command, *id, &json);
   json.End();
-  AddEvents(view.own, kMostEvents, &json);
+  AddTimeline(view.events, &json);
   AddQuorum(view, &json);
   AddFindings(view, &json);
   json.End();
@@ -233,7 +251,7 @@ std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, con
     AddSlow(details->account.slow(i), node.id(), &json);
   }
   json.End();
-  AddEvents(details, INT_MAX, &json);
+  AddEvents(node, details, &json);
   json.End();
   return json.Take();
 }

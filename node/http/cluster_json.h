@@ -7,6 +7,7 @@
 #include <string>
 
 #include "bus/api/topology.h"
+#include "bus/timeline/entry.h"
 #include "node/http/accounts.h"
 
 namespace skein::node {
@@ -16,11 +17,10 @@ struct ClusterView {
   int64_t unix_ms;
   // Null: it has said nothing lately.
   std::function<const Told*(const std::string& id)> told;
-  // This node's own, with details; null: not yet.
-  const Told* own;
+  bus::timeline::Entries events;  // newest first
 };
 
-// A member a line; the latest slow commands of all, and events as this node has seen them.
+// A member a line; the latest slow commands of all, and the timeline.
 std::string ClusterJson(const ClusterView& view);
 // One member with everything it says of itself; `details` may be null. Nothing about others.
 std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, const Told* details);

@@ -111,8 +111,7 @@ std::optional<Console::Page> Console::Get(std::string_view path) const {
   if (path == kHistory) return Page{kJsonType, history_.ToJson(now, storage::WallClock())};
   const bus::TopologyPtr cluster = sources_.cluster();
   const ClusterView view{cluster.get(), storage::WallClock(),
-                         [this, now](const std::string& id) { return brief_.Find(id, now); },
-                         detailed_.Find(cluster->me().id(), now)};
+                         [this, now](const std::string& id) { return brief_.Find(id, now); }, sources_.events()};
   if (path == kCluster) return Page{kJsonType, ClusterJson(view)};
   const std::string_view id = NodeIn(path);
   for (const bus::TopologyNode& node : cluster->nodes) {

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "bus/api/topology.h"
+#include "bus/timeline/entry.h"
 #include "node/http/accounts.h"
 #include "node/http/load_history.h"
 
@@ -32,6 +33,7 @@ struct ConsoleSources {
   std::function<bus::TopologyPtr()> cluster;  // never null; of a node alone only itself
   Accounts::Inquire inquire;
   std::function<ConsoleAccess()> access;
+  std::function<bus::timeline::Entries()> events = [] { return bus::timeline::Entries(); };  // newest first
 };
 
 class Console {

@@ -106,6 +106,7 @@ bool JobBoard::Change(Task& task, MigrationState state, std::string_view message
   LOG_IF(INFO, job.ended()) << "migration " << job.name << " of " << bus::CountSlots(job.slots) << " slots "
                             << (job.import ? "from " + job.source_id : "to " + job.target_id) << " has ended after "
                             << job.updated_ms - job.started_ms << " ms: " << (message.empty() ? "success" : message);
+  if (job.ended()) ended_(job);
   return true;
 }
 

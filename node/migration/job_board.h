@@ -11,6 +11,7 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "node/migration/slot_migrations.h"
@@ -45,6 +46,9 @@ class JobBoard {
     MigrationJob job;
   };
 
+  // `ended` is called for each job that ends, with the board locked.
+  explicit JobBoard(std::function<void(const MigrationJob&)> ended) : ended_(std::move(ended)) {}
+
   // All or none; of those that have ended `keep` stay. The error is a client's reply.
   absl::Status Add(const std::vector<Listing>& listings, size_t keep);
   std::vector<MigrationJob> Jobs() const;
@@ -73,6 +77,7 @@ class JobBoard {
   bool Change(Task& task, MigrationState state, std::string_view message);
   bool Stop(Task& task, MigrationState state, std::string_view message);
 
+  const std::function<void(const MigrationJob&)> ended_;
   mutable std::mutex mutex_;
   std::deque<TaskPtr> tasks_;  // the oldest first
   bus::TopologyPtr topology_;

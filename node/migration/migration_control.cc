@@ -6,7 +6,9 @@
 #include <memory>
 #include <utility>
 
+#include "bus/runtime/bus.h"
 #include "bus/state/slots.h"
+#include "bus/timeline/service.h"
 #include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 #include "node/migration/exporter.h"
@@ -141,6 +143,14 @@ absl::StatusOr<std::string> MigrationControl::Import(const std::vector<bus::Slot
   SKEIN_STEP(List({listing}));
   StartJob(listing.task, 0);
   return listing.job.name;
+}
+
+void MigrationControl::AddToTimeline(const MigrationJob& job) {
+  using bus::timeline::Migration;
+  bus::timeline::Service* const timeline = node_->bus() == nullptr ? nullptr : node_->bus()->timeline();
+  if (timeline == nullptr || job.import || job.slots.empty()) return;  // only the source knows the outcome for certain
+  timeline->Record(Migration{job.source_id, job.target_id, job.slots, job.updated_ms - job.started_ms, job.message,
+                             job.automatic ? Migration::Method::kAutomatic : Migration::Method::kAtomic});
 }
 
 absl::Status MigrationControl::List(const std::vector<JobBoard::Listing>& listings) {

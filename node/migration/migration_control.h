@@ -62,10 +62,11 @@ class MigrationControl final : public SlotMigrations {
   void StartJob(const JobBoard::TaskPtr& task, uint64_t bytes_per_second);
   absl::Status Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work);
   void TendLeftOvers();
+  void AddToTimeline(const MigrationJob& job);
 
   ReplicationHost* const node_;
   PerLoop<LoopMigration> loops_;
-  JobBoard board_;
+  JobBoard board_{[this](const MigrationJob& job) { AddToTimeline(job); }};
   MemoryGuard guard_;
   std::atomic<bool> sweeping_{false};
   std::mutex mutex_;

@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "bus/timeline/query.h"
+#include "bus/timeline/service.h"
 #include "node/balance/drain.h"
 #include "node/balance/readiness.h"
 #include "node/catalog/catalog_service.h"
@@ -136,7 +138,12 @@ absl::Status NodeImpl::StartHttp(const Config& config) {
        .console = {.cluster = [this] { return ShownCluster(); },
                    .inquire = [this](const std::string& id, bool details,
                                      std::function<void(std::string)> done) { Inquire(id, details, std::move(done)); },
-                   .access = [this] { return ConsoleAccessOf(&shared_.acl, *this->config()); }}});
+                   .access = [this] { return ConsoleAccessOf(&shared_.acl, *this->config()); },
+                   .events =
+                       [this] {
+                         return bus() == nullptr ? bus::timeline::Entries()
+                                                 : bus::timeline::Highlights(*bus()->timeline()->entries());
+                       }}});
   if (!started.ok()) return started.status();
   http_ = *std::move(started);
   return absl::OkStatus();

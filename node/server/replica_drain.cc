@@ -178,7 +178,7 @@ void ReplicaDrain::TryFailover() {
 bool ReplicaDrain::FailOverTo(const std::string& id) {
   auto answered = std::make_shared<std::promise<bus::OperatorReply>>();
   std::future<bus::OperatorReply> answer = answered->get_future();
-  node_->bus()->Submit(bus::HandOverCommand{id},
+  node_->bus()->Submit(bus::HandOverCommand{id, bus::FailoverCause::kShutdown},
                        [answered](bus::OperatorReply reply) { answered->set_value(std::move(reply)); });
   const std::string& address = replicas_.at(id).address;
   if (answer.wait_for(kBusReplyLimit) != std::future_status::ready) {

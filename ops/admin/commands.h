@@ -12,6 +12,7 @@ namespace skein::admin {
 
 Command StatusCommand();
 Command DoctorCommand();
+Command EventsCommand();
 Command CanStopCommand();
 Command RebalanceCommand();
 Command DrainCommand();

@@ -217,6 +217,8 @@ void Help(Call& call) {
       "    Report keys, CPU time and traffic per slot of this node.",
       "SLOTS",
       "    List slot ranges with the addresses that serve each.",
+      "TIMELINE [SINCE <unix-time-milliseconds>] [COUNT <count>] [KIND <kind>] [NODE <node>]",
+      "    List the failures, failovers and changes of the whole cluster, newest first.",
   };
   ReplyHelp(call, "CLUSTER", kLines);
 }
@@ -271,6 +273,7 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("slot-stats", -4, kRead | kFlagLocksAll, 0, InCluster<ClusterSlotStats>),
     OnSession("slotflow", -7, kChange | kFlagNoscript | kFlagNoMulti, 0, WithShards<ClusterSlotFlow>),
     OnSession("slots", 2, kEarly, 0, ForClusterClients<Early<ReplySlots>>),
+    OnSession("timeline", -2, kAdminRead, 0, InCluster<ClusterTimeline>),
 };
 constexpr auto kSubcommands = SubcommandsOf("cluster", kSubcommandRows);
 

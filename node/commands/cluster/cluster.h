@@ -20,6 +20,7 @@ void ClusterSharedState(Call& call);
 void ClusterInfo(Call& call);
 void ClusterLinks(Call& call);
 void ClusterEvents(Call& call);
+void ClusterTimeline(Call& call);
 
 // cluster_keys.cc. `shard` is null if the slot is invalid.
 void ClusterCountKeysInSlot(Call& call);

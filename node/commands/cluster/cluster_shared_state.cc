@@ -13,6 +13,7 @@
 #include "node/catalog/catalog_service.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/parse.h"
+#include "node/commands/server/change_note.h"
 #include "node/commands/server/server.h"
 #include "node/commands/server/shared_change.h"
 #include "node/config/common_directives.h"
@@ -75,7 +76,8 @@ void SharedStateSet(Call& call, Args words) {
   if (!MayChangeSettings(call) || !RequireSharing(call)) return;
   ConfigPairs pairs;
   for (size_t i = 0; i < words.size(); i += 2) pairs.emplace_back(words[i], words[i + 1]);
-  ChangeSharedState(call, SetSettingsEdit(std::move(pairs), call.node->config(), call.node->acl()->environment()));
+  ChangeSharedState(call, SetSettingsEdit(std::move(pairs), call.node->config(), call.node->acl()->environment()),
+                    &ReplyWriter::Ok, NoteSettings(call, ChangeScope::kCluster, words));
 }
 
 void SharedStateDump(Call& call) {
@@ -97,7 +99,10 @@ void SharedStateRestore(Call& call, Args words) {
   if (!MayChangeUsers(call) || !MayChangeSettings(call) || !RequireSharing(call)) return;
   CatalogEntries dump;
   for (size_t i = 0; i < words.size(); i += 2) PutEntry("", words[i], std::string(words[i + 1]), &dump);
-  ChangeSharedState(call, RestoreEdit(std::move(dump), call.node->config(), call.node->acl()->environment(), dry_run));
+  ChangeSharedState(
+      call, RestoreEdit(std::move(dump), call.node->config(), call.node->acl()->environment(), dry_run),
+      &ReplyWriter::Ok,
+      dry_run ? nullptr : NoteUsers(call, ChangeScope::kCluster, "restored the shared users and settings"));
 }
 
 }  // namespace
@@ -117,7 +122,8 @@ void ClusterSharedState(Call& call) {
     return SharedStateSet(call, words);
   } else if (IsWord(action, "UNSET")) {
     if (MayChangeSettings(call) && RequireSharing(call)) {
-      ChangeSharedState(call, UnsetSettingsEdit({words.begin(), words.end()}));
+      ChangeSharedState(call, UnsetSettingsEdit({words.begin(), words.end()}), &ReplyWriter::Ok,
+                        NoteUnsharedSettings(call, words));
     }
     return;
   } else if (IsWord(action, "RESTORE")) {

@@ -18,6 +18,7 @@
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
+#include "node/commands/server/change_note.h"
 #include "node/commands/server/replica_lockout.h"
 #include "node/commands/server/server.h"
 #include "node/commands/server/shared_change.h"
@@ -56,12 +57,16 @@ void FinishChange(Call& call, const ReplicaLockoutCheck& lockout, std::function<
 
 void AclSetUser(Call& call) {
   if (SharesUser(call, call.argv[2])) {
-    return ChangeSharedState(call, SetUserEdit(std::string(call.argv[2]), {call.argv.begin() + 3, call.argv.end()},
-                                               call.node->acl()->environment()));
+    return ChangeSharedState(call,
+                             SetUserEdit(std::string(call.argv[2]), {call.argv.begin() + 3, call.argv.end()},
+                                         call.node->acl()->environment()),
+                             &ReplyWriter::Ok, NoteSetUser(call, ChangeScope::kCluster, call.argv[2]));
   }
   const ReplicaLockoutCheck lockout(call.node);
+  const ChangeNote note = NoteSetUser(call, ChangeScope::kNode, call.argv[2]);
   const absl::Status status = call.node->acl()->SetUser(call.argv[2], call.argv.subspan(3));
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
+  note();
   FinishChange(call, lockout, &ReplyWriter::Ok);
 }
 
@@ -72,10 +77,12 @@ void AclDelUser(Call& call) {
   if (const auto shared = std::ranges::count_if(names, [&](std::string_view name) { return SharesUser(call, name); })) {
     if (shared != std::ssize(names)) return call.reply->Error("ERR Delete local and shared users in separate commands");
     const auto count = std::make_shared<int64_t>(0);
-    return ChangeSharedState(call, DeleteUsersEdit({names.begin(), names.end()}, count),
-                             [count](ReplyWriter& reply) { reply.Integer(*count); });
+    return ChangeSharedState(
+        call, DeleteUsersEdit({names.begin(), names.end()}, count),
+        [count](ReplyWriter& reply) { reply.Integer(*count); }, NoteDeletedUsers(call, ChangeScope::kCluster, names));
   }
   const ReplicaLockoutCheck lockout(call.node);
+  NoteDeletedUsers(call, ChangeScope::kNode, names)();
   const auto deleted = static_cast<int64_t>(call.node->acl()->DeleteUsers(names));
   FinishChange(call, lockout, [deleted](ReplyWriter& reply) { reply.Integer(deleted); });
 }
@@ -322,10 +329,12 @@ void LoadAclFile(Call& call, bool merge) {
       reply.Ok();
     };
     return ChangeSharedState(
-        call, LoadUsersEdit(*users, config, merge ? std::optional(baseline->Read(*config)) : std::nullopt), finish);
+        call, LoadUsersEdit(*users, config, merge ? std::optional(baseline->Read(*config)) : std::nullopt), finish,
+        NoteUsers(call, ChangeScope::kCluster, "loaded the ACL file"));
   }
   const ReplicaLockoutCheck lockout(call.node);
   if (const absl::Status status = call.node->acl()->Load(*call.config); !status.ok()) return refuse(status);
+  NoteUsers(call, ChangeScope::kNode, "loaded the ACL file")();
   FinishChange(call, lockout, &ReplyWriter::Ok);
 }
 

@@ -10,6 +10,7 @@
 #include "node/api/session.h"
 #include "node/commands/help.h"
 #include "node/commands/rows.h"
+#include "node/commands/server/change_note.h"
 #include "node/commands/server/replica_lockout.h"
 #include "node/commands/server/server.h"
 #include "node/commands/server/shared_change.h"
@@ -48,16 +49,18 @@ bool ChangesTopology(const ConfigPairs& pairs) {
 }
 
 // Returns the function that replies to CONFIG SET. With `bus`, it first waits until the topology shows the change.
-auto DeferConfigReply(Call& call, bus::Bus* bus, const ReplicaLockoutCheck& lockout) {
-  return [bus, lockout, owed = std::make_shared<DeferredReply>(call.node->Defer(call))](const absl::Status& status) {
-    const auto complete = [owed, status, lockout](const bus::OperatorReply&) {
-      owed->Complete([status, lockout](ReplyWriter& reply) {
-        if (status.ok()) lockout.Finish();
-        status.ok() ? reply.Ok() : reply.Error(std::string(status.message()));
-      });
-    };
-    bus != nullptr&& status.ok() ? bus->Submit(bus::SaveConfigCommand{}, complete) : complete({});
-  };
+auto DeferConfigReply(Call& call, bus::Bus* bus, const ReplicaLockoutCheck& lockout, const ChangeNote& note) {
+  return
+      [bus, lockout, note, owed = std::make_shared<DeferredReply>(call.node->Defer(call))](const absl::Status& status) {
+        if (status.ok()) note();
+        const auto complete = [owed, status, lockout](const bus::OperatorReply&) {
+          owed->Complete([status, lockout](ReplyWriter& reply) {
+            if (status.ok()) lockout.Finish();
+            status.ok() ? reply.Ok() : reply.Error(std::string(status.message()));
+          });
+        };
+        bus != nullptr&& status.ok() ? bus->Submit(bus::SaveConfigCommand{}, complete) : complete({});
+      };
 }
 
 // The default user belongs to the cluster, so its password changes there first. The directives themselves stay local.
@@ -66,12 +69,15 @@ void SetWithSharedPassword(Call& call, const ConfigPairs& pairs, const Config& c
   if (changed.appendonly != config->appendonly) {
     return call.reply->Error(std::string(SetFailed("appendonly", "change it separately from requirepass").message()));
   }
-  ChangeSharedState(call,
-                    SetSettingsEdit({{"requirepass", changed.requirepass}}, config, call.node->acl()->environment()),
-                    [node = call.node, pairs](ReplyWriter& reply) {
-                      const absl::Status status = node->SetConfig(pairs);
-                      status.ok() ? reply.Ok() : reply.Error(std::string(status.message()));
-                    });
+  ChangeSharedState(
+      call, SetSettingsEdit({{"requirepass", changed.requirepass}}, config, call.node->acl()->environment()),
+      [node = call.node, pairs,
+       note = NoteSettings(call, ChangeScope::kNode, call.argv.subspan(2))](ReplyWriter& reply) {
+        const absl::Status status = node->SetConfig(pairs);
+        if (status.ok()) note();
+        status.ok() ? reply.Ok() : reply.Error(std::string(status.message()));
+      },
+      NoteSetUser(call, ChangeScope::kCluster, kDefaultUser));
 }
 
 void ConfigSetCommand(Call& call) {
@@ -85,13 +91,15 @@ void ConfigSetCommand(Call& call) {
     return SetWithSharedPassword(call, pairs, *changed);
   }
   const ReplicaLockoutCheck lockout(call.node);
+  const ChangeNote note = NoteSettings(call, ChangeScope::kNode, call.argv.subspan(2));
   bus::Bus* const bus = ChangesTopology(pairs) ? call.node->bus() : nullptr;
   if (changed.ok() && changed->appendonly != config->appendonly) {
-    return call.node->SwitchLog(pairs, DeferConfigReply(call, bus, lockout));
+    return call.node->SwitchLog(pairs, DeferConfigReply(call, bus, lockout, note));
   }
   const absl::Status status = call.node->SetConfig(pairs);
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
-  if (bus != nullptr) return DeferConfigReply(call, bus, lockout)(status);
+  if (bus != nullptr) return DeferConfigReply(call, bus, lockout, note)(status);
+  note();
   lockout.Finish();
   call.reply->Ok();
 }

@@ -37,9 +37,10 @@ bool SharesUser(const Call& call, std::string_view name) {
   return call.node->catalog() != nullptr && call.node->catalog()->SharesUser(name);
 }
 
-void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write) {
+void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write, ChangeNote note) {
   const auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
-  const auto done = [owed, write = std::move(write)](const absl::Status& status) {
+  const auto done = [owed, write = std::move(write), note = std::move(note)](const absl::Status& status) {
+    if (status.ok() && note) note();
     if (status.ok()) return owed->Complete(write);
     owed->Complete([error = SharedStateError(status)](ReplyWriter& reply) { reply.Error(error); });
   };

@@ -7,6 +7,7 @@
 
 #include "node/api/call.h"
 #include "node/catalog/edits.h"
+#include "node/commands/server/change_note.h"
 
 namespace skein::node {
 
@@ -14,7 +15,8 @@ bool SharesState(const Call& call);
 bool SharesUser(const Call& call, std::string_view name);
 
 // Replies once the cluster has made the change: by `write`, on the client's loop, or with the error.
-void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write = &ReplyWriter::Ok);
+void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write = &ReplyWriter::Ok,
+                       ChangeNote note = nullptr);
 
 }  // namespace skein::node
 

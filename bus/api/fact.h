@@ -1,0 +1,45 @@
+// What the engine tells the timeline, because no topology shows it. The engine decides nothing by it.
+#ifndef SKEIN_BUS_API_FACT_H_
+#define SKEIN_BUS_API_FACT_H_
+
+#include <cstdint>
+#include <string>
+
+namespace skein::bus {
+
+// The numbers are part of the protocol.
+enum class FailoverCause : uint8_t {
+  kHandedOver = 0,  // by a primary that has not said why
+  kRequested = 1,   // by a client
+  kForced = 2,
+  kTakeover = 3,
+  kShutdown = 4,
+  kDrain = 5,
+  kSpread = 6,  // of primaries over zones and hosts
+  kLostData = 7,
+  kDisk = 8,
+  kStalled = 9,
+  kRefused = 10,  // connections to the primary
+  kSilent = 11,
+  kUnusable = 12,  // the primary answers on the bus, but does not serve
+};
+inline FailoverCause ToFailoverCause(uint32_t number) {
+  return static_cast<FailoverCause>(number <= static_cast<uint32_t>(FailoverCause::kUnusable) ? number : 0);
+}
+
+struct Fact {
+  enum class Type : uint8_t {
+    kFailoverAsked,  // this node is to replace its primary, for `cause`
+    kElected,        // it replaces `node`, in which it has seen `cause` since `since_ms`
+    kRemoving,       // it proposes to remove `node` from the in-sync set, because that node `reason`
+  };
+  Type type;
+  FailoverCause cause = FailoverCause::kHandedOver;
+  std::string node = "";  // 40 hex digits
+  int64_t since_ms = 0;   // monotonic
+  std::string reason = "";
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_API_FACT_H_

@@ -1,0 +1,48 @@
+// Changes that every node sees, and one records: failures and returns, outages, and forgotten nodes (README.md).
+#ifndef SKEIN_BUS_TIMELINE_CONDITIONS_H_
+#define SKEIN_BUS_TIMELINE_CONDITIONS_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "bus/timeline/entry_set.h"
+
+namespace skein::bus::timeline {
+
+// The condition that begins when a node is forgotten, and ends when it joins.
+uint64_t AbsenceOf(const std::string& id);
+
+class Conditions {
+ public:
+  void OnTopology(const Topology& topology, int64_t now_ms);
+  // Appends the changes that no other node has recorded in time. Returns when it must be called again.
+  int64_t Tick(const EntrySet& entries, int64_t now_ms, std::vector<Draft>* out);
+
+ private:
+  enum class Health : uint8_t { kUnknown, kUp, kDown };
+  struct Member {
+    Entry::Node node;
+    Health health = Health::kUnknown;
+    uint64_t listed_in = 0;  // see topologies_
+  };
+  struct Change {
+    Draft draft;
+    int64_t due_ms = 0;
+  };
+
+  void WatchMember(const TopologyNode& node, int64_t now_ms);
+  void WatchCluster(const Topology& topology, int64_t now_ms);
+  void Note(uint64_t condition, bool begins, Entry entry, int64_t now_ms);
+
+  std::map<std::string, Member> members_;  // by ID
+  uint64_t topologies_ = 0;                // how many it has seen
+  Health cluster_ = Health::kUnknown;
+  int64_t delay_ms_ = 0;
+  std::map<uint64_t, Change> changes_;  // by condition
+};
+
+}  // namespace skein::bus::timeline
+
+#endif  // SKEIN_BUS_TIMELINE_CONDITIONS_H_

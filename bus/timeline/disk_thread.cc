@@ -1,0 +1,97 @@
+#include "bus/timeline/disk_thread.h"
+
+#include <pthread.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <utility>
+
+#include "bus/timeline/file.h"
+#include "bus/util/quiet_signals.h"
+#include "glog/logging.h"
+#include "storage/base/mutex.h"
+
+namespace skein::bus::timeline {
+namespace {
+
+// The delay gathers a burst, and leaves the disk to the election that has caused it.
+constexpr std::chrono::seconds kSaveDelay(1), kSaveRetry(5), kStopLimit(1);
+
+}  // namespace
+
+struct DiskThread::Shared {
+  struct Content {
+    std::string cluster_id;
+    std::shared_ptr<const Entries> entries;  // null: nothing
+  };
+
+  void Load(const std::string& path, const Loaded& loaded) {
+    absl::StatusOr<proto::TimelineFile> file = LoadFile(path);
+    const storage::MutexLock lock(&mutex);
+    if (stopping) return;
+    LOG_IF(WARNING, !file.ok()) << "ignoring " << path << ": " << file.status().message()
+                                << "; the timeline will be fetched from the other nodes";
+    loaded(file.ok() ? *std::move(file) : proto::TimelineFile());
+  }
+
+  // Returns nothing once the thread is to end.
+  Content Next(std::chrono::seconds delay) {
+    const storage::MutexLock lock(&mutex);
+    while (!stopping && unsaved.entries == nullptr) changed.wait(mutex);
+    const auto due = std::chrono::steady_clock::now() + delay;
+    while (!stopping && changed.wait_until(mutex, due) != std::cv_status::timeout) {
+    }
+    ended = unsaved.entries == nullptr;
+    changed.notify_all();
+    return std::exchange(unsaved, {});
+  }
+
+  void KeepSaving(const std::string& path) {
+    for (bool failing = false;;) {
+      Content content = Next(failing ? kSaveRetry : kSaveDelay);
+      if (content.entries == nullptr) return;
+      const absl::Status status = ReplaceFile(path, EncodeFile(content.cluster_id, *content.entries));
+      const bool failed_before = std::exchange(failing, !status.ok());
+      const storage::MutexLock lock(&mutex);
+      if (!failing || stopping) continue;
+      LOG_IF(WARNING, !failed_before) << "cannot save " << path << ": " << status.message()
+                                      << "; the timeline is kept in memory";
+      if (unsaved.entries == nullptr) unsaved = std::move(content);
+    }
+  }
+
+  storage::Mutex mutex;
+  std::condition_variable_any changed;
+  Content unsaved ABSL_GUARDED_BY(mutex);
+  bool stopping ABSL_GUARDED_BY(mutex) = false;
+  bool ended ABSL_GUARDED_BY(mutex) = false;
+};
+
+DiskThread::DiskThread(std::string path, Loaded loaded) : shared_(std::make_shared<Shared>()) {
+  const QuietSignals quiet;
+  thread_ = std::thread([shared = shared_, path = std::move(path), loaded = std::move(loaded)] {
+    pthread_setname_np(pthread_self(), "timeline-disk");
+    shared->Load(path, loaded);
+    shared->KeepSaving(path);
+  });
+}
+
+DiskThread::~DiskThread() {
+  Shared& shared = *shared_;
+  const storage::MutexLock lock(&shared.mutex);
+  shared.stopping = true;
+  shared.changed.notify_all();
+  const auto limit = std::chrono::steady_clock::now() + kStopLimit;
+  while (!shared.ended && shared.changed.wait_until(shared.mutex, limit) != std::cv_status::timeout) {
+  }
+  shared.ended ? thread_.join() : thread_.detach();
+}
+
+void DiskThread::Save(std::string cluster_id, std::shared_ptr<const Entries> entries) {
+  Shared& shared = *shared_;
+  const storage::MutexLock lock(&shared.mutex);
+  shared.unsaved = {std::move(cluster_id), std::move(entries)};
+  shared.changed.notify_all();
+}
+
+}  // namespace skein::bus::timeline

@@ -1,0 +1,35 @@
+// Reads and writes the timeline's file on a thread that nobody waits for.
+#ifndef SKEIN_BUS_TIMELINE_DISK_THREAD_H_
+#define SKEIN_BUS_TIMELINE_DISK_THREAD_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <thread>
+
+#include "bus/timeline/entry.h"
+
+namespace skein::bus::timeline {
+
+class DiskThread {
+ public:
+  // Called once on that thread, unless this has been destroyed; with no entries if the file is unusable.
+  using Loaded = std::function<void(proto::TimelineFile)>;
+
+  DiskThread(std::string path, Loaded loaded);
+  // Writes what is unsaved, but abandons the thread if that takes over a second.
+  ~DiskThread();
+
+  // Returns at once. The latest entries are written a second later, and again until that succeeds.
+  void Save(std::string cluster_id, std::shared_ptr<const Entries> entries);
+
+ private:
+  struct Shared;
+
+  const std::shared_ptr<Shared> shared_;
+  std::thread thread_;
+};
+
+}  // namespace skein::bus::timeline
+
+#endif  // SKEIN_BUS_TIMELINE_DISK_THREAD_H_

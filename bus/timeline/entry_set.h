@@ -1,0 +1,40 @@
+// The newest entries of each section. Sets that exchange their entries become equal.
+#ifndef SKEIN_BUS_TIMELINE_ENTRY_SET_H_
+#define SKEIN_BUS_TIMELINE_ENTRY_SET_H_
+
+#include <array>
+#include <cstdint>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "bus/timeline/entry.h"
+
+namespace skein::bus::timeline {
+
+class EntrySet {
+ public:
+  // Of two versions with one ID it keeps the one with more repetitions, or else the earlier. False if nothing has
+  // changed: the entry is malformed, known, or too old for its full section.
+  bool Add(const Entry& entry);
+
+  // Newest first, without those that have the given fingerprints.
+  Entries List(const absl::flat_hash_set<uint64_t>& except = {}) const;
+  // The newest entry about a condition, or null.
+  EntryPtr Latest(uint32_t section, uint64_t condition) const;
+  // A fingerprint identifies one version of an entry.
+  std::vector<uint64_t> Fingerprints() const;
+  uint64_t digest() const { return digest_; }
+
+ private:
+  struct Stored {
+    EntryPtr entry;
+    uint64_t id, fingerprint;
+  };
+
+  std::array<std::vector<Stored>, kSections> sections_;  // newest first
+  uint64_t digest_ = 0;
+};
+
+}  // namespace skein::bus::timeline
+
+#endif  // SKEIN_BUS_TIMELINE_ENTRY_SET_H_

@@ -1,0 +1,118 @@
+#include "bus/timeline/timeline.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "fmt/format.h"
+
+namespace skein::bus::timeline {
+namespace {
+
+constexpr int64_t kArrivalDelayMs = 1000;
+constexpr int64_t kRepetitionMs = 60'000;
+
+// Only clients and the balancer repeat themselves quickly. Elsewhere, another node's event lies in between.
+bool Repeats(const Entry& entry, const Entry& last) {
+  const auto section = static_cast<Section>(entry.section());
+  const bool folds = section == Section::kSettings || section == Section::kUsers ||
+                     (section == Section::kMigrations && entry.warning());
+  return folds && entry.text() == last.text() && entry.unix_ms() - last.unix_ms() < kRepetitionMs;
+}
+
+}  // namespace
+
+Timeline::Timeline(TopologyPtr topology, Send send, uint64_t seed, Now now)
+    : topology_(std::move(topology)), replicator_(&entries_, &clock_, std::move(send), seed), next_id_(Mix(seed)) {
+  if (!cluster_id().empty()) arrival_ = Draft{AboutMe(Section::kRestarts, "state", "restarted"), now.mono_ms};
+  OnTopology(topology_, now);
+}
+
+Entry Timeline::AboutMe(Section section, const char* kind, const char* predicate) const {
+  const Entry::Node me = Named(topology_->me());
+  return MakeEntry(section, kind, me, fmt::format("{} {}.", me.name(), predicate));
+}
+
+void Timeline::OnTopology(TopologyPtr topology, Now now) {
+  const TopologyPtr before = std::exchange(topology_, std::move(topology));
+  replicator_.OnTopology(*topology_);
+  if (cluster_id().empty() && !before->cluster_id.empty()) {
+    // After CLUSTER RESET, the node must not carry this history into another cluster.
+    entries_ = {};
+    conditions_ = {};
+    imports_ = {};
+    last_ = {};
+    arrival_.reset();
+  } else if (!cluster_id().empty() && before->cluster_id.empty()) {
+    arrival_ = Draft{AboutMe(Section::kMembers, "join", "joined the cluster"), now.mono_ms};
+    arrival_->entry.set_condition(AbsenceOf(topology_->me().id()));
+  }
+  conditions_.OnTopology(*topology_, now.mono_ms);
+  imports_.OnTopology(*topology_, now.mono_ms);
+  std::vector<Entry> happened;
+  shard_.OnTopology(*before, *topology_, now.mono_ms, &happened);
+  for (Entry& entry : happened) Record({std::move(entry), now.mono_ms}, now);
+}
+
+void Timeline::OnMessage(const std::string& from, const std::string& bytes, Now now) {
+  replicator_.OnMessage(from, bytes, now);
+}
+
+void Timeline::OnChange(const ClientChange& change, Now now) {
+  const Entry::Node me = Named(topology_->me());
+  const std::string text = fmt::format("User {} at {} {} on {}.", change.user, change.address, change.action,
+                                       change.shared ? "all nodes" : me.name());
+  Record({change.of_users ? MakeEntry(Section::kUsers, "user", me, text)
+                          : MakeEntry(Section::kSettings, "config", me, text),
+          now.mono_ms},
+         now);
+}
+
+void Timeline::OnMigration(const Migration& migration, Now now) {
+  Record({MigrationEntry(*topology_, migration), now.mono_ms}, now);
+}
+
+void Timeline::OnLoaded(const proto::TimelineFile& file) {
+  if (!file.cluster().empty() && file.cluster() != cluster_id()) return;
+  for (const Entry& entry : file.entries()) entries_.Add(entry);
+}
+
+void Timeline::OnShutdown(Now now) {
+  std::vector<Draft> drafts;
+  if (arrival_.has_value()) drafts.push_back(*std::exchange(arrival_, std::nullopt));
+  imports_.Tick(*topology_, INT64_MAX, &drafts);
+  if (!cluster_id().empty()) drafts.push_back({AboutMe(Section::kRestarts, "state", "shut down"), now.mono_ms});
+  for (Draft& draft : drafts) Record(std::move(draft), now);
+}
+
+int64_t Timeline::Tick(Now now) {
+  std::vector<Draft> drafts;
+  if (arrival_.has_value() && now.mono_ms >= arrival_->mono_ms + kArrivalDelayMs) {
+    drafts.push_back(*std::exchange(arrival_, std::nullopt));
+  }
+  const int64_t next_ms =
+      std::min({arrival_.has_value() ? arrival_->mono_ms + kArrivalDelayMs : INT64_MAX,
+                conditions_.Tick(entries_, now.mono_ms, &drafts), imports_.Tick(*topology_, now.mono_ms, &drafts)});
+  for (Draft& draft : drafts) Record(std::move(draft), now);
+  return std::min(next_ms, replicator_.Tick(now.mono_ms));
+}
+
+void Timeline::Record(Draft draft, Now now) {
+  Entry& entry = draft.entry;
+  Entry& last = last_[entry.section()];
+  entry.set_unix_ms(clock_.UnixTime(now) - (now.mono_ms - draft.mono_ms));
+  if (entry.condition() != 0) {
+    // Nodes that record the same change derive the same ID.
+    const EntryPtr previous = entries_.Latest(entry.section(), entry.condition());
+    entry.set_id(StableHash(entry.kind(), previous == nullptr ? entry.condition() : previous->id()));
+    if (previous != nullptr) entry.set_unix_ms(std::max(entry.unix_ms(), previous->unix_ms() + 1));
+  } else if (Repeats(entry, last)) {
+    entry.set_id(last.id());
+    entry.set_times(last.times() + 1);
+  } else {
+    entry.set_id(next_id_++);
+  }
+  replicator_.Publish(entry);
+  last = std::move(entry);
+}
+
+}  // namespace skein::bus::timeline

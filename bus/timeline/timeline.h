@@ -1,0 +1,62 @@
+// One node's timeline, without threads, clocks or I/O.
+#ifndef SKEIN_BUS_TIMELINE_TIMELINE_H_
+#define SKEIN_BUS_TIMELINE_TIMELINE_H_
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "bus/timeline/conditions.h"
+#include "bus/timeline/migrations.h"
+#include "bus/timeline/replicator.h"
+#include "bus/timeline/shard_events.h"
+
+namespace skein::bus::timeline {
+
+// A client's change of settings or users. It must contain no secret.
+struct ClientChange {
+  bool of_users = false;
+  bool shared = false;  // by the whole cluster
+  std::string user, address;
+  std::string action;  // "set maxmemory to 1gb"
+};
+
+class Timeline {
+ public:
+  Timeline(TopologyPtr topology, Send send, uint64_t seed, Now now);
+
+  void OnTopology(TopologyPtr topology, Now now);
+  void OnFact(const Fact& fact, Now now) { shard_.OnFact(fact, now.mono_ms); }
+  void OnMessage(const std::string& from, const std::string& bytes, Now now);
+  void OnChange(const ClientChange& change, Now now);
+  void OnMigration(const Migration& migration, Now now);
+  // Ignores the file of another cluster.
+  void OnLoaded(const proto::TimelineFile& file);
+  void OnShutdown(Now now);
+  // Call it after any of the above, and at the monotonic time that it returns.
+  int64_t Tick(Now now);
+
+  const EntrySet& entries() const { return entries_; }
+  const std::string& cluster_id() const { return topology_->cluster_id; }
+
+ private:
+  void Record(Draft draft, Now now);
+  Entry AboutMe(Section section, const char* kind, const char* predicate) const;
+
+  TopologyPtr topology_;
+  EntrySet entries_;
+  ClusterClock clock_;
+  Replicator replicator_;
+  Conditions conditions_;
+  ShardEvents shard_;
+  KeyImports imports_;
+  uint64_t next_id_;                   // consecutive, so that events of one millisecond keep their order
+  std::array<Entry, kSections> last_;  // that this process has recorded
+  std::optional<Draft> arrival_;       // waits for the peers' clocks
+};
+
+}  // namespace skein::bus::timeline
+
+#endif  // SKEIN_BUS_TIMELINE_TIMELINE_H_
