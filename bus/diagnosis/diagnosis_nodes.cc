@@ -70,6 +70,20 @@ void CheckDatabases(const Cluster& cluster, Findings* out) {
                                " in every configuration file, and restart the changed nodes one at a time.")});
 }
 
+// A node reports the setting only if it offers TLS, and its console asks for a password on http-port.
+void CheckPlainLogins(const Cluster& cluster, Findings* out) {
+  const Nodes exposed =
+      Where(cluster.members(), [&](NodeIndex node) { return cluster.Setting(node, "http-plain-logins") == "yes"; });
+  if (exposed.empty()) return;
+  std::vector<std::string> commands;
+  for (const NodeIndex node : exposed) commands.push_back(cluster.Command(node, "CONFIG SET http-plain-logins no"));
+  out->push_back({kRisk, "plain-http-logins",
+                  "TLS is on, but the console accepts passwords over plain HTTP on " + cluster.Names(exposed),
+                  "Use https-port for the console, and put http-plain-logins no in every configuration file. Probes "
+                  "and metrics keep working on http-port.",
+                  std::move(commands)});
+}
+
 void CheckCertificate(const Cluster& cluster, NodeIndex node, int64_t now_seconds, Findings* out) {
   const std::string& directive = cluster.account(node)->certificate_directive();
   const int64_t expiry = cluster.account(node)->certificate_expiry_unix_seconds();
@@ -248,6 +262,7 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
   for (const SharedSetting& shared : kSharedSettings) CheckSetting(cluster, shared, out);
   CheckDatabases(cluster, out);
+  CheckPlainLogins(cluster, out);
   CheckClocks(cluster, out);
   CheckSyncCost(cluster, out);
   for (const NodeIndex node : cluster.members()) {

@@ -33,6 +33,7 @@ constexpr size_t kRecordHeader = 5;
 // tickets, empty ones) could otherwise keep the thread for as long as the peer sends them.
 constexpr size_t kOverhead = 64 * 1024;
 constexpr char kPeerSessionContext[] = "skein-peer";
+constexpr char kAnonymousSessionContext[] = "skein-anonymous";
 
 char* ThreadBuffer() {
   thread_local const std::unique_ptr<char[]> buffer(new char[kReadAhead]);
@@ -147,6 +148,12 @@ StreamImpl::StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Ro
                                  sizeof(kPeerSessionContext) - 1);
       SSL_set_options(ssl_.get(), SSL_OP_NO_TICKET);
       SSL_set_num_tickets(ssl_.get(), 0);
+      break;
+    case Role::kAcceptAnonymous:
+      // Likewise, a session without a certificate must not be resumed on a port that requires one.
+      SSL_set_session_id_context(ssl_.get(), reinterpret_cast<const unsigned char*>(kAnonymousSessionContext),
+                                 sizeof(kAnonymousSessionContext) - 1);
+      SSL_set_verify(ssl_.get(), SSL_VERIFY_NONE, nullptr);
       break;
     case Role::kAcceptClient:
       if (context_->auth_clients() != TlsAuthClients::kYes) {

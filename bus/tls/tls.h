@@ -59,9 +59,10 @@ struct TlsPeer {
 class TlsStream {
  public:
   enum class Role : uint8_t {
-    kAcceptClient,  // asks for a certificate as auth_clients says
-    kAcceptPeer,    // a bus link: a certificate is required
-    kDial           // verifies the server against the CA; does not compare host names (as Redis does)
+    kAcceptClient,     // asks for a certificate as auth_clients says
+    kAcceptPeer,       // a bus link: a certificate is required
+    kAcceptAnonymous,  // HTTPS: asks for no certificate
+    kDial              // verifies the server against the CA; does not compare host names (as Redis does)
   };
   // With kDial, `server_name` is sent as SNI unless it is empty.
   static std::unique_ptr<TlsStream> Create(TlsContextPtr context, int fd, Role role,

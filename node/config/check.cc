@@ -45,7 +45,7 @@ absl::Status CheckAddresses(const Config& c) {
       return BadConfig(Cat("'bind ", word, "' is not a numeric address"));
     }
   }
-  if (c.bind.empty() && (c.unixsocket.empty() || c.cluster_enabled || c.http_port != 0)) {
+  if (c.bind.empty() && (c.unixsocket.empty() || c.cluster_enabled || c.http_port != 0 || c.https_port != 0)) {
     return BadConfig("'bind' has no address: clients could not connect");
   }
   bus::AnnounceCommand announced{};
@@ -65,7 +65,7 @@ absl::Status CheckSentinel(const Config& c) {
   if (!Unsharded(c)) {
     return BadConfig("'sentinel-port' needs an unsharded cluster: set 'cluster-enabled yes' and 'cluster-sharding no'");
   }
-  for (const uint16_t other : {c.port, c.tls_port, c.http_port, BusPort(c)}) {
+  for (const uint16_t other : {c.port, c.tls_port, c.http_port, c.https_port, BusPort(c)}) {
     if (other == c.sentinel_port)
       return BadConfig(
           Cat("'sentinel-port ", other, "' is already a client, HTTP or cluster bus port; choose another"));
@@ -85,12 +85,24 @@ absl::Status CheckProxy(const Config& c) {
         "'proxy-port' without 'cluster-secret': nodes prove with it that they may forward commands; give all nodes "
         "the same secret");
   }
-  for (const uint16_t other : {c.port, c.tls_port, c.http_port, BusPort(c)}) {
+  for (const uint16_t other : {c.port, c.tls_port, c.http_port, c.https_port, BusPort(c)}) {
     if (other == c.proxy_port)
       return BadConfig(Cat("'proxy-port ", other, "' is already a client, HTTP or cluster bus port; choose another"));
   }
   return ProxyUsesTls(c) && c.tls_port == 0 ? BadConfig("'proxy-tls yes' needs a tls-port and its certificates")
                                             : absl::OkStatus();
+}
+
+absl::Status CheckHttps(const Config& c) {
+  const uint16_t port = c.https_port;
+  if (port == 0) return absl::OkStatus();
+  if (port == c.port || port == c.tls_port || port == c.http_port || (c.cluster_enabled && port == BusPort(c))) {
+    return BadConfig(Cat("'https-port ", port, "' is already a client, HTTP or cluster bus port; choose another"));
+  }
+  if (c.tls_cert_file.empty() || c.tls_key_file.empty()) {
+    return BadConfig("'https-port' needs a certificate: set tls-cert-file and tls-key-file");
+  }
+  return absl::OkStatus();
 }
 
 absl::Status CheckPorts(const Config& c) {
@@ -108,6 +120,7 @@ absl::Status CheckPorts(const Config& c) {
   if (c.http_port != 0 && (c.http_port == c.port || c.http_port == c.tls_port)) {
     return BadConfig(Cat("'http-port ", c.http_port, "' is already a client port; choose another"));
   }
+  if (absl::Status status = CheckHttps(c); !status.ok()) return status;
   if (absl::Status status = CheckProxy(c); !status.ok()) return status;
   return CheckSentinel(c);
 }

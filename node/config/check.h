@@ -31,10 +31,12 @@ uint32_t LoopCount(const Config& config);
 uint32_t ShardCount(const Config& config);
 // Whether the number of shards was said (then a data folder with another number is refused).
 inline bool ShardsConfigured(const Config& config) { return config.storage_shards != 0; }
-// Whether certificates are needed for anything.
-inline bool TlsInUse(const Config& config) {
+// Whether RESP clients or other nodes use TLS.
+inline bool DataUsesTls(const Config& config) {
   return config.tls_port != 0 || config.tls_replication || (config.cluster_enabled && config.tls_cluster);
 }
+// Whether certificates are needed for anything.
+inline bool TlsInUse(const Config& config) { return DataUsesTls(config) || config.https_port != 0; }
 inline bool SentinelUsesTls(const Config& config) {
   return config.sentinel_tls == "yes" || (config.sentinel_tls == "auto" && config.port == 0);
 }

@@ -202,6 +202,10 @@ void AddNetwork(std::vector<Directive>* rows) {
           Integer(
               "http-port", &Config::http_port, 0, 65535, kImmutable,
               "TCP port for the console at /, and for /livez, /readyz, /primary and /metrics (Prometheus); 0: none."),
+          Integer("https-port", &Config::https_port, 0, 65535, kImmutable,
+                  "TCP port that serves the same as http-port over TLS, with tls-cert-file; 0: none."),
+          Bool("http-plain-logins", &Config::http_plain_logins, 0,
+               "Accept passwords for the console on http-port; no: only on https-port."),
           {.name = "bind",
            .type = Type::kWords,
            .field = &Config::bind,

@@ -16,6 +16,7 @@
 #include "node/config/text.h"
 #include "node/util/version.h"
 #include "storage/base/limits.h"
+#include "storage/folder/layout.h"
 
 namespace skein::node {
 namespace {
@@ -183,7 +184,12 @@ bus::TlsOptions TlsOptionsOf(const Config& config) {
 
 absl::StatusOr<bus::TlsContextPtr> TlsContextOf(const Config& config) {
   if (!TlsInUse(config)) return bus::TlsContextPtr();
-  return bus::TlsContext::Create(TlsOptionsOf(config));
+  bus::TlsOptions options = TlsOptionsOf(config);
+  // HTTPS alone verifies no client, so it needs no CA.
+  if (!DataUsesTls(config) && options.ca_cert_file.empty() && options.ca_cert_dir.empty()) {
+    options.auth_clients = bus::TlsAuthClients::kNo;
+  }
+  return bus::TlsContext::Create(options);
 }
 
 absl::StatusOr<bus::TlsContextPtr> NextTlsContext(const Config& config, const bus::TlsContextPtr& current) {
@@ -228,9 +234,20 @@ absl::Status CheckBeforeOpening(const Config& config) {
   return config.cluster_enabled ? bus::Bus::Check(options) : bus::LoadSecrets(options).status();
 }
 
-absl::Status CheckAll(const Config& config, ImportCommand import) {
+absl::Status CheckAll(const Config& config, ImportCommand import, std::vector<std::string>* warnings) {
   if (absl::Status status = CheckBeforeOpening(config); !status.ok()) return status;
-  return storage::DataSet::Check(DataSetOptionsOf(config, import));
+  const storage::DataSetOptions options = DataSetOptionsOf(config, import);
+  if (!storage::FileSystemOf(options)->IsLocked(storage::LockPath(options)).value_or(false)) {
+    return storage::DataSet::Check(options);
+  }
+  // The logs of a running node change, and loading them would double its memory. Its manifest is replaced atomically.
+  if (warnings != nullptr) {
+    warnings->push_back(Cat(storage::AppendDir(options),
+                            " is in use by a running process, so only its manifest was checked; a node can start "
+                            "with it once that process has stopped"));
+  }
+  if (absl::Status status = storage::CheckPlace(options); !status.ok()) return status;
+  return storage::LoadManifest(options).status();
 }
 
 }  // namespace skein::node

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -48,8 +49,9 @@ absl::StatusOr<UnixSocketOptions> UnixSocketOptionsOf(const Config& config);
 absl::Status CheckBeforeOpening(const Config& config);
 
 // Everything that starting would refuse: combinations, folders and files, the data folder, the bus's state. Changes
-// nothing. The process exits with code 2 on an error.
-absl::Status CheckAll(const Config& config, ImportCommand import = nullptr);
+// nothing. The process exits with code 2 on an error. A data folder that is in use only adds to `warnings`.
+absl::Status CheckAll(const Config& config, ImportCommand import = nullptr,
+                      std::vector<std::string>* warnings = nullptr);
 
 // A file that a directive names: relative names live in `dir`.
 std::string PathOf(const Config& config, const std::string& file);

@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -57,6 +58,12 @@ std::string PeerAddress(MHD_Connection* connection) {
   char ip[NI_MAXHOST];
   const socklen_t size = peer->sa_family == AF_INET6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
   return getnameinfo(peer, size, ip, sizeof(ip), nullptr, 0, NI_NUMERICHOST) == 0 ? ip : "";
+}
+
+std::string PlainLoginRefusal(uint16_t https_port) {
+  return absl::StrCat("this port accepts no passwords (http-plain-logins no); ",
+                      https_port == 0 ? std::string("set https-port to use the console\n")
+                                      : absl::StrCat("open the console with https:// on port ", https_port, "\n"));
 }
 
 // "ok", or why not.
@@ -139,7 +146,9 @@ std::optional<HttpServer::Answer> HttpServer::Respond(MHD_Connection* connection
   const OwnQuery& query = *(*asking)->query;
   if (!query.status().ok()) return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, Line(query.status())};
   const std::vector<std::string>& answers = query.answers();
-  return Answer{MHD_HTTP_OK, kMetricsText, MetricsOf(answers[0], answers.size() > 1 ? answers[1] : "")};
+  return Answer{MHD_HTTP_OK, kMetricsText,
+                absl::StrCat(MetricsOf(answers[0], answers.size() > 1 ? answers[1] : ""), doctor_.text(),
+                             CertificateMetrics(sources_.tls()))};
 }
 
 std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, std::string_view path,
@@ -148,12 +157,15 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
     return Answer{MHD_HTTP_NOT_FOUND, kText,
                   "not found; the available paths are /livez, /readyz, /primary, /metrics and / (the console)\n"};
   }
-  const char* const authorization = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization");
+  const bool may_log_in = sources_.plain_logins() || TlsRelays::IsRelayed(DescriptorOf(connection));
+  const char* const authorization =
+      may_log_in ? MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization") : nullptr;
   const char* const host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host");
   switch (console_.Admit(authorization, bus::IsLoopback(PeerAddress(connection)) && Console::IsDirectHost(host))) {
     case Console::Entry::kOpen:
       break;
     case Console::Entry::kWantsPassword:
+      if (!may_log_in) return Answer{MHD_HTTP_FORBIDDEN, kText, PlainLoginRefusal(sources_.https_port), true};
       return Answer{MHD_HTTP_UNAUTHORIZED, kText, "log in as an ACL user of this node, such as 'default'\n", true};
     case Console::Entry::kNotPermitted:
       // Not 403, after which a browser would never ask for another user.
@@ -184,13 +196,14 @@ std::optional<HttpServer::Answer> HttpServer::Suspend(MHD_Connection* connection
 
 // ---- The thread ----------------------------------------------------------------------------------------------------
 
-HttpServer::HttpServer(std::vector<int> sockets, HttpSources sources)
+HttpServer::HttpServer(std::vector<HttpSocket> sockets, HttpSources sources)
     : sockets_(std::move(sockets)),
       sources_(std::move(sources)),
       console_(sources_.console, [this] { Wake(); }),
+      doctor_(sources_.console.inquire, [this] { Wake(); }),
       connections_(kMostConnections) {}
 
-absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<int> sockets, HttpSources sources) {
+absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<HttpSocket> sockets, HttpSources sources) {
   std::unique_ptr<HttpServer> server(new HttpServer(std::move(sockets), std::move(sources)));
   server->wake_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   server->daemon_ = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr,
@@ -217,7 +230,6 @@ HttpServer::~HttpServer() {
     MHD_stop_daemon(daemon_);
   }
   if (wake_fd_ >= 0) close(wake_fd_);
-  for (const int fd : sockets_) close(fd);
 }
 
 void HttpServer::Wake() const {
@@ -237,29 +249,35 @@ void HttpServer::Run() {
     }
     watched = {{wake_fd_, POLLIN, 0}, {epoll_fd, POLLIN, 0}};
     if (now >= accept_again_ms_) {
-      for (const int fd : sockets_) watched.push_back({fd, POLLIN, 0});
+      for (const HttpSocket& socket : sockets_) watched.push_back({socket.fd.get(), POLLIN, 0});
     } else {
       wait = std::min(wait, accept_again_ms_ - now);
     }
     if (query_ != nullptr) watched.push_back({query_->fd(), POLLIN, 0});
     for (const Asking* asking : asking_) wait = std::min(wait, std::max<int64_t>(0, asking->until_ms - now));
+    if (const auto deadline = doctor_.deadline_ms()) wait = std::min(wait, std::max<int64_t>(0, *deadline - now));
+    const size_t first_relay = watched.size();
+    relays_.Watch(&watched);
     poll(watched.data(), watched.size(), static_cast<int>(wait));
+    relays_.Pump(std::span<const pollfd>(watched).subspan(first_relay), ReadMonoMs());
     uint64_t wakes;
     [[maybe_unused]] const ssize_t n = read(wake_fd_, &wakes, sizeof(wakes));
     if (now >= accept_again_ms_) Accept();
     console_.Tick();
     TendQuery();
+    if (doctor_.deadline_ms().has_value()) doctor_.Tend(*sources_.console.cluster(), ReadMonoMs());
     TendAsking();
     MHD_run(daemon_);
   }
 }
 
 void HttpServer::Accept() {
-  for (const int socket : sockets_) {
+  for (const HttpSocket& socket : sockets_) {
     for (unsigned i = 0; i < kAcceptsPerTurn; ++i) {
       sockaddr_storage peer{};
       socklen_t size = sizeof(peer);
-      const int fd = accept4(socket, reinterpret_cast<sockaddr*>(&peer), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+      int fd = accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&peer), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+      if (fd >= 0 && socket.tls) fd = relays_.Add(bus::Fd(fd), sources_.tls());
       if (fd < 0) {
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
           PLOG_EVERY_N(WARNING, 100) << "accepting an HTTP connection";
@@ -282,6 +300,7 @@ void HttpServer::TendQuery() {
       std::vector<std::string_view> commands{"INFO everything"};
       if (sources_.has_cluster_info()) commands.emplace_back("CLUSTER INFO");
       query_ = std::make_shared<OwnQuery>(sources_.serve, commands);
+      doctor_.Request(ReadMonoMs());
     }
     asking->query = query_;
   }
@@ -292,7 +311,8 @@ void HttpServer::TendAsking() {
   std::erase_if(asking_, [this, now](Asking* asking) {
     asking->over = asking->path == kMetricsPath ? asking->query != nullptr && asking->query->fd() < 0
                                                 : console_.Settled(asking->path);
-    if (!asking->over && now < asking->until_ms) return false;
+    const bool awaits_doctor = asking->path == kMetricsPath && doctor_.deadline_ms().has_value();
+    if ((!asking->over || awaits_doctor) && now < asking->until_ms) return false;
     MHD_resume_connection(asking->connection);
     return true;
   });

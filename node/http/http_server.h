@@ -1,9 +1,9 @@
-// HTTP beside RESP, for probes and for what collects metrics: on a port and a thread of its own, by libmicrohttpd.
+// Serves http-port and https-port with libmicrohttpd, on its own thread.
 //
 //   /livez    200 while the node's loops go on, else 503 and why
 //   /readyz   200 while clients are to be sent here, else 503 and why
 //   /primary  200 on a primary that accepts writes, else 503 and why
-//   /metrics  what INFO and CLUSTER INFO say, in Prometheus' format (metrics.h)
+//   /metrics  INFO, CLUSTER INFO and the doctor's findings, for Prometheus (metrics.h, metrics_health.h)
 //   /         the console (console.h), for people
 #ifndef SKEIN_NODE_HTTP_HTTP_SERVER_H_
 #define SKEIN_NODE_HTTP_HTTP_SERVER_H_
@@ -20,9 +20,13 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "bus/link/socket.h"
+#include "bus/tls/tls.h"
 #include "node/http/connection_table.h"
 #include "node/http/console.h"
+#include "node/http/metrics_health.h"
 #include "node/http/own_query.h"
+#include "node/http/tls_relays.h"
 
 struct MHD_Connection;
 struct MHD_Daemon;
@@ -32,15 +36,23 @@ namespace skein::node {
 // Where the answers come from. All are called on the server's thread.
 struct HttpSources {
   std::function<absl::Status()> alive, ready, primary;
+  std::function<bus::TlsContextPtr()> tls;  // the current certificates; never null with https-port
+  std::function<bool()> plain_logins;       // http-plain-logins
+  uint16_t https_port = 0;
   std::function<bool()> has_cluster_info;  // otherwise asking for it would count as an error reply
   OwnQuery::Serve serve;
   ConsoleSources console;
 };
 
+// A non-blocking, listening socket.
+struct HttpSocket {
+  bus::Fd fd;
+  bool tls;
+};
+
 class HttpServer {
  public:
-  // `sockets` listen and do not block; they are the server's from now on.
-  static absl::StatusOr<std::unique_ptr<HttpServer>> Start(std::vector<int> sockets, HttpSources sources);
+  static absl::StatusOr<std::unique_ptr<HttpServer>> Start(std::vector<HttpSocket> sockets, HttpSources sources);
   // Ends the thread; requests that wait for an answer get none.
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
@@ -63,7 +75,7 @@ class HttpServer {
   };
   class Callbacks;  // libmicrohttpd's
 
-  HttpServer(std::vector<int> sockets, HttpSources sources);
+  HttpServer(std::vector<HttpSocket> sockets, HttpSources sources);
   void Run();
   void Wake() const;
   void Accept();
@@ -79,12 +91,14 @@ class HttpServer {
   std::optional<Answer> Suspend(MHD_Connection* connection, std::string_view path, int64_t wait_ms,
                                 std::unique_ptr<Asking>* asking);
 
-  const std::vector<int> sockets_;
+  const std::vector<HttpSocket> sockets_;
   const HttpSources sources_;
   MHD_Daemon* daemon_ = nullptr;
   int wake_fd_ = -1;
   Console console_;
+  DoctorMetrics doctor_;
   ConnectionTable connections_;
+  TlsRelays relays_;
   std::shared_ptr<OwnQuery> query_;
   int64_t accept_again_ms_ = 0;  // no descriptors are left until then
   std::vector<Asking*> asking_;

@@ -11,33 +11,15 @@
 #include "node/balance/drain.h"
 #include "node/balance/readiness.h"
 #include "node/catalog/catalog_service.h"
-#include "node/commands/table.h"
 #include "node/config/check.h"
 #include "node/http/http_server.h"
 #include "node/net/listen_socket.h"
 #include "node/replication/replication_service.h"
+#include "node/server/console_access.h"
 #include "node/server/node_impl.h"
 #include "storage/save/saver.h"
 
 namespace skein::node {
-namespace {
-
-// The console shows what these commands return.
-bool MayUseConsole(const User& user) {
-  const std::vector<std::string_view> commands[] = {{"info"}, {"slowlog", "get"}, {"cluster", "nodes"}};
-  return std::ranges::none_of(commands, [&](Args argv) { return bool{user.Check(*FindCommand(argv), argv, 0)}; });
-}
-
-ConsoleAccess ConsoleAccessOf(AccessControl* acl, const Config& config) {
-  const auto log_in = [acl](std::string_view name, std::string_view password) {
-    const UserPtr user = acl->Authenticate(name, password, "console", /*session=*/nullptr);
-    if (user == nullptr) return ConsoleAccess::Login::kRejected;
-    return MayUseConsole(*user) ? ConsoleAccess::Login::kAccepted : ConsoleAccess::Login::kNotPermitted;
-  };
-  return {acl->open() && MayUseConsole(*acl->Find(kDefaultUser)), config.protected_mode, log_in};
-}
-
-}  // namespace
 namespace {
 
 // No command takes so long that is worth waiting for, and what a loop waits for itself ends sooner.
@@ -118,13 +100,20 @@ void NodeImpl::ServeOwn(int fd) {
 }
 
 absl::Status NodeImpl::StartHttp(const Config& config) {
-  if (config.http_port == 0) return absl::OkStatus();
-  absl::StatusOr<std::vector<ListenSocket>> bound = BindAll(config.bind, options_.any_port ? 0 : config.http_port,
-                                                            static_cast<int>(config.tcp_backlog), /*tls=*/false);
-  if (!bound.ok()) return absl::FailedPreconditionError(absl::StrCat("http-port: ", bound.status().message()));
-  http_port_ = bound->front().port();
-  std::vector<int> sockets;
-  for (ListenSocket& socket : *bound) sockets.push_back(socket.Release());
+  std::vector<HttpSocket> sockets;
+  for (const bool tls : {false, true}) {
+    const uint16_t port = tls ? config.https_port : config.http_port;
+    if (port == 0) continue;
+    absl::StatusOr<std::vector<ListenSocket>> bound =
+        BindAll(config.bind, options_.any_port ? 0 : port, static_cast<int>(config.tcp_backlog), tls);
+    if (!bound.ok()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat(tls ? "https-port: " : "http-port: ", bound.status().message()));
+    }
+    if (!tls) http_port_ = bound->front().port();
+    for (ListenSocket& socket : *bound) sockets.push_back({bus::Fd(socket.Release()), tls});
+  }
+  if (sockets.empty()) return absl::OkStatus();
   absl::StatusOr<std::unique_ptr<HttpServer>> started = HttpServer::Start(
       std::move(sockets),
       {.alive = [this] { return Alive(); },
@@ -133,6 +122,9 @@ absl::Status NodeImpl::StartHttp(const Config& config) {
            [this] {
              return stopping() ? absl::UnavailableError("the node is stopping") : loop(0).role().CheckWritable();
            },
+       .tls = [this] { return tls_context(); },
+       .plain_logins = [this] { return this->config()->http_plain_logins; },
+       .https_port = config.https_port,
        .has_cluster_info = [this] { return bus() != nullptr && !starting() && !loading().loading; },
        .serve = [this](int fd) { ServeOwn(fd); },
        .console = {.cluster = [this] { return ShownCluster(); },

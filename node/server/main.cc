@@ -156,7 +156,7 @@ int Main(int argc, char** argv) {
     ConfigureLog(config);
     AccessControl acl(AllCommands(), FindCommand, /*describe_client=*/nullptr);
     if (absl::Status status = acl.Start(config); !status.ok()) return Refuse(status);
-    if (absl::Status status = CheckAll(config, RunImportedCommand); !status.ok()) return Refuse(status);
+    if (absl::Status status = CheckAll(config, RunImportedCommand, &warnings); !status.ok()) return Refuse(status);
     for (const std::string& warning : warnings) std::fprintf(stderr, "skein-node: warning: %s\n", warning.c_str());
     std::puts("the configuration is valid");
     for (const std::string& warning : Warnings(config)) std::puts(warning.c_str());

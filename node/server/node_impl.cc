@@ -306,8 +306,9 @@ absl::Status NodeImpl::Rebind(const Config& before, const Config& next, const bu
     return SetFailed(addresses ? "bind" : next.port != before.port ? "port" : "tls-port", TextOf(status));
   LOG(INFO) << "accepting clients on " << Join(next.bind, " ") << ", port " << next.port << ", tls-port "
             << next.tls_port;
-  LOG_IF(WARNING, addresses && (next.cluster_enabled || next.http_port != 0))
-      << "sentinel-port, proxy-port, the cluster bus and http-port keep their addresses until the node restarts";
+  LOG_IF(WARNING, addresses && (next.cluster_enabled || next.http_port != 0 || next.https_port != 0))
+      << "sentinel-port, proxy-port, https-port, the cluster bus and http-port keep their addresses until the node "
+         "restarts";
   return absl::OkStatus();
 }
 

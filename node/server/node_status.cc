@@ -18,6 +18,7 @@
 #include "node/config/directives.h"
 #include "node/replication/replication_service.h"
 #include "node/server/compared_status.h"
+#include "node/server/console_access.h"
 #include "node/server/copy_status.h"
 #include "node/server/node_impl.h"
 #include "node/util/allocator.h"
@@ -212,6 +213,11 @@ proto::NodeStatus NodeImpl::OwnStatus() const {
     proto::NodeStatus::Setting* const setting = account.add_setting();
     setting->set_name("databases");
     setting->set_value(std::to_string(ConfiguredShape(*now).databases));
+  }
+  if (ExposesPasswords(shared_.acl, *now)) {
+    proto::NodeStatus::Setting* const setting = account.add_setting();
+    setting->set_name("http-plain-logins");
+    setting->set_value("yes");
   }
   if (const bus::TlsContextPtr tls = tls_context(); tls != nullptr) {
     const bus::CertificateExpiry expiry = bus::FirstExpiry(*tls);

@@ -1,0 +1,73 @@
+#include "node/http/metrics_health.h"
+
+#include <iterator>
+#include <map>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "bus/diagnosis/diagnosis.h"
+#include "bus/tls/validity.h"
+#include "node/http/metrics_families.h"
+#include "storage/base/wall_clock.h"
+
+namespace skein::node {
+namespace {
+
+// A frozen member must not make the scrapes of the others time out.
+constexpr int64_t kSurveyWaitMs = 400;
+// Every node is scraped, so this keeps each at ten inquiries a second, whatever the size of the cluster.
+constexpr int64_t kSurveyReuseMsPerMember = 100;
+
+std::string FindingMetrics(const std::vector<bus::Finding>& findings) {
+  std::map<std::pair<std::string_view, std::string_view>, int> counts;
+  bool healthy = true;
+  for (const bus::Finding& finding : findings) {
+    ++counts[{finding.code, bus::SeverityName(finding.severity)}];
+    if (finding.severity != bus::Finding::Severity::kNote) healthy = false;
+  }
+  MetricFamilies out;
+  out.Add("skein_doctor_healthy", MetricKind::kGauge, "1 if CLUSTER DOCTOR finds no problem or risk.", healthy ? 1 : 0);
+  for (const auto& [key, count] : counts) {
+    out.Add("skein_doctor_findings", MetricKind::kGauge, "Findings of CLUSTER DOCTOR about the whole cluster.", count,
+            {{"code", key.first}, {"severity", key.second}});
+  }
+  return out.Text();
+}
+
+}  // namespace
+
+DoctorMetrics::DoctorMetrics(Accounts::Inquire inquire, std::function<void()> wake)
+    : accounts_(std::move(inquire), /*details=*/false, std::move(wake)) {}
+
+void DoctorMetrics::Request(int64_t now_ms) {
+  if (!deadline_ms_.has_value() && now_ms >= fresh_until_ms_) deadline_ms_ = now_ms + kSurveyWaitMs;
+}
+
+void DoctorMetrics::Tend(const bus::Topology& cluster, int64_t now_ms) {
+  std::vector<std::string> ids;
+  for (const bus::TopologyNode& node : cluster.nodes) {
+    if (!node.handshake && bus::MayAnswer(node)) ids.push_back(node.id());
+  }
+  if (!accounts_.Refresh(ids, now_ms) && now_ms < *deadline_ms_) return;
+  std::vector<const proto::NodeStatus*> statuses;
+  for (const bus::TopologyNode& node : cluster.nodes) {
+    const Told* const told = accounts_.Find(node.id(), now_ms);
+    statuses.push_back(told == nullptr ? nullptr : &told->account);
+  }
+  text_ = FindingMetrics(bus::Diagnose(cluster, statuses, storage::WallClock()));
+  deadline_ms_.reset();
+  fresh_until_ms_ = now_ms + kSurveyReuseMsPerMember * std::ssize(cluster.nodes);
+}
+
+std::string CertificateMetrics(const bus::TlsContextPtr& context) {
+  if (context == nullptr) return "";
+  const bus::CertificateExpiry expiry = bus::FirstExpiry(*context);
+  MetricFamilies out;
+  out.Add("skein_tls_certificate_expiry_timestamp_seconds", MetricKind::kGauge,
+          "Unix time at which the first of the loaded certificates expires.", static_cast<double>(expiry.unix_seconds),
+          {{"directive", expiry.directive}});
+  return out.Text();
+}
+
+}  // namespace skein::node
