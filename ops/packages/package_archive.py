@@ -5,7 +5,7 @@ import shutil
 import tarfile
 import tempfile
 
-from packages import package_chaos, package_files, package_manual
+from packages import package_chaos, package_documents, package_files, package_manual, package_services
 from toolchain import bazel
 
 SOURCES = bazel.ROOT / "deploy" / "package"
@@ -32,7 +32,8 @@ def fill(build: package_files.Build, tree: pathlib.Path) -> None:
     (tree / "libraries" / "VERSIONS").write_text(versions, encoding="utf-8")
     (tree / "VERSION").write_text("%s commit %s\n" % (build.version, build.commit), encoding="utf-8")
     package_manual.write(build, tree / "man")
-    package_files.write_runbooks(tree)
+    package_documents.write(tree)
+    package_services.write_template(tree, archive=True)
     package_chaos.write(tree / "share", tree)
     (tree / "bin" / "skein-chaos").symlink_to("../share/chaos/skein-chaos")
     shutil.copy(SOURCES / "skein.conf", tree)

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import tempfile
 
-from packages import package_chaos, package_files, package_manual
+from packages import package_chaos, package_documents, package_files, package_manual, package_services
 from toolchain import bazel, sysroot
 
 SOURCES = bazel.ROOT / "deploy" / "package"
@@ -30,7 +30,8 @@ def make(build: package_files.Build, out: pathlib.Path) -> list[pathlib.Path]:
             shutil.copy(program, tree / name)
             (tree / name).chmod(0o755)
         package_manual.write(build, tree / "man")
-        package_files.write_runbooks(tree)
+        package_documents.write(tree)
+        package_services.write_template(tree / "debian")
         package_chaos.write(tree / "skein-chaos", tree)
         (tree / "debian" / "changelog").write_text(changelog(build), encoding="utf-8")
         control = tree / "debian" / "control"

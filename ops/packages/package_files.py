@@ -216,15 +216,6 @@ def copy_licences(packages: set[str], folder: pathlib.Path, root: pathlib.Path) 
         shutil.copy(source, folder / package / "copyright")
 
 
-def write_runbooks(folder: pathlib.Path) -> None:
-    """The pages that the node's messages name, as ops/runbooks/NAME.md inside `folder`, with the installed commands."""
-    target = folder / "ops" / "runbooks"
-    target.mkdir(parents=True)
-    for page in sorted((bazel.ROOT / "ops" / "runbooks").glob("*.md")):
-        text = page.read_text(encoding="utf-8")
-        (target / page.name).write_text(text.replace("ops/aof", "skein-aof"), encoding="utf-8")
-
-
 def place(made: pathlib.Path, out: pathlib.Path) -> pathlib.Path:
     """Puts a finished file into the folder: whoever looks there finds the old one or the new one, whole."""
     aside = out / (made.name + ".new")

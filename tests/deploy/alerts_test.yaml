@@ -42,8 +42,17 @@ tests:
       - {series: 'skein_clock_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1+30x40'}
       - {series: 'skein_quorum_slow_replicas{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x40'}
       - {series: 'skein_slot_migration_stalled{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",needs="memory"}', values: '0x40'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="memory-limit",severity="risk"}', values: '1x40'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="mixed-versions",severity="note"}', values: '1x40'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="shard-down",severity="problem"}', values: '_x28 1x12'}
+      - {series: 'skein_tls_certificate_expiry_timestamp_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1300000x40'}
     alert_rule_test:
       - {eval_time: 15m, alertname: SkeinClusterDown}
+      - {eval_time: 15m, alertname: SkeinAllNodesDown}
+      - {eval_time: 15m, alertname: SkeinDoctorProblem}
+      - {eval_time: 15m, alertname: SkeinDoctorRisk}
+      - {eval_time: 15m, alertname: SkeinCertificateExpiresSoon}
+      - {eval_time: 15m, alertname: SkeinCertificateExpiryImminent}
       - {eval_time: 15m, alertname: SkeinDiskHangs}
       - {eval_time: 15m, alertname: SkeinClockWrong}
       - {eval_time: 15m, alertname: SkeinReplicaSlow}
@@ -95,10 +104,17 @@ tests:
       - {series: 'skein_clock_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '-10+30x40'}
       - {series: 'skein_quorum_slow_replicas{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
       - {series: 'skein_slot_migration_stalled{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",needs="memory"}', values: '1x40'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="node-down",severity="risk"}', values: '1x40'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="shard-down",severity="problem"}', values: '1x40'}
+      - {series: 'skein_tls_certificate_expiry_timestamp_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '80000x40'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
         exp_samples:
+          - {labels: '{alertname="SkeinDoctorProblem"}', value: 1}
+          - {labels: '{alertname="SkeinDoctorRisk"}', value: 1}
+          - {labels: '{alertname="SkeinCertificateExpiresSoon"}', value: 1}
+          - {labels: '{alertname="SkeinCertificateExpiryImminent"}', value: 1}
           - {labels: '{alertname="SkeinDiskHangs"}', value: 1}
           - {labels: '{alertname="SkeinClockWrong"}', value: 1}
           - {labels: '{alertname="SkeinReplicaSlow"}', value: 1}
@@ -141,4 +157,12 @@ tests:
     promql_expr_test:
       - expr: count(ALERTS{alertstate="firing",alertname="SkeinArchiveBehind"})
         eval_time: 30m
+        exp_samples: [{labels: '{}', value: 1}]
+  - name: only another alias of the chart answers
+    interval: 30s
+    input_series:
+      - {series: 'redis_up{namespace="shop",app_kubernetes_io_instance="kv",app_kubernetes_io_name="cache"}', values: '1x40'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertstate="firing",alertname="SkeinAllNodesDown",severity="critical"})
+        eval_time: 2m
         exp_samples: [{labels: '{}', value: 1}]

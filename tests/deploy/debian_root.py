@@ -1,13 +1,18 @@
 """Fixtures that build the packages and install them in a clean Debian 12, and ways to run commands there."""
 
+import contextlib
+import dataclasses
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
+import uuid
 from typing import Any, Iterator
 
 import pytest
 
+import process
 from programs import PROGRAMS, ROOT
 
 NEWER = "999.0"
@@ -96,6 +101,77 @@ def within(root: pathlib.Path, *words: str, code: int = 0) -> str:
 def entering(root: pathlib.Path) -> list[str]:
     """The words before a command that runs in the root with /proc. The mount ends with the command."""
     return ["unshare", "--mount", "sh", "-c", 'mount -t proc proc "$0/proc" && exec chroot "$0" "$@"', str(root)]
+
+
+@dataclasses.dataclass
+class Machine:
+    """A booted system. Calling it runs a command there."""
+
+    pid: str
+
+    def __call__(self, *words: str, code: int = 0) -> str:
+        return run("nsenter", "--target", self.pid, "--mount", "--pid", "--net", "--ipc", "--uts", "--cgroup",
+                   "--root", "--wd", *words, code=code, env=IN_ROOT)
+
+
+@contextlib.contextmanager
+def own_cgroup() -> Iterator[list[str]]:
+    """The words before a command that runs in a new cgroup below this one. Systems that share one mix up their units."""
+    mounts = pathlib.Path("/sys/fs/cgroup")
+    hierarchies = {"name=systemd": mounts / "systemd", "": mounts / "unified" if (mounts / "unified").exists() else mounts}
+    name = "skein-test-" + uuid.uuid4().hex  # systemd-nspawn expects the same in both hierarchies
+    made = []
+    try:
+        for line in pathlib.Path("/proc/self/cgroup").read_text(encoding="utf-8").splitlines():
+            _, controller, path = line.split(":", 2)
+            if controller in hierarchies and (hierarchies[controller] / "cgroup.procs").exists():
+                group = str(hierarchies[controller] / path.lstrip("/") / name)
+                os.mkdir(group)
+                made.append(group)
+        yield [word for group in made for word in ("sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', group)]
+    finally:
+        for group in made:  # A cgroup stays busy until its last process has exited.
+            delete = ["find", group, "-depth", "-type", "d", "-delete"]
+            process.wait_until(lambda: subprocess.run(delete, capture_output=True, check=False).returncode == 0, 30)
+
+
+@contextlib.contextmanager
+def booted(root: pathlib.Path) -> Iterator[Machine]:
+    """Boots the root with its systemd and a network of its own."""
+    with own_cgroup() as prefix:
+        yield from _boot(root, prefix)
+
+
+def _boot(root: pathlib.Path, prefix: list[str]) -> Iterator[Machine]:
+    machine = subprocess.Popen([*prefix, "systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--settings=no",
+                                "--link-journal=no", "--private-network", "--console=pipe", "--boot", "-D", str(root)],
+                               stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+    def children() -> list[str]:
+        path = pathlib.Path("/proc/%d/task/%d/children" % (machine.pid, machine.pid))
+        return path.read_text(encoding="ascii").split() if path.exists() else []
+
+    def systemd() -> list[str]:
+        """Its process ID, once it accepts commands. Until it is started, the child has this machine's root."""
+        with contextlib.suppress(OSError):
+            return [pid for pid in children() if root.samefile("/proc/%s/root" % pid)
+                    and os.path.exists("/proc/%s/root/run/systemd/private" % pid)]
+        return []
+
+    try:
+        assert process.wait_until(lambda: systemd() or machine.poll() is not None, 60) and machine.poll() is None
+        enter = Machine(systemd()[0])
+        enter("systemctl", "is-system-running", "--wait")
+        yield enter
+        enter("systemctl", "poweroff", "--force")
+        machine.wait(60)
+    finally:
+        if machine.poll() is None:
+            for pid in children():  # Killing only systemd-nspawn would leave the system running.
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(int(pid), signal.SIGKILL)
+            machine.kill()
+            machine.wait()
 
 
 def install_chaos(root: pathlib.Path, made: dict[str, pathlib.Path]) -> None:

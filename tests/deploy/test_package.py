@@ -7,6 +7,7 @@ import configparser
 import contextlib
 import ctypes
 import gzip
+import json
 import os
 import pathlib
 import re
@@ -15,15 +16,16 @@ import shutil
 import socket
 import stat
 import subprocess
-from typing import Callable, Iterator
+from typing import Iterator
 
 import pytest
 
 import ports
 import process
 import resp
-from debian_root import IN_ROOT, NEWER, entering, install_chaos, need, remove, run, within
+from debian_root import IN_ROOT, NEWER, booted, entering, install_chaos, need, remove, run, within
 from programs import ROOT
+from test_runner import links
 
 UNIT = "lib/systemd/system/skein.service"
 
@@ -146,34 +148,6 @@ def test_purge_leaves_nothing_where_there_was_no_data(system: pathlib.Path) -> N
     assert "skein" not in (system / "etc/passwd").read_text() + (system / "etc/group").read_text()
 
 
-@contextlib.contextmanager
-def booted(root: pathlib.Path) -> Iterator[Callable[..., str]]:
-    """Boots the root with its systemd and a network of its own; gives run(*words), which runs a command there."""
-    machine = subprocess.Popen(["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--settings=no",
-                                "--link-journal=no", "--private-network", "--console=pipe", "--boot", "-D", str(root)],
-                               stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-    def children() -> list[str]:
-        path = pathlib.Path("/proc/%d/task/%d/children" % (machine.pid, machine.pid))
-        return path.read_text(encoding="ascii").split() if path.exists() else []
-
-    def enter(*words: str, code: int = 0) -> str:
-        return run("nsenter", "--target", children()[0], "--mount", "--pid", "--net", "--ipc", "--uts", "--cgroup",
-                   "--root", "--wd", *words, code=code, env=IN_ROOT)
-
-    try:
-        assert process.wait_until(lambda: children() or machine.poll() is not None, 30) and machine.poll() is None
-        assert process.wait_until(lambda: (root / "var/log/skein/skein-node.log").exists(), 60), "it has not booted"
-        enter("systemctl", "is-system-running", "--wait")
-        yield enter
-        enter("systemctl", "poweroff", "--force")
-        machine.wait(60)
-    finally:
-        if machine.poll() is None:
-            machine.kill()
-            machine.wait()
-
-
 def kernel_has_rings() -> bool:
     """Whether io_uring_setup (425 on every architecture) makes a ring of one entry for this process."""
     ring = ctypes.CDLL(None).syscall(425, 1, ctypes.create_string_buffer(120))
@@ -212,6 +186,36 @@ def test_the_service_under_systemd(system: pathlib.Path) -> None:
         assert "unknown directive 'nonsense'" in enter("journalctl", "--unit=skein", "--output=cat")
         enter("dpkg", "--remove", "skein")
         enter("systemctl", "is-active", "skein", code=3)
+
+
+def test_the_service_of_the_archive(system: pathlib.Path, packages: dict[str, pathlib.Path]) -> None:
+    need("systemd-nspawn", "systemd-container")
+    within(system, "apt-get", "-y", "install", "--no-install-recommends", "systemd", "systemd-sysv")
+    within(system, "dpkg", "--purge", "skein")
+    within(system, "mkdir", "/opt/skein", "/etc/skein")
+    run("tar", "-C", system / "opt/skein", "--strip-components=1", "-xf", packages["archive"])
+    (system / "etc/skein/skein-main.conf").write_text("cluster-enabled no\nappendonly yes\n")
+    (commands,) = re.findall(r"```sh service\n(.*?)```", (system / "opt/skein/README.md").read_text(), re.DOTALL)
+    with booted(system) as enter:
+        enter("sh", "-ec", commands)
+        assert "1 of 1 nodes up" in enter("/opt/skein/bin/skein-admin", "status", "127.0.0.1:6379")
+    assert (system / "var/lib/skein-main/appendonlydir").is_dir()
+
+
+@pytest.mark.parametrize("kind", ["deb", "archive"])
+def test_the_manual_alerts_and_dashboard_are_included(packages: dict[str, pathlib.Path], tmp_path: pathlib.Path,
+                                                      kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    if kind == "deb":
+        run("dpkg-deb", "--extract", packages[kind], tmp_path)
+    else:
+        run("tar", "-C", tmp_path, "--strip-components=1", "-xf", packages[kind])
+    folder = tmp_path / "usr/share/doc/skein" if kind == "deb" else tmp_path
+    assert set(os.listdir(folder / "docs")) == {"README.md", *os.listdir(ROOT / "docs")}
+    assert "production.md)" in (folder / "docs/README.md").read_text()
+    monkeypatch.setattr("toolchain.bazel.ROOT", folder)
+    assert [line for page in folder.glob("*/**/*.md") for line in links.broken(page)] == []
+    assert "SkeinAllNodesDown" in (folder / "deploy/monitoring/alerts.yaml").read_text()
+    assert json.loads((folder / "deploy/monitoring/dashboard.json").read_text())["panels"]
 
 
 def test_skein_chaos_starts_the_installed_node(system: pathlib.Path, packages: dict[str, pathlib.Path]) -> None:

@@ -75,7 +75,8 @@ class TestQuorum(Faults):
         with pytest.raises(resp.Error):
             release.ask("kv-skein-0", "NOSUCHCOMMAND")
         exported = re.findall(r"^\w+", "".join(map(release.metrics, release.pods())), re.MULTILINE)
-        assert metric_names(render(*MONITORING)) - set(exported) == set()
+        assert metric_names(render(*MONITORING)) - set(exported) <= {
+            "skein_doctor_findings", "skein_tls_certificate_expiry_timestamp_seconds"}, "only these are conditional"
 
 
 class TestReplica(Faults):

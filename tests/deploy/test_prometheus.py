@@ -2,7 +2,6 @@
 
 import json
 import pathlib
-import re
 import shutil
 import subprocess
 import urllib.request
@@ -14,10 +13,11 @@ from redis.cluster import RedisCluster
 import faulty_disk
 import process
 import resp
-from conftest import ROOT, Objects
+from conftest import Objects
 from prometheus import PATIENCE, prometheus
-from rendered_chart import MONITORING, of, passes
+from rendered_chart import MONITORING, of
 from support import harness
+from support.tls_site import Site
 
 pytestmark = pytest.mark.skipif(shutil.which("prometheus") is None,
                                 reason="prometheus is not here: run ops/install deploy")
@@ -78,17 +78,13 @@ def test_the_common_dashboard_of_redis_exporter_has_data(make_nodes: Callable[..
             monitor.await_data("irate(%s%s[1m])" % (name, instance))
 
 
-def test_the_configuration_that_the_pages_show_is_taken(tmp_path: pathlib.Path) -> None:
-    text = (ROOT / "docs" / "operating.md").read_text()
-    (shown,) = re.findall(r"^```yaml\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
-    (tmp_path / "prometheus.yml").write_text(shown)
-    assert "is valid prometheus config file syntax" in passes("promtool", "check", "config",
-                                                              str(tmp_path / "prometheus.yml"))
-
-
 @pytest.fixture
-def cluster(make_nodes: Callable[..., Nodes]) -> Nodes:
+def cluster(make_nodes: Callable[..., Nodes], tmp_path: pathlib.Path) -> Nodes:
     nodes = make_nodes(6, cluster_primaries=3, cluster_replicas=1, appendonly="yes", maxmemory="1gb")
+    site = Site(tmp_path / "site")
+    site.issue("node", days=30)
+    nodes[0].call("CONFIG", "SET", "tls-cert-file", site.path("node.crt"), "tls-key-file", site.path("node.key"),
+                  "tls-auth-clients", "no", "tls-port", harness.free_port())
     harness.await_whole(nodes)
     assert process.wait_until(lambda: sorted(map(replicas, nodes)) == [0, 0, 0, 1, 1, 1], PATIENCE)
     return nodes

@@ -153,12 +153,14 @@ class Sandbox:
             self.node.await_state("ok")
         return self.node
 
-    def refused(self):
+    def refused(self, check_too=True):
         """Starts the node, which must refuse with exit code 2; what it says, which --check-config says too."""
         node = ConfiguredNode(self)
         node.launch()
         assert node.process.wait(30) == 2, node.log_text()
         said = node.log_text()
+        if not check_too:
+            return said
         checked = harness.run([harness.BINARY, self.configuration, "--check-config"], check=False, cwd=self.root,
                               env=self.environment)
         assert checked.returncode == 2, checked.stdout

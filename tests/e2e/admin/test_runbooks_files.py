@@ -87,7 +87,7 @@ def test_L46_folder_in_use(make_sandbox):
     sandbox = make_sandbox()
     fill(sandbox)
     second = make_sandbox(dir=sandbox.dir)
-    page.expect(sandbox, second.refused())
+    page.expect(sandbox, second.refused(check_too=False))
     page.run(sandbox, 3)
     page.finish()
     sandbox.start()

@@ -217,6 +217,17 @@ def test_a_busy_port_is_named(make_node):
 
 
 @pytest.mark.core
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_the_check_works_beside_the_running_node(make_node, appendonly):
+    node = data_set(make_node, 2).start()
+    check = [*node.command(), "--check-config", "--appendonly", appendonly]
+    assert "only its manifest was checked" in harness.run([*check, "--maxmemory", "1gb"]).stdout
+    for words, reason in ((["--maxmemory", "much"], "maxmemory"), (["--storage-shards", 4], "manifest=2")):
+        refused = harness.run([*check, *words], check=False)
+        assert refused.returncode == 2 and reason in refused.stdout
+    assert node.call("DBSIZE") == 200
+
+
 def test_two_nodes_on_one_folder_are_refused(make_node):
     first = make_node("shared", appendonly="yes").start()
     second = make_node("shared", appendonly="yes")

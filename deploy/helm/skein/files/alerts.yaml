@@ -1,10 +1,45 @@
-# Alerts of one release. SERIES, NAMESPACE, NAME, PODS, REPLICAS and MEMORY_LIMIT are put in by templates/monitoring.yaml.
+# Alerts of one release. templates/monitoring.yaml replaces the placeholders in capitals. After a change, run ops/manifests.
+- alert: SkeinAllNodesDown
+  expr: absent(redis_up{SERIES})
+  for: 1m
+  labels: {severity: critical}
+  annotations:
+    summary: No node of NAME answers
+    description: Every node is down, or Prometheus does not scrape them. Check the nodes, and the targets in Prometheus.
+- alert: SkeinDoctorProblem
+  expr: max by (code) (skein_doctor_findings{SERIES,severity="problem"}) > 0
+  for: 2m
+  labels: {severity: critical}
+  annotations:
+    summary: "NAME has the problem {{ $labels.code }}"
+    description: Clients are affected. CLUSTER DOCTOR and the console show the cause and the fix.
+- alert: SkeinDoctorRisk
+  expr: max by (code) (skein_doctor_findings{SERIES,severity="risk",code!~"IGNORED_RISKS"}) > 0
+  for: 10m
+  labels: {severity: warning}
+  annotations:
+    summary: "NAME has the risk {{ $labels.code }}"
+    description: CLUSTER DOCTOR and the console show the cause and the fix. To accept the risk, silence its code.
+- alert: SkeinCertificateExpiresSoon
+  expr: skein_tls_certificate_expiry_timestamp_seconds{SERIES} - time() < 14 * 86400
+  for: 10m
+  labels: {severity: warning}
+  annotations:
+    summary: "The {{ $labels.directive }} of {{ $labels.pod }} expires in {{ $value | humanizeDuration }}"
+    description: Renew the certificate, and reload it with CONFIG SET or tls-auto-reload-interval.
+- alert: SkeinCertificateExpiryImminent
+  expr: skein_tls_certificate_expiry_timestamp_seconds{SERIES} - time() < 86400
+  for: 1m
+  labels: {severity: critical}
+  annotations:
+    summary: "The {{ $labels.directive }} of {{ $labels.pod }} has expired, or will within a day"
+    description: Clients and nodes cannot connect after it has expired. Renew the certificate and reload it.
 - alert: SkeinClusterDown
   expr: max(redis_cluster_state{SERIES}) == 0
   for: 30s
   labels: {severity: critical}
   annotations:
-    summary: No node of NAME has a cluster that serves
+    summary: Every node of NAME reports that the cluster is down
     description: >-
       Slots have no owner, or the primaries do not reach a majority of each other. CLUSTER EVENTS on any node tells what happened.
 - alert: SkeinPodsMissing
@@ -69,8 +104,8 @@
   for: 10m
   labels: {severity: warning}
   annotations:
-    summary: "{{ $labels.pod }} has {{ $value | humanizePercentage }} of the data that it may have"
-    description: At 100% writes are refused (OOM). Give pods more memory, or let keys go (maxmemory-policy).
+    summary: "{{ $labels.pod }} has {{ $value | humanizePercentage }} of maxmemory in use"
+    description: At 100% writes are refused (OOM). Add memory, or allow eviction with maxmemory-policy.
 - alert: SkeinResidentMemoryHigh
   expr: redis_memory_used_rss_bytes{SERIES} / MEMORY_LIMIT > 0.9
   for: 2m
@@ -79,7 +114,7 @@
     summary: "{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit"
     description: >-
       At 100% the node is killed. INFO memory shows what client buffers and fragmentation take. Raise the limit, or lower
-      maxmemoryPercent.
+      maxmemory (in the chart, maxmemoryPercent).
 - alert: SkeinMigrationStalled
   expr: skein_slot_migration_stalled{SERIES} == 1
   for: 10m
@@ -94,7 +129,7 @@
   annotations:
     summary: "NAME has lost every copy of {{ $value }} of its shards"
     description: >-
-      Their pods have come back with empty volumes. Bring back a volume, or give up the keys with CLUSTER REPLACE-LOST-SHARDS.
+      Their nodes have come back with empty volumes. Bring back a volume, or give up the keys with CLUSTER REPLACE-LOST-SHARDS.
       See ops/runbooks/lost-shard.md.
 - alert: SkeinShardReplaced
   expr: max(increase(skein_cluster_lost_shards_replaced_total{SERIES}[15m])) > 0
@@ -111,8 +146,8 @@
   annotations:
     summary: "{{ $labels.pod }} has set aside {{ $value | humanize }} records that its new primary does not have"
     description: >-
-      They were acknowledged before a failover, and no replica had them. They are kept in its data folder. With writeCommit=replica
-      a reply waits for a replica.
+      They were acknowledged before a failover, and no replica had them. They are kept in its data folder. With write-commit quorum,
+      no failover loses a write.
 - alert: SkeinClientsRefused
   expr: increase(redis_rejected_connections_total{SERIES}[5m]) > 0
   for: 5m

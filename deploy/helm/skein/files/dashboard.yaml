@@ -77,3 +77,10 @@
         (skein_quorum_in_sync_copies{SERIES} and on (pod) redis_instance_info{SERIES,role="master"}) or on () vector(0)
       - "copies {{pod}}"
     - ["sum(skein_quorum_stopped{SERIES}) or vector(0)", stopped primaries]
+- title: Findings of the doctor
+  unit: none
+  queries:
+    - ["max by (severity, code) (skein_doctor_findings{SERIES}) or on () (1 - min(skein_doctor_healthy{SERIES}))", "{{severity}} {{code}}"]
+- title: Time until a certificate expires
+  unit: s
+  queries: [["skein_tls_certificate_expiry_timestamp_seconds{SERIES} - time()", "{{pod}} {{directive}}"]]

@@ -1,7 +1,16 @@
+{{/*
+Of (list $ namespace release): the label matchers for this cluster's series. The name separates two aliases of the chart in
+one release. It may be missing if something other than the PodMonitor scrapes the pods.
+*/}}
+{{- define "skein.series" -}}
+{{- $name := get (include "skein.selector" (index . 0) | fromYaml) "app.kubernetes.io/name" }}
+{{- printf "namespace=%q,app_kubernetes_io_instance=%q,app_kubernetes_io_name=~\"%s|\"" (index . 1) (index . 2) $name }}
+{{- end }}
+
 {{/* Grafana's JSON out of files/dashboard.yaml. Numbers stand above; the rest has two panels a row. */}}
 {{- define "skein.dashboard" -}}
 {{- $source := dict "type" "prometheus" "uid" "${source}" }}
-{{- $series := "namespace=\"$namespace\",app_kubernetes_io_instance=\"$release\"" }}
+{{- $series := include "skein.series" (list . "$namespace" "$release") }}
 {{- $panels := list }}
 {{- $graphs := 0 }}
 {{- range $index, $panel := .Files.Get "files/dashboard.yaml" | fromYamlArray }}
@@ -20,5 +29,7 @@
       (dict "name" "source" "type" "datasource" "query" "prometheus" "hide" 0)
       (dict "name" "namespace" "type" "query" "datasource" $source "refresh" 2 "query" "label_values(skein_info, namespace)" "current" (dict "text" .Release.Namespace "value" .Release.Namespace))
       (dict "name" "release" "type" "query" "datasource" $source "refresh" 2 "query" "label_values(skein_info{namespace=\"$namespace\"}, app_kubernetes_io_instance)" "current" (dict "text" .Release.Name "value" .Release.Name)) }}
-{{- dict "title" (printf "Skein: %s" (include "skein.name" .)) "uid" (printf "%s/%s" .Release.Namespace .Release.Name | sha256sum | trunc 16) "tags" (list "skein") "schemaVersion" 39 "refresh" "30s" "time" (dict "from" "now-1h" "to" "now") "templating" (dict "list" $variables) "panels" $panels | toPrettyJson }}
+{{- $id := printf "%s/%s" .Release.Namespace .Release.Name }}
+{{- if ne .Chart.Name "skein" }}{{ $id = printf "%s/%s" $id .Chart.Name }}{{ end }}
+{{- dict "title" (printf "Skein: %s" (include "skein.name" .)) "uid" ($id | sha256sum | trunc 16) "tags" (list "skein") "schemaVersion" 39 "refresh" "30s" "time" (dict "from" "now-1h" "to" "now") "templating" (dict "list" $variables) "panels" $panels | toPrettyJson }}
 {{- end }}

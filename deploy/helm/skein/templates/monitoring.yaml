@@ -10,23 +10,28 @@ metadata:
 spec:
   selector:
     matchLabels: {{- include "skein.selector" . | nindent 6 }}
-  # The alerts and the dashboard choose by it.
-  podTargetLabels: [app.kubernetes.io/instance]
+  # The alerts and the dashboard select by these.
+  podTargetLabels: [app.kubernetes.io/instance, app.kubernetes.io/name]
   podMetricsEndpoints:
     - port: http
       path: /metrics
       interval: {{ .Values.metrics.podMonitor.interval }}
 {{- end }}
 {{- if .Values.metrics.alerts.enabled }}
-{{- $series := printf "namespace=%q,app_kubernetes_io_instance=%q" .Release.Namespace .Release.Name }}
-{{- $rules := .Files.Get "files/alerts.yaml" }}
+{{- $series := include "skein.series" (list . .Release.Namespace .Release.Name) }}
+{{- /* The first two have their own alerts. The others follow from the choice to run without replicas. */}}
+{{- $ignored := "certificate-expiry|memory-limit" }}
+{{- if not (int .Values.replicasPerPrimary) }}
+{{- $ignored = print $ignored "|no-replica|one-in-sync-copy|too-few-voters|single-point-of-failure" }}
+{{- end }}
+{{- $rules := .Files.Get "files/alerts.yaml" | replace "IGNORED_RISKS" $ignored }}
 {{- if .Values.backup.schedule }}
 {{- $rules = print $rules (.Files.Get "files/backup-alerts.yaml" | replace "HOURS" (.Values.backup.maxAgeHours | default 26 | toString)) }}
 {{- end }}
 {{- if .Values.backup.follow }}
 {{- $rules = print $rules (.Files.Get "files/follower-alerts.yaml" | replace "MAX_LAG" (.Values.backup.maxLagSeconds | default 60 | int | toString)) }}
 {{- end }}
-{{- $limit := "+Inf" }}
+{{- $limit := "redis_total_system_memory_bytes{SERIES}" }}
 {{- with (.Values.resources.limits).memory }}{{ $limit = include "skein.bytes" (list "resources.limits.memory" .) }}{{ end }}
 ---
 apiVersion: monitoring.coreos.com/v1
