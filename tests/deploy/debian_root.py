@@ -116,9 +116,10 @@ class Machine:
 
 @contextlib.contextmanager
 def own_cgroup() -> Iterator[list[str]]:
-    """The words before a command that runs in a new cgroup below this one. Systems that share one mix up their units."""
+    """A prefix that runs a command in a new cgroup below this one. Systems that share one mix up their units."""
     mounts = pathlib.Path("/sys/fs/cgroup")
-    hierarchies = {"name=systemd": mounts / "systemd", "": mounts / "unified" if (mounts / "unified").exists() else mounts}
+    unified = mounts / "unified" if (mounts / "unified").exists() else mounts
+    hierarchies = {"name=systemd": mounts / "systemd", "": unified}
     name = "skein-test-" + uuid.uuid4().hex  # systemd-nspawn expects the same in both hierarchies
     made = []
     try:

@@ -60,9 +60,10 @@ def nodes(node: pathlib.Path, site: Site, tmp_path: pathlib.Path) -> Iterator[No
     with contextlib.ExitStack() as stack:
         made = [stack.enter_context(harness.Node(
             tmp_path / str(port), port, str(node), http_port=harness.free_port(), https_port=harness.free_port(),
-            tls_cert_file=site.path("30.crt"), tls_key_file=site.path("30.key"), appendonly="yes", write_commit="quorum",
+            tls_cert_file=site.path("30.crt"), tls_key_file=site.path("30.key"), appendonly="yes",
             cluster_sharding="no", cluster_primaries=1, cluster_replicas=2, cluster_announce_machine="host%d" % port,
-            cluster_seeds=["127.0.0.1:%d" % (seed + 10000) for seed in ports])) for port in ports]
+            write_commit="quorum", cluster_seeds=["127.0.0.1:%d" % (seed + 10000) for seed in ports]))
+            for port in ports]
         for one in made:
             one.await_state("ok")
         yield made
@@ -84,7 +85,8 @@ def test_faults_raise_alerts(source: str, nodes: Nodes, site: Site, render: Call
     expect(lambda alerts: not alerts)
     soon, imminent = "warning SkeinCertificateExpiresSoon", "critical SkeinCertificateExpiryImminent"
     for days, expected in (("7", {soon}), ("1", {soon, imminent}), ("30", set())):
-        nodes[0].call("CONFIG", "SET", "tls-cert-file", site.path(days + ".crt"), "tls-key-file", site.path(days + ".key"))
+        nodes[0].call("CONFIG", "SET", "tls-cert-file", site.path(days + ".crt"),
+                      "tls-key-file", site.path(days + ".key"))
         expect(expected.__eq__)
     nodes[0].call("CONFIG", "SET", "maxmemory", "1gb")
     expect(lambda alerts: alerts == {"warning SkeinDoctorRisk unequal-setting"})
