@@ -80,8 +80,9 @@ FindingGroup Summarize(const Cluster& cluster, const std::vector<LostDomain>& do
   const std::string fix =
       absl::StrCat("Restore the network, or restart ",
                    nodes.size() == 1 ? "the node with its data directory" : "the nodes with their data directories",
-                   ". If you cannot, fix the consequences, starting with the first.");
-  return {{kRisk, domains[0].level + "-unreachable", text, fix, {}, "Nothing.", "ops/runbooks/lost-node.md"}, nodes};
+                   ". Otherwise fix each consequence.");
+  const std::string may_lose = "Depends on the fix; see each consequence.";
+  return {{kRisk, domains[0].level + "-unreachable", text, fix, {}, may_lose, "ops/runbooks/lost-node.md"}, nodes};
 }
 
 std::vector<FindingGroup> Group(const Cluster& cluster, std::span<const Finding> findings) {

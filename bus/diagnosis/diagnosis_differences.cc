@@ -157,6 +157,8 @@ void CheckSharedState(const Cluster& cluster, Findings* out) {
          absl::StrCat("Users, settings and functions are not fully shared on ", cluster.Names(nodes), ": ", problem),
          "Sharing starts when every node is up and has cluster-shared-state yes, the same users and the same "
          "libraries. After that, a change needs a majority of the nodes. See docs/shared-state.md."});
+    // Nodes report only a text. The two about members that do not answer both advise forgetting them.
+    if (problem.find("gone for good") != std::string::npos) out->back().caused_by = cluster.Lost(cluster.members());
   }
 }
 

@@ -97,7 +97,7 @@ struct Health {
   Style style;
 };
 
-Health HealthOf(const NodeStatus& node, size_t nodes) {
+Health HealthOf(const NodeStatus& node, const NodeStatuses& nodes) {
   using State = NodeStatus::State;
   if (node.state == State::kDown) return {"down", Style::kRed};
   if (IsWrongNode(node.error)) return {"another node has this address", Style::kRed};
@@ -109,7 +109,8 @@ Health HealthOf(const NodeStatus& node, size_t nodes) {
   }
   if (!node.stopped.empty()) return {"stopped: " + node.stopped, Style::kRed};
   if (node.cluster_state != "ok") return {"cluster " + node.cluster_state, Style::kRed};
-  if (!node.id.empty() && static_cast<size_t>(node.links_out) + 1 < nodes) return {"linking", Style::kYellow};
+  const auto running = std::ranges::count_if(nodes, &NodeStatus::up);
+  if (!node.id.empty() && node.links_out + 1 < running) return {"linking", Style::kYellow};
   if (!node.primary && !node.following) return {"not following", Style::kYellow};
   if (node.out_of_sync) return {"not in sync", Style::kYellow};
   return {"ok", Style::kGreen};
@@ -176,7 +177,7 @@ std::string Table(const NodeStatuses& nodes, bool unsharded) {
       }
       table += "  " + cell;
     }
-    table += i == 0 ? "\n" : "  " + HealthMark(HealthOf(nodes[i - 1], nodes.size())) + "\n";
+    table += i == 0 ? "\n" : "  " + HealthMark(HealthOf(nodes[i - 1], nodes)) + "\n";
   }
   return table;
 }
@@ -230,7 +231,7 @@ Json NodeJson(const NodeStatus& node, const NodeStatuses& nodes) {
   constexpr const char* kStates[] = {"down", "unreachable", "loading", "up"};
   Json json = Json::Object();
   json.Set("address", node.address.Text()).Set("state", kStates[static_cast<size_t>(node.state)]);
-  json.Set("health", HealthOf(node, nodes.size()).text);
+  json.Set("health", HealthOf(node, nodes).text);
   if (!node.error.ok()) json.Set("error", Message(node.error));
   if (!node.name.empty()) json.Set("name", node.name);
   if (!node.zone.empty()) json.Set("zone", node.zone);

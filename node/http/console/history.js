@@ -36,7 +36,10 @@ export function record(cluster, intervalMs) {
   if (last && !isFollowedAt(last, cluster.unix_ms)) live = [];
   /** @type {Sample["nodes"]} */
   const nodes = {};
-  for (const node of cluster.nodes) if (node.says) nodes[node.id] = { ...node.says, replica: isReplica(node) };
+  for (const node of cluster.nodes) {
+    // The last answer of a replaced primary must not count its keys a second time.
+    if (node.says) nodes[node.id] = { ...node.says, replica: isReplica(node) || node.slot_count === 0 };
+  }
   live = [...live.slice(1 - MAX_LIVE_SAMPLES), { unix_ms: cluster.unix_ms, interval_ms: intervalMs, nodes }];
 }
 

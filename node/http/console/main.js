@@ -86,7 +86,7 @@ function normalize(cluster) {
     // A standalone node has these only in its status.
     node.name ||= node.says?.name ?? "";
     node.zone ||= node.says?.zone ?? "";
-    // The last answer of a failed primary would count its keys twice.
+    // Its last answer is served for some seconds longer.
     if (node.state === "failed" && !node.linked) delete node.says;
   }
 }

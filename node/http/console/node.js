@@ -21,8 +21,9 @@ export function nodeView(cluster, id, details) {
     heading(cluster, node),
     figures(cluster, node),
     cluster.sharded && node.slot_count > 0 ? section("Slots", slots(cluster, node)) : null,
-    details ? timeline("Events on this node", details.events, cluster) : null,
-    details ? section("Slow commands", slowCommands(details, cluster, false)) : null,
+    // A node that does not answer cannot tell its own events.
+    node.says ? timeline("Events on this node", details?.events ?? [], cluster) : timeline("Timeline", cluster.events, cluster),
+    node.says && details ? section("Slow commands", slowCommands(details, cluster, false)) : null,
     h("p", { class: "quiet id", "data-key": "id" }, "Node ", h("code", {}, node.id)),
   ];
 }
@@ -36,7 +37,7 @@ function heading(cluster, node) {
   let relation = [];
   if (primary) relation = [" of ", nodeLink(primary)];
   else if (node.says?.follows) relation = [` of ${node.says.follows}`];
-  else if (others.length > 0) relation = [" with ", ...others.flatMap((one, i) => [i > 0 ? ", " : "", nodeLink(one)])];
+  else if (others.length > 0) relation = [node.slot_count > 0 ? " with " : ", in the shard of ", ...others.flatMap((one, i) => [i > 0 ? ", " : "", nodeLink(one)])];
   const says = node.says;
   const facts = [syncState(cluster, node), node.zone ? `zone ${node.zone}` : "",
     says?.version ? `version ${says.version}` : "", `epoch ${node.epoch}`].filter((text) => text !== "").join(" · ");

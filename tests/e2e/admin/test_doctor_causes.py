@@ -14,6 +14,7 @@ from support.stateful_set import KEYS, PATIENCE, Pods
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
+SHARED = {"cluster_shared_state": "yes", "cluster_secret": "0123456789abcdef"}
 
 
 def groups(node: harness.Node) -> list[dict[str, Any]]:
@@ -31,8 +32,7 @@ def await_groups(node: harness.Node, *expected: str) -> None:
 
 @pytest.mark.parametrize("mode", ["replica", "quorum"])
 def test_a_lost_zone_is_one_finding_until_its_nodes_restart(make_node: Factory, mode: str) -> None:
-    pods = Pods(make_node, zones="aabbcc", write_commit=mode, cluster_shared_state="yes",
-                cluster_secret="0123456789abcdef")
+    pods = Pods(make_node, zones="aabbcc", write_commit=mode, **SHARED)
     observer, lost = pods.nodes[0], pods.nodes[4:]
     await_groups(observer)
     for node in lost:
@@ -49,7 +49,7 @@ def test_a_lost_zone_is_one_finding_until_its_nodes_restart(make_node: Factory, 
     assert said.startswith(line) and "\n    risk (node-down): " in said and "0 problems, 1 risk " in said
     assert "CLUSTER FORGET" not in said and "CLUSTER FORGET" in admin("doctor", at(observer), "--verbose")
     said = admin("status", at(observer), code=1)
-    assert line in said and "pod-4 in zone c" in said
+    assert line in said and "pod-4 in zone c" in said and "linking" not in said
 
     observer.kill()
     await_groups(observer.start(), line)
@@ -64,12 +64,13 @@ def test_a_lost_zone_is_one_finding_until_its_nodes_restart(make_node: Factory, 
 
 def test_a_lost_node_and_then_its_host(make_node: Factory) -> None:
     observer, first, second = nodes = [
-        make_node(cluster_announce_machine=name[0], cluster_announce_human_nodename=name).start()
+        make_node(cluster_announce_machine=name[0], cluster_announce_human_nodename=name, **SHARED).start()
         for name in ("a1", "b1", "b2")]
     harness.form(nodes)
     first.kill()
     await_that(lambda: groups(observer)[0]["text"].decode() == "Node b1 (%s) is unreachable" % at(first))
     second.kill()
+    doctor.await_findings(observer, "shared-state", saying="gone for good")
     await_groups(observer,
                  "problem (host-unreachable): Host b is unreachable: b1 (%s) and b2 (%s)" % (at(first), at(second)),
                  "risk (no-replica): No working replica for " + at(observer))
