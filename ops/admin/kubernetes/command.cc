@@ -67,6 +67,7 @@ absl::Status RunKubernetes(const Arguments& arguments, Output& output) {
   if (action->needs_pods && (release.domain.empty() || release.Pods().empty())) {
     return absl::InvalidArgumentError(name + " needs --domain and --set");
   }
+  WarnOfStrayCharacters(release.ReadPasswords().value_or(Passwords()), output);
   return action->run(release, arguments, output);
 }
 

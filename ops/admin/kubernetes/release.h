@@ -28,7 +28,11 @@ struct Passwords {
 
   // The one that every node accepts, whether or not the changed Secret has reached it.
   const std::string& common() const { return previous.empty() ? current : previous; }
+  bool operator==(const Passwords&) const = default;
 };
+
+// Warns of characters that an editor may have added. They stay part of the password, since clients may be sending them.
+void WarnOfStrayCharacters(const Passwords& passwords, Output& output);
 
 // Files are read on every call, because the kubelet replaces them.
 struct Release {

@@ -42,14 +42,13 @@ std::optional<RolloutStep> PlanRestart(const std::vector<StatefulSetState>& sets
 
 RolloutStep PlanFinish(const std::vector<StatefulSetState>& sets) {
   for (size_t i = 0; i < sets.size(); ++i) {
-    const int partition = sets.size() > 1 ? static_cast<int>(sets[i].pods.size()) : 0;
-    if (!sets[i].selected) continue;
-    // Until then, a missing pod may come back outdated, and one that is held would do so later.
+    if (!sets[i].selected && (!sets[i].complete || NextOrdinal(sets[i]) >= 0)) continue;
+    // Until then, a missing pod may come back outdated.
     if (!sets[i].complete) {
       const std::string unready = FindUnreadyPod(sets);
       return WaitFor(unready.empty() ? sets[i].name + " is completing its update" : unready + " is not ready");
     }
-    if (sets[i].partition != partition) return {StepKind::kSetPartition, i, partition, ""};
+    if (sets[i].partition != 0) return {StepKind::kSetPartition, i, 0, ""};
   }
   return {};
 }

@@ -43,8 +43,8 @@ struct RolloutStep {
   std::string reason;  // of kWait
 };
 
-// Afterwards, a single StatefulSet is left to Kubernetes (partition 0). Several are held, since Kubernetes would
-// restart a pod of each at once.
+// Afterwards, every StatefulSet that is up to date has partition 0. With any other, Kubernetes would ignore later
+// changes, such as that of `kubectl rollout restart`, and still report success.
 RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets);
 
 // The name of a pod other than `except` that is not ready; empty if there is none.

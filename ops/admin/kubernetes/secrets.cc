@@ -116,8 +116,13 @@ absl::Status WatchPodSecrets(const Release& release, const Arguments& arguments,
   const SecretFiles files(&release, arguments);
   JobLog log(&output);
   PodSecrets applied;
+  Passwords checked = release.ReadPasswords().value_or(Passwords());  // as at the start of every action
   DeferInterrupts();
   do {
+    if (const absl::StatusOr<Passwords> passwords = release.ReadPasswords(); passwords.ok() && *passwords != checked) {
+      checked = *passwords;
+      WarnOfStrayCharacters(checked, output);
+    }
     const absl::StatusOr<PodSecrets> secrets = files.Read();
     if (secrets.ok() && *secrets == applied) continue;
     const absl::Status status = secrets.ok() ? files.Apply(*secrets) : secrets.status();
