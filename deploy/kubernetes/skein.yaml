@@ -5,9 +5,9 @@ kind: NetworkPolicy
 metadata:
   name: skein
   labels:
-    app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/version: 0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -30,9 +30,9 @@ kind: PodDisruptionBudget
 metadata:
   name: skein
   labels:
-    app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/version: 0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -45,15 +45,14 @@ kind: ConfigMap
 metadata:
   name: skein
   labels:
-    app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/version: 0.4.0
   annotations:
-    skein/primaries: "3"
-    skein/zones: ""
-    skein/tls: "false"
-    # Stays after `helm uninstall`, as the record of the cluster that is on the volumes.
     helm.sh/resource-policy: keep
+    skein/primaries: "3"
+    skein/tls: "false"
+    skein/zones: ""
 data:
   skein.conf: |
     dir /data
@@ -80,9 +79,9 @@ kind: Service
 metadata:
   name: skein-nodes
   labels:
-    app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/version: 0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -99,9 +98,9 @@ kind: Service
 metadata:
   name: skein
   labels:
-    app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/version: 0.4.0
 spec:
   type: ClusterIP
   selector:
@@ -116,9 +115,9 @@ kind: Service
 metadata:
   name: skein-proxy
   labels:
-    app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/version: 0.4.0
 spec:
   type: ClusterIP
   selector:
@@ -133,9 +132,9 @@ kind: StatefulSet
 metadata:
   name: skein
   labels:
-    app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/version: 0.4.0
 spec:
   replicas: 6
   serviceName: skein-nodes
@@ -148,134 +147,190 @@ spec:
       app.kubernetes.io/instance: skein
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: skein
-        app.kubernetes.io/instance: skein
       annotations:
-        # Pods are restarted when their configuration changes, and not when a Secret does.
         checksum/config: 9b7810c434809b67726056c1cc0dbfa5c4d558a3340ecdf8e07c7e23b25289e3
+      labels:
+        app.kubernetes.io/instance: skein
+        app.kubernetes.io/name: skein
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector: {matchLabels: {"app.kubernetes.io/instance":"skein","app.kubernetes.io/name":"skein"}}
-      initContainers:
-        - name: secrets
-          args: [secrets]
-          image: "skein:0.4.0"
-          imagePullPolicy: IfNotPresent
-          command: [skein-admin, kubernetes]
-          resources:
-            limits:
-              cpu: 200m
-              memory: 32Mi
-            requests:
-              cpu: 5m
-              memory: 16Mi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: generated, mountPath: /run/skein}
-            - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/instance: skein
+                  app.kubernetes.io/name: skein
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: false
       containers:
-        - name: skein
-          image: "skein:0.4.0"
-          imagePullPolicy: IfNotPresent
-          command: [skein-node]
-          args:
-            - /etc/skein/config/skein.conf
-            - --cluster-announce-ip=$(POD_IP)
-            - --cluster-announce-hostname=$(POD_NAME).skein-nodes.$(POD_NAMESPACE).svc.cluster.local
-            - --cluster-announce-human-nodename=$(POD_NAME)
-            - --cluster-announce-machine=$(NODE_NAME)
-            - --proxy-port=6380
-            - --aclfile=/run/skein/users.acl
-            - --include=/run/skein/auth.conf
-          env:
-            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-          ports:
-            - {name: redis, containerPort: 6379}
-            - {name: bus, containerPort: 16379}
-            - {name: http, containerPort: 9121}
-            - {name: proxy, containerPort: 6380}
-          startupProbe:
-            httpGet: {path: /livez, port: http}
-            periodSeconds: 1
-            timeoutSeconds: 5
-            failureThreshold: 60
-          # A node that loads is alive. Six failures: a restart costs more than a machine that is slow for a while.
-          livenessProbe:
-            httpGet: {path: /livez, port: http}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          readinessProbe:
-            httpGet: {path: /readyz, port: http}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 2
-          lifecycle:
-            preStop:
-              sleep: {seconds: 5}
-          resources:
-            limits:
-              memory: 1Gi
-            requests:
-              cpu: 100m
-              memory: 1Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: config, mountPath: /etc/skein/config, readOnly: true}
-            - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
-            - {name: generated, mountPath: /run/skein, readOnly: true}
-        - name: reload
-          args: [reload, --interval=10]
-          image: "skein:0.4.0"
-          imagePullPolicy: IfNotPresent
-          command: [skein-admin, kubernetes]
-          resources:
-            limits:
-              cpu: 200m
-              memory: 32Mi
-            requests:
-              cpu: 5m
-              memory: 16Mi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: generated, mountPath: /run/skein}
-            - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
+      - args:
+        - /etc/skein/config/skein.conf
+        - --cluster-announce-ip=$(POD_IP)
+        - --cluster-announce-hostname=$(POD_NAME).skein-nodes.$(POD_NAMESPACE).svc.cluster.local
+        - --cluster-announce-human-nodename=$(POD_NAME)
+        - --cluster-announce-machine=$(NODE_NAME)
+        - --proxy-port=6380
+        - --aclfile=/run/skein/users.acl
+        - --include=/run/skein/auth.conf
+        command:
+        - skein-node
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        image: skein:0.4.0
+        imagePullPolicy: IfNotPresent
+        lifecycle:
+          preStop:
+            sleep:
+              seconds: 5
+        livenessProbe:
+          failureThreshold: 6
+          httpGet:
+            path: /livez
+            port: http
+          periodSeconds: 10
+          timeoutSeconds: 5
+        name: skein
+        ports:
+        - containerPort: 6379
+          name: redis
+        - containerPort: 16379
+          name: bus
+        - containerPort: 9121
+          name: http
+        - containerPort: 6380
+          name: proxy
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: http
+          periodSeconds: 2
+          timeoutSeconds: 2
+        resources:
+          limits:
+            memory: 1Gi
+          requests:
+            cpu: 100m
+            memory: 1Gi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 60
+          httpGet:
+            path: /livez
+            port: http
+          periodSeconds: 1
+          timeoutSeconds: 5
+        volumeMounts:
+        - mountPath: /data
+          name: data
+        - mountPath: /etc/skein/config
+          name: config
+          readOnly: true
+        - mountPath: /etc/skein/secret
+          name: secret
+          readOnly: true
+        - mountPath: /run/skein
+          name: generated
+          readOnly: true
+      - args:
+        - reload
+        - --interval=10
+        command:
+        - skein-admin
+        - kubernetes
+        image: skein:0.4.0
+        imagePullPolicy: IfNotPresent
+        name: reload
+        resources:
+          limits:
+            cpu: 200m
+            memory: 32Mi
+          requests:
+            cpu: 5m
+            memory: 16Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /run/skein
+          name: generated
+        - mountPath: /etc/skein/secret
+          name: secret
+          readOnly: true
+      enableServiceLinks: false
+      initContainers:
+      - args:
+        - secrets
+        command:
+        - skein-admin
+        - kubernetes
+        image: skein:0.4.0
+        imagePullPolicy: IfNotPresent
+        name: secrets
+        resources:
+          limits:
+            cpu: 200m
+            memory: 32Mi
+          requests:
+            cpu: 5m
+            memory: 16Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /run/skein
+          name: generated
+        - mountPath: /etc/skein/secret
+          name: secret
+          readOnly: true
+      securityContext:
+        fsGroup: 10001
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 60
       volumes:
-        - name: config
-          configMap: {name: skein}
-        - name: secret
-          secret: {secretName: "skein", defaultMode: 0440}
-        - name: generated
-          emptyDir: {medium: Memory, sizeLimit: 4Mi}
+      - configMap:
+          name: skein
+        name: config
+      - name: secret
+        secret:
+          defaultMode: 288
+          secretName: skein
+      - emptyDir:
+          medium: Memory
+          sizeLimit: 4Mi
+        name: generated
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

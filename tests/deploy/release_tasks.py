@@ -5,6 +5,8 @@ import re
 import shlex
 
 import certificates
+from kubernetes.cluster import Object
+from kubernetes.namespace import Namespace
 from kubernetes.release import Release
 
 
@@ -31,3 +33,14 @@ def use_certificate(release: Release, folder: pathlib.Path, serial: int) -> None
     names = ["*.kv-skein-nodes.%s.svc.cluster.local" % release.namespace.name, "kv-skein"]
     release.namespace.apply(certificates.secret(folder, "kv-tls", serial, names))
     release.access.authority = (folder / "ca.crt").read_text()
+
+
+def claim_backups(namespace: Namespace, volume: str = "") -> None:
+    spec: Object = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    namespace.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
+                     "spec": spec | ({"volumeName": volume} if volume else {})})
+
+
+def endpoints(release: Release, suffix: str = "") -> list[str]:
+    slices = release.namespace.list("endpointslices", "kubernetes.io/service-name=" + release.service + suffix)
+    return [endpoint["targetRef"]["name"] for one in slices.values() for endpoint in one["endpoints"] or ()]

@@ -1,11 +1,17 @@
 """Queries on the objects that the chart renders."""
 
 import json
+import pathlib
 import re
+import shutil
 import subprocess
 
-from conftest import Objects
+import pytest
 
+from conftest import Objects
+from kubernetes import tools
+
+JS = pathlib.Path(__file__).resolve().with_name("js")
 MONITORING = ("metrics.podMonitor.enabled=true", "metrics.alerts.enabled=true", "metrics.dashboard.enabled=true")
 
 
@@ -33,3 +39,11 @@ def queries(objects: Objects) -> list[str]:
 def metric_names(objects: Objects) -> set[str]:
     """All that the dashboard and the alerts ask a node for."""
     return {name for text in queries(objects) for name in re.findall(r"\b((?:redis|skein)_\w+)\{", text)}
+
+
+def schema_errors(objects: Objects) -> list[str]:
+    if shutil.which("node") is None or not (JS / "node_modules" / "kubernetes-models").is_dir():
+        pytest.skip(tools.MISSING % "kubernetes-models, or node, ")
+    done = subprocess.run(["node", str(JS / "validate.mjs")], input=json.dumps(objects), text=True,
+                          stdout=subprocess.PIPE, check=True)
+    return list(json.loads(done.stdout))

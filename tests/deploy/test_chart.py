@@ -11,13 +11,13 @@ from typing import Any, Callable
 import pytest
 
 import certificates
+from chart_sources import parent_chart
 from conftest import CHART, ROOT, Objects
 from kubernetes import tools
 from programs import PROGRAMS
-from rendered_chart import MONITORING, of, passes, queries
+from rendered_chart import MONITORING, of, passes, queries, schema_errors
 
 HERE = pathlib.Path(__file__).resolve().parent
-JS = HERE / "js"
 yaml = pytest.importorskip("yaml", reason="python3-yaml is not here: run ops/install deploy")
 
 Helm = Callable[..., "subprocess.CompletedProcess[str]"]
@@ -26,7 +26,8 @@ Render = Callable[..., Objects]
 SETS: dict[str, tuple[str, ...]] = {
     "default": (),
     "zones": ("zones={a,b,c}", "replicasPerPrimary=2", "updateZone=b"),
-    "tls": ("tls.enabled=true", "tls.issuer.name=ca", "tls.issuer.kind=Issuer", "tls.authClients=optional"),
+    "tls": ("tls.enabled=true", "tls.issuer.name=ca", "tls.issuer.kind=Issuer", "tls.authClients=optional",
+            "https.plainLogins=false"),
     "backups": ("backup.schedule=@daily", "backup.claimName=backups", "restore.claimName=backups"),
     "follower": ("backup.follow=true", "backup.claimName=backups", "restore.claimName=backups",
                  "restore.toTime=2026-03-02T04:00:00Z"),
@@ -88,11 +89,7 @@ def test_lint(helm: Helm) -> None:
 
 @pytest.mark.parametrize("name", SETS)
 def test_objects_are_valid_for_their_api_version(render: Render, name: str) -> None:
-    if shutil.which("node") is None or not (JS / "node_modules" / "kubernetes-models").is_dir():
-        pytest.skip(tools.MISSING % "kubernetes-models, or node, ")
-    done = subprocess.run(["node", str(JS / "validate.mjs")], input=json.dumps(render(*SETS[name])), text=True,
-                          stdout=subprocess.PIPE, check=True)
-    assert json.loads(done.stdout) == []
+    assert schema_errors(render(*SETS[name])) == []
 
 
 @pytest.mark.parametrize("name", SETS)
@@ -146,6 +143,14 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["restore.backup=monday"], "restore: needs claimName"),
     (["external.enabled=true", "external.type=LoadBalancer"], "give one for each of the 6 pods"),
     (["external.enabled=true", "endpointType=hostname"], "cannot resolve the names of pods"),
+    (["auth.password=sesame\n"], "auth.password: contains a line break"),
+    (["https.enabled=true"], "https: needs tls.enabled=true"),
+    (["https.plainLogins=false", "image.tag=0.3.0"], "needs an image of 0.4.0"),
+    (["proxy.type=NodePort", "proxy.loadBalancerSourceRanges={10.0.0.0/8}"], "does not restrict a NodePort"),
+    (["serviceAccount.annotations.a=b"], "needs serviceAccount.create=true"),
+    (["commonLabels.skein/zone=a"], "skein/zone is set by the chart"),
+    (["extraVolumes[0].name=config"], "extraVolumes: the name config is already in use"),
+    (["jobs.afinity.a=b"], "additional properties 'afinity' not allowed"),
     (["zones={%s,b}" % ("a" * 50)], "Kubernetes takes 52"),
 ])
 def test_bad_values_are_refused_in_words(helm: Helm, values: list[str], said: str) -> None:
@@ -170,11 +175,13 @@ def test_ordinary_values_are_accepted(helm: Helm, tmp_path: pathlib.Path, text: 
 
 
 def test_the_examples_of_the_readme(helm: Helm, tmp_path: pathlib.Path) -> None:
-    production, role = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
-    for example, expected in (production, "write-commit quorum"), (role, "serviceAccountName"):
+    production, parent, role = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
+    for example, expected in (production, "--http-plain-logins=no"), (role, "serviceAccountName"):
         (tmp_path / "values.yaml").write_text(example)
         done = helm("template", "kv", str(CHART), "--values", str(tmp_path / "values.yaml"))
         assert expected in done.stdout and "kind: CronJob" in done.stdout, done.stderr
+    done = helm("template", "shop", str(parent_chart(tmp_path / "app", yaml.safe_load(parent))))
+    assert "name: shop-cache\n" in done.stdout and "name: shop-queue\n" in done.stdout, done.stderr
 
 
 def test_the_defaults_leave_half_of_two_cpus_free(render: Render) -> None:

@@ -5,19 +5,13 @@ from typing import Callable
 
 import pytest
 
-from kubernetes.cluster import Failed, Object, wait_for
+from kubernetes.cluster import Failed, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.namespace import Namespace
 from kubernetes.release import CHART, Release, flags, image_values, is_ready
-from release_tasks import back_up, run_commands
+from release_tasks import back_up, claim_backups, run_commands
 
 KEYS = 2000
-
-
-def claim_backups(namespace: Namespace, volume: str = "") -> None:
-    spec: Object = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-    namespace.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
-                     "spec": spec | ({"volumeName": volume} if volume else {})})
 
 
 def test_a_deleted_namespace_is_restored_from_its_backup(local_cluster: LocalCluster,

@@ -10,15 +10,10 @@ from kubernetes.cluster import Failed, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.namespace import Namespace
 from kubernetes.release import Release
-from release_tasks import back_up
+from release_tasks import back_up, endpoints
 from support import object_store
 
 Fault = Callable[[LocalCluster, Release, str], contextlib.AbstractContextManager[None]]
-
-
-def endpoints(release: Release) -> list[str]:
-    slices = release.namespace.list("endpointslices", "kubernetes.io/service-name=" + release.service)
-    return [endpoint["targetRef"]["name"] for one in slices.values() for endpoint in one["endpoints"] or ()]
 
 
 @contextlib.contextmanager

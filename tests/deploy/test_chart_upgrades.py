@@ -2,15 +2,14 @@
 
 import concurrent.futures
 import pathlib
-import subprocess
 from typing import Any
 
 import pytest
 
+from chart_sources import released_chart
 from kubernetes.cluster import Failed, image_values, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.release import CHART, Release, is_ready
-from programs import ROOT
 from release_tasks import run_commands, use_certificate
 from test_runner import releases
 
@@ -35,6 +34,11 @@ def rollout_log(release: Release) -> str:
         return release.namespace.kubectl("logs", "job/kv-skein-rollout")
     except Failed:
         return ""
+
+
+def partitions(release: Release) -> list[int]:
+    sets = release.namespace.list("statefulsets", release.selector).values()
+    return [one["spec"]["updateStrategy"]["rollingUpdate"]["partition"] for one in sets]
 
 
 def set_image(release: Release, pod: str, image: str) -> None:
@@ -100,8 +104,7 @@ class TestOneRelease:
             upgrade.result()
         release.settle()
         assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
-        strategy = release.namespace.get("statefulset", "kv-skein")["spec"]["updateStrategy"]
-        assert strategy["rollingUpdate"]["partition"] == 0
+        assert partitions(release) == [0]
 
     def test_a_rollback_repairs_a_pod_that_cannot_start(self, release: Release) -> None:
         release.upgrade()
@@ -154,16 +157,20 @@ def test_one_upgrade_restarts_all_zones_one_pod_at_a_time(release: Release) -> N
         while concurrent.futures.wait([upgrade], 0.5).not_done:
             most_down = max(most_down, len(before) - sum(map(is_ready, release.pods().values())))
         upgrade.result()
-    assert most_down == 1
+    assert most_down == 1 and partitions(release) == [0, 0, 0]
     assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
 
     before = release.incarnations()
     release.upgrade("config.maxclients=6000", "updateZone=" + zones[2])
     assert {pod for pod, now in release.incarnations().items() if now != before[pod]} == {"kv-skein-%s-0" % zones[2]}
+    assert partitions(release) == [2, 1, 0]
 
     release.upgrade("rollout.guarded=false", "updateZone=" + zones[1])
     assert release.ask("kv-skein-%s-0" % zones[1], "CONFIG", "GET", "maxclients")[1] == "6000"
     assert release.ask("kv-skein-%s-0" % zones[0], "CONFIG", "GET", "maxclients")[1] == "5000"
+
+    release.namespace.helm("rollback", release.name, 2)
+    assert partitions(release) == [0, 0, 0]
 
 
 def test_a_failed_install_is_repaired_and_then_grows_with_another_configuration(release: Release) -> None:
@@ -180,11 +187,8 @@ def test_a_failed_install_is_repaired_and_then_grows_with_another_configuration(
 def test_the_values_of_an_older_release_are_reused(local_cluster: LocalCluster, release: Release,
                                                    tmp_path: pathlib.Path) -> None:
     """With --reuse-values, Helm does not add the values that the chart has gained."""
-    subprocess.run(["git", "archive", "--output=%s" % (tmp_path / "chart.tar"), "--prefix=skein/",
-                    "%s:%s" % (releases.SECOND, CHART.relative_to(ROOT))], cwd=ROOT, check=True)
-    subprocess.run(["tar", "-xf", "chart.tar"], cwd=tmp_path, check=True)
     use_certificate(release, tmp_path, 1)
-    release.chart = tmp_path / "skein"
+    release.chart = released_chart(tmp_path, releases.SECOND)
     release.install(*image_values(local_cluster.load_image({"skein-node": releases.build(releases.SECOND)})),
                     "primaries=1", "tls.enabled=true", "tls.secretName=kv-tls")
     release.fill(KEYS)

@@ -1,14 +1,13 @@
 """Upgrades with zones, and from the last release, while clients write."""
 
 import pathlib
-import subprocess
 
 import pytest
 
+from chart_sources import released_chart
 from kubernetes.cluster import image_values, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.release import CHART, Release
-from programs import ROOT
 from test_runner import releases
 
 KEYS = 3000
@@ -52,10 +51,7 @@ class TestZones:
 
 def test_from_the_chart_and_image_of_the_last_release(local_cluster: LocalCluster, release: Release,
                                                       tmp_path: pathlib.Path) -> None:
-    subprocess.run(["git", "archive", "--output=%s" % (tmp_path / "chart.tar"), "--prefix=skein/",
-                    "%s:%s" % (releases.LATEST, CHART.relative_to(ROOT))], cwd=ROOT, check=True)
-    subprocess.run(["tar", "-xf", "chart.tar"], cwd=tmp_path, check=True)
-    release.chart = tmp_path / "skein"
+    release.chart = released_chart(tmp_path, releases.LATEST)
     programs = {"skein-node": releases.build(releases.LATEST),
                 "skein-admin": releases.build(releases.LATEST, "//ops/admin:skein-admin")}
     release.install(*image_values(local_cluster.load_image(programs)))

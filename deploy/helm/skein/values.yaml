@@ -1,5 +1,12 @@
 # The reference of the chart's values. What is misspelt, out of range or does not fit together is refused in words.
 
+# ---- Names and labels
+# `enabled` is accepted for the `condition` of a parent chart. The names stay as they are once installed.
+nameOverride: ""       # replaces "skein", or the chart's alias, in names and in the label app.kubernetes.io/name
+fullnameOverride: ""   # replaces RELEASE-skein
+commonLabels: {}       # of all objects and pods, except the volume claims
+commonAnnotations: {}
+
 # ---- The cluster
 # false: one primary holds all keys, and clients need no cluster support (README.md). primaries is then 1, and
 # replicasPerPrimary is raised to 2 unless there is a witness. Stays as it is once installed.
@@ -65,6 +72,8 @@ jobs:
   resources:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {cpu: 1, memory: 256Mi}
+# The pod of backup.follow, where it differs from jobs: {resources: {limits: {memory: 1Gi}}}
+follower: {}
 
 # ---- Backups (README.md)
 backup:
@@ -101,10 +110,12 @@ restore:
 
 # ---- The node
 image:
+  registry: ""         # global.imageRegistry replaces it; neither applies to a repository that names its registry
   repository: skein
   tag: ""              # "": the chart's appVersion
+  digest: ""           # sha256:...
   pullPolicy: IfNotPresent
-imagePullSecrets: []   # names of Secrets, for all images
+imagePullSecrets: []   # names of Secrets, for all images; global.imagePullSecrets adds to them
 # Milliseconds of silence after which a node is suspected: when a machine dies, writes to its slots pause a little
 # longer.
 nodeTimeout: 5000
@@ -136,12 +147,16 @@ tls:
   # Clients, replication and the cluster bus speak TLS, and nothing else. Stays as it is once installed.
   enabled: false
   # A Secret with tls.crt, tls.key and ca.crt, for all pods. Its names:
-  # *.RELEASE-skein-nodes.NAMESPACE.svc.cluster.local and RELEASE-skein.NAMESPACE.svc. Renewed files are taken in
-  # while the nodes run (reload).
+  # *.RELEASE-skein-nodes.NAMESPACE.svc.cluster.local, RELEASE-skein.NAMESPACE.svc and any other Service that clients
+  # use. Running nodes pick up renewed files (reload).
   secretName: ""
   # Or an issuer of cert-manager, which then makes and renews that Secret: {name: ca, kind: Issuer}
   issuer: {}
   authClients: "no"    # whether clients must show a certificate of that authority: "no", "optional", "yes"
+# The console and /metrics over TLS, on port 9122.
+https:
+  enabled: null        # true, false, or null: with tls.enabled
+  plainLogins: true    # false: the plain port 9121 takes no password; probes and scrapers still work
 
 # Running nodes pick up changed Secrets: passwords, users, the cluster secret and certificates. Adds the containers
 # `secrets` and `reload` to each pod.
@@ -159,11 +174,22 @@ reload:
 service:
   type: ClusterIP      # the others help only with sharding: false, since cluster clients connect to each pod
   annotations: {}
+  labels: {}
+  loadBalancerSourceRanges: []
+# With sharding: false, the Service `...-read`, which leads to every ready copy of the data.
+readService:
+  enabled: true
+  type: ClusterIP
+  annotations: {}
+  labels: {}
+  loadBalancerSourceRanges: []
 # The Service `...-proxy`, on which a sharded cluster looks like one server (proxy-port).
 proxy:
   enabled: true
   type: ClusterIP      # NodePort or LoadBalancer for clients outside Kubernetes
   annotations: {}
+  labels: {}
+  loadBalancerSourceRanges: []
 # A Service for each pod, for clients outside Kubernetes. All clients are then redirected to these addresses.
 external:
   enabled: false
@@ -172,6 +198,8 @@ external:
   # An IPv4 address for each pod. LoadBalancer needs them: reserve them first. With NodePort, []: that of its machine.
   addresses: []
   annotations: {}
+  labels: {}
+  loadBalancerSourceRanges: []
 # How nodes call themselves in MOVED and CLUSTER SLOTS: ip, or hostname, which certificates want. "": hostname with
 # TLS and without external, else ip.
 endpointType: ""
@@ -179,13 +207,14 @@ clusterDomain: cluster.local
 networkPolicy:
   enabled: true        # the cluster bus is for the cluster's own pods
   clients: []          # who else may connect as a client, as in `from` of a NetworkPolicy; []: everybody
-  monitoring: []       # who may read /metrics; []: everybody
+  monitoring: []       # who may reach /metrics and the console; []: everybody
 
 # ---- Monitoring
 metrics:
   podMonitor:
     enabled: false     # for the Prometheus operator
     interval: 30s
+    https: false       # scrape port 9122, and verify the certificate
     labels: {}         # by which your Prometheus chooses its PodMonitors and rules
   alerts:
     enabled: false     # a PrometheusRule
@@ -193,7 +222,7 @@ metrics:
     enabled: false     # a ConfigMap with a dashboard for Grafana's sidecar
     labels: {grafana_dashboard: "1"}
 
-# ---- Pods: their end, and where they run
+# ---- Disruptions
 # A pod that is to end serves on for so long, while Services forget it. Then its node hands over to a replica and
 # ends.
 preStopSeconds: 5
@@ -203,8 +232,41 @@ podDisruptionBudget:
 # Whether pods run on different machines. preferred: where possible; required: always, which needs as many machines as
 # pods; none. A primary and its replicas are chosen on different machines, but a restarted pod may move.
 antiAffinity: preferred
+
+# ---- Pods
+platformAssignsIds: false   # true, as on OpenShift: leaves out runAsUser, runAsGroup and fsGroup
+# The Job `rollout` always has its own account. With sharding: false, this one may patch the primary's Service.
+serviceAccount:
+  create: false
+  name: ""             # "": RELEASE-skein with create, else the namespace's default
+  annotations: {}
+  automount: false     # whether all containers get its token
+
+# The sections witness, jobs and follower accept each of the following values, and serviceAccountName. There, a
+# security context is merged field by field, and any other value replaces this one.
+
+# For all pods:
+podSecurityContext:    # any IDs work
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001       # with backup.claimName, change it whenever you change runAsUser
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
+securityContext:       # of each container, including extra ones that have none
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+affinity: {}           # podAntiAffinity replaces antiAffinity; jobs and follower inherit only nodeAffinity
+topologySpreadConstraints: []   # labelSelector defaults to the pods of the same kind
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# For the nodes and the witness:
 podAnnotations: {}
 podLabels: {}
+extraInitContainers: []
+extraContainers: []    # those under jobs run as sidecars, and end with the Job

@@ -11,6 +11,7 @@
       "tls-ca-cert-file" "tls.secretName" "tls-auth-clients" "tls.authClients" "tls-cluster" "tls.enabled"
       "tls-replication" "tls.enabled" "cluster-auto-balance" "autoBalance" "cluster-sharding" "sharding"
       "cluster-quorum-timeout" "quorumTimeout" "cluster-announce-machine" "" "proxy-port" "proxy.enabled"
+      "https-port" "https.enabled" "http-plain-logins" "https.plainLogins"
       "cluster-witness" "witness.enabled" "sentinel-port" "" "sentinel-primary-name" "sentinel.primaryName" "sentinel-auth" "sentinel.auth" }}
 {{- range $name, $_ := $values.config }}
 {{- if hasKey $own (lower $name) }}
@@ -52,7 +53,7 @@
 {{- range (include "skein.sets" . | fromJsonArray) }}
 {{- $set := .name }}
 {{- if gt (len $set) 52 }}
-{{- fail (printf "\n\nthe StatefulSet's name %s has %d characters, and Kubernetes takes 52: choose a shorter release name" $set (len $set)) }}
+{{- fail (printf "\n\nthe StatefulSet's name %s has %d characters, and Kubernetes takes 52: choose a shorter release name or fullnameOverride" $set (len $set)) }}
 {{- end }}
 {{- end }}
 {{- if regexMatch "^v?0[.]1[.][0-9]+$" (toString $values.image.tag) }}
@@ -65,6 +66,7 @@
 {{- end }}
 {{- end }}
 {{- include "skein.checkAuth" . }}
+{{- include "skein.checkAccess" . }}
 {{- if and $values.backup.schedule (not $values.backup.claimName) (not $values.backup.url) }}
 {{- fail "\n\nbackup: schedule needs claimName, a PersistentVolumeClaim of yours for the backups, or url" }}
 {{- end }}
@@ -87,7 +89,7 @@
 {{- end }}
 {{- end }}
 {{- if and $values.backup.schedule (gt (len (include "skein.name" .)) 45) }}
-{{- fail "\n\nbackup: the CronJob's name would exceed the 52 characters that Kubernetes allows: choose a shorter release name" }}
+{{- fail "\n\nbackup: the CronJob's name would exceed the 52 characters that Kubernetes allows: choose a shorter release name or fullnameOverride" }}
 {{- end }}
 {{- if and (or $values.restore.backup $values.restore.folder $values.restore.toTime) (not $values.restore.claimName) (not $values.restore.url) }}
 {{- fail "\n\nrestore: needs claimName, the PersistentVolumeClaim that has the backups, or url" }}
@@ -111,7 +113,34 @@
 {{- end }}
 {{- end }}
 
+{{/* Values that would otherwise be ignored, or break the selectors. */}}
+{{- define "skein.checkAccess" -}}
+{{- if and (or .Values.https.enabled .Values.metrics.podMonitor.https) (not (include "skein.https" .)) }}
+{{- fail "\n\nhttps: needs tls.enabled=true and an image of 0.4.0 or later; metrics.podMonitor.https also needs https.enabled" }}
+{{- else if and (not (dig "plainLogins" true .Values.https)) (include "skein.oldImage" .) }}
+{{- fail "\n\nhttps.plainLogins: needs an image of 0.4.0 or later" }}
+{{- end }}
+{{- range $name, $service := pick .Values "service" "readService" "proxy" "external" }}
+{{- if and $service.loadBalancerSourceRanges (eq (toString $service.type) "NodePort") }}
+{{- fail (printf "\n\n%s.loadBalancerSourceRanges: does not restrict a NodePort; set %s.type=LoadBalancer" $name $name) }}
+{{- end }}
+{{- end }}
+{{- if and .Values.serviceAccount.annotations (not .Values.serviceAccount.create) }}
+{{- fail "\n\nserviceAccount.annotations: needs serviceAccount.create=true" }}
+{{- end }}
+{{- range $label, $_ := .Values.commonLabels }}
+{{- if regexMatch "^(app.kubernetes.io/(name|instance|managed-by)|helm.sh/chart|skein/.*)$" $label }}
+{{- fail (printf "\n\ncommonLabels: %s is set by the chart; remove it" $label) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "skein.checkAuth" -}}
+{{- range $name, $password := pick .Values.auth "password" "previousPassword" }}
+{{- if regexMatch "[\r\n]" $password }}
+{{- fail (printf "\n\nauth.%s: contains a line break. With --set-file, save the file without a final newline or blank lines" $name) }}
+{{- end }}
+{{- end }}
 {{- if hasKey .Values.config "cluster-shared-state" }}
 {{- fail "\n\nconfig: set the value sharedState instead of cluster-shared-state, so that changes of the Secrets reach the cluster" }}
 {{- else if and .Values.sharedState (not (include "skein.reloads" .)) }}

@@ -7,7 +7,10 @@ replaces the default size.
 {{- $_ := set .Values "zones" (toStrings (.Values.zones | default list)) }}
 {{- $_ = set .Values "updateZone" (toString .Values.updateZone) }}
 {{- range $name, $default := dict "rollout" (dict "guarded" true) "jobs" (dict "resources" .Values.reload.resources)
-      "backup" dict "restore" dict "external" dict "sharding" true "sentinel" dict "witness" dict "proxy" dict }}
+      "backup" dict "restore" dict "external" dict "sharding" true "sentinel" dict "witness" dict "proxy" dict
+      "follower" dict "https" dict "readService" dict "serviceAccount" dict
+      "podSecurityContext" (dict "runAsNonRoot" true "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001 "seccompProfile" (dict "type" "RuntimeDefault"))
+      "securityContext" (dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL"))) }}
 {{- if not (hasKey $.Values $name) }}{{ $_ = set $.Values $name $default }}{{ end }}
 {{- end }}
 {{- $_ = set .Values.witness "zone" (dig "zone" "" .Values.witness | toString) }}
@@ -17,19 +20,29 @@ replaces the default size.
 {{- end }}
 {{- end }}
 
-{{/* What the objects are called. */}}
-{{- define "skein.name" -}}
-{{- if contains "skein" .Release.Name }}{{ .Release.Name }}{{ else }}{{ .Release.Name }}-skein{{ end }}
+{{/* "true" or nothing: whether Helm has access to the cluster. `helm template` and Argo CD have none. */}}
+{{- define "skein.connected" -}}
+{{ if lookup "v1" "Pod" .Release.Namespace "" }}true{{ end }}
 {{- end }}
 
-{{/* The headless Service: every pod, ready or not. */}}
-{{- define "skein.nodes" -}}
-{{ include "skein.name" . }}-nodes
+{{/* "true" or nothing: whether the image's tag is a version before 0.4.0. */}}
+{{- define "skein.oldImage" -}}
+{{ if regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if the nodes have an https-port. */}}
+{{- define "skein.https" -}}
+{{ if and .Values.tls.enabled (ne (toString .Values.https.enabled) "false") (not (include "skein.oldImage" .)) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if there is a Service for reads. */}}
+{{- define "skein.reads" -}}
+{{ if and (not .Values.sharding) .Values.readService.enabled }}true{{ end }}
 {{- end }}
 
 {{/* Not empty if the nodes have a proxy-port. */}}
 {{- define "skein.proxy" -}}
-{{ if and .Values.sharding .Values.proxy.enabled (not (regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag))) }}true{{ end }}
+{{ if and .Values.sharding .Values.proxy.enabled (not (include "skein.oldImage" .)) }}true{{ end }}
 {{- end }}
 
 {{- define "skein.secret" -}}
@@ -48,10 +61,6 @@ replaces the default size.
 {{/* The StatefulSet of (list $ zone); the zone may be "". */}}
 {{- define "skein.set" -}}
 {{ include "skein.name" (index . 0) }}{{ with index . 1 }}-{{ . }}{{ end }}
-{{- end }}
-
-{{- define "skein.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
 {{/* Of (list $ index): pods are dealt to the zones in turn. */}}
@@ -132,18 +141,6 @@ the next upgrade drops it, unless pods that know only the old one may still be r
 {{- if and .Values.formCluster .Values.autoBalance }}true{{ end }}
 {{- end }}
 
-{{- define "skein.selector" -}}
-app.kubernetes.io/name: skein
-app.kubernetes.io/instance: {{ .Release.Name }}
-{{- end }}
-
-{{- define "skein.labels" -}}
-{{ include "skein.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
-{{- end }}
-
 {{/* Of (list name quantity): a quantity such as 1.5Gi, in bytes. */}}
 {{- define "skein.bytes" -}}
 {{- $units := dict "" 1 "k" 1000 "M" 1000000 "G" 1000000000 "T" 1000000000000 "P" 1000000000000000
@@ -169,26 +166,18 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $optional := index . 1 | ternary ", optional: true" "" }}
 {{- with index . 0 -}}
 - name: secret
-  secret: {secretName: {{ include "skein.secret" . | quote }}, defaultMode: 0440{{ $optional }}}
+  secret: {secretName: {{ include "skein.secret" . | quote }}{{ $optional }}}
 {{- if .Values.tls.enabled }}
 - name: tls
-  secret: {secretName: {{ include "skein.tlsSecret" . | quote }}, defaultMode: 0440{{ $optional }}}
+  secret: {secretName: {{ include "skein.tlsSecret" . | quote }}{{ $optional }}}
 {{- end }}
 {{- end }}
 {{- end }}
 
-{{/* What a container may do, of the nodes' and others. */}}
-{{- define "skein.confined" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities: {drop: [ALL]}
+{{/* Of the values of a Service: its type, and who can reach it. */}}
+{{- define "skein.exposure" -}}
+type: {{ .type | default "ClusterIP" }}
+{{- if and .loadBalancerSourceRanges (eq (toString .type) "LoadBalancer") }}
+loadBalancerSourceRanges: {{ toJson .loadBalancerSourceRanges }}
 {{- end }}
-
-{{- define "skein.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 10001
-runAsGroup: 10001
-fsGroup: 10001
-fsGroupChangePolicy: OnRootMismatch
-seccompProfile: {type: RuntimeDefault}
 {{- end }}

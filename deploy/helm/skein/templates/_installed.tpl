@@ -5,11 +5,37 @@ to the cluster, `lookup` finds nothing, and so nothing is refused.
 {{- define "skein.checkInstalled" -}}
 {{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "skein.name" .) }}
 {{- if .Release.IsUpgrade }}
+{{- include "skein.checkNames" . }}
 {{- include "skein.checkTopology" (list . $live) }}
 {{- include "skein.checkFixed" (list . $live) }}
 {{- include "skein.checkStatefulSets" . }}
 {{- else if .Values.persistence.enabled }}
 {{- include "skein.checkReinstall" (list . $live) }}
+{{- end }}
+{{- end }}
+
+{{/* Under other names, Helm would replace the cluster with an empty one. */}}
+{{- define "skein.checkNames" -}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- if include "skein.owns" (list $ .) }}
+{{- $name := trimSuffix "-nodes" .spec.serviceName }}
+{{- $app := get .metadata.labels "app.kubernetes.io/name" }}
+{{- if or (ne $name (include "skein.name" $)) (ne $app (include "skein.appName" $)) }}
+{{- fail (printf "\n\nan upgrade cannot rename the cluster, because its volumes belong to these names. Set nameOverride=%s,fullnameOverride=%s" $app $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Of (list $ alias). Without access to the cluster, refuses to guess whether an earlier chart installed this release. Its
+values would have fixed secrets, and none of the values that those charts refused.
+*/}}
+{{- define "skein.checkAlias" -}}
+{{- $values := (index . 0).Values }}
+{{- if and (or $values.auth.existingSecret $values.auth.clusterSecret) (not (hasKey $values "enabled")) (not $values.fullnameOverride)
+      (not (include "skein.connected" (index . 0))) }}
+{{- fail (printf "\n\n%s.nameOverride: set it to skein if a chart before 0.4.0 installed this release, so that it keeps its names and volumes. Otherwise set it to %s" (index . 0).Chart.Name (index . 1)) }}
 {{- end }}
 {{- end }}
 
@@ -83,7 +109,7 @@ sharding={{ .Values.sharding }}
 {{- $now := $root.Values.persistence }}
 {{- $claims := (index . 1).spec.volumeClaimTemplates | default list }}
 {{- $kubectl := printf "kubectl --namespace %s" $root.Release.Namespace }}
-{{- $selector := printf "-l app.kubernetes.io/name=skein,app.kubernetes.io/instance=%s" $root.Release.Name }}
+{{- $selector := print "-l " (include "skein.selectorText" $root) }}
 {{- $orphan := printf "  %s delete statefulset %s --cascade=orphan" $kubectl $selector }}
 {{- if ne (empty $claims) (not $now.enabled) }}
 {{- fail (printf "\n\npersistence.enabled: this release was installed with %t, and a StatefulSet cannot change that. Install another release, and restore a backup into it" (not $now.enabled)) }}
@@ -115,7 +141,7 @@ every volume counts as a member, although a resize may have emptied it.
 {{- $unused := list }}
 {{- range (lookup "v1" "PersistentVolumeClaim" $root.Release.Namespace "").items }}
 {{- $labels := .metadata.labels | default dict }}
-{{- if and (eq (get $labels "app.kubernetes.io/name") "skein") (eq (get $labels "app.kubernetes.io/instance") $root.Release.Name)
+{{- if and (eq (get $labels "app.kubernetes.io/name") (include "skein.appName" $root)) (eq (get $labels "app.kubernetes.io/instance") $root.Release.Name)
       (hasPrefix "data-" .metadata.name) (not .metadata.deletionTimestamp) }}
 {{- $claims = append $claims .metadata.name }}
 {{- if not (has (trimPrefix "data-" .metadata.name) $pods) }}{{ $unused = append $unused .metadata.name }}{{ end }}

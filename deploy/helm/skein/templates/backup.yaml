@@ -6,13 +6,12 @@
 {{- if .sharedState }}{{ $args = append $args "--shared-state" }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob
-metadata:
-  name: {{ $name }}-backup
-  labels: {{- include "skein.labels" $ | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (print $name "-backup")) | nindent 2 }}
 spec:
   schedule: {{ quote .schedule }}
   concurrencyPolicy: Forbid
   jobTemplate:
+    metadata: {{- omit (include "skein.metadata" (dict "root" $ "name" $name "labels" (include "skein.taskLabels" (list $ "backup") | fromYaml)) | fromYaml) "name" | toYaml | nindent 6 }}
     spec:
       backoffLimit: 4
       activeDeadlineSeconds: 86400
@@ -21,13 +20,10 @@ spec:
 {{- if .follow }}
 {{- $args := list "follow" (printf "--folder=%s" (.url | default (printf "/backups/%s" $name))) (printf "--keep-hours=%d" (.keepHours | default 168 | int)) (printf "--snapshot-hours=%d" (.snapshotHours | default 24 | int)) }}
 {{- $pod := include "skein.adminPod" (dict "root" $ "task" "follower" "args" $args "claim" .claimName "s3" .secretName "identity" .) | fromYaml }}
-{{- $_ := set $pod.spec "restartPolicy" "Always" }}
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata:
-  name: {{ $name }}-follower
-  labels: {{- include "skein.labels" $ | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (print $name "-follower")) | nindent 2 }}
 spec:
   replicas: 1
   # Only one follower may write to an archive.

@@ -1,6 +1,20 @@
 {{- include "skein.normalize" . }}
 {{- /* Argo CD runs this hook before the first installation too, when cert-manager has not made the TLS Secret yet. */}}
 {{- if or .Release.IsUpgrade (not .Values.tls.enabled) }}
+# Refuses an upgrade whose image does not start or whose configuration is invalid, before anything has changed.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "skein.hookMetadata" (list . "check" "pre-upgrade") | nindent 2 }}
+    helm.sh/hook-weight: "-1"
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 3600
+  ttlSecondsAfterFinished: 86400
+  template: {{- include "skein.pod" (dict "root" . "role" "jobs" "early" true "pod" (include "skein.checkPod" .)) | nindent 4 }}
+{{- end }}
+
+{{- define "skein.checkPod" -}}
 {{- /* Pods that have not been updated yet read the new configuration when they restart, so their images must accept it. */}}
 {{- $images := list (include "skein.image" .) }}
 {{- $pods := splitList " " (include "skein.podNames" .) }}
@@ -14,73 +28,57 @@
 {{- end }}
 {{- $conf := include "skein.conf" . | replace "include /etc/skein/secret/auth.conf" "requirepass only-for-this-check"
       | replace "cluster-secret-file /etc/skein/secret/cluster-secret" "cluster-secret only-for-this-check" }}
-# Refuses an upgrade whose image does not start or whose configuration is invalid, before anything has changed.
-apiVersion: batch/v1
-kind: Job
 metadata:
-  {{- include "skein.hookMetadata" (list . "check" "pre-upgrade") | nindent 2 }}
-    helm.sh/hook-weight: "-1"
+  labels: {{- include "skein.taskLabels" (list . "check") | nindent 4 }}
+  annotations:
+    # The ConfigMap is still that of the previous revision.
+    skein/conf: {{ printf "%s\n" $conf | toJson }}
 spec:
-  backoffLimit: 0
-  activeDeadlineSeconds: 3600
-  ttlSecondsAfterFinished: 86400
-  template:
-    metadata:
-      labels: {{- include "skein.taskLabels" (list . "check") | nindent 8 }}
-      annotations:
-        # The ConfigMap is still that of the previous revision.
-        skein/conf: {{ printf "%s\n" $conf | toJson }}
-    spec:
-      {{- include "skein.taskSpec" . | nindent 6 }}
-      automountServiceAccountToken: false
-      containers:
-        {{- range $index, $image := $images }}
-        - name: {{ eq $index 0 | ternary "new-image" (printf "running-image-%d" $index) }}
-          image: {{ quote $image }}
-          imagePullPolicy: {{ $.Values.image.pullPolicy }}
-          command: [skein-node, /etc/skein/config/skein.conf, --check-config]
-          resources: {{- toYaml $.Values.jobs.resources | nindent 12 }}
-          securityContext: {{- include "skein.confined" $ | nindent 12 }}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: config, mountPath: /etc/skein/config, readOnly: true}
-            {{- if $.Values.tls.enabled }}
-            - {name: tls, mountPath: /etc/skein/tls, readOnly: true}
-            {{- end }}
+  restartPolicy: Never
+  containers:
+    {{- range $index, $image := $images }}
+    - name: {{ eq $index 0 | ternary "new-image" (printf "running-image-%d" $index) }}
+      image: {{ quote $image }}
+      imagePullPolicy: {{ $.Values.image.pullPolicy }}
+      command: [skein-node, /etc/skein/config/skein.conf, --check-config]
+      volumeMounts:
+        - {name: data, mountPath: /data}
+        - {name: config, mountPath: /etc/skein/config, readOnly: true}
+        {{- if $.Values.tls.enabled }}
+        - {name: tls, mountPath: /etc/skein/tls, readOnly: true}
         {{- end }}
-        {{- /* Every Secret that the new pods mount must exist, too. */}}
-        {{- if and .Release.IsUpgrade (or .Values.auth.existingSecret .Values.auth.usersSecret) }}
-        - name: secrets
-          image: {{ include "skein.image" . | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          command: [skein-node, --dir=/data, --check-config]
-          args:
-            {{- if .Values.auth.existingSecret }}
-            - --include=/etc/skein/secret/auth.conf
-            - --cluster-secret-file=/etc/skein/secret/cluster-secret
-            {{- end }}
-            {{- if .Values.auth.usersSecret }}
-            - --aclfile=/etc/skein/users/users.acl
-            {{- end }}
-          resources: {{- toYaml .Values.jobs.resources | nindent 12 }}
-          securityContext: {{- include "skein.confined" . | nindent 12 }}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
-            {{- if .Values.auth.usersSecret }}
-            - {name: users, mountPath: /etc/skein/users, readOnly: true}
-            {{- end }}
+    {{- end }}
+    {{- /* Every Secret that the new pods mount must exist, too. */}}
+    {{- if and .Release.IsUpgrade (or .Values.auth.existingSecret .Values.auth.usersSecret) }}
+    - name: secrets
+      image: {{ include "skein.image" . | quote }}
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      command: [skein-node, --dir=/data, --check-config]
+      args:
+        {{- if .Values.auth.existingSecret }}
+        - --include=/etc/skein/secret/auth.conf
+        - --cluster-secret-file=/etc/skein/secret/cluster-secret
         {{- end }}
-      volumes:
-        - name: data
-          emptyDir: {}
-        - name: config
-          downwardAPI:
-            items: [{path: skein.conf, fieldRef: {fieldPath: "metadata.annotations['skein/conf']"}}]
-        {{- /* Optional, so that a missing Secret fails the check instead of stalling it. */}}
-        {{- include "skein.secretVolumes" (list . true) | nindent 8 }}
-        {{- with .Values.auth.usersSecret }}
-        - name: users
-          secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}
+        {{- if .Values.auth.usersSecret }}
+        - --aclfile=/etc/skein/users/users.acl
         {{- end }}
+      volumeMounts:
+        - {name: data, mountPath: /data}
+        - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
+        {{- if .Values.auth.usersSecret }}
+        - {name: users, mountPath: /etc/skein/users, readOnly: true}
+        {{- end }}
+    {{- end }}
+  volumes:
+    - name: data
+      emptyDir: {}
+    - name: config
+      downwardAPI:
+        items: [{path: skein.conf, fieldRef: {fieldPath: "metadata.annotations['skein/conf']"}}]
+    {{- /* Optional, so that a missing Secret fails the check instead of stalling it. */}}
+    {{- include "skein.secretVolumes" (list . true) | nindent 4 }}
+    {{- with .Values.auth.usersSecret }}
+    - name: users
+      secret: {secretName: {{ quote . }}, optional: true}
+    {{- end }}
 {{- end }}

@@ -1,20 +1,13 @@
 {{- include "skein.normalize" . }}
 {{- include "skein.check" . }}
 {{- include "skein.checkExternal" . }}
+{{- $annotations := include "skein.fixed" . | fromYaml }}
+{{- if include "skein.rotated" . }}{{ $_ := set $annotations "skein/rotated" "true" }}{{ end }}
+{{- /* Stays after `helm uninstall`, as the record of the cluster that is on the volumes. */}}
+{{- if .Values.persistence.enabled }}{{ $_ := set $annotations "helm.sh/resource-policy" "keep" }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ include "skein.name" . }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
-  annotations:
-    {{- include "skein.fixed" . | nindent 4 }}
-    {{- if include "skein.rotated" . }}
-    skein/rotated: "true"
-    {{- end }}
-    {{- if .Values.persistence.enabled }}
-    # Stays after `helm uninstall`, as the record of the cluster that is on the volumes.
-    helm.sh/resource-policy: keep
-    {{- end }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .) "annotations" $annotations) | nindent 2 }}
 data:
   skein.conf: |
     {{- include "skein.conf" . | nindent 4 }}
@@ -33,7 +26,7 @@ data:
 {{- /* Pods of chart 0.1.0 run this script until they are replaced. */}}
 {{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "skein.name" .) }}
 {{- with dig "data" "reload.sh" "" $live }}
-{{- if or (dig "metadata" "labels" "helm.sh/chart" "" $live | hasPrefix "skein-0.1.") (include "skein.updating" $) }}
+{{- if or (dig "metadata" "labels" "helm.sh/chart" "" $live | hasPrefix (print $.Chart.Name "-0.1.")) (include "skein.updating" $) }}
   reload.sh: {{ toJson . }}
 {{- end }}
 {{- end }}

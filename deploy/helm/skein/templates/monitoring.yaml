@@ -2,19 +2,23 @@
 {{- if .Values.metrics.podMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  name: {{ include "skein.name" . }}
-  labels:
-    {{- include "skein.labels" . | nindent 4 }}
-    {{- with .Values.metrics.podMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .) "labels" .Values.metrics.podMonitor.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{- include "skein.selector" . | nindent 6 }}
   # The alerts and the dashboard select by these.
   podTargetLabels: [app.kubernetes.io/instance, app.kubernetes.io/name]
   podMetricsEndpoints:
-    - port: http
-      path: /metrics
+    - path: /metrics
+      {{- if .Values.metrics.podMonitor.https }}
+      port: https
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "skein.name" . }}.{{ .Release.Namespace }}.svc
+        ca: {secret: {name: {{ include "skein.tlsSecret" . | quote }}, key: ca.crt}}
+      {{- else }}
+      port: http
+      {{- end }}
       interval: {{ .Values.metrics.podMonitor.interval }}
 {{- end }}
 {{- if .Values.metrics.alerts.enabled }}
@@ -36,11 +40,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ include "skein.name" . }}
-  labels:
-    {{- include "skein.labels" . | nindent 4 }}
-    {{- with .Values.metrics.podMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .) "labels" .Values.metrics.podMonitor.labels) | nindent 2 }}
 spec:
   groups:
     - name: {{ include "skein.name" . }}
@@ -53,11 +53,7 @@ spec:
 ---
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ include "skein.name" . }}-dashboard
-  labels:
-    {{- include "skein.labels" . | nindent 4 }}
-    {{- with .Values.metrics.dashboard.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (print (include "skein.name" .) "-dashboard") "labels" .Values.metrics.dashboard.labels) | nindent 2 }}
 data:
   {{ include "skein.name" . }}.json: |
     {{- include "skein.dashboard" . | nindent 4 }}

@@ -2,9 +2,7 @@
 {{- if .Values.podDisruptionBudget.enabled }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "skein.name" . }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .)) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
@@ -12,14 +10,16 @@ spec:
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
 {{- $own := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | fromYaml)) }}
+{{- $tasks := list }}
+{{- range list "test" "scale" "rollout" "backup" "follower" "restore" }}
+{{- $tasks = append $tasks (printf "%s-%s" (include "skein.appName" $) .) }}
+{{- end }}
 {{- $jobs := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/instance" .Release.Name) "matchExpressions" (list
-      (dict "key" "app.kubernetes.io/name" "operator" "In" "values" (list "skein-test" "skein-scale" "skein-rollout" "skein-backup" "skein-follower" "skein-restore")))) }}
+      (dict "key" "app.kubernetes.io/name" "operator" "In" "values" $tasks))) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ include "skein.name" . }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .)) | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{- include "skein.selector" . | nindent 6 }}
@@ -31,7 +31,7 @@ spec:
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml (concat (list $own $jobs) .) | nindent 8 }}
       {{- end }}
-    - ports: [{port: http}]
+    - ports: [{port: http}{{ if include "skein.https" . }}, {port: https}{{ end }}]
       {{- with .Values.networkPolicy.monitoring }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -1,19 +1,15 @@
 {{- include "skein.normalize" . }}
 {{- if .Values.rollout.guarded }}
 {{- $name := printf "%s-rollout" (include "skein.name" .) }}
-{{- $args := list "roll" (printf "--selector=app.kubernetes.io/name=skein,app.kubernetes.io/instance=%s" .Release.Name) }}
+{{- $args := list "roll" (print "--selector=" (include "skein.selectorText" .)) }}
 {{- with .Values.updateZone }}{{ $args = append $args (printf "--only=%s" (include "skein.set" (list $ .))) }}{{ end }}
 apiVersion: v1
 kind: ServiceAccount
-metadata:
-  name: {{ $name }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata:
-  name: {{ $name }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
 rules:
   - apiGroups: [apps]
     resources: [statefulsets]
@@ -29,17 +25,22 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata:
-  name: {{ $name }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}]
+{{- $events := "post-rollback" }}
+{{- if .Release.IsUpgrade }}
+{{- $events = "post-upgrade,post-rollback" }}
+{{- else if and (or .Values.zones .Values.witness.enabled) (include "skein.connected" .) }}
+{{- /* These are installed with partitions, which a rollback to this revision needs. The Job removes them. */}}
+{{- $events = "post-install,post-rollback" }}
+{{- end }}
 ---
 # Restarts the outdated pods one at a time. Where Helm only renders the chart, every run looks like an installation, and
 # Kubernetes restarts the pods.
 apiVersion: batch/v1
 kind: Job
-metadata: {{- include "skein.hookMetadata" (list . "rollout" (.Release.IsUpgrade | ternary "post-upgrade,post-rollback" "post-rollback")) | nindent 2 }}
+metadata: {{- include "skein.hookMetadata" (list . "rollout" $events) | nindent 2 }}
 spec:
   backoffLimit: 6
   activeDeadlineSeconds: 86400

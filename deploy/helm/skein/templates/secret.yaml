@@ -6,15 +6,11 @@
 {{- $previous := include "skein.previousPassword" . }}
 {{- /* For pods without the container reload, which accept one password. */}}
 {{- $quoted := $previous | default $password | replace "\\" "\\\\" | replace "\"" "\\\"" | printf "\"%s\"" }}
+{{- /* Stays after `helm uninstall`, as the volumes do. */}}
+{{- $annotations := .Values.persistence.enabled | ternary (dict "helm.sh/resource-policy" "keep") dict }}
 apiVersion: v1
 kind: Secret
-metadata:
-  name: {{ include "skein.name" . }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
-  {{- if .Values.persistence.enabled }}
-  # Stays after `helm uninstall`, as the volumes do.
-  annotations: {helm.sh/resource-policy: keep}
-  {{- end }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .) "annotations" $annotations) | nindent 2 }}
 stringData:
   password: {{ $password | quote }}
   previous-password: {{ $previous | quote }}
@@ -25,26 +21,25 @@ stringData:
 {{- end }}
 {{- if and .Values.tls.enabled .Values.tls.issuer (not .Values.tls.secretName) }}
 {{- $nodes := printf "%s.%s.svc" (include "skein.nodes" .) .Release.Namespace }}
-{{- $service := printf "%s.%s.svc" (include "skein.name" .) .Release.Namespace }}
+{{- $suffixes := list "" }}
+{{- if not .Values.sharding }}{{ $suffixes = append $suffixes "-sentinel" }}{{ end }}
+{{- if include "skein.reads" . }}{{ $suffixes = append $suffixes "-read" }}{{ end }}
+{{- if include "skein.proxy" . }}{{ $suffixes = append $suffixes "-proxy" }}{{ end }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata:
-  name: {{ include "skein.name" . }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .)) | nindent 2 }}
 spec:
   secretName: {{ include "skein.tlsSecret" . }}
   issuerRef: {{- toYaml .Values.tls.issuer | nindent 4 }}
   commonName: {{ include "skein.name" . }}
   dnsNames:
     - "*.{{ $nodes }}.{{ .Values.clusterDomain }}"
-    - {{ $service }}.{{ .Values.clusterDomain }}
+    {{- range $suffixes }}
+    {{- $service := print (include "skein.name" $) . }}
+    - {{ $service }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}
+    - {{ $service }}.{{ $.Release.Namespace }}.svc
     - {{ $service }}
-    - {{ include "skein.name" . }}
-    {{- if not .Values.sharding }}
-    {{- range list (printf ".%s.svc.%s" .Release.Namespace .Values.clusterDomain) (printf ".%s.svc" .Release.Namespace) "" }}
-    - {{ include "skein.name" $ }}-sentinel{{ . }}
-    {{- end }}
     {{- end }}
   # Nodes are each other's clients.
   usages: [digital signature, key encipherment, server auth, client auth]

@@ -2,9 +2,7 @@
 # Every pod, ready or not: how nodes find each other, and the names of the pods.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "skein.nodes" . }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.nodes" .)) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -12,6 +10,9 @@ spec:
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: bus, port: 16379, targetPort: bus}
+    {{- if include "skein.https" . }}
+    - {name: https, port: 9122, targetPort: https}
+    {{- end }}
     {{- if not .Values.sharding }}
     - {name: sentinel, port: 26379, targetPort: sentinel}
     {{- end }}
@@ -19,14 +20,9 @@ spec:
 # Where clients begin: {{ .Values.sharding | ternary "any node that is ready" "the primary" }}.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "skein.name" . }}
-  labels: {{- include "skein.labels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .) "labels" .Values.service.labels "annotations" .Values.service.annotations) | nindent 2 }}
 spec:
-  type: {{ .Values.service.type }}
+  {{- include "skein.exposure" .Values.service | nindent 2 }}
   {{- if .Values.sharding }}
   selector: {{- include "skein.selector" . | nindent 4 }}
   {{- else }}
@@ -40,14 +36,9 @@ spec:
 # The whole cluster as one server, for clients without cluster support.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "skein.name" . }}-proxy
-  labels: {{- include "skein.labels" . | nindent 4 }}
-  {{- with .Values.proxy.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (print (include "skein.name" .) "-proxy") "labels" .Values.proxy.labels "annotations" .Values.proxy.annotations) | nindent 2 }}
 spec:
-  type: {{ .Values.proxy.type | default "ClusterIP" }}
+  {{- include "skein.exposure" .Values.proxy | nindent 2 }}
   selector: {{- include "skein.selector" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: proxy}
@@ -60,19 +51,14 @@ spec:
 # How clients outside Kubernetes reach this pod. Other nodes redirect to it even while it is not ready.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $pod }}
-  labels: {{- include "skein.labels" $ | nindent 4 }}
-  {{- with $external.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $pod "labels" $external.labels "annotations" $external.annotations) | nindent 2 }}
 spec:
   publishNotReadyAddresses: true
   selector:
     {{- include "skein.selector" $ | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ $pod }}
   {{- if eq (toString $external.type) "LoadBalancer" }}
-  type: LoadBalancer
+  {{- include "skein.exposure" $external | nindent 2 }}
   loadBalancerIP: {{ index $external.addresses $index | quote }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}

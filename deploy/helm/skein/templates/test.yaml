@@ -10,4 +10,5 @@ metadata:
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- with $pod.metadata.annotations }}{{ toYaml . | nindent 4 }}{{ end }}
 spec: {{- toYaml $pod.spec | nindent 2 }}

@@ -1,5 +1,6 @@
 """Runs in the client pod: answers one JSON request per line of standard input."""
 
+import base64
 import contextlib
 import json
 import sys
@@ -8,7 +9,7 @@ from typing import Any
 
 import resp
 from arrivals import Arrivals
-from routing import Access, Router, connect
+from routing import Access, Router, connect, tls_context
 from writers import Load
 
 TIMEOUT = 30
@@ -35,8 +36,12 @@ class Agent:
             return sum(client.pipeline(commands[first:first + BATCH]).count(reply.encode())
                        for first in range(0, len(commands), BATCH))
 
-    def fetch(self, url: str) -> bytes:
-        with urllib.request.urlopen(url, timeout=TIMEOUT) as page:
+    def fetch(self, url: str, authority: str = "", password: str = "") -> bytes:
+        request = urllib.request.Request(url)
+        if password:
+            request.add_header("Authorization", "Basic " + base64.b64encode(b"default:" + password.encode()).decode())
+        context = tls_context(authority) if authority else None
+        with urllib.request.urlopen(request, timeout=TIMEOUT, context=context) as page:
             return bytes(page.read())
 
     def serial_number(self, host: str, access: Access) -> int:
