@@ -18,10 +18,10 @@ def back_up(release: Release, job: str) -> str:
 
 
 def run_commands(release: Release, text: str) -> None:
-    """Runs the kubectl commands of a message as a user would."""
+    """Runs the kubectl commands of a message as a user would, except port-forward, which does not end."""
     cluster = release.namespace.cluster
     kubectl = shlex.join(cluster.command("kubectl"))
-    commands = re.findall(r"^  (kubectl .*)", text, re.MULTILINE)
+    commands = re.findall(r"^  (kubectl (?!.* port-forward ).*)", text, re.MULTILINE)
     assert commands, text
     for command in commands:
         cluster.run("bash", "-euo", "pipefail", "-c", command.replace("kubectl ", kubectl + " "))

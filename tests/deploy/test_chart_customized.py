@@ -67,6 +67,13 @@ class TestWithAWitness:
             assert restart(release, "kv-skein") == {"kv-skein-0", "kv-skein-1"}
             assert restart(release, "kv-skein-witness") == {"kv-skein-witness-0"}
 
+    def test_restarting_all_statefulsets_at_once_loses_no_write(self, release: Release) -> None:
+        before = release.incarnations()
+        with release.writing("both StatefulSets at once"):
+            release.namespace.kubectl("rollout", "restart", "statefulset", "--selector=" + release.selector)
+            release.await_successors(before)
+            release.settle()
+
 
 class TestTwoShardsAndAFollower:
     @pytest.fixture(scope="class")
@@ -134,7 +141,8 @@ def test_logins_need_https(release: Release, tmp_path: pathlib.Path) -> None:
 def test_a_password_with_blank_lines_works_and_is_reported(release: Release) -> None:
     def store(password: str, previous: str = "") -> None:
         namespace.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "ours"}, "stringData": {
-            "password": password, "previous-password": previous, "cluster-secret": 32 * "s", "auth.conf": ""}})
+            "password": password, "previous-password": previous, "cluster-secret": "0123456789abcdef",
+            "auth.conf": ""}})
 
     namespace = release.namespace
     store("sesame\n\n")
