@@ -10,10 +10,12 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -37,6 +39,7 @@
 #include "node/service/pid_file.h"
 #include "node/service/supervisor.h"
 #include "storage/base/kill_point.h"
+#include "storage/base/runbook.h"
 
 namespace skein::node {
 namespace {
@@ -50,6 +53,15 @@ int Refuse(const absl::Status& status) {
   const std::string why(status.message());
   std::fprintf(stderr, "skein-node: %s\n", why.c_str());
   return kRefused;
+}
+
+// Any file that a start writes can be the first to find the disk full, so the runbook is added here.
+absl::Status WithDiskFullRunbook(const absl::Status& status) {
+  std::string message(status.message());
+  for (const int error : {ENOSPC, EDQUOT}) {
+    if (message.ends_with(std::generic_category().message(error))) message += storage::SeeRunbook("disk-full");
+  }
+  return {status.code(), message};
 }
 
 // Room for maxclients descriptors; where the system does not allow that, maxclients gives way, aloud.
@@ -179,7 +191,8 @@ int Main(int argc, char** argv) {
   const int signals = signalfd(-1, &stop, SFD_CLOEXEC);
 
   OriginalStderr original_stderr;
-  const auto refuse = [&](const absl::Status& status) {
+  const auto refuse = [&](const absl::Status& cause) {
+    const absl::Status status = WithDiskFullRunbook(cause);
     const std::string why(status.message());
     LogRepetitions(/*all=*/true);
     original_stderr.Refuse(why);

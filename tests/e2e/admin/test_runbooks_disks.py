@@ -97,6 +97,20 @@ def test_L46_disk_full(make_sandbox, small_disk, faulty_calls):
     assert len(sandbox.node.call("KEYS", "key:*")) == 50
 
 
+def test_a_start_on_a_full_disk_names_the_runbook(make_sandbox, faulty_calls):
+    sandbox = make_sandbox()
+    disk = with_faults(sandbox, faulty_calls)
+    fill(sandbox)
+    sandbox.stop()
+    disk.set("pwritev fail %d" % errno.ENOSPC)
+    node = runbooks.ConfiguredNode(sandbox)
+    assert node.launch().wait(30) == 2, node.log_text()
+    runbooks.Page("disk-full").expect(sandbox, node.log_text())
+    disk.set()
+    sandbox.start()
+    assert len(sandbox.node.call("KEYS", "key:*")) == 50
+
+
 def test_L46_failed_sync(make_sandbox, faulty_calls):
     page = runbooks.Page("failed-sync")
     sandbox = make_sandbox()
