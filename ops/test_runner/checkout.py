@@ -35,12 +35,6 @@ def copy(root: pathlib.Path, target: pathlib.Path) -> None:
     git(target, "add", "--all")
 
 
-def newest_first(root: pathlib.Path, base: str) -> list[str]:
-    """The files touched since `base`: uncommitted ones, then those of each commit from the newest."""
-    logged = git(root, "log", "--format=", "--name-only", "--no-renames", "-z", base + "..HEAD").split("\0")
-    return list(dict.fromkeys(sorted(changed_files(root, "HEAD")) + [name for name in logged if name]))
-
-
 def fingerprint(root: pathlib.Path) -> str:
     """A digest of all files that git does not ignore. Committing does not change it."""
     digest = hashlib.sha256()

@@ -20,7 +20,8 @@ PROGRAM = "clang-tidy-16"
 CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 64
-FILES_PER_RUN = 40  # keeps the time of the default tier from growing with the distance to the last release
+# The default tier analyzes the files changed since this commit. To shorten it, name a later commit that has passed.
+BASELINE = "bad74f14bd2d6717c5a8bb92b05d93fc6ab659ba"
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
 
 
@@ -68,12 +69,10 @@ def analyze(names: list[str], flags: list[str]) -> dict[str, str]:
 
 
 def run_incrementally(names: list[str]) -> bazel.Counts:
-    """Analyzes the first FILES_PER_RUN files that have not passed on this machine yet."""
+    """Analyzes the files that have not passed on this machine yet."""
     pending = [name for name in names if not stamp(name).exists()]
-    counts = run(sorted(pending[:FILES_PER_RUN]))
+    counts = run(pending)
     counts.passed += len(names) - len(pending)
-    if len(pending) > FILES_PER_RUN:
-        counts.skips.append("lint clang-tidy: %d files are left for the next run" % (len(pending) - FILES_PER_RUN))
     return counts
 
 

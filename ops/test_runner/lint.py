@@ -72,10 +72,10 @@ def formatting(sources: list[str]) -> bazel.Counts:
 
 
 def analysis(sources: list[str], full: bool) -> bazel.Counts:
-    """Unless `full`, clang-tidy reads only the files that have changed since the last release, newest first."""
+    """Unless `full`, clang-tidy reads only the files that have changed since its baseline."""
     if not shutil.which(clang_tidy.PROGRAM):
         return bazel.Counts(skips=["lint clang-tidy: %s is not installed" % clang_tidy.PROGRAM])
-    changed = [name for name in checkout.newest_first(bazel.ROOT, releases.LATEST) if name in sources]
+    changed = sorted(checkout.changed_files(bazel.ROOT, clang_tidy.BASELINE).intersection(sources))
     return clang_tidy.run(sources) if full else clang_tidy.run_incrementally(changed)
 
 
@@ -91,6 +91,19 @@ def prefetches() -> bazel.Counts:
     return counts
 
 
+def test_imports() -> bazel.Counts:
+    """No file imports a test file."""
+    counts = bazel.Counts()
+    paths = [pathlib.Path(name) for name in bazel.tracked_files() if name.endswith(".py")]
+    tests = {path.stem for path in paths if path.name.startswith("test_")}
+    for path in paths:
+        imported = re.findall(r"(?m)^ *(?:from|import) (\w+)", (bazel.ROOT / path).read_text("utf-8"))
+        for module in sorted(tests.intersection(imported)):
+            counts.fail("lint %s: move what it imports from %s to tests/support" % (path, module))
+    counts.passed = int(not counts.failed)
+    return counts
+
+
 def run(full: bool) -> bazel.Counts:
     moved = moved_since(releases.FIRST, "bus", "node/replication", "ops", "tests")
     new = sorted(files_since(releases.FIRST, "A") - moved)
@@ -101,6 +114,7 @@ def run(full: bool) -> bazel.Counts:
     counts.add(check([name for name in python if not is_test(name)], "mypy"))
     counts.add(analysis(sources, full))
     counts.add(prefetches())
+    counts.add(test_imports())
     for page in links.pages():
         broken = links.broken(page)
         for line in broken:

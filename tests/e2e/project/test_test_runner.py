@@ -93,7 +93,6 @@ def test_changed_files_select_the_stages(runner: Runner) -> None:
     runner.commit()
     runner.write("deploy/Containerfile")
     assert runner.run("--changed", "HEAD~") == 0 and runner.ran == ["lint", "scripts", "model", "deploy"]
-    assert checkout.newest_first(runner.root, "HEAD~") == ["deploy/Containerfile", "tests/model/quorum.pml"]
     runner.write("unknown/file")
     assert runner.run("--changed") == 0 and runner.ran == list(run_tests.STAGES)
     with pytest.raises(SystemExit, match="2"):
