@@ -84,22 +84,28 @@ TEST(RolloutPlan, ReplacesPodsThatAreDown) {
   EXPECT_THAT(PlanRollout({SetOf("a", "DDN", 1)}), Step(Kind::kDeletePod, 0, 1));
 }
 
-TEST(RolloutPlan, FinallyReleasesEverySet) {
+TEST(RolloutPlan, FinallyReleasesOneSetAndItsWitness) {
   EXPECT_THAT(PlanRollout({SetOf("a", "nN", 2, true)}), Step(Kind::kSetPartition, 0, 0));
   EXPECT_EQ(PlanRollout({SetOf("a", "nN", 0, true)}).kind, Kind::kDone);
   EXPECT_EQ(PlanRollout({SetOf("a", "nn", 0), SetOf("b", "n", 1, true)}).kind, Kind::kWait);
-  EXPECT_THAT(PlanRollout({SetOf("a", "nn", 0, true), SetOf("b", "n", 1, true)}), Step(Kind::kSetPartition, 1, 0));
-  EXPECT_EQ(PlanRollout({SetOf("a", "nn", 0, true), SetOf("b", "n", 0, true)}).kind, Kind::kDone);
+  EXPECT_THAT(PlanRollout({SetOf("a", "nn", 0, true), SetOf("a-witness", "n", 1, true)}),
+              Step(Kind::kSetPartition, 1, 0));
+  EXPECT_EQ(PlanRollout({SetOf("a", "nn", 0, true), SetOf("a-witness", "n", 0, true)}).kind, Kind::kDone);
 }
 
-TEST(RolloutPlan, HoldsAnotherZoneOnlyWhileItsUpdateIsPending) {
+TEST(RolloutPlan, FinallyHoldsSeveralZones) {
+  EXPECT_THAT(PlanRollout({SetOf("a", "nn", 0, true), SetOf("b", "n", 1, true)}), Step(Kind::kSetPartition, 0, 2));
+  EXPECT_EQ(PlanRollout({SetOf("a", "nn", 2, true), SetOf("b", "n", 1, true)}).kind, Kind::kDone);
+}
+
+TEST(RolloutPlan, HoldsAnUnselectedSetOnlyWhileItsUpdateIsPending) {
   const auto plan = [](StatefulSetState other) {
     other.selected = false;
     return PlanRollout({SetOf("a", "nn", 0, true), other});
   };
-  EXPECT_THAT(plan(SetOf("b", "nn", 2, true)), Step(Kind::kSetPartition, 1, 0));
-  EXPECT_EQ(plan(SetOf("b", "Nn", 2)).kind, Kind::kDone);
-  EXPECT_EQ(plan(SetOf("b", "no", 2, true)).kind, Kind::kDone);  // after a rollback
+  EXPECT_THAT(plan(SetOf("a-witness", "nn", 2, true)), Step(Kind::kSetPartition, 1, 0));
+  EXPECT_EQ(plan(SetOf("a-witness", "Nn", 2)).kind, Kind::kDone);
+  EXPECT_EQ(plan(SetOf("a-witness", "no", 2, true)).kind, Kind::kDone);  // after a rollback
 }
 
 TEST(FindUnhealthy, NeedsAllSlotsAndSynchronizedReplicas) {

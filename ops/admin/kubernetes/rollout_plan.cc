@@ -1,5 +1,6 @@
 #include "ops/admin/kubernetes/rollout_plan.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -41,6 +42,8 @@ std::optional<RolloutStep> PlanRestart(const std::vector<StatefulSetState>& sets
 }
 
 RolloutStep PlanFinish(const std::vector<StatefulSetState>& sets) {
+  const auto holds_data = [](const StatefulSetState& set) { return !set.name.ends_with("-witness"); };
+  const bool zones = std::ranges::count_if(sets, holds_data) > 1;
   for (size_t i = 0; i < sets.size(); ++i) {
     if (!sets[i].selected && (!sets[i].complete || NextOrdinal(sets[i]) >= 0)) continue;
     // Until then, a missing pod may come back outdated.
@@ -48,7 +51,8 @@ RolloutStep PlanFinish(const std::vector<StatefulSetState>& sets) {
       const std::string unready = FindUnreadyPod(sets);
       return WaitFor(unready.empty() ? sets[i].name + " is completing its update" : unready + " is not ready");
     }
-    if (sets[i].partition != 0) return {StepKind::kSetPartition, i, 0, ""};
+    const int partition = zones ? static_cast<int>(sets[i].pods.size()) : 0;
+    if (sets[i].partition != partition) return {StepKind::kSetPartition, i, partition, ""};
   }
   return {};
 }

@@ -31,7 +31,7 @@ subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Releas
 {{- $events := "post-rollback" }}
 {{- if .Release.IsUpgrade }}
 {{- $events = "post-upgrade,post-rollback" }}
-{{- else if and (or .Values.zones .Values.witness.enabled) (include "skein.connected" .) }}
+{{- else if and (or .Values.zones .Values.witness.enabled) (le (len (.Values.zones | default list)) 1) (include "skein.connected" .) }}
 {{- /* These are installed with partitions, which a rollback to this revision needs. The Job removes them. */}}
 {{- $events = "post-install,post-rollback" }}
 {{- end }}
