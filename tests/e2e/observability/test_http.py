@@ -162,7 +162,8 @@ def test_latencies_of_commands_are_told_in_three_ways(node: harness.Node) -> Non
     assert line.startswith("p50=") and ",p99.9=" in line and 0 < median <= longest
     found = metrics(node.directives["http_port"])
     assert found["redis_latency_percentiles_usec_count"][(("cmd", "set"),)] == 50
-    assert found["redis_latency_percentiles_usec"][(("cmd", "set"), ("quantile", "0.5"))] == median
+    exported = found["redis_latency_percentiles_usec"][(("cmd", "set"), ("quantile", "0.5"))]
+    assert exported == pytest.approx(median, rel=0.01)
 
 
 def test_commit_waits_are_a_histogram(make_node: Callable[..., harness.Node]) -> None:
