@@ -1,5 +1,5 @@
-// The commands of sentinel-port that describe the cluster. tests/e2e/test_sentinel.py compares their replies with those
-// of Redis Sentinel.
+// The commands of sentinel-port that describe the cluster. tests/e2e/unsharded/test_sentinel.py compares their replies
+// with those of Redis Sentinel.
 #ifndef SKEIN_NODE_SENTINEL_SENTINEL_COMMANDS_H_
 #define SKEIN_NODE_SENTINEL_SENTINEL_COMMANDS_H_
 

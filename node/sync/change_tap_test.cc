@@ -1,4 +1,5 @@
-// The commands for effects that differ from them. tests/e2e/replication/test_redis_replicas.py has real replicas apply them.
+// The commands for effects that differ from them. tests/e2e/replication/test_redis_replicas.py has real replicas apply
+// them.
 #include "node/sync/change_tap.h"
 
 #include <memory>

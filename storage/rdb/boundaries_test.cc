@@ -1,4 +1,5 @@
-// Sizes and numbers at which an encoding changes. tests/e2e/persistence/test_encoding_boundaries.py compares with other servers.
+// Sizes and numbers at which an encoding changes. tests/e2e/persistence/test_encoding_boundaries.py compares with other
+// servers.
 #include <string>
 #include <string_view>
 #include <vector>

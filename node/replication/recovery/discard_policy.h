@@ -1,5 +1,5 @@
 // Decides whether the node may discard data. Each place that does so collects the facts, asks here and acts on the
-// verdict; docs/recovery.md lists them. Pure functions.
+// verdict; ../README.md lists them. Pure functions.
 #ifndef SKEIN_NODE_REPLICATION_RECOVERY_DISCARD_POLICY_H_
 #define SKEIN_NODE_REPLICATION_RECOVERY_DISCARD_POLICY_H_
 
