@@ -1,6 +1,7 @@
 """The console, as people see it: a real cluster in a real browser."""
 
 import json
+import re
 import shutil
 from typing import Any, Callable
 
@@ -188,3 +189,27 @@ def test_only_a_sharded_cluster_has_slots(make_node: Callable[..., harness.Node]
     page.find(".is-node a").click()
     page.await_that(lambda: "Hit rate" in page.text())
     assert page.texts(".slots") == [] and page.complaints() == []
+
+
+def test_the_timeline_shows_a_failover_and_is_filtered(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    pods = Pods(make_node)
+    primary, replica = pods.shard()
+    harness.await_voters(pods.nodes)
+    page = Page(chromium, next(node for node in pods.nodes if node not in (primary, replica)))
+    primary.kill()
+    page.await_that(lambda: "failover" in page.texts(".timeline .kind"))
+    assert any(" failover: " in text for text in page.texts(".mark title"))
+    page.find("button[value=warnings]").click()
+    assert page.texts(".timeline .warning") and not page.texts(".timeline .info")
+    page.find("button[value=all]").click()
+    assert page.texts(".timeline .info")
+
+    name = replica.directives["cluster_announce_human_nodename"]
+    page.find("[name=filter]").send_keys("FAILOVER " + name)
+    (row,) = page.texts(".timeline li")
+    assert re.fullmatch(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\nfailover\n%s\n.+\n[\d.]+ m?s" % name, row)
+
+    primary.start()
+    page.await_that(lambda: page.texts(".problems") == [])
+    page.driver.switch_to.active_element.send_keys("x")  # the filter has kept the focus
+    assert "No event matches the filter." in page.text() and page.complaints() == []
