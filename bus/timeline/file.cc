@@ -23,7 +23,7 @@ std::string FileHeader(std::string_view payload) {
 absl::Status LastError() { return absl::UnavailableError(std::generic_category().message(errno)); }
 
 absl::Status WriteSynced(const std::string& path, std::string_view bytes) {
-  const Fd file(open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  const Fd file(open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640));
   if (file.get() < 0) return LastError();
   while (!bytes.empty()) {
     const ssize_t written = write(file.get(), bytes.data(), bytes.size());

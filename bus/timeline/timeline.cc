@@ -23,13 +23,31 @@ bool Repeats(const Entry& entry, const Entry& last) {
 
 Timeline::Timeline(TopologyPtr topology, Send send, uint64_t seed, Now now)
     : topology_(std::move(topology)), replicator_(&entries_, &clock_, std::move(send), seed), next_id_(Mix(seed)) {
-  if (!cluster_id().empty()) arrival_ = Draft{AboutMe(Section::kRestarts, "state", "restarted"), now.mono_ms};
+  // With cluster-bootstrap, even a new node has a cluster ID.
+  const bool alone = topology_->nodes.size() == 1;
+  if (!cluster_id().empty()) arrival_ = Arrival{alone ? Arrival::kStarted : Arrival::kRestarted, now.mono_ms};
   OnTopology(topology_, now);
 }
 
 Entry Timeline::AboutMe(Section section, const char* kind, const char* predicate) const {
   const Entry::Node me = Named(topology_->me());
   return MakeEntry(section, kind, me, fmt::format("{} {}.", me.name(), predicate));
+}
+
+int64_t Timeline::ArrivalDue() const {
+  const bool anonymous = topology_->me().name().empty() && topology_->me().ip().empty();
+  if (!arrival_.has_value() || (anonymous && arrival_->how == Arrival::kJoined)) return INT64_MAX;
+  return arrival_->mono_ms + kArrivalDelayMs;
+}
+
+Draft Timeline::TakeArrival() {
+  const auto [how, mono_ms] = *std::exchange(arrival_, std::nullopt);
+  if (how != Arrival::kJoined) {
+    return {AboutMe(Section::kRestarts, "state", how == Arrival::kStarted ? "started" : "restarted"), mono_ms};
+  }
+  Draft draft{AboutMe(Section::kMembers, "join", "joined the cluster"), mono_ms};
+  draft.entry.set_condition(AbsenceOf(topology_->me().id()));
+  return draft;
 }
 
 void Timeline::OnTopology(TopologyPtr topology, Now now) {
@@ -43,8 +61,7 @@ void Timeline::OnTopology(TopologyPtr topology, Now now) {
     last_ = {};
     arrival_.reset();
   } else if (!cluster_id().empty() && before->cluster_id.empty()) {
-    arrival_ = Draft{AboutMe(Section::kMembers, "join", "joined the cluster"), now.mono_ms};
-    arrival_->entry.set_condition(AbsenceOf(topology_->me().id()));
+    arrival_ = Arrival{Arrival::kJoined, now.mono_ms};
   }
   conditions_.OnTopology(*topology_, now.mono_ms);
   imports_.OnTopology(*topology_, now.mono_ms);
@@ -78,7 +95,7 @@ void Timeline::OnLoaded(const proto::TimelineFile& file) {
 
 void Timeline::OnShutdown(Now now) {
   std::vector<Draft> drafts;
-  if (arrival_.has_value()) drafts.push_back(*std::exchange(arrival_, std::nullopt));
+  if (arrival_.has_value()) drafts.push_back(TakeArrival());
   imports_.Tick(*topology_, INT64_MAX, &drafts);
   if (!cluster_id().empty()) drafts.push_back({AboutMe(Section::kRestarts, "state", "shut down"), now.mono_ms});
   for (Draft& draft : drafts) Record(std::move(draft), now);
@@ -86,12 +103,9 @@ void Timeline::OnShutdown(Now now) {
 
 int64_t Timeline::Tick(Now now) {
   std::vector<Draft> drafts;
-  if (arrival_.has_value() && now.mono_ms >= arrival_->mono_ms + kArrivalDelayMs) {
-    drafts.push_back(*std::exchange(arrival_, std::nullopt));
-  }
-  const int64_t next_ms =
-      std::min({arrival_.has_value() ? arrival_->mono_ms + kArrivalDelayMs : INT64_MAX,
-                conditions_.Tick(entries_, now.mono_ms, &drafts), imports_.Tick(*topology_, now.mono_ms, &drafts)});
+  if (now.mono_ms >= ArrivalDue()) drafts.push_back(TakeArrival());
+  const int64_t next_ms = std::min({ArrivalDue(), conditions_.Tick(entries_, now.mono_ms, &drafts),
+                                    imports_.Tick(*topology_, now.mono_ms, &drafts)});
   for (Draft& draft : drafts) Record(std::move(draft), now);
   return std::min(next_ms, replicator_.Tick(now.mono_ms));
 }

@@ -42,6 +42,14 @@ class Timeline {
   const std::string& cluster_id() const { return topology_->cluster_id; }
 
  private:
+  // That this node has started or joined. It is recorded once the peers' clocks and the own address are known.
+  struct Arrival {
+    enum How : uint8_t { kStarted, kRestarted, kJoined } how;
+    int64_t mono_ms;
+  };
+
+  int64_t ArrivalDue() const;
+  Draft TakeArrival();
   void Record(Draft draft, Now now);
   Entry AboutMe(Section section, const char* kind, const char* predicate) const;
 
@@ -54,7 +62,7 @@ class Timeline {
   KeyImports imports_;
   uint64_t next_id_;                   // consecutive, so that events of one millisecond keep their order
   std::array<Entry, kSections> last_;  // that this process has recorded
-  std::optional<Draft> arrival_;       // waits for the peers' clocks
+  std::optional<Arrival> arrival_;
 };
 
 }  // namespace skein::bus::timeline

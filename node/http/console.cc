@@ -92,11 +92,7 @@ bool Console::IsDirectHost(const char* header) {
 bool Console::Settled(std::string_view path) {
   const int64_t now = ReadMonoMs();
   const bus::TopologyPtr cluster = sources_.cluster();
-  if (path == kCluster) {
-    const std::vector<std::string> ids = MembersToAsk(*cluster);
-    const bool own = detailed_.Refresh({cluster->me().id()}, now);
-    return brief_.Refresh(ids, now) && own;
-  }
+  if (path == kCluster) return brief_.Refresh(MembersToAsk(*cluster), now);
   const std::string_view id = NodeIn(path);
   if (id.empty()) return true;
   for (const bus::TopologyNode& node : cluster->nodes) {

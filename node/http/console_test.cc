@@ -162,7 +162,7 @@ struct Site {
 TEST(Console, TellsOfEachMemberWhatIsKnown) {
   Site site;
   EXPECT_FALSE(site.console.Settled("/cluster.json"));
-  ASSERT_EQ(site.members.asked.size(), 3u);  // this node also with its events
+  ASSERT_EQ(site.members.asked.size(), 2u);
   proto::NodeStatus account;
   account.set_name("<b>\xff");
   proto::SlowCommand* const slow = account.add_slow();

@@ -76,6 +76,8 @@ def test_a_replica_takes_over(disks: Disks, mode: str, faults: tuple[str, ...]) 
     try_write(primary)
     doctor.expect_keys(replica)
     assert mode == "quorum" or "cluster state changed: fail: 5461 slots" not in other.log_text()
+    await_that(lambda: "could not write to its disk" in str(primary.call("CLUSTER", "TIMELINE", "KIND", "failover")),
+               lambda: primary.call("CLUSTER", "TIMELINE"))
     disks.set(primary)
     await_that(lambda: linked(primary), lambda: quorum.logs([primary]))
 

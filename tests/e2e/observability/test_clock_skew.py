@@ -49,6 +49,9 @@ def test_a_wrong_clock_is_reported(make_node: MakeNode, tmp_path: pathlib.Path) 
     with urllib.request.urlopen("http://127.0.0.1:%d/metrics" % http_port, timeout=30) as answer:
         shown = float(answer.read().decode().split("\nskein_clock_seconds ")[1].split()[0])
     assert before - 1 < shown - SKEW < time.time() + 1
+    replica.call("ACL", "SETUSER", "default")
+    await_that(lambda: primary.call("CLUSTER", "TIMELINE", "KIND", "user"))
+    assert before - 1 < primary.call("CLUSTER", "TIMELINE", "KIND", "user")[0][3] / 1000 < time.time() + 1
     doctor.apply(finding)
     set_clock(0)
     doctor.await_findings(primary, "clock-skew", 0)
