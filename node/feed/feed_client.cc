@@ -26,12 +26,7 @@ constexpr size_t kFeedPieceBytes = size_t{1} << 20;
 FeedClient::FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request)
     : node_(node),
       connection_(std::move(connection)),
-      described_{.id = connection_.client_id,
-                 .addr = connection_.addr,
-                 .laddr = connection_.channel->Address(/*peer=*/false),
-                 .fd = connection_.channel->fd(),
-                 .created_ms = connection_.created_ms,
-                 .account = connection_.account},
+      described_(connection_.Describe()),
       request_(std::move(request)),
       sent_ms_(ReadMonoMs()),
       thread_([this] { Run(); }) {}

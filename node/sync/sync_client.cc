@@ -40,12 +40,7 @@ SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest re
                        ReplicaNotes* notes)
     : node_(node),
       connection_(std::move(connection)),
-      described_{.id = connection_.client_id,
-                 .addr = connection_.addr,
-                 .laddr = connection_.channel->Address(/*peer=*/false),
-                 .fd = connection_.channel->fd(),
-                 .created_ms = connection_.created_ms,
-                 .account = connection_.account},
+      described_(connection_.Describe()),
       request_(std::move(request)),
       saving_(saving),
       notes_(notes),

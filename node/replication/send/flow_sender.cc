@@ -57,16 +57,20 @@ storage::Backlog* FlowSender::backlog() const {
   return log == nullptr ? nullptr : log->backlog();
 }
 
+FlowClient NewFlow::Describe() const {
+  return {.id = client_id,
+          .addr = addr,
+          .laddr = channel->Address(/*peer=*/false),
+          .fd = channel->fd(),
+          .created_ms = created_ms,
+          .account = account};
+}
+
 FlowClient FlowSender::Client() const {
-  return {.id = flow_.client_id,
-          .addr = flow_.addr,
-          .laddr = flow_.channel->Address(/*peer=*/false),
-          .fd = flow_.channel->fd(),
-          .created_ms = flow_.created_ms,
-          .last_io_ms = std::max(heard_ms_, sent_ms_),
-          .to_replica = true,
-          .output = cursor_ == nullptr ? 0 : cursor_->lag(),
-          .account = flow_.account};
+  FlowClient client = flow_.Describe();
+  client.last_io_ms = std::max(heard_ms_, sent_ms_);
+  client.output = cursor_ == nullptr ? 0 : cursor_->lag();
+  return client;
 }
 
 // ---- From where -----------------------------------------------------------------------------------------------------

@@ -42,6 +42,9 @@ struct NewFlow {
   int64_t created_ms = 0;  // CLOCK_MONOTONIC
   std::string addr;        // where it comes from, for the log
   std::string proof;       // of cluster-secret, to be shown to the replica with the answer; empty: none was asked for
+
+  // Without what changes over time.
+  FlowClient Describe() const;
 };
 
 // Ends the session of the running command, and keeps its connection.
