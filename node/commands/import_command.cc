@@ -260,6 +260,12 @@ absl::Status RunImportedCommand(const Config& config, const std::vector<storage:
   const std::vector<std::string_view> absolute = WithAbsoluteTime(spec->name, argv, &time);
   absl::Status status = absolute.empty() ? runner.Run(*spec, shards[shard], argv, &first)
                                          : runner.Run(*FindCommand(absolute), shards[shard], absolute, &first);
+  // The source has accepted the command, so its filter is beyond a limit here.
+  if (!status.ok() && std::string_view(spec->name).starts_with("bf.")) {
+    const std::string why =
+        "a Bloom filter whose " + std::string(spec->name) + " fails: " + std::string(status.message());
+    return Overwritten(config, shards, {db, argv[1], why});
+  }
   const std::optional<UnsupportedTarget> target = status.ok() ? std::nullopt : TargetOfRestore(db, argv);
   return target ? Overwritten(config, shards, *target) : status;
 }

@@ -68,12 +68,13 @@ absl::Status NamingCommand(const Argv& argv, const absl::Status& status) {
 }  // namespace
 
 CommandApplier::CommandApplier(ShardHost* host, ReplicatedWrites* writes, storage::DataSetOptions options,
-                               CommandCheck check, uint32_t db, bool valkey)
+                               CommandCheck check, uint32_t db, bool valkey, storage::SkipLog* skipped)
     : host_(host),
       writes_(writes),
       shards_{host->shard()},
       options_(std::move(options)),
       check_(check),
+      skipped_(skipped),
       json_source_(valkey ? storage::JsonSource::kValkey : storage::JsonSource::kRedis),
       db_(db) {}
 
@@ -99,12 +100,13 @@ absl::Status CommandApplier::RunOnData(const Argv& argv) {
       options_.skip_unsupported && (IsWord(argv[0], "restore") || IsWord(argv[0], "restore-asking"));
   if (!read_again) host_->shard()->AddDisposable(argv);
   writes_->BeginCommand(db_, argv);
-  absl::Status status =
-      json_.Run(json_source_, argv, [this](const Argv& words) { return options_.run_command(shards_, db_, 0, words); });
+  const auto run = [this](const Argv& words) { return options_.run_command(shards_, db_, 0, words); };
+  absl::Status status = skipped_->filters().Follow(db_, argv);
+  if (status.ok()) status = json_.Run(json_source_, argv, run);
   writes_->EndCommand();
   std::string key;
   if (status.ok() || !options_.skip_unsupported || !storage::IsUnsupportedKey(status, &key)) return status;
-  skipped_.Add("the primary's commands", {storage::RdbUnsupported::Kind::kKey, db_, key, TextOf(status)});
+  skipped_->Add("the primary's commands", {storage::RdbUnsupported::Kind::kKey, db_, key, TextOf(status)});
   return absl::OkStatus();
 }
 

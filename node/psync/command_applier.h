@@ -27,7 +27,7 @@ class CommandApplier {
  public:
   // `options` has the node's databases and `run_command`. `db` is the database that the stream has selected.
   CommandApplier(ShardHost* host, ReplicatedWrites* writes, storage::DataSetOptions options, CommandCheck check,
-                 uint32_t db, bool valkey);
+                 uint32_t db, bool valkey, storage::SkipLog* skipped);
 
   // Prefetches the keys of some commands at the start of `in`. Returns the size of those commands.
   size_t Prefetch(std::string_view in);
@@ -49,7 +49,7 @@ class CommandApplier {
   const storage::DataSetOptions options_;
   const CommandCheck check_;
   storage::Prefetcher prefetcher_;
-  storage::SkipLog skipped_;
+  storage::SkipLog* const skipped_;
   std::set<std::string_view> warned_;  // kinds of commands whose result can differ
   const storage::JsonSource json_source_;
   storage::JsonReplay json_;

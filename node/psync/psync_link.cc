@@ -55,6 +55,7 @@ void PsyncLink::Detach() {
 }
 
 void PsyncLink::Forget() {
+  skipped_ = {};
   position_ = previous_ = {};
   const storage::MutexLock lock(&mutex_);
   info_.reset();
@@ -233,6 +234,7 @@ void PsyncLink::OnLoaded(const absl::Status& result) {
     return IsCausedByRdb(result) ? Stop(why) : Fail(absl::AbortedError(why));
   }
   db_ = reload_->stream_db();
+  skipped_ = reload_->TakeSkipped();
   reload_.reset();
   transfer_.reset();
   position_ = announced_;
@@ -258,7 +260,8 @@ void PsyncLink::ApplyCommands() {
   if (socket_->input().empty()) return;
   const ShardGuard guard(loop().locks(), &host());
   if (guard && !applier_)
-    applier_.emplace(&host(), &loop().replicated_writes(), node_->DataOptions(loop().config()), check_, db_, valkey_);
+    applier_.emplace(&host(), &loop().replicated_writes(), node_->DataOptions(loop().config()), check_, db_, valkey_,
+                     &skipped_);
   size_t prefetched = 0;  // bytes at the start of the input
   while (true) {
     // The primary's output buffer takes what this node has no room for.

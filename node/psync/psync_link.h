@@ -69,6 +69,7 @@ class PsyncLink final : public RedisLink {
   // These outlive a connection.
   RedisPosition position_, previous_;
   uint32_t db_ = 0;  // selected at position_
+  storage::SkipLog skipped_;
 
   Step step_ = Step::kDetached;
   Callbacks callbacks_;

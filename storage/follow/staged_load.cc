@@ -115,7 +115,7 @@ class StagedLoad::Loader final : public RdbVisitor {
   }
 
   absl::Status OnSkipped(const RdbUnsupported& skipped) override {
-    skipped_.Add(kPrimaryRdb, skipped);
+    load_->skipped_.Add(kPrimaryRdb, skipped);
     return absl::OkStatus();
   }
 
@@ -166,7 +166,6 @@ class StagedLoad::Loader final : public RdbVisitor {
   std::optional<ShardLoaders> tables_;
   std::optional<RdbEncoder> encoder_;
   BaseHeadReader head_;
-  SkipLog skipped_;
   absl::Status written_;
   bool has_keys_ = false;
 };

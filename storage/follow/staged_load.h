@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -15,6 +16,7 @@
 #include "storage/base/file.h"
 #include "storage/folder/options.h"
 #include "storage/folder/recovery.h"
+#include "storage/import/skip_log.h"
 #include "storage/log/base_head.h"
 #include "storage/save/save_file.h"
 #include "storage/shard/shard.h"
@@ -50,6 +52,8 @@ class StagedLoad {
   const BaseHead& head() const { return head_; }
   // The database that is selected in the replication stream that follows a plain file.
   uint32_t stream_db() const { return stream_db_; }
+  // What was left out of a plain file.
+  SkipLog TakeSkipped() { return std::move(skipped_); }
   // Makes it a synced base file at `path`.
   absl::Status SaveAs(const std::string& path);
   // If in_memory: gives the keys and function libraries to a shard that has just been emptied. Copies no key.
@@ -71,6 +75,7 @@ class StagedLoad {
   std::string path_;  // of the file, while it has a temporary name
   BaseHead head_;
   uint32_t stream_db_ = 0;
+  SkipLog skipped_;
 };
 
 // Removes the temporary files that a crash has left in options.dir.

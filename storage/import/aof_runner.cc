@@ -121,7 +121,8 @@ absl::Status AofRunner::RunOne(const std::string& path, uint64_t offset, UnixMil
   const JsonSource source = !report_->has_rdb ? JsonSource::kUnknown
                             : report_->valkey ? JsonSource::kValkey
                                               : JsonSource::kRedis;
-  const absl::Status status = json_.Run(source, argv, run);
+  absl::Status status = report_->skipped.filters().Follow(db_, argv);
+  if (status.ok()) status = json_.Run(source, argv, run);
   if (status.ok()) return status;
   if (std::string key; IsUnsupportedKey(status, &key)) {
     const std::string why(status.message());

@@ -16,6 +16,7 @@ constexpr size_t kMaxRemembered = size_t{1} << 20;
 }  // namespace
 
 void SkipLog::Add(const std::string& path, const RdbUnsupported& skipped) {
+  filters_.Add(skipped);
   if (listed_.size() == kMaxRemembered) listed_.clear();
   const bool whole_key = skipped.kind == RdbUnsupported::Kind::kKey;
   if (whole_key && !listed_.insert(std::to_string(skipped.db) + " " + std::string(skipped.key)).second) return;

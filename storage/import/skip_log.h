@@ -8,6 +8,7 @@
 #include <unordered_set>
 
 #include "absl/status/status.h"
+#include "storage/import/skipped_filters.h"
 #include "storage/rdb/decoder.h"
 
 namespace skein::storage {
@@ -20,9 +21,11 @@ class SkipLog {
   // Writes one line, unless the key has been listed recently.
   void Add(const std::string& path, const RdbUnsupported& skipped);
   uint64_t lines() const { return lines_; }
+  SkippedFilters& filters() { return filters_; }
 
  private:
   std::unordered_set<std::string> listed_;
+  SkippedFilters filters_;
   uint64_t lines_ = 0;
 };
 

@@ -17,11 +17,6 @@ bool HasCommandPrefix(std::string_view name, std::string_view prefix) {
   return name.size() >= prefix.size() && strncasecmp(name.data(), prefix.data(), prefix.size()) == 0;
 }
 
-// valkey-json applies filters differently to objects and after wildcards, and splits a new member's name at '/'.
-bool MayDifferFromValkey(std::string_view path, bool sets) {
-  return path.find("?(") != std::string_view::npos || (sets && path.find_first_of("/~") != std::string_view::npos);
-}
-
 }  // namespace
 
 JsonSource JsonSourceOf(std::string_view first_word) {
@@ -33,12 +28,13 @@ absl::Status JsonReplay::Run(JsonSource source, const Argv& argv, absl::Function
   if (source == JsonSource::kRedis || !HasCommandPrefix(argv[0], "JSON.")) return run(argv);
   Argv marked = {source == JsonSource::kValkey ? kFromValkey : kFromUnknown};
   marked.insert(marked.end(), argv.begin(), argv.end());
-  if (source == JsonSource::kUnknown) return run(marked);
   const bool several = HasCommandPrefix(argv[0], "JSON.MSET"), sets = several || HasCommandPrefix(argv[0], "JSON.SET");
+  if (source == JsonSource::kUnknown && argv.size() == 2 && HasCommandPrefix(argv[0], "JSON.CLEAR")) WarnAbout(argv[1]);
   for (size_t at = 2; at < argv.size() && (several || at == 2); at += 3) {
     const std::string_view key = argv[at - 1], path = argv[at];
-    if (MayDifferFromValkey(path, sets)) WarnAbout(key);
-    if (!sets || (path != "$" && path != ".")) continue;
+    const bool sets_root = sets && (path == "$" || path == ".");
+    if (source == JsonSource::kUnknown && !sets_root) WarnAbout(key);
+    if (source == JsonSource::kUnknown || !sets_root) continue;
     if (absl::Status status = run({"PERSIST", key}); !status.ok()) return status;
   }
   return run(marked);
@@ -46,7 +42,7 @@ absl::Status JsonReplay::Run(JsonSource source, const Argv& argv, absl::Function
 
 void JsonReplay::WarnAbout(std::string_view key) {
   if (warned_.size() == kMaxWarnedKeys || !warned_.insert(std::hash<std::string_view>()(key)).second) return;
-  LOG(WARNING) << "the result of a JSON command on key " << QuoteUserData(key) << " can differ from Valkey's"
+  LOG(WARNING) << "the result of a JSON command on key " << QuoteUserData(key) << " can differ if the AOF is Valkey's"
                << (warned_.size() == kMaxWarnedKeys ? ", as can those on further keys, which are not listed" : "")
                << "; an RDB file or skein-admin import makes an exact copy";
 }

@@ -25,8 +25,8 @@ class JsonReplay {
  public:
   using Argv = std::vector<std::string_view>;
 
-  // Passes any command to `run`. For a JSON command of Valkey, it also removes the TTLs that valkey-json removed, and
-  // names the keys for which the result can differ.
+  // Passes any command to `run`. For a JSON command of Valkey, it also removes the TTLs that valkey-json removed. For
+  // an unknown source, it names the keys for which the result can differ.
   absl::Status Run(JsonSource source, const Argv& argv, absl::FunctionRef<absl::Status(const Argv&)> run);
 
  private:

@@ -19,12 +19,27 @@ bool ParseValkeyText(Call& call, std::string_view* text, std::string* buffer) {
   return ParseJsonText(call, text, buffer, json::kStoredText);
 }
 
+// In valkey-json, a dot or a space between a wildcard and a filter changes their meaning. A Path does not keep those.
+bool CheckValkeyPath(Call& call, std::string_view text, const json::Path& path) {
+  const auto wildcard_then_filter = [](const json::Selector& a, const json::Selector& b) {
+    return a.kind == json::Selector::Kind::kWildcard && b.kind == json::Selector::Kind::kFilter;
+  };
+  const auto steps = path.selectors();
+  const bool ambiguous = std::adjacent_find(steps.begin(), steps.end(), wildcard_then_filter) != steps.end() &&
+                         (text.find("].[") != std::string_view::npos || text.find(" ?") != std::string_view::npos);
+  return CheckJsonPath(call, path) && (!ambiguous || FailJson(call, "ERR ", json::kUnlikeValkey));
+}
+
 // valkey-json changes a value once, however often the path matches it.
-bool SelectDistinct(JsonWriter& writer, const json::Path& path, json::Matches* matches) {
-  if (!writer.Select(path, matches)) return false;
+bool SelectDistinct(Call& call, JsonWriter& writer, const json::Path& path, json::Matches* matches,
+                    bool root_allowed = false) {
+  const std::string_view error = json::SelectAsValkey(path, writer.root(), matches);
+  if (!error.empty()) return FailJson(call, "ERR ", error);
   std::ranges::sort(*matches, {}, &json::Match::location);
   matches->erase(std::ranges::unique(*matches, {}, &json::Match::location).begin(), matches->end());
-  return true;
+  // A filter can select the root, which valkey-json then does not treat like the path $.
+  const bool filtered_root = !path.is_root() && !matches->empty() && matches->front().location.empty();
+  return root_allowed || !filtered_root || FailJson(call, "ERR ", json::kUnlikeValkey);
 }
 
 // `change` returns false after an error reply.
@@ -35,19 +50,26 @@ void ChangeValkeyMatches(Call& call, std::string_view path,
   if (!writer.exists()) return call.reply->Error(kJsonNoKey);
   json::Matches matches;
   const auto visit = [&](size_t, const json::Match& match) { return change(writer, match); };
-  if (!SelectDistinct(writer, json::Path(path), &matches) || !writer.ForEach(matches, visit)) return;
+  const json::Path parsed(path);
+  if (!CheckValkeyPath(call, path, parsed) || !SelectDistinct(call, writer, parsed, &matches) ||
+      !writer.ForEach(matches, visit))
+    return;
   writer.Commit(call.spec->name);
   call.reply->Ok();
 }
 
 // Sets a member in each of the objects, none of which contains another.
-bool SetValkeyMembers(JsonWriter& writer, const json::Matches& objects, std::string_view name, std::string_view text) {
+bool SetValkeyMembers(Call& call, JsonWriter& writer, const json::Matches& objects, std::string_view name,
+                      std::string_view text) {
   for (json::Match target : objects) {
     if (target.value.type() != json::Type::kObject) continue;
     uint32_t position = 0;
     if (const std::optional<json::Value> member = target.value.Find(name, &position)) {
       target.location.push_back(position);
       if (!writer.Set({*member, target.location}, text)) return false;
+    } else if (name.find_first_of("/~") != std::string_view::npos) {
+      // valkey-json reads the name as a JSON pointer. That is a bug, so its versions may differ.
+      return FailJson(call, "ERR Valkey may have changed the name of a new member that has a slash or a tilde");
     } else if (!writer.AddMember(target, name, text)) {
       return false;
     }
@@ -57,7 +79,6 @@ bool SetValkeyMembers(JsonWriter& writer, const json::Matches& objects, std::str
 
 // A path may match nothing. One that ends with a name adds that member wherever it is missing.
 bool SetValkeyValue(Call& call, JsonWriter& writer, json::Path& path, std::string_view text) {
-  if (!CheckJsonPath(call, path)) return false;
   if (path.is_root()) {
     writer.SetRoot(text);
     return true;
@@ -65,8 +86,8 @@ bool SetValkeyValue(Call& call, JsonWriter& writer, json::Path& path, std::strin
   if (!writer.exists()) return FailJson(call, kJsonNotRoot);
   const std::optional<std::string_view> name = path.TakeLastName();
   json::Matches matches;
-  if (!SelectDistinct(writer, path, &matches)) return false;
-  return name ? SetValkeyMembers(writer, matches, *name, text) : writer.SetAll(&matches, text);
+  if (!SelectDistinct(call, writer, path, &matches, /*root_allowed=*/name.has_value())) return false;
+  return name ? SetValkeyMembers(call, writer, matches, *name, text) : writer.SetAll(&matches, text);
 }
 
 // Also JSON.MSET, whose paths see its earlier writes. NX and XX have held, or the command would not have been logged.
@@ -80,7 +101,7 @@ void RunValkeyJsonSet(Call& call) {
     json::Path path(call.argv[i + 1]);
     std::string_view text = call.argv[i + 2];
     if ((is_new && !writer.Open()) || !ParseValkeyText(call, &text, &buffers.emplace_back()) ||
-        !SetValkeyValue(call, writer, path, text)) {
+        !CheckValkeyPath(call, call.argv[i + 1], path) || !SetValkeyValue(call, writer, path, text)) {
       return;
     }
   }
@@ -93,7 +114,9 @@ void RunValkeyJsonDel(Call& call) {
   JsonWriter writer(call);
   const json::Path path(JsonPathArgument(call));
   json::Matches matches;
-  if (!writer.Open() || (writer.exists() && !writer.Select(path, &matches))) return;
+  if (!writer.Open()) return;
+  if (!writer.exists()) return call.reply->Ok();
+  if (!CheckValkeyPath(call, JsonPathArgument(call), path) || !SelectDistinct(call, writer, path, &matches)) return;
   if (path.is_root() && !matches.empty()) {
     writer.DeleteKey("json.del");
   } else {

@@ -28,6 +28,7 @@ struct FullSync::Part {
   std::optional<int64_t> arrived_ms;
   std::shared_ptr<storage::StagedLoad> staged;  // once it has been verified
   uint32_t stream_db = 0;
+  storage::SkipLog skipped;
   std::optional<absl::Status> outcome;
 };
 
@@ -66,6 +67,11 @@ std::optional<absl::Status> FullSync::Transfer::outcome() const {
 uint32_t FullSync::Transfer::stream_db() const {
   const storage::MutexLock lock(&sync_->mutex_);
   return part_->stream_db;
+}
+
+storage::SkipLog FullSync::Transfer::TakeSkipped() {
+  const storage::MutexLock lock(&sync_->mutex_);
+  return std::move(part_->skipped);
 }
 
 Staging FullSync::StagingOf(uint32_t shard, const std::optional<role::Source>& source, std::string_view run_id) {
@@ -144,6 +150,7 @@ void FullSync::Stage(const std::shared_ptr<Part>& part, const storage::StagedLoa
     if (!status.ok()) return EndAll(fallback_.OnFailure(status, part->offer.staging, *config));
     part->staged = staged;
     part->stream_db = staged->stream_db();
+    part->skipped = staged->TakeSkipped();
     Advance();
   }
   // Holds on to it, so that no loop has to free its keys or its file.

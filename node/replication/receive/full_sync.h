@@ -24,6 +24,7 @@
 #include "storage/base/mutex.h"
 #include "storage/follow/staged_load.h"
 #include "storage/follow/worker_threads.h"
+#include "storage/import/skip_log.h"
 #include "storage/log/unit.h"
 #include "storage/shard/shard.h"
 
@@ -66,6 +67,7 @@ class FullSync {
     std::optional<absl::Status> outcome() const;
     // See StagedLoad.
     uint32_t stream_db() const;
+    storage::SkipLog TakeSkipped();
 
    private:
     FullSync* const sync_;

@@ -49,9 +49,33 @@ std::partial_ordering OrderOf(const Value& left, const Value& right) {
   return left.string(&left_buffer) <=> right.string(&right_buffer);
 }
 
+// The operands that valkey-json has: a literal, a path from the root, @, @.name, @.name[index] and @.name[filter].
+bool IsValkeyOperand(const Operand& operand) {
+  const Selectors& steps = operand.path;
+  if (operand.from_root || steps.empty()) return true;
+  const auto is_plain = [](const Selector& step) { return !step.recursive && step.step_size == 1; };
+  return steps[0].kind == Selector::Kind::kName && std::all_of(steps.begin(), steps.end(), is_plain) &&
+         (steps.size() == 1 ||
+          (steps.size() == 2 && (steps[1].kind == Selector::Kind::kIndex || steps[1].kind == Selector::Kind::kFilter)));
+}
+
+// In one branch of a path, valkey-json silently ends a union of indexes at an element that the later steps do not fit.
+bool HasInnerIndexUnion(std::span<const Selector> steps) {
+  bool branched = false;
+  for (; !steps.empty(); steps = steps.subspan(steps[0].step_size)) {
+    const Selector& step = steps[0];
+    branched = branched || step.recursive;
+    if (branched && step.kind == Selector::Kind::kIndex && step.step_size > 1 && step.step_size < steps.size())
+      return true;
+    branched = branched || step.step_size > 1 || step.kind > Selector::Kind::kIndex;
+  }
+  return false;
+}
+
 class Evaluator {
  public:
-  Evaluator(const Path& path, const Value& root, WorkBudget* budget) : path_(path), root_(root), budget_(*budget) {}
+  Evaluator(const Path& path, const Value& root, WorkBudget* budget, bool valkey = false)
+      : path_(path), root_(root), budget_(*budget), valkey_(valkey) {}
 
   std::string_view Run(MatchVisitor visit) {
     Walk(path_.selectors(), root_, [&](const Value& value) {
@@ -81,7 +105,7 @@ class Evaluator {
 
   bool Walk(Steps steps, const Value& value, Found found) {
     if (steps.empty()) return found(value);
-    if (!value.is_container()) return true;
+    if (!value.is_container() && (!valkey_ || steps.front().recursive)) return true;
     const size_t step_size = steps.front().step_size;
     for (const Selector& selector : steps.first(step_size)) {
       if (!Spend(1 + (std::min(value.extent(), kBlockBytes) + selector.name.size()) / kBytesPerUnit) ||
@@ -115,12 +139,21 @@ class Evaluator {
     return value.ForEach([&](std::string_view name, const Value& child) {
       passed.Extend(ItemBytes(name, child));
       const uint32_t position = next++;
-      const bool selected = filter == nullptr || Holds(*filter, child);
+      const bool selected =
+          filter == nullptr || (valkey_ ? HoldsInValkey(*filter, child, /*element=*/true) : Holds(*filter, child));
       return SpendOnItem(name, child) && (!selected || WalkChild(position, rest, child, found));
     });
   }
 
   bool WalkSelector(const Selector& selector, Steps rest, const Value& value, Found found) {
+    if (valkey_) {
+      if (selector.kind == Selector::Kind::kFilter)
+        return WalkValkeyFilter(path_.filter(selector.index), rest, value, found);
+      // A wildcard directly before a filter has no effect.
+      const bool before_filter = !rest.empty() && rest[0].kind == Selector::Kind::kFilter && !rest[0].recursive;
+      if (selector.kind == Selector::Kind::kWildcard && before_filter) return Walk(rest, value, found);
+      if (!value.is_container()) return true;
+    }
     if (selector.kind == Selector::Kind::kWildcard) return WalkChildren(nullptr, rest, value, found);
     if (selector.kind == Selector::Kind::kFilter)
       return WalkChildren(&path_.filter(selector.index), rest, value, found);
@@ -132,6 +165,55 @@ class Evaluator {
     WorkBudget::Part part(&budget_);
     part.Extend(child->extent());
     return WalkChild(position, rest, *child, found);
+  }
+
+  // valkey-json tests the elements of an array, but any other value itself.
+  bool WalkValkeyFilter(const Filter& filter, Steps rest, const Value& value, Found found) {
+    if (value.type() == Type::kArray) return WalkChildren(&filter, rest, value, found);
+    if (rest.size() > kMaxEvaluationDepth) return Fail(WorkBudget::kExceeded);  // such steps do not extend the location
+    const bool selected = HoldsInValkey(filter, value, /*element=*/false);
+    return error_.empty() && (!selected || Walk(rest, value, found));
+  }
+
+  // Unlike Holds, it evaluates all terms, because an error in any of them ends the filter.
+  bool HoldsInValkey(const Filter& filter, const Value& current, bool element) {
+    using Kind = Filter::Kind;
+    if (filter.kind == Kind::kOr || filter.kind == Kind::kAnd) {
+      size_t holding = 0;
+      for (const uint32_t term : filter.terms) holding += HoldsInValkey(path_.filter(term), current, element) ? 1 : 0;
+      return filter.kind == Kind::kOr ? holding != 0 : holding == filter.terms.size();
+    }
+    if (filter.kind == Kind::kNot || filter.kind == Kind::kMatches || !IsValkeyOperand(filter.left) ||
+        !IsValkeyOperand(filter.right)) {
+      return Fail(kUnlikeValkey);
+    }
+    const std::optional<Value> left = ValkeyOperand(filter.left, current, element);
+    if (filter.kind == Kind::kExists) return left.has_value();
+    const std::optional<Value> right = ValkeyOperand(filter.right, current, element);
+    // Even != needs two scalars of the same type.
+    if (!left || !right || left->type() != right->type() || left->is_container()) return false;
+    if (left->type() == Type::kNull) return filter.kind == Kind::kEqual;
+    return Compare(filter.kind, *left, *right) != (filter.kind == Kind::kNotEqual);
+  }
+
+  std::optional<Value> ValkeyOperand(const Operand& operand, const Value& current, bool element) {
+    std::optional<Value> result;
+    const bool relative = operand.literal.empty() && !operand.from_root;
+    uint32_t position = 0;
+    if (relative && operand.path.size() == 2) {
+      const std::optional<Value> member = ChildOf(current, operand.path[0], &position);
+      if (!element || !member || member->type() != Type::kArray) return result;
+    }
+    // Of an object that is tested itself, @ is the member with an empty name.
+    if (relative && operand.path.empty() && !element && current.type() == Type::kObject)
+      return current.Find("", &position);
+    size_t count = 0;
+    AnyOf(operand, current, [&](const Value& value) {
+      result = value.Measured();
+      return ++count > 1;
+    });
+    if (operand.from_root && count != 1) Fail(kUnlikeValkey);
+    return result;
   }
 
   bool WalkSlice(const Selector& slice, Steps rest, const Value& array, Found found) {
@@ -223,6 +305,7 @@ class Evaluator {
   const Path& path_;
   const Value& root_;
   WorkBudget& budget_;
+  const bool valkey_;
   Location location_;
   std::map<const Operand*, Values> root_operands_;
   size_t retained_ = 0;
@@ -249,6 +332,15 @@ bool MayRepeat(const Path& path) {
 
 std::string_view SelectEach(const Path& path, const Value& root, WorkBudget* budget, MatchVisitor visit) {
   return Evaluator(path, root, budget).Run(visit);
+}
+
+std::string_view SelectAsValkey(const Path& path, const Value& root, Matches* matches) {
+  if (HasInnerIndexUnion(path.selectors())) return kUnlikeValkey;
+  WorkBudget budget = WorkBudget::Unlimited();
+  return Evaluator(path, root, &budget, /*valkey=*/true).Run([matches](const Match& match) {
+    matches->push_back(match);
+    return true;
+  });
 }
 
 std::string_view Select(const Path& path, const Value& root, WorkBudget* budget, Matches* matches) {

@@ -29,6 +29,10 @@ using Matches = absl::InlinedVector<Match, 1>;
 // The same without storing them. `visit` returns whether to continue.
 using MatchVisitor = absl::FunctionRef<bool(const Match&)>;
 [[nodiscard]] std::string_view SelectEach(const Path& path, const Value& root, WorkBudget* budget, MatchVisitor visit);
+inline constexpr std::string_view kUnlikeValkey = "the path may select other values in Valkey";
+// Select with the filters of valkey-json and no work limit, for replaying its commands. Fails with kUnlikeValkey
+// where its matches are not known for certain.
+[[nodiscard]] std::string_view SelectAsValkey(const Path& path, const Value& root, Matches* matches);
 // Whether the path can match one value several times.
 bool MayRepeat(const Path& path);
 // Moves a match down along the selectors of a static path. False if there is no such value.

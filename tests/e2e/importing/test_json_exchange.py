@@ -40,10 +40,10 @@ def payload(text: bytes) -> bytes:
     return b"\x07" + module_value(text) + struct.pack("<HQ", 12, 0)
 
 
-def rdb(documents: dict[bytes, bytes], valkey: bool = True) -> bytes:
+def rdb(documents: dict[bytes, bytes], valkey: bool = True, other_keys: bytes = b"") -> bytes:
     head = b"VALKEY080\xfa" + string(b"valkey-ver") + string(b"9.1.0") if valkey else b"REDIS0012"
     keys = b"".join(b"\x07" + string(key) + module_value(text) for key, text in documents.items())
-    return head + b"\xfe\0" + keys + b"\xff" + bytes(8)
+    return head + b"\xfe\0" + keys + other_keys + b"\xff" + bytes(8)
 
 
 def encoded(commands: list[Command]) -> bytes:
@@ -58,9 +58,9 @@ def with_file(make_node: MakeNode, name: str, content: bytes, **directives: Any)
 
 
 def replayed(make_node: MakeNode, documents: dict[bytes, bytes], commands: list[Command], valkey: bool = True,
-             **directives: Any) -> Iterator[harness.Node]:
+             other_keys: bytes = b"", **directives: Any) -> Iterator[harness.Node]:
     """A node that has loaded the commands as an AOF, and one that has got them as a replica."""
-    head, stream = rdb(documents, valkey), encoded([*commands, ["SET", "end", 1]])
+    head, stream = rdb(documents, valkey, other_keys), encoded([*commands, ["SET", "end", 1]])
     yield with_file(make_node, "appendonly.aof", head + stream, **directives).start()
     replica = make_node(cluster_enabled="no", **directives).start()
     with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -116,6 +116,7 @@ def test_an_aof_of_unknown_origin_names_rounded_keys_and_accepts_valkeys_command
     node = with_file(make_node, "appendonly.aof", encoded(commands)).start()
     assert node.call("JSON.GET", "cart") == b'[{"id":0.1,"n":1}]'
     assert node.log_text().count("was rounded") == node.log_text().count("key 'wallet' was rounded") == 1
+    assert node.log_text().count("can differ") == node.log_text().count("key 'cart' can differ") == 1
 
 
 def test_skein_admin_keeps_numbers_and_names_what_it_cannot_copy(
@@ -169,6 +170,14 @@ VALKEY_RESULTS: list[tuple[str, list[str], str]] = [
     ("[2,4611686018427387904]", ["NUMMULTBY $[0] 1.5", "NUMMULTBY $[1] 4"], "[3,1.8446744073709552e19]"),
     ('[1,"a",true,[1,2]]', ["NUMINCRBY $[0,0] 1", 'STRAPPEND $[1,1] "b"', "TOGGLE $[2,2]", "ARRPOP $[3,3]",
                             "ARRAPPEND $[3,3] 5"], '[2,"ab",false,[1,5]]'),
+    ('{"n":1,"a":{"n":1}}', ["SET $[?(@.n==1)].hit 1", "DEL $.a[?(@.n==2)]"], '{"n":1,"a":{"n":1},"hit":1}'),
+    ('{"a":{"n":1},"b":5}', ["DEL $.a[?(@.n)]", "NUMINCRBY $.b[?(@>1)] 1"], '{"b":6}'),
+    ('[{"n":1},{"n":2}]', ["NUMINCRBY $[*][?(@.n==2)].n 1", "DEL $.*[?(@.n==1)]"], '[{"n":3}]'),
+    ('[{"n":1},{"n":2},{"n":"2"},{}]', ["DEL $[?(@.n!=1)]"], '[{"n":1},{"n":"2"},{}]'),
+    ("[null,1]", ["DEL $[?(@<=null||@!=null)]"], "[null,1]"),
+    ('[{"t":[1]},{"t":{"a":1}},{"t":[2,3]}]', ["DEL $[?(@.t[?(@==1)]||@.t[-1]==3)]"], '[{"t":{"a":1}}]'),
+    ('{"n":1,"a":[{"n":1},{"n":2}]}', ["NUMINCRBY $..[?(@.n==$.n)].n 5"], '{"n":6,"a":[{"n":6},{"n":2}]}'),
+    ('{"a/b":1}', ["SET $['a/b'] 2"], '{"a/b":2}'),
     ("true", ["TOGGLE"], "false"),
     ("{}", ["SET $.a " + EXACT.decode(), "ARRAPPEND $.a 0.1000000000000000000001"],
      '{"a":%s,0.1000000000000000000001]}' % EXACT.decode()[:-1]),
@@ -182,7 +191,27 @@ def test_valkeys_commands_give_valkeys_results(make_node: MakeNode) -> None:
                 for key, (_, lines, _) in enumerate(VALKEY_RESULTS) for line in lines]
     for node in replayed(make_node, documents, commands):
         assert node.call("JSON.MGET", *documents, ".") == [after.encode() for _, _, after in VALKEY_RESULTS]
-        assert node.log_text().count("can differ") == node.log_text().count("key '0' can differ") == 1
+
+
+def test_a_key_is_unsupported_if_valkeys_result_is_uncertain(make_node: MakeNode) -> None:
+    paths = {b"slash": "$.a[0]['text/html']", b"tilde": "$.a[0]['a~1']", b"dot": "$.a[*].[?(@.n)].n",
+             b"root": "$.a[?(@.n==1||@.n==$.none)].n", b"union": "$.*[0,1].n[0]", b"itself": "$[?(@.a)]"}
+    commands: list[Command] = [["JSON.DEL", key, path] if key == b"itself" else ["JSON.SET", key, path, 2]
+                               for key, path in paths.items()]
+    for node in replayed(make_node, dict.fromkeys(paths, b'{"a":[{"n":1}]}'), commands, skip_unsupported_keys="yes"):
+        assert node.call("KEYS", "*") == [b"end"]
+        assert all("skipped key '%s'" % key.decode() in node.log_text() for key in paths)
+
+
+def test_additions_do_not_recreate_a_skipped_filter(make_node: MakeNode) -> None:
+    unknown_encoding = bytes.fromhex("813016e5a289befbff") + b"\0"  # MBbloom--, version 1023
+    keys = b"".join(b"\x07" + string(key) + unknown_encoding for key in (b"kept", b"old", b"deleted", b"moved"))
+    lines = ["BF.ADD kept a", "RENAME old new", "BF.MADD new a", "BF.ADD old a", "DEL deleted", "BF.ADD deleted a",
+             "BF.RESERVE huge 1e-100 1000000000", "BF.INSERT huge ITEMS a", "MOVE moved 1", "COPY kept copy DB 1",
+             "SWAPDB 1 2", "SELECT 2", "BF.ADD moved a", "BF.ADD copy a", "SELECT 0"]
+    for node in replayed(make_node, {}, [line.split() for line in lines], False, keys, skip_unsupported_keys="yes"):
+        assert sorted(node.call("KEYS", "*")) == [b"deleted", b"end", b"old"] and list(node.info("keyspace")) == ["db0"]
+        assert all("skipped key '%s'" % key in node.log_text() for key in ("kept", "new", "huge", "moved", "copy"))
 
 
 def test_a_command_whose_result_skein_cannot_hold_makes_its_key_unsupported(make_node: MakeNode) -> None:
