@@ -45,6 +45,7 @@
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
   ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
                        Skein: lost writes, cutover time, and the tool's memory, also at ten times the size
+  ops/bench archive    a primary's CPU time per write with skein-admin backup --follow, against that with a replica
   ops/bench stalls     the slowest command while tables and large values grow, shrink and are saved (Skein alone), and
                        the longest pause that a group with a million pending entries causes; --only tables,groups
   ops/bench storm      Skein alone: the effect of heavy cluster bus traffic, with bus-io-threads auto and 0
@@ -68,11 +69,12 @@ from typing import Sequence
 import launcher
 import resp
 import terminal
-from benchmarks import (bench_acl, bench_clients, bench_commands, bench_cores, bench_datasets, bench_defrag,
-                        bench_expiry, bench_failover, bench_hit_rate, bench_idle, bench_import, bench_json,
-                        bench_latency, bench_loads, bench_log, bench_memory, bench_migration, bench_peers, bench_proxy,
-                        bench_pubsub, bench_quorum, bench_replication, bench_scaling, bench_scripts, bench_snapshot,
-                        bench_stalls, bench_steady, bench_storm, bench_threads, bench_unsharded, servers)
+from benchmarks import (bench_acl, bench_archive, bench_clients, bench_commands, bench_cores, bench_datasets,
+                        bench_defrag, bench_expiry, bench_failover, bench_hit_rate, bench_idle, bench_import,
+                        bench_json, bench_latency, bench_loads, bench_log, bench_memory, bench_migration, bench_peers,
+                        bench_proxy, bench_pubsub, bench_quorum, bench_replication, bench_scaling, bench_scripts,
+                        bench_snapshot, bench_stalls, bench_steady, bench_storm, bench_threads, bench_unsharded,
+                        servers)
 from benchmarks.bench_peers import Row
 
 PIPELINES = (1, 16, 64)
@@ -152,7 +154,8 @@ def main() -> int:
     parser.add_argument("what", nargs="?",
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
-                                 "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
+                                 "threads", "acl", "quorum", "unsharded", "import", "archive",
+                                 "loads", "defrag", "datasets",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
                                  "pubsub", "proxy", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
@@ -245,7 +248,7 @@ def main() -> int:
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
              "datasets": bench_datasets.datasets,
-             "proxy": bench_proxy.proxy,
+             "proxy": bench_proxy.proxy, "archive": bench_archive.archive,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow, "json": bench_json.documents,
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
