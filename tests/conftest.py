@@ -15,8 +15,8 @@ import sanitizers
 from support import harness, runbooks
 
 # The modules with further fixtures.
-pytest_plugins = ["support." + name for name in ("browser", "buckets", "client_processes", "imports", "loading",
-                                                 "quorum_trio", "replica_groups")]
+pytest_plugins = ["support." + name for name in ("browser", "buckets", "client_processes", "followers", "imports",
+                                                 "loading", "quorum_trio", "replica_groups")]
 
 REPORTS = pytest.StashKey[sanitizers.Reports]()
 

@@ -51,13 +51,18 @@ def holding(make_node: Factory, megabytes: int) -> harness.Node:
     return node
 
 
+def peak_so_far(pid: int) -> int:
+    """The most MiB that a child has had resident; 0 once it has exited."""
+    status = pathlib.Path("/proc/%d/status" % pid).read_text()
+    return sum(int(line.split()[1]) >> 10 for line in status.splitlines() if "VmHWM" in line)
+
+
 def peak_megabytes(*words: Any, **streams: Any) -> int:
     """A child's ru_maxrss would include the memory of this process, so /proc is sampled."""
     peak = 0
     with subprocess.Popen([harness.admin_binary(), *words], **streams) as tool:
         while tool.poll() is None:
-            status = pathlib.Path("/proc/%d/status" % tool.pid).read_text()
-            peak = max([peak, *(int(line.split()[1]) >> 10 for line in status.splitlines() if "VmHWM" in line)])
+            peak = max(peak, peak_so_far(tool.pid))
             with contextlib.suppress(subprocess.TimeoutExpired):
                 tool.wait(0.01)
     assert tool.returncode == 0

@@ -9,6 +9,18 @@
 #include "storage/log/unit.h"
 
 namespace skein::admin {
+namespace {
+
+// The effects of a record that name the parts of its unit. Searching a spooled body would make all of it resident.
+std::string UnitEffectsOf(std::string_view body) {
+  std::string effects;
+  for (std::vector<std::string_view> words; storage::TakeResp(&body, &words);) {
+    if (words[0].starts_with(storage::kUnitEffect)) storage::AppendResp(words, &effects);
+  }
+  return effects;
+}
+
+}  // namespace
 
 absl::StatusOr<ChainRecords> ChainRecords::Fetch(const StoreOpener& open_archive, const ChainPlan& plan,
                                                  UnixMillis time, Output& output) {
@@ -91,8 +103,9 @@ absl::Status ChainRecords::Cut(const ChainPlan& plan, UnixMillis time) {
     for (uint32_t shard = 0; shard < shards; ++shard) {
       RETURN_IF_ERROR(Read(shard, [&](const storage::RecordHeader& header, std::string_view body) -> absl::Status {
         bool counts = header.time <= time || header.lsn < plan.floors[shard];
-        if (counts && storage::MayBeUnitPart(header, body)) {
-          ASSIGN_OR_RETURN(const storage::UnitParts parts, storage::ReadUnitParts(header, body, shard, shards));
+        const std::string unit = counts && header.slot == storage::kNoSlot ? UnitEffectsOf(body) : "";
+        if (!unit.empty()) {
+          ASSIGN_OR_RETURN(const storage::UnitParts parts, storage::ReadUnitParts(header, unit, shard, shards));
           counts = std::ranges::all_of(parts, [&](const storage::UnitPart& p) { return p.lsn < cuts_[p.shard]; });
           has_units = true;
         }
@@ -109,9 +122,9 @@ absl::Status ChainRecords::Cut(const ChainPlan& plan, UnixMillis time) {
 }
 
 absl::Status ChainRecords::Read(uint32_t shard, RecordSplitter::OnRecord on_record) {
-  RecordSplitter splitter(chain_->logs[shard].start);
+  splitter_ = RecordSplitter(chain_->logs[shard].start);
   return spool_.Read(shard, [&](std::string_view chunk) {
-    return splitter.Add(chunk, [&](const storage::RecordHeader& header, std::string_view body) {
+    return splitter_.Add(chunk, [&](const storage::RecordHeader& header, std::string_view body) {
       const bool counts = header.kind == storage::RecordKind::kData && header.lsn < cuts_[shard];
       return counts ? on_record(header, body) : absl::OkStatus();
     });

@@ -20,6 +20,8 @@ class ChainRecords {
 
   // The data records of one storage shard, in order.
   absl::Status Read(uint32_t shard, RecordSplitter::OnRecord on_record);
+  // See RecordSplitter.
+  const SpooledBytes& spooled() const { return splitter_.spooled(); }
   uint64_t bytes(uint32_t shard) const { return cuts_[shard] - chain_->logs[shard].start; }
 
  private:
@@ -32,6 +34,7 @@ class ChainRecords {
   const Chain* chain_;
   BinSpool spool_;         // by storage shard
   std::vector<Lsn> cuts_;  // likewise: where the records that count end
+  RecordSplitter splitter_{0};
 };
 
 }  // namespace skein::admin

@@ -5,6 +5,7 @@
 
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/store/split_file.h"
 
 namespace skein::admin {
 namespace {
@@ -56,8 +57,7 @@ absl::Status ChainWriter::AddSnapshot(const FeedMessage& message) {
   if (message.shard + snapshots_missing_ != chain_.logs.size()) return absl::InternalError("unexpected snapshot");
   RETURN_IF_ERROR(OpenSegment());
   if (snapshot_ == nullptr) {
-    files_.push_back(SnapshotName(message.shard));
-    ASSIGN_OR_RETURN(snapshot_, segment_->Create(files_.back()));
+    ASSIGN_OR_RETURN(snapshot_, CreateSplitFile(segment_.get(), SnapshotName(message.shard), &files_));
   }
   if (message.kind == FeedMessage::Kind::kSnapshot) return snapshot_->Append(message.bytes);
   chain_.logs[message.shard].memory = message.number;
@@ -68,9 +68,8 @@ absl::Status ChainWriter::AddSnapshot(const FeedMessage& message) {
 absl::Status ChainWriter::AddRecords(const FeedMessage& message) {
   RETURN_IF_ERROR(OpenSegment());
   if (!log_) {
-    ASSIGN_OR_RETURN(std::unique_ptr<FileWriter> file, segment_->Create(log_name_));
+    ASSIGN_OR_RETURN(std::unique_ptr<FileWriter> file, CreateSplitFile(segment_.get(), log_name_, &files_));
     log_.emplace(std::move(file));
-    files_.push_back(log_name_);
   }
   RETURN_IF_ERROR(log_->Append(message.shard, message.lsn, message.bytes));
   return splitters_[message.shard].Add(message.bytes, [&](const storage::RecordHeader& header, std::string_view body) {

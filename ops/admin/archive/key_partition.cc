@@ -9,7 +9,8 @@ namespace {
 
 constexpr uint32_t kGroupsPerSlot = 64;
 
-// The keys among the words that follow an effect's own key (storage/FORMAT.md).
+}  // namespace
+
 storage::LoggedEffect::Words OtherKeys(const storage::EffectRow& row, storage::LoggedEffect::Words words) {
   if (row.keys == 2 || row.name == "ZRANGESTORE" || row.name == "SORTSTORE") return words.first(1);
   if (row.level < storage::kFormulaLevel || row.name == "RESTORE") return {};
@@ -17,8 +18,6 @@ storage::LoggedEffect::Words OtherKeys(const storage::EffectRow& row, storage::L
   if (row.name.starts_with('Z')) return words.subspan(1, ops::ParseNumber(words[0], words.size() - 1).value_or(0));
   return words;
 }
-
-}  // namespace
 
 void KeyPartition::Link(const storage::ParsedEffect& effect, storage::LoggedEffect::Words words) {
   for (const std::string_view other : OtherKeys(*effect.row, words)) {

@@ -2,13 +2,17 @@
 
 #include <cstring>
 
-#include "fmt/format.h"
 #include "ops/admin/archive/chain_records.h"
 #include "ops/admin/archive/key_partition.h"
+#include "ops/admin/archive/replay_shard.h"
 #include "ops/admin/base/status_macros.h"
-#include "storage/keyspace/keyspace.h"
+#include "ops/admin/data/payload_reader.h"
+#include "ops/admin/store/split_file.h"
+#include "ops/aof_tool/text.h"
 #include "storage/log/base_head.h"
 #include "storage/rdb/encoder.h"
+#include "storage/rdb/format.h"
+#include "storage/rdb/large_value.h"
 #include "storage/shard/shard.h"
 
 namespace skein::admin {
@@ -17,24 +21,34 @@ namespace {
 constexpr uint64_t kBinBytes = uint64_t{8} << 20;
 constexpr size_t kRespOverhead = 24;  // of one word, at most
 
-// In a bin, this precedes a key of the snapshot with its DUMP payload, or an effect.
+// Larger values of a snapshot, and of SET and RESTORE, are copied without being decoded. The second limit is lower
+// because a payload may be compressed.
+constexpr uint64_t kMaxDecodedOfSnapshot = uint64_t{1} << 20, kMaxDecodedOfEffect = uint64_t{64} << 10;
+
+// In a bin, this precedes a key and a value.
 struct BinEntry {
-  UnixMillis time;  // of a key: when it expires
+  // The value is a DUMP payload, an effect, or a StoredValue.
+  enum Kind : uint32_t { kPayload, kEffect, kStored, kStoredKeepingExpiry };
+
+  UnixMillis time;  // of a payload: when it expires
   uint64_t key_size, value_size;
   uint32_t db;
-  uint32_t is_effect;
+  Kind kind;
 };
 
 // Replays one storage shard of a chain.
 class LogReplay final : private storage::RdbVisitor {
  public:
-  LogReplay(const ChainPlan* plan, uint32_t shard, ChainRecords* records, std::unique_ptr<ScratchFile> scratch)
+  LogReplay(const ChainPlan* plan, uint32_t shard, ChainRecords* records, std::unique_ptr<ScratchFile> scratch,
+            ScratchFile* values)
       : plan_(plan),
         shape_{.index = shard,
                .count = static_cast<uint32_t>(plan->chain->logs.size()),
                .databases = plan->chain->databases},
         records_(records),
         bins_(std::move(scratch), 1 + (plan->chain->logs[shard].memory + records->bytes(shard)) / kBinBytes),
+        entries_(bins_.bins()),
+        values_(values),
         partition_(bins_.bins()),
         libraries_(shape_, nullptr) {}
 
@@ -45,10 +59,9 @@ class LogReplay final : private storage::RdbVisitor {
     for (const auto& [name, source] : libraries_.libraries()) RETURN_IF_ERROR(visitor->OnLibrary(*source));
     for (size_t bin = 0; bin < bins_.bins(); ++bin) {
       output.Progress("replaying changes", bin, bins_.bins());
-      storage::Shard shard(shape_, nullptr);
-      shard.set_decides_expiry(false);
+      ReplayShard shard(shape_, values_, entries_[bin]);
       RETURN_IF_ERROR(bins_.Read(bin, [&](std::string_view chunk) { return ApplyChunk(chunk, shard); }));
-      RETURN_IF_ERROR(VisitKeys(shard, visitor));
+      RETURN_IF_ERROR(shard.Visit(visitor));
     }
     return absl::OkStatus();
   }
@@ -82,7 +95,7 @@ class LogReplay final : private storage::RdbVisitor {
 
   absl::Status DivideSnapshot(Store& segment, Output& output) {
     const std::string name = SnapshotName(shape_.index), path = storage::JoinPath(segment.Text(), name);
-    const auto file = segment.Open(name);
+    const auto file = OpenSplitFile(segment, name);
     if (absl::IsNotFound(file.status())) return absl::DataLossError(path + " is missing");
     RETURN_IF_ERROR(file.status());
     ASSIGN_OR_RETURN(const uint64_t size, (*file)->Size());
@@ -103,21 +116,69 @@ class LogReplay final : private storage::RdbVisitor {
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {
+    // Only a string in pieces, such as a sparse bitmap, can be far larger than in memory.
+    const bool compress = item.type == storage::ValueType::kString && item.entry != nullptr;
+    return PutItem(item, BinEntry::kPayload, storage::EncodeDumpPayload(item, {.compress = compress}));
+  }
+  uint64_t max_decoded() const override { return kMaxDecodedOfSnapshot; }
+  void OnLargeValueBytes(std::string_view bytes) override {
+    if (copied_.ok()) copied_ = values_->Append(bytes);
+  }
+  absl::Status OnLargeValue(const storage::RdbItem& item, const storage::RdbLargeValue& value) override {
+    RETURN_IF_ERROR(copied_);
+    const StoredValue stored{values_->size() - value.size, value.size, value.memory, item.expire_at, value.type};
+    return PutItem(item, BinEntry::kStored, BytesOf(stored));
+  }
+
+  absl::Status PutItem(const storage::RdbItem& item, BinEntry::Kind kind, std::string_view value) {
     const storage::Key key(item.key);
     if (item.db >= shape_.databases || key.slot % shape_.count != shape_.index) {
       return absl::DataLossError("a snapshot has a key of another storage shard or database");
     }
     if (plan_->limits[key.slot] == 0) return absl::OkStatus();
-    // Only a string in pieces, such as a sparse bitmap, can be far larger than in memory.
-    const bool compress = item.type == storage::ValueType::kString && item.entry != nullptr;
-    const std::string payload = storage::EncodeDumpPayload(item, {.compress = compress});
-    return Put(partition_.BinOf(key), {item.expire_at, item.key.size(), payload.size(), item.db, 0}, item.key, payload);
+    return Put(partition_.BinOf(key), {item.expire_at, item.key.size(), value.size(), item.db, kind}, item.key, value);
+  }
+
+  // Puts a large SET or RESTORE into its bin as a stored value. False for any other effect.
+  absl::StatusOr<bool> StoreIfLarge(const storage::ParsedEffect& effect, EffectWords words) {
+    const auto time = [&](size_t index) { return static_cast<UnixMillis>(ops::ParseNumber(words[index]).value_or(0)); };
+    StoredValue value{.offset = values_->size()};
+    BinEntry entry{0, effect.key.bytes.size(), sizeof(value), effect.db, BinEntry::kStored};
+    std::string_view bytes;
+    if (effect.row->name == "SET" && words[0].size() > kMaxDecodedOfEffect) {
+      bytes = words[0];
+      value.type = storage::rdb::kTypeString;
+      value.memory = bytes.size();
+      if (words.size() == 2) entry.kind = BinEntry::kStoredKeepingExpiry;
+      if (words.size() == 3) value.expire_at = time(2);
+      char length[1 + sizeof(uint64_t)];
+      RETURN_IF_ERROR(values_->Append({length, storage::PutLength(length, bytes.size())}));
+    } else if (effect.row->name == "RESTORE" && words[1].size() > kMaxDecodedOfEffect) {
+      PayloadReader payload(words[1], &records_->spooled());
+      value.type = payload.type();
+      // These types have no place in the rebuilt file.
+      const uint8_t foreign = payload.valkey() ? storage::rdb::kTypeValkeyHashTimed : storage::rdb::kTypeArray;
+      if (value.type >= foreign || !storage::SkipValue(value.type, /*valkey=*/false, payload.reader(), &value.memory)) {
+        return false;
+      }
+      bytes = payload.consumed();
+      if (time(0) != 0) value.expire_at = time(0);
+    } else {
+      return false;
+    }
+    RETURN_IF_ERROR(
+        records_->spooled().Stream(bytes, [this](std::string_view piece) { return values_->Append(piece); }));
+    value.size = values_->size() - value.offset;
+    RETURN_IF_ERROR(Put(partition_.BinOf(effect.key), entry, effect.key.bytes, BytesOf(value)));
+    return true;
   }
 
   absl::Status DivideEffects() {
     Words argv;
     std::string body;
     return ForEachEffect([&](const storage::RecordHeader& header, const storage::ParsedEffect& e, EffectWords words) {
+      ASSIGN_OR_RETURN(const bool stored, StoreIfLarge(e, words));
+      if (stored) return absl::OkStatus();
       argv = {e.row->name};
       if (e.row->keys > 0) argv.push_back(e.key.bytes);
       argv.insert(argv.end(), words.begin(), words.end());
@@ -126,7 +187,7 @@ class LogReplay final : private storage::RdbVisitor {
       body.clear();
       body.reserve(size + kRespOverhead);  // growing would copy a large value again
       storage::AppendResp(argv, &body);
-      const BinEntry entry{header.time, 0, body.size(), e.db, 1};
+      const BinEntry entry{header.time, 0, body.size(), e.db, BinEntry::kEffect};
       if (e.row->keys > 0) return Put(partition_.BinOf(e.key), entry, {}, body);
       if (e.row->name.starts_with("LIB")) return libraries_.ApplyRecord(e.db, header.time, body);
       for (size_t bin = 0; bin < bins_.bins(); ++bin) RETURN_IF_ERROR(Put(bin, entry, {}, body));
@@ -135,57 +196,45 @@ class LogReplay final : private storage::RdbVisitor {
   }
 
   absl::Status Put(size_t bin, const BinEntry& entry, std::string_view key, std::string_view value) {
-    return bins_.Append(bin, {{reinterpret_cast<const char*>(&entry), sizeof(entry)}, key, value});
+    ++entries_[bin];
+    return bins_.Append(bin, {BytesOf(entry), key, value});
   }
 
-  static absl::Status ApplyChunk(std::string_view chunk, storage::Shard& shard) {
+  static absl::Status ApplyChunk(std::string_view chunk, ReplayShard& shard) {
     while (!chunk.empty()) {
       BinEntry entry{};
       std::memcpy(&entry, chunk.data(), sizeof(entry));
       const std::string_view key = chunk.substr(sizeof(entry), entry.key_size);
       const std::string_view value = chunk.substr(sizeof(entry) + key.size(), entry.value_size);
       chunk.remove_prefix(sizeof(entry) + key.size() + value.size());
-      if (entry.is_effect != 0) {
-        RETURN_IF_ERROR(shard.ApplyRecord(entry.db, entry.time, value));
-        continue;
-      }
-      storage::PayloadStorage decoded;
-      ASSIGN_OR_RETURN(storage::RdbItem item, storage::DecodeDumpPayload(value, &decoded));
-      item.db = entry.db;
-      item.key = key;
-      item.expire_at = entry.time;
-      shard.LoadItem(item);
-    }
-    while (shard.Housekeep()) {
+      RETURN_IF_ERROR(ApplyEntry(entry, key, value, shard));
     }
     return absl::OkStatus();
   }
 
-  absl::Status VisitKeys(storage::Shard& shard, storage::RdbVisitor* visitor) const {
-    absl::Status status;
-    for (uint32_t db = 0; db < shape_.databases; ++db) {
-      if (shard.KeyCount(db) == 0) continue;
-      for (uint32_t each = shape_.index; each < static_cast<uint32_t>(kSlots); each += shape_.count) {
-        const auto slot = static_cast<uint16_t>(each);
-        if (shard.KeyCountInSlot(db, slot) == 0) continue;
-        shard.keyspace().db(db).ForEachInSlot(slot, SIZE_MAX, [&](const storage::Entry& entry) {
-          storage::IntText scratch;
-          storage::RdbItem item;
-          item.db = db;
-          item.key = entry.key();
-          item.expire_at = entry.expire_at();
-          storage::SetValue(entry, &scratch, &item);
-          if (status.ok()) status = visitor->OnItem(item);
-        });
-      }
+  static absl::Status ApplyEntry(const BinEntry& entry, std::string_view key, std::string_view value,
+                                 ReplayShard& shard) {
+    if (entry.kind == BinEntry::kEffect) return shard.Apply(entry.db, entry.time, value);
+    if (entry.kind != BinEntry::kPayload) {
+      StoredValue stored;
+      std::memcpy(&stored, value.data(), sizeof(stored));
+      return shard.Put(entry.db, key, stored, entry.kind == BinEntry::kStoredKeepingExpiry);
     }
-    return status;
+    storage::PayloadStorage decoded;
+    ASSIGN_OR_RETURN(storage::RdbItem item, storage::DecodeDumpPayload(value, &decoded));
+    item.db = entry.db;
+    item.key = key;
+    item.expire_at = entry.time;
+    return shard.Load(item);
   }
 
   const ChainPlan* const plan_;
   const storage::ShardOptions shape_;
   ChainRecords* const records_;
   BinSpool bins_;
+  std::vector<uint64_t> entries_;  // by bin
+  ScratchFile* const values_;
+  absl::Status copied_;  // of the snapshot's large values
   KeyPartition partition_;
   storage::Shard libraries_;  // has no keys
   storage::BaseHeadReader head_;
@@ -201,7 +250,8 @@ absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan,
   ASSIGN_OR_RETURN(ChainRecords records, ChainRecords::Fetch(open_archive, plan, time, output));
   for (uint32_t shard = 0; shard < plan.chain->logs.size(); ++shard) {
     ASSIGN_OR_RETURN(std::unique_ptr<ScratchFile> scratch, ScratchFile::Create());
-    LogReplay replay(&plan, shard, &records, std::move(scratch));
+    ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> values, ScratchFile::Create());
+    LogReplay replay(&plan, shard, &records, std::move(scratch), values.get());
     RETURN_IF_ERROR(replay.Run(*folder->Child(SegmentName(0)), visitor, output));
   }
   return absl::OkStatus();

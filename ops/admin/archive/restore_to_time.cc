@@ -6,7 +6,7 @@
 #include "fmt/ranges.h"
 #include "ops/admin/archive/commands.h"
 #include "ops/admin/archive/replay.h"
-#include "ops/admin/archive/spool.h"
+#include "ops/admin/base/scratch_file.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/target.h"
@@ -31,6 +31,18 @@ class RebuiltData final : public storage::RdbVisitor {
   absl::Status OnItem(const storage::RdbItem& item) override {
     if (selection_->Place(item.db, item.key)) encoder_.Add(item);
     if (buffer_.size() >= storage::RdbEncoder::kDrainFrom) Drain();
+    return status_;
+  }
+  absl::Status OnLargeValue(const storage::RdbItem& item, const storage::RdbLargeValue& value) override {
+    if (!selection_->Place(item.db, item.key)) return status_;
+    encoder_.AddKey(item, value.type);
+    std::string piece;
+    for (uint64_t at = 0; at < value.size && status_.ok(); at += piece.size()) {
+      piece.resize(std::min<uint64_t>(storage::RdbEncoder::kDrainFrom, value.size - at));
+      RETURN_IF_ERROR(value.file->ReadAt(value.offset + at, piece.data(), piece.size()).status());
+      encoder_.AddValueBytes(piece);
+      if (buffer_.size() >= storage::RdbEncoder::kDrainFrom) Drain();
+    }
     return status_;
   }
 

@@ -6,6 +6,7 @@
 
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/store/split_file.h"
 #include "storage/log/record.h"
 
 namespace skein::admin {
@@ -53,7 +54,7 @@ absl::Status SegmentLogWriter::Finish() {
 absl::StatusOr<SegmentLogReader> SegmentLogReader::Open(Store& segment, const std::string& name) {
   SegmentLogReader reader;
   reader.path_ = storage::JoinPath(segment.Text(), name);
-  ASSIGN_OR_RETURN(reader.file_, segment.Open(name));
+  ASSIGN_OR_RETURN(reader.file_, OpenSplitFile(segment, name));
   ASSIGN_OR_RETURN(reader.size_, reader.file_->Size());
   reader.whole_.resize(reader.size_ <= kMaxPieceBytes ? reader.size_ : 0);
   RETURN_IF_ERROR(reader.file_->ReadAt(0, reader.whole_.data(), reader.whole_.size()).status());

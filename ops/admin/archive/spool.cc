@@ -1,11 +1,5 @@
 #include "ops/admin/archive/spool.h"
 
-#include <unistd.h>
-
-#include <cerrno>
-#include <cstdlib>
-
-#include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -19,37 +13,7 @@ size_t SizeOfPieces(std::initializer_list<std::string_view> pieces) {
   return size;
 }
 
-absl::Status ScratchError(const absl::Status& status) {
-  return absl::InternalError("cannot write a temporary file: " + Message(status) +
-                             "; set TMPDIR to a folder with room for twice the data, plus the archived changes");
-}
-
 }  // namespace
-
-absl::StatusOr<std::unique_ptr<ScratchFile>> ScratchFile::Create() {
-  const char* const variable = std::getenv("TMPDIR");
-  const std::string folder = variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
-  std::string path = folder + "/skein-restore-XXXXXX";
-  const int fd = mkstemp(path.data());
-  if (fd < 0) return ScratchError(storage::ErrnoStatus(errno, folder));
-  std::unique_ptr<ScratchFile> scratch(new ScratchFile(fd));
-  auto file = storage::RealFileSystem()->Open(path, storage::FileSystem::Mode::kWrite);
-  unlink(path.c_str());
-  if (!file.ok()) return ScratchError(file.status());
-  scratch->file_ = *std::move(file);
-  return scratch;
-}
-
-ScratchFile::~ScratchFile() { close(fd_); }
-
-absl::Status ScratchFile::Append(std::string_view bytes) {
-  const absl::Status status = file_->WriteAt(std::exchange(size_, size_ + bytes.size()), bytes);
-  return status.ok() ? status : ScratchError(status);
-}
-
-absl::Status ScratchFile::Read(uint64_t offset, void* to, size_t size) {
-  return file_->ReadAt(offset, static_cast<char*>(to), size).status();
-}
 
 absl::Status BinSpool::WriteChunk(Bin& bin, std::initializer_list<std::string_view> pieces) {
   const Place previous = std::exchange(bin.last, {file_->size(), SizeOfPieces(pieces)});

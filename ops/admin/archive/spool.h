@@ -1,4 +1,4 @@
-// Temporary files in TMPDIR, which have no name and vanish with the process. Used by one thread.
+// Divides more data than fits in memory into bins. Used by one thread.
 #ifndef SKEIN_OPS_ADMIN_ARCHIVE_SPOOL_H_
 #define SKEIN_OPS_ADMIN_ARCHIVE_SPOOL_H_
 
@@ -12,32 +12,11 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
-#include "storage/base/file.h"
+#include "ops/admin/base/scratch_file.h"
 
 namespace skein::admin {
 
-class ScratchFile {
- public:
-  static absl::StatusOr<std::unique_ptr<ScratchFile>> Create();
-  ~ScratchFile();
-  ScratchFile(const ScratchFile&) = delete;
-  ScratchFile& operator=(const ScratchFile&) = delete;
-
-  absl::Status Append(std::string_view bytes);
-  absl::Status Read(uint64_t offset, void* to, size_t size);
-  uint64_t size() const { return size_; }
-  // By which this process can open it again.
-  std::string path() const { return "/proc/self/fd/" + std::to_string(fd_); }
-
- private:
-  explicit ScratchFile(int fd) : fd_(fd) {}
-
-  const int fd_;
-  std::unique_ptr<storage::File> file_;
-  uint64_t size_ = 0;
-};
-
-// Many sequences of bytes, called bins, in one such file. It buffers a few megabytes for all of them together.
+// Many sequences of bytes, called bins, in one file. It buffers a few megabytes for all of them together.
 class BinSpool {
  public:
   BinSpool(std::unique_ptr<ScratchFile> file, size_t bins) : file_(std::move(file)), bins_(bins) {}

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <optional>
 
+#include "ops/admin/base/spooled_bytes.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -32,6 +33,8 @@ void AppendHeader(char type, size_t length, std::string* out) {
 }
 
 }  // namespace
+
+std::string_view Reply::bytes() const { return spooled ? spooled->view() : text; }
 
 bool Reply::IsError(std::string_view code) const {
   return is_error() && std::string_view(text).substr(0, text.find(' ')) == code;
@@ -103,6 +106,16 @@ absl::Status ReplyReader::Read(size_t size, std::string* out) {
   return absl::OkStatus();
 }
 
+absl::Status ReplyReader::ReadSpooled(size_t size, Reply* reply) {
+  reply->spooled = std::make_shared<SpooledBytes>(SpooledBytes::Expecting(size));
+  for (std::string piece; size > 0; size -= piece.size()) {
+    piece.clear();
+    RETURN_IF_ERROR(Read(std::min(size, kBufferBytes), &piece));
+    RETURN_IF_ERROR(reply->spooled->Append(piece));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<std::string> ReplyReader::ReadLine() {
   std::string line;
   for (size_t end = std::string_view::npos; end == std::string_view::npos;) {
@@ -116,17 +129,17 @@ absl::StatusOr<std::string> ReplyReader::ReadLine() {
   return line;
 }
 
-absl::StatusOr<Reply> ReplyReader::Receive() {
+absl::StatusOr<Reply> ReplyReader::Receive(bool spool) {
   std::string line;
   while (line.empty()) {
     ASSIGN_OR_RETURN(line, ReadLine());
   }
   Reply reply;
-  RETURN_IF_ERROR(ReadValue(line, 0, &reply));
+  RETURN_IF_ERROR(ReadValue(line, 0, spool, &reply));
   return reply;
 }
 
-absl::Status ReplyReader::ReadValue(std::string_view line, int depth, Reply* reply) {
+absl::Status ReplyReader::ReadValue(std::string_view line, int depth, bool spool, Reply* reply) {
   if (line.empty() || std::string_view("+-:$*").find(line[0]) == std::string_view::npos) {
     return Malformed("unknown reply type");
   }
@@ -148,7 +161,8 @@ absl::Status ReplyReader::ReadValue(std::string_view line, int depth, Reply* rep
   if (*number < 0 || *number > kMaxLength) return Malformed("invalid length");
   if (type == '$') {
     reply->type = Reply::Type::kString;
-    RETURN_IF_ERROR(Read(static_cast<size_t>(*number), &reply->text));
+    const auto size = static_cast<size_t>(*number);
+    RETURN_IF_ERROR(spool && size > SpooledBytes::kMaxInMemory ? ReadSpooled(size, reply) : Read(size, &reply->text));
     std::string end;
     RETURN_IF_ERROR(Read(2, &end));
     return end == "\r\n" ? absl::OkStatus() : Malformed("a string is longer than its length says");
@@ -158,7 +172,7 @@ absl::Status ReplyReader::ReadValue(std::string_view line, int depth, Reply* rep
   reply->elements.reserve(static_cast<size_t>(std::min<int64_t>(*number, 64)));
   for (int64_t i = 0; i < *number; ++i) {
     ASSIGN_OR_RETURN(const std::string next, ReadLine());
-    RETURN_IF_ERROR(ReadValue(next, depth + 1, &reply->elements.emplace_back()));
+    RETURN_IF_ERROR(ReadValue(next, depth + 1, spool, &reply->elements.emplace_back()));
   }
   return absl::OkStatus();
 }

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -14,6 +15,8 @@
 
 namespace skein::admin {
 
+class SpooledBytes;
+
 struct Reply {
   enum class Type : uint8_t { kNull, kStatus, kError, kInteger, kString, kArray };
 
@@ -21,7 +24,10 @@ struct Reply {
   std::string text;  // of kStatus, kError and kString, without the leading + or -
   int64_t integer = 0;
   std::vector<Reply> elements;
+  std::shared_ptr<SpooledBytes> spooled = nullptr;  // instead of `text`; see ReplyReader::Receive
 
+  // The text, spooled or not.
+  std::string_view bytes() const;
   bool is_null() const { return type == Type::kNull; }
   bool is_error() const { return type == Type::kError; }
   // Whether this is an error whose first word is `code`, such as "MOVED".
@@ -46,8 +52,8 @@ class ReplyReader {
   virtual ~ReplyReader() = default;
 
   // The next reply; an error reply is a value. Also reads the commands of a replication stream, which are arrays.
-  // Skips the empty lines that a primary sends as keepalives.
-  absl::StatusOr<Reply> Receive();
+  // Skips the empty lines that a primary sends as keepalives. With `spool`, large strings go to temporary files.
+  absl::StatusOr<Reply> Receive(bool spool = false);
   // A line of at most 64 KiB without its "\n" or "\r\n". May be empty.
   absl::StatusOr<std::string> ReadLine();
   // Appends exactly `size` bytes.
@@ -66,7 +72,8 @@ class ReplyReader {
   virtual absl::Status Malformed(std::string_view why) = 0;
 
  private:
-  absl::Status ReadValue(std::string_view line, int depth, Reply* reply);
+  absl::Status ReadValue(std::string_view line, int depth, bool spool, Reply* reply);
+  absl::Status ReadSpooled(size_t size, Reply* reply);
 
   std::vector<char> buffer_;
   size_t begin_ = 0;

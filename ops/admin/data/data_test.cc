@@ -2,8 +2,10 @@
 #include <gtest/gtest.h>
 
 #include "ops/admin/data/key_reader.h"
+#include "ops/admin/data/same_value.h"
 #include "ops/admin/data/snapshot.h"
 #include "storage/rdb/encoder.h"
+#include "storage/rdb/format.h"
 
 namespace skein::admin {
 namespace {
@@ -95,7 +97,40 @@ TEST(SlotWatch, DropsAllIfASlotMayHaveLeftAndReturnedUnobserved) {
 KeyValue StringValue(const std::string& text, storage::UnixMillis expire_at, bool compress = false) {
   storage::RdbItem item;
   item.string = text;
-  return {storage::EncodeDumpPayload(item, {.compress = compress}), expire_at};
+  return {SpooledBytes(storage::EncodeDumpPayload(item, {.compress = compress})), expire_at};
+}
+
+// A payload of these strings, each followed by `suffix`.
+KeyValue Collection(uint8_t type, uint64_t count, const std::vector<std::string>& strings,
+                    std::string_view suffix = "") {
+  std::string payload;
+  storage::RdbWriter writer(/*compress=*/false, &payload);
+  writer.Byte(type);
+  writer.Length(count);
+  for (const std::string& text : strings) {
+    writer.String(text, nullptr);
+    payload += suffix;
+  }
+  payload.append(storage::rdb::kFooterSize, '\0');
+  KeyValue value{SpooledBytes::Expecting(payload.size())};
+  EXPECT_TRUE(value.payload.Append(payload).ok());
+  return value;
+}
+
+TEST(SameValue, ComparesTheElementsOfSpooledCollections) {
+  using storage::rdb::kTypeHash, storage::rdb::kTypeList, storage::rdb::kTypeSet, storage::rdb::kTypeSortedSet;
+  const std::string large(SpooledBytes::kMaxInMemory, 'x');
+  const KeyValue set = Collection(kTypeSet, 2, {"a", large + "1"});
+  EXPECT_TRUE(SameValue(set, Collection(kTypeSet, 2, {large + "1", "a"}), 0));
+  EXPECT_FALSE(SameValue(set, Collection(kTypeSet, 2, {"a", large + "2"}), 0));
+  EXPECT_FALSE(SameValue(Collection(kTypeList, 2, {"a", "b"}), Collection(kTypeList, 2, {"b", "a"}), 0));
+  const KeyValue hash = Collection(kTypeHash, 2, {"a", "1", "b", "2"});
+  EXPECT_TRUE(SameValue(hash, Collection(kTypeHash, 2, {"b", "2", "a", "1"}), 0));
+  EXPECT_FALSE(SameValue(hash, Collection(kTypeHash, 2, {"a", "2", "b", "1"}), 0));
+  EXPECT_FALSE(SameValue(hash, Collection(kTypeHash, 3, {"a", "1", "b", "2"}), 0));
+  const KeyValue scored = Collection(kTypeSortedSet, 1, {"a"}, BytesOf(0.0));
+  EXPECT_FALSE(SameValue(scored, Collection(kTypeSortedSet, 1, {"a"}, BytesOf(1.0)), 0));
+  EXPECT_FALSE(SameValue(scored, Collection(kTypeSet, 1, {"a"}), 0));
 }
 
 TEST(SameValue, ComparesContentsAndTimesButNotEncodings) {

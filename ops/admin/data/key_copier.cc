@@ -132,6 +132,7 @@ absl::Status KeyCopier::CopyAndTrack(std::span<const Key> keys) {
   // During a slot migration, a transaction cannot span keys.
   if (source_->unsettled()[keys[0].slot()]) keys = keys.first(1);
   Request request(keys[0], {"MULTI"});
+  request.spool = true;
   for (const Key& key : keys) {
     MarkChanged(key);  // in case of a failure
     request.Add({"DUMP", key.name});
@@ -156,7 +157,7 @@ absl::Status KeyCopier::CopyAndTrack(std::span<const Key> keys) {
       time = times[0];
     }
     values.push_back(KeyValue::Of(replies[2 * i], time));
-    exact.push_back(replies[2 * i].is_null() == values[i].payload.empty() && !values[i].unsupported());
+    exact.push_back(replies[2 * i].is_null() != values[i].exists() && !values[i].unsupported());
   }
   RETURN_IF_ERROR(Write(keys, values));
   const std::string id = InfoField(replies.back().text, "master_replid");
@@ -189,9 +190,9 @@ absl::Status KeyCopier::Write(std::span<const Key> keys, std::span<KeyValue> val
       if (skipped_.size() < kMaxRememberedSkips) skipped_.insert(key);
       value = {};
     }
-    RETURN_IF_ERROR(target_->CheckPayload(key, value.payload.size()));
-    requests.push_back(value.payload.empty() ? Request(key, {"UNLINK", key.name})
-                                             : Target::Restore(key, value.expire_at, value.payload));
+    RETURN_IF_ERROR(target_->CheckPayload(key, value.payload.view().size()));
+    requests.push_back(!value.exists() ? Request(key, {"UNLINK", key.name})
+                                       : Target::Restore(key, value.expire_at, value.payload));
   }
   RETURN_IF_ERROR(target_->Write(keys, requests));
   keys_copied_ += keys.size();

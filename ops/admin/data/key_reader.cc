@@ -1,13 +1,10 @@
 #include "ops/admin/data/key_reader.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "ops/admin/base/status_macros.h"
-#include "storage/keyspace/digest_chain.h"
-#include "storage/keyspace/hash.h"
-#include "storage/keyspace/stream.h"
+#include "ops/admin/data/payload_reader.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/value_reader.h"
@@ -15,77 +12,9 @@
 namespace skein::admin {
 namespace {
 
-using storage::DigestChain;
 using storage::UnixMillis;
-using storage::ValueDigest;
 
 constexpr uint64_t kRunBytes = uint64_t{4} << 20;
-
-bool ExpiresBy(UnixMillis expire_at, UnixMillis horizon) {
-  return expire_at != storage::kNoExpiry && expire_at <= horizon;
-}
-
-// Zero if no field outlives the horizon.
-ValueDigest HashDigest(const storage::Hash& hash, UnixMillis horizon) {
-  ValueDigest sum;
-  hash.ForEach([&](const storage::FieldValue& pair) {
-    if (ExpiresBy(pair.expire_at, horizon)) return;
-    DigestChain chain{};
-    chain.AddText(pair.field);
-    chain.AddText(pair.value);
-    chain.Add(pair.expire_at);
-    sum.low ^= chain.digest.low;
-    sum.high ^= chain.digest.high;
-  });
-  return sum;
-}
-
-ValueDigest StreamDigest(const storage::Stream& stream, bool counters) {
-  DigestChain chain{};
-  chain.Add(stream.counters().last_id);
-  if (counters) chain.Add(stream.counters());
-  stream.ForEach(0, stream.size(), [&](const storage::StreamEntry& entry) {
-    chain.Add(entry.id());
-    entry.ForEachPair([&](std::string_view field, std::string_view value) {
-      chain.AddText(field);
-      chain.AddText(value);
-    });
-  });
-  stream.groups().ForEach([&](const storage::ConsumerGroup& group) {
-    chain.AddText(group.name());
-    chain.Add(group.position().last_id);
-    group.pending().ForEach([&](const storage::PendingEntry& entry) {
-      chain.Add(entry.key());
-      if (!entry.released()) chain.AddText(entry.consumer());
-    });
-  });
-  return chain.digest;
-}
-
-// Zero for an absent key. Nothing if the payload cannot be decoded.
-std::optional<std::pair<uint64_t, uint64_t>> DigestOfValue(const KeyValue& value, UnixMillis horizon,
-                                                           bool stream_counters) {
-  constexpr std::pair<uint64_t, uint64_t> kAbsent;
-  if (value.payload.empty() || ExpiresBy(value.expire_at, horizon)) return kAbsent;
-  storage::PayloadStorage decoded;
-  const absl::StatusOr<storage::RdbItem> item = storage::DecodeDumpPayload(value.payload, &decoded);
-  if (!item.ok()) return std::nullopt;
-  DigestChain chain{};
-  if (item->type == storage::ValueType::kString) {
-    storage::IntText scratch;
-    chain.AddText(storage::StringOf(*item, &scratch));
-  } else if (item->type == storage::ValueType::kHash) {
-    chain.digest = HashDigest(storage::Hash(*item->entry), horizon);
-    if ((chain.digest.low | chain.digest.high) == 0) return kAbsent;
-  } else if (item->type == storage::ValueType::kStream) {
-    chain.digest = StreamDigest(storage::Stream(*item->entry), stream_counters);
-  } else {
-    chain.digest = storage::RowOf(item->type).digest(*item->entry, 0);
-  }
-  chain.Add(item->type);
-  chain.Add(value.expire_at);
-  return std::pair(chain.digest.low, chain.digest.high);
-}
 
 // Replaces each TTL by an expiry time. That is exact if the server's clock shows the same millisecond before and after
 // PTTL.
@@ -126,34 +55,26 @@ UnixMillis MillisOfTime(const Reply& time) {
 
 KeyValue KeyValue::Of(Reply& dump, int64_t time) {
   if (dump.is_null() || time == kNoSuchKey) return {};
-  return {std::move(dump.text), time < 0 ? storage::kNoExpiry : time};
+  return {dump.spooled ? std::move(*dump.spooled) : SpooledBytes(std::move(dump.text)),
+          time < 0 ? storage::kNoExpiry : time};
 }
 
 bool KeyValue::is_stream() const {
-  return !payload.empty() &&
-         storage::rdb::TypeName(static_cast<uint8_t>(payload[0]), /*valkey=*/false).starts_with("stream");
+  return exists() && storage::rdb::TypeName(type(), /*valkey=*/false).starts_with("stream");
 }
 
 bool KeyValue::unsupported() const {
-  if (payload.size() <= storage::rdb::kFooterSize) return false;
-  uint16_t version = 0;
-  std::memcpy(&version, payload.data() + payload.size() - storage::rdb::kFooterSize, sizeof(version));
-  const auto type = static_cast<uint8_t>(payload[0]);
-  storage::RdbInput value(std::string_view(payload).substr(1));
-  uint64_t module_id = 0;
-  if (type == storage::rdb::kTypeModule && !storage::RdbReader(&value, 0).Length(&module_id)) return true;
-  if (type == storage::rdb::kTypeString) return false;
-  return !storage::CanReadValue(type, module_id, version >= storage::rdb::kValkeyVersion) || !DocumentProblem().empty();
+  if (payload.view().size() <= storage::rdb::kFooterSize || type() == storage::rdb::kTypeString) return false;
+  const PayloadReader value(payload.view(), &payload);
+  return !storage::CanReadValue(type(), value.module_id(), value.valkey()) || !DocumentProblem().empty();
 }
 
 std::string KeyValue::DocumentProblem() const {
-  if (!payload.starts_with(static_cast<char>(storage::rdb::kTypeModule))) return "";
-  storage::RdbInput value(std::string_view(payload).substr(1));
-  uint64_t module_id = 0;
-  if (!storage::RdbReader(&value, 0).Length(&module_id) || storage::rdb::ModuleName(module_id) != "ReJSON-RL")
-    return "";
+  if (payload.view().size() <= storage::rdb::kFooterSize || type() != storage::rdb::kTypeModule) return "";
+  const PayloadReader value(payload.view(), &payload);
+  if (storage::rdb::ModuleName(value.module_id()) != "ReJSON-RL") return "";
   storage::PayloadStorage decoded;
-  const absl::Status status = storage::DecodeDumpPayload(payload, &decoded).status();
+  const absl::Status status = storage::DecodeDumpPayload(payload.view(), &decoded).status();
   return absl::IsUnimplemented(status) ? std::string(status.message()) : "";
 }
 
@@ -204,7 +125,7 @@ absl::StatusOr<std::vector<int64_t>> ReadExpiries(Primaries& servers, std::span<
 absl::StatusOr<std::vector<KeyValue>> ReadValues(Primaries& servers, std::span<const Key> keys) {
   std::vector<Request> requests;
   requests.reserve(keys.size());
-  for (const Key& key : keys) requests.emplace_back(key, Words{"DUMP", key.name});
+  for (const Key& key : keys) requests.emplace_back(key, Words{"DUMP", key.name}).spool = true;
   RETURN_IF_ERROR(servers.Execute(requests));
   for (const Request& request : requests) RETURN_IF_ERROR(StatusOf(request.address, request.reply));
   ASSIGN_OR_RETURN(const std::vector<int64_t> times, ReadExpiries(servers, keys));
@@ -212,17 +133,6 @@ absl::StatusOr<std::vector<KeyValue>> ReadValues(Primaries& servers, std::span<c
   values.reserve(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) values.push_back(KeyValue::Of(requests[i].reply, times[i]));
   return values;
-}
-
-bool SameValue(const KeyValue& a, const KeyValue& b, UnixMillis horizon) {
-  // The footer has the RDB version, which differs between servers.
-  const auto body = [](std::string_view payload) {
-    return payload.substr(0, payload.size() - storage::rdb::kFooterSize);
-  };
-  if (a.expire_at == b.expire_at && body(a.payload) == body(b.payload)) return true;
-  const bool counters = !a.payload.starts_with(static_cast<char>(storage::rdb::kTypeStream));
-  const auto digest = DigestOfValue(a, horizon, counters);
-  return digest.has_value() && digest == DigestOfValue(b, horizon, counters);
 }
 
 }  // namespace skein::admin

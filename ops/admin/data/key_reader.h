@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "ops/admin/base/spooled_bytes.h"
 #include "ops/admin/data/primaries.h"
 #include "storage/base/types.h"
 
@@ -18,11 +19,14 @@ namespace skein::admin {
 inline constexpr int64_t kNoSuchKey = -2;
 
 struct KeyValue {
-  std::string payload;  // of DUMP; empty if the key does not exist
+  SpooledBytes payload;  // of DUMP; empty if the key does not exist
   storage::UnixMillis expire_at = storage::kNoExpiry;
 
   // From the replies to DUMP and PEXPIRETIME.
   static KeyValue Of(Reply& dump, int64_t time);
+  bool exists() const { return !payload.view().empty(); }
+  // The RDB type, or 0.
+  uint8_t type() const { return exists() ? static_cast<uint8_t>(payload.view()[0]) : 0; }
   bool is_stream() const;
   // Whether the key exists with a type that Skein lacks, or is a JSON document that it cannot hold.
   bool unsupported() const;
@@ -48,12 +52,6 @@ absl::Status CheckTransaction(const Request& request, size_t commands);
 
 // A value and its time are not read atomically, so a write in between must cause another read.
 absl::StatusOr<std::vector<KeyValue>> ReadValues(Primaries& servers, std::span<const Key> keys);
-
-// Whether both have the same type, contents and expiry times. Keys and hash fields that expire by `horizon` count as
-// absent. Encodings are ignored, and so is what Redis changes without telling its replicas: the times of consumers and
-// deliveries, delivery counts, the read counters of groups, and the state of idempotent producers. If `a` is a stream
-// of Redis 5 or 6, the counters that those lack are ignored too.
-bool SameValue(const KeyValue& a, const KeyValue& b, storage::UnixMillis horizon);
 
 }  // namespace skein::admin
 

@@ -2,6 +2,7 @@
 
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/key_sizes.h"
+#include "ops/admin/data/same_value.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::admin {
@@ -23,7 +24,7 @@ absl::Status KeyVerifier::CompareInto(std::span<const Key> keys, KeySet* suspect
     const storage::UnixMillis horizon = storage::WallClock() + kExpiryHorizon;
     for (size_t i = 0; i < run.size(); ++i) {
       if (copier_->IsPending(run[i])) continue;
-      if (copies[i].payload.empty() && originals[i].unsupported()) continue;  // the copier has reported it
+      if (!copies[i].exists() && originals[i].unsupported()) continue;  // the copier has reported it
       if (SameValue(originals[i], copies[i], horizon)) {
         ++equal_;
         // The comparison ignores part of a consumer group's state, and whatever is about to expire.

@@ -18,7 +18,7 @@ constexpr size_t kMaxPartners = 1024;
 
 void LargeKeys::Track(const Key& key, const KeyValue& value, std::string replication_id, int64_t offset) {
   if (key.name.size() > kMaxTrackedName) return;
-  const auto type = static_cast<uint8_t>(value.payload.empty() ? 0 : value.payload[0]);
+  const uint8_t type = value.type();
   if (tracked_.size() >= kMaxTrackedKeys) tracked_.erase(tracked_.begin());
   tracked_[key] = {std::move(replication_id), offset, value.expire_at,
                    type >= storage::rdb::kTypeHashTimedPreGa && type <= storage::rdb::kTypeHashListpackTimed};

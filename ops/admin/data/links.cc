@@ -18,7 +18,7 @@ absl::Status SendRequests(Connection& connection, std::span<Request* const> requ
 absl::Status ReceiveReplies(Connection& connection, Request* request) {
   request->reply = {};
   for (int left = request->commands + (request->asking ? 1 : 0); left > 0; --left) {
-    ASSIGN_OR_RETURN(Reply reply, connection.Receive());
+    ASSIGN_OR_RETURN(Reply reply, connection.Receive(request->spool));
     if (!request->reply.is_error()) request->reply = std::move(reply);
   }
   return absl::OkStatus();

@@ -36,6 +36,7 @@ struct Request {
   // If set, sends the rest of the last command after `bytes`. Called again whenever the request is repeated.
   std::function<absl::Status(Connection&)> send_rest;
   int commands = 0;
+  bool spool = false;       // see ReplyReader::Receive
   bool asking = false;      // ASKING is sent first
   bool redirected = false;  // it may have run out of order
   Reply reply;              // the first error, or else the last command's reply

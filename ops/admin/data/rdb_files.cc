@@ -272,7 +272,7 @@ absl::Status RdbFiles::ReadOne(const Input& input, std::string_view label, stora
   Clock::time_point next_progress;
   storage::RdbDecoderOptions options;
   options.skip_unsupported = skip_unsupported_ || !selection_.everything();  // Census then decides
-  options.decode_module_values = !input.listed;  // a backup has only values that Skein has held
+  options.decode_module_values = !input.listed && !from_skein_;
   options.progress = [&](uint64_t offset) {
     if (Clock::now() < next_progress) return;
     next_progress = Clock::now() + std::chrono::milliseconds(100);

@@ -42,6 +42,8 @@ class RdbFiles {
   // An unsupported key outside the selection is no obstacle.
   void Select(const KeySelection& selection) { selection_ = selection; }
   const KeySelection& selection() const { return selection_; }
+  // Skein has held all values, as it has those of a backup, so large ones need not be decoded to check them.
+  void set_from_skein(bool from_skein) { from_skein_ = from_skein; }
 
   // Checks every byte. Lists skipped keys and other doubts as warnings. Counts only the selected keys.
   absl::StatusOr<RdbContents> Verify() const;
@@ -75,6 +77,7 @@ class RdbFiles {
   absl::Status ReadOne(const Input& input, std::string_view label, storage::RdbVisitor* visitor) const;
 
   bool skip_unsupported_;
+  bool from_skein_ = false;
   Output* output_;
   std::vector<Input> inputs_;
   uint64_t total_bytes_ = 0;

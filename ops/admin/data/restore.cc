@@ -166,6 +166,7 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
   ASSIGN_OR_RETURN(RdbFiles files, RdbFiles::Open(operands.first(operands.size() - 1), arguments, &output));
   files.Select(selection);
+  files.set_from_skein(arguments.Has("--to-time"));
   // From now on, no backup of the target can displace the one that is being read.
   RETURN_IF_ERROR(target.Lock("restore", arguments.dry_run(), &output));
   ASSIGN_OR_RETURN(RdbContents contents, files.Verify());

@@ -38,6 +38,20 @@ absl::Status SendPayload(const storage::RdbLargeValue& value, Connection& connec
   return absl::OkStatus();
 }
 
+// Replaces the empty payload of a RESTORE by `size` bytes that `send` writes.
+Request WithStreamedPayload(Request request, uint64_t size, std::function<absl::Status(Connection&)> send) {
+  constexpr std::string_view kEmpty = "$0\r\n";
+  const size_t at = request.bytes.rfind(kEmpty);
+  request.send_rest = [send = std::move(send),
+                       tail = request.bytes.substr(at + kEmpty.size())](Connection& connection) {
+    RETURN_IF_ERROR(send(connection));
+    connection.QueueRaw(tail);
+    return absl::OkStatus();
+  };
+  request.bytes.replace(at, std::string::npos, fmt::format("${}\r\n", size));
+  return request;
+}
+
 }  // namespace
 
 uint64_t PayloadSize(const storage::RdbLargeValue& value) { return 1 + value.size + storage::rdb::kFooterSize; }
@@ -180,17 +194,18 @@ Request Target::Restore(const Key& key, storage::UnixMillis expire_at, std::stri
 }
 
 Request Target::Restore(const Key& key, storage::UnixMillis expire_at, const storage::RdbLargeValue& value) {
-  // The command with an empty payload is split around it.
-  constexpr std::string_view kEmpty = "$0\r\n";
-  Request request = Restore(key, expire_at, "");
-  const size_t at = request.bytes.rfind(kEmpty);
-  request.send_rest = [value, tail = request.bytes.substr(at + kEmpty.size())](Connection& connection) {
-    RETURN_IF_ERROR(SendPayload(value, connection));
-    connection.QueueRaw(tail);
-    return absl::OkStatus();
-  };
-  request.bytes.replace(at, std::string::npos, fmt::format("${}\r\n", PayloadSize(value)));
-  return request;
+  return WithStreamedPayload(Restore(key, expire_at, ""), PayloadSize(value),
+                             [value](Connection& connection) { return SendPayload(value, connection); });
+}
+
+Request Target::Restore(const Key& key, storage::UnixMillis expire_at, const SpooledBytes& payload) {
+  if (payload.view().size() <= SpooledBytes::kPieceBytes) return Restore(key, expire_at, payload.view());
+  return WithStreamedPayload(Restore(key, expire_at, ""), payload.view().size(), [&payload](Connection& connection) {
+    return payload.Stream(payload.view(), [&](std::string_view piece) {
+      connection.QueueRaw(piece);
+      return connection.Flush();
+    });
+  });
 }
 
 absl::Status Target::Write(std::span<const Key> keys, std::span<Request> requests) {

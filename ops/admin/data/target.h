@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "ops/admin/base/spooled_bytes.h"
 #include "ops/admin/data/primaries.h"
 #include "ops/admin/data/target_lock.h"
 #include "storage/base/types.h"
@@ -53,6 +54,8 @@ class Target {
   static Request Restore(const Key& key, storage::UnixMillis expire_at, std::string_view payload);
   // The same for a value that is read from its file while it is sent. The file outlives the result.
   static Request Restore(const Key& key, storage::UnixMillis expire_at, const storage::RdbLargeValue& value);
+  // Likewise. `payload` outlives the result.
+  static Request Restore(const Key& key, storage::UnixMillis expire_at, const SpooledBytes& payload);
   // Executes one request for each key. An error names the key.
   absl::Status Write(std::span<const Key> keys, std::span<Request> requests);
   // `policy` as in FUNCTION RESTORE.

@@ -119,9 +119,9 @@ absl::Status WriteFeed::ReadCommand(Words* words) {
     }
   }
   const uint64_t before = connection_->consumed();
-  ASSIGN_OR_RETURN(command_, connection_->Receive());
+  ASSIGN_OR_RETURN(command_, connection_->Receive(/*spool=*/true));
   words->clear();
-  for (const Reply& word : command_.elements) words->push_back(word.text);
+  for (const Reply& word : command_.elements) words->push_back(word.bytes());
   if (words->empty()) {
     return absl::InternalError(
         fmt::format("{}: the replication stream has {} in place of a command", primary_.Text(), Quote(command_.text)));

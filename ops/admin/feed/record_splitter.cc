@@ -1,6 +1,8 @@
 #include "ops/admin/feed/record_splitter.h"
 
 #include <algorithm>
+#include <string>
+#include <utility>
 
 #include "ops/admin/base/status_macros.h"
 
@@ -12,10 +14,10 @@ absl::Status RecordSplitter::Add(std::string_view bytes, OnRecord on_record) {
     std::string_view piece = bytes.substr(0, std::min<uint64_t>(missing_, bytes.size()));
     bytes.remove_prefix(piece.size());
     missing_ -= piece.size();
-    if (!skipped && (missing_ != 0 || !partial_.empty())) {
-      constexpr uint64_t kMaxReserved = uint64_t{1} << 30;
-      if (partial_.empty()) partial_.reserve(std::min(piece.size() + missing_, kMaxReserved));
-      piece = partial_.append(piece);
+    if (!skipped && (missing_ != 0 || has_partial_)) {
+      if (!std::exchange(has_partial_, true)) partial_ = SpooledBytes::Expecting(piece.size() + missing_);
+      RETURN_IF_ERROR(partial_.Append(piece));
+      piece = partial_.view();
     }
     if (missing_ != 0) break;
     if (header_) {
@@ -28,7 +30,7 @@ absl::Status RecordSplitter::Add(std::string_view bytes, OnRecord on_record) {
       if (header_->lsn != next_) return absl::DataLossError("no record starts at LSN " + std::to_string(next_));
       missing_ = header_->body_size;
     }
-    if (!partial_.empty()) std::string().swap(partial_);
+    if (std::exchange(has_partial_, false)) partial_ = {};
   }
   return absl::OkStatus();
 }

@@ -4,11 +4,11 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "ops/admin/base/spooled_bytes.h"
 #include "storage/log/record.h"
 
 namespace skein::admin {
@@ -23,13 +23,16 @@ class RecordSplitter {
 
   // DataLoss if the bytes are not consecutive records, and Unimplemented for those of a newer release.
   absl::Status Add(std::string_view bytes, OnRecord on_record);
+  // During `on_record`, what holds a large body.
+  const SpooledBytes& spooled() const { return partial_; }
 
  private:
   storage::Lsn next_;
   bool skip_single_slot_;
   std::optional<storage::RecordHeader> header_;
   uint64_t missing_ = storage::kRecordHeaderSize;  // of the header or the body
-  std::string partial_;
+  SpooledBytes partial_;
+  bool has_partial_ = false;
 };
 
 }  // namespace skein::admin

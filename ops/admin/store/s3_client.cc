@@ -128,7 +128,7 @@ HttpRequest SignS3Request(const S3Settings& settings, const Credentials& keys, c
   return http;
 }
 
-S3Client::S3Client(S3Settings settings, std::chrono::seconds retry_limit, Output* output)
+S3Client::S3Client(const S3Settings& settings, std::chrono::seconds retry_limit, Output* output)
     : S3Client(settings, std::make_shared<CredentialCache>(settings.credentials, settings.ca_file, output), retry_limit,
                output) {}
 

@@ -36,7 +36,7 @@ struct S3Object {
 class S3Client {
  public:
   // `output` outlives this object.
-  S3Client(S3Settings settings, std::chrono::seconds retry_limit, Output* output);
+  S3Client(const S3Settings& settings, std::chrono::seconds retry_limit, Output* output);
   // A client with connections of its own. May be called on any thread.
   S3Client Clone() const { return {settings_, credentials_, retry_limit_, output_}; }
 

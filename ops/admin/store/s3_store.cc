@@ -10,6 +10,7 @@
 #include "ops/admin/base/reply.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/store/s3_client.h"
+#include "ops/admin/store/split_file.h"
 #include "ops/admin/store/store.h"
 #include "ops/admin/store/xml.h"
 
@@ -18,6 +19,7 @@ namespace {
 
 constexpr size_t kPartBytes = size_t{8} << 20;
 constexpr int kMaxParts = 10000;  // the limit of S3
+static_assert(kVolumeBytes <= uint64_t{kPartBytes} * kMaxParts);
 constexpr size_t kMaxParallelUploads = 4;
 
 // The headers of a request that creates an object.
@@ -282,9 +284,8 @@ absl::StatusOr<std::unique_ptr<Store>> OpenS3(std::string_view url, std::chrono:
   }
   std::string prefix;
   for (size_t i = 2; i < parts.size(); ++i) prefix.append(parts[i]).append("/");
-  ASSIGN_OR_RETURN(S3Settings settings, S3Settings::Read(std::string(parts[1]), EnvironmentVariable));
-  return std::make_unique<S3Store>(std::make_shared<S3Client>(std::move(settings), retry_limit, output),
-                                   std::move(prefix));
+  ASSIGN_OR_RETURN(const S3Settings settings, S3Settings::Read(std::string(parts[1]), EnvironmentVariable));
+  return std::make_unique<S3Store>(std::make_shared<S3Client>(settings, retry_limit, output), std::move(prefix));
 }
 
 }  // namespace skein::admin

@@ -6,6 +6,7 @@
 #include <random>
 
 #include "ops/admin/store/s3_client.h"
+#include "ops/admin/store/split_file.h"
 #include "ops/admin/store/stream.h"
 #include "ops/admin/store/xml.h"
 
@@ -29,6 +30,27 @@ std::string Mutated(std::string text, std::mt19937& random) {
   text.replace(random() % text.size(), random() % 4, piece);
   if (random() % 2 == 0) text[random() % text.size()] = static_cast<char>(random());
   return text;
+}
+
+TEST(SplitFile, JoinsItsVolumesAndNoticesAMissingOne) {
+  for (const std::string text : {"01234567", "0123456789"}) {
+    const std::unique_ptr<Store> store = OpenFolder(testing::TempDir() + "/split" + text);
+    ASSERT_TRUE(store->Delete().ok() && store->Prepare().ok());
+    std::vector<std::string> names;
+    const auto writer = CreateSplitFile(store.get(), "part-0.rdb", &names, 4).value();
+    ASSERT_TRUE(writer->Append(text.substr(0, 1)).ok() && writer->Append(text.substr(1)).ok());
+    ASSERT_TRUE(writer->Finish().ok() && store->Commit(names, "manifest").ok());
+    EXPECT_THAT(names, testing::ElementsAre("part-0.rdb", "part-0.1.rdb", "part-0.2.rdb"));
+    const auto file = OpenSplitFile(*store, "part-0.rdb", 4).value();
+    EXPECT_EQ(file->Size().value(), text.size());
+    for (size_t offset = 0; offset <= text.size(); ++offset) {
+      std::string read(6, '?');
+      read.resize(file->ReadAt(offset, read.data(), read.size()).value());
+      EXPECT_EQ(read, text.substr(offset, 6));
+    }
+    ASSERT_TRUE(storage::RealFileSystem()->RemoveFile(store->Text() + "/part-0.2.rdb").ok());
+    EXPECT_TRUE(absl::IsDataLoss(OpenSplitFile(*store, "part-0.rdb", 4).status()));
+  }
 }
 
 TEST(S3Signature, MatchesThePublishedTestVector) {

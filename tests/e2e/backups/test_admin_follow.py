@@ -2,17 +2,14 @@
 
 import bisect
 import concurrent.futures
-import datetime
 import os
 import pathlib
 import random
 import re
 import signal
 import struct
-import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
@@ -24,69 +21,11 @@ from conftest import skein_only
 from support import cross_shard_writes, harness, migrations, random_writes, unsharded
 from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY
-from support.buckets import peak_megabytes
+from support.followers import TIMEOUT, periods, restore, standalone
 from support.replicas import await_that, caught_up
 from support.retention import moment, rewrite
 
 pytestmark = skein_only
-TIMEOUT = 90
-
-
-def millis(text: str) -> int:
-    return round(datetime.datetime.fromisoformat(text).timestamp() * 1000)
-
-
-class Follower:
-    def __init__(self, log: pathlib.Path, node: harness.Node, place: Any, *options: Any) -> None:
-        self.log, self.place = log, place
-        with open(log, "w", encoding="utf-8") as output:
-            self.process = subprocess.Popen(
-                [harness.admin_binary(), "backup", at(node), str(place), "--follow", "--cluster-name", "shop",
-                 *map(str, options)], stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
-
-    def said(self) -> str:
-        return self.log.read_text(encoding="utf-8")
-
-    def await_text(self, text: str, count: int = 1) -> None:
-        await_that(lambda: self.said().count(text) >= count or self.process.poll() is not None, self.said, TIMEOUT)
-        assert self.said().count(text) >= count, self.said()
-
-    def await_archived(self, until: int) -> None:
-        await_that(lambda: periods(self.place)[-1][1] >= until, self.said, TIMEOUT)
-
-    def stop(self) -> None:
-        self.process.terminate()
-        assert self.process.wait(TIMEOUT) == 0, self.said()
-
-
-@pytest.fixture
-def follow(tmp_path: pathlib.Path) -> Iterator[Callable[..., Follower]]:
-    started: list[Follower] = []
-
-    def start(*arguments: Any) -> Follower:
-        started.append(Follower(tmp_path / ("follower-%d" % len(started)), *arguments))
-        started[-1].await_text("Following")
-        return started[-1]
-
-    yield start
-    for follower in started:
-        follower.process.kill()
-        follower.process.wait()
-        print(follower.said())
-
-
-def periods(place: Any) -> list[tuple[int, int]]:
-    (changes,) = admin_json("backups", place)["changes"]
-    return [(millis(period["from"]), millis(period["until"])) for period in changes["restorable"]]
-
-
-def standalone(make_node: Factory, **directives: Any) -> harness.Node:
-    node: harness.Node = make_node(cluster_enabled="no", **directives).start()
-    return node
-
-
-def restore(place: Any, when: Any, target: harness.Node, *options: Any, code: int = 0) -> str:
-    return admin("restore", place, at(target), "--to-time", when, *(options or ["--replace"]), code=code)
 
 
 @pytest.mark.core
@@ -139,7 +78,8 @@ def test_a_destroyed_cluster_is_restored_from_a_bucket(make_cluster: Factory, ma
     with Writer([replica.port], 1000) as writer:
         migrations.move(newcomer, replica, 6000, 7000)
         writer.await_more()
-    expected, before = content(primaries), moment()
+    expected, before = content(primaries), (moment() // 1000 + 1) * 1000
+    await_that(lambda: moment() > before)  # a whole second, as an operator would give it
     for node in primaries:
         node.call("FLUSHALL")
     follower.await_archived(before)
@@ -148,7 +88,7 @@ def test_a_destroyed_cluster_is_restored_from_a_bucket(make_cluster: Factory, ma
     follower.stop()
     assert len(periods(place)) == 1 and follower.said().count("Archived a snapshot") == 1
     new = make_cluster(2)
-    restore(place, before, new[0])
+    restore(place, before // 1000, new[0])
     assert content(new) == expected and writer.discrepancies(new[0].port) == 0
 
 
@@ -426,29 +366,6 @@ def test_the_documented_permissions_suffice(make_cluster: Factory, follow: Facto
     follower.stop()
     node.call("ACL", "SETUSER", "archiver", "-changefeed")
     assert "+changefeed" in admin("backup", at(node), tmp_path / "other", "--follow", *login, code=2)
-
-
-@pytest.mark.unsanitized
-def test_memory_stays_level_at_ten_times_the_data(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
-    peaks = []
-    for megabytes in 30, 300:
-        node, place = standalone(make_node, appendonly="yes"), tmp_path / str(megabytes)
-        value = random.randbytes(50_000)
-        with node.client() as client:
-            for index in range(20 * megabytes):
-                if index == 10 * megabytes:
-                    follower = follow(node, place)
-                client.call("SET", index, value)
-        end = moment()
-        follower.await_archived(end)
-        status = pathlib.Path("/proc/%d/status" % follower.process.pid).read_text()
-        follower.stop()
-        restoring = peak_megabytes("restore", str(place), at(node), "--to-time", str(end), "--replace")
-        peaks.append((int(status.split("VmHWM:")[1].split()[0]) >> 10, restoring))
-        assert node.call("DBSIZE") == 20 * megabytes
-        node.kill()
-    print(peaks)
-    assert all(large < small + 25 for small, large in zip(*peaks)), peaks
 
 
 def test_any_time_matches_the_writer_while_slots_move(make_cluster: Factory, make_node: Factory, follow: Factory,

@@ -1,5 +1,6 @@
 """skein-admin import follows a write to a large key at the cost of the write."""
 
+import pathlib
 import random
 
 import pytest
@@ -7,7 +8,8 @@ import pytest
 from benchmarks.mixed_data import FAR_FUTURE_MS, content
 from conftest import skein_only
 from support import harness, job_queue, redis_primary, unsharded
-from support.admin_tool import Factory
+from support.admin_tool import Factory, admin, at
+from support.buckets import peak_so_far
 from support.import_sources import single
 from support.imports import call_all, empty_target, every_peer
 from support.module_source import ModuleSource
@@ -194,3 +196,30 @@ def test_a_job_taken_from_the_target_is_copied_again(make_node: Factory, start_i
     tool.cut_over()
     assert content([target]) == content([source])
     assert ("other clients have written to the target" in tool.said()) == early_worker
+
+
+@pytest.mark.unsanitized
+@pytest.mark.parametrize("peer", ["redis", "skein"])
+def test_memory_does_not_depend_on_the_size_of_a_value(make_node: Factory, start_import: Factory, peer: str) -> None:
+    source = empty_target(make_node) if peer == "skein" else single(make_node, peer)
+    target, piece = empty_target(make_node), random.randbytes(100_000)
+    source.call("HSET", "hash", *(word for field in range(900) for word in (field, piece)))
+    source.call("SET", "compressible", bytes(90_000_000))
+    tool = start_import(source, target)
+    tool.await_line("In sync")
+    source.call("SET", "string", piece * 900)
+    await_that(lambda: target.call("EXISTS", "string"), tool.said)
+    peak = peak_so_far(tool.process.pid)
+    print("peak MiB:", peak)
+    assert tool.cut_over()["keys_verified"] >= 2 and peak < 70
+    same = content([source]) == content([target])
+    assert same
+
+
+def test_large_values_need_no_temporary_folder(make_node: Factory, monkeypatch: pytest.MonkeyPatch,
+                                               tmp_path: pathlib.Path) -> None:
+    source, target, value = single(make_node), empty_target(make_node), random.randbytes(5 << 20)
+    source.call("SET", "k", value)
+    monkeypatch.setenv("TMPDIR", str(tmp_path / "missing"))
+    admin("import", at(source), at(target), "--cutover")
+    assert target.call("GET", "k") == value

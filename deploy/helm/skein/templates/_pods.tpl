@@ -58,7 +58,7 @@ spec:
         {{- if .claim }}
         - {name: backups, mountPath: /backups}
         {{- end }}
-        {{- $scratch := and (eq .task "restore") $root.Values.restore.toTime }}
+        {{- $scratch := or (eq .task "follower") (and (eq .task "restore") $root.Values.restore.toTime) }}
         {{- if $scratch }}
         - {name: scratch, mountPath: /var/tmp}
         {{- end }}

@@ -1,0 +1,49 @@
+// Temporary files in TMPDIR, which have no name and vanish with the process. Each is used by one thread.
+#ifndef SKEIN_OPS_ADMIN_BASE_SCRATCH_FILE_H_
+#define SKEIN_OPS_ADMIN_BASE_SCRATCH_FILE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "storage/base/file.h"
+
+namespace skein::admin {
+
+class ScratchFile {
+ public:
+  static absl::StatusOr<std::unique_ptr<ScratchFile>> Create();
+  ~ScratchFile();
+  ScratchFile(const ScratchFile&) = delete;
+  ScratchFile& operator=(const ScratchFile&) = delete;
+
+  absl::Status Append(std::string_view bytes) { return Write(size_, bytes); }
+  absl::Status Write(uint64_t offset, std::string_view bytes);
+  // What has never been written reads as zeros.
+  absl::Status Read(uint64_t offset, void* to, size_t size);
+  uint64_t size() const { return size_; }
+  storage::File* file() const { return file_.get(); }
+  int fd() const { return fd_; }
+  // By which this process can open it again.
+  std::string path() const { return "/proc/self/fd/" + std::to_string(fd_); }
+
+ private:
+  explicit ScratchFile(int fd) : fd_(fd) {}
+
+  const int fd_;
+  std::unique_ptr<storage::File> file_;
+  uint64_t size_ = 0;
+};
+
+// For structures in files that only this process reads.
+template <typename T>
+std::string_view BytesOf(const T& value) {
+  return {reinterpret_cast<const char*>(&value), sizeof(value)};
+}
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_BASE_SCRATCH_FILE_H_
