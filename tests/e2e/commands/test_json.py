@@ -103,8 +103,7 @@ def test_replayed_commands_treat_ttls_as_their_source_did(make_node: MakeNode, v
             await_that(lambda: follower.call("EXISTS", "end"))
     for server in (loader.start(), follower):
         assert [server.call("TTL", key) == -1 for key in "abc"] == [valkey, valkey, False]
-        server.terminate()
-        assert server.log_text().count("can differ from Valkey's") == int(valkey)
+        assert server.call("JSON.GET", "c") == b'{"x":1}' and "can differ" not in server.log_text()
 
 
 def test_commands_for_a_redis_replica_give_the_same_documents(make_node: MakeNode) -> None:
