@@ -17,6 +17,7 @@
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
+#include "ops/admin/node_status.h"
 #include "ops/aof_tool/restore_time.h"
 
 namespace skein::admin {
@@ -127,7 +128,11 @@ absl::Status FollowEvents(Cluster& cluster, Address source, const Words& request
 absl::Status RunEvents(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const std::vector<std::string> words, TimelineRequest(arguments));
   const Words request(words.begin(), words.end());
-  ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(arguments.operands()[0], arguments));
+  ASSIGN_OR_RETURN(const Address entry, Address::Parse(arguments.operands()[0]));
+  ASSIGN_OR_RETURN(Access access, ReadAccess(arguments, Side::kTarget));
+  // A silent node must not delay the news of its own failure.
+  if (arguments.Has("--follow")) access.connect_timeout = access.timeout = kStatusTimeout;
+  ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(entry, access));
   if (!cluster.map().clustered) return NotClustered(cluster.entry());
   Address source = cluster.entry();
   ASSIGN_OR_RETURN(const std::vector<Reply> events, EventsOfCluster(cluster, &source, request));

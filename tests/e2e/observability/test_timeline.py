@@ -220,17 +220,20 @@ def test_the_tool_filters_and_refuses_bad_filters(make_cluster: Factory) -> None
             events(nodes[0], *words.split())
 
 
-def test_following_outlasts_its_node(make_cluster: Factory, tmp_path: pathlib.Path) -> None:
+@pytest.mark.parametrize("fault", ["SIGKILL", "SIGSTOP"])
+def test_following_outlasts_its_node(make_cluster: Factory, tmp_path: pathlib.Path, fault: str) -> None:
     nodes, output = make_cluster(2), tmp_path / "output"
     words = [harness.admin_binary(), "events", at(nodes[0]), "--follow", "--json", "--kind", "config"]
     with output.open("w") as file, subprocess.Popen(words, stdout=file) as follower:
         try:
             for node in nodes:
                 node.call("CONFIG", "SET", "timeout", 123)
-                await_that(lambda: at(node) in output.read_text())
-                node.kill()
+                await_that(lambda: at(node) in output.read_text(), timeout=25)
+                node.process.send_signal(signal.Signals[fault])
         finally:
             follower.send_signal(signal.SIGTERM)
+            for node in nodes:
+                node.kill()
     assert [json.loads(line)["node_name"] for line in output.read_text().splitlines()] == [at(node) for node in nodes]
 
 
