@@ -134,6 +134,21 @@ def test_the_platform_can_assign_the_ids(helm: Helm, tmp_path: pathlib.Path) -> 
             assert {one["secret"]["defaultMode"] for one in pod["spec"]["volumes"] if "secret" in one} == {0o444}
 
 
+def test_a_dash_selects_volumes_without_a_storage_class(helm: Helm) -> None:
+    (claim,) = rendered(helm, "persistence.storageClass=-")["StatefulSet/kv-skein"]["spec"]["volumeClaimTemplates"]
+    assert claim["spec"]["storageClassName"] == ""
+
+
+@pytest.mark.parametrize("values, message", [
+    ("podSecurityContext.enabled=false", "platformAssignsIds"),
+    ("jobs.securityContext.enabled=true", "platformAssignsIds"),
+    ("extraEnv[0].name=A,extraEnv[0].value=1", "want null or string"),
+])
+def test_values_that_would_make_invalid_pods_are_refused(helm: Helm, values: str, message: str) -> None:
+    done = helm("template", "kv", str(CHART), "--set", values)
+    assert done.returncode != 0 and message in done.stderr
+
+
 def test_reused_values_of_an_earlier_chart_get_the_default_security_contexts(helm: Helm) -> None:
     absent = ("podSecurityContext", "securityContext", "serviceAccount", "https", "follower", "affinity", "extraEnv",
               "commonLabels", "commonAnnotations", "readService", "extraContainers", "nameOverride")

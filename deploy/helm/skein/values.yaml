@@ -57,7 +57,7 @@ writeCommit: replica
 persistence:
   enabled: true        # false: files live as long as the pod, and what comes in its place gets the data from the others
   size: 8Gi            # of each pod; a log that is being rewritten needs room beside the old one
-  storageClass: ""     # "": the cluster's default
+  storageClass: ""     # "": the cluster's default; "-": none. global.storageClass has no effect
   accessModes: [ReadWriteOnce]
 
 # ---- Resources of each pod

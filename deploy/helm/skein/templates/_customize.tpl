@@ -70,6 +70,9 @@ The metadata and spec of a pod. Takes a dict:
 
 {{- define "skein.addSecurity" -}}
 {{- range $context := list .values.podSecurityContext .values.securityContext }}
+{{- if hasKey $context "enabled" }}
+{{- fail "\n\npodSecurityContext and securityContext have no field enabled; remove it. To leave out the user and group IDs, set platformAssignsIds=true" }}
+{{- end }}
 {{- range $key, $value := $context }}
 {{- if or (kindIs "invalid" $value) (and $.root.Values.platformAssignsIds (has $key (list "runAsUser" "runAsGroup" "fsGroup"))) }}
 {{- $_ := unset $context $key }}

@@ -116,6 +116,7 @@ sharding={{ .Values.sharding }}
 {{- end }}
 {{- range $claims }}
 {{- $size := .spec.resources.requests.storage }}
+{{- $class := .spec.storageClassName | default (hasKey .spec "storageClassName" | ternary "-" "") }}
 {{- $had := include "skein.bytes" (list "persistence.size" $size) | int64 }}
 {{- $wanted := include "skein.bytes" (list "persistence.size" $now.size) | int64 }}
 {{- if lt $wanted $had }}
@@ -123,8 +124,8 @@ sharding={{ .Values.sharding }}
 {{- else if gt $wanted $had }}
 {{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" (include "skein.word" $now.size)))) | toJson }}
 {{- fail (printf "\n\npersistence.size: a StatefulSet cannot change its volumes from %v. Enlarge them and delete the StatefulSets, which leaves the pods running. Then repeat this upgrade:\n  %s get pvc %s -o name | xargs %s patch -p '%s'\n%s" $size $kubectl $selector $kubectl $patch $orphan) }}
-{{- else if or (ne (.spec.storageClassName | default "") $now.storageClass) (ne (toJson .spec.accessModes) (toJson $now.accessModes)) }}
-{{- fail (printf "\n\npersistence: this release was installed with storageClass '%s' and accessModes %v, and a StatefulSet cannot change them. To use other ones for new volumes, delete the StatefulSets, which leaves the pods running. Then repeat this upgrade:\n%s" (.spec.storageClassName | default "") .spec.accessModes $orphan) }}
+{{- else if or (ne $class $now.storageClass) (ne (toJson .spec.accessModes) (toJson $now.accessModes)) }}
+{{- fail (printf "\n\npersistence: this release was installed with storageClass '%s' and accessModes %v, and a StatefulSet cannot change them. To use other ones for new volumes, delete the StatefulSets, which leaves the pods running. Then repeat this upgrade:\n%s" $class .spec.accessModes $orphan) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -30,7 +30,7 @@ spec:
       spec:
         accessModes: {{ toJson .Values.persistence.accessModes }}
         {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ quote . }}
+        storageClassName: {{ eq . "-" | ternary "" . | quote }}
         {{- end }}
         resources: {requests: {storage: {{ include "skein.word" ($set.witness | ternary .Values.witness .Values.persistence).size }}}}
   {{- end }}
