@@ -60,6 +60,7 @@ class Ballast:
         self._fleet, self._prefix = fleet, prefix
         self._sizes: list[int] = []
         self._deleted: set[str] = set()
+        self._unconfirmed: set[str] = set()  # Their last write may or may not have happened.
 
     def fill(self, primary: Node, tags: Sequence[str], count: int, size: int = _SIZE) -> None:
         """Spreads values of `size` bytes over hash tags in the primary's slots. Returns when its replicas have them."""
@@ -78,11 +79,14 @@ class Ballast:
         self._write(primary, [("DEL", key) for key in self._deleted])
 
     def _write(self, primary: Node, commands: list[Command]) -> None:
+        keys = {command[1] for command in commands}
+        self._unconfirmed |= keys
         replicas = len(self._fleet.roles()[primary])
         replies = primary.pipeline([*commands, ("WAIT", replicas, 30000)])
         raise_errors(replies)
         if replies[-1] < replicas:
             raise Unexpected("writes to %s do not reach its replicas" % primary)
+        self._unconfirmed -= keys
 
     def check(self, may_lose: bool) -> list[Finding]:
         shapes = [_shape(key, number, self._sizes[number]) for number, key in enumerate(self.keys)]
@@ -90,6 +94,8 @@ class Ballast:
             ("PTTL", write[1]) for write, _, _ in shapes if write[0] == "SET"])
         wrong = collections.defaultdict(list)
         for key, (write, read, value) in zip(self.keys, shapes):
+            if key in self._unconfirmed:
+                continue
             if key in self._deleted:
                 if held[read]:
                     wrong["deleted key reappeared"].append(key)

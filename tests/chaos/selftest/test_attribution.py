@@ -12,8 +12,10 @@ import pytest
 
 import campaign
 import options
+import resp
 import watchdog
 from attribution import Attribution
+from ballast import Ballast
 from driver import local_fleet, output, started
 from errors import CannotRun, await_true
 from faults import catalogue
@@ -94,3 +96,17 @@ def test_an_error_in_a_fault_leaves_its_round_incomplete(act: Act, words: str, t
     with contextlib.closing(Job(options.parse([*campaign.COMMON, "--primaries=1", "--only=calm"]))) as job:
         result = job.run(Round(1, "broken", 1))
     assert words in result.error and not result.findings
+
+
+def test_refused_writes_of_idle_keys_are_no_findings(fleet: Fleet) -> None:
+    node, ballast = fleet.nodes[0], Ballast(fleet, "test:")
+    ballast.fill_anywhere(node, 20)
+    node.call("CONFIG", "SET", "min-replicas-to-write", 1)
+    with pytest.raises(resp.Error, match="NOREPLICAS"):
+        ballast.fill_anywhere(node, 20)
+    with pytest.raises(resp.Error, match="NOREPLICAS"):
+        ballast.thin(node)
+    node.call("CONFIG", "SET", "min-replicas-to-write", 0)
+    assert ballast.check(may_lose=False) == []
+    node.call("DEL", ballast.keys[1])
+    assert [finding.kind for finding in ballast.check(may_lose=False)] == ["idle key lost"]
