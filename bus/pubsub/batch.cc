@@ -74,12 +74,14 @@ void BatchBuilder::Add(const PublishedMessage& message) {
 
 Batch BatchBuilder::Finish() { return Batch::FromBytes(std::exchange(bytes_, {})).value_or(Batch()); }
 
-Batch EncodeSlotRanges(std::span<const SlotRange> ranges) {
-  std::string bytes;
+Batch EncodeSlotRanges(std::span<const SlotRange> ranges, uint64_t epoch) {
+  std::string bytes, text;
+  AppendVarint(epoch, &text);
   for (const SlotRange& range : ranges) {
     const char name[] = {static_cast<char>(range.first >> 8), static_cast<char>(range.first),
                          static_cast<char>(range.last >> 8), static_cast<char>(range.last)};
-    AppendMessageHead(/*sharded=*/true, {name, sizeof(name)}, 0, &bytes);
+    AppendMessageHead(/*sharded=*/true, {name, sizeof(name)}, text.size(), &bytes);
+    bytes += std::exchange(text, {});
   }
   return Batch::FromBytes(std::move(bytes)).value_or(Batch());
 }
@@ -96,6 +98,13 @@ std::vector<SlotRange> DecodeSlotRanges(const Batch& batch) {
     if (slot(0) <= slot(2) && slot(2) < kSlots) ranges.push_back({slot(0), slot(2)});
   });
   return ranges;
+}
+
+uint64_t DecodeGainEpoch(const Batch& batch) {
+  std::string_view bytes = batch.bytes();
+  std::string_view text = TakeMessage(&bytes).value_or(PublishedMessage()).text;
+  uint64_t epoch = 0;
+  return TakeVarint(&text, &epoch) ? epoch : 0;
 }
 
 }  // namespace skein::bus

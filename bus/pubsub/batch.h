@@ -67,8 +67,9 @@ class BatchBuilder {
 };
 
 // The batch of a parcel of kind kGainedSlots. Decoding skips what is not a range above the last one.
-Batch EncodeSlotRanges(std::span<const SlotRange> ranges);
+Batch EncodeSlotRanges(std::span<const SlotRange> ranges, uint64_t epoch = 0);
 std::vector<SlotRange> DecodeSlotRanges(const Batch& batch);
+uint64_t DecodeGainEpoch(const Batch& batch);
 
 // An element of the queues between the loops of two nodes.
 struct Parcel {
@@ -81,7 +82,8 @@ struct Parcel {
   };
   Kind kind = Kind::kMessages;
   Batch batch = {};
-  int64_t at_ms = 0;  // CLOCK_MONOTONIC; none of these messages was published later
+  int64_t at_ms = 0;    // CLOCK_MONOTONIC; none of these messages was published later
+  uint64_t number = 0;  // counts the batches of Exchange::Send; 0 for other parcels
 
   size_t memory() const {
     constexpr size_t kOverhead = 192;

@@ -16,6 +16,7 @@ bool ParcelQueue::Push(Parcel parcel) {
     parcel.kind = Parcel::Kind::kLostAll;
     if (Parcel& last = parcels_.back(); last.kind == parcel.kind) {
       last.at_ms = std::max(last.at_ms, parcel.at_ms);
+      last.number = parcel.number;
       return false;
     }
   }
@@ -37,7 +38,13 @@ std::optional<Parcel> ParcelQueue::Pop() {
 Exchange::Exchange() : created_ms_(MonotonicMs()) {}
 
 void Exchange::Send(Batch batch) {
-  if (departures_.Push({.batch = std::move(batch), .at_ms = MonotonicMs()})) WakeBus();
+  if (departures_.Push({.batch = std::move(batch), .at_ms = MonotonicMs(), .number = ++sent_})) WakeBus();
+}
+
+uint64_t Exchange::Fence() {
+  const uint64_t number = sent_.load();
+  if (fenced_.exchange(number) != number) WakeBus();
+  return number;
 }
 
 bool Exchange::Announce(const Topic& topic, int64_t now_ms) {
@@ -72,6 +79,12 @@ std::optional<Parcel> Exchange::TakeDeparture() {
   std::optional<Parcel> parcel = departures_.Pop();
   if (parcel.has_value() && departures_.bytes() + parcel->memory() > kCongestedBytes && !congested()) NotifyProgress();
   return parcel;
+}
+
+void Exchange::ConfirmDelivery(uint64_t number) {
+  if (number <= delivered()) return;
+  delivered_.store(number);
+  NotifyProgress();
 }
 
 void Exchange::SetPeerFull(bool full) {

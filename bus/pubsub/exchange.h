@@ -46,7 +46,7 @@ class Exchange {
   // How the bus thread calls the loops. Neither may block.
   struct LoopHooks {
     std::function<void()> arrived = nullptr;   // has_arrivals() has become true
-    std::function<void()> progress = nullptr;  // a command that waits for congested() or Announce should try again
+    std::function<void()> progress = nullptr;  // look at congested(), Announce and delivered() again
   };
 
   Exchange();
@@ -57,13 +57,18 @@ class Exchange {
   // ---- The loops
   // Before the bus starts.
   void SetLoopHooks(LoopHooks hooks) { hooks_ = std::move(hooks); }
-  // To the nodes that may have a subscriber, in the order of the calls.
+  // To the nodes that may have a subscriber, in the order of the calls. Calls of this and Fence must not overlap.
   void Send(Batch batch);
+  // Asks other nodes to acknowledge what has been sent. They have received it when delivered() reaches the result.
+  // Nodes that do not keep up are left out.
+  uint64_t Fence();
+  uint64_t delivered() const { return delivered_.load(); }
   // Whether publishers should wait.
   bool congested() const { return peer_full_.load(std::memory_order_relaxed) || departures_.bytes() > kCongestedBytes; }
   // As in OwnInterest.
   bool Announce(const Topic& topic, int64_t now_ms);
   bool has_arrivals() const { return arrivals_.bytes() != 0; }
+  size_t arrived_bytes() const { return arrivals_.bytes(); }
   std::optional<Parcel> TakeArrival();
   // While a loop is behind with its deliveries, other nodes are slowed down.
   void SetLoopsBehind(bool behind);
@@ -74,6 +79,9 @@ class Exchange {
   void WakeBus();
   std::optional<Parcel> TakeDeparture();
   bool has_departures() const { return departures_.bytes() != 0; }
+  // The result of the last Fence.
+  uint64_t fenced() const { return fenced_.load(); }
+  void ConfirmDelivery(uint64_t number);
   void SetPeerFull(bool full);
   void Deliver(Parcel parcel);
   bool receivers_behind() const { return loops_behind_.load() || arrivals_.bytes() > kCongestedBytes; }
@@ -92,6 +100,7 @@ class Exchange {
   OwnInterest interest_;
   ParcelQueue departures_{kMaxQueuedBytes}, arrivals_{kMaxArrivedBytes};
   std::atomic<bool> peer_full_{false}, loops_behind_{false};
+  std::atomic<uint64_t> sent_{0}, fenced_{0}, delivered_{0};  // see Parcel::number
   storage::Mutex wake_mutex_;
   std::function<void()> wake_ ABSL_GUARDED_BY(wake_mutex_);
 };

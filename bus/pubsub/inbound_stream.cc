@@ -99,7 +99,7 @@ bool InboundStream::Deliver(Parcel parcel, std::optional<Batch> batch) {
     parts_->counters.received[1] += batch->sharded_count();
   }
   if (parcel.kind == Parcel::Kind::kGainedSlots) {
-    batch = EncodeSlotRanges(parts_->gains.OnReported(DecodeSlotRanges(*batch), parcel.at_ms));
+    batch = EncodeSlotRanges(parts_->gains.OnReported(DecodeSlotRanges(*batch), DecodeGainEpoch(*batch)));
   }
   parcel.batch = *std::move(batch);
   parts_->exchange->Deliver(std::move(parcel));

@@ -80,7 +80,9 @@ void OutboundStream::Offer(const Parcel& parcel, int64_t now_ms, int64_t* budget
   if (messages && parcel.at_ms < lease_until_ms_) {
     Batch wanted = Filter(parcel.batch, same_shard_, /*by_interest=*/true, budget);
     const size_t count = wanted.count();
-    if (count != 0) backlog_.PushBack({{parcel.kind, std::move(wanted), parcel.at_ms}, /*filtered=*/true, same_shard_});
+    if (count != 0)
+      backlog_.PushBack(
+          {{parcel.kind, std::move(wanted), parcel.at_ms, parcel.number}, /*filtered=*/true, same_shard_});
     // A lease is only worth renewing while it saves something.
     if (count != parcel.batch.count() && lease_until_ms_ - now_ms < kUsableLeaseMs / 2) Request(/*lease=*/true, now_ms);
     if (count == 0) return;
@@ -144,7 +146,10 @@ bool OutboundStream::TakeNext(int64_t now_ms, int64_t* budget) {
     }
     rate_.OnDrained(backlog_.PopFront().parcel.memory() - parcel.batch.bytes().size());
     *budget -= kFilterCost;
-    if (parcel.kind == Parcel::Kind::kMessages && parcel.batch.count() == 0) return true;
+    if (parcel.kind == Parcel::Kind::kMessages && parcel.batch.count() == 0) {
+      if (sent_.empty()) awaited_ticks_ = 0;
+      return true;
+    }
   }
   framer_ = Framer(parcel, legacy_);
   if (legacy_) return true;
@@ -179,7 +184,21 @@ void OutboundStream::Poll(int64_t now_ms) {
   if (state_ == State::kOpen && unpolled_bytes_ != 0 && framer_.done()) Request(/*lease=*/false, now_ms);
 }
 
+uint64_t OutboundStream::AwaitDelivery(uint64_t number, int64_t now_ms) {
+  if (sent_.empty() && backlog_.empty()) return UINT64_MAX;
+  if (legacy_ || failed_ || !keeps_up() || awaited_ticks_ > DrainRate::kTicks) return UINT64_MAX;
+  const uint64_t oldest = !sent_.empty()        ? sent_.front().number
+                          : backlog_.has_loss() ? 0
+                                                : backlog_.front().parcel.number;
+  if (oldest <= number) {
+    awaited_ticks_ = std::max(awaited_ticks_, 1);
+    Poll(now_ms);
+  }
+  return oldest == 0 ? 0 : oldest - 1;
+}
+
 void OutboundStream::Tick(int64_t now_ms) {
+  if (awaited_ticks_ != 0 && awaited_ticks_ <= DrainRate::kTicks) ++awaited_ticks_;
   rate_.OnTick(waiting());
   if (now_ms - unpolled_since_ms_ >= kPollAfterMs) Poll(now_ms);
   // A long message is not kept for a node that cannot be reached. Whether it has arrived is unknown.
@@ -246,6 +265,7 @@ void OutboundStream::OnLinkDown(size_t unsent_frames, int64_t now_ms) {
 bool OutboundStream::OnReply(const proto::PublishReply& reply) {
   if (state_ != State::kOpening && state_ != State::kOpen) return false;
   if (reply.received() < first_sent_ || reply.received() - first_sent_ > sent_.size()) return false;
+  if (reply.received() != first_sent_ || sent_.empty() || state_ == State::kOpening) awaited_ticks_ = 0;
   for (; first_sent_ < reply.received(); ++first_sent_, sent_.pop_front()) sent_bytes_ -= sent_.front().memory();
   if (state_ == State::kOpening) {
     state_ = State::kOpen;

@@ -65,6 +65,8 @@ class OutboundStream {
   void Tick(int64_t now_ms);
   // Asks for an acknowledgement of all that has been sent.
   void Poll(int64_t now_ms);
+  // Polls if the node may lack a parcel up to `number`. Returns the number up to which there is nothing to wait for.
+  uint64_t AwaitDelivery(uint64_t number, int64_t now_ms);
 
   // Messages that are published before this time need not be offered, unless a reply arrives or the link is lost.
   int64_t uninterested_until_ms() const;
@@ -123,6 +125,7 @@ class OutboundStream {
   uint64_t first_sent_ = 0;  // the sequence number of the first
   size_t sent_bytes_ = 0, unpolled_bytes_ = 0;
   int64_t unpolled_since_ms_ = 0;
+  int awaited_ticks_ = 0;  // from 1, since AwaitDelivery began to wait for the next acknowledgement
   DrainRate rate_;
 };
 

@@ -27,11 +27,12 @@ void Relay::SetTopology(TopologyPtr topology, int64_t now_ms) {
 void Relay::ReportGainedSlots(const Topology& before, int64_t now_ms) {
   const std::vector<SlotRange> gained = GainedSlots(before, *topology_);
   if (gained.empty()) return;
-  if (topology_->me().slots.empty()) return parts_.gains.OnSeen(gained, now_ms);
+  const uint64_t epoch = EpochOfGain(before, *topology_, gained);
+  if (topology_->me().slots.empty()) return parts_.gains.OnSeen(gained, epoch);
   const auto in_shard = [this](const TopologyNode& node) { return node.shard_id() == topology_->me().shard_id(); };
   if (std::ranges::count_if(topology_->nodes, in_shard) < 2) return;
   FollowTopology(now_ms);
-  const Parcel parcel{Parcel::Kind::kGainedSlots, EncodeSlotRanges(gained), now_ms};
+  const Parcel parcel{Parcel::Kind::kGainedSlots, EncodeSlotRanges(gained, epoch), now_ms};
   int64_t budget = 0;
   for (const auto& [id, peer] : peers_) {
     if (!peer->out.same_shard()) continue;
@@ -122,6 +123,7 @@ void Relay::Work(int64_t now_ms) {
   while (budget > 0) {
     const std::optional<Parcel> parcel = exchange.TakeDeparture();
     if (!parcel.has_value()) break;
+    taken_ = parcel->number;
     if (parcel->batch.sharded_count() != 0) shard_published_ms_ = parcel->at_ms;
     if (parcel->batch.sharded_count() != parcel->batch.count()) published_ms_ = parcel->at_ms;
     budget -= kParcelCost;
@@ -136,7 +138,15 @@ void Relay::Work(int64_t now_ms) {
   PumpReady(now_ms, &budget);
   full_ = full_ && std::ranges::any_of(peers_, [](const auto& one) { return one.second->out.holds_publishers(); });
   exchange.SetPeerFull(full_);
+  if (fence_waits()) ConfirmDelivery(now_ms);
   if (!ready_.empty() || exchange.has_departures()) exchange.WakeBus();
+}
+
+void Relay::ConfirmDelivery(int64_t now_ms) {
+  const uint64_t fenced = parts_.exchange->fenced();
+  uint64_t delivered = taken_;
+  for (const auto& [id, peer] : peers_) delivered = std::min(delivered, peer->out.AwaitDelivery(fenced, now_ms));
+  parts_.exchange->ConfirmDelivery(delivered);
 }
 
 void Relay::Tick(int64_t now_ms) {
@@ -247,7 +257,7 @@ void Relay::OnFrame(LinkId link, const MessagePtr& frame, int64_t now_ms) {
     ++parts_.counters.refused;
     return Close(link, "publish-malformed", now_ms);
   }
-  if (reply && peer->out.waiting()) MakeReadyAndWake(peer);
+  if (reply && (peer->out.waiting() || fence_waits())) MakeReadyAndWake(peer);
   withholds_ |= peer->in.withholds();
   if (frame->publishrequest().interest_version() != 0) ConfirmInterest(now_ms);
 }

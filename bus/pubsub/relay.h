@@ -66,6 +66,8 @@ class Relay {
   void MakeReady(Peer* peer);
   void MakeReadyAndWake(Peer* peer);
   void PumpReady(int64_t now_ms, int64_t* budget);
+  bool fence_waits() const { return parts_.exchange->fenced() > parts_.exchange->delivered(); }
+  void ConfirmDelivery(int64_t now_ms);
   void Close(LinkId link, const char* reason, int64_t now_ms);
   Peer* AdoptInbound(LinkId link, int64_t now_ms);
   void UpdateSenders(int64_t now_ms);
@@ -82,6 +84,7 @@ class Relay {
   size_t connecting_ = 0;
   LinkId next_link_ = kPublishLinks + 1;
   int64_t published_ms_ = 0, shard_published_ms_ = 0;  // the last PUBLISH, and SPUBLISH in this shard; 0: none
+  uint64_t taken_ = 0;                                 // the number of the last departure
   uint64_t announced_version_ = 0;
   bool full_ = false;       // the backlog of a node that publishers wait for
   bool withholds_ = false;  // an acknowledgement

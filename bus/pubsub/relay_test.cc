@@ -367,6 +367,31 @@ TEST(Relay, TheShardIsToldOfSlotsThatItGainsBeforeTheirMessages) {
   EXPECT_EQ(other.heard, Texts());
 }
 
+TEST(Relay, AFenceWaitsForDeliveryButOnlyOnceForAFrozenNode) {
+  PubSubPair pair;
+  ASSERT_TRUE(pair.b.Subscribe(kEverything));
+  ASSERT_TRUE(pair.AwaitUptime());
+  const auto passes_at_once = [&] {
+    pair.a.Publish("c", "text");
+    const uint64_t fence = pair.a.exchange.Fence();
+    pair.a.relay->Work(MonotonicMs());
+    return pair.a.exchange.delivered() >= fence;
+  };
+  for (uint64_t count = 1; count <= 3; ++count) {
+    EXPECT_FALSE(passes_at_once());
+    ASSERT_TRUE(pair.loop.Until([&] { return pair.a.exchange.delivered() == count; }));
+    EXPECT_EQ(pair.b.relay->counters().received[0], count);
+  }
+  pair.b.frozen = true;
+  EXPECT_FALSE(passes_at_once());
+  for (int tick = 0; tick < DrainRate::kTicks; ++tick) {
+    EXPECT_EQ(pair.a.exchange.delivered(), 3u);
+    pair.a.Tick();
+  }
+  EXPECT_EQ(pair.a.exchange.delivered(), 4u);
+  EXPECT_TRUE(passes_at_once());
+}
+
 TEST(DrainRate, DoesNotCountWhatIsSentAgain) {
   DrainRate rate;
   rate.OnDrained(4 * DrainRate::kLeastBytes);

@@ -36,17 +36,30 @@ std::vector<SlotRange> GainedSlots(const Topology& before, const Topology& after
   return gained;
 }
 
-std::vector<SlotRange> SlotGains::Match(std::span<const SlotRange> gained, Source source, int64_t now_ms) {
-  absl::erase_if(unmatched_, [now_ms](const auto& one) { return now_ms - one.second.at_ms > kMatchWithinMs; });
+uint64_t EpochOfGain(const Topology& before, const Topology& after, std::span<const SlotRange> gained) {
+  uint64_t epoch = 0;
+  for (const SlotRange& range : gained) {
+    for (uint32_t slot = range.first; slot <= range.last; ++slot) {
+      const NodeIndex from = before.owner[slot], to = after.owner[slot];
+      if (from != kNobody) epoch = std::max(epoch, before.nodes[from].config_epoch + 1);
+      if (to != kNobody) epoch = std::max(epoch, after.nodes[to].config_epoch);
+    }
+  }
+  return epoch;
+}
+
+std::vector<SlotRange> SlotGains::Match(std::span<const SlotRange> gained, Source source, uint64_t epoch) {
   std::vector<SlotRange> unknown;
   for (const SlotRange& range : gained) {
     for (uint32_t i = range.first; i <= range.last; ++i) {
       const auto slot = static_cast<uint16_t>(i);
-      if (const auto found = unmatched_.find(slot); found != unmatched_.end() && found->second.source != source) {
-        unmatched_.erase(found);
+      const auto found = unmatched_.find(slot);
+      if (found != unmatched_.end() && found->second.source != source && epoch <= found->second.epoch) {
+        // Moves without a new epoch, as by CLUSTER DELSLOTS and ADDSLOTS, are matched one to one.
+        if (epoch == found->second.epoch) unmatched_.erase(found);
         continue;
       }
-      unmatched_[slot] = {source, now_ms};
+      unmatched_[slot] = {source, epoch};
       AppendSlot(slot, &unknown);
     }
   }

@@ -15,25 +15,27 @@ namespace skein::bus {
 // The slots that this node's shard has in `after` but not in `before`. None if the node has changed its shard.
 std::vector<SlotRange> GainedSlots(const Topology& before, const Topology& after);
 
+// Tells the gains of a slot apart: the shard's config epoch, or the least that outranks the previous owners. It is
+// higher each time that the slot returns.
+uint64_t EpochOfGain(const Topology& before, const Topology& after, std::span<const SlotRange> gained);
+
+// Holds at most one entry for each slot.
 class SlotGains {
  public:
-  // A report that is later than this counts as one of another move.
-  static constexpr int64_t kMatchWithinMs = 5000;
-
-  void OnSeen(std::span<const SlotRange> gained, int64_t now_ms) { Match(gained, Source::kTopology, now_ms); }
+  void OnSeen(std::span<const SlotRange> gained, uint64_t epoch) { Match(gained, Source::kTopology, epoch); }
   // Returns the slots whose arrival this node has not seen.
-  std::vector<SlotRange> OnReported(std::span<const SlotRange> gained, int64_t now_ms) {
-    return Match(gained, Source::kReport, now_ms);
+  std::vector<SlotRange> OnReported(std::span<const SlotRange> gained, uint64_t epoch) {
+    return Match(gained, Source::kReport, epoch);
   }
 
  private:
   enum class Source : uint8_t { kTopology, kReport };
   struct Gain {
     Source source;
-    int64_t at_ms;
+    uint64_t epoch;
   };
 
-  std::vector<SlotRange> Match(std::span<const SlotRange> gained, Source source, int64_t now_ms);
+  std::vector<SlotRange> Match(std::span<const SlotRange> gained, Source source, uint64_t epoch);
 
   absl::flat_hash_map<uint16_t, Gain> unmatched_;
 };

@@ -4,8 +4,8 @@
 
 namespace skein::node {
 
-Agenda::Agenda(EventLoop* loop, Connections* connections)
-    : loop_(loop), connections_(connections), timer_(loop, [this] { OnTimer(); }) {}
+Agenda::Agenda(EventLoop* loop, Connections* connections, Broker* broker)
+    : loop_(loop), connections_(connections), broker_(broker), timer_(loop, [this] { OnTimer(); }) {}
 
 void Agenda::Sleep(const ClientSession& s, int64_t ms) {
   constexpr uint64_t kResolutionMs = 5;
@@ -27,7 +27,13 @@ void Agenda::OnTimer() {
   if (sleepers_.empty()) timer_.Stop();
 }
 
+void Agenda::Remove(Link* link) {
+  std::erase(links_, link);
+  std::erase_if(fences_, [link](const Fence& fence) { return fence.link == link; });
+}
+
 void Agenda::Run() {
+  for (; fence_passed(); fences_.pop_front()) fences_.front().link->Put(LinkFrameType::kClose, fences_.front().channel);
   for (size_t left = due_.size(); left > 0; --left) {
     ClientSession* const s = connections_->Find(due_.front());
     due_.Pop();

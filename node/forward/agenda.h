@@ -3,12 +3,14 @@
 #define SKEIN_NODE_FORWARD_AGENDA_H_
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <vector>
 
 #include "node/net/connections.h"
 #include "node/net/relay.h"
+#include "node/pubsub/broker.h"
 #include "node/runtime/timer.h"
 #include "node/util/fifo.h"
 
@@ -26,7 +28,7 @@ class ScheduledRelay : public Relay {
 
 class Agenda {
  public:
-  Agenda(EventLoop* loop, Connections* connections);
+  Agenda(EventLoop* loop, Connections* connections, Broker* broker);
 
   void Schedule(const ClientSession& s) { due_.Push(s.st.id); }
   // After so long, or with the next WakeSleepers. Replaces an earlier request.
@@ -36,17 +38,29 @@ class Agenda {
   bool sleeps(const ClientSession& s) const { return sleepers_.contains(s.st.id); }
   // The link has frames to send.
   void Add(Link* link) { links_.push_back(link); }
-  void Remove(Link* link) { std::erase(links_, link); }
+  // Closes the channel when the messages that this node has published so far have been delivered.
+  void AddFence(Link* link, uint64_t channel) { fences_.push_back({broker_->Fence(), link, channel}); }
+  size_t fences() const { return fences_.size(); }
+  void Remove(Link* link);
 
-  bool has_work() const { return !due_.empty() || !links_.empty(); }
+  bool has_work() const { return !due_.empty() || !links_.empty() || fence_passed(); }
   // Runs the relays that are due, and then lets the links transmit.
   void Run();
 
  private:
+  struct Fence {
+    uint64_t number;
+    Link* link;
+    uint64_t channel;
+  };
+
+  bool fence_passed() const { return !fences_.empty() && fences_.front().number <= broker_->exchange().delivered(); }
   void OnTimer();
 
   EventLoop* const loop_;
   Connections* const connections_;
+  Broker* const broker_;
+  std::deque<Fence> fences_;
   Fifo<uint64_t> due_;
   std::map<uint64_t, int64_t> sleepers_;  // by session, until when
   std::vector<Link*> links_;

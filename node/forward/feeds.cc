@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "glog/logging.h"
+#include "node/config/keyspace_events.h"
 #include "node/forward/peers.h"
 #include "node/forward/reply_plan.h"
 #include "node/forward/request_queue.h"
@@ -15,9 +16,11 @@ size_t MemoryOfName(const std::string& name) { return name.size() + 96; }
 
 }  // namespace
 
-bool Feeds::AreNeeded(SubscriptionKind kind, std::string_view name) {
+bool Feeds::AreNeeded(SubscriptionKind kind, std::string_view name, const Config& config) {
   if (kind != SubscriptionKind::kPattern) return kind == SubscriptionKind::kShardChannel || IsKeyspaceChannel(name);
   const std::string_view prefix = name.substr(0, name.find_first_of("*?[\\"));
+  // A pattern such as *:news does not ask for notifications, but would match some.
+  if (!prefix.starts_with("__key") && (config.notify_keyspace_events & (kByKey | kByEvent)) == 0) return false;
   return IsKeyspaceChannel(prefix) || std::string_view("__keyspace@").starts_with(prefix) ||
          std::string_view("__keyevent@").starts_with(prefix);
 }
@@ -54,7 +57,7 @@ bool Feeds::Subscribe(SubscriptionKind kind, Args names, std::string* error) {
   bool ready = true;
   for (const std::string_view text : names) {
     const Name name(kind, text);
-    if (refused_ || !AreNeeded(kind, text) || IsHeld(name)) continue;
+    if (refused_ || !AreNeeded(kind, text, context_->loop->config()) || IsHeld(name)) continue;
     const std::vector<bus::NodeIndex> sources = SourcesOf(name);
     if (wanted_.insert_or_assign(name, std::ranges::count(sources, 0) != 0).second)
       memory_ += MemoryOfName(name.second);
@@ -181,10 +184,17 @@ void Feeds::Review() {
   }
 }
 
-void Feeds::Disconnect() {
+void Feeds::ReviewPatterns() {
+  constexpr auto kKind = SubscriptionKind::kPattern;
+  for (const std::string& pattern : s_.subscriber->names(kKind)) {
+    if (AreNeeded(kKind, pattern, context_->loop->config()) && !wanted_.contains({kKind, pattern}))
+      return Disconnect("its pattern matches the keyspace notifications that have been turned on");
+  }
+}
+
+void Feeds::Disconnect(std::string_view why) {
   if (s_.st.close_after_reply || s_.st.close_now) return;
-  LOG(INFO) << "closing subscriber " << s_.st.addr
-            << " of proxy-port: it may have missed a message, because a primary has failed or slots have moved";
+  LOG(INFO) << "closing subscriber " << s_.st.addr << " of proxy-port: it may have missed a message, because " << why;
   s_.Close(/*after_replies=*/true);
 }
 

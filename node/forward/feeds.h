@@ -25,7 +25,7 @@ namespace skein::node {
 
 class Feeds {
  public:
-  static bool AreNeeded(SubscriptionKind kind, std::string_view name);
+  static bool AreNeeded(SubscriptionKind kind, std::string_view name, const Config& config);
 
   Feeds(const ForwardContext* context, ClientSession* session) : context_(context), s_(*session) {}
 
@@ -39,6 +39,8 @@ class Feeds {
   void Prune();
   // Slots have other owners.
   void Review();
+  // Keyspace notifications may have been turned on. The client has a pattern.
+  void ReviewPatterns();
   void Close();
   size_t memory() const { return memory_; }
 
@@ -71,7 +73,7 @@ class Feeds {
   void OnReply(Feed& feed, std::string_view reply);
   void OnAnswer(Feed& feed, std::string_view reply);
   void OnEnd(Feed& feed);
-  void Disconnect();
+  void Disconnect(std::string_view why = "a primary has failed or slots have moved");
 
   const ForwardContext* const context_;
   ClientSession& s_;

@@ -23,6 +23,7 @@ struct ForwardContext {
   CommandMeter* meter;
   Broker* broker;
   ScriptSources* scripts;
+  const LibrarySources* libraries;
   // The Forwarder sets these.
   Agenda* agenda = nullptr;
   Peers* peers = nullptr;

@@ -8,6 +8,7 @@
 #include "node/forward/reply_plan.h"
 #include "node/forward/reply_scanner.h"
 #include "node/forward/written_shards.h"
+#include "node/scripting/source.h"
 
 namespace skein::node {
 namespace {
@@ -85,6 +86,19 @@ TEST(WrittenShards, ReportsUnconfirmedWritesOnce) {
   written.OnLost("new");
   written.Add("new");
   EXPECT_FALSE(written.DropReplaced(topology));
+}
+
+TEST(SourceMayPublish, OnlyLiteralNamesOfOtherCommandsRuleItOut) {
+  for (const char* source :
+       {"", "call", "return redis.call('JSON.GET', 'published')", "server.pcall ( \"time\" ) -- call it",
+        "pcall(function() redis.call('spublish', KEYS[1], 1) end)"}) {
+    EXPECT_FALSE(SourceMayPublish(source)) << source;
+  }
+  for (const char* source : {"redis.call('get', 1) redis.pcall('Publish', 1, 2)", "redis.call(unpack(ARGV))",
+                             "local run = redis.call", "redis.call('pub' .. 'lish')", "redis.call('publis\\104')",
+                             "r['call'](name)", "loadstring(ARGV[1])()", "redis.call('"}) {
+    EXPECT_TRUE(SourceMayPublish(source)) << source;
+  }
 }
 
 }  // namespace

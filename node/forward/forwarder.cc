@@ -10,7 +10,9 @@
 namespace skein::node {
 
 Forwarder::Forwarder(const ForwardContext& context)
-    : context_(context), agenda_(context.loop, context.connections), peers_(std::make_unique<Peers>(&context_)) {
+    : context_(context),
+      agenda_(context.loop, context.connections, context.broker),
+      peers_(std::make_unique<Peers>(&context_)) {
   context_.agenda = &agenda_;
   context_.peers = peers_.get();
 }
@@ -58,7 +60,7 @@ void Forwarder::OnArrive(ClientSession& s) {
     return accepted_.push_back(s.st.id);
   }
   auto client = std::make_unique<ProxyClient>(&context_, &s);
-  client->queue().written() = std::move(static_cast<ProxyClient&>(*s.relay).queue().written());
+  client->queue().Inherit(static_cast<ProxyClient&>(*s.relay).queue());
   s.relay = std::move(client);
 }
 
@@ -92,6 +94,8 @@ void Forwarder::Tick() {
   if (context_.loop->config().proxy_port == 0) return;
   OnTopology();
   peers_->Tick(elapsed_ms);
+  if (const uint64_t version = context_.loop->config_version(); std::exchange(config_version_, version) != version)
+    ForEachClient([](ProxyClient& client) { client.ReviewPatterns(); });
   if (now - swept_ms_ < kSweepMs) return;
   swept_ms_ = now;
   peers_->ForgetScripts();

@@ -56,6 +56,7 @@ class Forwarder final : public ForwardHandler {
   std::unique_ptr<Peers> peers_;
   std::vector<uint64_t> accepted_;  // sessions; some may have ended or moved
   int64_t ticked_ms_ = 0, swept_ms_ = 0;
+  uint64_t config_version_ = 0;
 };
 
 }  // namespace skein::node

@@ -61,6 +61,9 @@ bool InboundLink::OnFrame(const LinkFrame& frame) {
     case LinkFrameType::kScript:
       context_->scripts->Add(frame.payload, /*stays=*/false);
       return true;
+    case LinkFrameType::kFence:
+      context_->agenda->AddFence(this, frame.channel);
+      return local() || context_->agenda->fences() <= kMaxChannels;
     case LinkFrameType::kOpen:
       return Open(frame);
     default:

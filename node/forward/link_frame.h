@@ -24,6 +24,7 @@ enum class LinkFrameType : uint8_t {
   kClose = 9,
   kAbort = 10,
   kGoodbye = 11,
+  kFence = 12,
 };
 
 struct LinkFrame {

@@ -83,7 +83,7 @@ void OutboundLink::OnChallenge(std::string_view line) {
     failure_ = "the two nodes do not have the same cluster-secret";
     return PutProof(bus::TrustRole::kDialler, about_, 0);
   }
-  Fail(line.starts_with("-ERR unknown command") ? "its release has no proxy-port: upgrade it"
+  Fail(line.starts_with("-ERR unknown command") ? kReleaseTooOld
                                                 : fmt::format("it has answered {}", line.substr(0, 200)));
 }
 
@@ -130,10 +130,21 @@ void OutboundLink::PutIdentity(LinkFrameType type, uint64_t channel, const Chann
   Put(type, channel, payload.view());
 }
 
-ForwardChannel* OutboundLink::Open(const ChannelIdentity& identity, ChannelUser* user) {
+ForwardChannel* OutboundLink::AddChannel(ChannelUser* user) {
   const uint64_t id = ++last_channel_;
-  PutIdentity(LinkFrameType::kOpen, id, identity);
   return channels_.emplace(id, std::make_unique<ForwardChannel>(this, id, user)).first->second.get();
+}
+
+ForwardChannel* OutboundLink::Open(const ChannelIdentity& identity, ChannelUser* user) {
+  ForwardChannel* const channel = AddChannel(user);
+  PutIdentity(LinkFrameType::kOpen, channel->id_, identity);
+  return channel;
+}
+
+ForwardChannel* OutboundLink::Fence(ChannelUser* user) {
+  ForwardChannel* const channel = AddChannel(user);
+  Put(LinkFrameType::kFence, channel->id_);
+  return channel;
 }
 
 void OutboundLink::Supply(const std::shared_ptr<Script>& script) {

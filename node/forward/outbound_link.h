@@ -17,6 +17,8 @@ namespace skein::node {
 
 class OutboundLink;
 
+inline constexpr char kReleaseTooOld[] = "its release has no proxy-port: upgrade it";
+
 // Why a channel has ended, and what is known of its unanswered commands.
 enum class ChannelEnd : uint8_t {
   kClosed,   // they have not run
@@ -81,6 +83,8 @@ class OutboundLink final : public Link {
   const std::string& node_id() const { return node_id_; }
   // Only if it is proven.
   ForwardChannel* Open(const ChannelIdentity& identity, ChannelUser* user);
+  // Likewise. The node closes this channel when other nodes have received all that it has published so far.
+  ForwardChannel* Fence(ChannelUser* user);
   // Makes sure that the node has the script before it runs what is sent next.
   void Supply(const std::shared_ptr<Script>& script);
   // The node may have evicted them.
@@ -102,6 +106,7 @@ class OutboundLink final : public Link {
   void Continue(uint64_t channel) override;
   void OnChallenge(std::string_view line);
   void PutIdentity(LinkFrameType type, uint64_t channel, const ChannelIdentity& identity);
+  ForwardChannel* AddChannel(ChannelUser* user);
   void End(uint64_t channel, ChannelEnd end);
   void EndAll(ChannelEnd end);
 

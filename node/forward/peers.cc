@@ -78,6 +78,10 @@ OutboundLink* Peers::Dial(bus::NodeIndex node) {
   const bus::TopologyNode& member = topology_->nodes[node];
   const std::optional<Upstream> to = UpstreamOf(member, loop.config().tls_replication || loop.config().tls_cluster);
   peer.address = to.has_value() ? fmt::format("{}:{}", to->host, to->port) : member.id();
+  if (member.release != bus::TopologyNode::Release::kFrom04) {
+    Fail(peer, kReleaseTooOld);
+    return nullptr;
+  }
   bus::TlsContextPtr tls = to.has_value() && to->tls ? context_->node->tls_context() : nullptr;
   if (!to.has_value() || (to->tls && tls == nullptr)) {
     Fail(peer, to.has_value() ? "it needs TLS, and this node has no certificates" : "its address is unknown");

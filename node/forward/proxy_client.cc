@@ -91,7 +91,7 @@ std::optional<Outcome> ProxyClient::Authorize(const Command& c) {
 // ---- On this node
 
 std::optional<Outcome> ProxyClient::RunLocally(const Command& c) {
-  if (!queue_.empty()) return Await(/*until_empty=*/true);
+  if (!queue_.empty() || (c.p.info->publishes && !queue_.MayPublishOn(0))) return Await(/*until_empty=*/true);
   if (c.policy.route == Route::kConnection) queue_.ForgetIdentity();
   const bool resets = IsCommand(c.spec, "reset");
   if (resets) Discard();
@@ -106,7 +106,8 @@ std::optional<Outcome> ProxyClient::Subscribe(const Command& c) {
   if (!queue_.empty()) return Await(/*until_empty=*/true);
   const SubscriptionKind kind = *c.p.info->subscribes;
   const Args names = c.argv.subspan(1);
-  if (std::ranges::none_of(names, [kind](auto name) { return Feeds::AreNeeded(kind, name); })) return std::nullopt;
+  const auto needs_feeds = [&](auto name) { return Feeds::AreNeeded(kind, name, context_->loop->config()); };
+  if ((feeds_ == nullptr || !feeds_->subscribing()) && std::ranges::none_of(names, needs_feeds)) return std::nullopt;
   if (feeds_ == nullptr) feeds_ = std::make_unique<Feeds>(context_, &s_);
   std::string error;
   if (!feeds_->Subscribe(kind, names, &error)) return Await(/*until_empty=*/true);
@@ -119,6 +120,12 @@ std::optional<Outcome> ProxyClient::Subscribe(const Command& c) {
   return Outcome::kDone;
 }
 
+void ProxyClient::ReviewPatterns() {
+  if (s_.st.patterns == 0) return;
+  if (feeds_ == nullptr) feeds_ = std::make_unique<Feeds>(context_, &s_);
+  feeds_->ReviewPatterns();
+}
+
 // ---- On other nodes
 
 uint16_t ProxyClient::SlotOf(const Command& c) const {
@@ -129,30 +136,37 @@ uint16_t ProxyClient::SlotOf(const Command& c) const {
                                                                              : storage::kNoSlot;
 }
 
-std::shared_ptr<Script> ProxyClient::ScriptOf(const Command& c) const {
+ProxyClient::Inspection ProxyClient::Inspect(const Command& c) const {
+  if (!c.p.info->script) return {c.p.info->publishes && !c.p.info->publishes_to_shard};
   const std::string_view name = c.spec.name;
-  if (!c.p.info->script || !name.starts_with("eval")) return nullptr;
-  if (name.starts_with("evalsha")) return context_->scripts->Find(LowerAscii(c.argv[1]));
-  context_->scripts->Add(c.argv[1], /*stays=*/false);
-  return nullptr;
+  if (!name.starts_with("eval")) return {HasEffect(c.spec) && context_->libraries->may_publish()};
+  const bool by_digest = name.starts_with("evalsha");
+  std::shared_ptr<Script> script =
+      by_digest ? context_->scripts->Find(LowerAscii(c.argv[1])) : context_->scripts->Add(c.argv[1], /*stays=*/false);
+  const bool publishes = HasEffect(c.spec) && (script == nullptr || script->may_publish);
+  return {publishes, by_digest ? std::move(script) : nullptr};
 }
+
+bool ProxyClient::MayPublishIn(uint16_t slot) { return queue_.MayPublishOn(context_->peers->topology().owner[slot]); }
 
 Outcome ProxyClient::SendToSlot(const Command& c) {
   const bool blocks = MayBlock(c.spec, c.argv);
-  const bool keyless = c.p.key_index < 0 && c.policy.route != Route::kShardChannel;
-  if (blocks || keyless) {
-    if (!queue_.empty()) return Await(/*until_empty=*/true);
+  const bool alone = blocks || (c.p.key_index < 0 && c.policy.route != Route::kShardChannel);
+  if (alone && !queue_.empty()) return Await(/*until_empty=*/true);
+  uint16_t slot = SlotOf(c);
+  if (slot == storage::kNoSlot) slot = 0;
+  Inspection inspection = Inspect(c);
+  if (inspection.publishes && !MayPublishIn(slot)) return Await(/*until_empty=*/true);
+  if (alone) {
     queue_.RunAlone();
     s_.st.blocked = blocks;
   }
-  const uint16_t slot = SlotOf(c);
   RequestPart& part = queue_.AddPart(c.text);
-  part.slot = slot != storage::kNoSlot ? slot : 0;
+  part.slot = slot;
   part.write = HasEffect(c.spec);
+  part.publishes = inspection.publishes;
   part.runs_script = c.p.info->script;
-  if (part.runs_script) {
-    if (std::shared_ptr<Script> script = ScriptOf(c)) part.scripts.push_back(std::move(script));
-  }
+  if (inspection.script != nullptr) part.scripts.push_back(std::move(inspection.script));
   queue_.Submit();
   return Outcome::kDone;
 }

@@ -27,6 +27,8 @@ class ProxyClient final : public ScheduledRelay {
   void ReviewFeeds() {
     if (feeds_ != nullptr) feeds_->Review();
   }
+  // The configuration has changed.
+  void ReviewPatterns();
 
   // ---- Relay
   bool movable() const override;
@@ -47,6 +49,11 @@ class ProxyClient final : public ScheduledRelay {
     CommandPolicy policy;
   };
 
+  struct Inspection {
+    bool publishes = false;                    // it may run PUBLISH
+    std::shared_ptr<Script> script = nullptr;  // of an EVALSHA, if it is known
+  };
+
   Outcome Await(bool until_empty);
   Outcome Refuse(const Command& c, std::string_view error);
   // Nothing: the command is allowed.
@@ -60,8 +67,9 @@ class ProxyClient final : public ScheduledRelay {
   Outcome SendWait(const Command& c);
   // kNoSlot if it has no key.
   uint16_t SlotOf(const Command& c) const;
-  // Remembers the script of an EVAL, and returns that of an EVALSHA if it is known.
-  std::shared_ptr<Script> ScriptOf(const Command& c) const;
+  // Also remembers the script of an EVAL.
+  Inspection Inspect(const Command& c) const;
+  bool MayPublishIn(uint16_t slot);
 
   // ---- Transactions (proxy_client_multi.cc)
   Outcome OnTransactionCommand(const Command& c);

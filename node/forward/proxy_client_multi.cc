@@ -88,8 +88,10 @@ Outcome ProxyClient::Queue(const Command& c) {
   const bool write = HasEffect(c.spec) && (c.spec.scope != Scope::kSession || c.p.info->publishes);
   if (c.p.kind == Prepared::Kind::kCrossSlot) {
     transaction_->AddSplit(c.argv, WordsPerKey(c.spec), c.policy.merge, write);
+  } else if (Inspection inspection = Inspect(c); inspection.publishes) {
+    transaction_->AddPublishing(SlotOf(c), c.text, std::move(inspection.script));
   } else {
-    transaction_->Add(SlotOf(c), c.text, write, ScriptOf(c));
+    transaction_->Add(SlotOf(c), c.text, write, std::move(inspection.script));
   }
   transaction_->selects |= IsCommand(c.spec, "select");
   transaction_->db = DatabaseAfter({&c.spec, c.argv}, transaction_->db, context_->loop->config());
@@ -106,6 +108,8 @@ Outcome ProxyClient::Exec(const Command& c) {
   } else if (watching() && !queue_.watch_intact()) {
     queue_.Answer(s_.st.resp == 3 ? "_\r\n" : "*-1\r\n");
   } else {
+    const uint16_t slot = transaction_->FirstPublishingSlot();
+    if (slot != storage::kNoSlot && !MayPublishIn(slot)) return Await(/*until_empty=*/true);
     if (alone) {
       queue_.RunAlone([this, db = transaction_->db](std::string_view reply) {
         const bool ran = reply.starts_with('*') && !reply.starts_with("*-1");

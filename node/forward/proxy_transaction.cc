@@ -1,5 +1,6 @@
 #include "node/forward/proxy_transaction.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace skein::node {
@@ -7,6 +8,15 @@ namespace skein::node {
 bool ProxyTransaction::Fits(uint16_t slot) const {
   const uint16_t own = watched_slot_ != storage::kNoSlot || groups_.empty() ? watched_slot_ : groups_.front().slot;
   return slot == storage::kNoSlot || own == storage::kNoSlot || own == slot;
+}
+
+uint16_t ProxyTransaction::SlotOf(const Group& group) const {
+  return watched_slot_ != storage::kNoSlot ? watched_slot_ : group.slot != storage::kNoSlot ? group.slot : 0;
+}
+
+uint16_t ProxyTransaction::FirstPublishingSlot() const {
+  const auto found = std::ranges::find(groups_, true, &Group::publishes);
+  return found != groups_.end() ? SlotOf(*found) : storage::kNoSlot;
 }
 
 uint32_t ProxyTransaction::GroupFor(uint16_t slot) {
@@ -40,6 +50,15 @@ void ProxyTransaction::Add(uint16_t slot, std::string_view text, bool write, std
   if (script != nullptr && (scripts.empty() || scripts.back() != script)) scripts.push_back(std::move(script));
 }
 
+void ProxyTransaction::AddPublishing(uint16_t slot, std::string_view text, std::shared_ptr<Script> script) {
+  // A PUBLISH follows both the previous command and the previous message.
+  if (slot == storage::kNoSlot && last_ < last_publishing_)
+    groups_[std::exchange(last_, last_publishing_)].publishes = true;
+  Add(slot, text, /*write=*/true, std::move(script));
+  groups_[last_].publishes = true;
+  last_publishing_ = std::max(last_publishing_, last_);
+}
+
 void ProxyTransaction::AddSplit(Args argv, size_t words_per_key, Merge merge, bool write) {
   ReplyPlan::Command& command = plan_.commands.emplace_back();
   command.merge = merge;
@@ -60,7 +79,8 @@ void ProxyTransaction::Submit(std::string_view exec, RequestQueue* queue) {
     group.text.Release();
     const bool watched = watched_slot_ != storage::kNoSlot;
     part.kind = watched ? RequestPart::Kind::kWatched : RequestPart::Kind::kSlot;
-    part.slot = watched ? watched_slot_ : group.slot != storage::kNoSlot ? group.slot : 0;
+    part.slot = SlotOf(group);
+    part.publishes = group.publishes;
     part.write = group.write;
     part.preamble = group.commands + 1;
     part.scripts = std::move(group.scripts);

@@ -22,10 +22,14 @@ class ProxyTransaction {
   // Whether a command on this slot leaves it with only one.
   bool Fits(uint16_t slot) const;
   bool is_split() const { return groups_.size() > 1; }
+  // The slot whose owner publishes first, or kNoSlot.
+  uint16_t FirstPublishingSlot() const;
   size_t memory() const { return memory_; }
 
   // A command without keys has kNoSlot, and runs with the previous one. `script` may be null.
   void Add(uint16_t slot, std::string_view text, bool write, std::shared_ptr<Script> script);
+  // The same for a command that may run PUBLISH. The groups that have one run in order.
+  void AddPublishing(uint16_t slot, std::string_view text, std::shared_ptr<Script> script);
   void AddSplit(Args argv, size_t words_per_key, Merge merge, bool write);
   // Adds a part for each slot, and submits them.
   void Submit(std::string_view exec, RequestQueue* queue);
@@ -38,11 +42,12 @@ class ProxyTransaction {
   struct Group {
     uint16_t slot = storage::kNoSlot;
     uint32_t commands = 0;
-    bool write = false;
+    bool write = false, publishes = false;
     Buffer text;
     std::vector<std::shared_ptr<Script>> scripts;
   };
 
+  uint16_t SlotOf(const Group& group) const;
   uint32_t GroupFor(uint16_t slot);
   uint32_t Append(uint16_t slot, std::string_view text, bool write);
 
@@ -50,7 +55,7 @@ class ProxyTransaction {
   const uint16_t watched_slot_;
   std::vector<Group> groups_;
   absl::flat_hash_map<uint16_t, uint32_t> by_slot_;  // all but the first
-  uint32_t last_ = 0;
+  uint32_t last_ = 0, last_publishing_ = 0;
   ReplyPlan plan_;
   size_t memory_ = 0;
 };

@@ -34,6 +34,7 @@ struct RequestPart {
   // ---- What to run
   Kind kind = Kind::kSlot;
   bool write = false;
+  bool publishes = false;    // it may run PUBLISH
   bool runs_script = false;  // so an error in its reply may be any text
   uint16_t slot = storage::kNoSlot;
   uint32_t preamble = 0;  // replies that precede the one that counts: those to MULTI and the queued commands

@@ -36,6 +36,11 @@ bool RequestQueue::accepts() const {
          text_base_ + text_.size() - parts_.front().text_begin < kMostText;
 }
 
+bool RequestQueue::MayPublishOn(bus::NodeIndex node) {
+  if (node == bus::kNobody) return true;  // Send asks again
+  return order_.MoveTo(node == 0 ? std::string_view() : context_->peers->topology().nodes[node].id());
+}
+
 void RequestQueue::Await(bool until_empty) {
   awaits_empty_ = until_empty;
   context_->connections->Park(s_, Park::kForward);
@@ -95,9 +100,14 @@ void RequestQueue::Submit(std::unique_ptr<ReplyPlan> plan) {
   ++s_.st.total_commands;
   epoch_ = context_->peers->epoch();
   const bool begins = CanBegin(first);
+  bool holds_messages = false;
   for (uint64_t number = first; number < end(); ++number) {
-    if (!begins || !Send(number)) Postpone(at(number));
+    RequestPart& part = at(number);
+    if (begins && !(part.publishes && holds_messages) && Send(number)) continue;
+    holds_messages |= part.publishes;
+    Postpone(part);
   }
+  CountBlocked();
 }
 
 // ---- Sending
@@ -142,7 +152,7 @@ bool RequestQueue::Send(uint64_t number) {
   RequestPart& part = at(number);
   Lane* lane = part.kind == PartKind::kWatched ? WatchingLane() : nullptr;
   OutboundLink* const link = lane != nullptr ? lane->channel->link() : LinkFor(part);
-  if (link == nullptr) return false;
+  if (link == nullptr || (part.publishes && !order_.MoveTo(link->node_id()))) return false;
   if (lane == nullptr) lane = FindLane(link);
   const uint8_t flags = part.asking                    ? ChannelIdentity::kAsking
                         : part.kind == PartKind::kWait ? ChannelIdentity::kWaits
@@ -166,6 +176,7 @@ bool RequestQueue::Send(uint64_t number) {
   part.state = PartState::kSent;
   part.skipped = 0;
   ++in_flight_;
+  if (part.publishes) order_.OnSent();
   return true;
 }
 
@@ -200,6 +211,14 @@ void RequestQueue::CloseIdleChannels() {
 
 void RequestQueue::CloseChannels() {
   CloseLanes([](Lane&) { return true; });
+  order_.Close();
+  s_.st.blocked = false;
+  CountBlocked();
+}
+
+void RequestQueue::Inherit(const RequestQueue& other) {
+  written_ = other.written_;
+  order_.Inherit(other.order_);
 }
 
 WrittenShards& RequestQueue::TakeStockOfWrites() {
@@ -219,6 +238,7 @@ void RequestQueue::OnReply(Lane& lane, std::string_view reply, Buffer* storage) 
   }
   lane.sent.Pop();
   --in_flight_;
+  if (part.publishes) order_.OnAnswered();
   if (waiting_ != 0 && in_flight_ == 0) context_->agenda->Schedule(s_);
   if ((reply.front() == '-' || reply.front() == kRefusalMark) && TakeRefusal(number, reply)) [[unlikely]]
     return Deliver();
@@ -296,6 +316,14 @@ void RequestQueue::PopRequest() {
   if (text_.capacity() > kMaxLinkData) text_.empty() ? text_.Release() : text_.Shrink();
 }
 
+void RequestQueue::CountBlocked() {
+  // A command that waits on this node is counted by its channel's session.
+  const auto waits_here = [](const auto& lane) { return !lane->sent.empty() && lane->channel->link()->local(); };
+  const bool counts = s_.st.blocked && std::ranges::none_of(lanes_, waits_here);
+  if (std::exchange(counted_as_blocked_, counts) == counts) return;
+  counts ? ++context_->loop->stats().blocked : --context_->loop->stats().blocked;
+}
+
 void RequestQueue::Deliver() {
   while (!empty() && parts_.front().unfinished == 0) {
     WriteReply();
@@ -306,6 +334,7 @@ void RequestQueue::Deliver() {
     rounds_ = 0;
     rested_ = false;
   }
+  CountBlocked();
   if (held_ + s_.output_bytes() > ReplyLimit::kStep) context_->connections->limits().Check(s_);
   context_->connections->io().Touch(s_);
   if (s_.park != Park::kForward) return;

@@ -14,6 +14,7 @@
 
 #include "node/forward/forward_context.h"
 #include "node/forward/outbound_link.h"
+#include "node/forward/publish_order.h"
 #include "node/forward/request_part.h"
 #include "node/forward/written_shards.h"
 #include "node/util/fifo.h"
@@ -26,11 +27,14 @@ int64_t ForwardPatienceMs(const Config& config);
 
 class RequestQueue {
  public:
-  RequestQueue(const ForwardContext* context, ClientSession* session) : context_(context), s_(*session) {}
+  RequestQueue(const ForwardContext* context, ClientSession* session)
+      : context_(context), s_(*session), order_(context, session) {}
 
   bool empty() const { return parts_.empty(); }
   // Whether another request may be added.
   bool accepts() const;
+  // Whether the next request may publish on this node without overtaking a message. If not, Await an empty queue.
+  bool MayPublishOn(bus::NodeIndex node);
   // Parks the session until the queue accepts requests, or until it is empty.
   void Await(bool until_empty);
   size_t memory() const;
@@ -60,7 +64,8 @@ class RequestQueue {
   void CloseChannels();
   // With the queue empty, before a WAIT.
   WrittenShards& TakeStockOfWrites();
-  WrittenShards& written() { return written_; }
+  // From the empty queue that the client had on another loop.
+  void Inherit(const RequestQueue& other);
 
   // Lets the owners send more replies, unless the client has too many unread.
   void Pace();
@@ -108,9 +113,11 @@ class RequestQueue {
   void Deliver();
   void WriteReply();
   void PopRequest();
+  // Keeps blocked_clients up to date.
+  void CountBlocked();
 
   // ---- Failures (request_recovery.cc)
-  // Returns whether the reply says that the part has not run. Then it has been dealt with.
+  // Returns whether the reply is a refusal. Then the part has been dealt with.
   bool TakeRefusal(uint64_t number, std::string_view reply);
   void OnEnd(Lane& lane, ChannelEnd end);
   void Postpone(RequestPart& part);
@@ -136,8 +143,9 @@ class RequestQueue {
   uint64_t identity_ = 0;
   uint32_t watching_lanes_ = 0;  // since the first WATCH, including lost ones
   WrittenShards written_;
+  PublishOrder order_;
 
-  bool alone_ = false, awaits_empty_ = false, starved_ = false;
+  bool alone_ = false, awaits_empty_ = false, starved_ = false, counted_as_blocked_ = false;
   std::function<void(std::string_view)> on_reply_;
 
   // Since the last progress: attempts, and the times of the first and the last.

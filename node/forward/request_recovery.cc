@@ -59,6 +59,12 @@ bool RequestQueue::TakeRefusal(uint64_t number, std::string_view reply) {
     error.remove_prefix(std::min(advice.size() + 1, error.size()));
   } else if (!IsLateRefusal(error, part)) {
     return false;
+  } else if (part.preamble != 0 && part.write) {
+    // To its owner, a transaction that reads and publishes is a read. But its messages have been sent.
+    ++context_->loop->stats().proxy_failures;
+    SetReply(part, ErrorReply(std::string(kInDoubt) + " the primary of its slot could not confirm the transaction"));
+    Finish(number, RequestPart::State::kFinished);
+    return true;
   }
   if (advice == kDoNotRetry) {
     const std::string_view prefix = part.preamble != 0 ? "EXECABORT Transaction discarded because of: " : "";
@@ -83,6 +89,7 @@ void RequestQueue::OnEnd(Lane& lane, ChannelEnd end) {
   for (; !lane.sent.empty(); lane.sent.Pop()) {
     RequestPart& part = at(lane.sent.front());
     --in_flight_;
+    if (part.publishes) order_.OnAnswered();
     part.redirected = part.asking = false;
     if (end == ChannelEnd::kClosed || !part.write) {
       Postpone(part);
@@ -97,7 +104,7 @@ void RequestQueue::OnEnd(Lane& lane, ChannelEnd end) {
 }
 
 void RequestQueue::Run() {
-  if (waiting_ != 0 && in_flight_ == 0 && !s_.st.close_now) Recover();
+  if (waiting_ != 0 && in_flight_ == 0 && !order_.confirming() && !s_.st.close_now) Recover();
   Deliver();
   Pace();
 }
@@ -117,7 +124,7 @@ void RequestQueue::Recover() {
     rested_ = false;
     resent_ms_ = now;
     Resend();
-    if (in_flight_ != 0) return;
+    if (in_flight_ != 0 || order_.confirming()) return;
   }
   rested_ = true;
   context_->agenda->Sleep(s_, std::min(kLongestRestMs, int64_t{1} << std::min(rounds_, 16u)));
@@ -164,20 +171,26 @@ void RequestQueue::Resend() {
   SlotBits begun;
   SlotBits held;  // an earlier part of the slot is not on the channel that the next would take
   bool begins = true;
+  bool holds_messages = false;  // an earlier part that publishes is still waiting
   for (uint64_t number = first_; number < end(); ++number) {
     RequestPart& part = at(number);
     if (part.index == 0 && part.unfinished != 0) begins = CanBegin(number);
     if (part.state != RequestPart::State::kWaiting) continue;
     const bool has_slot = part.slot != storage::kNoSlot;
-    if (has_slot && held[part.slot]) continue;
+    if (has_slot && (held[part.slot] || (part.publishes && holds_messages))) {
+      held.set(part.slot);
+      holds_messages |= part.publishes;
+      continue;
+    }
     // Behind another part of its slot, it must take the same channel.
     if (has_slot && begun[part.slot]) part.redirected = part.asking = false;
     const bool sent = begins && Send(number);
+    holds_messages |= part.publishes && !sent;
     if (has_slot) (!sent || part.redirected ? held : begun).set(part.slot);
     if (sent) {
       --waiting_;
       ++context_->loop->stats().proxy_retries;
-    } else if (in_flight_ == 0 && rounds_ > 2) {
+    } else if (in_flight_ == 0 && rounds_ > 2 && !order_.confirming()) {
       part.redirected = part.asking = false;  // the named node may have failed
     }
   }

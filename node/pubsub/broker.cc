@@ -152,7 +152,7 @@ void Broker::AddForPeers(const bus::PublishedMessage& message) {
 LoopSet Broker::Receive() {
   LoopSet wake = 0;
   const MutexLock lock(&mutex_);
-  for (size_t bytes = 0; bytes < bus::kBatchBytes * 4;) {
+  for (size_t bytes = 0; bytes < kReceivedBytes;) {
     const std::optional<bus::Parcel> parcel = exchange_.TakeArrival();
     if (!parcel.has_value()) break;
     bytes += parcel->memory();
@@ -201,6 +201,12 @@ void Broker::TakeLocked(uint32_t loop, Inbox* empty) {
 uint64_t Broker::dropped(uint32_t loop) const {
   const MutexLock lock(&mutex_);
   return audiences_[loop].dropped;
+}
+
+uint64_t Broker::Fence() {
+  SendToPeers();
+  const MutexLock lock(&mutex_);
+  return exchange_.Fence();
 }
 
 void Broker::SendToPeers() {

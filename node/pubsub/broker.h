@@ -75,7 +75,8 @@ class Broker {
   std::atomic<bool>& scripts_overflow() { return scripts_overflow_; }
   // Returns the loops to wake. With `earlier`, first moves the inbox of `loop` there.
   LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr);
-  // The same for some of the messages that have arrived from other nodes.
+  // The same for the messages that have arrived from other nodes, until they exceed kReceivedBytes.
+  static constexpr size_t kReceivedBytes = 4 * bus::kBatchBytes;
   LoopSet Receive();
   // Exchanges the loop's inbox with `empty`.
   void Take(uint32_t loop, Inbox* empty);
@@ -85,6 +86,8 @@ class Broker {
 
   // Passes the messages for other nodes to the bus, without waiting for a full batch.
   void SendToPeers();
+  // Exchange::Fence, for all messages that have been committed.
+  uint64_t Fence();
 
  private:
   struct Audience {

@@ -37,7 +37,7 @@ void EncodeMessage(const ListedMessage& message, const Channel* pattern, int res
 bool ComesAnotherWay(const ClientSession& s, const ListedMessage& message, const HomeShards& home) {
   if ((!s.st.proxied && !s.st.forwarded) || message.sharded()) [[likely]]
     return false;
-  return IsKeyspaceChannel(message.channel) ? !home.routing().is_primary() : s.st.forwarded;
+  return message.kind == Kind::kKeyspaceEvent ? !home.routing().is_primary() : s.st.forwarded;
 }
 
 }  // namespace
@@ -195,6 +195,11 @@ size_t Publisher::CommitBehindReply(ClientSession& s, size_t start) {
   s.TakePushes();
   s.pushes = std::move(later);
   return start + earlier;
+}
+
+void Publisher::ReceiveAll() {
+  const size_t arrived = broker_.exchange().arrived_bytes();
+  for (size_t taken = 0; taken < arrived; taken += Broker::kReceivedBytes) TakeAndDeliver();
 }
 
 void Publisher::TakeAndDeliver() {

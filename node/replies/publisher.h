@@ -26,6 +26,7 @@ class Publisher {
   // Whether the command must wait: for room for its messages, for the cutover of its channel's slot, or until other
   // nodes know of its subscriptions.
   bool MustWait(const ClientSession& s, const CommandInfo& info, Args argv) {
+    if ((s.st.proxied || s.st.forwarded) && (info.publishes || info.script)) ReceiveAll();
     const bool may_publish = info.publishes || (info.script && (s.has_published || broker_.scripts_overflow()));
     return (may_publish || info.subscribes.has_value()) && Waits(info, argv);
   }
@@ -64,6 +65,8 @@ class Publisher {
   void CatchUp(ClientSession& s);
   // Tells the session of a change that has been made.
   void Confirm(ClientSession& s, std::string_view what, SubscriptionKind kind, const std::string_view* name);
+  // A client of proxy-port must not overtake what it has published on other nodes (forward/publish_order.h).
+  void ReceiveAll();
   void TakeAndDeliver();
   void Deliver(Broker::Inbox* inbox);
   // Disconnects the subscribers that have lost a message.

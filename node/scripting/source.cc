@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -37,29 +38,39 @@ bool NamesItsCommand(std::string_view rest) {
     return true;
   };
   if (!skip("(") || !skip("'\"")) return false;
-  while (!rest.empty() && (absl::ascii_isalpha(rest.front()) || rest.front() == '_')) rest.remove_prefix(1);
+  while (!rest.empty() && (absl::ascii_isalpha(rest.front()) || rest.front() == '_' || rest.front() == '.'))
+    rest.remove_prefix(1);
   return skip("'\"") && skip(",)");
+}
+
+bool MayCallAnyOf(std::string_view source, std::span<const std::string_view> names) {
+  for (const std::string_view call : {".call", ".pcall"}) {
+    for (size_t at = 0; (at = source.find(call, at)) != std::string_view::npos;) {
+      at += call.size();
+      if (!NamesItsCommand(source.substr(at))) return true;
+    }
+  }
+  for (size_t quote = 0; (quote = source.find_first_of("'\"", quote)) != std::string_view::npos; ++quote) {
+    const std::string_view rest = source.substr(quote + 1);
+    for (const std::string_view name : names) {
+      if (rest.size() > name.size() && rest[name.size()] == source[quote] && IsWord(rest.substr(0, name.size()), name))
+        return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace
 
 uint8_t FindAllKeysCommand(std::string_view source) {
-  for (const std::string_view call : {".call", ".pcall"}) {
-    for (size_t at = 0; (at = source.find(call, at)) != std::string_view::npos;) {
-      at += call.size();
-      if (!NamesItsCommand(source.substr(at))) return kScriptNamesAllKeys;
-    }
-  }
   constexpr std::string_view kNames[] = {"countkeysinslot", "dbsize", "flushall",  "flushdb",
                                          "getkeysinslot",   "keys",   "randomkey", "scan"};
-  for (size_t quote = 0; (quote = source.find_first_of("'\"", quote)) != std::string_view::npos; ++quote) {
-    const std::string_view rest = source.substr(quote + 1);
-    for (const std::string_view name : kNames) {
-      if (rest.size() > name.size() && rest[name.size()] == source[quote] && IsWord(rest.substr(0, name.size()), name))
-        return kScriptNamesAllKeys;
-    }
-  }
-  return 0;
+  return MayCallAnyOf(source, kNames) ? kScriptNamesAllKeys : 0;
+}
+
+bool SourceMayPublish(std::string_view source) {
+  constexpr std::string_view kNames[] = {"publish", "call", "pcall"};  // also redis['call']
+  return MayCallAnyOf(source, kNames) || source.find("loadstring") != std::string_view::npos;
 }
 
 uint8_t ScriptFlagOf(std::string_view word) {

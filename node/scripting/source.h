@@ -36,6 +36,8 @@ inline constexpr char kBadName[] =
 constexpr bool MayCrossShards(uint8_t flags) { return (flags & (kScriptCrossSlot | kScriptNamesAllKeys)) != 0; }
 // kScriptNamesAllKeys if the source has the name of such a command in quotes, or computes the name of a command.
 uint8_t FindAllKeysCommand(std::string_view source);
+// The same test for PUBLISH.
+bool SourceMayPublish(std::string_view source);
 
 // 0: there is no such flag.
 uint8_t ScriptFlagOf(std::string_view word);

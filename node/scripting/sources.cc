@@ -13,6 +13,9 @@ size_t SourceBytes(std::string_view source) { return source.size() + 256; }
 
 }  // namespace
 
+Script::Script(std::string its_digest, std::string_view its_source)
+    : digest(std::move(its_digest)), source(its_source), may_publish(SourceMayPublish(its_source)) {}
+
 std::shared_ptr<Script> ScriptSources::Find(std::string_view digest) const {
   const std::lock_guard lock(mutex_);
   const auto found = by_digest_.find(digest);
@@ -20,7 +23,9 @@ std::shared_ptr<Script> ScriptSources::Find(std::string_view digest) const {
 }
 
 std::shared_ptr<Script> ScriptSources::Add(std::string_view source, bool stays) {
-  auto script = std::make_shared<Script>(Sha1Hex(source), source);
+  std::string digest = Sha1Hex(source);
+  if (std::shared_ptr<Script> known = stays ? nullptr : Find(digest)) return known;
+  auto script = std::make_shared<Script>(std::move(digest), source);
   const size_t size = SourceBytes(source);
   const std::lock_guard lock(mutex_);
   const bool full = stays && bytes() - passing_bytes_ + size > kMaxBytes;
@@ -74,11 +79,16 @@ uint64_t DigestOf(const storage::Libraries& libraries) {
 
 void LibrarySources::Set(const storage::Libraries& libraries) {
   size_t bytes = 0;
-  for (const auto& [name, source] : libraries) bytes += SourceBytes(*source);
+  bool may_publish = libraries.empty();
+  for (const auto& [name, source] : libraries) {
+    bytes += SourceBytes(*source);
+    may_publish = may_publish || SourceMayPublish(*source);
+  }
   const std::lock_guard lock(mutex_);
   libraries_ = libraries;
   digest_ = 0;
   bytes_ = bytes;
+  may_publish_ = may_publish;
   ++version_;
 }
 

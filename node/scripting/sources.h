@@ -18,8 +18,9 @@
 namespace skein::node {
 
 struct Script {
-  Script(std::string its_digest, std::string_view its_source) : digest(std::move(its_digest)), source(its_source) {}
+  Script(std::string its_digest, std::string_view its_source);
   const std::string digest, source;
+  const bool may_publish;
   std::atomic<bool> used{false};     // since it was last to be evicted
   std::atomic<bool> dropped{false};  // whoever has compiled it forgets it
 };
@@ -61,6 +62,8 @@ class LibrarySources {
   storage::Libraries Get() const;
   // DigestOf(Get()), computed once for each version.
   uint64_t digest() const;
+  // Whether any function may call PUBLISH. Without libraries, nothing is known of another node's functions.
+  bool may_publish() const { return may_publish_.load(std::memory_order_relaxed); }
   // Grows with each Set.
   uint64_t version() const { return version_.load(std::memory_order_acquire); }
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
@@ -70,6 +73,7 @@ class LibrarySources {
   storage::Libraries libraries_;
   mutable uint64_t digest_ = 0;  // 0: not computed yet
   std::atomic<uint64_t> version_{0};
+  std::atomic<bool> may_publish_{true};
   std::atomic<size_t> bytes_{0};
 };
 

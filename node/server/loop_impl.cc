@@ -39,7 +39,7 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       blocking_(&loop_, &shared->blocking, &locks_, &home_, &executor_, &outbox_, &connections_, &deferred_),
       role_({node, &loop_, &home_, &connections_, &commits_, &waits_, &blocking_}),
       sentinel_(node, this, &connections_, &role_, FindCommand),
-      forwarder_({node, this, &loop_, &connections_, &meter_, &shared->broker, &shared->scripts}),
+      forwarder_({node, this, &loop_, &connections_, &meter_, &shared->broker, &shared->scripts, &shared->libraries}),
       busy_({node, &loop_, &locks_, &connections_, &publisher_, &replication_, &commits_, &waits_, &blocking_,
              &dispatcher_, &forwarder_, &listener_}),
       scripts_({&loop_, &outbox_, &locks_, &home_, &meter_, &executor_, &connections_, &deferred_, &busy_},

@@ -211,8 +211,10 @@ def test_blocking_commands(nodes: Nodes, key: str) -> None:
         waiter_id = waiter.call("CLIENT", "ID")
         waiter.send_raw(resp.encode("BLPOP", key, 0) + resp.encode("INCR", "a"))
         await_blocked(owner)
+        assert resp.fields(other.call("INFO", "clients"))["blocked_clients"] == "1"
         assert other.pipeline([["GET", "a"], ["RPUSH", key, "job"]]) == [None, 1]
         assert (waiter.reply(), waiter.reply()) == ([key.encode(), b"job"], 1)
+        await_blocked(nodes[0], 0)
         waiter.send("XREAD", "BLOCK", 0, "STREAMS", key, "$")
         await_blocked(owner)
         assert other.call("CLIENT", "UNBLOCK", waiter_id) == 1 and waiter.reply() is None
@@ -220,6 +222,7 @@ def test_blocking_commands(nodes: Nodes, key: str) -> None:
         await_blocked(owner)
         waiter.close()
         await_blocked(owner, 0)
+        await_blocked(nodes[0], 0)
         assert other.pipeline([["RPUSH", key, "job"], ["LLEN", key]]) == [1, 1]
 
 

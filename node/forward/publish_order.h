@@ -1,0 +1,55 @@
+// Keeps the messages of one client in order when different nodes publish them. Each node sends its own messages in
+// order. Before the client publishes on another node, the previous one confirms that its messages have arrived
+// everywhere. The loop's thread.
+#ifndef SKEIN_NODE_FORWARD_PUBLISH_ORDER_H_
+#define SKEIN_NODE_FORWARD_PUBLISH_ORDER_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "node/forward/forward_context.h"
+#include "node/forward/outbound_link.h"
+
+namespace skein::node {
+
+// As in OutboundLink, the ID of this node is "".
+class PublishOrder final : public ChannelUser {
+ public:
+  PublishOrder(const ForwardContext* context, const ClientSession* session) : context_(context), s_(*session) {}
+
+  // Whether the client may publish on this node now. If not, ask again when the commands in flight have been answered,
+  // and then whenever the session is scheduled.
+  bool MoveTo(std::string_view node_id);
+  // The session will be scheduled when the confirmation arrives.
+  bool confirming() const { return fence_ != nullptr; }
+
+  // Of commands that may publish. MoveTo has allowed them.
+  void OnSent() { ++in_flight_; }
+  void OnAnswered() { --in_flight_; }
+
+  // Cancels the request for a confirmation.
+  void Close();
+  // The client has come from another loop.
+  void Inherit(const PublishOrder& other) { node_id_ = other.node_id_; }
+
+ private:
+  // False: the node cannot be reached.
+  bool AskForConfirmation(std::string_view node_id);
+
+  void OnReply(std::string_view, Buffer*) override {}
+  void OnBacklog() override {}
+  void OnEnd(ChannelEnd end) override;
+
+  const ForwardContext* const context_;
+  const ClientSession& s_;
+  std::optional<std::string> node_id_;  // whose messages may still be on their way
+  uint32_t in_flight_ = 0;
+  ForwardChannel* fence_ = nullptr;
+  int64_t link_deadline_ms_ = 0;  // 0: it is not waiting for a link
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FORWARD_PUBLISH_ORDER_H_
