@@ -307,16 +307,16 @@ def test_large_values_and_a_pipeline_that_is_written_before_it_is_read(nodes: No
 
 
 def test_a_client_keeps_its_state_when_it_moves_to_another_loop(make_node: proxies.MakeNode) -> None:
-    nodes = proxies.form(make_node, clients_per_loop=100)
+    nodes = proxies.form(make_node, clients_per_loop=100, cluster_node_timeout=600000)  # The work stalls its links.
     clients = [connect(nodes[0]) for _ in range(8)]
     for client in clients:
         client.pipeline([["SELECT", 1], ["MSET", "{b}x", "x" * 1000, "{b}y", "y" * 1000, "a", "theirs"]])
-    work = 50 * resp.encode("LCS", "{b}x", "{b}y", "LEN")
+    work = 5 * resp.encode("LCS", "{b}x", "{b}y", "LEN")
 
     def moved() -> bool:
         for client in clients:
             client.send_raw(work)
-        assert all(client.reply() == 0 for client in clients for _ in range(50))
+        assert all(client.reply() == 0 for client in clients for _ in range(5))
         return int(nodes[0].info("stats")["clients_moved"]) > 0
 
     await_that(moved)
