@@ -19,6 +19,16 @@ bool Repeats(const Entry& entry, const Entry& last) {
   return folds && entry.text() == last.text() && entry.unix_ms() - last.unix_ms() < kRepetitionMs;
 }
 
+// Whether the node's last report on its own process is a start. A node that ran 0.3.0 has made none.
+bool LacksShutdown(const Entries& newest_first, const std::string& node_id) {
+  for (const EntryPtr& entry : newest_first) {
+    if (entry->node().id() != node_id) continue;
+    if (entry->kind() == "join") return true;
+    if (static_cast<Section>(entry->section()) == Section::kRestarts) return !entry->text().ends_with(" shut down.");
+  }
+  return false;
+}
+
 }  // namespace
 
 Timeline::Timeline(TopologyPtr topology, Send send, uint64_t seed, Now now)
@@ -42,6 +52,11 @@ int64_t Timeline::ArrivalDue() const {
 
 Draft Timeline::TakeArrival() {
   const auto [how, mono_ms] = *std::exchange(arrival_, std::nullopt);
+  if (how != Arrival::kJoined && LacksShutdown(entries_.List(), topology_->me().id())) {
+    Draft draft{AboutMe(Section::kRestarts, "state", "restarted. No clean shutdown was recorded"), mono_ms};
+    draft.entry.set_warning(true);
+    return draft;
+  }
   if (how != Arrival::kJoined) {
     return {AboutMe(Section::kRestarts, "state", how == Arrival::kStarted ? "started" : "restarted"), mono_ms};
   }

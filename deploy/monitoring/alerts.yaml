@@ -57,7 +57,7 @@ groups:
       severity: critical
     annotations:
       summary: Every node of skein reports that the cluster is down
-      description: Slots have no owner, or the primaries do not reach a majority of each other. CLUSTER EVENTS on any node
+      description: Slots have no owner, or the primaries do not reach a majority of each other. CLUSTER TIMELINE on any node
         tells what happened.
   - alert: SkeinReplicaNotLinked
     expr: redis_master_link_up{job="skein"} == 0

@@ -92,6 +92,19 @@ def test_a_requested_failover_names_its_cause(make_node: Factory, mode: str, ask
     assert failover["severity"] == severity and "replaced " + name(nodes[0]) in failover["text"]
 
 
+@pytest.mark.parametrize("stop, severity", [("kill", "warning"), ("terminate", "info")])
+def test_a_restart_of_all_nodes_shows_whether_they_crashed(make_cluster: Factory, stop: str, severity: str) -> None:
+    nodes = make_cluster(2)
+    file, joined = nodes[1].folder / FILE, await_event(nodes, "join", at(nodes[1]))["text"]
+    await_that(lambda: file.exists() and joined.encode() in file.read_bytes(), nodes[1].log_text)
+    for node in nodes:
+        getattr(node, stop)()
+    for node in nodes:
+        node.start()
+    restart = await_event(nodes, "state", at(nodes[1]) + " restarted.")
+    assert (restart["severity"], "No clean shutdown" in restart["text"]) == (severity, stop == "kill")
+
+
 def test_an_outage_names_its_cause(make_cluster: Factory) -> None:
     lost, *others = nodes = make_cluster(3)
     harness.await_voters(nodes)

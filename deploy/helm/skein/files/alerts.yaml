@@ -41,7 +41,7 @@
   annotations:
     summary: Every node of NAME reports that the cluster is down
     description: >-
-      Slots have no owner, or the primaries do not reach a majority of each other. CLUSTER EVENTS on any node tells what happened.
+      Slots have no owner, or the primaries do not reach a majority of each other. CLUSTER TIMELINE on any node tells what happened.
 - alert: SkeinPodsMissing
   expr: (count(redis_up{SERIES}) or vector(0)) < PODS
   for: 5m
