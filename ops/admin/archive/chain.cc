@@ -86,6 +86,20 @@ absl::StatusOr<Chain> ReadChain(Store& folder, Output& output) {
   return absl::NotFoundError(folder.Text() + " has no intact manifest");
 }
 
+// A chain that lacks a part of its snapshot covers no slot. It stays listed, so that retention deletes it.
+absl::Status DisableIfSnapshotMissing(Store& archive, Chain* chain, Output& output) {
+  const std::unique_ptr<Store> first = archive.Child(chain->name)->Child(SegmentName(0));
+  ASSIGN_OR_RETURN(const std::vector<std::string> files, first->List());
+  for (uint32_t shard = 0; shard < chain->logs.size(); ++shard) {
+    if (std::ranges::binary_search(files, SnapshotName(shard))) continue;
+    output.Warn(fmt::format("warning: ignoring damaged changes: {}/{} is missing", first->Text(), SnapshotName(shard)));
+    chain->damaged = true;
+    chain->roles.clear();
+    break;
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<Chain> Chain::Parse(std::string_view text) {
@@ -202,6 +216,7 @@ absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optiona
     RETURN_IF_ERROR(chain.status());
     chain->name = name;
     chains.push_back(*std::move(chain));
+    RETURN_IF_ERROR(DisableIfSnapshotMissing(archive, &chains.back(), output));
   }
   return chains;
 }

@@ -36,7 +36,7 @@ Command BackupsCommand() {
           .min_operands = 1,
           .max_operands = 1,
           .summary = "list the backups, the times that can be restored, and the flushes among them",
-          .about = "Reads only manifests, and needs no cluster. All times are UTC.\n",
+          .about = "Needs no cluster. All times are UTC. Use restore --dry-run to check the files for damage.\n",
           .options = {{"--retry-for", "SECONDS", "how long to keep retrying during an outage (default 120)"}},
           .examples = {"skein-admin backups s3://backups/shop"},
           .run = RunListBackups};

@@ -15,6 +15,22 @@ constexpr std::chrono::seconds kSnapshotPause(10);
 // Every segment repeats these lines of the manifest, so a chain that has more is replaced.
 constexpr size_t kMaxManifestLines = kMaxFlushes - 500;
 
+// The previous chain of the same shard, or null.
+const Chain* PreviousChain(const std::vector<Chain>& chains, const Chain& next) {
+  const Chain* previous = nullptr;
+  for (const Chain& chain : chains) {
+    if (chain.shard_id != next.shard_id || chain.from >= next.from) continue;
+    if (previous == nullptr || chain.from > previous->from) previous = &chain;
+  }
+  return previous;
+}
+
+void WarnOfGap(const Chain& before, const Chain& after, Output& output) {
+  if (before.until >= after.from) return;
+  output.Warn(fmt::format("warning: the archive has a gap from {} to {}", ops::TimeText(before.until),
+                          ops::TimeText(after.from)));
+}
+
 }  // namespace
 
 const Chain* Follower::Named(const std::string& name) const {
@@ -67,6 +83,10 @@ absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track
   if (outcome->ok()) return absl::OkStatus();
   if (absl::IsOutOfRange(*outcome)) {
     broken_.insert(name);
+    if (const Chain* const ended = Named(name); ended != nullptr && Newest(ended->shard_id) != ended) {
+      WarnOfGap(*ended, *Newest(ended->shard_id), *output_);
+      return absl::OkStatus();
+    }
   } else if (!absl::IsUnavailable(*outcome)) {
     return *outcome;
   }
@@ -83,8 +103,7 @@ void Follower::NoteProgress(Chain chain, const Address& primary) {
   output_->Say(fmt::format("Archived a snapshot of {} as of {}.", primary.Text(), ops::TimeText(chain.from)));
   if (const Chain* const before = Newest(chain.shard_id);
       before != nullptr && (before->damaged || broken_.contains(before->name))) {
-    output_->Warn(fmt::format("warning: the archive has a gap from {} to {}", ops::TimeText(before->until),
-                              ops::TimeText(chain.from)));
+    WarnOfGap(*before, chain, *output_);
   }
   chains_.push_back(std::move(chain));
 }
@@ -104,6 +123,14 @@ absl::Status Follower::Advance(const std::string& shard_id, const Address& prima
   if (shard.successor != nullptr) {
     const Chain* const next = Named(shard.successor->chain_name());
     if (next != nullptr && current->until >= next->from) shard.current->Stop();
+    return absl::OkStatus();
+  }
+  // A restart or a lost connection can interrupt the previous chain before it has reached this one's snapshot.
+  if (const Chain* const previous = PreviousChain(chains_, *current);
+      previous != nullptr && previous->until < current->from && !previous->damaged &&
+      !broken_.contains(previous->name) && current == Newest(shard_id) && Clock::now() >= shard.next_attempt) {
+    ASSIGN_OR_RETURN(shard.successor, Start(shard_id, primary, previous));
+    shard.current.swap(shard.successor);
     return absl::OkStatus();
   }
   const bool due = current->until - current->from >= options_.snapshot_interval_ms ||

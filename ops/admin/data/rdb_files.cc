@@ -44,8 +44,8 @@ absl::StatusOr<BackupManifest> ReadBackupManifest(BackupReader& backup) {
   const auto file = backup.Open(std::string(kManifestName));
   if (absl::IsNotFound(file.status())) {
     return absl::DataLossError(
-        fmt::format("{} has no {}, so it is not a complete backup; pass --latest for a series of backups, or name the "
-                    "files to load RDB files from elsewhere",
+        fmt::format("{} has no {}, so it is not a complete backup; pass --latest for a series of backups, use "
+                    "restore --to-time for archived changes, or name the files to load RDB files from elsewhere",
                     backup.Text(), kManifestName));
   }
   RETURN_IF_ERROR(file.status());
