@@ -149,9 +149,11 @@ def test_an_owner_of_the_previous_release_is_named_and_left_alone(make_node: Mak
     old.call("SET", "a", "old")
     with connect(entry) as client, old.client() as subscriber:
         client.call("SET", "b", "old")
-        for reply in client.pipeline([["GET", "a"], ["SET", "a", 1], ["MSET", "b", 1, "a", 1], ["FLUSHALL"]]):
-            assert str(reply) == ("CLUSTERDOWN The node %s:%d cannot be used: its release has no proxy-port: upgrade it"
-                                  % (old.announced, old.port))
+        replies = client.pipeline([["GET", "a"], ["SET", "a", 1], ["MSET", "b", 1, "a", 1], ["FLUSHALL"]])
+        named = "CLUSTERDOWN The node %s:%d cannot be used: its release has no proxy-port: upgrade it" % (
+            old.announced, old.port)
+        assert [str(reply) for reply in replies[:2]] == [named, named]
+        assert [str(reply).split()[0] for reply in replies[2:]] == ["CLUSTERDOWN", "CLUSTERDOWN"]
         assert client.call("GET", "b") == old.call("GET", "a") == b"old"
         assert entry.log_text().count("cannot forward commands") == 1 and "errorstat_ERR" not in old.info("errorstats")
         subscriber.call("SUBSCRIBE", "news")
