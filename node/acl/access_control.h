@@ -49,7 +49,7 @@ class AccessControl {
   std::vector<UserPtr> All() const;  // by name
   // The error's message is the whole reply.
   absl::Status SetUser(std::string_view name, Args rules);
-  // Returns how many existed. None is the default user.
+  // Returns how many of the users existed. `names` must not include the default user.
   size_t DeleteUsers(Args names);
   // Defines and deletes users. The default user is never deleted.
   void Update(UserDefinitions defined, const std::vector<std::string>& deleted);
@@ -74,7 +74,7 @@ class AccessControl {
   UserPtr Authenticate(std::string_view name, std::string_view password, std::string_view command, Session* session);
   // Logs the client in as the first of these users that exists and is enabled.
   void AuthenticateByCertificate(const std::vector<std::string>& names, Session& session);
-  // Replaces an outdated user. False: it was deleted, and its replacement may do nothing.
+  // Replaces an outdated user. Returns false if the user was deleted; the replacement then has no permissions.
   bool Refresh(UserPtr* user) const { return !(*user)->outdated() ? (*user)->id() != kDeletedId : Replace(user); }
 
   // ---- The check

@@ -20,7 +20,7 @@ class AclLog {
     Denial::Reason reason;
     const char* context;  // "toplevel", "multi" or "lua"
     std::string object, user;
-    std::string client;  // as in CLIENT LIST, of the latest occurrence
+    std::string client;  // the CLIENT LIST line of the latest occurrence
     // Set by Add.
     uint64_t id = 0, count = 1;
     int64_t created_ms = 0, updated_ms = 0;  // Unix

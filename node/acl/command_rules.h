@@ -16,7 +16,7 @@ namespace skein::node {
 // All commands, without their subcommands.
 using CommandTable = std::span<const CommandSpec* const>;
 
-// The most passwords, selectors, or rules or patterns of one kind in a selector.
+// The maximum number of passwords, of selectors, and of rules or patterns of one kind in a selector.
 inline constexpr size_t kMaxAclItems = 10'000;
 absl::Status AclSyntaxError();
 absl::Status TooManyAclItems();
@@ -40,8 +40,8 @@ class CommandRules {
   struct Rule {
     bool allow = false;
     std::string name;           // lower case: "get", "config|set", "@read" or "select|0"
-    uint32_t category = 0;      // of "@read"; 0 if Skein has no command in it
-    size_t first_argument = 0;  // where it begins in "select|0"; else 0
+    uint32_t category = 0;      // for a rule such as "@read"; 0 if Skein has no command in the category
+    size_t first_argument = 0;  // offset of the argument in a name such as "select|0"; otherwise 0
   };
 
   static absl::Status Resolve(CommandTable table, Rule* rule);

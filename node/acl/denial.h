@@ -1,4 +1,4 @@
-// Why a user may not do something, in the words that clients and ACL LOG expect.
+// The reason for an ACL denial, and its text in error replies and ACL LOG.
 #ifndef SKEIN_NODE_ACL_DENIAL_H_
 #define SKEIN_NODE_ACL_DENIAL_H_
 
@@ -19,7 +19,7 @@ enum class AclContext : uint8_t {
 };
 
 struct Denial {
-  // If no selector allows a command, the one that came furthest in this order gives the reason.
+  // If no selector allows a command, the reason that comes last in this list is reported.
   enum class Reason : uint8_t { kNone, kDatabase, kCommand, kKey, kSortPattern, kChannel, kPassword, kCertificate };
 
   Reason reason = Reason::kNone;

@@ -1,4 +1,4 @@
-// Short digests by which nodes compare what they have. They are the same in every release and on every machine.
+// Short digests with which nodes compare their state. They are the same in every release and on every machine.
 #ifndef SKEIN_NODE_ACL_DIGEST_H_
 #define SKEIN_NODE_ACL_DIGEST_H_
 

@@ -28,7 +28,7 @@ class Selector {
   void Compile(CommandTable table) { commands_.Compile(table); }
 
   bool allows_all() const { return all_keys_ && all_channels_ && !databases_.has_value() && commands_.allows_all(); }
-  // The arity is valid. `db`: the selected database.
+  // `argv` must have a valid arity. `db` is the selected database.
   Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   // A pattern, as in PSUBSCRIBE, must equal an allowed one.
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;

@@ -15,7 +15,7 @@
 
 namespace skein::node {
 
-// What rules are interpreted against.
+// The context needed to parse ACL rules.
 struct AclEnvironment {
   CommandTable commands;
   bool all_channels = false;  // acl-pubsub-default
@@ -31,9 +31,9 @@ struct UserRules {
   // A disabled user without passwords or permissions.
   explicit UserRules(const AclEnvironment& env) : selectors{Selector(env.all_channels)} {}
 
-  // A selector in parentheses may span several words. After an error, the object is partly changed.
+  // A selector in parentheses may span several arguments. After an error, the object is partly changed.
   std::optional<RuleError> Apply(Args words, const AclEnvironment& env);
-  // Rules that reproduce it.
+  // Returns ACL rules that reproduce this user.
   std::string Describe() const;
   std::vector<std::string_view> Flags() const;
 
@@ -64,12 +64,12 @@ class User {
   bool AcceptsPassword(std::string_view password) const;
   Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
-  // By its key and database permissions, whatever commands it may run.
+  // Checks only the key and database permissions, not the allowed commands.
   bool AllowsReading(uint32_t db, std::string_view key) const;
 
-  // Whether it may do everything, regardless of later changes.
+  // Whether this version of the user has all permissions, even if it is outdated.
   bool allows_all() const { return allows_all_; }
-  // It may do everything and is not outdated. This is the only cost of ACLs for such a user.
+  // Whether the user has all permissions and is not outdated. This is the only cost of ACLs for such a user.
   bool needs_no_check() const { return state_.load(std::memory_order_relaxed) == State::kUnrestricted; }
   bool outdated() const { return state_.load(std::memory_order_relaxed) == State::kOutdated; }
   void MarkOutdated() const { state_.store(State::kOutdated); }

@@ -1,5 +1,5 @@
-// Carries out this node's part of the plan (planner.h), one small migration at a time. It has no clock and keeps
-// nothing that a restart would miss. The thread of loop 0.
+// Carries out this node's part of the plan (planner.h), one small migration at a time. It reads no clock and has no
+// state that must survive a restart. Used only on the thread of loop 0.
 #ifndef SKEIN_NODE_BALANCE_BALANCER_H_
 #define SKEIN_NODE_BALANCE_BALANCER_H_
 
@@ -28,18 +28,18 @@ struct BalanceSettings {
 
 class Balancer {
  public:
-  // A failure costs one job's work, and a new rate counts from the next job on.
+  // Jobs are small because a failure discards one job's work, and a new rate applies only from the next job.
   static constexpr uint32_t kSlotsPerJob = 256;
 
   struct View {
     const bus::Topology& cluster;
     BalanceSettings settings;
     int64_t now_ms;       // monotonic
-    bool has_data;        // of a replica: it has been synchronized with its primary
-    bool linked = false;  // and is connected to it
+    bool has_data;        // this replica has been synchronized with its primary
+    bool linked = false;  // this replica is connected to its primary
   };
 
-  // Starts and cancels migrations, and returns what the bus shall be told.
+  // Starts and cancels migrations. Returns the commands to submit to the bus.
   std::vector<bus::OperatorCommand> Tick(const View& view, SlotMigrations& migrations);
 
   // The reply to CLUSTER DRAIN STATUS.
@@ -58,7 +58,7 @@ class Balancer {
   bool ShallSpreadZones(const View& view);
   void WatchJoins(const View& view);
   void WatchLeases(const View& view);
-  // Whether an operator moves slots of this node, which starts the delay again.
+  // Whether an operator is migrating slots of this node. That restarts cluster-auto-balance-delay.
   bool OperatorMoves(const View& view, const std::vector<MigrationJob>& jobs);
   void WatchJob(const View& view, const std::vector<MigrationJob>& jobs, SlotMigrations& migrations);
   // Returns whether this node has slots to give.
@@ -71,7 +71,7 @@ class Balancer {
   void Failed(int64_t now_ms, std::string why);
   // Whether the pause after the last job is over.
   bool Rested(const View& view) const;
-  // Of a node that is marked for a drain; empty if it is drained.
+  // What the drain of this node is waiting for; empty if it is complete. The node must be marked for a drain.
   std::string DrainWait(const bus::Topology& cluster, const BalanceSettings& settings) const;
   // Why this node, which has slots to give, does not move them.
   MigrationWait SourceWait(const View& view) const;
@@ -80,17 +80,17 @@ class Balancer {
   std::optional<bus::ScaleCommand> told_;
   int64_t next_command_ms_ = 0;
   ZoneSpread zones_;
-  std::optional<int64_t> needed_for_lease_ms_;  // when this node last may have been, if that is recent
+  std::optional<int64_t> needed_for_lease_ms_;  // last time a write lease may have needed this vote, if recent
 
   std::vector<std::string> joining_;  // ids of groups, sorted
-  int64_t disturbed_ms_ = 0;          // when the delay last started
-  std::string newest_job_;            // of this node, whoever has started it
+  int64_t disturbed_ms_ = 0;          // when cluster-auto-balance-delay last restarted
+  std::string newest_job_;            // this node's latest job, including manual ones
 
   std::optional<Job> job_;
   int64_t last_started_ms_ = 0, retry_ms_ = 0;
   uint64_t last_bytes_ = 0;
   uint32_t failures_ = 0;  // in a row
-  uint32_t turn_ = 0;      // among the targets
+  uint32_t turn_ = 0;      // round-robin position among the targets
   std::string last_error_;
   std::string last_target_id_;
   JobSizes sizes_{kSlotsPerJob};

@@ -32,7 +32,7 @@ inline bus::Topology ClusterOf(const std::vector<TestGroup>& groups) {
   return cluster;
 }
 
-// A healthy cluster with one shard for each word. Its letters are the zones of the primary and its replicas.
+// A healthy cluster with one shard for each string, whose letters are the zones of the primary and its replicas.
 inline bus::Topology ClusterInZones(const std::vector<std::string>& shards) {
   bus::Topology cluster{};
   cluster.version = 1;

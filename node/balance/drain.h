@@ -1,4 +1,4 @@
-// How far the drain of this node has come, by the topology. Pure.
+// The progress of CLUSTER DRAIN on this node. Pure functions of the topology.
 #ifndef SKEIN_NODE_BALANCE_DRAIN_H_
 #define SKEIN_NODE_BALANCE_DRAIN_H_
 
@@ -12,20 +12,21 @@ namespace skein::node {
 // The primary of this node's group; the node itself if it knows of none.
 const bus::TopologyNode& OwnPrimary(const bus::Topology& cluster);
 
-// Whether this node leaves, or its group drains.
+// Whether this node is leaving the cluster, or its shard is being drained.
 bool IsMarkedForDrain(const bus::Topology& cluster);
 
-// Whether a primary that names its voters would have no majority without this node and the others that depart.
+// Whether a primary with an explicit list of voters would lose its majority without this node and the others that are
+// leaving.
 bool IsNeededForLease(const bus::Topology& cluster);
 
 inline constexpr std::string_view kSlotsToMove = "slots to move";
 inline constexpr std::string_view kAnotherVoter = "another node to vote in its place";
 
-// Of a node that leaves or whose group drains: what has yet to happen, in words. Empty: the cluster can do without it.
-// `replicas`: how many each primary shall keep.
+// For a node that is marked for a drain, describes what has yet to happen. Empty if the node can be removed. `replicas`
+// is the number of replicas that each primary must keep.
 std::string_view DrainWaitsFor(const bus::Topology& cluster, uint32_t replicas);
 
-// Whether this node is the replica that shall take over from a primary that leaves.
+// Whether this node is the replica that should take over from a primary that is leaving.
 bool ShallSucceed(const bus::Topology& cluster);
 
 }  // namespace skein::node

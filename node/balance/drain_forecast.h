@@ -11,9 +11,9 @@
 namespace skein::node {
 
 struct DrainForecast {
-  bool ready = true;            // false: reports are on their way
+  bool ready = true;            // false while reports from other nodes are pending
   std::string refusal = "";     // empty if the keys fit, as far as is known
-  std::string fullest_id = "";  // with a refusal, the target with the least room
+  std::string fullest_id = "";  // with a refusal, the target with the least free memory
 };
 
 DrainForecast ForecastDrain(const bus::Topology& cluster, SlotMigrations& migrations);

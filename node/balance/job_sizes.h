@@ -1,5 +1,5 @@
-// How many slots the balancer offers a target at once. After a refusal for lack of memory it offers fewer, so that
-// the room of every target gets used.
+// How many slots the balancer offers a target at once. After a refusal for lack of memory it offers fewer, so that the
+// remaining capacity of every target is used.
 #ifndef SKEIN_NODE_BALANCE_JOB_SIZES_H_
 #define SKEIN_NODE_BALANCE_JOB_SIZES_H_
 
@@ -19,7 +19,7 @@ class JobSizes {
     const auto found = reduced_.find(target_id);
     return found == reduced_.end() ? most_ : found->second;
   }
-  // The targets that have refused a single slot.
+  // The targets that have refused even a job of one slot.
   const std::set<std::string>& full() const { return full_; }
 
   void OnSuccess(const std::string& target_id) {

@@ -1,4 +1,4 @@
-// How many slots move from which primary to which. Pure: all who see the same topology get the same plan.
+// Plans how many slots move from which primary to which. Nodes with the same topology compute the same plan.
 #ifndef SKEIN_NODE_BALANCE_PLANNER_H_
 #define SKEIN_NODE_BALANCE_PLANNER_H_
 
@@ -20,11 +20,11 @@ struct PlannedMove {
 // Whether a draining group still owns slots.
 bool AnyDrains(const bus::Topology& cluster);
 
-// While AnyDrains, those slots go to the groups that have the fewest. Otherwise the groups that have the most give to
-// the joining ones, until they are level. Nothing else ever moves.
+// While AnyDrains, the slots of draining shards go to the shards that have the fewest. Otherwise slots move from the
+// shards that have the most to the joining ones, until the counts are equal. No other slots move.
 //
-// Once a part of a plan is done, the next plan is the rest of it, so sources need not agree on who moves when. The
-// health of an owner does not count: a failover delays a move and does not redirect it.
+// Planning again after some of the moves yields the remaining ones, so sources need no coordination. The plan ignores
+// the health of primaries: a failover delays a move but does not redirect it.
 //
 // A drain avoids the primaries whose IDs are in `full`, even if that leaves no plan.
 std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster, const std::set<std::string>& full = {});

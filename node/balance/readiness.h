@@ -14,11 +14,11 @@ struct ReplicationState {
   bool has_data = false;    // it follows a primary and has a complete copy
   bool linked = false;      // every storage shard is connected to that primary
   bool was_linked = false;  // at some time since the process started
-  // cluster-replicas, if this node becomes a replica by itself where one is missing.
+  // cluster-replicas, if this node automatically becomes the replica of a primary that has too few.
   std::optional<uint32_t> fills_up_to;
 };
 
-// Empty if it is synchronized. A spare node is as long as every shard is complete without it.
+// Empty if the node is synchronized. A spare node counts as synchronized while every shard is complete without it.
 std::string_view WhyNotSynchronized(const bus::Topology& cluster, const ReplicationState& state);
 
 }  // namespace skein::node

@@ -17,14 +17,14 @@
 namespace skein::node {
 
 struct MigrationWait {
-  // So many failures in a row are a stall.
+  // This many consecutive failures count as a stall.
   static constexpr uint32_t kStallFailures = 3;
 
   static MigrationWait AfterFailures(uint32_t failures, const bus::Topology& cluster, const std::string& target_id,
                                      std::string_view error);
 
   MigrationNeed need = MigrationNeed::kNone;  // kNone: the wait ends by itself
-  std::string text = "";                      // follows "waits for"; empty: it does not wait
+  std::string text = "";                      // completes the phrase "waits for"; empty if not waiting
   std::string peer_id = "";                   // the target that has refused, if any
   bool stalled = false;
 };
@@ -53,7 +53,7 @@ class StallWatch {
 
   uint64_t seen_failures_ = 0, ignored_failures_ = 0;  // values of JobSummary::failed
   int64_t last_failure_ms_ = 0;
-  int64_t since_ms_ = 0;  // the text has been the same
+  int64_t since_ms_ = 0;  // when the text of the wait last changed
 
   mutable storage::Mutex mutex_;
   MigrationWait wait_ ABSL_GUARDED_BY(mutex_);

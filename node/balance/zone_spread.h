@@ -10,13 +10,13 @@
 
 namespace skein::node {
 
-// It has no clock. The thread of loop 0.
+// Reads no clock. Used only on the thread of loop 0.
 class ZoneSpread {
  public:
   // Whether this node shall ask for a failover now. The cluster must have been healthy and unchanged for `settle_ms`,
   // which is doubled after each attempt that has failed.
   bool Due(const bus::Topology& cluster, int64_t settle_ms, int64_t now_ms);
-  // Starts the wait again.
+  // Restarts the `settle_ms` period.
   void Disturb(int64_t now_ms) { changed_ms_ = now_ms; }
 
  private:

@@ -26,7 +26,7 @@ class AclFileBaseline {
   void RecordFile(const Config& config, const AclEnvironment& env);
 
  private:
-  storage::Mutex mutex_;  // for the file
+  storage::Mutex mutex_;  // serializes access to the baseline file
 };
 
 }  // namespace skein::node

@@ -1,4 +1,5 @@
-// Puts the entries of the catalog into effect on this node. The catalog's thread, unless stated otherwise.
+// Applies catalog entries (the shared users, settings and function libraries) to this node. Used only on the catalog
+// thread, unless stated otherwise.
 #ifndef SKEIN_NODE_CATALOG_APPLIER_H_
 #define SKEIN_NODE_CATALOG_APPLIER_H_
 
@@ -22,15 +23,15 @@
 
 namespace skein::node {
 
-// What the catalog needs of the node. All of it outlives the catalog's thread, and works on any thread.
+// The catalog's dependencies. All are thread-safe and outlive the catalog thread.
 struct CatalogParts {
   Node* node;
   const PerLoop<Loop>* loops;
   const LibrarySources* libraries;
   // Disconnects the clients that a change of users affects; those in `waiting` get their replies first.
   void (*review_clients)(Node& node, Loop& loop, std::span<const uint64_t> waiting);
-  // Makes this primary's libraries those of CatalogApplier::libraries(). `cautious`: not while it may have lost data
-  // that a replica has.
+  // Replaces this primary's libraries with CatalogApplier::libraries(). With `cautious`, does not write while the
+  // primary may have lost data that a replica still has.
   std::function<void(bool cautious, std::function<void(const absl::Status&)> done)> write_libraries;
   std::function<bus::SecretsPtr()> secrets;
 };
@@ -40,20 +41,20 @@ class CatalogApplier {
   // `parts` must outlive this.
   explicit CatalogApplier(const CatalogParts* parts) : parts_(*parts) {}
 
-  // At startup, on its threads: first before any client is served, then before the data is loaded.
+  // Called by the startup threads: RestoreUsers before any client is served, RestoreSettings before data is loaded.
   void RestoreUsers(const CatalogEntries& entries);
   void RestoreSettings(const CatalogEntries& entries);
 
-  // As bus::catalog::Host::Apply. Waits for the loops, but not for long: they catch up by themselves.
+  // See bus::catalog::Host::Apply. Waits a limited time for the loops; a slower loop applies the change later.
   void Apply(const CatalogEntries& entries, const CatalogEntries& changes, bool first, std::vector<uint64_t> waiting);
-  // Writes the libraries if this node is a primary that has others, for example after a promotion.
+  // Writes the catalog's libraries if this node is a primary whose libraries differ, for example after a promotion.
   void TendLibraries(int64_t wait_ms);
   // A client has asked this node to change libraries.
   void ExpectLibraryChange() {
     cautious_ = false;
     expects_libraries_ = true;
   }
-  // The node no longer has a catalog. What is in effect stays.
+  // Called when the node no longer has a catalog. Entries that have been applied remain in effect.
   void Forget();
 
   // ---- Any thread

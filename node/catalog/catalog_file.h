@@ -27,7 +27,7 @@ class CatalogFile {
   // `fs` must outlive this.
   CatalogFile(storage::FileSystem* fs, std::string path) : fs_(fs), path_(std::move(path)) {}
 
-  // With token 0 if there is no file. An error names the file and the way out.
+  // The result has token 0 if there is no file. An error names the file and the remedy.
   absl::StatusOr<bus::catalog::Saved> Load() const;
   // As bus::catalog::Host::Save.
   absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added);

@@ -52,9 +52,9 @@ class CatalogService {
   // Reads the saved catalog and applies its users.
   absl::Status Open();
   void RestoreSettings();
-  // Once the bus is there.
+  // Call after the bus has been created.
   void Start();
-  // Waits for the thread, which needs the loops and the bus until then.
+  // Joins the thread. The loops and the bus must keep running until this returns.
   void Stop();
 
   // The configuration or the topology has changed.
@@ -86,7 +86,7 @@ class CatalogService {
   CatalogApplier applier_{&parts_};
   LibraryEditor library_editor_;
   AclFileBaseline baseline_;
-  std::unique_ptr<CatalogRunner> runner_;  // the thread's, once it runs
+  std::unique_ptr<CatalogRunner> runner_;  // owned by the catalog thread after Start
   std::thread thread_;
 
   mutable storage::Mutex mutex_;

@@ -1,4 +1,5 @@
-// What commands do to the catalog. An edit runs on the catalog's thread, perhaps several times. Its error is a reply.
+// The changes that commands make to the catalog. An edit runs on the catalog thread, possibly several times. Its error
+// message is sent to the client as the reply.
 #ifndef SKEIN_NODE_CATALOG_EDITS_H_
 #define SKEIN_NODE_CATALOG_EDITS_H_
 

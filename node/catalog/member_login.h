@@ -1,6 +1,6 @@
-// How replicas and migrations log in to a node whose users are shared. Its passwords can change at any time, and only
-// their hashes are shared, so masterauth could not follow. The login allows only commands that go on to demand a proof
-// of cluster-secret; an eavesdropper gains no data by repeating it.
+// How replicas and migrations authenticate to a node whose users are shared. masterauth cannot be used, because
+// passwords can change at any time and only their hashes are shared. This login allows only commands that also require
+// a proof of cluster-secret, so replaying it gives an eavesdropper no data.
 #ifndef SKEIN_NODE_CATALOG_MEMBER_LOGIN_H_
 #define SKEIN_NODE_CATALOG_MEMBER_LOGIN_H_
 
@@ -17,7 +17,7 @@ inline bool UsesMemberLogin(const Config& config) {
   return config.cluster_shared_state && (!config.cluster_secret.empty() || !config.cluster_secret_file.empty());
 }
 
-// AUTH with its arguments. Empty if this node does not log in like that. `secrets` may be null.
+// Returns the AUTH command, or nothing if this node does not use the member login. `secrets` may be null.
 std::vector<std::string> MemberLoginCommand(const Config& config, const bus::Secrets* secrets);
 bool IsMemberPassword(const Config& config, const bus::Secrets* secrets, std::string_view password);
 

@@ -1,4 +1,4 @@
-// Connects the catalog protocol to the node's configuration, topology, bus and disk. The catalog's thread.
+// Connects the catalog protocol to the node's configuration, topology, bus and disk. Catalog thread only.
 #ifndef SKEIN_NODE_CATALOG_RUNNER_H_
 #define SKEIN_NODE_CATALOG_RUNNER_H_
 
@@ -57,7 +57,7 @@ class CatalogRunner final : private bus::catalog::Host {
   std::optional<bus::catalog::Protocol> protocol_;
   bool enabled_ = false;
   bus::TopologyPtr topology_;
-  std::deque<std::pair<int64_t, CatalogRequest>> early_;  // wait for the cluster ID, until that time
+  std::deque<std::pair<int64_t, CatalogRequest>> early_;  // requests that wait for the cluster ID, with deadlines
   std::multiset<uint64_t> waiting_clients_;
   CatalogReport report_;
   int64_t started_ms_ = 0, waiting_since_ms_ = 0;

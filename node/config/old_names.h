@@ -1,5 +1,5 @@
-// Names, seeds and addresses that the first release took and no node of a cluster could use. Who gives one today is
-// told so; a node that has had one since then must come up all the same.
+// Invalid node names, seeds and addresses that the first release accepted. They are now rejected, but a node that has
+// had one since that release must still start.
 #ifndef SKEIN_NODE_CONFIG_OLD_NAMES_H_
 #define SKEIN_NODE_CONFIG_OLD_NAMES_H_
 
@@ -10,9 +10,8 @@
 
 namespace skein::node {
 
-// Takes them out of the configuration of a node that the first release made, or that is in no cluster and so never says
-// them; an address that nobody can connect to, out of any. Adds a sentence each to `warnings`. Reads the cluster state
-// in `dir`.
+// Removes such values if the node was created by the first release, or is standalone and so never announces them. A
+// wildcard cluster-announce-ip is removed on any node. Adds a warning for each value. Reads the cluster state in `dir`.
 void DropOldNames(Config* config, std::vector<std::string>* warnings);
 
 }  // namespace skein::node

@@ -9,10 +9,10 @@
 
 namespace skein::node {
 
-// FailedPrecondition with the remedy. Changes nothing, and ignores a file that it cannot read.
+// Returns FailedPrecondition, with the remedy, on a conflict. Has no side effects, and ignores an unreadable file.
 absl::Status CheckSavedRole(const Config& config);
 
-// The refusal of cluster-witness for a directory that `holds` something.
+// The error for cluster-witness in a directory that is in use. `holds` describes its contents.
 absl::Status NotAWitness(const Config& config, std::string_view holds);
 
 }  // namespace skein::node

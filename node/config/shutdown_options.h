@@ -10,8 +10,8 @@ namespace skein::node {
 struct ShutdownOptions {
   bool save = false, nosave = false;  // neither: save if there are save points
   bool now = false;                   // without a coordinated failover, unless `failover` is set
-  bool force = false;                 // also if data would be lost, or `safe` objects
-  bool safe = false;                  // not while the node is a primary with slots
+  bool force = false;                 // stop even if data would be lost, or `safe` forbids it
+  bool safe = false;                  // refuse to stop while the node is a primary with slots
   bool failover = false;
 
   // Sets the option with this name, in any case. False if there is none.

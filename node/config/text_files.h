@@ -11,7 +11,8 @@
 
 namespace skein::node {
 
-// Both accept a byte-order mark and any line endings, and refuse more than 16 MiB. `what`: "configuration file".
+// Both accept a byte-order mark and any line endings, and refuse more than 16 MiB. `what` names the kind of file in
+// errors, such as "configuration file".
 absl::StatusOr<std::string> ReadText(std::istream& in, const std::string& name);
 absl::StatusOr<std::string> ReadTextFile(const std::string& path, std::string_view what);
 

@@ -17,27 +17,27 @@
 namespace skein::node {
 
 struct CommandBatch {
-  // Enough to pay for moving the state of the storage shards to this core's cache.
+  // Large enough to amortize moving the state of the storage shards to this core's cache.
   static constexpr size_t kMostCommands = 128;
-  // More lines than this would be displaced from the cache before they are used.
+  // If more keys were prefetched, they would be evicted from the CPU cache before they are used.
   static constexpr size_t kMostFurtherKeys = 512;
-  // Cheap commands are timed in groups of so many.
+  // Cheap commands are timed in groups of this size.
   static constexpr size_t kTimedGroup = 8;
 
   CommandBatch() { further_keys.reserve(kMostFurtherKeys); }
   Args argv(size_t i) const { return {args.data() + commands[i].argv_begin, commands[i].argc}; }
   std::span<const Prepared> range(size_t begin, size_t end) const { return {commands.data() + begin, end - begin}; }
-  // The commands [begin, end) have taken `cycles` together.
+  // Records that the commands [begin, end) took `cycles` in total.
   void CountTime(CommandMeter* meter, uint64_t client, size_t begin, size_t end, uint64_t cycles) const;
 
   RequestParser parser;
   PartialCommand partial;
   std::vector<std::string_view> args;
   size_t size = 0;
-  // The keys of its commands other than their first ones. The commands point into it, so it must not grow.
+  // The keys of each command after its first. `commands` points into this vector, so it must not reallocate.
   std::vector<storage::Key> further_keys;
   std::array<Prepared, kMostCommands> commands{};
-  std::array<storage::Prefetcher::Path, kMostCommands> paths;  // to their first keys
+  std::array<storage::Prefetcher::Path, kMostCommands> paths;  // prefetch state of each command's first key
 };
 
 }  // namespace skein::node

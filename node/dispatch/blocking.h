@@ -1,8 +1,8 @@
-// Commands that wait for what their keys do not hold yet: BLPOP and its relatives, and XREAD.
+// Blocking commands, such as BLPOP and XREAD.
 //
-// Such a command runs like any other. If it finds nothing, its shard keeps it (shards/blocked_clients.h), and its
-// client is owed a reply. The loop that later puts a value into one of its keys runs it again, under the same lock and
-// by the same executor: so it is logged, counted and refused as the plain command would be.
+// Such a command first runs like any other. If it finds no data, it is stored in its storage shard
+// (shards/blocked_clients.h) and its reply is deferred. The loop that later writes to one of its keys runs it again,
+// under the same lock and with the same executor, so it is logged, counted and checked like the non-blocking command.
 #ifndef SKEIN_NODE_DISPATCH_BLOCKING_H_
 #define SKEIN_NODE_DISPATCH_BLOCKING_H_
 
@@ -20,18 +20,18 @@
 
 namespace skein::node {
 
-// One for each loop; its thread.
+// One per loop, used only on its thread.
 class Blocking {
  public:
   Blocking(EventLoop* loop, PerLoop<Blocking>* peers, ShardLocks* locks, HomeShards* home, Executor* executor,
            MessageOutbox* outbox, Connections* connections, DeferredReplies* deferred);
 
   // ---- This loop's clients
-  // With the shard's lock: the command has found nothing.
+  // Blocks the client after its command has found no data. Requires the storage shard's lock.
   void Begin(ClientSession& s, const ShardWork& work, const Awaited& awaited, ShardHost& host);
-  // It waits no more: `why` is the error, or empty as if its time had passed.
+  // Unblocks the client with the error `why`, or with the timeout reply if `why` is empty.
   void Cancel(const ClientSession& s, std::string_view why);
-  // It is being closed.
+  // Called when the session closes.
   void Forget(ClientSession& s);
   // Ends the wait without a reply, and closes the connection after earlier replies. Job queue workers reconnect after
   // that, whereas an error ends them.
@@ -40,7 +40,7 @@ class Blocking {
   size_t timeouts() const { return deadlines_.size(); }
 
   // ---- Any loop's clients
-  // With the shard's lock, after a command that may have put there what others wait for.
+  // Runs the blocked commands whose keys have become ready. Call after a command, with the storage shard's lock held.
   void Serve(ShardHost& host) {
     if (host.state().blocked.any_ready()) [[unlikely]]
       ServeReady(host);
@@ -49,17 +49,18 @@ class Blocking {
   void ServeHeld() {
     for (ShardHost* host : locks_->held()) Serve(*host);
   }
-  // After those two, and after the reply of the command that has caused it: so the command and those that it has
-  // served are one step for subscribers.
+  // Delivers the replies produced by Serve and ServeHeld. Call after the reply of the triggering command, so that
+  // subscribers see that command and those it has unblocked as one step.
   void SendAnswers() {
     if (!answers_.empty()) [[unlikely]]
       DeliverAnswers();
   }
-  // Those that replication or expiry has made ready, or that could not be served when they became so.
+  // Serves the clients whose keys became ready through replication or expiration, or that could not be served earlier.
   void ServeHomeShards();
-  // With the locks of the home shards. Slots or the role have gone elsewhere, and those who wait are told so.
+  // After a change of slots or role, unblocks the clients that this node can no longer serve. Requires the locks of the
+  // loop's home shards.
   void Review();
-  // Likewise: the shards go.
+  // Unblocks all clients with an error before the storage shards are removed. Requires the same locks.
   void GiveUpAll();
 
  private:
@@ -74,8 +75,8 @@ class Blocking {
 
   void ServeReady(ShardHost& host);
   void DeliverAnswers();
-  // Runs the next one after *arrival that waits for what is in this key, and sets *arrival to its own. False: there is
-  // none, or no room to run it.
+  // Runs the first command blocked on `key` that arrived after *arrival, and advances *arrival to it. Returns false if
+  // there is none, or no capacity to run it.
   bool ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64_t* arrival);
   // Ends the wait of a client whose user may no longer run its command, and returns false.
   bool Authorize(ShardHost& host, BlockedClient* client);

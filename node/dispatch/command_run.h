@@ -1,4 +1,4 @@
-// Executes consecutive pipelined commands with as little work as possible under the shard locks. The loop's thread.
+// Executes consecutive pipelined commands with as little work as possible under the shard locks. Loop thread only.
 //
 // The session, permissions and routing are checked before locking, and the shards once for the whole run. Statistics
 // and commit barriers follow after unlocking. The commands run in order, each with its own log record. A run never
@@ -36,8 +36,8 @@ class CommandRun {
   struct Span {
     size_t begin, end;
   };
-  // The first run from `from` on; if there is none, an empty one at the end of the batch. Commands before it can make
-  // the plan invalid. Needs no lock.
+  // Returns the first run at or after `from`, or an empty span at the end of the batch. Executing the commands before
+  // the run can invalidate the result. Needs no lock.
   Span Plan(const ClientSession& s, const CommandBatch& batch, size_t from) const;
   // Executes the commands [begin, end) of a plan with the locks that the loop holds, and returns where it has stopped.
   // It releases the locks at the end of the batch, or if another loop has asked for them.
@@ -47,7 +47,7 @@ class CommandRun {
   struct Result {
     LogPoint point;
     size_t reply_end = 0;
-    uint64_t cycles = 0;  // of the timed group that it ends; 0: it ends none
+    uint64_t cycles = 0;  // duration of the timed group that ends with this command, or 0
   };
 
   size_t ExecuteLocked(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end, ReplyBudget* budget);

@@ -1,5 +1,5 @@
-// From a session's bytes to executed commands: parses a batch, prefetches what it will touch, and runs each command
-// with the locks that it needs. One for each loop; its thread.
+// Executes a session's input: parses a batch of commands, prefetches their keys, and runs each command with the locks
+// that it needs. One per loop, used only on its thread.
 //
 // Locks are kept from one cheap command of a batch to the next, unless another loop asks for one.
 #ifndef SKEIN_NODE_DISPATCH_DISPATCHER_H_
@@ -61,7 +61,7 @@ class Dispatcher final : public ConnectionHandler {
   Transactions& transactions() { return transactions_; }
   const Transactions& transactions() const { return transactions_; }
 
-  // While it lives, other sessions' input can be executed in the middle of a command.
+  // While this object exists, the input of other sessions can be executed in the middle of a command.
   class Suspension {
    public:
     explicit Suspension(Dispatcher* dispatcher);
@@ -76,7 +76,7 @@ class Dispatcher final : public ConnectionHandler {
   };
 
  private:
-  // Runs what is left of s.exec. False: it has to wait again.
+  // Runs the remaining commands of s.exec. Returns false if the session has to wait again.
   bool ContinueExec(ClientSession& s);
   RespLimits RequestLimits(const ClientSession& s) const;
   size_t ExecuteInput(ClientSession& s, char* data, size_t size);
@@ -84,7 +84,7 @@ class Dispatcher final : public ConnectionHandler {
   ParseResult Parse(ClientSession& s, const RespLimits& limits, std::string_view input, size_t* position);
   void PrepareBatch(const ClientSession& s, bool authenticated);
   void LockShardsOf(std::span<const Prepared> commands);
-  // Returns how much of the input is done with, if the session cannot go on with the next batch.
+  // Returns the number of input bytes consumed if the session must stop, or nullopt to continue with the next batch.
   std::optional<size_t> ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size);
   // The same for the commands [begin, end), each with all checks.
   std::optional<size_t> ExecuteEach(ClientSession& s, const RespLimits& limits, size_t size, size_t begin, size_t end);
@@ -97,11 +97,11 @@ class Dispatcher final : public ConnectionHandler {
   const CommandSpec& RequestedCommand(const Prepared& p);
 
   Outcome Execute(ClientSession& s, Prepared& p, Args argv);
-  // Refuses what cannot run in the session's or the node's present state. False: it can.
+  // Rejects a command that the current state of the session or node does not allow. Returns whether it did.
   bool Refuse(ClientSession& s, Prepared& p, Args argv);
-  // Refuses what the user may not do, and returns false.
+  // Checks the ACL. On a denial, rejects the command and returns false.
   bool Authorize(ClientSession& s, Prepared& p, Args argv, AclContext context);
-  // The refusal also ends or breaks a transaction.
+  // Replies with an error, which also aborts an open transaction or makes its EXEC fail.
   void Reject(ClientSession& s, Prepared& p, Responder::Write write);
   Outcome ExecuteOnShard(ClientSession& s, Prepared& p, Args argv);
   Outcome ExecuteOnSession(ClientSession& s, Prepared& p, Args argv);

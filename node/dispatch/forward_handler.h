@@ -11,16 +11,16 @@
 
 namespace skein::node {
 
-// With which another node opens a link. It is not in the command table.
+// The command with which another node opens a proxy link. It is not in the command table.
 inline constexpr std::string_view kLinkCommand = "PROXYLINK";
 
 // Serves the sessions of proxy-port (node/forward).
 class ForwardHandler {
  public:
-  // Forwards, queues or refuses a command, or parks the session. Nothing: the command is to run on this node, and all
-  // earlier ones have been answered. `input` begins with the command, and ends with what the client has sent so far.
+  // Forwards, queues or rejects a command, or parks the session. Returns nullopt if the command must run on this node;
+  // all earlier ones have then been answered. `input` holds the command and all input received after it.
   virtual std::optional<Outcome> Forward(ClientSession& s, const Prepared& p, Args argv, std::string_view input) = 0;
-  // Whether this unknown command is another node's request for a link. Then it has been answered.
+  // If this unknown command is another node's request for a link, answers it and returns true.
   virtual bool AcceptLink(ClientSession& s, Args argv) = 0;
   // A session with a relay has come from another loop.
   virtual void OnArrive(ClientSession& s) = 0;

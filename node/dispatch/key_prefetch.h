@@ -1,4 +1,4 @@
-// Brings the keys of commands into the cache before they run. The loop's thread.
+// Brings the keys of commands into the cache before they run. Loop thread only.
 #ifndef SKEIN_NODE_DISPATCH_KEY_PREFETCH_H_
 #define SKEIN_NODE_DISPATCH_KEY_PREFETCH_H_
 

@@ -19,14 +19,14 @@ namespace skein::node {
 
 struct Prepared {
   enum class Kind : uint8_t {
-    // It cannot run, whatever the state of things is.
+    // Errors that do not depend on the state of the node. kHostile is an HTTP request (POST or Host:).
     kUnknown,
     kArity,
     kNoAuth,
     kHostile,
     // It names keys of several slots.
     kCrossSlot,
-    kSession,  // also a command on a shard whose arguments name none: it only writes its error
+    kSession,  // also a data command whose arguments select no storage shard, and which only writes an error
     kAllShards,
     kShard,
   };
@@ -44,12 +44,12 @@ struct Prepared {
             .further_keys = further_keys};
   }
 
-  CommandInfo* info;  // null: it is unknown, or its time is not that of a call
+  CommandInfo* info;  // null if the command is unknown, or must not be timed as a call
   uint32_t argv_begin, argc;
   size_t begin, end;  // bytes of the input
   Kind kind;
   bool multiple_keys;
-  uint16_t slot;  // that selects its shard; kNoSlot: none
+  uint16_t slot;  // selects the storage shard; may be kNoSlot
   uint32_t shard;
   int32_t key_index;  // of its first key; -1: none
   std::optional<storage::Key> key;
@@ -63,11 +63,11 @@ void Prepare(Args argv, CommandInfo* info, bool authenticated, const Config& con
 // Whether a replica sends this command to begin a flow.
 bool IsReplicationHandshake(Args argv);
 
-// What has become of a command.
+// The result of trying to execute a command.
 enum class Outcome : uint8_t {
   kDone,
-  kAgain,  // nothing has happened, and the session is parked
-  kStop,   // it has run, and the session waits for its reply
+  kAgain,  // not executed; the session is parked and will retry
+  kStop,   // executed; the session waits for a deferred reply
 };
 
 }  // namespace skein::node

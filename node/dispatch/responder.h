@@ -1,5 +1,5 @@
-// What surrounds every command of a session: waiting for its turn, refusals, statistics, CLIENT REPLY, the commit point
-// and the place of push messages. The loop's thread.
+// The steps common to all commands of a session: parking, rejection, statistics, CLIENT REPLY, waiting for the commit
+// point, and ordering push messages around the reply. Loop thread only.
 #ifndef SKEIN_NODE_DISPATCH_RESPONDER_H_
 #define SKEIN_NODE_DISPATCH_RESPONDER_H_
 
@@ -32,7 +32,7 @@ class Responder {
         meter_(meter),
         scripts_(scripts) {}
 
-  // The reply of one command. Make it once the command has its locks, and end it before they are released.
+  // The reply of one command. Construct it after the command has taken its locks, and call End before releasing them.
   class Reply {
    public:
     Reply(Responder* responder, ClientSession& s, const Caller& caller)
@@ -129,7 +129,7 @@ class Responder {
  private:
   // Returns where the reply begins.
   size_t Begin(ClientSession& s) {
-    // It must not see the effects of a command before that command's messages.
+    // A client must receive a command's push messages before it can see the command's effects.
     if (s.st.receives_pushes()) [[unlikely]] {
       publisher_->Deliver();
       if (s.st.tracking.noloop) outbox_->set_author(s.st.id);

@@ -9,23 +9,23 @@
 
 namespace skein::node {
 
-// What the dispatcher needs of scripting. The command itself runs through Loop::scripts. One for each loop.
+// The dispatcher's interface to scripting. The command itself runs through Loop::scripts. One for each loop.
 class ScriptEngine {
  public:
   struct Traits {
-    uint32_t flags;  // CommandFlag, by what the routine declares
+    uint32_t flags;  // CommandFlag bits, derived from the flags of the script or function
     bool may_cross;  // it may use other storage shards than that of its keys
   };
-  // Of EVAL, FCALL or one of their relatives. Compiles the routine if need be, so not in the middle of a script.
+  // For EVAL, FCALL and their variants. May compile the script, so it must not be called while one is running.
   virtual Traits Inspect(const CommandSpec& spec, Args argv) = 0;
-  // Other than kNo if the script that has just run was given up before it changed anything, and is to run again.
+  // Returns a value other than kNo if the last script was aborted before its first write and must run again.
   virtual ScriptRetry TakeRetry() = 0;
   // The BUSY error, if the script that this loop is running has passed busy-reply-threshold. Else null.
   virtual const char* overdue() const = 0;
   // How long the current script has run; 0 if there is none.
   virtual int64_t running_ms() const = 0;
 
-  // After SCRIPT DEBUG: an EVAL begins to be debugged, and what follows is for the debugger. Answers later.
+  // Handles a command after SCRIPT DEBUG: EVAL starts the debugger, which then gets all input. The reply is deferred.
   virtual void Debug(ClientSession& s, const CommandSpec* spec, Args argv) = 0;
   virtual void EndDebugging(uint64_t client) = 0;
 

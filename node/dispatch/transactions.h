@@ -1,4 +1,4 @@
-// MULTI, EXEC, DISCARD, WATCH and UNWATCH. One for each loop; its thread.
+// MULTI, EXEC, DISCARD, WATCH and UNWATCH. One per loop, used only on its thread.
 //
 // A session queues what comes after MULTI. EXEC takes the locks of all shards that these commands need, and runs them
 // in order as one unit. Only an administrative command that answers later, such as BGSAVE, breaks that order: it and
@@ -26,7 +26,7 @@ class Transactions {
                MemoryLimit* memory, CommandMeter* meter, CommitQueue* commits, Blocking* blocking,
                ScriptEngine* scripts);
 
-  // One of the five commands.
+  // Executes MULTI, EXEC, DISCARD, WATCH or UNWATCH.
   Outcome Execute(ClientSession& s, Prepared& p, Args argv);
   // Any other command after MULTI.
   Outcome Queue(ClientSession& s, Prepared& p, Args argv);
@@ -35,7 +35,8 @@ class Transactions {
   // Forgets what the session has queued, and what it watches.
   void Discard(ClientSession& s);
 
-  // The next command of s.exec that has yet to run; pop it when it has. Nothing: the EXEC has been answered.
+  // Returns the next postponed command of s.exec, which the caller pops after running it. Returns nullopt once EXEC has
+  // been answered.
   std::optional<Args> NextPostponed(ClientSession& s);
 
   // Sessions that watch keys.
@@ -48,7 +49,7 @@ class Transactions {
   struct Plan {
     QueuedCommands::Views words;
     absl::InlinedVector<QueuedCall, 8> calls;
-    absl::InlinedVector<ShardHost*, 8> hosts;  // in ascending order; none: any one
+    absl::InlinedVector<ShardHost*, 8> hosts;  // in ascending order; empty if any storage shard will do
     uint16_t slot = storage::kNoSlot, channel_slot = storage::kNoSlot;
     uint32_t flags = 0;
     bool whole = false, may_cross = false;
@@ -59,13 +60,13 @@ class Transactions {
   Outcome Exec(ClientSession& s, Prepared& p, Args argv);
   // Returns the error, or null.
   const char* MakePlan(const Transaction& t, Plan* plan);
-  // Returns the lock that is missing, or null.
+  // Takes the plan's locks. Returns the one that is unavailable, or null on success.
   const ShardLock* Lock(Plan* plan);
   Outcome Run(ClientSession& s, Prepared& p, Args argv, const Plan& plan);
   bool WatchedKeyChanged(const Transaction& t);
   // Permissions may have changed since the command was queued. Writes the error and returns false.
   bool Authorize(ClientSession& s, const QueuedCommands::Command& command, Args argv, ReplyWriter* reply);
-  // Returns what is left to do, or null.
+  // Returns the postponed part of the transaction, or null if it is complete.
   std::unique_ptr<PendingExec> RunCommands(ClientSession& s, const Plan& plan, ReplyWriter* reply);
 
   EventLoop* const loop_;
@@ -79,7 +80,7 @@ class Transactions {
   CommitQueue* const commits_;
   Blocking* const blocking_;
   ScriptEngine* const scripts_;
-  std::unique_ptr<Transaction> spare_;  // one that has ended, for the next session
+  std::unique_ptr<Transaction> spare_;  // a finished transaction, kept for reuse
   uint64_t watches_ = 0;
   size_t watchers_ = 0;
 };

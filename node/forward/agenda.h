@@ -1,4 +1,4 @@
-// What the links and relays of one loop have left for the end of the batch, or for later. The loop's thread.
+// Schedules the work that a loop's links and relays defer to the end of the batch or to a timer. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_AGENDA_H_
 #define SKEIN_NODE_FORWARD_AGENDA_H_
 
@@ -18,11 +18,11 @@ namespace skein::node {
 
 class Link;
 
-// Every relay is one.
+// The base class of all relays.
 class ScheduledRelay : public Relay {
  public:
   using Relay::Relay;
-  // Outside of any other session's call stack, except that of a long script. May be called for no reason.
+  // Never called during another session's command, except a long script. Calls may be spurious.
   virtual void Run() = 0;
 };
 
@@ -31,7 +31,7 @@ class Agenda {
   Agenda(EventLoop* loop, Connections* connections, Broker* broker);
 
   void Schedule(const ClientSession& s) { due_.Push(s.st.id); }
-  // After so long, or with the next WakeSleepers. Replaces an earlier request.
+  // Schedules the session after `ms` or at the next WakeSleepers, whichever is first. Replaces an earlier request.
   void Sleep(const ClientSession& s, int64_t ms);
   // A link has come up, or the topology has changed.
   void WakeSleepers();
@@ -62,7 +62,7 @@ class Agenda {
   Broker* const broker_;
   std::deque<Fence> fences_;
   Fifo<uint64_t> due_;
-  std::map<uint64_t, int64_t> sleepers_;  // by session, until when
+  std::map<uint64_t, int64_t> sleepers_;  // wake-up time by session ID
   std::vector<Link*> links_;
   Timer timer_;
 };

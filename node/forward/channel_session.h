@@ -1,5 +1,5 @@
 // The owner's end of a channel: an ordinary session whose input and output are frames of a link. It therefore has its
-// own user, database, transaction, blocked command, commit barriers and limits. The loop's thread.
+// own user, database, transaction, blocked command, commit barriers and limits. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_CHANNEL_SESSION_H_
 #define SKEIN_NODE_FORWARD_CHANNEL_SESSION_H_
 
@@ -18,7 +18,7 @@ class InboundLink;
 
 class ChannelSession final : public ScheduledRelay {
  public:
-  // Null if the loop is stopping. Then the entry has been told.
+  // Returns null, after notifying the entry node, if the loop is stopping.
   static ChannelSession* Open(const ForwardContext* context, InboundLink* link, uint64_t id);
   ChannelSession(const ForwardContext* context, InboundLink* link, uint64_t id, ClientSession* session)
       : ScheduledRelay(Kind::kChannel), context_(context), link_(link), id_(id), s_(*session) {}
@@ -29,9 +29,10 @@ class ChannelSession final : public ScheduledRelay {
   void OnData(std::string_view bytes);
   void OnCredit();
   void CancelBlock(bool with_error) { context_->api->Unblock(s_.st.id, with_error); }
-  // Nobody waits for its replies any more. `finish`: the commands that have arrived still run, unless they block.
+  // Detaches the session, whose replies are no longer needed. With `finish`, the commands already received still run,
+  // unless they block.
   void Abandon(bool finish);
-  // It is its turn on the link.
+  // Called when it is this channel's turn to send on the link.
   void Continue();
 
   // ---- Relay
@@ -53,7 +54,7 @@ class ChannelSession final : public ScheduledRelay {
   InboundLink* link_;  // null once it is abandoned
   const uint64_t id_;
   ClientSession& s_;
-  Buffer backlog_;  // input that came in the middle of its script
+  Buffer backlog_;  // input received while the session's script was running
   size_t credit_ = kChannelWindow;
   bool awaits_turn_ = false;
 };

@@ -12,10 +12,10 @@
 namespace skein::node {
 
 enum class Route : uint8_t {
-  kLocal,         // runs on the entry
+  kLocal,         // runs on the entry node
   kConnection,    // likewise, and may change the client's user, database or protocol
   kKeys,          // runs on the owner of its slot
-  kSplit,         // likewise, and is split if it has several
+  kSplit,         // likewise, but is split if its keys are in several slots
   kShardChannel,  // the owner of its first argument's slot
   kCursor,        // the owner of the slot in its cursor
   kOneShard,      // the owner of slot 0
@@ -38,9 +38,9 @@ CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config);
 inline bool IsCommand(const CommandSpec& spec, std::string_view name) {
   return spec.parent == nullptr && spec.name == name;
 }
-// The number of words for each key of a command with Route::kSplit.
+// The number of arguments for each key of a command with Route::kSplit.
 inline size_t WordsPerKey(const CommandSpec& spec) { return spec.keys.front().step; }
-// Whether it has to be assumed that running it twice differs from running it once.
+// Whether the command may be unsafe to repeat.
 inline bool HasEffect(const CommandSpec& spec) { return (spec.flags & kFlagReadonly) == 0; }
 // Whether a command with keys may wait for another client.
 bool MayBlock(const CommandSpec& spec, Args argv);

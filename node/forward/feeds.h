@@ -1,8 +1,8 @@
 // The subscriptions of a client of proxy-port whose messages do not reach every node: keyspace notifications, and the
-// shard channels of other shards. The loop's thread.
+// shard channels of other shards. Loop thread only.
 //
-// The client subscribes on its own node as usual. Before that, a feed subscribes in its name on each other node that
-// makes such messages. If a message may have been missed, the client is disconnected.
+// The client subscribes on its own node as usual. Before that, a feed subscribes on its behalf on each other node that
+// produces such messages. If a message may have been missed, the client is disconnected.
 #ifndef SKEIN_NODE_FORWARD_FEEDS_H_
 #define SKEIN_NODE_FORWARD_FEEDS_H_
 
@@ -29,17 +29,17 @@ class Feeds {
 
   Feeds(const ForwardContext* context, ClientSession* session) : context_(context), s_(*session) {}
 
-  // Returns whether the feeds of these names are ready, or cannot be: then `error` is the reply. Otherwise the session
-  // will be scheduled, and must ask again.
+  // Returns true when the feeds for these names are ready, or have failed with the reply in `error`. Otherwise the
+  // session will be scheduled, and must call again.
   bool Subscribe(SubscriptionKind kind, Args names, std::string* error);
   bool subscribing() const { return deadline_ms_ != 0; }
-  // The client's command has run, or will before anything else happens to it.
+  // Call when the client's subscribe command has run, or is the next thing that its session does.
   void OnSubscribed() { deadline_ms_ = 0; }
-  // Ends what the client is no longer subscribed to.
+  // Removes the remote subscriptions that the client no longer has.
   void Prune();
-  // Slots have other owners.
+  // Call after slot owners have changed. Disconnects the client if its feeds no longer cover all sources.
   void Review();
-  // Keyspace notifications may have been turned on. The client has a pattern.
+  // Call for a client with a pattern subscription when keyspace notifications may have been enabled.
   void ReviewPatterns();
   void Close();
   size_t memory() const { return memory_; }
@@ -64,10 +64,10 @@ class Feeds {
     Fifo<Request> requests;      // that have not been answered
   };
 
-  // The nodes that make the messages. 0 also stands for a replica that gets them from its primary.
+  // The nodes that produce the messages. Index 0 is this node, even if it is a replica that gets them from its primary.
   std::vector<bus::NodeIndex> SourcesOf(const Name& name) const;
   bool IsHeld(const Name& name) const;
-  // Returns whether the node has confirmed it.
+  // Subscribes on the node. Returns whether it has confirmed the subscription.
   bool SubscribeOn(bus::NodeIndex node, const Name& name);
   void Request(Feed& feed, const Name& name, bool subscribes);
   void OnReply(Feed& feed, std::string_view reply);
@@ -80,7 +80,7 @@ class Feeds {
   std::map<Name, bool> wanted_;  // true: this node itself was among its sources
   std::map<std::string, Feed, std::less<>> feeds_;
   size_t memory_ = 0;
-  // Of the subscription that is being made.
+  // The state of the subscription in progress.
   int64_t deadline_ms_ = 0;
   std::string last_error_;
   bool refused_ = false;

@@ -1,5 +1,5 @@
 // proxy-port on one loop: the entry for its own clients, and the owner for the links that it has accepted. Start with
-// README.md. The loop's thread.
+// README.md. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_FORWARDER_H_
 #define SKEIN_NODE_FORWARD_FORWARDER_H_
 
@@ -27,12 +27,12 @@ class Forwarder final : public ForwardHandler {
   void OnArrive(ClientSession& s) override;
 
   bool has_work() const { return agenda_.has_work(); }
-  // Sends the frames and replies that have been made.
+  // Sends the pending frames and replies.
   void Flush() {
     if (has_work()) [[unlikely]]
       Transmit();
   }
-  // The same, and also runs the commands that become ready by that.
+  // Like Flush, but also runs the commands that this unblocks.
   void Advance() {
     if (has_work()) [[unlikely]]
       TransmitAndResume();

@@ -1,4 +1,4 @@
-// The owner's end of a link: makes a session for each channel that the entry opens. The loop's thread.
+// The owner's end of a link: makes a session for each channel that the entry opens. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_INBOUND_LINK_H_
 #define SKEIN_NODE_FORWARD_INBOUND_LINK_H_
 
@@ -18,7 +18,7 @@ class InboundLink final : public Link {
   // Answers `PROXYLINK version node-id nonce`, and makes the session a link unless that is an error.
   static void Accept(const ForwardContext* context, ClientSession& s, Args argv);
 
-  // It has come to this loop.
+  // Called after the link's session has moved to this loop.
   void OnArrive(const ForwardContext* context) {
     context_ = context;
     moving_ = false;
@@ -27,7 +27,7 @@ class InboundLink final : public Link {
   // The channel's session has ended, or goes on without the link.
   void Forget(uint64_t channel) { channels_.erase(channel); }
   void Tick(int64_t elapsed_ms);
-  // Closes the link, and tells the entry that nothing else has run. It has no channels.
+  // Closes the link, and tells the entry node that its unanswered commands have not run. No channel may be open.
   void SayGoodbye();
 
   // ---- Relay

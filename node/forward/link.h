@@ -1,7 +1,7 @@
 // One end of a link: collects the frames of a batch, and gives channels with much to send equal turns.
 //
 // A link to another node is a session of its loop, and so shares its system calls with the clients'. The link of a loop
-// to its own node is a pair of ends without a socket. The loop's thread.
+// to its own node is a pair of ends without a socket. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_LINK_H_
 #define SKEIN_NODE_FORWARD_LINK_H_
 
@@ -22,7 +22,7 @@ namespace skein::node {
 
 inline constexpr std::string_view kLinkVersion = "1";
 
-// What the two ends prove to each other.
+// The handshake data that both ends authenticate with cluster-secret.
 bus::Introduction AboutLink(std::string dialler_id, std::string acceptor_id);
 
 class Link : public ScheduledRelay {
@@ -34,13 +34,13 @@ class Link : public ScheduledRelay {
     proven_ = true;
   }
 
-  // The other end has proven that it is a member.
+  // Whether the other end has authenticated as a cluster member.
   bool proven() const { return proven_; }
   bool local() const { return other_end_ != nullptr; }
 
   void Put(LinkFrameType type, uint64_t channel, std::string_view payload = {});
   void PutData(uint64_t channel, std::string_view bytes);
-  // How many of these bytes a channel may put now. Small amounts never wait.
+  // How many of these bytes a channel may send now. Small amounts are always allowed.
   size_t Allowance(size_t bytes) const;
   // Continue will be called when it is the channel's turn.
   void AwaitTurn(uint64_t channel);
@@ -62,7 +62,7 @@ class Link : public ScheduledRelay {
 
   bool CheckProof(const LinkFrame& frame, bus::TrustRole role, const bus::Introduction& about, size_t* secret) const;
   void PutProof(bus::TrustRole role, const bus::Introduction& about, size_t secret);
-  // The time since the last input, without that for which this loop itself has stalled.
+  // Advances and returns the time since the last input, excluding stalls of this loop.
   int64_t CountSilence(int64_t elapsed_ms);
 
   const ForwardContext* context_;

@@ -35,30 +35,30 @@ struct LinkFrame {
 
 inline constexpr size_t kLinkFrameHeader = 12;
 inline constexpr size_t kMaxLinkPayload = size_t{512} << 10;
-// The most data in one frame. A session does not have to grow a buffer for the remainder of such a frame.
+// The maximum size of a data frame's payload, chosen so that a partial frame never makes a session's buffer grow.
 inline constexpr size_t kMaxLinkData = (size_t{16} << 10) - kLinkFrameHeader;
-// How many bytes of a channel's replies may be on their way without a kCredit, and how many one kCredit stands for.
+// Flow control: the reply bytes that a channel may have in flight, and the bytes that one kCredit frame grants.
 inline constexpr size_t kChannelWindow = size_t{512} << 10, kChannelCredit = kChannelWindow / 2;
 
-// The first byte of a reply after which the owner has closed the channel. RESP has no such type, so no script can
-// produce it. Then follow a word, a space and the error. The word is the ID of the node to ask instead, or one of
-// these.
+// The first byte of a refusal, after which the owner has closed the channel. RESP has no such type, so no script can
+// produce it. It is followed by advice, a space and the error. The advice is the ID of the node to ask instead,
+// kRetryLater or kDoNotRetry.
 inline constexpr char kRefusalMark = '?';
 inline constexpr std::string_view kRetryLater = "later", kDoNotRetry = "never";
 
 // `size` bytes of payload must follow.
 void AppendLinkFrameHeader(LinkFrameType type, uint64_t channel, size_t size, Buffer* out);
-// So many bytes have been appended to the payload of the frame with this header.
+// Adds `bytes` to the payload size in this frame header.
 void ExtendLinkFrame(char* header, size_t bytes);
 
 enum class LinkParse : uint8_t { kFrame, kIncomplete, kTooLarge };
 // Takes a frame off the front of `input`.
 LinkParse TakeLinkFrame(std::string_view* input, size_t max_payload, LinkFrame* frame);
 
-// For whom a channel runs commands.
+// The client on whose behalf a channel runs commands.
 struct ChannelIdentity {
   enum Flag : uint8_t {
-    kNoPassword = 1,  // the entry lets anybody be this user
+    kNoPassword = 1,  // the user needs no password on the entry node
     kDisabled = 2,    // the user has been disabled on the entry since the client logged in
     kNoTouch = 4,
     kNoEvict = 8,
@@ -77,7 +77,7 @@ struct ChannelIdentity {
   bool operator==(const ChannelIdentity&) const = default;
 };
 
-// Texts are cut at 64 KiB.
+// Strings are truncated to 64 KiB.
 void AppendIdentity(const ChannelIdentity& identity, Buffer* out);
 // The result points into `payload`.
 std::optional<ChannelIdentity> ParseIdentity(std::string_view payload);

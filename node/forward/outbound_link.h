@@ -1,4 +1,4 @@
-// The entry's end of a link, and of its channels. The loop's thread.
+// The entry's end of a link, and of its channels. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_OUTBOUND_LINK_H_
 #define SKEIN_NODE_FORWARD_OUTBOUND_LINK_H_
 
@@ -26,10 +26,11 @@ enum class ChannelEnd : uint8_t {
   kAborted,  // the owner has disconnected the client, for a limit or by CLIENT KILL
 };
 
-// Its methods must not close a channel. OnEnd must not append to a session's output either: see Relay.
+// Receives the events of a channel. No callback may close a channel, and OnEnd must not append to a session's output
+// (see Relay).
 class ChannelUser {
  public:
-  // If `storage` is not null, it holds just this reply, and may be taken.
+  // If `storage` is not null, it holds exactly this reply, and the callee may move from it.
   virtual void OnReply(std::string_view reply, Buffer* storage) = 0;
   // After the replies of a frame, if the channel needs credit or holds a part of a reply.
   virtual void OnBacklog() = 0;
@@ -54,7 +55,7 @@ class ForwardChannel {
   // The owner stops sending replies unless it gets credit.
   bool needs_credit() const { return received_ >= kChannelCredit; }
   void GiveCredit();
-  // Destroys it. The user is not called.
+  // Destroys the channel without calling its ChannelUser.
   void Close();
 
  private:
@@ -70,26 +71,27 @@ class ForwardChannel {
   Buffer unsent_;
   size_t unsent_done_ = 0;
   ReplyScanner scanner_;
-  Buffer reply_;         // the beginning of one
-  size_t received_ = 0;  // and not yet credited
+  Buffer reply_;         // an incomplete reply
+  size_t received_ = 0;  // reply bytes for which no credit has been returned yet
 };
 
 class OutboundLink final : public Link {
  public:
   OutboundLink(const ForwardContext* context, std::string node_id) : Link(context), node_id_(std::move(node_id)) {}
-  // After SetSession. Peers is told when the link is proven, and when it ends.
+  // Starts the handshake. Call after SetSession. Peers is notified when the link is authenticated and when it ends.
   void Greet();
 
   const std::string& node_id() const { return node_id_; }
-  // Only if it is proven.
+  // Requires proven().
   ForwardChannel* Open(const ChannelIdentity& identity, ChannelUser* user);
-  // Likewise. The node closes this channel when other nodes have received all that it has published so far.
+  // Requires proven(). The remote node closes this channel when all messages that it has published so far have reached
+  // the other nodes.
   ForwardChannel* Fence(ChannelUser* user);
   // Makes sure that the node has the script before it runs what is sent next.
   void Supply(const std::shared_ptr<Script>& script);
-  // The node may have evicted them.
+  // Makes Supply send scripts again, because the remote node may have evicted them.
   void ForgetScripts() { supplied_.clear(); }
-  // `deposed`: the node has failed or is no primary, so it gets little time to answer.
+  // `deposed`: the remote node has failed or is not a primary, so a shorter timeout applies.
   void Tick(int64_t elapsed_ms, bool deposed);
   void Fail(std::string why);
 
@@ -113,7 +115,7 @@ class OutboundLink final : public Link {
   const std::string node_id_;  // empty for this node
   bus::Introduction about_;
   bool challenged_ = false;
-  int64_t pinged_at_ms_ = -1;  // of silence; -1: no ping is unanswered
+  int64_t pinged_at_ms_ = -1;  // silent_ms_ when the pending ping was sent; -1 if there is none
   std::string failure_;
   uint64_t last_channel_ = 0;
   absl::flat_hash_map<uint64_t, std::unique_ptr<ForwardChannel>> channels_;

@@ -1,5 +1,5 @@
 // The links of one loop to the nodes of the cluster, including its own, and the topology by which it routes. A link is
-// opened when it is first needed. The loop's thread.
+// opened when it is first needed. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_PEERS_H_
 #define SKEIN_NODE_FORWARD_PEERS_H_
 
@@ -20,7 +20,7 @@ class Peers {
  public:
   explicit Peers(const ForwardContext* context);
 
-  // Adopts the loop's topology. Returns whether any slot has another owner.
+  // Adopts the loop's current topology. Returns whether the owner of any slot has changed.
   bool Refresh();
   // After the first Refresh.
   const bus::Topology& topology() const { return *topology_; }
@@ -30,13 +30,13 @@ class Peers {
   bus::NodeIndex Find(std::string_view node_id) const;
   bus::NodeIndex PrimaryOf(std::string_view shard_id) const;
 
-  // Null if the link is not ready. The Agenda's sleepers are woken when one is.
+  // Returns null if the link is not ready. Sessions that sleep in the Agenda are woken when a link becomes ready.
   OutboundLink* LinkTo(bus::NodeIndex node) {
     if (node == 0) return &to_self_;
     OutboundLink* const link = by_index_[node]->link;
     return link != nullptr && link->proven() ? link : Dial(node);
   }
-  // The error for a client whose command has waited in vain for this link.
+  // The error for a command that has timed out waiting for the link to this node.
   std::string Unreachable(bus::NodeIndex node) const;
 
   // ---- For links
@@ -58,7 +58,7 @@ class Peers {
     int64_t dialed_ms = 0;
   };
 
-  // Returns null.
+  // Connects in the background. Always returns null, as the result for LinkTo.
   OutboundLink* Dial(bus::NodeIndex node);
   void Advance(const std::string& id, Peer& peer);
   void Fail(Peer& peer, std::string_view why);

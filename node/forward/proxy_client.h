@@ -1,4 +1,4 @@
-// A client of proxy-port: decides what becomes of each of its commands. The loop's thread.
+// A client of proxy-port: routes each of its commands. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_PROXY_CLIENT_H_
 #define SKEIN_NODE_FORWARD_PROXY_CLIENT_H_
 
@@ -23,7 +23,7 @@ class ProxyClient final : public ScheduledRelay {
   // See ForwardHandler.
   std::optional<Outcome> Forward(const Prepared& p, Args argv, std::string_view input);
   RequestQueue& queue() { return queue_; }
-  // Slots have other owners.
+  // Call after slot owners have changed.
   void ReviewFeeds() {
     if (feeds_ != nullptr) feeds_->Review();
   }
@@ -56,7 +56,7 @@ class ProxyClient final : public ScheduledRelay {
 
   Outcome Await(bool until_empty);
   Outcome Refuse(const Command& c, std::string_view error);
-  // Nothing: the command is allowed.
+  // Returns nullopt if the command is allowed.
   std::optional<Outcome> Authorize(const Command& c);
   std::optional<Outcome> RunLocally(const Command& c);
   std::optional<Outcome> Subscribe(const Command& c);
@@ -78,7 +78,7 @@ class ProxyClient final : public ScheduledRelay {
   // The error if the command cannot be queued, or null.
   const char* CheckQueued(const Command& c) const;
   Outcome Exec(const Command& c);
-  // Also ends WATCH. The queue is empty if there is one.
+  // Discards the transaction and ends WATCH. If keys are watched, the request queue must be empty.
   void Discard();
   bool watching() const { return watched_slot_ != storage::kNoSlot; }
 

@@ -1,4 +1,4 @@
-// The commands that a client of proxy-port has sent since MULTI, grouped by slot. The loop's thread.
+// The commands that a client of proxy-port has sent since MULTI, grouped by slot. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_PROXY_TRANSACTION_H_
 #define SKEIN_NODE_FORWARD_PROXY_TRANSACTION_H_
 
@@ -19,7 +19,7 @@ class ProxyTransaction {
   ProxyTransaction(std::string_view multi, uint32_t its_db, uint16_t watched_slot)
       : db(its_db), multi_(multi), watched_slot_(watched_slot) {}
 
-  // Whether a command on this slot leaves it with only one.
+  // Whether the transaction would still use a single slot after a command on `slot` is added.
   bool Fits(uint16_t slot) const;
   bool is_split() const { return groups_.size() > 1; }
   // The slot whose owner publishes first, or kNoSlot.

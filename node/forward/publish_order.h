@@ -1,6 +1,6 @@
 // Keeps the messages of one client in order when different nodes publish them. Each node sends its own messages in
 // order. Before the client publishes on another node, the previous one confirms that its messages have arrived
-// everywhere. The loop's thread.
+// everywhere. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_PUBLISH_ORDER_H_
 #define SKEIN_NODE_FORWARD_PUBLISH_ORDER_H_
 
@@ -25,7 +25,7 @@ class PublishOrder final : public ChannelUser {
   // The session will be scheduled when the confirmation arrives.
   bool confirming() const { return fence_ != nullptr; }
 
-  // Of commands that may publish. MoveTo has allowed them.
+  // These count the commands in flight that may publish. MoveTo must have allowed them.
   void OnSent() { ++in_flight_; }
   void OnAnswered() { --in_flight_; }
 
@@ -44,7 +44,7 @@ class PublishOrder final : public ChannelUser {
 
   const ForwardContext* const context_;
   const ClientSession& s_;
-  std::optional<std::string> node_id_;  // whose messages may still be on their way
+  std::optional<std::string> node_id_;  // the node whose messages may still be in flight
   uint32_t in_flight_ = 0;
   ForwardChannel* fence_ = nullptr;
   int64_t link_deadline_ms_ = 0;  // 0: it is not waiting for a link

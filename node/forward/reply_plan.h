@@ -16,19 +16,19 @@
 namespace skein::node {
 
 enum class Merge : uint8_t {
-  kFirst,    // they all say the same
+  kFirst,    // all replies are the same
   kByKey,    // arrays with an element for each key
   kSum,      // of integers
-  kMinimum,  // of integers, or of each place in arrays of integers
+  kMinimum,  // of integers, or element by element of integer arrays
   kJoin,     // arrays
   kRandom,   // any that is not null
-  kAnyOk,    // a success, or else the most telling error
+  kAnyOk,    // any success, or else the most informative error
 };
 
 struct ReplyPlan {
   struct Command {
     Merge merge = Merge::kFirst;
-    absl::InlinedVector<uint32_t, 16> parts;  // that run a piece of it
+    absl::InlinedVector<uint32_t, 16> parts;  // the request parts that run a piece of this command
     absl::InlinedVector<uint32_t, 16> keys;   // kByKey: for each key, its piece
   };
 
@@ -38,14 +38,14 @@ struct ReplyPlan {
   absl::InlinedVector<Command, 1> commands;
 };
 
-// Splits a command whose arguments are groups of `step` words that begin with a key. `add` gets the words of each piece
-// and returns its part. Keys of one slot stay in order.
+// Splits a command whose arguments come in groups of `step`, each beginning with a key. `add` receives the arguments of
+// each piece and returns the index of its request part. Keys of one slot stay in order.
 void SplitBySlot(Args argv, size_t step, absl::FunctionRef<uint32_t(uint16_t slot, Args words)> add,
                  ReplyPlan::Command* command);
 
 void AppendCommand(Args words, Buffer* out);
 
-// `replies` has one for each part, and is used up. A part whose reply is empty does not count.
+// Consumes `replies`, which has one element for each part. Empty replies are ignored.
 void MergeReplies(const ReplyPlan& plan, std::span<std::string_view> replies, ReplyWriter* out);
 
 }  // namespace skein::node

@@ -28,10 +28,10 @@ class ReplyScanner {
   char type_ = 0;
   bool negative_ = false;
   uint64_t number_ = 0;  // the length being read, or what is left of a string
-  uint64_t values_ = 0;  // that have not ended, at any depth
+  uint64_t values_ = 0;  // values still to be read, at any nesting depth
 };
 
-// These take something off the front of `replies`. What is cut short is taken as far as it goes.
+// These consume a prefix of `replies`. Truncated input is consumed to its end.
 std::string_view TakeReply(std::string_view* replies);
 // The line of an integer, or the first line of a string or an aggregate. Returns its number; 0 if it has none.
 int64_t TakeReplyHeader(std::string_view* replies);

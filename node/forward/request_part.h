@@ -1,4 +1,4 @@
-// What one node runs of a client's request: a command, a piece of a split command, or a whole transaction.
+// The part of a client's request that one node runs: a command, a piece of a split command, or a transaction.
 #ifndef SKEIN_NODE_FORWARD_REQUEST_PART_H_
 #define SKEIN_NODE_FORWARD_REQUEST_PART_H_
 
@@ -18,7 +18,7 @@ namespace skein::node {
 struct RequestPart {
   enum class Kind : uint8_t {
     kSlot,      // goes to the owner of `slot`
-    kWatch,     // likewise; it makes its channel the watching one
+    kWatch,     // likewise; its channel then holds the client's WATCH
     kWatched,   // a transaction on the watching channel; it is aborted instead of being sent again
     kShard,     // goes to the primary of the shard `target`
     kOptional,  // goes to the node `target` if that can be reached, and its reply is ignored
@@ -37,14 +37,14 @@ struct RequestPart {
   bool publishes = false;    // it may run PUBLISH
   bool runs_script = false;  // so an error in its reply may be any text
   uint16_t slot = storage::kNoSlot;
-  uint32_t preamble = 0;  // replies that precede the one that counts: those to MULTI and the queued commands
+  uint32_t preamble = 0;  // replies to skip before the result: those to MULTI and the queued commands
   std::string target;
   std::vector<std::shared_ptr<Script>> scripts;  // that it calls by digest
 
   // ---- Set by the RequestQueue
   State state = State::kWaiting;
   bool redirected = false, asking = false;  // the next attempt goes to the node `target`
-  uint32_t skipped = 0;                     // of the preamble
+  uint32_t skipped = 0;                     // preamble replies received so far
   uint32_t index = 0;                       // in its request
   uint64_t text_begin = 0;
   size_t text_size = 0;

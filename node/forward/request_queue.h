@@ -1,5 +1,5 @@
-// The requests of one client that have not been answered: sends their parts, sends again what has had no effect, and
-// writes the replies in order. README.md has the rules. The loop's thread.
+// The unanswered requests of one client. Sends their parts, retries those that have had no effect, and writes the
+// replies in order. README.md has the rules. Loop thread only.
 #ifndef SKEIN_NODE_FORWARD_REQUEST_QUEUE_H_
 #define SKEIN_NODE_FORWARD_REQUEST_QUEUE_H_
 
@@ -40,12 +40,12 @@ class RequestQueue {
   size_t memory() const;
 
   // ---- Adding a request
-  // One that is answered here.
+  // Adds a request whose reply is already known.
   void Answer(std::string_view reply);
   // The result is valid until the next call. The second form encodes a command.
   RequestPart& AddPart(std::string_view text);
   RequestPart& AddPart(Args words);
-  // Before Submit, with no earlier request in the queue: none is accepted until this one is answered.
+  // Blocks further requests until this one is answered. Call before Submit, with no earlier request in the queue.
   void RunAlone(std::function<void(std::string_view reply)> on_reply = nullptr);
   // Sends the parts that have been added.
   void Submit(std::unique_ptr<ReplyPlan> plan = nullptr);
@@ -56,20 +56,20 @@ class RequestQueue {
   // Whether the channel of the client's WATCH still exists, and has all watched keys.
   bool watch_intact() const;
   void BreakWatch() { watching_lanes_ += 2; }
-  // `used`: the owner forgets the keys by itself, because of EXEC. Otherwise the queue is empty.
+  // `used`: EXEC has been sent, so the owner unwatches the keys itself. Otherwise the queue must be empty.
   void EndWatch(bool used);
   void Unblock(bool with_error);
-  // Closes those that have not been used since the last call.
+  // Closes the channels that have not been used since the last call.
   void CloseIdleChannels();
   void CloseChannels();
-  // With the queue empty, before a WAIT.
+  // Returns the primaries that WAIT must ask. The queue must be empty.
   WrittenShards& TakeStockOfWrites();
-  // From the empty queue that the client had on another loop.
+  // Takes over the state of the empty queue that the client had on its previous loop.
   void Inherit(const RequestQueue& other);
 
   // Lets the owners send more replies, unless the client has too many unread.
   void Pace();
-  // When the Agenda says so.
+  // Called by the Agenda when the session is scheduled.
   void Run();
 
  private:
@@ -85,7 +85,7 @@ class RequestQueue {
     Fifo<uint64_t> sent;  // numbers of parts
     uint64_t identity = 0;
     bool used = true, watching = false;
-    bool wrote = false;  // and written_ knows
+    bool wrote = false;  // a write on this channel is recorded in written_
   };
 
   RequestPart& at(uint64_t number) { return parts_[number - first_]; }
@@ -94,11 +94,11 @@ class RequestQueue {
 
   // ---- Sending
   bus::NodeIndex NodeFor(const RequestPart& part) const;
-  // Null if there is none yet. Then the part has the reason.
+  // Returns null, and stores the reason in the part, if no link is ready.
   OutboundLink* LinkFor(RequestPart& part);
   Lane* FindLane(const OutboundLink* link) const;
   Lane* WatchingLane() const;
-  // False: it stays waiting.
+  // Returns false if the part has to keep waiting.
   bool Send(uint64_t number);
   // A write on several nodes begins only when all can be reached.
   bool CanBegin(uint64_t first);
@@ -117,7 +117,7 @@ class RequestQueue {
   void CountBlocked();
 
   // ---- Failures (request_recovery.cc)
-  // Returns whether the reply is a refusal. Then the part has been dealt with.
+  // If the reply is a refusal, handles it and returns true.
   bool TakeRefusal(uint64_t number, std::string_view reply);
   void OnEnd(Lane& lane, ChannelEnd end);
   void Postpone(RequestPart& part);
@@ -131,13 +131,13 @@ class RequestQueue {
   const ForwardContext* const context_;
   ClientSession& s_;
   Fifo<RequestPart> parts_;
-  uint64_t first_ = 0;      // the number of the first
-  uint64_t submitted_ = 0;  // the number behind the last that has been submitted
+  uint64_t first_ = 0;      // sequence number of the first part
+  uint64_t submitted_ = 0;  // one past the number of the last submitted part
   Buffer text_;             // of the parts
   uint64_t text_base_ = 0;
   size_t held_ = 0;  // bytes of the parts' replies
   uint32_t in_flight_ = 0, waiting_ = 0;
-  uint64_t epoch_ = 0;  // of Peers, by which those in flight were routed
+  uint64_t epoch_ = 0;  // Peers::epoch() when the parts in flight were routed
 
   std::vector<std::unique_ptr<Lane>> lanes_;
   uint64_t identity_ = 0;
@@ -151,9 +151,9 @@ class RequestQueue {
   // Since the last progress: attempts, and the times of the first and the last.
   uint32_t rounds_ = 0;
   int64_t stalled_since_ms_ = 0, resent_ms_ = 0;
-  bool rested_ = false;  // it has gone to sleep since the last attempt
+  bool rested_ = false;  // the session has slept since the last attempt
 
-  // When it last gave up, and the errors that it has waited on in vain.
+  // When retrying last timed out, and the errors at that time. For a while, these errors are not retried.
   int64_t gave_up_ms_ = 0;
   std::set<std::string, std::less<>> futile_;
 };

@@ -40,7 +40,7 @@ class WrittenShards {
   void Confirm() {
     for (Entry& entry : entries_) entry.confirmed = true;
   }
-  // Forgets the nodes that can no longer answer for their writes. False: some of those were not confirmed.
+  // Removes the nodes that can no longer confirm the client's writes. Returns false if any had unconfirmed writes.
   bool DropReplaced(const bus::Topology& topology) {
     bool confirmed = true;
     std::erase_if(entries_, [&](const Entry& entry) {

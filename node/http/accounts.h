@@ -1,5 +1,5 @@
-// What the members of the cluster say of themselves, asked for while somebody looks at the console. One thread's, but
-// for the answers, which may come on any.
+// Caches the status of cluster members, which is fetched on demand for the console and the metrics. Used by one thread,
+// although responses may arrive on any.
 #ifndef SKEIN_NODE_HTTP_ACCOUNTS_H_
 #define SKEIN_NODE_HTTP_ACCOUNTS_H_
 
@@ -17,30 +17,31 @@
 
 namespace skein::node {
 
-// A member's account, and what follows from it and the one before.
+// A member's latest status, with the rates since its previous one.
 struct Told {
   proto::NodeStatus account;
   int64_t at_ms = 0;  // CLOCK_MONOTONIC
-  // A second; less than 0: not known yet.
+  // Per second; negative if not known yet.
   double commands = -1, bytes_in = -1, bytes_out = -1;
   double cpu = -1;  // cores
 };
 
 class Accounts {
  public:
-  // `done` once, on any thread, with a serialized proto::NodeStatus; empty: there is no answer.
+  // Requests a member's status. Calls `done` once, on any thread, with a serialized proto::NodeStatus, or with an empty
+  // string if there is no response.
   using Inquire = std::function<void(const std::string& id, bool details, std::function<void(std::string)> done)>;
 
-  // `wake` is called on any thread when an answer has come, and never once this has ended.
+  // `wake` is called on any thread when a response arrives, but never after destruction.
   Accounts(Inquire inquire, bool details, std::function<void()> wake);
   ~Accounts();
   Accounts(const Accounts&) = delete;
   Accounts& operator=(const Accounts&) = delete;
 
-  // Takes answers, and asks those of these members (40 hex digits) whose account is getting old, some at a time. True:
-  // all have answered lately, or will not.
+  // Processes responses, and requests the status of those members (by 40-digit ID) whose entry is stale, a limited
+  // number at a time. Returns true if every member has recently responded or failed to.
   bool Refresh(const std::vector<std::string>& ids, int64_t now_ms);
-  // Null: it has said nothing lately.
+  // Returns null if the member has no recent status.
   const Told* Find(const std::string& id, int64_t now_ms) const;
 
  private:
@@ -53,7 +54,7 @@ class Accounts {
   struct Inbox {
     std::mutex mutex;
     std::function<void()> wake;
-    std::vector<std::pair<std::string, std::string>> answers;  // id, account
+    std::vector<std::pair<std::string, std::string>> answers;  // node ID, serialized status
   };
 
   void Take(int64_t now_ms);

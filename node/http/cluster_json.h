@@ -1,4 +1,4 @@
-// What the console shows, as JSON: the cluster as this node sees it, and what its members say of themselves.
+// The console's JSON documents: the topology as this node sees it, and the status that each member reports.
 #ifndef SKEIN_NODE_HTTP_CLUSTER_JSON_H_
 #define SKEIN_NODE_HTTP_CLUSTER_JSON_H_
 
@@ -15,14 +15,14 @@ namespace skein::node {
 struct ClusterView {
   const bus::Topology* cluster;
   int64_t unix_ms;
-  // Null: it has said nothing lately.
+  // Returns null if the member has no recent status.
   std::function<const Told*(const std::string& id)> told;
   bus::timeline::Entries events;  // newest first
 };
 
-// A member a line; the latest slow commands of all, and the timeline.
+// A summary of each member, the latest slow commands of all members, and the timeline.
 std::string ClusterJson(const ClusterView& view);
-// One member with everything it says of itself; `details` may be null. Nothing about others.
+// The full status of a single member. `details` may be null.
 std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, const Told* details);
 
 }  // namespace skein::node

@@ -1,7 +1,7 @@
-// The console: a page that shows the cluster live, and what it reads. It changes nothing.
+// The read-only web console: a page that shows the cluster live, and the JSON documents behind it.
 //
 //   /                    the page, from node/http/console/
-//   /cluster.json        the cluster as this node sees it, and what its members say of themselves
+//   /cluster.json        the topology as this node sees it, and the status of each member
 //   /history.json        the last hour of every member's load
 //   /nodes/ID.json       one member, with its slow log and events
 #ifndef SKEIN_NODE_HTTP_CONSOLE_H_
@@ -30,7 +30,7 @@ struct ConsoleAccess {
 };
 
 struct ConsoleSources {
-  std::function<bus::TopologyPtr()> cluster;  // never null; of a node alone only itself
+  std::function<bus::TopologyPtr()> cluster;  // never null; a standalone node lists only itself
   Accounts::Inquire inquire;
   std::function<ConsoleAccess()> access;
   std::function<bus::timeline::Entries()> events = [] { return bus::timeline::Entries(); };  // newest first
@@ -43,24 +43,24 @@ class Console {
     std::string body;
   };
 
-  // `wake` on any thread: Settled may say something else now.
+  // `wake` is called on any thread when the result of Settled may have changed.
   Console(ConsoleSources sources, const std::function<void()>& wake);
 
-  // Keeps the history. Call it after each `wake`, and at least once a second.
+  // Samples the load history. Call it after each `wake`, and at least once a second.
   void Tick();
 
   // Whether the path is one of the console's.
   static bool Has(std::string_view path);
-  // As clients are let in: with a name and password that AUTH would take (`authorization`: the header of HTTP Basic, or
-  // null); where there is no password, in protected mode only from this machine.
+  // Applies the same rules as for clients: the credentials must be valid for AUTH, and in protected mode without a
+  // password the request must be local. `authorization` is the HTTP Basic header, or null.
   enum class Entry : uint8_t { kOpen, kWantsPassword, kNotPermitted, kProtected };
   Entry Admit(const char* authorization, bool local) const;
   // Whether a Host header (null: none) is localhost or an IP address. Any other name may belong to a web site that
   // points it at this machine to read the console through a local browser (DNS rebinding).
   static bool IsDirectHost(const char* header);
-  // Asks members for what the path's answer needs. True: it is there, or nobody will say it.
+  // Requests the member statuses that the path needs. Returns true when no more responses are expected.
   bool Settled(std::string_view path);
-  // With what is there. Nothing: there is no such page, or node.
+  // Renders the page from the statuses received so far. Returns nullopt for an unknown page or node.
   std::optional<Page> Get(std::string_view path) const;
 
  private:

@@ -1,8 +1,8 @@
 // Serves http-port and https-port with libmicrohttpd, on its own thread.
 //
-//   /livez    200 while the node's loops go on, else 503 and why
-//   /readyz   200 while clients are to be sent here, else 503 and why
-//   /primary  200 on a primary that accepts writes, else 503 and why
+//   /livez    200 while the node's loops make progress, else 503 with the reason
+//   /readyz   200 while the node is ready for clients, else 503 with the reason
+//   /primary  200 on a primary that accepts writes, else 503 with the reason
 //   /metrics  INFO, CLUSTER INFO and the doctor's findings, for Prometheus (metrics.h, metrics_health.h)
 //   /         the console (console.h), for people
 #ifndef SKEIN_NODE_HTTP_HTTP_SERVER_H_
@@ -33,13 +33,13 @@ struct MHD_Daemon;
 
 namespace skein::node {
 
-// Where the answers come from. All are called on the server's thread.
+// The server's data sources. All are called on the HTTP thread.
 struct HttpSources {
   std::function<absl::Status()> alive, ready, primary;
   std::function<bus::TlsContextPtr()> tls;  // the current certificates; never null with https-port
   std::function<bool()> plain_logins;       // http-plain-logins
   uint16_t https_port = 0;
-  std::function<bool()> has_cluster_info;  // otherwise asking for it would count as an error reply
+  std::function<bool()> has_cluster_info;  // without it, sending CLUSTER INFO would add to errorstats
   OwnQuery::Serve serve;
   ConsoleSources console;
 };
@@ -65,7 +65,7 @@ class HttpServer {
     std::string body;
     bool console = false;
   };
-  // A request for which this node or others are being asked.
+  // A suspended request that waits for data from this node or from others.
   struct Asking {
     MHD_Connection* connection;
     std::shared_ptr<OwnQuery> query;  // of /metrics, once one has been started for it
@@ -79,15 +79,14 @@ class HttpServer {
   void Run();
   void Wake() const;
   void Accept();
-  // Whom answers have come for, or for whom they come too late, is served again.
+  // Resumes the suspended requests whose data has arrived or whose deadline has passed.
   void TendAsking();
   // One query runs at a time, for all requests that arrived before it, so queries cannot pile up in a paused node.
   void TendQuery();
-  // Nothing: the answer comes later, and this is called again then.
+  // These return nullopt if the request has been suspended. They are called again when it resumes.
   std::optional<Answer> Respond(MHD_Connection* connection, std::string_view path, std::unique_ptr<Asking>* asking);
   std::optional<Answer> Show(MHD_Connection* connection, std::string_view path, std::unique_ptr<Asking>* asking);
-  // Until there is an answer, or it is too late for one.
-  // Answers 503 if too many requests wait already.
+  // Suspends the request until its data arrives, for at most `wait_ms`. Returns 503 if too many requests are waiting.
   std::optional<Answer> Suspend(MHD_Connection* connection, std::string_view path, int64_t wait_ms,
                                 std::unique_ptr<Asking>* asking);
 
@@ -100,7 +99,7 @@ class HttpServer {
   ConnectionTable connections_;
   TlsRelays relays_;
   std::shared_ptr<OwnQuery> query_;
-  int64_t accept_again_ms_ = 0;  // no descriptors are left until then
+  int64_t accept_again_ms_ = 0;  // after running out of descriptors, accepting pauses until then
   std::vector<Asking*> asking_;
   std::atomic<bool> stopping_{false};
   std::thread thread_;

@@ -1,6 +1,6 @@
 // The last hour of every member's load, for the console's charts. Used by the HTTP thread only.
 //
-// Each console samples all members, so it still has the past of one that has failed. The interval grows with the
+// Each console samples all members, so it keeps the history of one that has failed. The interval grows with the
 // cluster, which keeps a node's requests per second and its memory independent of the cluster's size.
 #ifndef SKEIN_NODE_HTTP_LOAD_HISTORY_H_
 #define SKEIN_NODE_HTTP_LOAD_HISTORY_H_

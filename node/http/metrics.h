@@ -1,7 +1,7 @@
-// What a node says of itself in the text format of Prometheus.
+// Converts INFO and CLUSTER INFO to the Prometheus text format.
 //
-// What redis_exporter has a name for has that name and meaning, so that dashboards made for it show this node; what
-// only this node has begins with "skein_".
+// Metrics that redis_exporter also has keep its names and meanings, so its dashboards work. Metrics specific to Skein
+// begin with "skein_".
 #ifndef SKEIN_NODE_HTTP_METRICS_H_
 #define SKEIN_NODE_HTTP_METRICS_H_
 
@@ -10,7 +10,7 @@
 
 namespace skein::node {
 
-// `info` is the answer to INFO everything; `cluster_info` that to CLUSTER INFO, or empty.
+// `info` is the reply to INFO everything. `cluster_info` is the reply to CLUSTER INFO, or empty.
 std::string MetricsOf(std::string_view info, std::string_view cluster_info);
 
 }  // namespace skein::node

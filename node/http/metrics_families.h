@@ -25,7 +25,7 @@ class MetricFamilies {
            std::string_view suffix = "");
   std::string Text() const;
 
-  // Whole numbers with all their digits, others with fifteen.
+  // Formats integers exactly, and other values with 15 significant digits.
   static std::string Number(double value);
 
  private:
@@ -33,7 +33,7 @@ class MetricFamilies {
     MetricKind kind;
     std::string help, samples;
   };
-  std::map<std::string, Family, std::less<>> families_;  // in the order of names, so that two answers can be compared
+  std::map<std::string, Family, std::less<>> families_;  // sorted by name, so that scrapes can be compared
   std::set<std::string> series_;
 };
 

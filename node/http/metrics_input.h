@@ -1,4 +1,4 @@
-// INFO as it is read: lines of "field:value", of which some hold pairs.
+// Parsers for INFO output: "field:value" lines, whose values may be lists of pairs.
 #ifndef SKEIN_NODE_HTTP_METRICS_INPUT_H_
 #define SKEIN_NODE_HTTP_METRICS_INPUT_H_
 
@@ -12,7 +12,7 @@
 
 namespace skein::node {
 
-// "key=value,key=value", as far as it goes.
+// Parses "key=value,key=value". Items without '=' are skipped.
 class InfoPairs {
  public:
   explicit InfoPairs(std::string_view text) {
@@ -39,7 +39,7 @@ class InfoPairs {
       text.remove_prefix(end + 1);
     }
   }
-  // Of words those that say yes or no.
+  // Parses a number. Status words become 1 (ok, up) or 0 (err, fail, down).
   static std::optional<double> ToNumber(std::string_view text) {
     if (text == "ok" || text == "up") return 1;
     if (text == "err" || text == "fail" || text == "down") return 0;
@@ -52,7 +52,7 @@ class InfoPairs {
   std::vector<std::pair<std::string_view, std::string_view>> pairs_;
 };
 
-// Lines of "field:value" by field, and in their order.
+// The "field:value" lines of INFO, accessible by name and in order.
 class InfoFields {
  public:
   explicit InfoFields(std::string_view text) {

@@ -1,5 +1,5 @@
-// Questions that a thread of this node asks the node itself, as a client would: over a pair of sockets of which a loop
-// serves one end. So whatever INFO says is said here too, and no thread looks into another's state.
+// Sends commands to this node as a client would, over a socket pair whose other end a loop serves. The metrics thus
+// match INFO, and no thread reads another's state.
 #ifndef SKEIN_NODE_HTTP_OWN_QUERY_H_
 #define SKEIN_NODE_HTTP_OWN_QUERY_H_
 
@@ -17,20 +17,20 @@ namespace skein::node {
 
 class OwnQuery {
  public:
-  // Serves this connection as a client that has proven itself. Owns it from then on.
+  // Takes ownership of the descriptor, and serves it as an authenticated client.
   using Serve = std::function<void(int fd)>;
 
-  // Each command is one line of blank-separated words that is answered with a text.
+  // Each command is an inline command whose reply is a string.
   OwnQuery(const Serve& serve, const std::vector<std::string_view>& commands);
   ~OwnQuery();
   OwnQuery(const OwnQuery&) = delete;
   OwnQuery& operator=(const OwnQuery&) = delete;
 
-  // To be polled for reading; -1: nothing will come.
+  // The descriptor to poll for reading, or -1 once the query has finished.
   int fd() const { return fd_; }
-  // Takes what has come. True: it is over.
+  // Reads the available replies. Returns true when the query has finished.
   bool Read();
-  // Once it is over: why there are not all answers.
+  // Valid once the query has finished. An error explains why replies are missing.
   const absl::Status& status() const { return status_; }
   // Complete only if the status is OK; an error reply becomes the status.
   const std::vector<std::string>& answers() const { return answers_; }

@@ -25,7 +25,7 @@ class TlsRelays {
 
   // Returns the plain end of a new connection, which the caller owns, or -1 if no descriptors are left.
   int Add(bus::Fd client, bus::TlsContextPtr context);
-  // Tells a result of Add from a TCP connection.
+  // Whether `fd` was returned by Add, as opposed to being a plain TCP connection.
   static bool IsRelayed(int fd);
 
   // Appends what to poll for. Pass those entries to Pump before the next Add.

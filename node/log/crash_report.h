@@ -14,7 +14,7 @@ void InstallCrashReport(const char* program, const std::string& version, const s
 // Applies crash-log-enabled. Any thread.
 void EnableCrashReport(bool enabled);
 
-// While it lives, an overflow of the calling thread's stack is reported too.
+// While this object exists, a stack overflow of the calling thread is also reported.
 class CrashStack {
  public:
   CrashStack();

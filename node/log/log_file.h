@@ -1,8 +1,7 @@
 // The file of --logfile.
 //
-// Whoever rotates logs moves the file away and tells nobody. So before each line the name is looked up (one stat);
-// where another file or none has it, it is opened anew, and the line goes there. Copying and truncating works as well:
-// all is appended.
+// Log rotation renames the file without notifying the process. The path is therefore checked with stat before each
+// line, and reopened if it is missing or names another file. copytruncate also works, because all writes append.
 #ifndef SKEIN_NODE_LOG_LOG_FILE_H_
 #define SKEIN_NODE_LOG_LOG_FILE_H_
 
@@ -21,18 +20,18 @@ namespace skein::node {
 // One thread at a time.
 class LogFile {
  public:
-  // Opens the file; from then on standard error goes there too, so that what the runtime says of a crash is found
-  // beside the rest. FailedPrecondition with the reason alone if it cannot be opened.
+  // Opens the file and redirects standard error to it, so that crash messages of the runtime appear in the log. On
+  // failure, returns FailedPrecondition whose message is only the reason.
   static absl::StatusOr<std::unique_ptr<LogFile>> Open(std::string path);
   ~LogFile();
 
-  // Lines that cannot be written (a full disk) are lost, and counted; the next one that can says how many. `format`
-  // makes a line of a message.
+  // Lines that cannot be written, for example to a full disk, are dropped; the next successful write reports their
+  // number. `format` turns a message into a log line.
   void Write(std::string_view message, absl::FunctionRef<std::string(std::string_view)> format);
 
  private:
   explicit LogFile(std::string path) : path_(std::move(path)) {}
-  // False with errno set if there is no opening it; then lines go on where they went.
+  // On failure, returns false with errno set and keeps the previous file open.
   bool Reopen();
   bool Moved() const;
   bool Append(std::string_view text);

@@ -1,4 +1,4 @@
-// The system's log (syslog-enabled), beside the file or standard error.
+// Writes to syslog (syslog-enabled), in addition to the log file or standard error.
 #ifndef SKEIN_NODE_LOG_SYSTEM_LOG_H_
 #define SKEIN_NODE_LOG_SYSTEM_LOG_H_
 

@@ -20,14 +20,14 @@ class ClientEndpoints {
  public:
   ~ClientEndpoints() { Close(); }
 
-  // Once. `any_port`: free ports instead of the configured ones, for tests.
+  // Call once. `any_port` selects free ports instead of the configured ones, for tests.
   absl::Status Open(const Config& config, bool any_port);
   // Whether Rebind has something to do.
   static bool Differ(const Config& a, const Config& b) {
     return a.bind != b.bind || a.port != b.port || a.tls_port != b.tls_port;
   }
-  // Moves the TCP sockets from `before` to `config`. After an error the previous ones listen. Connections that have
-  // been accepted are not affected.
+  // Moves the TCP sockets from the addresses of `before` to those of `config`. After an error, the node still listens
+  // on the previous addresses. Established connections are not affected.
   absl::Status Rebind(const Config& before, const Config& config);
   // Removes the socket file, and lets each socket close when the Listener no longer uses it. Rebind fails from then on.
   void Close();

@@ -34,8 +34,9 @@ class ClientPlacement {
   // The loop that a saturated one should give a session to.
   std::optional<uint32_t> RebalanceTarget(uint32_t from) const;
 
-  // A question to all loops must meet each session once. So none moves while a question is open, and the loop that asks
-  // takes its own part from its mailbox if a session may be on its way. These return tokens to hold meanwhile.
+  // A survey (a query of all loops, such as CLIENT LIST) must see each session exactly once. No session starts to move
+  // during a survey, and if a move is in progress, the surveying loop queues its own part in its mailbox, behind the
+  // session. Hold the token until the survey or move has finished.
   std::shared_ptr<void> BeginSurvey();
   // `post` puts the token into the message that carries the session. False: a survey is open.
   bool Move(absl::FunctionRef<void(std::shared_ptr<void>)> post);

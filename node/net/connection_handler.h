@@ -19,9 +19,9 @@ class ConnectionHandler {
 
   // These inputs, each of which begins with a command, are about to be passed to OnInput. Has no visible effect.
   virtual void Anticipate(std::span<const Input> inputs) = 0;
-  // Executes the complete commands among these bytes, until the session is parked. Returns how many are done with.
+  // Executes the complete commands in the input until the session is parked. Returns the number of bytes consumed.
   virtual size_t OnInput(ClientSession& s, char* data, size_t size) = 0;
-  // The session is ending: whatever it waits for or has subscribed to is forgotten.
+  // Called when the session closes, to cancel its waits and subscriptions.
   virtual void OnClose(ClientSession& s) = 0;
   // The session is about to move to another loop, or has come from one.
   virtual void OnLeave(ClientSession& s) = 0;

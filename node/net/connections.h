@@ -1,4 +1,4 @@
-// The sessions of one loop: how they begin, wait, move and end. The loop's thread.
+// The sessions of one loop: adding, parking (suspending their input), moving and closing them. Loop thread only.
 #ifndef SKEIN_NODE_NET_CONNECTIONS_H_
 #define SKEIN_NODE_NET_CONNECTIONS_H_
 
@@ -38,47 +38,48 @@ class Connections {
   }
 
   // ---- Beginning and end
-  // Any thread. Takes a new session that ClientPlacement has counted for this loop. `internal`: this node itself.
+  // Any thread. Takes a new session that ClientPlacement has counted for this loop. `internal` marks a connection that
+  // the node has made to itself.
   void Hand(std::unique_ptr<ClientSession> session, bool internal = false);
   // Takes a session that this loop has made for proxy-port. Null: the loop is stopping, and the session has ended.
   ClientSession* AddRelayed(std::unique_ptr<ClientSession> session);
   void Close(ClientSession& s);
-  // Looks at its close flags at the end of the batch.
+  // Checks the session's close flags at the end of the batch.
   void CloseLater(ClientSession& s);
   void CloseAll();
 
   // ---- Waiting
   void Park(ClientSession& s, node::Park why);
-  // At the end of the batch, not inside its own call stack.
+  // Resumes the session at the end of the batch, to avoid reentering its own call stack.
   void ResumeLater(ClientSession& s) { resume_later_.Push(s.st.id); }
   ClientSession* NextToResume() const { return resume_later_.empty() ? nullptr : Find(resume_later_.front()); }
-  // Those that are parked for kProgress, or for kScript, try again.
+  // Lets the sessions that are parked for kProgress or kScript retry.
   void OnProgress();
   void ResumeSessions();
   size_t CountPaused() const;
   bool has_work() const { return !resume_later_.empty() || io_.has_touched(); }
 
-  // Appends to what the session gets, outside of any reply.
+  // Appends a push message to the session's output, never in the middle of a reply.
   void Push(ClientSession& s, std::string_view bytes);
-  // Sends what has been pushed or released, and closes what is to be closed.
+  // Sends pushed messages and released replies, and closes the sessions that are marked for closing.
   void FlushPending();
 
   // ---- Moving to other loops
-  // Whether a session that would be parked for kScript has somewhere to go.
+  // Whether the session can move to another loop instead of being parked for kScript.
   bool CanMove(const ClientSession& s) const {
     return s.movable() && placement_->LeastLoaded(loop_->index()).has_value();
   }
   void MoveScriptWaiters();
-  // Not while its input is being executed. False: it stays.
+  // Must not be called while the session's input is being executed. Returns false if the session has not moved.
   bool Move(ClientSession& s, uint32_t target);
 
-  // Applies timeouts and soft limits, and gives a session away if the loop is saturated.
+  // Applies timeouts and soft limits, and moves a session to another loop if this one is saturated.
   void Tick();
 
  private:
   // Takes ownership. False: the session has been closed instead.
   bool Attach(std::unique_ptr<ClientSession> session);
-  // Takes it out of the lists. Its descriptor is no longer watched.
+  // Unregisters the session and stops polling its descriptor.
   void Remove(ClientSession& s, bool destroy);
   void Rebalance();
   void ScanSessions();
@@ -95,11 +96,11 @@ class Connections {
 
   std::vector<ClientSession*> sessions_;
   std::unordered_map<uint64_t, ClientSession*> by_id_;
-  std::vector<std::unique_ptr<ClientSession>> ended_;  // without a socket; freed with the next tick
+  std::vector<std::unique_ptr<ClientSession>> ended_;  // closed sessions without a socket; freed at the next tick
   std::vector<uint64_t> close_later_, paused_, awaiting_progress_, awaiting_script_;
   Fifo<uint64_t> resume_later_;
   Timer pause_timer_;
-  bool paused_writes_only_ = false;  // when the last of paused_ was parked
+  bool paused_writes_only_ = false;  // the CLIENT PAUSE mode when the last of paused_ was parked
   size_t scan_next_ = 0;
   int64_t rebalanced_ms_ = 0;
 };

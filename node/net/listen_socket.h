@@ -13,7 +13,7 @@
 
 namespace skein::node {
 
-// A bound and listening socket. Closes it.
+// Owns a bound, listening socket.
 class ListenSocket {
  public:
   ListenSocket(int fd, bool tls) : fd_(fd), tls_(tls) {}
@@ -23,14 +23,14 @@ class ListenSocket {
   ListenSocket& operator=(ListenSocket&&) = delete;
   ~ListenSocket();
   int fd() const { return fd_; }
-  // Whoever calls owns it from now on.
+  // Transfers ownership of the descriptor to the caller.
   int Release() { return std::exchange(fd_, -1); }
   bool tls() const { return tls_; }  // its clients speak TLS
   uint16_t port() const;
-  // It is sentinel-port, on which sentinel-tls decides about TLS.
+  // Whether this is sentinel-port, whose use of TLS depends on sentinel-tls.
   bool sentinel() const { return sentinel_; }
   void MarkSentinel() { sentinel_ = true; }
-  // Likewise, proxy-port and proxy-tls.
+  // Whether this is proxy-port, whose use of TLS depends on proxy-tls.
   bool proxy() const { return proxy_; }
   void MarkProxy() { proxy_ = true; }
 
@@ -43,8 +43,8 @@ class ListenSocket {
 // Shared by ClientEndpoints and the Listener, which learns of a change later.
 using ListenSockets = std::vector<std::shared_ptr<const ListenSocket>>;
 
-// Binds every address of `bind` ("*", "::*", an address; a leading '-' makes it optional) on `port`. An address that
-// cannot be had is named in the error, as is one that is in use.
+// Binds every address of `bind` ("*", "::*" or an IP address; a leading '-' makes it optional) on `port`. The error
+// names the address that is unavailable or in use.
 absl::StatusOr<std::vector<ListenSocket>> BindAll(const std::vector<std::string>& bind, uint16_t port, int backlog,
                                                   bool tls);
 

@@ -1,4 +1,4 @@
-// What node/forward attaches to a session that has a part in proxy-port. The thread of the session's loop.
+// The hooks that node/forward attaches to the sessions involved in proxy-port. Called on the session's loop.
 #ifndef SKEIN_NODE_NET_RELAY_H_
 #define SKEIN_NODE_NET_RELAY_H_
 
@@ -23,7 +23,7 @@ class Relay {
   Relay& operator=(const Relay&) = delete;
 
   Kind kind() const { return kind_; }
-  // CLIENT LIST and CLIENT KILL do not see it.
+  // Whether the session is hidden from CLIENT LIST and CLIENT KILL.
   virtual bool hidden() const { return false; }
   virtual bool movable() const { return false; }
   virtual bool owes_replies() const { return false; }
@@ -38,11 +38,11 @@ class Relay {
 
   // kClient: CLIENT UNBLOCK. False if it is not blocked.
   virtual bool Unblock(bool /*with_error*/) { return false; }
-  // kLink: returns how much of the input is done with.
+  // kLink: returns the number of input bytes consumed.
   virtual size_t OnInput(std::string_view /*input*/) { return 0; }
   // kChannel: takes up to `size` bytes of the session's unsent output, and returns how many.
   virtual size_t Send(size_t /*size*/) { return 0; }
-  // kChannel: the error from `start` on in the session's output refuses a command that has not run.
+  // kChannel: a command was rejected without running. Its error begins at `start` in the session's output.
   virtual void OnRefusal(size_t /*start*/) {}
 
  private:

@@ -1,8 +1,8 @@
-// Sessions of a loop that speak TLS and have something to do that their descriptors do not tell of. The loop's thread.
+// Schedules the TLS work of a loop's sessions that polling does not report. Loop thread only.
 //
-// A handshake costs as much as thousands of commands. The sessions whose handshake can go on stand in a queue, each at
-// most once, and a turn of the loop serves a slice of it; so a storm of connections does not hold up the clients that
-// are there. Those for which OpenSSL has read ahead stand in a list, and are read from once a turn.
+// A handshake costs as much as thousands of commands. Sessions whose handshake can proceed are queued, and each loop
+// iteration serves only part of the queue, so a connection storm does not stall established clients. Sessions with
+// input that OpenSSL has read ahead are read once per iteration.
 #ifndef SKEIN_NODE_NET_SECURE_SESSIONS_H_
 #define SKEIN_NODE_NET_SECURE_SESSIONS_H_
 
@@ -18,12 +18,12 @@ class SecureSessions {
  public:
   SecureSessions(EventLoop* loop, Connections* connections) : loop_(loop), connections_(connections) {}
 
-  // Its handshake can go on: it waits for its turn, once.
+  // Queues a session whose handshake can proceed, unless it is already queued.
   void QueueHandshake(ClientSession& s);
-  // What its descriptor is watched for, if a plain one's would be for `events`. Input that has been read ahead, which
-  // the descriptor no longer tells of, is remembered.
+  // Translates the poll events of a plain connection into those that TLS needs. Also schedules input that has been read
+  // ahead, which polling no longer reports.
   uint8_t Events(ClientSession& s, uint8_t events);
-  // Once a turn.
+  // Call once per loop iteration.
   void Serve() {
     if (!handshakes_.empty()) ShakeHands();
     if (!read_ahead_.empty()) ReadAhead();

@@ -12,7 +12,7 @@
 
 namespace skein::node {
 
-// The loop's thread only.
+// Loop thread only.
 class SessionLimits {
  public:
   // No command is postponed while less output than this is pending.

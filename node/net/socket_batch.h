@@ -1,8 +1,8 @@
-// Receives from several sockets, or sends to them, with one system call: by io_uring, or, where the kernel does not let
-// us have it, with one call for each.
+// Receives from or sends to several sockets with one io_uring system call. Falls back to one call per socket if
+// io_uring is unavailable.
 //
-// Nothing is under way when a call returns: what would have to wait has ended with EAGAIN, as on any non-blocking
-// socket. So descriptors may be closed and memory used again at once, and the next call may come from another thread.
+// No operation is pending when a call returns: one that would block fails with EAGAIN, as on any non-blocking socket.
+// Descriptors can therefore be closed and buffers reused at once, and the next call may come from another thread.
 #ifndef SKEIN_NODE_NET_SOCKET_BATCH_H_
 #define SKEIN_NODE_NET_SOCKET_BATCH_H_
 
@@ -25,14 +25,14 @@ class SocketBatch {
     int fd;
     char* data;
     size_t length;       // at least 1
-    ssize_t result = 0;  // bytes, 0 at the end of what is received, or the negative errno
+    ssize_t result = 0;  // bytes transferred, 0 at end of input, or a negative errno
   };
 
   SocketBatch();
   ~SocketBatch();
 
-  // Asks the kernel for a ring, and tries it. 0, or the errno that says why there is none. When a ring is closed, the
-  // kernel interrupts the system calls of all threads that have used it, this one included.
+  // Creates and tests a ring. Returns 0 or an errno. When a ring is closed, the kernel interrupts the system calls of
+  // all threads that have used it, including the caller of Open.
   int Open();
   // Whether several transfers take one system call.
   bool open() const { return ring_ != nullptr; }
@@ -47,7 +47,7 @@ class SocketBatch {
   };
 
   void Run(Way way, std::span<Transfer> transfers);
-  // 0, or why the ring can be used no longer; what it has not begun keeps its result.
+  // Returns 0, or an errno if the ring has become unusable. Transfers that were not started are left unchanged.
   int RunByRing(Way way, std::span<Transfer> transfers);
 
   std::unique_ptr<io_uring, Closer> ring_;

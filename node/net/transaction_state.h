@@ -1,4 +1,4 @@
-// What a session keeps of a transaction. The commands are in node/dispatch/transactions.h.
+// A session's MULTI and WATCH state. The commands are in node/dispatch/transactions.h.
 #ifndef SKEIN_NODE_NET_TRANSACTION_STATE_H_
 #define SKEIN_NODE_NET_TRANSACTION_STATE_H_
 
@@ -18,7 +18,7 @@
 
 namespace skein::node {
 
-// Commands with their words, one after the other.
+// The commands queued after MULTI, with their arguments in one buffer.
 class QueuedCommands {
  public:
   using Views = absl::InlinedVector<std::string_view, 32>;
@@ -26,9 +26,9 @@ class QueuedCommands {
   struct Command {
     const CommandSpec* spec;
     CommandInfo* info;     // of the session's loop
-    uint32_t begin, argc;  // of its words
+    uint32_t begin, argc;  // the range of its arguments in Words()
     int32_t key_index;     // of its first key; -1: none
-    uint16_t slot;         // that selects its shard; kNoSlot: it needs none
+    uint16_t slot;         // selects the storage shard; kNoSlot if it needs none
   };
 
   void Add(CommandInfo* info, Args argv, int32_t key_index, uint16_t slot) {
@@ -43,7 +43,7 @@ class QueuedCommands {
   size_t bytes() const { return bytes_.size() + sizes_.size() * sizeof(size_t); }
   size_t memory() const { return bytes() + commands_.size() * sizeof(Command); }
 
-  // All words; views that live until the next Add.
+  // The arguments of all commands. The views are valid until the next Add.
   Views Words() const {
     Views words;
     words.reserve(sizes_.size());
@@ -60,7 +60,7 @@ class QueuedCommands {
     for (Command& command : commands_) command.info = infos->Of(command.spec);
   }
 
-  // Keeps its memory.
+  // Keeps the allocated capacity.
   void Clear() {
     commands_.clear();
     bytes_.Clear();
@@ -74,8 +74,8 @@ class QueuedCommands {
 };
 
 struct Transaction {
-  bool queuing = false;  // MULTI has come
-  bool broken = false;   // a command was refused since: EXEC does nothing
+  bool queuing = false;  // inside MULTI
+  bool broken = false;   // a command was rejected after MULTI, so EXEC will fail
   uint32_t db = 0;       // in which the next queued command will run
   QueuedCommands queued;
 
@@ -90,8 +90,8 @@ struct Transaction {
   }
 };
 
-// An EXEC whose transaction has run, except for administrative commands: one of them answers later, and those after it
-// run when it has. The reply is sent when it is complete.
+// An EXEC that has run except for administrative commands: one of them has deferred its reply, and the later ones wait
+// for it. The reply to EXEC is sent when all have finished.
 struct PendingExec {
   struct Postponed {
     size_t offset;   // in `made`, where its reply belongs

@@ -1,5 +1,4 @@
-// Output buffers that go round among a loop's sessions: one that has nothing to say holds none, and none is allocated
-// for each of those that answer in one turn.
+// A pool of output buffers for a loop's sessions. An idle session holds no buffer, and replying needs no allocation.
 #ifndef SKEIN_NODE_NET_WARM_BUFFERS_H_
 #define SKEIN_NODE_NET_WARM_BUFFERS_H_
 
@@ -15,7 +14,7 @@ class WarmBuffers {
  public:
   WarmBuffers() { kept_.reserve(kMost); }
 
-  // `buffer` has no memory; it is given some if there is any.
+  // Gives a pooled allocation, if there is one, to `buffer`, which must have none.
   void Lend(Buffer* buffer) {
     if (kept_.empty()) return;
     *buffer = std::move(kept_.back());

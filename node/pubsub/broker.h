@@ -32,8 +32,8 @@ namespace skein::node {
 // Thread-safe.
 class Broker {
  public:
-  // Above the first size of any inbox, PUBLISH waits. Above the second, what cannot wait is dropped. For messages
-  // to subscribers only such messages count, so tracking and MONITOR cannot displace them.
+  // PUBLISH waits while any inbox exceeds kCongestedBytes. Above kMaxInboxBytes, messages that cannot wait are dropped.
+  // Messages to subscribers are counted separately, so tracking and MONITOR cannot displace them.
   static constexpr size_t kCongestedBytes = size_t{8} << 20, kMaxInboxBytes = size_t{64} << 20;
 
   struct Receivers {
@@ -43,9 +43,9 @@ class Broker {
   struct Inbox {
     MessageList messages;
     bool lost_monitor_lines = false, lost_invalidations = false;
-    std::set<const Subscriber*> overrun;  // they have lost a message, and may no longer exist
-    int64_t lost_all_ms = 0;              // so may all that were subscribed at this time
-    int64_t lost_shard_channels_ms = 0;   // likewise, if they have a shard channel
+    std::set<const Subscriber*> overrun;  // subscribers that lost a message; the pointers may dangle
+    int64_t lost_all_ms = 0;              // any client subscribed at this time may have lost a message
+    int64_t lost_shard_channels_ms = 0;   // the same, only for subscribers of shard channels
     // Shard channels that were subscribed to while their slot was elsewhere. The subscribers may no longer exist.
     std::set<std::pair<const Subscriber*, std::string>> interrupted;
   };
@@ -65,15 +65,16 @@ class Broker {
   const Registry& registry(uint32_t loop) const ABSL_NO_THREAD_SAFETY_ANALYSIS { return audiences_[loop].registry; }
   void Change(uint32_t loop, absl::FunctionRef<void(Registry&)> change);
   void SetMonitored(uint32_t loop, bool monitored);
-  // Tells other nodes of a coming subscription. It must wait until this returns true.
+  // Announces a subscription to other nodes. The subscribe command must wait until this returns true.
   bool Announce(SubscriptionKind kind, std::string_view name, int64_t now_ms);
-  // Withdraws what has been announced, but neither used since the last call nor subscribed to.
+  // Withdraws the announcements that have no subscriber and have not been used since the last call.
   void ShrinkInterest();
 
   // ---- Messages
-  // Set when a script has published although other nodes were behind. All scripts then wait for those.
+  // Set when a script has published while delivery to other nodes was backlogged. All scripts then wait for it.
   std::atomic<bool>& scripts_overflow() { return scripts_overflow_; }
-  // Returns the loops to wake. With `earlier`, first moves the inbox of `loop` there.
+  // Appends the messages to the inboxes, and returns the loops to wake. If `earlier` is given, first moves the inbox of
+  // `loop` there.
   LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr);
   // The same for the messages that have arrived from other nodes, until they exceed kReceivedBytes.
   static constexpr size_t kReceivedBytes = 4 * bus::kBatchBytes;

@@ -33,7 +33,7 @@ class Trackers {
   };
   struct Recipient {
     uint64_t client;
-    uint64_t broken_redirect;  // other than 0: the client is told that this receiver is gone
+    uint64_t broken_redirect;  // if not 0, the ID to report in a tracking-redir-broken message
     bool redirected;
   };
   struct Recipients {

@@ -1,7 +1,7 @@
-// WAIT and WAITAOF: sessions that wait until their own writes are where they want them. The loop's thread.
+// WAIT and WAITAOF: sessions that wait until their writes are replicated or synced to disk. Loop thread only.
 //
-// They stand in the same queues as the replies that wait for their commit point, at most once: what a session has
-// written only grows, so an entry left by a wait that has timed out is never too late for the next one.
+// They share the queues of the replies that wait for a commit point, with at most one entry per session. A session's
+// write position only grows, so an entry left by a timed-out wait fires early enough for the next wait.
 #ifndef SKEIN_NODE_REPLIES_ACK_WAITS_H_
 #define SKEIN_NODE_REPLIES_ACK_WAITS_H_
 
@@ -27,7 +27,7 @@ class AckWaits {
 
   // See Loop::Wait.
   void Wait(Call& call, const WaitFor& what);
-  // Answers with how far it has come, or with the error.
+  // Ends the wait, replying with the current acknowledgement counts or with the error.
   void Finish(ClientSession& s, std::string_view error);
   void FinishAll();
   // The node is no longer a primary. Its log may be replaced, and old positions would then confirm other writes.
@@ -38,20 +38,20 @@ class AckWaits {
 
   // See CommitQueue::WaitListener.
   void OnQueueEntry(ClientSession& s, std::string_view error);
-  // Answers those who have waited for what replicas have acknowledged by now.
+  // Replies to the sessions whose writes enough replicas have acknowledged.
   void CheckAcks();
   // Before and after CommitQueue::Configure.
   void FailIfLogIsOff();
   void ResumeIfLogged();
 
  private:
-  // A shard that holds writes of the session which are not durable; only with logs.
+  // Returns a storage shard in which the session has writes that are not synced yet. Requires the AOF.
   std::optional<uint32_t> ShardNotDurable(const ClientSession& s) const;
   bool OwnWritesDurable(const ClientSession& s) const { return commits_->logged() && !ShardNotDurable(s).has_value(); }
   int64_t Replicas(const ClientSession& s, bool aof) const { return shards_->acks().Count(s.wrote, aof); }
   bool Satisfied(const ClientSession& s) const;
   void WriteAcknowledged(const ClientSession& s, bool aof, ReplyWriter& reply) const;
-  // Until `shard`, in which it has written, may be durable; without one, until there are logs.
+  // Wakes the session when its writes to `shard` may be durable or, without a shard, when the AOF is enabled.
   void Register(ClientSession& s, std::optional<uint32_t> shard);
 
   EventLoop* const loop_;

@@ -1,4 +1,4 @@
-// Replies that wait for their commit point: a queue for each shard, ordered by LSN. The loop's thread.
+// Replies that wait for their commit point: a queue for each shard, ordered by LSN. Loop thread only.
 #ifndef SKEIN_NODE_REPLIES_COMMIT_QUEUE_H_
 #define SKEIN_NODE_REPLIES_COMMIT_QUEUE_H_
 
@@ -27,28 +27,28 @@ namespace skein::node {
 
 class CommitQueue {
  public:
-  // Tells a session that waits in WAITAOF that the entry which it has queued is reached, or (`error`) never will be.
+  // Called when the position that a session awaits in WAITAOF is reached, or with an error if it never will be.
   using WaitListener = std::function<void(ClientSession& s, std::string_view error)>;
 
   CommitQueue(EventLoop* loop, Node* node, ShardLocks* locks, HomeShards* home, Connections* connections,
               LogFollowers* followers, WaitListener on_wait);
-  // The node has other shards.
+  // Call after the node's storage shards have been replaced.
   void Reset();
   // The configuration or the log has changed.
   void Configure();
   void OnTopology(const bus::Topology& topology);
 
-  // Whether replies and promises rely on what the logs say is durable: not while bases are being written.
+  // Whether replies can rely on the durable positions of the logs. False while the initial base files are written.
   bool logged() const { return logged_; }
   uint32_t shard_count() const { return shards_.count(); }
   bool awaits_replicas() const { return points_.awaits_replicas(); }
   LogWaits& waits() { return waits_; }
   storage::Log* log(uint32_t shard) const { return shards_.at(shard).last_log(); }
-  // Why replies for the shard fail; empty: they do not.
+  // The error that replies for this storage shard get, or empty.
   const std::string& failure(uint32_t shard) const { return failures_[shard]; }
   storage::Lsn Committed(uint32_t shard, const storage::Log& log) { return points_.Committed(shard, log); }
 
-  // The session's latest reply, from `begin` in s.replies() on, depends on this point.
+  // Holds the session's latest reply, which starts at `begin` in s.replies(), until `point` is committed.
   void Hold(ClientSession& s, size_t begin, const LogPoint& point) { Hold(s, begin, s.out.size(), point); }
   // The same for a reply that ends at `end`. Replies must be held in their order.
   void Hold(ClientSession& s, size_t begin, size_t end, const LogPoint& point) {
@@ -58,17 +58,17 @@ class CommitQueue {
   void Hold(ClientSession& s, size_t begin, std::span<const LogPoint> points) {
     points.size() == 1 ? Hold(s, begin, points.front()) : HoldSeveral(s, begin, points);
   }
-  // The latest reply refuses its command. Clients decide by a pipeline's first error whether to repeat all of it, so
-  // that error waits for the fenced writes that arrived with it, and shares their INDOUBT.
+  // Holds the latest reply, which rejects its command. Clients use a pipeline's first error to decide whether to retry
+  // all of it, so the error waits for the pipeline's fenced writes (TermFence), and becomes INDOUBT if they do.
   void HoldRefusal(ClientSession& s, size_t begin, RefusalKind refusal);
   // Whether a reply waits for a probe that has not been requested yet (LoopReplication::Probe).
   bool TakeProbeRequest() { return fence_.TakeProbeRequest(); }
   bool has_held() const { return !held_.empty(); }
-  // After the logs have been written: sends what waited for no more than that, and queues the rest.
+  // Call after the logs have been written. Sends the replies that waited only for that, and queues the rest.
   void ReleaseHeld();
-  // Lets go what its log has reached; false if there was nothing.
+  // Releases the replies whose commit point has been reached. Returns false if there were none.
   bool ReleaseDurable();
-  // Before the loop sleeps: asks the writers to wake it. False: something has been reached meanwhile.
+  // Asks the log writers to wake the loop, before it sleeps. Returns false if a reply can already be released.
   bool Announce();
 
   // Notices logs that have failed or recovered.
@@ -81,15 +81,16 @@ class CommitQueue {
   void FailAllShards(const std::string& why);
 
   // ---- Acknowledgements of replicas
-  // Any thread. Tells the loop if anything on it waits for one. The loop's own thread need not wake it, since it checks
-  // has_acks() before it waits.
+  // Any thread. Signals an acknowledgement if anything on this loop waits for one. The loop's own thread need not set
+  // `wake`, because it checks has_acks() before sleeping.
   void NotifyAcks(bool wake);
-  // `now`: some may have come already.
+  // Enables NotifyAcks. With `now`, also checks for acknowledgements that have already arrived.
   void ExpectAcks(bool now);
   bool has_acks() const { return acks_.load(std::memory_order_relaxed); }
   // Any thread. While replies are fenced, whether a reply waits. It is updated at least with every tick.
   bool replies_wait() const { return replies_wait_.load(std::memory_order_relaxed); }
-  // `others_wait` runs after the flag is cleared, and tells whether anything else still waits for them.
+  // Clears has_acks() and processes the acknowledgements. Then calls `others_wait`, which returns whether anything else
+  // still needs notifications.
   void TakeAcks(absl::FunctionRef<bool()> others_wait);
 
  private:
@@ -108,15 +109,15 @@ class CommitQueue {
   void UpdateRefusal(ClientSession& s);
   CommitInputs Inputs() const;
   LogWaits::Reached ReachedOf(uint32_t shard);
-  // `waited`: they have been in the queue of a shard.
+  // Releases the session's committed replies. `waited`: they have been in a storage shard's queue.
   void PassBarriers(ClientSession& s, bool waited = false);
-  // Replies wait for probes in the queue after those of the shards.
+  // The index of the queue of replies that wait for a probe. It follows the queues of the storage shards.
   uint32_t probe_queue() const { return shards_.count(); }
   bool AnyHasWaited(int64_t ms) const;
   void UpdateRepliesWait() {
     if (fence_.active()) replies_wait_.store(!waits_.empty(), std::memory_order_relaxed);
   }
-  // Replies that wait for replicas get this error, if it is one.
+  // Fails the replies that wait for replicas, unless `why` is empty.
   void FailUnconfirmed(CommitFailure why);
   CommitFailure FailureOf(uint32_t shard) const {
     return failures_[shard].empty() ? failing_ : CommitFailure{failures_[shard]};
@@ -136,7 +137,7 @@ class CommitQueue {
   const WaitListener on_wait_;
 
   LogWaits waits_;
-  std::vector<uint64_t> held_;  // sessions that are looked at after this turn
+  std::vector<uint64_t> held_;  // sessions to check at the end of this loop iteration
   CommitPoints points_{&shards_.copies(), [this] { return Inputs(); }};
   TermFence& fence_ = points_.fence();
   std::vector<std::string> failures_;  // by shard

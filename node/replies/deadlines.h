@@ -1,4 +1,4 @@
-// The timeouts of blocked clients, with one timer for the earliest. The loop's thread.
+// The timeouts of blocked clients, with one timer for the earliest. Loop thread only.
 #ifndef SKEIN_NODE_REPLIES_DEADLINES_H_
 #define SKEIN_NODE_REPLIES_DEADLINES_H_
 
@@ -16,7 +16,7 @@ namespace skein::node {
 
 class Deadlines {
  public:
-  // `on_due` gets a client whose entry has been removed.
+  // `on_due` is called for each client that has timed out, after its entry has been removed.
   Deadlines(EventLoop* loop, std::function<void(uint64_t client)> on_due)
       : loop_(loop), on_due_(std::move(on_due)), timer_(loop, [this] { Expire(); }) {}
 
@@ -29,7 +29,7 @@ class Deadlines {
   }
   void Remove(int64_t deadline_ms, uint64_t client) { entries_.erase({deadline_ms, client}); }
 
-  // The timer calls it, and so does a loop that is not turning.
+  // Called by the timer, or directly while a long script blocks the event loop.
   void Expire() {
     while (!entries_.empty() && entries_.begin()->first <= loop_->now_mono_ms()) {
       on_due_(entries_.extract(entries_.begin()).value().second);

@@ -1,4 +1,4 @@
-// Replies that are owed to the sessions of one loop. The loop's thread.
+// The replies that a loop's sessions receive after their command has returned. Loop thread only.
 #ifndef SKEIN_NODE_REPLIES_DEFERRED_REPLIES_H_
 #define SKEIN_NODE_REPLIES_DEFERRED_REPLIES_H_
 
@@ -24,7 +24,7 @@ class DeferredReplies {
                   CommandMeter* meter)
       : loop_(loop), connections_(connections), commits_(commits), publisher_(publisher), meter_(meter) {}
 
-  // The running command answers later, and the session's next commands wait for that. Returns the ticket.
+  // Defers the reply of the running command; later commands of the session wait for it. Returns a ticket for Complete.
   uint64_t Defer(ClientSession& s);
   // The same, for a reply that any thread may complete.
   DeferredReply DeferAnywhere(ClientSession& s);

@@ -1,4 +1,4 @@
-// Writes the invalidation messages of CLIENT TRACKING to the sessions of one loop. The loop's thread.
+// Writes the invalidation messages of CLIENT TRACKING to the sessions of one loop. Loop thread only.
 #ifndef SKEIN_NODE_REPLIES_INVALIDATION_SENDER_H_
 #define SKEIN_NODE_REPLIES_INVALIDATION_SENDER_H_
 
@@ -30,10 +30,10 @@ class InvalidationSender {
     std::string_view key;
     uint64_t author;
   };
-  // The groups whose changes a receiver gets, each with the author whose changes it does not, or 0.
+  // The groups whose changes a receiver gets, each with the client whose own changes are skipped (NOLOOP), or 0.
   using Sources = std::vector<std::pair<const Trackers::Group*, uint64_t>>;
 
-  // Sorted, and each once.
+  // Sorted, without duplicates.
   std::vector<std::string_view> KeysOf(const Sources& sources) const;
   // Null if the recipient is not on this loop, or cannot be sent invalidations.
   ClientSession* Resolve(const Trackers::Recipient& recipient);

@@ -1,4 +1,4 @@
-// Questions to all loops, such as those of INFO and CLIENT LIST. See Node::GatherLoops.
+// Collects data from all loops, for commands such as INFO and CLIENT LIST. See Node::GatherLoops.
 #ifndef SKEIN_NODE_REPLIES_LOOP_SURVEY_H_
 #define SKEIN_NODE_REPLIES_LOOP_SURVEY_H_
 
@@ -15,7 +15,7 @@
 
 namespace skein::node {
 
-// One for each loop; its thread.
+// One per loop, used only on its thread.
 class LoopSurvey {
  public:
   using Part = std::function<std::string(Loop&)>;

@@ -1,5 +1,5 @@
 // Pub/Sub and MONITOR for the sessions of one loop: their subscriptions, and the delivery of what the Broker has put
-// into the loop's inbox. The loop's thread.
+// into the loop's inbox. Loop thread only.
 #ifndef SKEIN_NODE_REPLIES_PUBLISHER_H_
 #define SKEIN_NODE_REPLIES_PUBLISHER_H_
 
@@ -23,8 +23,8 @@ class Publisher {
   Publisher(EventLoop* loop, MessageOutbox* outbox, HomeShards* home, Connections* connections)
       : loop_(loop), outbox_(outbox), broker_(outbox->broker()), home_(home), connections_(connections) {}
 
-  // Whether the command must wait: for room for its messages, for the cutover of its channel's slot, or until other
-  // nodes know of its subscriptions.
+  // Whether the command must wait: for buffer space for its messages, for the cutover of its channel's slot, or until
+  // other nodes know of its subscriptions.
   bool MustWait(const ClientSession& s, const CommandInfo& info, Args argv) {
     if ((s.st.proxied || s.st.forwarded) && (info.publishes || info.script)) ReceiveAll();
     const bool may_publish = info.publishes || (info.script && (s.has_published || broker_.scripts_overflow()));
@@ -41,7 +41,7 @@ class Publisher {
 
   // The session ends.
   void Forget(ClientSession& s);
-  // Slots that this node's group no longer has take their channels along, and the clients are told.
+  // Unsubscribes clients from the shard channels whose slots have left this node's shard, and notifies them.
   void DropForeignChannels();
 
   // ---- Delivery
@@ -51,8 +51,8 @@ class Publisher {
   void Deliver() {
     if (has_work()) TakeAndDeliver();
   }
-  // Commits the messages of a command of a session that listens. Messages that were committed earlier go in front of
-  // its reply, which begins at `start`. Returns where the reply begins then.
+  // Commits the messages of a command whose own session receives push messages. Messages committed earlier are inserted
+  // before its reply, which begins at `start`. Returns the new start of the reply.
   size_t CommitBehindReply(ClientSession& s, size_t start);
   void SendToPeers() { broker_.SendToPeers(); }
 
@@ -61,9 +61,9 @@ class Publisher {
   // Returns whether a subscription would get the messages of all nodes.
   bool Announce(SubscriptionKind kind, Args names);
   void CloseForLoss(ClientSession& s);
-  // What was published before a subscription changes goes to the old subscribers.
+  // Delivers pending messages before a subscription changes, so that they reach the previous subscribers.
   void CatchUp(ClientSession& s);
-  // Tells the session of a change that has been made.
+  // Sends the confirmation of a subscribe or unsubscribe.
   void Confirm(ClientSession& s, std::string_view what, SubscriptionKind kind, const std::string_view* name);
   // A client of proxy-port must not overtake what it has published on other nodes (forward/publish_order.h).
   void ReceiveAll();
@@ -74,7 +74,7 @@ class Publisher {
   // Ends the subscriptions whose slot was elsewhere without this node's knowledge.
   void EndInterrupted(Broker::Inbox* inbox);
   void DeliverOne(const ListedMessage& message);
-  // Messages that have the same receivers are copied to each of them at once.
+  // Batches messages with the same receivers, so that each receiver needs one copy.
   void AddToRun(const ListedMessage& message);
   void FlushRun();
 

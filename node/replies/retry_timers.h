@@ -1,7 +1,7 @@
 // Runs blocked commands again at the time that they asked for (Awaited::retry_ms).
 //
 // A storage shard's BlockedClients hold the times. The loop that last ran such a command keeps one timer for the shard,
-// no later than the earliest of them. One for each loop; its thread.
+// no later than the earliest of them. One per loop, used only on its thread.
 #ifndef SKEIN_NODE_REPLIES_RETRY_TIMERS_H_
 #define SKEIN_NODE_REPLIES_RETRY_TIMERS_H_
 
@@ -38,7 +38,7 @@ class RetryTimers {
     deadlines_.Add(next_ms, host.index);
   }
   void OnDue(uint64_t shard) {
-    // The node may have taken another set of shards meanwhile.
+    // The storage shards may have been replaced since the timer was set.
     if (shard >= locks_->shards().count()) return;
     locks_->WithShard(locks_->shards().at(static_cast<uint32_t>(shard)), [this](ShardHost& host) {
       host.state().blocked.MarkRetriesReady(loop_->now_mono_ms());

@@ -8,7 +8,7 @@
 
 namespace skein::node::lua {
 
-// The longest text that one of them makes, or cjson reads. They work in memory that Lua does not count.
+// The maximum size of an encoded value, and of cjson's input. The codecs use memory outside Lua's accounting.
 inline constexpr size_t kMaxEncoded = size_t{768} << 20;
 
 void PushJson(lua_State* lua);     // cjson

@@ -1,7 +1,7 @@
-// A client that debugs a script (SCRIPT DEBUG). The debugger has a thread of its own, so nobody waits while a person
-// thinks. The client stays a session of its loop, and each command of the script is run there by itself.
+// A SCRIPT DEBUG session. The debugger has its own thread, so a paused script blocks no other client. The session stays
+// on its loop, which runs each of the script's commands separately.
 //
-// With SYNC a command runs on the data. With YES it runs on copies of the keys, made when they are first named.
+// With SYNC, commands run on the real data. With YES, they run on copies of the keys, made on first access.
 #ifndef SKEIN_NODE_SCRIPTING_DEBUG_SESSION_H_
 #define SKEIN_NODE_SCRIPTING_DEBUG_SESSION_H_
 
@@ -19,17 +19,17 @@ struct ScriptEnvironment;
 // The thread of the client's loop.
 class DebugSession {
  public:
-  // `eval` has been admitted, with so many keys and these flags (ScriptFlag). `ticket`: of the reply that is owed.
+  // `eval` is a validated EVAL with `keys` keys and these ScriptFlag bits. `ticket` identifies its deferred reply.
   DebugSession(const ScriptEnvironment* env, const ClientSession& s, Args eval, size_t keys, uint8_t flags,
                uint64_t ticket);
   // Ends the script, and waits for the thread.
   ~DebugSession();
-  // The client's next words.
+  // Passes the client's next command to the debugger.
   void Hear(Args words, uint64_t ticket);
 
  private:
   class Console;
-  std::shared_ptr<Console> console_;  // commands on their way have a share
+  std::shared_ptr<Console> console_;  // shared with the commands in flight
   std::thread thread_;
 };
 

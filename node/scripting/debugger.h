@@ -1,6 +1,6 @@
-// The debugger that `redis-cli --ldb` talks to: runs one script line by line, in a machine of its own. It waits for its
-// user, so it is not for a loop's thread (debug_session.h).
-// Source: the Redis documentation, "Debugging Lua scripts in Redis"; the lines are those that redis-cli knows.
+// The debugger behind `redis-cli --ldb`: runs one script line by line in its own Lua VM. It blocks on user input, so it
+// must not run on a loop's thread (debug_session.h).
+// Source: the Redis documentation, "Debugging Lua scripts in Redis". The output has the format that redis-cli expects.
 #ifndef SKEIN_NODE_SCRIPTING_DEBUGGER_H_
 #define SKEIN_NODE_SCRIPTING_DEBUGGER_H_
 
@@ -14,11 +14,11 @@
 
 namespace skein::node {
 
-// The user, and the data.
+// The debugger's access to its client and to the data.
 class DebugConsole {
  public:
   virtual ~DebugConsole() = default;
-  // Sends the reply to what he has said last, and waits for his next words. Nothing: he has gone.
+  // Replies to the last debugger command and waits for the next. Returns nullopt if the client has disconnected.
   virtual std::optional<std::vector<std::string>> Prompt(std::string reply) = 0;
   virtual bool gone() const = 0;
   // As in ScriptHost.
@@ -31,7 +31,7 @@ struct DebugJob {
   ScriptHost::Words keys, arguments;
   int resp;
   size_t memory_limit;
-  int64_t patience_ms;  // it stops by itself when it has run for so long
+  int64_t patience_ms;  // the script pauses after running this long
 };
 
 // Returns the last reply of the debugger, followed by that of the script.

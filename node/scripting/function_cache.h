@@ -1,4 +1,4 @@
-// One loop's compiled copy of the node's function libraries, and their machine. That loop's thread.
+// One loop's compiled function libraries, and their Lua VM. Loop thread only.
 #ifndef SKEIN_NODE_SCRIPTING_FUNCTION_CACHE_H_
 #define SKEIN_NODE_SCRIPTING_FUNCTION_CACHE_H_
 
@@ -19,9 +19,9 @@ class FunctionCache {
  public:
   struct Library {
     std::shared_ptr<const std::string> source;
-    std::vector<Routine> functions;  // none if a file has brought it, and it does not load
+    std::vector<Routine> functions;  // empty if the library came from a data file and fails to load
   };
-  // What becomes of the libraries that are there when others come.
+  // How new libraries treat existing ones, as in FUNCTION RESTORE.
   enum class Policy : uint8_t { kAppend, kReplace, kFlush };
 
   explicit FunctionCache(const LibrarySources* sources) : sources_(sources) {}
@@ -31,15 +31,16 @@ class FunctionCache {
   void Update() {
     if (version_ != sources_->version()) Rebuild();
   }
-  // Whether these load, and go with those that are there. Changes nothing. The error is a reply's text.
+  // Checks that the libraries load and do not conflict with existing ones, without installing them. The error message
+  // is the reply.
   absl::Status Check(std::span<const std::string_view> sources, Policy policy);
-  // Now and then.
+  // Call periodically. Runs Update and a step of garbage collection.
   void Tidy();
   void set_memory_limit(size_t bytes);
   Vm& vm();
 
   // ---- As of the last Update
-  // In any case. Null: there is none.
+  // Case-insensitive. Returns null if there is no such function.
   const Routine* Find(std::string_view name) const;
   const std::map<std::string, Library, std::less<>>& libraries() const { return libraries_; }
   size_t function_count() const { return functions_.size(); }
@@ -47,7 +48,7 @@ class FunctionCache {
   size_t source_bytes() const { return sources_->bytes(); }
 
  private:
-  // Hash and equality of names.
+  // Case-insensitive hash and equality.
   struct AnyCase {
     size_t operator()(std::string_view name) const;
     bool operator()(std::string_view a, std::string_view b) const;

@@ -1,6 +1,6 @@
-// The memory of one Lua machine: counted, and limited.
+// The allocator of one Lua VM, which counts and limits its memory.
 //
-// A run makes and drops a few small tables and strings. Some of these blocks are kept for the next, by size.
+// Each script run allocates and frees a few small tables and strings, so small blocks are cached by size class.
 #ifndef SKEIN_NODE_SCRIPTING_HEAP_H_
 #define SKEIN_NODE_SCRIPTING_HEAP_H_
 

@@ -1,8 +1,8 @@
-// What a loop does in the middle of a script that runs for long.
+// Keeps a loop responsive during a long script.
 //
-// The script holds the loop's stack, so the event loop cannot turn. After 10 ms the script's hook comes here about once
-// a millisecond, and serves the other clients (BusyService). Commands that need one of the script's locks wait, and get
-// BUSY after busy-reply-threshold.
+// The script runs on the loop's stack and so blocks the event loop. After 10 ms, its hook serves the other clients
+// about once a millisecond (BusyService). Commands that need one of the script's locks wait, and get BUSY after
+// busy-reply-threshold.
 #ifndef SKEIN_NODE_SCRIPTING_LONG_SCRIPT_H_
 #define SKEIN_NODE_SCRIPTING_LONG_SCRIPT_H_
 
@@ -22,11 +22,11 @@ class LongScript {
   LongScript(const LongScript&) = delete;
   LongScript& operator=(const LongScript&) = delete;
 
-  // Often, with ReadCycles.
+  // Call frequently, with the result of ReadCycles.
   void Look(uint64_t now) {
     if (now >= next_) OnDue(now);
   }
-  // Whether it has run so long that the loop has put off other work.
+  // Whether the script has run long enough for the loop to postpone other work.
   bool attended() const { return attended_; }
   int64_t duration_ms() const;
   // The BUSY error once it has passed the threshold; else null.
@@ -40,7 +40,7 @@ class LongScript {
   const ScriptEnvironment& env_;
   ScriptRun* const run_;
   const uint64_t client_;
-  uint64_t began_ = 0, next_ = 0;  // cycles; 0: it has not been looked at
+  uint64_t began_ = 0, next_ = 0;  // cycles; 0 before the first Look
   bool attended_ = false;
   const char* busy_ = nullptr;
 };

@@ -1,4 +1,4 @@
-// Scripts and functions, as a loop does them: which routine a command means, and by what it is judged.
+// Runs scripts and functions on one loop: finds the routine that a command names, and the flags that apply to it.
 #ifndef SKEIN_NODE_SCRIPTING_LOOP_SCRIPTS_H_
 #define SKEIN_NODE_SCRIPTING_LOOP_SCRIPTS_H_
 
@@ -46,9 +46,9 @@ class LoopScripts final : public Scripts, public ScriptEngine {
   void Tick();
 
  private:
-  // Null: the error is in `reply`, unless that is null.
+  // On failure, returns null and writes the error to `reply`, if given.
   const Routine* Find(const CommandSpec& spec, std::string_view word, ReplyWriter* reply);
-  // The same, for one that may be run so. `keys`: how many it is given.
+  // Like Find, but also checks that this command may run the routine. Stores the number of keys in `keys`.
   const Routine* Admit(const CommandSpec& spec, Args argv, size_t* keys, ReplyWriter* reply);
 
   const ScriptEnvironment env_;

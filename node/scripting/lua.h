@@ -1,5 +1,5 @@
-// Lua 5.1's interface, and what makes it shorter to use. This is Lua's C++ build: its errors are exceptions, which run
-// destructors. None leaves this folder.
+// The Lua 5.1 API, with helpers. This is Lua's C++ build, whose errors are exceptions and so run destructors. No
+// exception leaves this folder.
 #ifndef SKEIN_NODE_SCRIPTING_LUA_H_
 #define SKEIN_NODE_SCRIPTING_LUA_H_
 
@@ -16,26 +16,26 @@ inline void Push(lua_State* lua, std::string_view text) {
   lua_pushlstring(lua, text.empty() ? "" : text.data(), text.size());
 }
 
-// A string, or a number, which becomes one where it stands; else nothing, with no data.
+// Returns the string at `index`; a number is converted in place. For other types, data() is null.
 inline std::string_view ToText(lua_State* lua, int index) {
   size_t size = 0;
   const char* const data = lua_tolstring(lua, index, &size);
   return {data, size};
 }
 
-// The same of an argument, which must be one of both.
+// Like ToText for a function argument, but raises an error unless it is a string or a number.
 inline std::string_view CheckText(lua_State* lua, int index) {
   size_t size = 0;
   const char* const data = luaL_checklstring(lua, index, &size);
   return {data, size};
 }
 
-// Without its fraction. What does not fit is the lowest one, as in Redis on x86.
+// Rounds toward zero. Values out of range become INT64_MIN, as in Redis on x86.
 inline int64_t Truncate(double number) {
   return std::fabs(number) < 0x1p63 ? static_cast<int64_t>(number) : std::numeric_limits<int64_t>::min();
 }
 
-// Pushes a field of the table on top, without asking a metatable. Returns its type.
+// Pushes a field of the table on top of the stack, bypassing its metatable. Returns the field's type.
 inline int PushField(lua_State* lua, std::string_view name) {
   Push(lua, name);
   lua_rawget(lua, -2);
@@ -56,8 +56,8 @@ inline void SetNumber(lua_State* lua, const char* name, double number) {
   lua_setfield(lua, -2, name);
 }
 
-// Puts `guard` in the place of a C function of the table on top. It checks the arguments, and ends with CallGuarded:
-// the function runs in the guard's frame, with its own upvalue, so that its errors read as ever.
+// Replaces a C function of the table on top with `guard`, which checks the arguments and ends with CallGuarded. The
+// original runs in the guard's frame with its own upvalue, so its error messages are unchanged.
 inline void Guard(lua_State* lua, const char* name, lua_CFunction guard) {
   lua_getfield(lua, -1, name);
   if (lua_getupvalue(lua, -1, 1) == nullptr) lua_pushnil(lua);

@@ -1,7 +1,7 @@
-// Tables that scripts can read and not change, so that no script leaves anything for the next.
+// Read-only tables, which keep a script from leaving state for the next one.
 //
-// Stock Lua has no such thing. A view is an empty table whose metatable leads to the real one; the few functions that
-// pass by metatables are taught about views.
+// Stock Lua lacks them. A view is an empty table whose metatable refers to the real one. The few functions that bypass
+// metatables are wrapped to handle views.
 #ifndef SKEIN_NODE_SCRIPTING_READ_ONLY_H_
 #define SKEIN_NODE_SCRIPTING_READ_ONLY_H_
 
@@ -11,11 +11,11 @@ namespace skein::node::lua {
 
 // Replaces the table on top by a view of it.
 void MakeView(lua_State* lua);
-// The view at `index` shows the table on top from now on, which is popped.
+// Pops a table and makes the view at `index` refer to it.
 void Retarget(lua_State* lua, int index);
-// Reading what the table on top lacks is an error from now on.
+// Makes reading a missing field of the table on top an error.
 void RefuseMissing(lua_State* lua);
-// Teaches the functions among the globals on top, and those of its `table`.
+// Wraps the functions that bypass metatables, in the globals table on top and in its `table` library.
 void TeachAboutViews(lua_State* lua);
 
 }  // namespace skein::node::lua

@@ -10,7 +10,7 @@
 
 namespace skein::node::lua {
 
-// Pushes the reply at the start of `resp`, which a command of this node has written, and takes it off.
+// Consumes the first reply of `resp`, which must come from this node, and pushes it as a Lua value.
 void PushReply(lua_State* lua, std::string_view* resp);
 
 // Pushes {err = text}. The text begins with its code.

@@ -9,10 +9,10 @@
 
 namespace skein::node::lua {
 
-// Pushes the table that holds them, which the caller may add to. What scripts get as _G is a view of it.
+// Pushes the table of globals, which the caller may extend. Scripts get a read-only view of it as _G.
 void PushSandbox(lua_State* lua);
 
-// Pushes the function, or else the error. Source text only: Lua does not check bytecode enough to run a stranger's.
+// Pushes the compiled function or the error. Accepts only source text, because untrusted bytecode is unsafe in Lua.
 bool Compile(lua_State* lua, std::string_view source, const char* chunk_name);
 
 }  // namespace skein::node::lua

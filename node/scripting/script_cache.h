@@ -1,5 +1,5 @@
-// The scripts that one loop has compiled, and their machine. That loop's thread, and not while a script runs. What
-// these return lives until the next call.
+// One loop's compiled scripts, and their Lua VM. Used only on the loop's thread, and not while a script runs. Returned
+// pointers are valid until the next call.
 #ifndef SKEIN_NODE_SCRIPTING_SCRIPT_CACHE_H_
 #define SKEIN_NODE_SCRIPTING_SCRIPT_CACHE_H_
 
@@ -16,17 +16,17 @@ class ScriptCache {
  public:
   explicit ScriptCache(ScriptSources* sources) : sources_(sources) {}
 
-  // In any case. Null: the node has no such script.
+  // Case-insensitive. Returns null if the node has no such script.
   const Routine* ByDigest(std::string_view digest);
-  // The node has it from now on. `stays`: see ScriptSources.
+  // Compiles the script and adds it to the node's cache. For `stays`, see ScriptSources::Add.
   absl::StatusOr<const Routine*> BySource(std::string_view source, bool stays);
-  // Now and then: frees what the node has dropped.
+  // Call periodically. Frees the scripts that have been evicted or flushed.
   void Tidy();
 
   void set_memory_limit(size_t bytes);
-  // Of a routine that has been found.
+  // Valid after a successful lookup.
   Vm& vm() { return *vm_; }
-  // These also while a script runs.
+  // These may also be called while a script runs.
   size_t memory() const { return vm_ == nullptr ? 0 : vm_->memory(); }
   ScriptSources& sources() { return *sources_; }
 
@@ -48,8 +48,8 @@ class ScriptCache {
   size_t memory_limit_ = SIZE_MAX / 2;
   std::unique_ptr<Vm> vm_;  // null: nothing is compiled
   Index by_digest_, by_source_;
-  const Compiled* last_ = nullptr;      // mostly the next one, too
-  uint64_t flushes_ = 0, evicted_ = 0;  // that it has heeded
+  const Compiled* last_ = nullptr;      // the last hit, which the next lookup usually repeats
+  uint64_t flushes_ = 0, evicted_ = 0;  // the counters of sources_ when they were last processed
 };
 
 }  // namespace skein::node

@@ -13,12 +13,12 @@
 
 namespace skein::node {
 
-// What a loop does for its other clients while a script keeps it from turning.
+// Serves a loop's other clients while a script blocks its event loop.
 class BusyService {
  public:
   // `client` has sent the script. Stops early when `go_on` returns false.
   virtual void ServeOnce(uint64_t client, absl::FunctionRef<bool()> go_on) = 0;
-  // The node has been asked to stop; and as by SHUTDOWN NOSAVE, which does not wait for a script that has written.
+  // Whether a shutdown has been requested, and whether it abandons a script that has written, as SHUTDOWN NOSAVE does.
   virtual bool stopping() const = 0;
   virtual bool abandons_scripts() const = 0;
   // Ends the process in the middle of a script, keeping all that was written before it.

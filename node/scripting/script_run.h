@@ -1,9 +1,9 @@
 // One run of a script on a loop: which of its commands may run, and on which storage shards. They go through the
 // executor, as part of the unit that the script's own command has begun.
 //
-// A script starts with the shard of its keys, and locks others when it reaches them. Until it has written, it starts
-// again rather than wait for a lock. Afterwards it has to wait in place, which only the holder of the cross-shard lock
-// may do. So a script that may reach other shards takes that lock before its first write.
+// A script starts with the lock of its keys' storage shard, and locks others on first access. Before its first write,
+// it restarts instead of waiting for a lock. Afterwards it has to block, which only the holder of the cross-shard lock
+// may do. A script that may use other storage shards therefore takes that lock before its first write.
 #ifndef SKEIN_NODE_SCRIPTING_SCRIPT_RUN_H_
 #define SKEIN_NODE_SCRIPTING_SCRIPT_RUN_H_
 
@@ -22,7 +22,7 @@
 
 namespace skein::node {
 
-// FCALL or FCALL_RO, of the commands that run a routine.
+// Whether a scripting command is FCALL or FCALL_RO.
 inline bool CallsFunction(const CommandSpec& spec) { return spec.name[0] == 'f'; }
 
 // `user` null: everything is allowed.
@@ -30,7 +30,8 @@ AclAnswer CheckScriptCommand(const CommandInfos& commands, const User* user, Arg
 
 class ScriptRun final : public ScriptHost {
  public:
-  // `call` outlives it. `flags`: ScriptFlag. `may_restart`: nothing else is part of the unit.
+  // `call` must outlive this. `flags` are ScriptFlag bits. `may_restart`: the script is the only command of its atomic
+  // unit.
   ScriptRun(const ScriptEnvironment* env, const Call& call, const UserPtr& user, Args keys, uint8_t flags,
             bool may_restart);
 
@@ -42,7 +43,7 @@ class ScriptRun final : public ScriptHost {
 
   // For the debugger: commands run on this copy instead of the data.
   void set_scratch(storage::Shard* shard) { scratch_ = shard; }
-  // Its reply has been written from `start` on. Returns what it needs if it is to start again.
+  // Call after the script's reply has been written at `start`. If the script must restart, returns what it needs.
   ScriptRetry End(size_t start);
   RunningScript Describe() const;
   // Whether it runs on a replica whose primary has failed. The successor cannot read the logs that it has locked.
@@ -58,7 +59,7 @@ class ScriptRun final : public ScriptHost {
   bool MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter* reply);
   bool MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter* reply);
   bool MayTouch(const CommandSpec& spec, std::string_view key, uint16_t slot, ReplyWriter* reply);
-  // Makes the shard that of the next command, locking it if need be.
+  // Selects the storage shard for the next command, and locks it if necessary.
   bool Use(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply);
   bool Join(ShardHost& host, ReplyWriter* reply);
 
@@ -74,7 +75,7 @@ class ScriptRun final : public ScriptHost {
   const uint64_t spills_;
   UserPtr user_;                     // as it was when the script began; null: it may do everything
   Call inner_;                       // the command that it runs
-  std::optional<storage::Key> key_;  // of that
+  std::optional<storage::Key> key_;  // the first key of inner_
   std::vector<uint32_t> positions_;
   uint16_t slot_;  // of its keys, else of its first access
   storage::Shard* scratch_ = nullptr;

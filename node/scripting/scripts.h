@@ -1,4 +1,4 @@
-// What commands may ask about the scripts and functions of the loop that they run on (Loop::scripts).
+// The interface through which commands use the scripts and functions of their loop (Loop::scripts).
 #ifndef SKEIN_NODE_SCRIPTING_SCRIPTS_H_
 #define SKEIN_NODE_SCRIPTING_SCRIPTS_H_
 
@@ -34,15 +34,15 @@ struct RunningScript {
 class Scripts {
  public:
   virtual ~Scripts() = default;
-  // Answers EVAL, FCALL or one of their relatives.
+  // Executes EVAL, FCALL or one of their variants.
   virtual void Run(Call& call) = 0;
   virtual ScriptCache& scripts() = 0;
   virtual FunctionCache& functions() = 0;
 
-  // ---- Also while a script runs: the parts of Node::GatherLoops are served in the middle of a long one
+  // ---- These may be called while a script runs, because Node::GatherLoops is served during a long script
   virtual ScriptFigures Figures() = 0;
   virtual std::optional<RunningScript> running() const = 0;
-  // The one that runs, and has not written.
+  // Kills the running script, which must not have written.
   virtual void Kill() = 0;
 };
 

@@ -1,5 +1,5 @@
-// What the text of a script or a library says before it runs: its digest, and its first line.
-// Source: the Redis documentation, "Script flags" and "Redis functions". Pure; any thread. Errors are replies' texts.
+// Inspects the source of a script or library without running it: its digest and its shebang line.
+// Source: the Redis documentation, "Script flags" and "Redis functions". Thread-safe. Error messages are replies.
 #ifndef SKEIN_NODE_SCRIPTING_SOURCE_H_
 #define SKEIN_NODE_SCRIPTING_SOURCE_H_
 
@@ -18,7 +18,7 @@ enum ScriptFlag : uint8_t {
   kScriptAllowStale = 4,
   kScriptNoCluster = 8,
   kScriptCrossSlot = 16,
-  kScriptUndeclared = 32,    // it has no shebang: each of its commands is judged when it comes
+  kScriptUndeclared = 32,    // no shebang, so each command is checked when it is called
   kScriptNamesAllKeys = 64,  // its source names a command on all keys, such as DBSIZE
 };
 inline constexpr std::pair<std::string_view, ScriptFlag> kScriptFlagWords[] = {
@@ -48,7 +48,7 @@ bool IsValidName(std::string_view name);
 absl::StatusOr<uint8_t> FlagsOfScript(std::string_view source);
 // "#!lua name=mylib"
 absl::StatusOr<std::string> NameOfLibrary(std::string_view source);
-// What Lua is to compile; its lines have the numbers that they have in the source.
+// The text to compile. Line numbers are preserved.
 std::string_view WithoutShebang(std::string_view source);
 
 std::string Sha1Hex(std::string_view bytes);

@@ -1,5 +1,5 @@
-// The sources that all loops of a node compile from: scripts by digest, and the function libraries as shard 0 has last
-// told them. Any thread. A loop comes here for what it has not compiled yet; running that takes no lock.
+// The sources that all loops of a node compile: scripts by digest, and the function libraries last reported by storage
+// shard 0. Thread-safe. A loop needs them only to compile, so running compiled code takes no lock.
 #ifndef SKEIN_NODE_SCRIPTING_SOURCES_H_
 #define SKEIN_NODE_SCRIPTING_SOURCES_H_
 
@@ -21,20 +21,20 @@ struct Script {
   Script(std::string its_digest, std::string_view its_source);
   const std::string digest, source;
   const bool may_publish;
-  std::atomic<bool> used{false};     // since it was last to be evicted
-  std::atomic<bool> dropped{false};  // whoever has compiled it forgets it
+  std::atomic<bool> used{false};     // since it was last considered for eviction
+  std::atomic<bool> dropped{false};  // evicted; loops must discard their compiled copies
 };
 
 class ScriptSources {
  public:
-  // What came by EVAL gives way to newer ones, the unused first: its clients have the source at hand. What came by
-  // SCRIPT LOAD stays, and more of that is refused.
+  // Scripts cached by EVAL are evicted above the first two limits, unused ones first, because their clients have the
+  // source. Scripts from SCRIPT LOAD are never evicted; above kMaxBytes, new ones are refused.
   static constexpr size_t kMaxPassing = 2000, kMaxPassingBytes = size_t{32} << 20;
   static constexpr size_t kMaxBytes = size_t{256} << 20;
 
   // `digest` in lower case. Null: there is none.
   std::shared_ptr<Script> Find(std::string_view digest) const;
-  // Null: it is to stay, and there is no room.
+  // `stays` exempts the script from eviction. Returns null if such a script would exceed kMaxBytes.
   std::shared_ptr<Script> Add(std::string_view source, bool stays);
   void Flush();
   size_t count() const;
@@ -47,7 +47,7 @@ class ScriptSources {
 
   mutable std::mutex mutex_;
   std::unordered_map<std::string_view, std::shared_ptr<Script>> by_digest_;
-  std::deque<std::shared_ptr<Script>> passing_;  // the next to go first
+  std::deque<std::shared_ptr<Script>> passing_;  // evictable scripts, in eviction order
   size_t passing_bytes_ = 0;
   std::atomic<size_t> bytes_{0};
   std::atomic<uint64_t> evicted_{0}, flushes_{0};
@@ -62,7 +62,7 @@ class LibrarySources {
   storage::Libraries Get() const;
   // DigestOf(Get()), computed once for each version.
   uint64_t digest() const;
-  // Whether any function may call PUBLISH. Without libraries, nothing is known of another node's functions.
+  // Whether any function may call PUBLISH. True without libraries, because another node's functions are then unknown.
   bool may_publish() const { return may_publish_.load(std::memory_order_relaxed); }
   // Grows with each Set.
   uint64_t version() const { return version_.load(std::memory_order_acquire); }

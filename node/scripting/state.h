@@ -1,4 +1,4 @@
-// What a machine (vm.h) shares with the functions that Lua calls back.
+// The state that a Lua VM (vm.h) shares with its C callbacks.
 #ifndef SKEIN_NODE_SCRIPTING_STATE_H_
 #define SKEIN_NODE_SCRIPTING_STATE_H_
 
@@ -14,7 +14,7 @@
 
 namespace skein::node::lua {
 
-// A debugger, as the machine sees it.
+// The VM's interface to a debugger.
 class Tracer {
  public:
   virtual ~Tracer() = default;
@@ -41,7 +41,7 @@ struct State {
   int resp = 2;
   std::string failed_at;  // "@user_script:3"
 
-  // ---- Of one command; kept for their memory
+  // ---- Buffers for one command, reused to avoid allocations
   std::vector<std::string_view> words;
   std::vector<std::array<char, 32>> numbers;
   Buffer reply;
@@ -50,7 +50,7 @@ struct State {
 // vm.cc. If the host has aborted the script: raises its error, as every further instruction will.
 void RaiseIfAborted(lua_State* lua, const State& state);
 
-// api.cc. They push the table `redis`, as running code has it, and as a library has it while it is loaded.
+// Defined in api.cc. These push the `redis` table for running code, and for a library that is being loaded.
 void PushRunningApi(lua_State* lua, Vm::Kind kind);
 void PushLoadingApi(lua_State* lua);
 

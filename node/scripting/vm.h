@@ -1,5 +1,5 @@
-// A Lua machine: compiles scripts or libraries, and runs them in the sandbox. It knows nothing of data, clients or
-// clocks: a ScriptHost does. One thread at a time. Errors are replies' texts.
+// A Lua VM, which compiles scripts or libraries and runs them in the sandbox. It reaches data, clients and clocks only
+// through a ScriptHost. Not thread-safe. Error messages are replies.
 #ifndef SKEIN_NODE_SCRIPTING_VM_H_
 #define SKEIN_NODE_SCRIPTING_VM_H_
 
@@ -25,7 +25,7 @@ class Tracer;
 // The result of redis.acl_check_cmd.
 enum class AclAnswer : uint8_t { kUnknownCommand, kWrongArity, kDenied, kAllowed };
 
-// What a running script has of the world.
+// A running script's interface to the server.
 class ScriptHost {
  public:
   using Words = std::span<const std::string_view>;
@@ -33,10 +33,11 @@ class ScriptHost {
   // redis.call: writes one reply.
   virtual void Execute(Words command, ReplyWriter* reply) = 0;
   virtual AclAnswer CheckAcl(Words command) const = 0;
-  // Every few microseconds of a script's own work.
+  // Called every few microseconds while Lua code runs.
   virtual void OnProgress() = 0;
 
-  // From one of those: the script ends with this error, which it cannot catch. The text outlives the run.
+  // Call from one of the methods above to end the script with an error that it cannot catch. `error` must outlive the
+  // run.
   void Abort(std::string_view error) { aborted_ = error; }
   std::string_view aborted() const { return aborted_; }
 
@@ -44,11 +45,11 @@ class ScriptHost {
   std::string_view aborted_;
 };
 
-// A compiled function, which lives as long as this. Its machine outlives it.
+// Owns a reference to a compiled Lua function. The VM must outlive it.
 class Code {
  public:
   Code() = default;
-  // Pops it off the machine's own stack.
+  // Pops the function from the VM's main stack.
   explicit Code(lua::State* state);
   Code(Code&& other) noexcept { *this = std::move(other); }
   Code& operator=(Code&& other) noexcept;
@@ -70,22 +71,22 @@ struct Routine {
 
 class Vm {
  public:
-  // Scripts find their keys and arguments in globals; functions are given them.
+  // Scripts get their keys and arguments in the globals KEYS and ARGV; functions get them as parameters.
   enum class Kind : uint8_t { kScripts, kFunctions };
   explicit Vm(Kind kind);
   ~Vm();
 
-  // Of all that it holds; what asks for more fails with an error. Also that of a reply.
+  // Limits the VM's total memory, and the size of a reply. An allocation above the limit raises an error.
   void set_memory_limit(size_t bytes);
   size_t memory() const;
-  // Between runs, now and then: a bounded step, if garbage may lie around that no script is going to collect.
+  // Call periodically between runs. Does a bounded step of garbage collection, since an idle VM collects nothing.
   void CollectSome();
-  // Who is told of each line; it outlives the machine's last run.
+  // Reports each executed line to `tracer`, which must outlive the VM's last run.
   void Trace(lua::Tracer* tracer);
 
   // These take the source without its shebang.
   absl::StatusOr<Code> Compile(std::string_view script);
-  // Runs the library, which registers its functions. Of the host it asks OnProgress alone.
+  // Runs the library, which registers its functions. Calls only OnProgress on the host.
   absl::StatusOr<std::vector<Routine>> LoadLibrary(std::string_view library, ScriptHost* host);
 
   // Writes one reply, when the routine has ended.
@@ -95,8 +96,8 @@ class Vm {
  private:
   const Kind kind_;
   const std::unique_ptr<lua::State> state_;
-  size_t after_collection_ = 0;  // what it held when CollectSome had last been through all
-  size_t collected_ = 0;         // the same, when no garbage was left
+  size_t after_collection_ = 0;  // memory() after the last complete cycle of CollectSome
+  size_t collected_ = 0;         // memory() when a cycle last freed nothing
 };
 
 }  // namespace skein::node

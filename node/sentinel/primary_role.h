@@ -1,6 +1,6 @@
-// Whether this node serves as a primary, as one loop sees it. In an unsharded cluster this closes the loop's
-// connections when the role changes, and those of clients that need the primary elsewhere, because clients check a
-// node's role and look for the primary only when they reconnect.
+// Whether this node serves as a primary, as one loop sees it. In an unsharded cluster, it closes the loop's connections
+// when the role changes, and disconnects clients that need the primary while another node has that role. Clients check
+// a node's role and look for the primary only when they reconnect.
 #ifndef SKEIN_NODE_SENTINEL_PRIMARY_ROLE_H_
 #define SKEIN_NODE_SENTINEL_PRIMARY_ROLE_H_
 
@@ -52,7 +52,7 @@ class PrimaryRole {
   bool replica_ = false;  // as ROLE and INFO report it
   bool owner_ = false, serving_ = false;
   uint64_t first_kept_id_ = 0;  // clients with lower IDs connected before the last change of role
-  int64_t grace_until_ms_ = 0;  // their waiting commands may still be answered
+  int64_t grace_until_ms_ = 0;  // until then, their pending commands may still be answered
   Timer sweep_;
 };
 

@@ -1,4 +1,4 @@
-// The clients of sentinel-port on one loop: their commands, subscriptions and events. The loop's thread.
+// The clients of sentinel-port on one loop: their commands, subscriptions and events. Loop thread only.
 #ifndef SKEIN_NODE_SENTINEL_SENTINEL_SESSIONS_H_
 #define SKEIN_NODE_SENTINEL_SENTINEL_SESSIONS_H_
 

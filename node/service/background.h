@@ -1,4 +1,5 @@
-// daemonize yes: the node goes on in the background, and the process that was started waits to hear how its start goes.
+// Implements `daemonize yes`. The node continues in a child process, and the parent waits for the result of its
+// startup.
 #ifndef SKEIN_NODE_SERVICE_BACKGROUND_H_
 #define SKEIN_NODE_SERVICE_BACKGROUND_H_
 
@@ -12,7 +13,7 @@ namespace skein::node {
 
 class Background {
  public:
-  // In the foreground: the calls below do nothing.
+  // For a node in the foreground, where Ready and Refuse do nothing.
   Background() = default;
   Background(Background&& other) noexcept : verdict_(std::exchange(other.verdict_, -1)) {}
   Background& operator=(Background&& other) noexcept {
@@ -21,21 +22,21 @@ class Background {
   }
   ~Background();
 
-  // Forks; to be called while there is one thread. It returns in the new process, which has a session of its own,
-  // `folder` as its working folder, and /dev/null for its standard streams. The old one ends in here: with 0 after
-  // Ready, else with the new one's exit code and, on its standard error, what that said to Refuse.
+  // Forks, so the process must have only one thread. Returns in the child, which has a new session, `folder` as its
+  // working directory, and /dev/null as its standard streams. The parent exits with 0 after Ready. Otherwise it prints
+  // the message of Refuse to standard error and exits with the child's exit code.
   static absl::StatusOr<Background> Enter(const std::string& folder);
 
-  // The node serves.
+  // Reports a successful startup.
   void Ready() { Tell({}); }
-  // It will not: the process is about to end with an exit code of its own.
+  // Reports a failed startup. The caller then exits with its own exit code.
   void Refuse(std::string_view why) { Tell(why); }
 
  private:
   explicit Background(int verdict) : verdict_(verdict) {}
   void Tell(std::string_view why);
 
-  int verdict_ = -1;  // a pipe to the process that waits: a text and the end of it; nothing but "+" is Ready
+  int verdict_ = -1;  // pipe to the parent; carries "+" for Ready or an error message, then closes
 };
 
 }  // namespace skein::node

@@ -13,7 +13,7 @@ namespace skein::node {
 
 class CertificateWatch {
  public:
-  // Before the files are first loaded, so that no change is missed.
+  // Construct before the files are first loaded, so that no change is missed.
   explicit CertificateWatch(const Config& config);
 
   // Calls `reload` if the interval has passed and a file has changed. After a failure, such as a new certificate whose

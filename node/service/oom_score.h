@@ -10,8 +10,8 @@ namespace skein::node {
 
 class OomScore {
  public:
-  // Sets the score if the configuration or the role asks for another one than last time. With `oom-score-adj no`, that
-  // is the initial score. A failure is logged once.
+  // Sets the score if a change of configuration or role requires it. `oom-score-adj no` restores the initial score. A
+  // failure is logged once.
   void Update(const Config& config, bool primary);
 
  private:

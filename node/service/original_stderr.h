@@ -1,5 +1,5 @@
-// Keeps standard error open during startup, because `logfile` redirects it and a refusal must reach whoever started the
-// node.
+// Keeps the original standard error open during startup, so that startup errors reach the terminal even after `logfile`
+// has redirected it.
 #ifndef SKEIN_NODE_SERVICE_ORIGINAL_STDERR_H_
 #define SKEIN_NODE_SERVICE_ORIGINAL_STDERR_H_
 
@@ -14,7 +14,7 @@ class OriginalStderr {
   OriginalStderr(const OriginalStderr&) = delete;
   OriginalStderr& operator=(const OriginalStderr&) = delete;
 
-  // Prints the refusal, unless standard error is still the same file.
+  // Prints the startup error, unless standard error has not been redirected.
   void Refuse(const std::string& why) const;
   void Close();
 

@@ -5,11 +5,11 @@
 
 namespace skein::node {
 
-// A file that holds the process id, removed when the process ends cleanly. As in Redis it is not a reason not to start:
-// where it cannot be written, the log says so.
+// The pidfile, which is removed on a clean exit. As in Redis, a failure to write it is logged and does not prevent
+// startup.
 class PidFile {
  public:
-  // Empty: none.
+  // An empty path disables the file.
   explicit PidFile(std::string path);
   ~PidFile() { Remove(); }
   PidFile(const PidFile&) = delete;

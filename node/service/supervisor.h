@@ -1,4 +1,4 @@
-// What a service manager is told of the start and the end of the node (supervised).
+// Notifies a service manager of startup and shutdown (the `supervised` directive).
 // Sources: sd_notify(3), the protocol of $NOTIFY_SOCKET; upstart's "expect stop".
 #ifndef SKEIN_NODE_SERVICE_SUPERVISOR_H_
 #define SKEIN_NODE_SERVICE_SUPERVISOR_H_
@@ -14,23 +14,23 @@ namespace skein::node {
 // "systemd", "upstart" or "no", for INFO. Any thread.
 const char* SupervisedBy();
 
-// The main thread's.
+// Used only on the main thread.
 class Supervisor {
  public:
-  // `supervised` as the directive has it. auto: systemd if $NOTIFY_SOCKET is set, upstart if $UPSTART_JOB is. With
-  // upstart the process stops itself in here, and goes on when upstart has seen that.
+  // `supervised` is the directive's value. "auto" selects upstart if $UPSTART_JOB is set, or else systemd if
+  // $NOTIFY_SOCKET is. Under upstart, the constructor raises SIGSTOP and returns when upstart resumes the process.
   explicit Supervisor(std::string_view supervised);
   ~Supervisor();
   Supervisor(const Supervisor&) = delete;
   Supervisor& operator=(const Supervisor&) = delete;
 
-  // Whether there is one: then the process stays in the foreground.
+  // Whether a service manager was found. If so, the process stays in the foreground.
   bool present() const { return present_; }
-  // Why there is none although the directive asks for one; for the log. Empty: all is well.
+  // A warning to log if the requested service manager was not found; otherwise empty.
   const std::string& complaint() const { return complaint_; }
 
-  // Until Ready, systemd is told that the start takes as long as it takes (data is being read); its own limit, 90 s as
-  // a rule, would end a node with much data again and again. Starts a thread.
+  // Starts a thread that extends systemd's start timeout until Ready. The default of 90 s would repeatedly kill a node
+  // that is loading a large data set.
   void Loading();
   void Ready(std::string_view status);
   // The node will not start; `systemctl status` shows why.
@@ -43,7 +43,7 @@ class Supervisor {
   void EndLoading();
 
   bool present_ = false;
-  std::string socket_;  // of systemd; '@' begins a name that is not in the file system
+  std::string socket_;  // systemd's socket; a leading '@' selects the abstract namespace
   std::string complaint_;
   std::mutex mutex_;
   std::condition_variable loaded_;

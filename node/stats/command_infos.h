@@ -1,4 +1,4 @@
-// The rows of the commands as one loop knows them: what it wants to know at each call, and what they have cost it.
+// One loop's cache of the command table: precomputed properties of each command, and its statistics.
 #ifndef SKEIN_NODE_STATS_COMMAND_INFOS_H_
 #define SKEIN_NODE_STATS_COMMAND_INFOS_H_
 
@@ -16,24 +16,24 @@
 
 namespace skein::node {
 
-// The commands of transactions, which are about the session's queue.
+// The commands that control a transaction.
 enum class TransactionWord : uint8_t { kNone, kMulti, kExec, kDiscard, kWatch, kUnwatch };
 
 // The shard locks of a command of scope kSession. See node/pubsub/broker.h for those of Pub/Sub.
 enum class CommandLocks : uint8_t { kNone, kAny, kAll };
 
 struct CommandInfo {
-  CommandStats stats;  // nanos and latencies excepted: see the next ones
+  CommandStats stats;  // without nanos and latencies, which the next two fields replace
   uint64_t cycles = 0;
   Latencies latencies;
-  int single_key = 0;  // argument index of its only key; 0: not that simple
-  int field = 0;       // argument index of a hash's field or a set's member, worth a hint; 0: none
+  int single_key = 0;  // argument index of its only key; 0 for any other key layout
+  int field = 0;       // argument index of a hash field or set member to prefetch, or 0
   TransactionWord word = TransactionWord::kNone;
-  bool cheap = false;        // timed in runs
-  bool waits = false;        // for what its keys do not hold yet
-  bool cached = false;       // its name alone says it
-  bool script = false;       // it runs one
-  bool for_scripts = false;  // they may call it
+  bool cheap = false;        // timed in groups instead of individually
+  bool waits = false;        // a blocking command
+  bool cached = false;       // identified by its name alone, so the lookup can be cached
+  bool script = false;       // runs a script or function
+  bool for_scripts = false;  // scripts may call it
   bool publishes = false;
   bool publishes_to_shard = false;
   std::optional<SubscriptionKind> subscribes;
@@ -48,7 +48,7 @@ class CommandInfos {
 
   // Any thread.
   const CommandSpec* Lookup(Args argv) const { return renames_->Find(argv); }
-  // The command that the words name; null: there is none.
+  // Returns null for an unknown command.
   CommandInfo* Find(Args argv);
   // The same, regardless of rename-command.
   CommandInfo* FindOriginal(Args argv);

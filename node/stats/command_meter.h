@@ -1,5 +1,5 @@
 // What is recorded about the commands of one loop: INFO commandstats and errorstats, the command logs, HOTKEYS, LATENCY
-// and MONITOR. The loop's thread.
+// and MONITOR. Loop thread only.
 #ifndef SKEIN_NODE_STATS_COMMAND_METER_H_
 #define SKEIN_NODE_STATS_COMMAND_METER_H_
 
@@ -38,7 +38,7 @@ class CommandMeter {
         hot_keys_(*hot_keys),
         find_client_(std::move(find_client)),
         commands_(lookup, &loop->loops().acl().renames()) {}
-  // After the configuration has changed, or the rate of cycles has been refined.
+  // Call after the configuration has changed, or the cycle counter has been recalibrated.
   void Configure();
   void ResetStats();
 
@@ -68,7 +68,7 @@ class CommandMeter {
   void LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles);
 
   // ---- A command that a client has sent: Begin, NoteReply or NoteDeferred, then End
-  // Returns the `began` of End.
+  // Returns the value to pass to End as `began`.
   uint64_t Begin() const { return hot_keys_.active() ? ReadCycles() : 0; }
   void NoteReply(bool executed, size_t bytes) { reply_bytes_ = executed ? bytes : kRefused; }
   // A command that blocks counts as a call when it is answered, as in Redis.
@@ -83,7 +83,7 @@ class CommandMeter {
     ++client.total_commands;
     return true;
   }
-  // The reply that `call` was owed has been written.
+  // Call after the deferred reply of `call` has been written.
   void CountDeferredReply(ClientState& client, DeferredCall& call, std::string_view reply);
   // The client has disconnected.
   void Forget(uint64_t client) { held_entries_.erase(client); }
@@ -117,13 +117,13 @@ class CommandMeter {
   CommandLogs& logs_;
   HotKeys& hot_keys_;
   const FindClient find_client_;
-  uint64_t slow_cycles_ = UINT64_MAX;                           // a command that takes as long is looked at
-  uint64_t logged_cycles_ = UINT64_MAX;                         // likewise, and logged as slow
+  uint64_t slow_cycles_ = UINT64_MAX;                           // threshold of IsSlow
+  uint64_t logged_cycles_ = UINT64_MAX;                         // threshold of the slow log
   size_t large_request_ = kDeferred, large_reply_ = kDeferred;  // sizes from which a command is logged
   size_t reply_bytes_ = 0;                                      // of the command that has just run
   bool tracks_latency_ = true;
   uint64_t script_client_ = 0, script_calls_ = 0;  // of the running script
-  std::string script_error_;                       // of its last failed command; not counted again if it ends with it
+  std::string script_error_;                       // the script's last command error; not counted twice if returned
   // By client, the log entries of its blocked command. They are added when it is answered, as in Redis.
   std::unordered_map<uint64_t, std::vector<std::pair<CommandLogType, CommandLogEntry>>> held_entries_;
   CommandInfos commands_;

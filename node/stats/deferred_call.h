@@ -1,4 +1,4 @@
-// A command whose reply is owed, kept by its session so that the reply can be counted when it is written.
+// A command with a deferred reply. Its session keeps it in order to update the statistics when the reply is written.
 #ifndef SKEIN_NODE_STATS_DEFERRED_CALL_H_
 #define SKEIN_NODE_STATS_DEFERRED_CALL_H_
 
@@ -31,7 +31,7 @@ class DeferredCall {
   }
   void Clear() { info_ = nullptr; }
 
-  // Null: nothing is kept. It belongs to the session's loop, which a waiting session does not leave.
+  // Null if no command is kept. Belongs to the session's loop; a waiting session never changes loops.
   CommandInfo* info() const { return info_; }
   bool blocked() const { return blocked_; }
   // Views that live until the next Keep.

@@ -1,5 +1,5 @@
-// The figures of INFO that need a history: rates over the last 1.6 seconds and the largest client buffers of the last
-// 8 seconds, as in Redis. One for each loop; its thread.
+// The INFO statistics that need a history: rates over the last 1.6 seconds and the largest client buffers of the last 8
+// seconds, as in Redis. One per loop, used only on its thread.
 #ifndef SKEIN_NODE_STATS_LOOP_SAMPLER_H_
 #define SKEIN_NODE_STATS_LOOP_SAMPLER_H_
 
@@ -21,7 +21,8 @@ class LoopSampler {
   // Call after the loop's counters have been reset.
   void Reset();
   void Tick();
-  // Asks for the bus's links at most once a second. They are cached because INFO cannot wait for the bus's thread.
+  // Requests the bus link statistics at most once a second. They are cached because INFO cannot wait for the bus
+  // thread.
   void SampleLinks(bus::Bus& bus);
 
   RecentFigures Figures() const;

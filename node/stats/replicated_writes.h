@@ -1,4 +1,4 @@
-// Reports the writes that a replica applies to INFO commandstats and MONITOR. The loop's thread.
+// Reports the writes that a replica applies to INFO commandstats and MONITOR. Loop thread only.
 #ifndef SKEIN_NODE_STATS_REPLICATED_WRITES_H_
 #define SKEIN_NODE_STATS_REPLICATED_WRITES_H_
 
