@@ -59,7 +59,7 @@ void CatalogService::Run() {
 
 CatalogService::Inbox CatalogService::Wait(int64_t ms) {
   const storage::MutexLock lock(&mutex_);
-  if (!woken_) wake_.wait_for(mutex_, std::chrono::milliseconds(ms));
+  if (!woken_) wake_.WaitUntil(&mutex_, std::chrono::steady_clock::now() + std::chrono::milliseconds(ms));
   woken_ = false;
   return std::exchange(inbox_, {});
 }
@@ -67,7 +67,7 @@ CatalogService::Inbox CatalogService::Wait(int64_t ms) {
 void CatalogService::Wake() {
   const storage::MutexLock lock(&mutex_);
   woken_ = true;
-  wake_.notify_one();
+  wake_.Signal();
 }
 
 void CatalogService::Receive(std::string from, std::string message) {
@@ -88,7 +88,7 @@ void CatalogService::Submit(CatalogRequest request) {
     if (running_ && inbox_.requests.size() < bus::catalog::kMaxRequests) {
       inbox_.requests.push_back(std::move(request));
       woken_ = true;
-      wake_.notify_one();
+      wake_.Signal();
       return;
     }
     refusal = running_ ? "too many changes are waiting" : "this node is starting or shutting down";

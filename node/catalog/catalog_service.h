@@ -2,7 +2,6 @@
 #ifndef SKEIN_NODE_CATALOG_CATALOG_SERVICE_H_
 #define SKEIN_NODE_CATALOG_CATALOG_SERVICE_H_
 
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -90,7 +89,7 @@ class CatalogService {
   std::thread thread_;
 
   mutable storage::Mutex mutex_;
-  std::condition_variable_any wake_;
+  storage::CondVar wake_;
   bool woken_ ABSL_GUARDED_BY(mutex_) = false;
   bool running_ ABSL_GUARDED_BY(mutex_) = false;
   Inbox inbox_ ABSL_GUARDED_BY(mutex_);

@@ -36,18 +36,19 @@ void Learn(proto::NodeStatus account, int64_t now_ms, Told* told) {
 
 Accounts::Accounts(Inquire inquire, bool details, std::function<void()> wake)
     : inquire_(std::move(inquire)), details_(details) {
+  const storage::MutexLock lock(&inbox_->mutex);
   inbox_->wake = std::move(wake);
 }
 
 Accounts::~Accounts() {
-  const std::lock_guard lock(inbox_->mutex);
+  const storage::MutexLock lock(&inbox_->mutex);
   inbox_->wake = nullptr;
 }
 
 void Accounts::Take(int64_t now_ms) {
   std::vector<std::pair<std::string, std::string>> answers;
   {
-    const std::lock_guard lock(inbox_->mutex);
+    const storage::MutexLock lock(&inbox_->mutex);
     answers.swap(inbox_->answers);
   }
   for (const auto& [id, bytes] : answers) {
@@ -85,7 +86,7 @@ bool Accounts::Refresh(const std::vector<std::string>& ids, int64_t now_ms) {
     member.asked_ms = now_ms;
     member.again_ms = now_ms + fresh;
     inquire_(id, details_, [inbox = inbox_, id](std::string account) {
-      const std::lock_guard lock(inbox->mutex);
+      const storage::MutexLock lock(&inbox->mutex);
       inbox->answers.emplace_back(id, std::move(account));
       if (inbox->wake) inbox->wake();
     });

@@ -7,13 +7,13 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "proto/bus.pb.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -52,9 +52,9 @@ class Accounts {
     int64_t again_ms = 0;
   };
   struct Inbox {
-    std::mutex mutex;
-    std::function<void()> wake;
-    std::vector<std::pair<std::string, std::string>> answers;  // node ID, serialized status
+    storage::Mutex mutex;
+    std::function<void()> wake ABSL_GUARDED_BY(mutex);
+    std::vector<std::pair<std::string, std::string>> answers ABSL_GUARDED_BY(mutex);  // node ID, serialized status
   };
 
   void Take(int64_t now_ms);

@@ -12,23 +12,23 @@ int64_t SteadyMs() { return std::chrono::steady_clock::now().time_since_epoch() 
 }  // namespace
 
 void LogOutput::SetDestinations(std::unique_ptr<LogFile> file, std::unique_ptr<SystemLog> system) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   file_ = std::move(file);
   system_ = std::move(system);
 }
 
 void LogOutput::SetFolding(bool on) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   folding_ = on;
 }
 
 void LogOutput::SetFormat(LogFormat format) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   format_ = std::move(format);
 }
 
 void LogOutput::WriteSummaries(bool all) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   for (const RepeatFilter::Summary& summary : filter_.TakeSummaries(SteadyMs(), all)) {
 #if __has_include(<glog/flags.h>)  // glog 0.7
     const google::LogMessageTime time(std::chrono::system_clock::now());
@@ -42,15 +42,16 @@ void LogOutput::WriteSummaries(bool all) {
 
 void LogOutput::send(google::LogSeverity severity, const char* /*full_filename*/, const char* base_filename, int line,
                      const google::LogMessageTime& time, const char* message, size_t length) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   if (folding_ && severity != google::GLOG_FATAL && !filter_.Admit(severity, {message, length}, SteadyMs())) return;
   Write(severity, base_filename, line, time, {message, length});
 }
 
 void LogOutput::Write(google::LogSeverity severity, const char* filename, int line, const google::LogMessageTime& time,
                       std::string_view message) {
+  const LogFormat& layout = format_;  // the lock analysis does not see into the lambda
   const auto format = [&](std::string_view text) {
-    return format_.Line({severity, filename, line, time, primary_.load(std::memory_order_relaxed), text});
+    return layout.Line({severity, filename, line, time, primary_.load(std::memory_order_relaxed), text});
   };
   if (file_ != nullptr) file_->Write(message, format);
   if (system_ != nullptr) system_->Write(severity, message);

@@ -6,13 +6,13 @@
 
 #include <atomic>
 #include <memory>
-#include <mutex>
 #include <string_view>
 
 #include "node/log/log_file.h"
 #include "node/log/log_format.h"
 #include "node/log/repeat_filter.h"
 #include "node/log/system_log.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -32,15 +32,15 @@ class LogOutput : public google::LogSink {
 
  private:
   void Write(google::LogSeverity severity, const char* filename, int line, const google::LogMessageTime& time,
-             std::string_view message);
+             std::string_view message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   std::atomic<bool> primary_{true};
-  std::mutex mutex_;  // guards all below; taken inside glog's lock, so nothing may LOG while holding it
-  std::unique_ptr<LogFile> file_;
-  std::unique_ptr<SystemLog> system_;
-  LogFormat format_;
-  RepeatFilter filter_;
-  bool folding_ = true;
+  storage::Mutex mutex_;  // taken inside glog's lock, so nothing may LOG while holding it
+  std::unique_ptr<LogFile> file_ ABSL_GUARDED_BY(mutex_);
+  std::unique_ptr<SystemLog> system_ ABSL_GUARDED_BY(mutex_);
+  LogFormat format_ ABSL_GUARDED_BY(mutex_);
+  RepeatFilter filter_ ABSL_GUARDED_BY(mutex_);
+  bool folding_ ABSL_GUARDED_BY(mutex_) = true;
 };
 
 }  // namespace skein::node

@@ -9,8 +9,8 @@ namespace skein::node {
 bool ClientMemory::Reservation::GrowTo(size_t bytes, size_t pending) {
   if (bytes <= bytes_) return true;
   const size_t more = bytes - bytes_;
-  std::unique_lock lock(memory_->mutex_);
-  memory_->MeasureIfDue(more + pending, lock);
+  const storage::MutexLock lock(&memory_->mutex_);
+  memory_->MeasureIfDue(more + pending);
   if (!memory_->MayReserve(more, bytes + pending, exempt_)) return false;
   memory_->reserved_ += more;
   if (exempt_) memory_->reserved_exempt_ += more;
@@ -19,7 +19,7 @@ bool ClientMemory::Reservation::GrowTo(size_t bytes, size_t pending) {
 }
 
 void ClientMemory::Reservation::Release() {
-  const std::lock_guard lock(memory_->mutex_);
+  const storage::MutexLock lock(&memory_->mutex_);
   memory_->reserved_ -= bytes_;
   if (exempt_) memory_->reserved_exempt_ -= bytes_;
   bytes_ = 0;
@@ -31,33 +31,35 @@ ClientMemory::ClientMemory(std::function<size_t()> available, std::function<void
 }
 
 void ClientMemory::Configure(size_t limit) {
-  std::unique_lock lock(mutex_);
-  configured_ = limit;
-  limit_ = limit != 0 ? limit : automatic_;
   std::vector<Account> victims;
-  EvictLargest(&victims);
-  lock.unlock();
+  {
+    const storage::MutexLock lock(&mutex_);
+    configured_ = limit;
+    limit_ = limit != 0 ? limit : automatic_;
+    EvictLargest(&victims);
+  }
   for (const Account& victim : victims) evict_(victim);
 }
 
 bool ClientMemory::Resize(Account* account, size_t bytes) {
-  std::unique_lock lock(mutex_);
-  const size_t before = account->bytes;
-  if (bytes > before) MeasureIfDue(bytes - before, lock);
-  const bool evicted = before != 0 && accounts_.erase(*account) == 0;
-  account->bytes = bytes;
-  if (evicted) {
-    evicted_ += bytes - before;
-    return false;
-  }
-  held_ += bytes - before;
-  if (bytes != 0) accounts_.insert(*account);
-  if (bytes < before) return true;
   std::vector<Account> victims;
-  // Evicting another client frees its memory only later.
-  if (held_ + evicted_ > Ceiling()) Evict(*account, &victims);
-  EvictLargest(&victims);
-  lock.unlock();
+  {
+    const storage::MutexLock lock(&mutex_);
+    const size_t before = account->bytes;
+    if (bytes > before) MeasureIfDue(bytes - before);
+    const bool evicted = before != 0 && accounts_.erase(*account) == 0;
+    account->bytes = bytes;
+    if (evicted) {
+      evicted_ += bytes - before;
+      return false;
+    }
+    held_ += bytes - before;
+    if (bytes != 0) accounts_.insert(*account);
+    if (bytes < before) return true;
+    // Evicting another client frees its memory only later.
+    if (held_ + evicted_ > Ceiling()) Evict(*account, &victims);
+    EvictLargest(&victims);
+  }
   for (const Account& victim : victims) evict_(victim);
   return std::ranges::find(victims, *account) == victims.end();
 }
@@ -71,15 +73,15 @@ bool ClientMemory::MayReserve(size_t more, size_t client_total, bool exempt) con
 
 size_t ClientMemory::SafeLimit() const { return std::max(configured_, automatic_); }
 
-void ClientMemory::MeasureIfDue(size_t more, std::unique_lock<std::mutex>& lock) {
+void ClientMemory::MeasureIfDue(size_t more) {
   constexpr int64_t kPeriodMs = 100;
   if (Total() + more <= kMinAutomaticLimit) return;
   const int64_t now = ReadMonoMs();
   if (now - measured_ms_ < kPeriodMs) return;
   const size_t used = Total();
-  lock.unlock();
+  mutex_.unlock();
   const size_t available = available_();
-  lock.lock();
+  mutex_.lock();
   measured_ms_ = now;  // not earlier: other threads must not rely on the stale limit meanwhile
   SetAvailable(available + std::min(used, Total()));
 }

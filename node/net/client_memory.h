@@ -14,10 +14,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <set>
 #include <utility>
 #include <vector>
+
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -73,27 +74,28 @@ class ClientMemory {
 
  private:
   bool Resize(Account* account, size_t bytes);
-  // These require mutex_.
-  bool MayReserve(size_t more, size_t client_total, bool exempt) const;
-  void MeasureIfDue(size_t more, std::unique_lock<std::mutex>& lock);  // unlocks while it measures
-  void SetAvailable(size_t bytes);
-  void Evict(Account account, std::vector<Account>* victims);
-  void EvictLargest(std::vector<Account>* victims);
-  size_t Total() const { return held_ + evicted_ + reserved_; }
-  size_t SafeLimit() const;
-  size_t Ceiling() const { return SafeLimit() + SafeLimit() / 2; }
+  bool MayReserve(size_t more, size_t client_total, bool exempt) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void MeasureIfDue(size_t more) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);  // unlocks while it measures
+  void SetAvailable(size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Evict(Account account, std::vector<Account>* victims) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void EvictLargest(std::vector<Account>* victims) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  size_t Total() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return held_ + evicted_ + reserved_; }
+  size_t SafeLimit() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  size_t Ceiling() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return SafeLimit() + SafeLimit() / 2; }
 
   const std::function<size_t()> available_;
   const std::function<void(const Account&)> evict_;
 
-  std::mutex mutex_;                           // guards everything below; the atomics may be read without it
-  std::set<Account> accounts_;                 // those that are neither empty nor evicted, by size
-  std::atomic<size_t> held_{0};                // their sum
-  size_t evicted_ = 0;                         // bytes of evicted sessions that are not closed yet
-  size_t reserved_ = 0, reserved_exempt_ = 0;  // the first includes the second
-  size_t configured_ = 0, automatic_ = 0;
+  storage::Mutex mutex_;                                // also held to write the atomics
+  std::set<Account> accounts_ ABSL_GUARDED_BY(mutex_);  // those that are neither empty nor evicted, by size
+  std::atomic<size_t> held_{0};                         // their sum
+  size_t evicted_ ABSL_GUARDED_BY(mutex_) = 0;          // bytes of evicted sessions that are not closed yet
+  size_t reserved_ ABSL_GUARDED_BY(mutex_) = 0;
+  size_t reserved_exempt_ ABSL_GUARDED_BY(mutex_) = 0;  // included in reserved_
+  size_t configured_ ABSL_GUARDED_BY(mutex_) = 0;
+  size_t automatic_ ABSL_GUARDED_BY(mutex_) = 0;
   std::atomic<size_t> limit_{0};
-  int64_t measured_ms_ = 0;
+  int64_t measured_ms_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace skein::node

@@ -1,7 +1,5 @@
 #include "node/scripting/debug_session.h"
 
-#include <condition_variable>
-#include <mutex>
 #include <set>
 #include <string>
 #include <utility>
@@ -10,6 +8,7 @@
 #include "node/runtime/loops.h"
 #include "node/scripting/debugger.h"
 #include "node/scripting/script_run.h"
+#include "storage/base/mutex.h"
 #include "storage/folder/layout_writer.h"
 
 namespace skein::node {
@@ -82,13 +81,15 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
 
   // ---- The client's loop
   void Hear(Args words, uint64_t ticket) {
-    Change([&] {
-      said_.emplace(words.begin(), words.end());
-      ticket_ = ticket;
-    });
+    const storage::MutexLock lock(&mutex_);
+    said_.emplace(words.begin(), words.end());
+    ticket_ = ticket;
+    changed_.Signal();
   }
   void Leave() {
-    Change([&] { gone_ = true; });
+    const storage::MutexLock lock(&mutex_);
+    gone_ = true;
+    changed_.Signal();
   }
 
   // ---- The debugger's thread
@@ -103,6 +104,7 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   }
   std::optional<std::vector<std::string>> Prompt(std::string reply) override {
     Answer(std::move(reply), /*last=*/false);
+    const storage::MutexLock lock(&mutex_);
     return Await(&said_);
   }
   bool gone() const override { return gone_; }
@@ -123,21 +125,18 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
       env_.loop->Post([locks = env_.locks, slot, run] { locks->WithShard(locks->shards().OfSlot(slot), run); },
                       MessageKind::kControl);
     }
-    reply->Raw(Await(&executed_).value_or("-ERR the client has gone\r\n"));
+    reply->Raw(AwaitResult());
   }
 
  private:
-  template <typename F>
-  void Change(const F& change) {
-    const std::lock_guard lock(mutex_);
-    change();
-    changed_.notify_one();
-  }
   template <typename T>
-  std::optional<T> Await(std::optional<T>* box) {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [&] { return gone_ || box->has_value(); });
+  std::optional<T> Await(std::optional<T>* box) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    while (!gone_ && !box->has_value()) changed_.Wait(&mutex_);
     return std::exchange(*box, std::nullopt);
+  }
+  std::string AwaitResult() {
+    const storage::MutexLock lock(&mutex_);
+    return Await(&executed_).value_or("-ERR the client has gone\r\n");
   }
   void Answer(std::string bytes, bool last) {
     if (gone_) return;
@@ -171,7 +170,9 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
       env_.locks->UnlockAll(&host);
     }
     if (out.empty()) reply.Error("TRYAGAIN writes are temporarily blocked");
-    Change([&] { executed_ = out.view(); });
+    const storage::MutexLock lock(&mutex_);
+    executed_ = out.view();
+    changed_.Signal();
   }
 
   void Step(Call& call) {
@@ -193,19 +194,19 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   const Args keys_;
   const uint8_t flags_;
   const bool on_copies_;
-  UserPtr user_;  // of whoever has the turn
-  // Of whoever has the turn: the debugger, or the loop that it waits for.
+  // Owned by the debugger's thread, or by the loop while that thread is in Await.
+  UserPtr user_;
   Caller caller_;
   uint64_t ticket_;
   std::optional<uint16_t> slot_;
   LogPoints seen_;  // what the next reply waits for
   ScratchData copies_;
 
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::optional<std::vector<std::string>> said_;
-  std::optional<std::string> executed_;
-  std::atomic<bool> gone_{false};
+  storage::Mutex mutex_;
+  storage::CondVar changed_;
+  std::optional<std::vector<std::string>> said_ ABSL_GUARDED_BY(mutex_);
+  std::optional<std::string> executed_ ABSL_GUARDED_BY(mutex_);
+  std::atomic<bool> gone_{false};  // written under mutex_
 };
 
 DebugSession::DebugSession(const ScriptEnvironment* env, const ClientSession& s, Args eval, size_t keys, uint8_t flags,

@@ -17,7 +17,7 @@ Script::Script(std::string its_digest, std::string_view its_source)
     : digest(std::move(its_digest)), source(its_source), may_publish(SourceMayPublish(its_source)) {}
 
 std::shared_ptr<Script> ScriptSources::Find(std::string_view digest) const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   const auto found = by_digest_.find(digest);
   return found == by_digest_.end() ? nullptr : found->second;
 }
@@ -27,7 +27,7 @@ std::shared_ptr<Script> ScriptSources::Add(std::string_view source, bool stays) 
   if (std::shared_ptr<Script> known = stays ? nullptr : Find(digest)) return known;
   auto script = std::make_shared<Script>(std::move(digest), source);
   const size_t size = SourceBytes(source);
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   const bool full = stays && bytes() - passing_bytes_ + size > kMaxBytes;
   if (const auto found = by_digest_.find(script->digest); found != by_digest_.end()) {
     if (stays && !full) passing_bytes_ -= size * std::erase(passing_, found->second);
@@ -59,7 +59,7 @@ void ScriptSources::Evict() {
 }
 
 void ScriptSources::Flush() {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   by_digest_.clear();
   passing_.clear();
   bytes_ = passing_bytes_ = 0;
@@ -67,7 +67,7 @@ void ScriptSources::Flush() {
 }
 
 size_t ScriptSources::count() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return by_digest_.size();
 }
 
@@ -84,7 +84,7 @@ void LibrarySources::Set(const storage::Libraries& libraries) {
     bytes += SourceBytes(*source);
     may_publish = may_publish || SourceMayPublish(*source);
   }
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   libraries_ = libraries;
   digest_ = 0;
   bytes_ = bytes;
@@ -93,19 +93,22 @@ void LibrarySources::Set(const storage::Libraries& libraries) {
 }
 
 uint64_t LibrarySources::digest() const {
-  std::unique_lock lock(mutex_);
-  if (digest_ != 0) return digest_;
-  const storage::Libraries libraries = libraries_;
-  const uint64_t of_version = version_;
-  lock.unlock();
+  storage::Libraries libraries;
+  uint64_t of_version = 0;
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (digest_ != 0) return digest_;
+    libraries = libraries_;
+    of_version = version_;
+  }
   const uint64_t digest = DigestOf(libraries);
-  lock.lock();
+  const storage::MutexLock lock(&mutex_);
   if (version_ == of_version) digest_ = digest;
   return digest;
 }
 
 storage::Libraries LibrarySources::Get() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return libraries_;
 }
 

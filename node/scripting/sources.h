@@ -8,11 +8,11 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 
+#include "storage/base/mutex.h"
 #include "storage/rdb/libraries.h"
 
 namespace skein::node {
@@ -43,12 +43,12 @@ class ScriptSources {
   uint64_t flushes() const { return flushes_.load(std::memory_order_acquire); }
 
  private:
-  void Evict();
+  void Evict() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  mutable std::mutex mutex_;
-  std::unordered_map<std::string_view, std::shared_ptr<Script>> by_digest_;
-  std::deque<std::shared_ptr<Script>> passing_;  // evictable scripts, in eviction order
-  size_t passing_bytes_ = 0;
+  mutable storage::Mutex mutex_;
+  std::unordered_map<std::string_view, std::shared_ptr<Script>> by_digest_ ABSL_GUARDED_BY(mutex_);
+  std::deque<std::shared_ptr<Script>> passing_ ABSL_GUARDED_BY(mutex_);  // evictable scripts, in eviction order
+  size_t passing_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   std::atomic<size_t> bytes_{0};
   std::atomic<uint64_t> evicted_{0}, flushes_{0};
 };
@@ -69,9 +69,9 @@ class LibrarySources {
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
 
  private:
-  mutable std::mutex mutex_;
-  storage::Libraries libraries_;
-  mutable uint64_t digest_ = 0;  // 0: not computed yet
+  mutable storage::Mutex mutex_;
+  storage::Libraries libraries_ ABSL_GUARDED_BY(mutex_);
+  mutable uint64_t digest_ ABSL_GUARDED_BY(mutex_) = 0;  // 0: not computed yet
   std::atomic<uint64_t> version_{0};
   std::atomic<bool> may_publish_{true};
   std::atomic<size_t> bytes_{0};

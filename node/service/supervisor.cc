@@ -17,9 +17,9 @@
 namespace skein::node {
 namespace {
 
-// Each word for the start's limit holds for so long, and is said again well before.
+// Each notification extends the start timeout by a minute, and is repeated well before that.
 constexpr char kMoreTime[] = "EXTEND_TIMEOUT_USEC=60000000";
-constexpr std::chrono::seconds kSayAgain{15};
+constexpr std::chrono::seconds kExtendInterval{15};
 
 std::string Environment(const char* name) {
   const char* const value = getenv(name);
@@ -79,22 +79,27 @@ void Supervisor::Notify(const std::string& state) {
 
 void Supervisor::Loading() {
   if (socket_.empty()) return;
+  const storage::MutexLock lock(&mutex_);
   loading_ = true;
-  thread_ = std::thread([this] {
-    std::unique_lock<std::mutex> lock(mutex_);
-    do {
-      Notify(std::string("STATUS=Loading data\n") + kMoreTime);
-    } while (!loaded_.wait_for(lock, kSayAgain, [this] { return !loading_; }));
-  });
+  thread_ = std::thread([this] { ExtendStartTimeout(); });
+}
+
+void Supervisor::ExtendStartTimeout() {
+  const storage::MutexLock lock(&mutex_);
+  do {
+    Notify(std::string("STATUS=Loading data\n") + kMoreTime);
+    // A spurious wake-up only repeats the notification early.
+    if (loading_) loaded_.WaitUntil(&mutex_, std::chrono::steady_clock::now() + kExtendInterval);
+  } while (loading_);
 }
 
 void Supervisor::EndLoading() {
   if (!thread_.joinable()) return;
   {
-    const std::lock_guard<std::mutex> lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     loading_ = false;
   }
-  loaded_.notify_all();
+  loaded_.SignalAll();
   thread_.join();
 }
 

@@ -3,11 +3,11 @@
 #ifndef SKEIN_NODE_SERVICE_SUPERVISOR_H_
 #define SKEIN_NODE_SERVICE_SUPERVISOR_H_
 
-#include <condition_variable>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <thread>
+
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -40,14 +40,15 @@ class Supervisor {
  private:
   // "KEY=value" lines, in one datagram.
   void Notify(const std::string& state);
+  void ExtendStartTimeout();
   void EndLoading();
 
   bool present_ = false;
   std::string socket_;  // systemd's socket; a leading '@' selects the abstract namespace
   std::string complaint_;
-  std::mutex mutex_;
-  std::condition_variable loaded_;
-  bool loading_ = false;
+  storage::Mutex mutex_;
+  storage::CondVar loaded_;
+  bool loading_ ABSL_GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 
