@@ -65,7 +65,7 @@ void CatalogApplier::Apply(const CatalogEntries& entries, const CatalogEntries& 
   const bool expected = std::exchange(expects_libraries_, false);
   if (new_libraries) TakeLibraries(entries);
   if (new_libraries || expected) next_write_ms_ = 0;
-  TendLibraries(new_libraries || expected ? kAwaitLoopsMs : 0);
+  PollLibraries(new_libraries || expected ? kAwaitLoopsMs : 0);
 }
 
 // ---- Users
@@ -162,7 +162,7 @@ bool CatalogApplier::LibrariesDue() {
   return topology->ok && quorum.stopped.empty() && (!quorum.governed || quorum.leading);
 }
 
-void CatalogApplier::TendLibraries(int64_t wait_ms) {
+void CatalogApplier::PollLibraries(int64_t wait_ms) {
   const auto finished = [&] {
     if (!write_.valid()) return true;
     if (write_.wait_for(std::chrono::milliseconds(wait_ms)) != std::future_status::ready) return false;

@@ -48,7 +48,7 @@ class CatalogApplier {
   // See bus::catalog::Host::Apply. Waits a limited time for the loops; a slower loop applies the change later.
   void Apply(const CatalogEntries& entries, const CatalogEntries& changes, bool first, std::vector<uint64_t> waiting);
   // Writes the catalog's libraries if this node is a primary whose libraries differ, for example after a promotion.
-  void TendLibraries(int64_t wait_ms);
+  void PollLibraries(int64_t wait_ms);
   // A client has asked this node to change libraries.
   void ExpectLibraryChange() {
     cautious_ = false;

@@ -115,7 +115,7 @@ int64_t CatalogRunner::Tick() {
   }
   if (protocol_.has_value()) {
     protocol_->Tick();
-    applier_->TendLibraries(/*wait_ms=*/0);
+    applier_->PollLibraries(/*wait_ms=*/0);
   }
   if (topology_ != nullptr) Report();
   if (!enabled_) return kIdleWakeMs;

@@ -18,13 +18,13 @@ namespace skein::node {
 
 struct CommandBatch {
   // Large enough to amortize moving the state of the storage shards to this core's cache.
-  static constexpr size_t kMostCommands = 128;
+  static constexpr size_t kMaxCommands = 128;
   // If more keys were prefetched, they would be evicted from the CPU cache before they are used.
-  static constexpr size_t kMostFurtherKeys = 512;
+  static constexpr size_t kMaxFurtherKeys = 512;
   // Cheap commands are timed in groups of this size.
   static constexpr size_t kTimedGroup = 8;
 
-  CommandBatch() { further_keys.reserve(kMostFurtherKeys); }
+  CommandBatch() { further_keys.reserve(kMaxFurtherKeys); }
   Args argv(size_t i) const { return {args.data() + commands[i].argv_begin, commands[i].argc}; }
   std::span<const Prepared> range(size_t begin, size_t end) const { return {commands.data() + begin, end - begin}; }
   // Records that the commands [begin, end) took `cycles` in total.
@@ -36,8 +36,8 @@ struct CommandBatch {
   size_t size = 0;
   // The keys of each command after its first. `commands` points into this vector, so it must not reallocate.
   std::vector<storage::Key> further_keys;
-  std::array<Prepared, kMostCommands> commands{};
-  std::array<storage::Prefetcher::Path, kMostCommands> paths;  // prefetch state of each command's first key
+  std::array<Prepared, kMaxCommands> commands{};
+  std::array<storage::Prefetcher::Path, kMaxCommands> paths;  // prefetch state of each command's first key
 };
 
 }  // namespace skein::node

@@ -64,7 +64,7 @@ class CommandRun {
   SessionLimits& limits_;
   CommitQueue& commits_;
   Blocking& blocking_;
-  std::array<Result, CommandBatch::kMostCommands> results_;
+  std::array<Result, CommandBatch::kMaxCommands> results_;
 };
 
 }  // namespace skein::node

@@ -172,7 +172,7 @@ ParseResult Dispatcher::Parse(ClientSession& s, const RespLimits& limits, std::s
   batch.args.clear();
   batch.parser.ReleaseUnquoted();
   // Without a password given, one at a time: AUTH changes the limits of what follows.
-  const size_t most = limits.authenticated ? CommandBatch::kMostCommands : 1;
+  const size_t most = limits.authenticated ? CommandBatch::kMaxCommands : 1;
   ParseResult result = ParseResult::kCommand;
   while (result == ParseResult::kCommand && batch.size < most && *position < input.size()) {
     Prepared& p = batch.commands[batch.size];
@@ -209,7 +209,7 @@ void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
             &positions_, &p);
     if (!p.multiple_keys || p.kind != Prepared::Kind::kShard) continue;
     const size_t first = batch.further_keys.size();
-    for (size_t k = 1; k < positions_.size() && batch.further_keys.size() < CommandBatch::kMostFurtherKeys; ++k) {
+    for (size_t k = 1; k < positions_.size() && batch.further_keys.size() < CommandBatch::kMaxFurtherKeys; ++k) {
       const std::string_view key = argv[positions_[k]];
       batch.further_keys.emplace_back(key, Sharded(config) ? p.slot : storage::KeySlot(key));
     }
@@ -221,7 +221,7 @@ void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
 // the shards' cache lines, for every command.
 void Dispatcher::LockShardsOf(std::span<const Prepared> commands) {
   if (locks_.held().size() == shards_.count()) return;
-  absl::InlinedVector<ShardHost*, CommandBatch::kMostCommands> needed;
+  absl::InlinedVector<ShardHost*, CommandBatch::kMaxCommands> needed;
   for (size_t i = 0; i < commands.size() && needed.size() < shards_.count(); ++i) {
     if (commands[i].kind != Prepared::Kind::kShard) continue;
     if (ShardHost* const host = &shards_.at(commands[i].shard); std::ranges::count(needed, host) == 0)

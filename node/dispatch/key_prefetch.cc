@@ -41,7 +41,7 @@ void KeyPrefetch::GuessKeys(std::span<const ConnectionHandler::Input> inputs) {
 }
 
 void KeyPrefetch::FetchFields(const CommandBatch& batch, uint32_t db) const {
-  absl::InlinedVector<storage::Shard::FieldHint, CommandBatch::kMostCommands> hints;
+  absl::InlinedVector<storage::Shard::FieldHint, CommandBatch::kMaxCommands> hints;
   for (size_t i = 0; i < batch.size; ++i) {
     const Prepared& p = batch.commands[i];
     if (p.kind != Prepared::Kind::kShard || p.info->field == 0 || !locks_.Holds(shards_.at(p.shard))) continue;

@@ -39,7 +39,7 @@ inline bool IsCommand(const CommandSpec& spec, std::string_view name) {
   return spec.parent == nullptr && spec.name == name;
 }
 // The number of arguments for each key of a command with Route::kSplit.
-inline size_t WordsPerKey(const CommandSpec& spec) { return spec.keys.front().step; }
+inline size_t ArgumentsPerKey(const CommandSpec& spec) { return spec.keys.front().step; }
 // Whether the command may be unsafe to repeat.
 inline bool HasEffect(const CommandSpec& spec) { return (spec.flags & kFlagReadonly) == 0; }
 // Whether a command with keys may wait for another client.

@@ -50,7 +50,7 @@ bool Feeds::Subscribe(SubscriptionKind kind, Args names, std::string* error) {
   constexpr int64_t kRetryMs = 20;
   const int64_t now = context_->loop->now_mono_ms();
   if (!subscribing()) {
-    deadline_ms_ = now + ForwardPatienceMs(context_->loop->config());
+    deadline_ms_ = now + ForwardTimeoutMs(context_->loop->config());
     last_error_ = "-CLUSTERDOWN A primary has not confirmed the subscription\r\n";
     refused_ = false;
   }

@@ -172,7 +172,7 @@ Outcome ProxyClient::SendToSlot(const Command& c) {
 }
 
 Outcome ProxyClient::SendSplit(const Command& c) {
-  const size_t step = WordsPerKey(c.spec);
+  const size_t step = ArgumentsPerKey(c.spec);
   if ((c.argv.size() - 1) % step != 0) return Refuse(c, kMsetArity);
   auto plan = std::make_unique<ReplyPlan>();
   plan->write = HasEffect(c.spec);

@@ -76,7 +76,7 @@ const char* ProxyClient::CheckQueued(const Command& c) const {
     return "ERR the transaction has grown past client-query-buffer-limit";
   const bool crosses = c.p.kind == Prepared::Kind::kCrossSlot;
   if (crosses && route != Route::kSplit) return kProxyCrossSlot;
-  if (crosses && (c.argv.size() - 1) % WordsPerKey(c.spec) != 0) return kMsetArity;
+  if (crosses && (c.argv.size() - 1) % ArgumentsPerKey(c.spec) != 0) return kMsetArity;
   const bool selects = transaction_->selects || IsCommand(c.spec, "select");
   if (!crosses && transaction_->Fits(SlotOf(c)) && !(selects && transaction_->is_split())) return nullptr;
   if (watching() || selects) return kProxyCrossSlot;
@@ -87,7 +87,7 @@ Outcome ProxyClient::Queue(const Command& c) {
   if (const char* const error = CheckQueued(c)) return Refuse(c, error);
   const bool write = HasEffect(c.spec) && (c.spec.scope != Scope::kSession || c.p.info->publishes);
   if (c.p.kind == Prepared::Kind::kCrossSlot) {
-    transaction_->AddSplit(c.argv, WordsPerKey(c.spec), c.policy.merge, write);
+    transaction_->AddSplit(c.argv, ArgumentsPerKey(c.spec), c.policy.merge, write);
   } else if (Inspection inspection = Inspect(c); inspection.publishes) {
     transaction_->AddPublishing(SlotOf(c), c.text, std::move(inspection.script));
   } else {

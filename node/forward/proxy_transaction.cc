@@ -59,7 +59,7 @@ void ProxyTransaction::AddPublishing(uint16_t slot, std::string_view text, std::
   last_publishing_ = std::max(last_publishing_, last_);
 }
 
-void ProxyTransaction::AddSplit(Args argv, size_t words_per_key, Merge merge, bool write) {
+void ProxyTransaction::AddSplit(Args argv, size_t arguments_per_key, Merge merge, bool write) {
   ReplyPlan::Command& command = plan_.commands.emplace_back();
   command.merge = merge;
   Buffer text;
@@ -68,7 +68,7 @@ void ProxyTransaction::AddSplit(Args argv, size_t words_per_key, Merge merge, bo
     AppendCommand(words, &text);
     return Append(slot, text.view(), write);
   };
-  SplitBySlot(argv, words_per_key, add, &command);
+  SplitBySlot(argv, arguments_per_key, add, &command);
 }
 
 void ProxyTransaction::Submit(std::string_view exec, RequestQueue* queue) {

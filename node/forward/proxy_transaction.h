@@ -30,7 +30,7 @@ class ProxyTransaction {
   void Add(uint16_t slot, std::string_view text, bool write, std::shared_ptr<Script> script);
   // The same for a command that may run PUBLISH. The groups that have one run in order.
   void AddPublishing(uint16_t slot, std::string_view text, std::shared_ptr<Script> script);
-  void AddSplit(Args argv, size_t words_per_key, Merge merge, bool write);
+  void AddSplit(Args argv, size_t arguments_per_key, Merge merge, bool write);
   // Adds a part for each slot, and submits them.
   void Submit(std::string_view exec, RequestQueue* queue);
 

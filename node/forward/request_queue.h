@@ -23,7 +23,7 @@ namespace skein::node {
 
 ChannelIdentity IdentityOf(const ClientState& client);
 // How long a command waits for a node that can run it.
-int64_t ForwardPatienceMs(const Config& config);
+int64_t ForwardTimeoutMs(const Config& config);
 
 class RequestQueue {
  public:
@@ -123,7 +123,7 @@ class RequestQueue {
   void Postpone(RequestPart& part);
   void Fail(uint64_t number, std::string_view reply);
   void Recover();
-  bool IsOutOfPatience();
+  bool HasTimedOut();
   void FailUnrepeatable();
   void Resend();
   void GiveUp();

@@ -34,7 +34,7 @@ std::string FinalError(std::string_view last) {
 
 }  // namespace
 
-int64_t ForwardPatienceMs(const Config& config) {
+int64_t ForwardTimeoutMs(const Config& config) {
   constexpr int64_t kLeastMs = 5000;
   return std::max(kLeastMs, 2 * config.cluster_node_timeout);
 }
@@ -117,7 +117,7 @@ void RequestQueue::Recover() {
   if (s_.st.blocked && !rested_ && now - resent_ms_ > kAcceptedMs) rounds_ = 0;
   if (rounds_ == 0) stalled_since_ms_ = now;
   FailUnrepeatable();
-  if (IsOutOfPatience()) GiveUp();
+  if (HasTimedOut()) GiveUp();
   if (waiting_ == 0 || (rested_ && context_->agenda->sleeps(s_))) return;
   if (rounds_ < kQuickRounds || rested_) {
     ++rounds_;
@@ -130,7 +130,7 @@ void RequestQueue::Recover() {
   context_->agenda->Sleep(s_, std::min(kLongestRestMs, int64_t{1} << std::min(rounds_, 16u)));
 }
 
-bool RequestQueue::IsOutOfPatience() {
+bool RequestQueue::HasTimedOut() {
   constexpr int64_t kLeastPatienceMs = 250, kRememberedMs = 1000;
   const int64_t now = context_->loop->now_mono_ms();
   // The rest of a long pipeline does not wait again for what its beginning has waited for in vain.
@@ -140,7 +140,7 @@ bool RequestQueue::IsOutOfPatience() {
   }
   if (now - stalled_since_ms_ <= kLeastPatienceMs) return false;
   // A client that has timed out and disconnected may repeat its write, so this one must not run later.
-  return now - stalled_since_ms_ > ForwardPatienceMs(context_->loop->config()) || context_->loop->draining() ||
+  return now - stalled_since_ms_ > ForwardTimeoutMs(context_->loop->config()) || context_->loop->draining() ||
          !ConnectionProbe(s_.fd).Connected();
 }
 

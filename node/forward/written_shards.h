@@ -24,11 +24,11 @@ class WrittenShards {
   };
 
   void Add(const std::string& node_id) {
-    constexpr size_t kMostEntries = 4096;
+    constexpr size_t kMaxEntries = 4096;
     const auto entry = std::ranges::find(entries_, node_id, &Entry::node_id);
     if (entry != entries_.end()) {
       entry->lost &= !std::exchange(entry->confirmed, false);
-    } else if (entries_.size() < kMostEntries) {
+    } else if (entries_.size() < kMaxEntries) {
       entries_.push_back({node_id});
     } else {
       entries_.back() = {.node_id = node_id, .lost = true};

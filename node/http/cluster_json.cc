@@ -26,8 +26,8 @@ void AddRate(Json* json, std::string_view key, double value) {
   if (value >= 0) json->Number(key, value);
 }
 
-void Describe(const Told& told, Json* json) {
-  const proto::NodeStatus& a = told.account;
+void Describe(const CachedStatus& cached, Json* json) {
+  const proto::NodeStatus& a = cached.status;
   json->Object("says");
   json->Text("name", a.name());
   json->Text("version", a.version());
@@ -52,14 +52,14 @@ void Describe(const Told& told, Json* json) {
   json->Flag("cluster_ok", a.cluster_ok());
   json->Number("members", a.members());
   json->Number("linked", a.linked());
-  AddRate(json, "commands", told.commands);
-  AddRate(json, "bytes_in", told.bytes_in);
-  AddRate(json, "bytes_out", told.bytes_out);
-  AddRate(json, "cpu_percent", told.cpu < 0 ? -1 : told.cpu * 100);
+  AddRate(json, "commands", cached.commands);
+  AddRate(json, "bytes_in", cached.bytes_in);
+  AddRate(json, "bytes_out", cached.bytes_out);
+  AddRate(json, "cpu_percent", cached.cpu < 0 ? -1 : cached.cpu * 100);
   json->End();
 }
 
-void Describe(const ClusterView& view, const bus::TopologyNode& node, const Told* told, Json* json) {
+void Describe(const ClusterView& view, const bus::TopologyNode& node, const CachedStatus* cached, Json* json) {
   json->Object();
   json->Text("id", node.id());
   json->Text("shard", node.shard_id());
@@ -82,7 +82,7 @@ void Describe(const ClusterView& view, const bus::TopologyNode& node, const Told
     json->Number("", range.last);
   }
   json->End();
-  if (told != nullptr) Describe(*told, json);
+  if (cached != nullptr) Describe(*cached, json);
   json->End();
 }
 
@@ -114,11 +114,11 @@ void AddTimeline(const bus::timeline::Entries& entries, Json* json) {
 }
 
 // The CLUSTER EVENTS of one node.
-void AddEvents(const bus::TopologyNode& node, const Told* told, Json* json) {
+void AddEvents(const bus::TopologyNode& node, const CachedStatus* cached, Json* json) {
   json->Array("events");
-  const int count = told == nullptr ? 0 : told->account.event_size();
+  const int count = cached == nullptr ? 0 : cached->status.event_size();
   for (int i = count - 1; i >= 0; --i) {
-    const proto::RecentEvent& event = told->account.event(i);
+    const proto::RecentEvent& event = cached->status.event(i);
     json->Object();
     json->Number("unix_ms", event.unix_ms());
     json->Text("kind", event.kind());
@@ -161,8 +161,8 @@ void AddQuorum(const ClusterView& view, Json* json) {
     AddIds(cluster, "voters", shard.voters, json);
     std::string stopped;
     if (shard.primary != bus::kNobody) {
-      const Told* const told = view.told(cluster.nodes[shard.primary].id());
-      stopped = bus::StopReason(cluster, shard.primary, told == nullptr ? nullptr : &told->account);
+      const CachedStatus* const cached = view.cached(cluster.nodes[shard.primary].id());
+      stopped = bus::StopReason(cluster, shard.primary, cached == nullptr ? nullptr : &cached->status);
     }
     json->Text("stopped", stopped);
     json->End();
@@ -187,12 +187,12 @@ void BeginFinding(const bus::Finding& finding, Json* json) {
 }
 
 void AddFindings(const ClusterView& view, Json* json) {
-  std::vector<const proto::NodeStatus*> accounts;
+  std::vector<const proto::NodeStatus*> statuses;
   for (const bus::TopologyNode& node : view.cluster->nodes) {
-    const Told* const told = view.told(node.id());
-    accounts.push_back(told == nullptr ? nullptr : &told->account);
+    const CachedStatus* const cached = view.cached(node.id());
+    statuses.push_back(cached == nullptr ? nullptr : &cached->status);
   }
-  const std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, accounts, view.unix_ms);
+  const std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, statuses, view.unix_ms);
   json->Array("findings");
   for (const bus::Finding& finding : findings) {
     BeginFinding(finding, json);
@@ -200,7 +200,7 @@ void AddFindings(const ClusterView& view, Json* json) {
   }
   json->End();
   json->Array("groups");
-  for (const bus::FindingGroup& group : bus::GroupByCause(*view.cluster, accounts, findings)) {
+  for (const bus::FindingGroup& group : bus::GroupByCause(*view.cluster, statuses, findings)) {
     BeginFinding(group.summary, json);
     json->Array("consequences");
     for (const size_t index : group.consequences) json->Number("", index);
@@ -219,11 +219,11 @@ std::string ClusterJson(const ClusterView& view) {
   std::vector<std::pair<const proto::SlowCommand*, const std::string*>> slow;
   json.Array("nodes");
   for (const bus::TopologyNode& node : view.cluster->nodes) {
-    const Told* const told = view.told(node.id());
+    const CachedStatus* const cached = view.cached(node.id());
     json.Line();
-    Describe(view, node, told, &json);
-    if (told == nullptr) continue;
-    for (const proto::SlowCommand& one : told->account.slow()) slow.emplace_back(&one, &node.id());
+    Describe(view, node, cached, &json);
+    if (cached == nullptr) continue;
+    for (const proto::SlowCommand& one : cached->status.slow()) slow.emplace_back(&one, &node.id());
   }
   json.End();
   std::stable_sort(slow.begin(), slow.end(),
@@ -239,7 +239,7 @@ std::string ClusterJson(const ClusterView& view) {
   return json.Take();
 }
 
-std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, const Told* details) {
+std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, const CachedStatus* details) {
   Json json;
   json.Object();
   AddCluster(view, &json);
@@ -247,8 +247,8 @@ std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, con
   Describe(view, node, details, &json);
   json.End();
   json.Array("slow");
-  for (int i = details == nullptr ? 0 : details->account.slow_size(); i-- > 0;) {
-    AddSlow(details->account.slow(i), node.id(), &json);
+  for (int i = details == nullptr ? 0 : details->status.slow_size(); i-- > 0;) {
+    AddSlow(details->status.slow(i), node.id(), &json);
   }
   json.End();
   AddEvents(node, details, &json);

@@ -8,7 +8,7 @@
 
 #include "bus/api/topology.h"
 #include "bus/timeline/entry.h"
-#include "node/http/accounts.h"
+#include "node/http/member_status_cache.h"
 
 namespace skein::node {
 
@@ -16,14 +16,14 @@ struct ClusterView {
   const bus::Topology* cluster;
   int64_t unix_ms;
   // Returns null if the member has no recent status.
-  std::function<const Told*(const std::string& id)> told;
+  std::function<const CachedStatus*(const std::string& id)> cached;
   bus::timeline::Entries events;  // newest first
 };
 
 // A summary of each member, the latest slow commands of all members, and the timeline.
 std::string ClusterJson(const ClusterView& view);
 // The full status of a single member. `details` may be null.
-std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, const Told* details);
+std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, const CachedStatus* details);
 
 }  // namespace skein::node
 

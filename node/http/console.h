@@ -15,8 +15,8 @@
 
 #include "bus/api/topology.h"
 #include "bus/timeline/entry.h"
-#include "node/http/accounts.h"
 #include "node/http/load_history.h"
+#include "node/http/member_status_cache.h"
 
 namespace skein::node {
 
@@ -31,7 +31,7 @@ struct ConsoleAccess {
 
 struct ConsoleSources {
   std::function<bus::TopologyPtr()> cluster;  // never null; a standalone node lists only itself
-  Accounts::Inquire inquire;
+  MemberStatusCache::Inquire inquire;
   std::function<ConsoleAccess()> access;
   std::function<bus::timeline::Entries()> events = [] { return bus::timeline::Entries(); };  // newest first
 };
@@ -65,7 +65,7 @@ class Console {
 
  private:
   const ConsoleSources sources_;
-  Accounts brief_, detailed_;
+  MemberStatusCache brief_, detailed_;
   LoadHistory history_;
 };
 

@@ -65,79 +65,79 @@ bus::TopologyPtr TwoNodes() {
 
 // Members that answer when the test says so.
 struct Members {
-  Accounts::Inquire inquire() {
+  MemberStatusCache::Inquire inquire() {
     return [this](const std::string& id, bool, std::function<void(std::string)> done) {
       asked.emplace_back(id, std::move(done));
     };
   }
   void Answer(size_t i, uint64_t uptime_ms, uint64_t commands) {
-    proto::NodeStatus account;
-    account.set_uptime_ms(uptime_ms);
-    account.set_commands(commands);
-    asked.at(i).second(account.SerializeAsString());
+    proto::NodeStatus status;
+    status.set_uptime_ms(uptime_ms);
+    status.set_commands(commands);
+    asked.at(i).second(status.SerializeAsString());
   }
   std::vector<std::pair<std::string, std::function<void(std::string)>>> asked;
 };
 
-TEST(Accounts, AreAskedForWhenTheyGetOldAndGiveRates) {
+TEST(MemberStatusCache, AreAskedForWhenTheyGetOldAndGiveRates) {
   Members members;
   int wakes = 0;
-  Accounts accounts(members.inquire(), false, [&wakes] { ++wakes; });
-  EXPECT_FALSE(accounts.Refresh({"a"}, 1000));
-  EXPECT_FALSE(accounts.Refresh({"a"}, 1100));
+  MemberStatusCache statuses(members.inquire(), false, [&wakes] { ++wakes; });
+  EXPECT_FALSE(statuses.Refresh({"a"}, 1000));
+  EXPECT_FALSE(statuses.Refresh({"a"}, 1100));
   EXPECT_EQ(members.asked.size(), 1u);
   members.Answer(0, 5000, 100);
   EXPECT_EQ(wakes, 1);
-  EXPECT_TRUE(accounts.Refresh({"a"}, 1200));
-  ASSERT_NE(accounts.Find("a", 1200), nullptr);
-  EXPECT_LT(accounts.Find("a", 1200)->commands, 0);
-  EXPECT_FALSE(accounts.Refresh({"a"}, 2000));
+  EXPECT_TRUE(statuses.Refresh({"a"}, 1200));
+  ASSERT_NE(statuses.Find("a", 1200), nullptr);
+  EXPECT_LT(statuses.Find("a", 1200)->commands, 0);
+  EXPECT_FALSE(statuses.Refresh({"a"}, 2000));
   members.Answer(1, 7000, 500);
-  EXPECT_TRUE(accounts.Refresh({"a"}, 2100));
-  EXPECT_DOUBLE_EQ(accounts.Find("a", 2100)->commands, 200);
+  EXPECT_TRUE(statuses.Refresh({"a"}, 2100));
+  EXPECT_DOUBLE_EQ(statuses.Find("a", 2100)->commands, 200);
   // After CONFIG RESETSTAT, or a restart, there is no rate to tell.
-  accounts.Refresh({"a"}, 3000);
+  statuses.Refresh({"a"}, 3000);
   members.Answer(2, 8000, 3);
-  accounts.Refresh({"a"}, 3100);
-  EXPECT_LT(accounts.Find("a", 3100)->commands, 0);
-  EXPECT_EQ(accounts.Find("a", 60'000), nullptr);
+  statuses.Refresh({"a"}, 3100);
+  EXPECT_LT(statuses.Find("a", 3100)->commands, 0);
+  EXPECT_EQ(statuses.Find("a", 60'000), nullptr);
 }
 
-TEST(Accounts, WhoSaysNothingIsAGapAndSeldomAskedAgain) {
+TEST(MemberStatusCache, WhoSaysNothingIsAGapAndSeldomAskedAgain) {
   Members members;
-  Accounts accounts(members.inquire(), false, [] {});
-  accounts.Refresh({"old"}, 1000);
+  MemberStatusCache statuses(members.inquire(), false, [] {});
+  statuses.Refresh({"old"}, 1000);
   members.asked[0].second("");
-  EXPECT_TRUE(accounts.Refresh({"old"}, 1100));
-  EXPECT_TRUE(accounts.Refresh({"old"}, 4000));
-  EXPECT_EQ(accounts.Find("old", 4000), nullptr);
+  EXPECT_TRUE(statuses.Refresh({"old"}, 1100));
+  EXPECT_TRUE(statuses.Refresh({"old"}, 4000));
+  EXPECT_EQ(statuses.Find("old", 4000), nullptr);
   EXPECT_EQ(members.asked.size(), 1u);
-  accounts.Refresh({"old"}, 6200);
+  statuses.Refresh({"old"}, 6200);
   EXPECT_EQ(members.asked.size(), 2u);
 }
 
-TEST(Accounts, AThousandMembersAreAskedSomeAtATime) {
+TEST(MemberStatusCache, AThousandMembersAreAskedSomeAtATime) {
   Members members;
-  Accounts accounts(members.inquire(), false, [] {});
+  MemberStatusCache statuses(members.inquire(), false, [] {});
   std::vector<std::string> ids;
   ids.reserve(1000);
   for (int i = 0; i < 1000; ++i) ids.push_back(std::to_string(i));
   size_t answered = 0, most = 0;
-  while (!accounts.Refresh(ids, 1000)) {
+  while (!statuses.Refresh(ids, 1000)) {
     most = std::max(most, members.asked.size() - answered);
     for (; answered < members.asked.size(); ++answered) members.Answer(answered, 1, 1);
   }
   EXPECT_EQ(answered, 1000u);
   EXPECT_LE(most, 64u);
   // Within the next second or so nobody is asked again.
-  EXPECT_TRUE(accounts.Refresh(ids, 2900));
+  EXPECT_TRUE(statuses.Refresh(ids, 2900));
 }
 
-TEST(Accounts, AnswersMayOutliveWhoAsked) {
+TEST(MemberStatusCache, AnswersMayOutliveWhoAsked) {
   Members members;
   {
-    Accounts accounts(members.inquire(), false, [] { FAIL() << "it is gone"; });
-    accounts.Refresh({"a"}, 1000);
+    MemberStatusCache statuses(members.inquire(), false, [] { FAIL() << "it is gone"; });
+    statuses.Refresh({"a"}, 1000);
   }
   members.Answer(0, 1, 1);
 }
@@ -163,12 +163,12 @@ TEST(Console, TellsOfEachMemberWhatIsKnown) {
   Site site;
   EXPECT_FALSE(site.console.Settled("/cluster.json"));
   ASSERT_EQ(site.members.asked.size(), 2u);
-  proto::NodeStatus account;
-  account.set_name("<b>\xff");
-  proto::SlowCommand* const slow = account.add_slow();
+  proto::NodeStatus status;
+  status.set_name("<b>\xff");
+  proto::SlowCommand* const slow = status.add_slow();
   slow->set_text("GET <i>");
   slow->set_micros(7);
-  for (const auto& [id, done] : site.members.asked) done(id == Id('a') ? account.SerializeAsString() : "");
+  for (const auto& [id, done] : site.members.asked) done(id == Id('a') ? status.SerializeAsString() : "");
   EXPECT_TRUE(site.console.Settled("/cluster.json"));
   const std::string json = site.console.Get("/cluster.json")->body;
   EXPECT_NE(json.find("\"slots\":[0,100,200,300],\"says\":{\"name\":\"\\u003cb>\xef\xbf\xbd\""), std::string::npos);

@@ -25,12 +25,12 @@ namespace skein::node {
 namespace {
 
 // More than probes and collectors of metrics open, and few enough that nobody fills the node with them.
-constexpr unsigned kMostConnections = 64;
-constexpr unsigned kMostWaiting = kMostConnections / 2;
+constexpr unsigned kMaxHttpConnections = 64;
+constexpr unsigned kMaxHttpWaiting = kMaxHttpConnections / 2;
 // Few enough that a new connection is read before later ones can evict it.
 constexpr unsigned kAcceptsPerTurn = 4;
 // Evicted connections count for libmicrohttpd until its next turn.
-constexpr unsigned kMostDescriptors = 3 * kMostConnections;
+constexpr unsigned kMaxHttpDescriptors = 3 * kMaxHttpConnections;
 constexpr std::string_view kMetricsPath = "/metrics";
 constexpr unsigned kIdleSeconds = 30;
 constexpr int64_t kAnswerMs = 5000;
@@ -79,7 +79,7 @@ class HttpServer::Callbacks {
   static MHD_Result Handle(void* self, MHD_Connection* connection, const char* url, const char* method, const char*,
                            const char*, size_t* upload_size, void** context) {
     if (*context == nullptr) {
-      *context = new std::unique_ptr<Asking>;
+      *context = new std::unique_ptr<WaitingRequest>;
       return MHD_YES;
     }
     if (*upload_size != 0) {  // a body, which nothing here takes
@@ -92,7 +92,7 @@ class HttpServer::Callbacks {
     }
     auto* const server = static_cast<HttpServer*>(self);
     const std::optional<Answer> answer =
-        server->Respond(connection, url, static_cast<std::unique_ptr<Asking>*>(*context));
+        server->Respond(connection, url, static_cast<std::unique_ptr<WaitingRequest>*>(*context));
     server->connections_.Touch(DescriptorOf(connection), /*waiting=*/!answer.has_value());
     return answer.has_value() ? Send(connection, *answer) : MHD_YES;
   }
@@ -104,10 +104,10 @@ class HttpServer::Callbacks {
       shutdown(*evicted, SHUT_RDWR);
   }
   static void Completed(void* self, MHD_Connection*, void** context, MHD_RequestTerminationCode) {
-    auto* const asking = static_cast<std::unique_ptr<Asking>*>(*context);
-    if (asking == nullptr) return;
-    std::erase(static_cast<HttpServer*>(self)->asking_, asking->get());
-    delete asking;
+    auto* const request = static_cast<std::unique_ptr<WaitingRequest>*>(*context);
+    if (request == nullptr) return;
+    std::erase(static_cast<HttpServer*>(self)->waiting_, request->get());
+    delete request;
     *context = nullptr;
   }
 
@@ -133,17 +133,17 @@ class HttpServer::Callbacks {
 };
 
 std::optional<HttpServer::Answer> HttpServer::Respond(MHD_Connection* connection, std::string_view path,
-                                                      std::unique_ptr<Asking>* asking) {
+                                                      std::unique_ptr<WaitingRequest>* request) {
   if (path == "/livez" || path == "/readyz" || path == "/primary") {
     const absl::Status status = path == "/livez"    ? sources_.alive()
                                 : path == "/readyz" ? sources_.ready()
                                                     : sources_.primary();
     return Answer{status.ok() ? 200U : 503U, kText, Line(status)};
   }
-  if (path != kMetricsPath) return Show(connection, path, asking);
-  if (*asking == nullptr) return Suspend(connection, path, kAnswerMs, asking);
-  if (!(*asking)->over) return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, "the node is busy or paused\n"};
-  const OwnQuery& query = *(*asking)->query;
+  if (path != kMetricsPath) return Show(connection, path, request);
+  if (*request == nullptr) return Suspend(connection, path, kAnswerMs, request);
+  if (!(*request)->over) return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, "the node is busy or paused\n"};
+  const OwnQuery& query = *(*request)->query;
   if (!query.status().ok()) return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, Line(query.status())};
   const std::vector<std::string>& answers = query.answers();
   return Answer{MHD_HTTP_OK, kMetricsText,
@@ -152,7 +152,7 @@ std::optional<HttpServer::Answer> HttpServer::Respond(MHD_Connection* connection
 }
 
 std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, std::string_view path,
-                                                   std::unique_ptr<Asking>* asking) {
+                                                   std::unique_ptr<WaitingRequest>* request) {
   if (!Console::Has(path)) {
     return Answer{MHD_HTTP_NOT_FOUND, kText,
                   "not found; the available paths are /livez, /readyz, /primary, /metrics and / (the console)\n"};
@@ -177,18 +177,19 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
                     "addressed to localhost or an IP address. Set requirepass, or protected-mode no\n",
                     true};
   }
-  if (*asking == nullptr && !console_.Settled(path)) return Suspend(connection, path, kConsoleMs, asking);
+  if (*request == nullptr && !console_.Settled(path)) return Suspend(connection, path, kConsoleMs, request);
   std::optional<Console::Page> page = console_.Get(path);
   if (!page.has_value()) return Answer{MHD_HTTP_NOT_FOUND, kText, "unknown node\n", true};
   return Answer{MHD_HTTP_OK, page->type, std::move(page->body), true};
 }
 
 std::optional<HttpServer::Answer> HttpServer::Suspend(MHD_Connection* connection, std::string_view path,
-                                                      int64_t wait_ms, std::unique_ptr<Asking>* asking) {
-  if (asking_.size() >= kMostWaiting)
+                                                      int64_t wait_ms, std::unique_ptr<WaitingRequest>* request) {
+  if (waiting_.size() >= kMaxHttpWaiting)
     return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, "too many requests are waiting\n"};
-  *asking = std::make_unique<Asking>(Asking{connection, nullptr, std::string(path), ReadMonoMs() + wait_ms});
-  asking_.push_back(asking->get());
+  *request =
+      std::make_unique<WaitingRequest>(WaitingRequest{connection, nullptr, std::string(path), ReadMonoMs() + wait_ms});
+  waiting_.push_back(request->get());
   MHD_suspend_connection(connection);
   Wake();
   return std::nullopt;
@@ -201,14 +202,14 @@ HttpServer::HttpServer(std::vector<HttpSocket> sockets, HttpSources sources)
       sources_(std::move(sources)),
       console_(sources_.console, [this] { Wake(); }),
       doctor_(sources_.console.inquire, [this] { Wake(); }),
-      connections_(kMostConnections) {}
+      connections_(kMaxHttpConnections) {}
 
 absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<HttpSocket> sockets, HttpSources sources) {
   std::unique_ptr<HttpServer> server(new HttpServer(std::move(sockets), std::move(sources)));
   server->wake_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   server->daemon_ = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr,
                                      nullptr, &Callbacks::Handle, server.get(), MHD_OPTION_CONNECTION_LIMIT,
-                                     kMostDescriptors, MHD_OPTION_NOTIFY_CONNECTION, &Callbacks::OpenedOrClosed,
+                                     kMaxHttpDescriptors, MHD_OPTION_NOTIFY_CONNECTION, &Callbacks::OpenedOrClosed,
                                      server.get(), MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds,
                                      MHD_OPTION_NOTIFY_COMPLETED, &Callbacks::Completed, server.get(), MHD_OPTION_END);
   if (server->wake_fd_ < 0 || server->daemon_ == nullptr) {
@@ -226,7 +227,7 @@ HttpServer::~HttpServer() {
     thread_.join();
   }
   if (daemon_ != nullptr) {
-    for (const Asking* asking : asking_) MHD_resume_connection(asking->connection);
+    for (const WaitingRequest* request : waiting_) MHD_resume_connection(request->connection);
     MHD_stop_daemon(daemon_);
   }
   if (wake_fd_ >= 0) close(wake_fd_);
@@ -254,7 +255,7 @@ void HttpServer::Run() {
       wait = std::min(wait, accept_again_ms_ - now);
     }
     if (query_ != nullptr) watched.push_back({query_->fd(), POLLIN, 0});
-    for (const Asking* asking : asking_) wait = std::min(wait, std::max<int64_t>(0, asking->until_ms - now));
+    for (const WaitingRequest* request : waiting_) wait = std::min(wait, std::max<int64_t>(0, request->until_ms - now));
     if (const auto deadline = doctor_.deadline_ms()) wait = std::min(wait, std::max<int64_t>(0, *deadline - now));
     const size_t first_relay = watched.size();
     relays_.Watch(&watched);
@@ -264,9 +265,9 @@ void HttpServer::Run() {
     [[maybe_unused]] const ssize_t n = read(wake_fd_, &wakes, sizeof(wakes));
     if (now >= accept_again_ms_) Accept();
     console_.Tick();
-    TendQuery();
-    if (doctor_.deadline_ms().has_value()) doctor_.Tend(*sources_.console.cluster(), ReadMonoMs());
-    TendAsking();
+    PollQuery();
+    if (doctor_.deadline_ms().has_value()) doctor_.Poll(*sources_.console.cluster(), ReadMonoMs());
+    PollWaitingRequests();
     MHD_run(daemon_);
   }
 }
@@ -291,29 +292,29 @@ void HttpServer::Accept() {
   }
 }
 
-void HttpServer::TendQuery() {
+void HttpServer::PollQuery() {
   if (query_ != nullptr && !query_->Read()) return;
   query_.reset();
-  for (Asking* asking : asking_) {
-    if (asking->path != kMetricsPath || asking->query != nullptr) continue;
+  for (WaitingRequest* request : waiting_) {
+    if (request->path != kMetricsPath || request->query != nullptr) continue;
     if (query_ == nullptr) {
       std::vector<std::string_view> commands{"INFO everything"};
       if (sources_.has_cluster_info()) commands.emplace_back("CLUSTER INFO");
       query_ = std::make_shared<OwnQuery>(sources_.serve, commands);
       doctor_.Request(ReadMonoMs());
     }
-    asking->query = query_;
+    request->query = query_;
   }
 }
 
-void HttpServer::TendAsking() {
+void HttpServer::PollWaitingRequests() {
   const int64_t now = ReadMonoMs();
-  std::erase_if(asking_, [this, now](Asking* asking) {
-    asking->over = asking->path == kMetricsPath ? asking->query != nullptr && asking->query->fd() < 0
-                                                : console_.Settled(asking->path);
-    const bool awaits_doctor = asking->path == kMetricsPath && doctor_.deadline_ms().has_value();
-    if ((!asking->over || awaits_doctor) && now < asking->until_ms) return false;
-    MHD_resume_connection(asking->connection);
+  std::erase_if(waiting_, [this, now](WaitingRequest* request) {
+    request->over = request->path == kMetricsPath ? request->query != nullptr && request->query->fd() < 0
+                                                  : console_.Settled(request->path);
+    const bool awaits_doctor = request->path == kMetricsPath && doctor_.deadline_ms().has_value();
+    if ((!request->over || awaits_doctor) && now < request->until_ms) return false;
+    MHD_resume_connection(request->connection);
     return true;
   });
 }

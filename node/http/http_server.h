@@ -66,7 +66,7 @@ class HttpServer {
     bool console = false;
   };
   // A suspended request that waits for data from this node or from others.
-  struct Asking {
+  struct WaitingRequest {
     MHD_Connection* connection;
     std::shared_ptr<OwnQuery> query;  // of /metrics, once one has been started for it
     std::string path;
@@ -80,15 +80,17 @@ class HttpServer {
   void Wake() const;
   void Accept();
   // Resumes the suspended requests whose data has arrived or whose deadline has passed.
-  void TendAsking();
+  void PollWaitingRequests();
   // One query runs at a time, for all requests that arrived before it, so queries cannot pile up in a paused node.
-  void TendQuery();
+  void PollQuery();
   // These return nullopt if the request has been suspended. They are called again when it resumes.
-  std::optional<Answer> Respond(MHD_Connection* connection, std::string_view path, std::unique_ptr<Asking>* asking);
-  std::optional<Answer> Show(MHD_Connection* connection, std::string_view path, std::unique_ptr<Asking>* asking);
+  std::optional<Answer> Respond(MHD_Connection* connection, std::string_view path,
+                                std::unique_ptr<WaitingRequest>* request);
+  std::optional<Answer> Show(MHD_Connection* connection, std::string_view path,
+                             std::unique_ptr<WaitingRequest>* request);
   // Suspends the request until its data arrives, for at most `wait_ms`. Returns 503 if too many requests are waiting.
   std::optional<Answer> Suspend(MHD_Connection* connection, std::string_view path, int64_t wait_ms,
-                                std::unique_ptr<Asking>* asking);
+                                std::unique_ptr<WaitingRequest>* request);
 
   const std::vector<HttpSocket> sockets_;
   const HttpSources sources_;
@@ -100,7 +102,7 @@ class HttpServer {
   TlsRelays relays_;
   std::shared_ptr<OwnQuery> query_;
   int64_t accept_again_ms_ = 0;  // after running out of descriptors, accepting pauses until then
-  std::vector<Asking*> asking_;
+  std::vector<WaitingRequest*> waiting_;
   std::atomic<bool> stopping_{false};
   std::thread thread_;
 };

@@ -16,26 +16,26 @@ constexpr int64_t kMembersPerMinInterval = 6;
 
 }  // namespace
 
-LoadHistory::LoadHistory(Accounts::Inquire inquire, std::function<void()> wake, int64_t now_ms)
-    : accounts_(std::move(inquire), /*details=*/false, std::move(wake)), due_ms_(now_ms + kFirstSampleMs) {}
+LoadHistory::LoadHistory(MemberStatusCache::Inquire inquire, std::function<void()> wake, int64_t now_ms)
+    : statuses_(std::move(inquire), /*details=*/false, std::move(wake)), due_ms_(now_ms + kFirstSampleMs) {}
 
 void LoadHistory::Collect(const std::vector<std::string>& ids, int64_t now_ms) {
   if (!collecting_since_ms_.has_value()) {
     collecting_since_ms_ = now_ms;
     // Answers that came too late for the previous sample must not count for this one.
-    if (!samples_.empty()) accounts_.Refresh({}, samples_.back().at_ms);
+    if (!samples_.empty()) statuses_.Refresh({}, samples_.back().at_ms);
   }
   const int64_t since_ms = *collecting_since_ms_;
-  if (!accounts_.Refresh(ids, now_ms) && now_ms < since_ms + kCollectMs) return;
+  if (!statuses_.Refresh(ids, now_ms) && now_ms < since_ms + kCollectMs) return;
 
   const int64_t interval_ms =
       std::max<int64_t>(kMinIntervalMs, kMinIntervalMs * std::ssize(ids) / kMembersPerMinInterval);
   Sample sample{now_ms, interval_ms, {}};
   sample.readings.reserve(ids.size());
   for (const std::string& id : ids) {
-    const Told* const told = accounts_.Find(id, now_ms);
-    if (told == nullptr || told->at_ms < since_ms) continue;
-    const proto::NodeStatus& status = told->account;
+    const CachedStatus* const cached = statuses_.Find(id, now_ms);
+    if (cached == nullptr || cached->at_ms < since_ms) continue;
+    const proto::NodeStatus& status = cached->status;
     sample.readings.push_back({id, !status.follows().empty(), status.keys(), status.memory(), status.clients(),
                                status.behind(), status.uptime_ms(), status.commands(), status.bytes_in(),
                                status.bytes_out(), status.cpu_ms()});

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "node/http/accounts.h"
+#include "node/http/member_status_cache.h"
 #include "node/util/json.h"
 
 namespace skein::node {
@@ -20,8 +20,8 @@ namespace skein::node {
 // All `now_ms` are CLOCK_MONOTONIC.
 class LoadHistory {
  public:
-  // `inquire` and `wake` as for Accounts.
-  LoadHistory(Accounts::Inquire inquire, std::function<void()> wake, int64_t now_ms);
+  // `inquire` and `wake` as for MemberStatusCache.
+  LoadHistory(MemberStatusCache::Inquire inquire, std::function<void()> wake, int64_t now_ms);
 
   bool IsDue(int64_t now_ms) const { return now_ms >= due_ms_; }
   // Asks these members, and records a sample once they have answered or are late. Call it while IsDue: after each
@@ -45,7 +45,7 @@ class LoadHistory {
 
   static void AddRates(const Reading& reading, const Sample& previous, int64_t at_ms, Json* json);
 
-  Accounts accounts_;
+  MemberStatusCache statuses_;
   int64_t due_ms_;
   std::optional<int64_t> collecting_since_ms_;
   std::deque<Sample> samples_;  // oldest first

@@ -37,23 +37,23 @@ std::string FindingMetrics(const std::vector<bus::Finding>& findings) {
 
 }  // namespace
 
-DoctorMetrics::DoctorMetrics(Accounts::Inquire inquire, std::function<void()> wake)
-    : accounts_(std::move(inquire), /*details=*/false, std::move(wake)) {}
+DoctorMetrics::DoctorMetrics(MemberStatusCache::Inquire inquire, std::function<void()> wake)
+    : statuses_(std::move(inquire), /*details=*/false, std::move(wake)) {}
 
 void DoctorMetrics::Request(int64_t now_ms) {
   if (!deadline_ms_.has_value() && now_ms >= fresh_until_ms_) deadline_ms_ = now_ms + kSurveyWaitMs;
 }
 
-void DoctorMetrics::Tend(const bus::Topology& cluster, int64_t now_ms) {
+void DoctorMetrics::Poll(const bus::Topology& cluster, int64_t now_ms) {
   std::vector<std::string> ids;
   for (const bus::TopologyNode& node : cluster.nodes) {
     if (!node.handshake && bus::MayAnswer(node)) ids.push_back(node.id());
   }
-  if (!accounts_.Refresh(ids, now_ms) && now_ms < *deadline_ms_) return;
+  if (!statuses_.Refresh(ids, now_ms) && now_ms < *deadline_ms_) return;
   std::vector<const proto::NodeStatus*> statuses;
   for (const bus::TopologyNode& node : cluster.nodes) {
-    const Told* const told = accounts_.Find(node.id(), now_ms);
-    statuses.push_back(told == nullptr ? nullptr : &told->account);
+    const CachedStatus* const cached = statuses_.Find(node.id(), now_ms);
+    statuses.push_back(cached == nullptr ? nullptr : &cached->status);
   }
   text_ = FindingMetrics(bus::Diagnose(cluster, statuses, storage::WallClock()));
   deadline_ms_.reset();

@@ -10,7 +10,7 @@
 
 #include "bus/api/topology.h"
 #include "bus/tls/tls.h"
-#include "node/http/accounts.h"
+#include "node/http/member_status_cache.h"
 
 namespace skein::node {
 
@@ -18,19 +18,19 @@ namespace skein::node {
 class DoctorMetrics {
  public:
   // `wake` is called on any thread when a member has answered.
-  DoctorMetrics(Accounts::Inquire inquire, std::function<void()> wake);
+  DoctorMetrics(MemberStatusCache::Inquire inquire, std::function<void()> wake);
 
   // Starts a survey, unless one is running or the last one is recent.
   void Request(int64_t now_ms);
   // Continues the running survey. Call it after `wake` and at the deadline.
-  void Tend(const bus::Topology& cluster, int64_t now_ms);
+  void Poll(const bus::Topology& cluster, int64_t now_ms);
   // Set while a survey is running.
   std::optional<int64_t> deadline_ms() const { return deadline_ms_; }
   // The result of the last survey, in the text format of Prometheus.
   const std::string& text() const { return text_; }
 
  private:
-  Accounts accounts_;
+  MemberStatusCache statuses_;
   std::optional<int64_t> deadline_ms_;
   int64_t fresh_until_ms_ = 0;
   std::string text_;

@@ -93,7 +93,7 @@ class BareServer {
       }
       reads_.push_back({fd, input_.data() + reads_.size() * kReadBytes, kReadBytes});
       // A large request is read into the same memory each time, which stays in the cache.
-      if (reads_.size() == SocketBatch::kMost || clients_[fd].bulky) Serve();
+      if (reads_.size() == SocketBatch::kMaxTransfers || clients_[fd].bulky) Serve();
     }
     Serve();
   }
@@ -149,7 +149,7 @@ class BareServer {
   const int epoll_ = epoll_create1(0), listener_ = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
   const std::string value_;
   std::string values_, oks_;  // as many replies as one client has been owed
-  std::vector<char> input_ = std::vector<char>(SocketBatch::kMost * kReadBytes);
+  std::vector<char> input_ = std::vector<char>(SocketBatch::kMaxTransfers * kReadBytes);
   std::vector<Client> clients_;  // by descriptor
   std::vector<SocketBatch::Transfer> reads_, sends_;
   SocketBatch sockets_;

@@ -57,7 +57,7 @@ SessionIo::SessionIo(EventLoop* loop, Connections* connections, ConnectionHandle
 
 void SessionIo::OpenRing() {
   if (!loop_->config().io_uring || small_reads_ != nullptr) return;
-  small_reads_ = std::make_unique_for_overwrite<char[]>(SocketBatch::kMost * kSmallRead);
+  small_reads_ = std::make_unique_for_overwrite<char[]>(SocketBatch::kMaxTransfers * kSmallRead);
   const int error = sockets_.Open();
   if (error != 0 && loop_->index() == 0) {  // each loop hears the same
     LOG(INFO) << "io_uring is unavailable (" << std::strerror(error)
@@ -150,7 +150,7 @@ void SessionIo::NoteReadable(ClientSession& s) {
   // (Where very many are readable, libuv asks again before its turn ends, and hears of the same ones.)
   if (std::exchange(s.noted, true)) return;
   readable_.push_back(&s);
-  if (readable_.size() == SocketBatch::kMost) ReadTogether();
+  if (readable_.size() == SocketBatch::kMaxTransfers) ReadTogether();
 }
 
 void SessionIo::ReadTogether() {
@@ -168,7 +168,7 @@ void SessionIo::ReadTogether() {
   if (n == 1) return Read(*read_from_[0]);
   ++loop_->stats().io_uring_calls;
   sockets_.Receive({reads_, n});
-  ConnectionHandler::Input inputs[SocketBatch::kMost];
+  ConnectionHandler::Input inputs[SocketBatch::kMaxTransfers];
   for (size_t i = 0; i < n; ++i) {
     SocketBatch::Transfer& read = reads_[i];
     if (read_from_[i]->tls != nullptr) Decrypt(*read_from_[i]->tls->stream, &read);
@@ -326,7 +326,7 @@ void SessionIo::FlushSoon(ClientSession& s) {
     return Flush(s);
   if (s.executing || std::exchange(s.answered, true)) return;
   answered_.push_back(&s);
-  if (answered_.size() == SocketBatch::kMost) FlushAnswered();
+  if (answered_.size() == SocketBatch::kMaxTransfers) FlushAnswered();
 }
 
 void SessionIo::FlushTouched() {
@@ -344,8 +344,8 @@ void SessionIo::FlushTouched() {
 }
 
 void SessionIo::FlushAnswered() {
-  SocketBatch::Transfer sends[SocketBatch::kMost];
-  ClientSession* to[SocketBatch::kMost];
+  SocketBatch::Transfer sends[SocketBatch::kMaxTransfers];
+  ClientSession* to[SocketBatch::kMaxTransfers];
   size_t n = 0;
   for (ClientSession* const s : answered_) {
     s->answered = false;

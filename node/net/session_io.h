@@ -117,8 +117,8 @@ class SessionIo {
   std::unique_ptr<char[]> small_reads_;   // one buffer for each transfer of a batch
   std::vector<ClientSession*> readable_;  // noted in this turn of the event loop
   // The results of the last batched read, and how many of them have been executed.
-  SocketBatch::Transfer reads_[SocketBatch::kMost];
-  ClientSession* read_from_[SocketBatch::kMost] = {};
+  SocketBatch::Transfer reads_[SocketBatch::kMaxTransfers];
+  ClientSession* read_from_[SocketBatch::kMaxTransfers] = {};
   size_t read_count_ = 0, reads_taken_ = 0;
 
   std::vector<ClientSession*> answered_;

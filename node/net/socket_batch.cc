@@ -31,7 +31,7 @@ SocketBatch::~SocketBatch() = default;
 int SocketBatch::Open() {
   auto ring = std::make_unique<io_uring>();
   // No flags: those that bind a ring to its thread save nothing here.
-  if (const int error = io_uring_queue_init(kMost, ring.get(), 0); error != 0) return -error;
+  if (const int error = io_uring_queue_init(kMaxTransfers, ring.get(), 0); error != 0) return -error;
   ring_.reset(ring.release());
   // A kernel may know rings, but not these transfers, or keep one that would have to wait.
   int pair[2];
@@ -68,7 +68,7 @@ void SocketBatch::Run(Way way, std::span<Transfer> transfers) {
 }
 
 int SocketBatch::RunByRing(Way way, std::span<Transfer> transfers) {
-  CHECK_LE(transfers.size(), kMost);
+  CHECK_LE(transfers.size(), kMaxTransfers);
   for (size_t i = 0; i < transfers.size(); ++i) {
     const Transfer& t = transfers[i];
     io_uring_sqe* const entry = io_uring_get_sqe(ring_.get());

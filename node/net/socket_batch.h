@@ -19,7 +19,7 @@ namespace skein::node {
 
 class SocketBatch {
  public:
-  static constexpr size_t kMost = 16;  // transfers of one call
+  static constexpr size_t kMaxTransfers = 16;  // transfers of one call
 
   struct Transfer {
     int fd;

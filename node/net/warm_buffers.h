@@ -12,7 +12,7 @@ namespace skein::node {
 
 class WarmBuffers {
  public:
-  WarmBuffers() { kept_.reserve(kMost); }
+  WarmBuffers() { kept_.reserve(kMaxBuffers); }
 
   // Gives a pooled allocation, if there is one, to `buffer`, which must have none.
   void Lend(Buffer* buffer) {
@@ -24,14 +24,14 @@ class WarmBuffers {
   // Takes the memory of `buffer`, which is empty.
   void TakeBack(Buffer* buffer) {
     if (buffer->capacity() == 0) return;
-    if (kept_.size() == kMost || bytes_ + buffer->capacity() > kMostBytes) return buffer->Release();
+    if (kept_.size() == kMaxBuffers || bytes_ + buffer->capacity() > kMaxBytes) return buffer->Release();
     bytes_ += buffer->capacity();
     kept_.push_back(std::move(*buffer));
   }
 
  private:
-  static constexpr size_t kMost = 64;
-  static constexpr size_t kMostBytes = 1u << 20;
+  static constexpr size_t kMaxBuffers = 64;
+  static constexpr size_t kMaxBytes = 1u << 20;
 
   std::vector<Buffer> kept_;
   size_t bytes_ = 0;

@@ -14,7 +14,7 @@
 namespace skein::node {
 namespace {
 
-constexpr int64_t kDefaultPatienceMs = 5000;
+constexpr int64_t kDefaultDebugTimeoutMs = 5000;
 
 }  // namespace
 
@@ -80,9 +80,9 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   }
 
   // ---- The client's loop
-  void Hear(Args words, uint64_t ticket) {
+  void OnCommand(Args words, uint64_t ticket) {
     const storage::MutexLock lock(&mutex_);
-    said_.emplace(words.begin(), words.end());
+    input_.emplace(words.begin(), words.end());
     ticket_ = ticket;
     changed_.Signal();
   }
@@ -95,17 +95,18 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   // ---- The debugger's thread
   void Run() {
     const ConfigPtr config = env_.loop->loops().config();
-    const int64_t patience = config->busy_reply_threshold != 0 ? config->busy_reply_threshold : kDefaultPatienceMs;
+    const int64_t timeout_ms =
+        config->busy_reply_threshold != 0 ? config->busy_reply_threshold : kDefaultDebugTimeoutMs;
     const Args eval = eval_.args();
     Answer(DebugScript(
-               {eval[1], keys_, eval.subspan(3 + keys_.size()), caller_.resp, config->script_memory_limit, patience},
+               {eval[1], keys_, eval.subspan(3 + keys_.size()), caller_.resp, config->script_memory_limit, timeout_ms},
                this),
            /*last=*/true);
   }
   std::optional<std::vector<std::string>> Prompt(std::string reply) override {
     Answer(std::move(reply), /*last=*/false);
     const storage::MutexLock lock(&mutex_);
-    return Await(&said_);
+    return Await(&input_);
   }
   bool gone() const override { return gone_; }
   AclAnswer CheckAcl(Args command) const override {
@@ -204,7 +205,7 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
 
   storage::Mutex mutex_;
   storage::CondVar changed_;
-  std::optional<std::vector<std::string>> said_ ABSL_GUARDED_BY(mutex_);
+  std::optional<std::vector<std::string>> input_ ABSL_GUARDED_BY(mutex_);
   std::optional<std::string> executed_ ABSL_GUARDED_BY(mutex_);
   std::atomic<bool> gone_{false};  // written under mutex_
 };
@@ -218,6 +219,6 @@ DebugSession::~DebugSession() {
   thread_.join();
 }
 
-void DebugSession::Hear(Args words, uint64_t ticket) { console_->Hear(words, ticket); }
+void DebugSession::OnCommand(Args words, uint64_t ticket) { console_->OnCommand(words, ticket); }
 
 }  // namespace skein::node

@@ -25,7 +25,7 @@ class DebugSession {
   // Ends the script, and waits for the thread.
   ~DebugSession();
   // Passes the client's next command to the debugger.
-  void Hear(Args words, uint64_t ticket);
+  void OnCommand(Args words, uint64_t ticket);
 
  private:
   class Console;

@@ -129,7 +129,7 @@ class Debugger final : public ScriptHost, public Tracer {
   AclAnswer CheckAcl(Words command) const override { return console_->CheckAcl(command); }
   void OnProgress() override {
     if (console_->gone()) return Abort(kAborted);
-    if (ReadMonoMs() - resumed_ms_ < job_.patience_ms) return;
+    if (ReadMonoMs() - resumed_ms_ < job_.timeout_ms) return;
     stop_ = "timeout reached, infinite loop?";
     if (evaluating_) Abort(kAborted);
   }

@@ -31,7 +31,7 @@ struct DebugJob {
   ScriptHost::Words keys, arguments;
   int resp;
   size_t memory_limit;
-  int64_t patience_ms;  // the script pauses after running this long
+  int64_t timeout_ms;  // the script pauses after running this long
 };
 
 // Returns the last reply of the debugger, followed by that of the script.

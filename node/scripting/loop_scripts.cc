@@ -149,7 +149,7 @@ void LoopScripts::Kill() {
 
 void LoopScripts::Debug(ClientSession& s, const CommandSpec* spec, Args argv) {
   const uint64_t ticket = env_.deferred->Defer(s);
-  if (s.st.script_debug == ScriptDebug::kRunning) return debugged_.at(s.st.id)->Hear(argv, ticket);
+  if (s.st.script_debug == ScriptDebug::kRunning) return debugged_.at(s.st.id)->OnCommand(argv, ticket);
   Buffer error;
   ReplyWriter refusal(&error, s.st.resp);
   size_t keys = 0;

@@ -1,7 +1,7 @@
 // Caches the status of cluster members, which is fetched on demand for the console and the metrics. Used by one thread,
 // although responses may arrive on any.
-#ifndef SKEIN_NODE_HTTP_ACCOUNTS_H_
-#define SKEIN_NODE_HTTP_ACCOUNTS_H_
+#ifndef SKEIN_NODE_HTTP_MEMBER_STATUS_CACHE_H_
+#define SKEIN_NODE_HTTP_MEMBER_STATUS_CACHE_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -18,36 +18,36 @@
 namespace skein::node {
 
 // A member's latest status, with the rates since its previous one.
-struct Told {
-  proto::NodeStatus account;
+struct CachedStatus {
+  proto::NodeStatus status;
   int64_t at_ms = 0;  // CLOCK_MONOTONIC
   // Per second; negative if not known yet.
   double commands = -1, bytes_in = -1, bytes_out = -1;
   double cpu = -1;  // cores
 };
 
-class Accounts {
+class MemberStatusCache {
  public:
   // Requests a member's status. Calls `done` once, on any thread, with a serialized proto::NodeStatus, or with an empty
   // string if there is no response.
   using Inquire = std::function<void(const std::string& id, bool details, std::function<void(std::string)> done)>;
 
   // `wake` is called on any thread when a response arrives, but never after destruction.
-  Accounts(Inquire inquire, bool details, std::function<void()> wake);
-  ~Accounts();
-  Accounts(const Accounts&) = delete;
-  Accounts& operator=(const Accounts&) = delete;
+  MemberStatusCache(Inquire inquire, bool details, std::function<void()> wake);
+  ~MemberStatusCache();
+  MemberStatusCache(const MemberStatusCache&) = delete;
+  MemberStatusCache& operator=(const MemberStatusCache&) = delete;
 
   // Processes responses, and requests the status of those members (by 40-digit ID) whose entry is stale, a limited
   // number at a time. Returns true if every member has recently responded or failed to.
   bool Refresh(const std::vector<std::string>& ids, int64_t now_ms);
   // Returns null if the member has no recent status.
-  const Told* Find(const std::string& id, int64_t now_ms) const;
+  const CachedStatus* Find(const std::string& id, int64_t now_ms) const;
 
  private:
   struct Member {
-    Told told;
-    bool has_told = false, asking = false;
+    CachedStatus cached;
+    bool has_status = false, asking = false;
     int64_t asked_ms = -1;
     int64_t again_ms = 0;
   };
@@ -68,4 +68,4 @@ class Accounts {
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_HTTP_ACCOUNTS_H_
+#endif  // SKEIN_NODE_HTTP_MEMBER_STATUS_CACHE_H_
