@@ -1,14 +1,11 @@
 // The directives that set a field of Config.
 #include <array>
-#include <charconv>
-#include <cstdlib>
 
-#include "node/config/check.h"
+#include "node/config/custom_syntax.h"
 #include "node/config/directives.h"
-#include "node/config/keyspace_events.h"
 #include "node/config/text.h"
 
-namespace skein::node {
+namespace skein::node::internal {
 namespace {
 
 using Type = Directive::Type;
@@ -57,142 +54,10 @@ template <auto Field, const auto& kNames>
 Words FormatNamed(const Config& config) {
   return {std::string(kNames[static_cast<size_t>(config.*Field)])};
 }
-absl::Status ParsePercentiles(const Words& words, Config* config) {
-  std::vector<double> percentiles;
-  for (const std::string& word : SplitBlanks(Join(words, " "))) {
-    char* end = nullptr;
-    const double percent = std::strtod(word.c_str(), &end);
-    if (*end != 0 || !(percent >= 0 && percent <= 100)) {
-      return Refused("latency-tracking-info-percentiles should be between 0.0 and 100.0");
-    }
-    percentiles.push_back(percent);
-  }
-  config->latency_percentiles = std::move(percentiles);
-  return absl::OkStatus();
-}
-Words FormatPercentiles(const Config& config) {
-  std::string all;
-  for (const double percent : config.latency_percentiles) {
-    char text[32];
-    const char* const end = std::to_chars(text, text + sizeof(text), percent).ptr;
-    all.append(all.empty() ? "" : " ").append(text, static_cast<size_t>(end - text));
-  }
-  return {all};
-}
-absl::Status ParseEvents(const Words& words, Config* config) {
-  if (words.size() != 1) return Refused("wrong number of arguments");
-  const std::optional<uint32_t> events = ParseKeyspaceEvents(words[0]);
-  if (!events) return Refused("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
-  config->notify_keyspace_events = *events;
-  return absl::OkStatus();
-}
-Words FormatEvents(const Config& config) { return {FormatKeyspaceEvents(config.notify_keyspace_events)}; }
 
 constexpr std::array<std::string_view, 3> kFsyncNames = {"always", "everysec", "no"};
 constexpr std::array<std::string_view, 4> kCommitNames = {"memory", "disk", "quorum", "replica"};
 constexpr std::array<std::string_view, 2> kQuorumReadsNames = {"linearizable", "local"};
-
-// Pairs of seconds and changes; "" forgets those said before.
-absl::Status ParseSave(const Words& words, Config* config) {
-  const Words list = SplitBlanks(Join(words, " "));
-  if (list.empty()) {
-    config->save = "";
-    return absl::OkStatus();
-  }
-  if (list.size() % 2 != 0) return Refused("Invalid save parameters");
-  for (size_t i = 0; i < list.size(); i += 2) {
-    const std::optional<int64_t> seconds = ParseInteger(list[i]), changes = ParseInteger(list[i + 1]);
-    if (!seconds || !changes || *seconds < 1 || *changes < 0) return Refused("Invalid save parameters");
-  }
-  std::string& save = config->save.has_value() ? *config->save : config->save.emplace();
-  Append(&save, save.empty() ? "" : " ", Join(list, " "));
-  return absl::OkStatus();
-}
-Words FormatSave(const Config& config) { return {EffectiveSave(config)}; }
-
-OutputLimit* LimitOf(std::string_view name, Config* config) {
-  const std::string lower = Lower(name);
-  if (lower == "normal") return &config->output_normal;
-  if (lower == "slave" || lower == "replica") return &config->output_replica;
-  if (lower == "pubsub") return &config->output_pubsub;
-  return nullptr;
-}
-
-absl::Status ParseOutputLimits(const Words& words, Config* config) {
-  const Words list = SplitBlanks(Join(words, " "));
-  if (list.empty() || list.size() % 4 != 0) {
-    return Refused("Wrong number of arguments in buffer limit configuration.");
-  }
-  for (size_t i = 0; i < list.size(); i += 4) {
-    OutputLimit* const limit = LimitOf(list[i], config);
-    if (limit == nullptr) return Refused("Invalid client class specified in buffer limit configuration.");
-    const std::optional<uint64_t> hard = ParseMemory(list[i + 1]), soft = ParseMemory(list[i + 2]);
-    const std::optional<int64_t> seconds = ParseInteger(list[i + 3]);
-    if (!hard || !soft || !seconds || *seconds < 0 || *seconds > kMaxInt) {
-      return Refused("Error in hard, soft or soft_seconds setting in buffer limit configuration.");
-    }
-    *limit = {*hard, *soft, static_cast<uint32_t>(*seconds)};
-  }
-  return absl::OkStatus();
-}
-
-Words FormatOutputLimits(const Config& config) {
-  const auto line = [](std::string_view name, const OutputLimit& limit) {
-    return Cat(name, " ", limit.hard, " ", limit.soft, " ", limit.soft_seconds);
-  };
-  // Redis shows the replicas' class by its older name.
-  return {line("normal", config.output_normal), line("slave", config.output_replica),
-          line("pubsub", config.output_pubsub)};
-}
-
-absl::Status ParseClientMemory(const Words& words, Config* config) {
-  if (words.size() != 1) return Refused("wrong number of arguments");
-  std::string_view word = words[0];
-  const bool percent = word.ends_with('%');
-  if (percent) word.remove_suffix(1);
-  const std::optional<uint64_t> value = ParseMemory(word);
-  if (!value || (percent && !ParseInteger(word))) return Refused("argument must be a memory or percent value");
-  if (percent && *value > 100) return Refused("percentage argument must be less or equal to 100");
-  config->maxmemory_clients = *value;
-  config->maxmemory_clients_percent = percent && *value != 0;
-  return absl::OkStatus();
-}
-
-Words FormatClientMemory(const Config& config) {
-  return {Cat(config.maxmemory_clients, config.maxmemory_clients_percent ? "%" : "")};
-}
-
-absl::Status ParseSecrets(const Words& words, Config* config) {
-  const Words list = SplitBlanks(Join(words, " "));
-  for (const std::string& secret : list) {
-    // CONFIG REWRITE must be able to write it, and a person to read it back.
-    for (const char c : secret) {
-      if (c <= ' ' || c > '~' || c == '"' || c == '\'' || c == '\\' || c == '#') {
-        return Refused("a secret consists of visible ASCII characters other than quotes, '\\' and '#'");
-      }
-    }
-  }
-  config->cluster_secret = list;
-  return absl::OkStatus();
-}
-
-Words FormatSecrets(const Config& config) { return {Join(config.cluster_secret, " ")}; }
-
-absl::Status ParseIoThreads(const Words& words, Config* config) {
-  if (words.size() != 1) return Refused("wrong number of arguments");
-  if (SameName(words[0], "auto")) {
-    config->bus_io_threads.reset();
-    return absl::OkStatus();
-  }
-  const std::optional<int64_t> number = ParseInteger(words[0]);
-  if (!number || *number < 0 || *number > 64) return Refused("argument must be 'auto' or between 0 and 64 inclusive");
-  config->bus_io_threads = static_cast<uint32_t>(*number);
-  return absl::OkStatus();
-}
-
-Words FormatIoThreads(const Config& config) {
-  return {config.bus_io_threads ? Cat(*config.bus_io_threads) : std::string("auto")};
-}
 
 void AddNetwork(std::vector<Directive>* rows) {
   rows->insert(
@@ -551,8 +416,6 @@ void AddProcess(std::vector<Directive>* rows) {
 
 }  // namespace
 
-namespace internal {
-
 std::vector<Directive> BoundDirectives() {
   std::vector<Directive> rows;
   AddNetwork(&rows);
@@ -563,5 +426,4 @@ std::vector<Directive> BoundDirectives() {
   return rows;
 }
 
-}  // namespace internal
-}  // namespace skein::node
+}  // namespace skein::node::internal

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "node/http/metrics_cluster.h"
 #include "node/http/metrics_families.h"
 #include "node/http/metrics_input.h"
-#include "node/util/migration_needs.h"
 #include "node/util/time_histogram.h"
 
 namespace skein::node {
@@ -17,8 +17,7 @@ namespace {
 using Kind = MetricKind;
 using Labels = MetricFamilies::Labels;
 
-// ---- What is called how --------------------------------------------------------------------------------------------
-
+// An INFO field that maps to one metric.
 struct Row {
   std::string_view field, name;
   Kind kind;
@@ -360,136 +359,6 @@ void Latencies(const InfoFields& info, MetricFamilies* out) {
   }
 }
 
-// ---- CLUSTER INFO --------------------------------------------------------------------------------------------------
-
-struct ClusterRow {
-  std::string_view field, name;
-  Kind kind;
-  std::string_view help;
-  std::array<MetricFamilies::Label, 2> labels = {};  // as many as have names
-};
-constexpr std::string_view kJobs = "skein_bus_jobs_total",
-                           kJobsHelp = "Bus I/O operations, on the bus thread or on workers.";
-constexpr std::string_view kLinks = "skein_bus_links", kLinksHelp = "Open links of the bus.";
-constexpr ClusterRow kClusterRows[] = {
-    {"cluster_state", "redis_cluster_state", Kind::kGauge, "Whether the cluster state is ok."},
-    {"cluster_slots_assigned", "redis_cluster_slots_assigned", Kind::kGauge, "Slots that have an owner."},
-    {"cluster_slots_ok", "redis_cluster_slots_ok", Kind::kGauge, "Slots whose owner is healthy."},
-    {"cluster_slots_pfail", "redis_cluster_slots_pfail", Kind::kGauge,
-     "Slots whose owner is unreachable from this node."},
-    {"cluster_slots_fail", "redis_cluster_slots_fail", Kind::kGauge, "Slots whose owner has failed."},
-    {"cluster_known_nodes", "redis_cluster_known_nodes", Kind::kGauge, "Nodes of the cluster."},
-    {"cluster_size", "redis_cluster_size", Kind::kGauge, "Primaries with slots."},
-    {"cluster_lost_shards", "skein_cluster_lost_shards", Kind::kGauge,
-     "Shards whose nodes have all been replaced by new ones, and whose slots are not served."},
-    {"cluster_lost_shards_replaced", "skein_cluster_lost_shards_replaced_total", Kind::kCounter,
-     "Lost shards whose slots a spare node has taken over, without the keys."},
-    {"cluster_slot_migration_active_tasks", "skein_slot_migrations_active", Kind::kGauge,
-     "Atomic migrations from or to this node that have not ended."},
-    {"cluster_slot_migration_failures", "skein_slot_migration_failures_total", Kind::kCounter,
-     "Atomic migrations from this node that have failed."},
-    {"cluster_current_epoch", "redis_cluster_current_epoch", Kind::kGauge, "The highest epoch that this node knows."},
-    {"cluster_my_epoch", "redis_cluster_my_epoch", Kind::kGauge, "The epoch of this node, or of its primary."},
-    {"cluster_stats_messages_sent", "redis_cluster_messages_sent_total", Kind::kCounter, "Messages sent on the bus."},
-    {"cluster_stats_messages_received", "redis_cluster_messages_received_total", Kind::kCounter,
-     "Messages received on the bus."},
-    {"cluster_elections_started", "skein_elections_started_total", Kind::kCounter,
-     "Elections in which this node was a candidate."},
-    {"cluster_elections_won", "skein_elections_won_total", Kind::kCounter, "Elections that this node won."},
-    {"cluster_votes_given", "skein_votes_given_total", Kind::kCounter, "Votes that this node granted."},
-    {"cluster_bus_links_inbound", kLinks, Kind::kGauge, kLinksHelp, {{{"direction", "inbound"}}}},
-    {"cluster_bus_links_outbound", kLinks, Kind::kGauge, kLinksHelp, {{{"direction", "outbound"}}}},
-    {"cluster_bus_links_closing", "skein_bus_links_closing", Kind::kGauge,
-     "Bus links whose closing is waiting for a worker."},
-    {"cluster_bus_links_refused_by_limit", "skein_bus_links_refused_by_limit_total", Kind::kCounter,
-     "Bus connections refused at the connection limit."},
-    {"total_cluster_links_buffer_limit_exceeded", "skein_bus_links_over_buffer_limit_total", Kind::kCounter,
-     "Links closed at cluster-link-sendbuf-limit."},
-    {"cluster_bus_bytes_sent", "skein_bus_sent_bytes_total", Kind::kCounter, "Bytes sent on the bus."},
-    {"cluster_bus_bytes_received", "skein_bus_received_bytes_total", Kind::kCounter, "Bytes received on the bus."},
-    {"cluster_bus_io_threads", "skein_bus_io_threads", Kind::kGauge, "Bus I/O threads."},
-    {"cluster_bus_reads_inline", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "reads"}, {"by", "bus"}}}},
-    {"cluster_bus_reads_offloaded", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "reads"}, {"by", "worker"}}}},
-    {"cluster_bus_writes_inline", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "writes"}, {"by", "bus"}}}},
-    {"cluster_bus_writes_offloaded", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "writes"}, {"by", "worker"}}}},
-    {"cluster_bus_accepts_inline", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "accepts"}, {"by", "bus"}}}},
-    {"cluster_bus_accepts_offloaded", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "accepts"}, {"by", "worker"}}}},
-    {"cluster_bus_publishes_dropped", "skein_bus_publishes_dropped_total", Kind::kCounter,
-     "Pub/Sub messages dropped before reaching another node."},
-    {"cluster_bus_publishes_refused", "skein_bus_publishes_refused_total", Kind::kCounter,
-     "Pub/Sub messages from other nodes that were dropped."},
-};
-
-constexpr Row kQuorumRows[] = {
-    {"cluster_quorum_configuration", "skein_quorum_configuration", Kind::kGauge,
-     "Number of the configuration of this node's shard."},
-    {"cluster_quorum_in_sync", "skein_quorum_in_sync_copies", Kind::kGauge,
-     "In-sync copies of the shard, including the primary."},
-    {"cluster_quorum_voters", "skein_quorum_voters", Kind::kGauge, "Voters of the shard."},
-    {"cluster_quorum_voters_reachable", "skein_quorum_voters_reachable", Kind::kGauge,
-     "Voters of the shard that this node reaches."},
-    {"cluster_quorum_voters_abstaining", "skein_quorum_voters_abstaining", Kind::kGauge,
-     "Voters of the shard that were restored and have not been admitted again."},
-    {"cluster_quorum_takeovers", "skein_quorum_takeovers", Kind::kGauge,
-     "Takeovers in the shard, each of which may have lost acknowledged writes."},
-};
-
-void Quorum(const InfoFields& cluster, MetricFamilies* out) {
-  const std::string_view current = cluster["cluster_quorum_state"];
-  if (current.empty()) return;
-  for (const std::string_view state : {"off", "starting", "on", "stopping"}) {
-    out->Add("skein_quorum_state", Kind::kGauge, "1 for the current state of write-commit quorum.",
-             state == current ? 1 : 0, {{"state", state}});
-  }
-  // Without voters, the shard is not governed.
-  if (InfoPairs::ToNumber(cluster["cluster_quorum_voters"]).value_or(0) == 0) return;
-  for (const Row& row : kQuorumRows) {
-    out->Add(row.name, row.kind, row.help, InfoPairs::ToNumber(cluster[row.field]).value_or(0));
-  }
-  const std::string_view slow = cluster["cluster_quorum_slow_nodes"];
-  out->Add("skein_quorum_slow_replicas", Kind::kGauge, "Replicas that have recently delayed this primary's replies.",
-           slow.empty() ? 0 : static_cast<double>(std::ranges::count(slow, ',') + 1));
-  out->Add("skein_quorum_stopped", Kind::kGauge, "Whether write-commit quorum keeps this primary from serving.",
-           cluster["cluster_quorum_stopped"].empty() ? 0 : 1);
-}
-
-void MigrationStalls(const InfoFields& cluster, MetricFamilies* out) {
-  const std::string_view current = cluster["cluster_slot_migration_needs"];
-  if (current.empty()) return;
-  for (const std::string_view need : kMigrationNeeds) {
-    if (need == MigrationNeedName(MigrationNeed::kNone)) continue;
-    out->Add("skein_slot_migration_stalled", Kind::kGauge, "1 for what stalled balancing or slot migration needs.",
-             need == current ? 1 : 0, {{"needs", need}});
-  }
-}
-
-void Cluster(const InfoFields& cluster, MetricFamilies* out) {
-  Quorum(cluster, out);
-  MigrationStalls(cluster, out);
-  for (const ClusterRow& row : kClusterRows) {
-    const std::optional<double> value = InfoPairs::ToNumber(cluster[row.field]);
-    if (!value.has_value()) continue;
-    Labels labels;
-    for (const MetricFamilies::Label& label : row.labels) {
-      if (!label.first.empty()) labels.push_back(label);
-    }
-    out->Add(row.name, row.kind, row.help, *value, labels);
-  }
-  for (const std::string_view reason : InfoPairs::Split(cluster["cluster_bus_closes"], ',')) {
-    const size_t equals = reason.find('=');
-    if (equals == std::string_view::npos) continue;
-    out->Add("skein_bus_closes_total", Kind::kCounter, "Links of the bus closed, by reason.",
-             InfoPairs::ToNumber(reason.substr(equals + 1)).value_or(0), {{"reason", reason.substr(0, equals)}});
-  }
-  // Of each type of message; named as redis_exporter names them.
-  for (const auto& [field, text] : cluster.all()) {
-    const std::optional<double> value = InfoPairs::ToNumber(text);
-    if (!value.has_value() || !field.starts_with("cluster_stats_messages_")) continue;
-    if (field == "cluster_stats_messages_sent" || field == "cluster_stats_messages_received") continue;
-    out->Add(std::string("redis_").append(field), Kind::kGauge, "Messages of one type on the bus.", *value);
-  }
-}
-
 }  // namespace
 
 std::string MetricsOf(std::string_view info_text, std::string_view cluster_info) {
@@ -515,7 +384,7 @@ std::string MetricsOf(std::string_view info_text, std::string_view cluster_info)
   Commands(info, &out);
   Latencies(info, &out);
   Histograms(info, &out);
-  Cluster(InfoFields(cluster_info), &out);
+  AddClusterMetrics(InfoFields(cluster_info), &out);
   return out.Text();
 }
 
