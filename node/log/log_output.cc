@@ -49,9 +49,9 @@ void LogOutput::send(google::LogSeverity severity, const char* /*full_filename*/
 
 void LogOutput::Write(google::LogSeverity severity, const char* filename, int line, const google::LogMessageTime& time,
                       std::string_view message) {
-  const LogFormat& layout = format_;  // the lock analysis does not see into the lambda
-  const auto format = [&](std::string_view text) {
-    return layout.Line({severity, filename, line, time, primary_.load(std::memory_order_relaxed), text});
+  // Called only within this function, which the lock analysis cannot see.
+  const auto format = [&](std::string_view text) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return format_.Line({severity, filename, line, time, primary_.load(std::memory_order_relaxed), text});
   };
   if (file_ != nullptr) file_->Write(message, format);
   if (system_ != nullptr) system_->Write(severity, message);
