@@ -13,6 +13,7 @@
 #include "storage/folder/recovery.h"
 #include "storage/saver_testing.h"
 #include "storage/shard/shard_testing.h"
+#include "storage/shard/string_effects.h"
 #include "tests/sanitized.h"
 
 namespace skein::storage {
@@ -67,7 +68,7 @@ class ChainDamage : public testing::Test {
       data.Run(0, [this](Shard& shard) {
         for (const char* value : {"e", "f", "g"}) {
           shard.Begin(1'000'000);
-          shard.SetString(0, Key(std::string(value)), std::string(20, *value), kNoExpiry, "set");
+          SetString(shard.context(), 0, Key(std::string(value)), std::string(20, *value), kNoExpiry, "set");
           shard.Delete(0, Key(std::string("b")), "del", false);
           shard.End();
           states_[shard.log()->end()] = PictureOf(shard);

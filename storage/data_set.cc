@@ -23,6 +23,7 @@
 #include "storage/log_switch.h"
 #include "storage/reload.h"
 #include "storage/settle.h"
+#include "storage/shard/eviction.h"
 
 namespace skein::storage {
 namespace {
@@ -57,9 +58,9 @@ class DataSetImpl : public DataSet {
       shard_options.index = i;
       Log* const log = now != nullptr && !options.shards_inherited ? &now->log(i) : nullptr;
       shards_.push_back(std::make_unique<Shard>(shard_options, log));
-      shards_.back()->set_access_rule(options.access_rule);
+      shards_.back()->access().set_rule(options.access_rule);
       shards_.back()->set_loading(options.shards_inherited);
-      if (options.shards_inherited) shards_.back()->set_decides_expiry(false);
+      if (options.shards_inherited) shards_.back()->expiration().set_enabled(false);
     }
     report_.shards.resize(shard_options.count);
   }
@@ -82,7 +83,7 @@ class DataSetImpl : public DataSet {
     };
     const absl::Status recovered = logs->Recover([&](uint32_t i) { return &sinks[i]; }, accept);
     if (!recovered.ok()) return verdict.ok() && verdict->newest != Newest::kLog ? verdict : recovered;
-    for (const std::unique_ptr<Shard>& shard : shards_) shard->set_decides_expiry(!options_.follow);
+    for (const std::unique_ptr<Shard>& shard : shards_) shard->expiration().set_enabled(!options_.follow);
     report_ = logs->report();
     ForEachShardInParallel([this](Shard& shard) {
       LoadKeyUse(FileSystemOf(options_), AppendDir(options_), &shard, report_.shards[shard.index()].end);
@@ -109,7 +110,7 @@ class DataSetImpl : public DataSet {
         report_.restored ? ReadRdbFile(options, path, /*now=*/0, shards_) : ReadRdbIfThere(options, path, shards_);
     if (!report.ok()) return report.status();
     for (size_t i = 0; i < positions.size(); ++i) switch_.Resume(shards_[i].get(), positions[i].position);
-    for (const std::unique_ptr<Shard>& shard : shards_) shard->set_decides_expiry(!options_.follow);
+    for (const std::unique_ptr<Shard>& shard : shards_) shard->expiration().set_enabled(!options_.follow);
     report_.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
     report_.rdb_keys = report->keys;
     report_.rdb_expired = report->expired;
@@ -147,7 +148,10 @@ class DataSetImpl : public DataSet {
       const std::lock_guard lock(stats_mutex_);
       stats_before_ = before.stats();
     }
-    for (uint32_t i = 0; i < before.shard_count(); ++i) shards_[0]->AddExpired(before.shard(i));
+    for (uint32_t i = 0; i < before.shard_count(); ++i) {
+      shards_[0]->expiration().AddStats(before.shard(i).expiration().stats());
+      shards_[0]->eviction().AddStats(before.shard(i).eviction());
+    }
   }
   void BeginServing(RunOnShard run_on_shard) override {
     saver_.Begin(AllShards(), run_on_shard, switch_.saver_logs());
@@ -233,7 +237,9 @@ class DataSetImpl : public DataSet {
 };
 
 absl::StatusOr<std::vector<std::unique_ptr<Shard>>> DataSetImpl::ReadBack(Source source, const ValueLimits& limits) {
-  const auto busy = [](const auto& shard) { return shard->snapshot_running() || shard->running_export() != nullptr; };
+  const auto busy = [](const auto& shard) {
+    return shard->snapshots().running() || shard->migration().running_export() != nullptr;
+  };
   if (switch_.switching() || saver()->status().running != SaveStatus::Kind::kNone ||
       std::ranges::any_of(shards_, busy)) {
     return absl::UnavailableError("a save, rewrite, synchronization or slot migration is in progress");

@@ -59,7 +59,7 @@ void DataSetFlows::StartMemoryLogs(bool follow, Done done) {
         log->Restart(std::max(log->end(), last), {});
         log->set_follows(follow);
         if (!follow) log->BeginReign(0, WallClock());
-        shard.SetLog(log);
+        shard.effect_log().set_log(log);
       }
       if (left->fetch_sub(1) == 1) (*all_done)(absl::OkStatus());
     });

@@ -9,7 +9,7 @@ void DataSetSaver::Begin(const std::vector<Shard*>& shards, DataSet::RunOnShard 
   env.fs = FileSystemOf(options_);
   env.dir = options_.dir;
   env.shards = static_cast<uint32_t>(shards.size());
-  for (const Shard* const shard : shards) env.changes += shard->changes();
+  for (const Shard* const shard : shards) env.changes += shard->effect_log().changes();
   env.run_on_shard = std::move(run_on_shard);
   env.logs = logs;
   env.before = before_;

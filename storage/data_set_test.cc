@@ -6,7 +6,9 @@
 
 #include "gtest/gtest.h"
 #include "storage/folder/log_testing.h"
+#include "storage/shard/key_effects.h"
 #include "storage/shard/shard_testing.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -33,9 +35,9 @@ TEST(DataSet, ReplaysWhatTheShardsHeld) {
         if (KeySlot(key) % 3 != i) continue;
         ++taken;
         shard.Begin(1'000'000 + k);
-        shard.SetString(static_cast<uint32_t>(k % 4), Key(key), std::to_string(k * 17),
-                        k % 3 == 0 ? 9'000'000 : kNoExpiry, "set");
-        if (k % 5 == 0) shard.AppendString(static_cast<uint32_t>(k % 4), Key(key), "more");
+        SetString(shard.context(), static_cast<uint32_t>(k % 4), Key(key), std::to_string(k * 17),
+                  k % 3 == 0 ? 9'000'000 : kNoExpiry, "set");
+        if (k % 5 == 0) AppendString(shard.context(), static_cast<uint32_t>(k % 4), Key(key), "more");
         if (k % 7 == 0) shard.Delete(static_cast<uint32_t>(k % 4), Key(key), "del", false);
         EXPECT_GT(shard.End(), 0u);
         shard.log()->Kick();
@@ -49,7 +51,7 @@ TEST(DataSet, ReplaysWhatTheShardsHeld) {
   for (uint32_t i = 0; i < 3; ++i) {
     EXPECT_EQ(PictureOf(set->shard(i)), want[i]);
     EXPECT_EQ(set->report().shards[i].records, 200u);
-    EXPECT_TRUE(set->shard(i).decides_expiry());
+    EXPECT_TRUE(set->shard(i).expiration().enabled());
   }
   EXPECT_TRUE(set->stats().enabled);
   EXPECT_GT(set->stats().current_size, 0u);
@@ -63,7 +65,8 @@ TEST(DataSet, LargeFlushesLeaveNothingToTheLoop) {
   ASSERT_NE(set, nullptr);
   Shard& shard = set->shard(0);
   shard.Begin(1);
-  for (int i = 0; i < 40'000; ++i) shard.SetString(0, Key("key:" + std::to_string(i)), "v", kNoExpiry, "set");
+  for (int i = 0; i < 40'000; ++i)
+    SetString(shard.context(), 0, Key("key:" + std::to_string(i)), "v", kNoExpiry, "set");
   EXPECT_EQ(shard.FlushAll(/*lazy=*/true), 40'000u);
   shard.End();
   // Without a thread to free them, this would be true forty times in a row.
@@ -77,11 +80,11 @@ TEST(DataSet, ExpiryIsDecidedAfterReplayOnly) {
     const std::unique_ptr<DataSet> set = MustOpen(options);
     Shard& shard = set->shard(0);
     shard.Begin(1000);
-    shard.SetString(0, Key("k"), "v", 2000, "set");
+    SetString(shard.context(), 0, Key("k"), "v", 2000, "set");
     shard.End();
     // Long past the key's time: what the command did then is what replay must do, whether the key was seen or not.
     shard.Begin(5000);
-    shard.SetExpiry(0, Key("k"), 9000);
+    SetKeyExpiry(shard.context(), 0, Key("k"), 9000);
     shard.End();
     shard.log()->Kick();
   }
@@ -103,7 +106,7 @@ TEST(DataSet, WithoutAppendOnlyNoFileIsTouched) {
     EXPECT_EQ(set->shard(0).log(), nullptr);
     Shard& shard = set->shard(KeySlot("k") % 4u);
     shard.Begin(1);
-    shard.SetString(0, Key("k"), "v", kNoExpiry, "set");
+    SetString(shard.context(), 0, Key("k"), "v", kNoExpiry, "set");
     EXPECT_EQ(shard.End(), 0u);
     EXPECT_FALSE(set->stats().enabled);
     EXPECT_TRUE(set->Close().ok());
@@ -151,8 +154,8 @@ TEST_P(DataSetPowerLoss, L05_AcknowledgedWritesAreThereAndTransactionsAreWhole) 
         const uint32_t index = KeySlot("a" + tag) % shards;
         Shard& shard = set->shard(index);
         shard.Begin(1);
-        shard.SetString(0, Key("a" + tag), value, kNoExpiry, "set");
-        shard.SetString(0, Key("b" + tag), value, kNoExpiry, "set");
+        SetString(shard.context(), 0, Key("a" + tag), value, kNoExpiry, "set");
+        SetString(shard.context(), 0, Key("b" + tag), value, kNoExpiry, "set");
         pending.push_back({index, shard.End(), tag, value});
         shard.log()->Kick();
         if (n == writes / 2) {

@@ -11,6 +11,8 @@
 #include "storage/folder/log_set.h"
 #include "storage/log/record.h"
 #include "storage/saver_testing.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -75,30 +77,30 @@ void AnyCommand(Shard& shard, std::mt19937_64& rng) {
     if (kind == 0) {
       shard.FlushDb(db, false);
     } else if (kind == 1) {
-      shard.SwapDb(0, 2);
+      SwapDb(shard.context(), 0, 2);
     } else if (kind == 2 && rng() % 10 == 0) {
       shard.FlushAll(false);
     } else if (kind < 5 && there && shard.Find((db + 1) % 3, key) == nullptr) {
-      shard.Move(db, key, (db + 1) % 3);
+      MoveKey(shard.context(), db, key, (db + 1) % 3);
     } else if (kind < 8 && there && name != other) {
-      shard.Rename(db, key, to);
+      RenameKey(shard.context(), db, key, to);
     } else if (kind < 11 && there && name != other) {
-      shard.Copy(db, key, (db + 2) % 3, to);
+      CopyKey(shard.context(), db, key, (db + 2) % 3, to);
     } else if (kind < 14) {
-      shard.AppendString(db, key, "+" + value);
+      AppendString(shard.context(), db, key, "+" + value);
     } else if (kind < 17) {
-      shard.SetRange(db, key, rng() % 40, "<" + value + ">");
+      SetRange(shard.context(), db, key, rng() % 40, "<" + value + ">");
     } else if (kind < 20 && there) {
       shard.Delete(db, key, "del", false);
     } else if (kind < 23 && there) {
-      shard.SetExpiry(db, key, kLater + static_cast<UnixMillis>(rng() % 1000));
+      SetKeyExpiry(shard.context(), db, key, kLater + static_cast<UnixMillis>(rng() % 1000));
     } else if (kind < 26 && there) {
-      shard.ClearExpiry(db, key);
+      ClearKeyExpiry(shard.context(), db, key);
     } else if (kind < 29) {
       // Of each size that a base writes integers in.
-      shard.SetInteger(db, key, static_cast<int64_t>(rng()) >> (rng() % 64), "incrby");
+      SetInteger(shard.context(), db, key, static_cast<int64_t>(rng()) >> (rng() % 64), "incrby");
     } else {
-      shard.SetString(db, key, value, rng() % 4 == 0 ? kLater : kNoExpiry, "set");
+      SetString(shard.context(), db, key, value, rng() % 4 == 0 ? kLater : kNoExpiry, "set");
     }
   }
   shard.End();

@@ -199,7 +199,7 @@ void LogSwitch::Attach(Shard* shard) {
     aof.BeginReign(0, WallClock());
     aof.Kick();
   }
-  shard->SetLog(&aof);
+  shard->effect_log().set_log(&aof);
 }
 
 absl::Status LogSwitch::WriteBases(const DataSet::SwitchCallbacks& callbacks, bool* told) {
@@ -267,7 +267,7 @@ void LogSwitch::Detach(Shard* shard) {
   MemoryLog* const next = aof.replicated() || options_.follow ? memory_[shard->index()].get() : nullptr;
   LogContinuation rest = aof.Release();
   if (next != nullptr) next->Continue(std::move(rest));
-  shard->SetLog(next);
+  shard->effect_log().set_log(next);
 }
 
 void LogSwitch::EndAof(Shard* shard) {
@@ -300,7 +300,7 @@ void LogSwitch::Resume(Shard* shard, LogPosition position) {
   log->Continue({.position = std::move(position), .follows = options_.follow});
   log->KeepBacklog(kInitialBacklogBytes);
   if (!options_.follow) BeginRestoredReign(log, log->history().back().epoch + 1, WallClock());
-  shard->SetLog(log);
+  shard->effect_log().set_log(log);
 }
 
 ShardPlace LogSwitch::PlaceOf(const Shard& shard) const {

@@ -27,7 +27,7 @@ void CopyKeys(const Shard& from, Shard* to) {
     item.db = db;
     item.key = entry.key();
     item.expire_at = entry.expire_at();
-    item.use = from.UseOf(entry);
+    item.use = from.access().UseOf(entry);
     SetValue(entry, &scratch, &item);
     to->LoadItem(item);
   });

@@ -7,6 +7,8 @@
 #include "glog/logging.h"
 #include "storage/log/log.h"
 #include "storage/rdb/decoder.h"
+#include "storage/shard/snapshot.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 
@@ -49,8 +51,9 @@ void ShardThread::Main() {
   bool full = false;
   std::unique_lock lock(mutex_);
   while (true) {
-    changed_.wait(
-        lock, [&] { return stop_ || !tasks_.empty() || (!hold_ && shard_->snapshot_running() && (!full || woken_)); });
+    changed_.wait(lock, [&] {
+      return stop_ || !tasks_.empty() || (!hold_ && shard_->snapshots().running() && (!full || woken_));
+    });
     if (!tasks_.empty()) {
       const std::function<void(Shard&)> task = std::move(tasks_.front());
       tasks_.pop_front();
@@ -64,7 +67,7 @@ void ShardThread::Main() {
     if (stop_) return;
     woken_ = false;
     lock.unlock();
-    full = shard_->StepSnapshot(16) == SnapshotStep::kFull;
+    full = shard_->snapshots().Step(16) == SnapshotStep::kFull;
     lock.lock();
   }
 }
@@ -146,7 +149,7 @@ void ServedData::Set(uint32_t db, const std::string& key, const std::string& val
   const Key k(key);
   Run(k.slot % data_->shard_count(), [&](Shard& shard) {
     shard.Begin(1'000'000);
-    shard.SetString(db, k, value, kNoExpiry, "set");
+    SetString(shard.context(), db, k, value, kNoExpiry, "set");
     shard.End();
   });
 }

@@ -20,6 +20,7 @@
 
 #include "node/resp/reply.h"
 #include "storage/base/types.h"
+#include "storage/keyspace/stream_id.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {

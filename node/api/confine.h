@@ -23,7 +23,7 @@ inline void RunConfined(Call& call, uint16_t slot) {
   const bool keyless = slot == storage::kNoSlot && spec.keys.empty();
   // Transactions and scripts confine each of their commands.
   if (keyless || spec.scope != Scope::kShard || RunsScript(spec)) return spec.run(call);
-  storage::SlotGuard& guard = call.shard->slot_guard();
+  storage::SlotGuard& guard = call.shard->context().slot_guard();
   const size_t start = call.reply->buffer()->size();
   guard.Confine(slot);
   spec.run(call);

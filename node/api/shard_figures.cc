@@ -4,6 +4,7 @@
 #include "storage/base/wall_clock.h"
 #include "storage/keyspace/reclaimer.h"
 #include "storage/log/log.h"
+#include "storage/shard/eviction.h"
 
 namespace skein::node {
 namespace {
@@ -27,12 +28,12 @@ ShardFigures ShardFigures::Of(storage::Shard& shard) {
   f.index = shard.index();
   f.memory = MemoryAccount::Of(shard);
   f.used_bytes = shard.used_bytes();
-  f.expired_keys = shard.expired_keys();
-  f.evicted_keys = shard.evicted_keys();
-  f.expired_fields = shard.expired_fields();
-  f.actively_expired_fields = shard.actively_expired_fields();
-  f.changes = shard.changes();
-  f.snapshot_kept_bytes = shard.snapshot_kept_bytes();
+  f.expired_keys = shard.expiration().stats().keys;
+  f.evicted_keys = shard.eviction().evicted_keys();
+  f.expired_fields = shard.expiration().stats().fields;
+  f.actively_expired_fields = shard.expiration().stats().active_fields;
+  f.changes = shard.effect_log().changes();
+  f.snapshot_kept_bytes = shard.snapshots().kept_bytes();
   f.lazyfree_pending = shard.keyspace().reclaimer()->pending_objects();
   f.lazyfreed = shard.keyspace().reclaimer()->freed_objects();
   if (storage::Log* const log = shard.log(); log != nullptr) {

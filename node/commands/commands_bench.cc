@@ -8,6 +8,7 @@
 #include "node/api/command.h"
 #include "node/commands/harness.h"
 #include "node/commands/table.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -31,8 +32,8 @@ void RunOne(benchmark::State& state, std::vector<std::string> words) {
   call.shard = &shard;
   call.config = &h.config;
   shard.Begin(h.now_ms);
-  shard.SetString(0, storage::Key(words[1]), "0123456789abcdef", storage::kNoExpiry, "set");
-  if (words[0] == "INCR") shard.SetInteger(0, storage::Key(words[1]), 1, "set");
+  storage::SetString(shard.context(), 0, storage::Key(words[1]), "0123456789abcdef", storage::kNoExpiry, "set");
+  if (words[0] == "INCR") storage::SetInteger(shard.context(), 0, storage::Key(words[1]), 1, "set");
   for (auto _ : state) {
     const storage::Key key(views[1]);
     call.first_key = &key;

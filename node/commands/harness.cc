@@ -115,7 +115,7 @@ Harness::Harness(uint32_t shards, bool cluster)
     logs_.push_back(std::make_unique<storage::FakeLog>());
     shards_.push_back(
         std::make_unique<storage::Shard>(storage::ShardOptions{.index = i, .count = shards}, logs_.back().get()));
-    shards_.back()->AddObserver(events_.get());
+    shards_.back()->notifier().AddObserver(events_.get());
   }
 }
 
@@ -134,7 +134,7 @@ std::string Harness::TakeLog() {
 
 std::string Harness::RunOn(uint32_t shard, Call call) {
   Sink sink(resp);
-  shards_[shard]->set_limits(config.value_limits());
+  shards_[shard]->context().set_limits(config.value_limits());
   call.reply = &sink.reply;
   call.shard = shards_[shard].get();
   call.shard->Begin(now_ms);

@@ -17,7 +17,7 @@ class Import : public testing::Test {
   explicit Import(uint32_t count = 3) {
     for (uint32_t i = 0; i < count; ++i) {
       owned_.push_back(std::make_unique<storage::Shard>(storage::ShardOptions{.index = i, .count = count}, nullptr));
-      owned_.back()->set_decides_expiry(false);
+      owned_.back()->expiration().set_enabled(false);
       shards_.push_back(owned_.back().get());
     }
     config_.cluster_enabled = false;

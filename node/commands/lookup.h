@@ -31,7 +31,7 @@ inline storage::Entry* FindToInspect(Call& call, const storage::Key& key, Touch 
 inline storage::Entry* FindToRead(Call& call, const storage::Key& key, Touch touch) {
   storage::Entry* entry = FindToInspect(call, key, touch);
   if (entry == nullptr && call.loop != nullptr && (call.config->notify_keyspace_events & kKeyMisses) != 0) [[unlikely]]
-    call.shard->ReportKeyEvent(call.caller.db, key.slot, key.bytes, "keymiss");
+    call.shard->notifier().ReportKeyEvent(call.caller.db, key.slot, key.bytes, "keymiss");
   return entry;
 }
 
@@ -65,7 +65,7 @@ inline void ReplyWhole(Call& call, const storage::Entry& entry) {
 
 // Whether the log may hold effects that came with this level (storage/log/effect.h); if not, the reply says why.
 inline bool MayLogNew(Call& call, uint8_t level = 1) {
-  if (call.shard->level() >= level) return true;
+  if (call.shard->effect_log().level() >= level) return true;
   call.reply->Error("ERR a replica of this node runs an older version, which does not know this: upgrade it first");
   return false;
 }

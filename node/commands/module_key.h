@@ -13,6 +13,7 @@
 #include "storage/keyspace/module_entry.h"
 #include "storage/modules/module_type.h"
 #include "storage/modules/registry.h"
+#include "storage/shard/module_effects.h"
 
 namespace skein::node {
 
@@ -30,11 +31,11 @@ inline bool MayLogModule(Call& call, storage::ModuleId id) { return MayLogNew(ca
 // configurable limits must not refuse it.
 inline bool IsImported(const Call& call) { return call.caller.imported; }
 
-// See Shard::ChangeModuleValue.
+// See ChangeModuleValue.
 inline void ChangeModuleValue(Call& call, const storage::Key& key, storage::ModuleId id, size_t effect,
                               storage::ModuleWords words, std::string_view event,
                               absl::FunctionRef<void(storage::ModuleValue&)> change) {
-  call.shard->ChangeModuleValue(call.caller.db, key, id, effect, words, event, change);
+  storage::ChangeModuleValue(call.shard->context(), call.caller.db, key, id, effect, words, event, change);
 }
 
 }  // namespace skein::node

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "storage/log/effect.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -59,9 +60,9 @@ void StringPatch::Commit(Call& call, const storage::Key& key, std::string_view e
   for (const Window& window : windows_) {
     if (window.modified_end == 0) continue;
     const uint8_t* const first = &bytes_[window.position + (window.modified_begin - window.begin)];
-    call.shard->SetRange(call.caller.db, key, window.modified_begin,
-                         {reinterpret_cast<const char*>(first), window.modified_end - window.modified_begin},
-                         --remaining == 0 ? event : storage::kSilentEvent);
+    storage::SetRange(call.shard->context(), call.caller.db, key, window.modified_begin,
+                      {reinterpret_cast<const char*>(first), window.modified_end - window.modified_begin},
+                      --remaining == 0 ? event : storage::kSilentEvent);
   }
 }
 

@@ -3,6 +3,7 @@
 #include "absl/container/inlined_vector.h"
 #include "node/net/client_session.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/shard/field_prefetch.h"
 
 namespace skein::node {
 
@@ -41,13 +42,14 @@ void KeyPrefetch::GuessKeys(std::span<const ConnectionHandler::Input> inputs) {
 }
 
 void KeyPrefetch::FetchFields(const CommandBatch& batch, uint32_t db) const {
-  absl::InlinedVector<storage::Shard::FieldHint, CommandBatch::kMaxCommands> hints;
+  absl::InlinedVector<storage::FieldHint, CommandBatch::kMaxCommands> hints;
   for (size_t i = 0; i < batch.size; ++i) {
     const Prepared& p = batch.commands[i];
     if (p.kind != Prepared::Kind::kShard || p.info->field == 0 || !locks_.Holds(shards_.at(p.shard))) continue;
-    hints.push_back(shards_.at(p.shard).shard()->PrefetchPiece(db, *p.key, batch.argv(i)[p.info->field]));
+    hints.push_back(
+        storage::PrefetchPiece(shards_.at(p.shard).shard()->keyspace(), db, *p.key, batch.argv(i)[p.info->field]));
   }
-  for (const storage::Shard::FieldHint& hint : hints) storage::Shard::PrefetchField(hint);
+  for (const storage::FieldHint& hint : hints) storage::PrefetchField(hint);
 }
 
 }  // namespace skein::node

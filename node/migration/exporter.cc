@@ -43,7 +43,7 @@ absl::Status Exporter::Run() {
   if (status.ok()) {
     status = Transfer();
     worker_.node().OnAllLoops([](LoopReplication& loop) {
-      for (ShardHost* host : loop.home().hosts()) host->shard()->set_export(nullptr);
+      for (ShardHost* host : loop.home().hosts()) host->shard()->migration().set_export(nullptr);
       loop.home().FreezeSlots(nullptr);
     });
     worker_.node().loops().NotifyProgress();
@@ -90,9 +90,9 @@ absl::Status Exporter::BeginScans(uint8_t level) {
     if (parts.home->gate().guard.catching_up || host.loading())
       return absl::UnavailableError("this node's data is not complete yet");
     const uint64_t limit = parts.loop->config().output_replica.hard;
-    host.shard()->set_export(
+    host.shard()->migration().set_export(
         std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit, target->databases, level));
-    return host.shard()->running_export()->CheckLevel(*host.shard());
+    return host.shard()->migration().running_export()->CheckLevel(host.shard()->keyspace());
   };
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard)
     SKEIN_STEP(worker_.Retry([&] { return worker_.OnShard(shard, begin); }));
@@ -104,9 +104,9 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
   absl::StatusOr<std::vector<storage::SlotExport::Piece>> pieces;
   std::vector<std::string> hints;
   SKEIN_STEP(worker_.OnShard(shard, [&](const MigrationParts&, ShardHost& host) {
-    storage::SlotExport* const running = host.shard()->running_export();
+    storage::SlotExport* const running = host.shard()->migration().running_export();
     if (running == nullptr) return absl::AbortedError("this node's data set has been replaced");
-    pieces = running->Take(*host.shard(), keys);
+    pieces = running->Take(host.shard()->keyspace(), host.shard()->access(), keys);
     hints = running->hints().Take();
     if (scanned != nullptr) *scanned &= running->scanned();
     return pieces.status();

@@ -49,13 +49,13 @@ absl::Status TakeSharedFunctions(MigrationWorker& worker) {
       const auto found = own.find(name);
       if (found == own.end() || *found->second != *source) changed.push_back(*source);
     }
-    if (!changed.empty() && shard.level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
+    if (!changed.empty() && shard.effect_log().level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
       return absl::FailedPreconditionError("a replica runs a release without functions: upgrade it first");
     }
     for (const auto& [name, source] : own) {
-      if (!shared->contains(name)) shard.DeleteLibrary(name);
+      if (!shared->contains(name)) shard.library_store().Delete(name);
     }
-    if (!changed.empty()) shard.SetLibraries(changed);
+    if (!changed.empty()) shard.library_store().Set(changed);
     return absl::OkStatus();
   });
 }
@@ -73,7 +73,7 @@ absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload) {
   if (missing.empty()) return absl::OkStatus();
   SKEIN_STEP(worker.Write(storage::kLibraryShard, [&](const MigrationParts& parts, ShardHost& host) {
     SKEIN_STEP(FindMissing(*theirs, host.shard()->libraries(), &missing));  // a client may have been quicker
-    if (host.shard()->level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
+    if (host.shard()->effect_log().level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
       return absl::FailedPreconditionError(
           "a replica of the target runs a release without functions: upgrade it first");
     }
@@ -81,7 +81,7 @@ absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload) {
     if (!fit.ok())
       return absl::AlreadyExistsError("the functions of the source do not load on the target: " +
                                       std::string(fit.message()));
-    if (!missing.empty()) host.shard()->SetLibraries(missing);
+    if (!missing.empty()) host.shard()->library_store().Set(missing);
     return absl::OkStatus();
   }));
   return worker.AwaitLogs(MigrationWorker::Safety::kCommitted);

@@ -82,7 +82,7 @@ absl::Status Importer::Begin() {
   uint8_t level = storage::kEffectLevel;
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     SKEIN_STEP(worker_.OnShard(shard, [&level](const MigrationParts&, ShardHost& host) {
-      level = std::min(level, host.shard()->level());
+      level = std::min(level, host.shard()->effect_log().level());
       MemoryLimit::Publish(host);
       return absl::OkStatus();
     }));
@@ -189,7 +189,7 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
       if (!urgent && parts.memory->AwaitsFreeing(host))
         return absl::UnavailableError("the target is waiting for memory to be freed (mem_not_counted_for_evict)");
       const uint64_t before = host.shard()->memory().live;
-      absl::Status status = host.shard()->Import(effects_, &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
+      absl::Status status = effects_.ApplyTo(*host.shard(), &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
       const uint64_t grown = std::max(host.shard()->memory().live, before) - before;
       expected_ -= std::min(expected_, grown);
       unapplied -= std::min(unapplied, grown);
@@ -209,8 +209,9 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
 
 absl::Status Importer::ApplyHints(std::string_view hints) {
   const MigrationWorker::ShardStep apply = [hints](const MigrationParts& parts, ShardHost& host) {
-    return host.shard()->ApplyUseHints(hints, parts.loop->now_unix_ms()) ? absl::OkStatus()
-                                                                         : absl::DataLossError("malformed use hints");
+    return host.shard()->access().ApplyHints(hints, parts.loop->now_unix_ms())
+               ? absl::OkStatus()
+               : absl::DataLossError("malformed use hints");
   };
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) SKEIN_STEP(worker_.OnShard(shard, apply));
   return absl::OkStatus();

@@ -229,7 +229,7 @@ void Migrator::Pack(Call& call) {
   }
   if (entries.empty()) return call.reply->Status("NOKEY");
   // Large values are shared with the chunk, not copied.
-  auto values = std::make_unique<storage::PackedChunk>(bytes, call.shard->access_rule(), call.shard->now());
+  auto values = std::make_unique<storage::PackedChunk>(bytes, call.shard->access().rule(), call.shard->now());
   for (const storage::Entry* const entry : entries) values->Add(job.caller.db, entry);
   job.parcel.values = std::move(values);
   job.database = &call.shard->keyspace().db(job.caller.db);
@@ -248,7 +248,7 @@ bool Migrator::Land(Job& job, ShardHost& host) {
   if (frozen) return false;
   // A target that has been replaced meanwhile will discard what it has acknowledged.
   const bool rerouted = job.destination != DestinationOf(parts_.home->topology(), job.slot);
-  if (!job.copy && (rerouted || host.shard()->pinned_slots().Contains(job.slot))) {
+  if (!job.copy && (rerouted || host.shard()->migration().pinned_slots().Contains(job.slot))) {
     Refuse(job,
            "ERR the slot's owner or migration target changed during MIGRATE: no key was deleted, and the target may "
            "have copies");

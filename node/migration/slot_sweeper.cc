@@ -33,7 +33,7 @@ void SlotSweeper::OnTopology(const bus::Topology* before) {
     const uint16_t slot = *begun_;
     begun_.reset();
     // The rest must not mix with the keys that are about to arrive.
-    bool more = home_->routing().state(slot) == SlotState::kImporting && HostOf(slot).shard()->decides_expiry();
+    bool more = home_->routing().state(slot) == SlotState::kImporting && HostOf(slot).shard()->expiration().enabled();
     while (more) more = DeleteSome(slot);
   }
   std::erase_if(lost_, [&](const auto& lost) { return !stray(lost.first); });
@@ -81,7 +81,7 @@ void SlotSweeper::Slice() {
   if (!guard) return;
   const storage::Shard& shard = *HostOf(slot).shard();
   // It deletes whenever expiry could. The loop's tick tries again.
-  if (!shard.decides_expiry() || !shard.MayWrite().ok() || loop_->paused()) return;
+  if (!shard.expiration().enabled() || !shard.MayWrite().ok() || loop_->paused()) return;
   if (!DeleteSome(slot)) {
     lost_.erase(slot);
     begun_.reset();

@@ -18,6 +18,7 @@
 #include "node/replication/loop_replication.h"
 #include "node/util/clock.h"
 #include "storage/base/kill_point.h"
+#include "storage/shard/key_effects.h"
 
 namespace skein::node {
 namespace {
@@ -170,8 +171,8 @@ absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
       for (uint64_t deleted = 0; !done && deleted < slice();) {
         const auto one = static_cast<uint16_t>(slot);
         const uint64_t before = data.KeyCount(db);
-        cursor = set[one] && data.pinned_slots().IsHidden(one)
-                     ? data.DeleteInSlot(db, one, cursor, MigrationPace::kLeastKeys / 2)
+        cursor = set[one] && data.migration().pinned_slots().IsHidden(one)
+                     ? storage::DeleteInSlot(data.context(), db, one, cursor, MigrationPace::kLeastKeys / 2)
                      : 0;
         deleted += before - data.KeyCount(db);
         if (cursor == 0) slot += shards_;

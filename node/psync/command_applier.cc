@@ -98,7 +98,7 @@ absl::Status CommandApplier::RunOnData(const Argv& argv) {
   // The payload of a failed RESTORE is read again, to find out whether its key can be skipped.
   const bool read_again =
       options_.skip_unsupported && (IsWord(argv[0], "restore") || IsWord(argv[0], "restore-asking"));
-  if (!read_again) host_->shard()->AddDisposable(argv);
+  if (!read_again) host_->shard()->effect_log().AddDisposable(argv);
   writes_->BeginCommand(db_, argv);
   const auto run = [this](const Argv& words) { return options_.run_command(shards_, db_, 0, words); };
   absl::Status status = skipped_->filters().Follow(db_, argv);

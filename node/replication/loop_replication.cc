@@ -54,7 +54,7 @@ void LoopReplication::ShareUseHints() {
     const auto takes = [host](const auto& sender) { return &sender->host() == host && sender->takes_hints(); };
     const ShardGuard guard(locks_, host);
     if (!guard) continue;
-    for (const std::string& batch : host->shard()->TakeUseHints(std::ranges::any_of(senders_, takes))) {
+    for (const std::string& batch : host->shard()->access().TakeHints(std::ranges::any_of(senders_, takes))) {
       if (host->log() == nullptr) break;
       const auto frame = std::make_shared<const std::string>(EncodeFrame(FrameType::kUseHints, batch));
       for (const auto& sender : senders_) {
@@ -94,9 +94,9 @@ void LoopReplication::SetLevels() {
     }
     const ShardGuard guard(locks_, host);
     reap_ = reap_ || !guard;
-    if (!guard || level == host->shard()->level()) continue;
-    const bool refused = host->shard()->level() < kLevelOf03, refuses = level < kLevelOf03;
-    host->shard()->set_level(level);
+    if (!guard || level == host->shard()->effect_log().level()) continue;
+    const bool refused = host->shard()->effect_log().level() < kLevelOf03, refuses = level < kLevelOf03;
+    host->shard()->effect_log().set_level(level);
     LOG_IF(INFO, refuses != refused)
         << "shard " << host->index
         << (refuses ? ": a replica runs an older version: newer features are refused until it is upgraded"

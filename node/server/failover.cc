@@ -23,7 +23,7 @@ void NodeImpl::BecomeEmptyPrimary(const std::function<void(const absl::Status&)>
         storage::Shard& shard = *host->shard();
         shard.Begin(loop.now_unix_ms());
         shard.FlushAll(/*lazy=*/true);
-        shard.ResetLibraries({});
+        shard.library_store().Reset({});
         shard.End();
         if (host->log() != nullptr) host->state().whole = host->log()->end();
       }

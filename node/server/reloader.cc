@@ -57,7 +57,7 @@ void Install(const Reloaded& read, const ReloadRequest& request, int64_t now_uni
   live->Begin(now_unix_ms);
   if (request.flush) {
     live->FlushAll(/*lazy=*/true);
-    live->ResetLibraries({});
+    live->library_store().Reset({});
   }
   live->End();
   storage::CopyContent(from, live);

@@ -137,7 +137,7 @@ bool NodeImpl::ChangedSinceSave() {
   // Without an AOF, the file also holds the position from which replication continues.
   if (!data_->logged() && SumOfLogEnds(shards()) != saved_offset_) return true;
   uint64_t changes = 0;
-  for (uint32_t i = 0; i < shard_count(); ++i) changes += data_->shard(i).changes();
+  for (uint32_t i = 0; i < shard_count(); ++i) changes += data_->shard(i).effect_log().changes();
   return data_->saver() == nullptr || data_->saver()->status().changes_at_save != changes;
 }
 

@@ -18,14 +18,14 @@ namespace {
 
 // During CLIENT PAUSE a read hides an expired key instead of deleting it, as on a replica. This ends that.
 void RestoreExpiry(ShardHost& host) {
-  host.shard()->set_decides_expiry(host.state().gate.is_primary() && !host.state().frozen);
+  host.shard()->expiration().set_enabled(host.state().gate.is_primary() && !host.state().frozen);
 }
 
 // Under write-commit quorum, a read must be able to log the deletion of what it finds expired.
 bool AwaitsRoomForExpiry(const ShardWork& work, ShardHost& host) {
   if (!host.state().gate.routing->governs()) return false;
   const storage::Shard& shard = *host.shard();
-  return !work.may_write() && shard.SnapshotDelaysExpiry() &&
+  return !work.may_write() && shard.snapshots().overfull() &&
          shard.ExpiringKeyCount(work.caller.db) + shard.PartlyExpiringKeyCount(work.caller.db) != 0;
 }
 
@@ -45,7 +45,7 @@ bool MayWriteToSeveral(const ShardWork& work, size_t hosts) {
 void TieRecords(std::span<ShardHost* const> hosts, uint32_t shard_count) {
   std::vector<storage::RecordLog*> logs(shard_count);
   for (ShardHost* host : hosts) {
-    if (host->shard()->level() < storage::kUnitLevel) return;
+    if (host->shard()->effect_log().level() < storage::kUnitLevel) return;
     logs[host->index] = storage::RecordLog::Of(host->log());
   }
   storage::RecordLog::MarkUnit(logs);
@@ -273,10 +273,10 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   const bool may_write = work.may_write();
   const bool hides = loop_->paused() && !may_write;
   if (hides) [[unlikely]]
-    call.shard->set_decides_expiry(false);
+    call.shard->expiration().set_enabled(false);
   call.shard->Begin(loop_->now_unix_ms(), may_write);
   if (work.disposable_argv) [[unlikely]]
-    call.shard->AddDisposable(work.argv);
+    call.shard->effect_log().AddDisposable(work.argv);
   sharded_ ? RunConfined(call, work.slot) : work.spec->run(call);
   if (call.caller.tracks) [[unlikely]]
     TrackReads(call, host);
@@ -324,7 +324,7 @@ ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const>
 
 void Executor::Join(ShardHost& host) {
   if (loop_->paused() && !unit_.may_write) [[unlikely]]
-    host.shard()->set_decides_expiry(false);
+    host.shard()->expiration().set_enabled(false);
   host.shard()->Begin(unit_.now_ms, unit_.may_write);
   unit_.hosts.push_back(&host);
 }
@@ -363,7 +363,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
 
 void Executor::RunOnAllShards(Call& call) {
   const std::span<ShardHost* const> hosts = locks_->shards().hosts();
-  const auto sealed = [](ShardHost* host) { return host->shard()->pinned_slots().any_sealed(); };
+  const auto sealed = [](ShardHost* host) { return host->shard()->migration().pinned_slots().any_sealed(); };
   if (ChangesAllSlots(*call.spec) && std::ranges::any_of(locks_->held(), sealed)) {
     return call.reply->Error("TRYAGAIN Slots are being handed over to another shard");
   }

@@ -6,6 +6,7 @@
 #include "storage/keyspace/reclaimer.h"
 #include "storage/log/position.h"
 #include "storage/log/record.h"
+#include "storage/shard/eviction.h"
 
 namespace skein::node {
 namespace {
@@ -34,8 +35,10 @@ void UpdateSealedSlots(ShardHost& host) {
   storage::SlotSet sealed = host.state().gate.routing->given();
   if (const storage::SlotSet* frozen = host.state().holds.frozen()) sealed |= *frozen;
   // Eviction may have found only sealed keys. The writes that have waited must not get OOM for that.
-  if (host.shard()->pinned_slots().any_sealed()) host.memory().may_evict.store(true, std::memory_order_release);
-  host.shard()->pinned_slots().set_sealed(sealed.any() ? std::make_shared<const storage::SlotSet>(sealed) : nullptr);
+  if (host.shard()->migration().pinned_slots().any_sealed())
+    host.memory().may_evict.store(true, std::memory_order_release);
+  host.shard()->migration().pinned_slots().set_sealed(sealed.any() ? std::make_shared<const storage::SlotSet>(sealed)
+                                                                   : nullptr);
 }
 
 }  // namespace
@@ -74,9 +77,9 @@ void HomeShards::Distribute() {
     state.gate.guard.stale = state.gate.guard.few_replicas = false;
     state.frozen = frozen();
     // Who takes no writes decides no expiry.
-    host->shard()->set_decides_expiry(gate_.is_primary() && !frozen());
-    host->shard()->set_deletes_omitted(routing().governs());
-    host->shard()->pinned_slots().set_hidden(routing().hidden());
+    host->shard()->expiration().set_enabled(gate_.is_primary() && !frozen());
+    host->shard()->expiration().set_deletes_omitted(routing().governs());
+    host->shard()->migration().pinned_slots().set_hidden(routing().hidden());
     UpdateSealedSlots(*host);
   }
 }
@@ -225,7 +228,8 @@ void HomeShards::Inspect(const std::function<void(const ShardHost&)>& fn) {
 
 void HomeShards::ResetStats() {
   const auto reset = [](ShardHost& host) {
-    host.shard()->ResetExpired();
+    host.shard()->expiration().ResetStats();
+    host.shard()->eviction().ResetStats();
     host.shard()->keyspace().reclaimer()->ResetStats();
     if (host.state().slot_stats != nullptr) host.state().slot_stats->Reset();
   };

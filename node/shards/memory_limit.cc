@@ -58,7 +58,7 @@ void MemoryLimit::Publish(ShardHost& host) {
   const storage::Backlog* const backlog = host.log() == nullptr ? nullptr : host.log()->backlog();
   const uint64_t full_backlog = backlog == nullptr ? 0 : backlog->limit() + storage::Backlog::kBlockSize;
   use.backlog_growth.store(full_backlog - std::min(full_backlog, account.backlog), std::memory_order_relaxed);
-  use.has_evicted.store(host.shard()->evicted_keys() != 0, std::memory_order_relaxed);
+  use.has_evicted.store(host.shard()->eviction().evicted_keys() != 0, std::memory_order_relaxed);
   use.used.store(account.counted(), std::memory_order_release);
 }
 
@@ -256,7 +256,7 @@ bool MemoryLimit::EvictQuota(ShardHost& host) {
   bool finished = quota == kOnlySurvey || !MayEvict(&host);
   // A small quota is what the last few writes have added. Putting it off would only make the next pause longer.
   if (!finished && state.evicted < quota && (spent_nanos_ < kMostNanos || quota <= kSmallQuota)) {
-    const storage::Shard::Evicted gone = Evict(host, quota - state.evicted);
+    const storage::Evicted gone = Evict(host, quota - state.evicted);
     state.evicted += gone.bytes;
     finished = gone.spared || !gone.more;
   }
@@ -389,9 +389,10 @@ void MemoryLimit::RenewSurvey(ShardHost& host) {
 void MemoryLimit::Survey(ShardHost& host) {
   storage::Shard& shard = *host.shard();
   const absl::Status allowed = shard.MayEvict();
-  if (!shard.decides_expiry() || (!allowed.ok() && !absl::IsUnavailable(allowed))) return PublishSurvey(host, false);
+  if (!shard.expiration().enabled() || (!allowed.ok() && !absl::IsUnavailable(allowed)))
+    return PublishSurvey(host, false);
   shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
-  const bool more = shard.EvictSome(loop_->config().eviction_rule(), 1, 1, storage::kAboveEveryScore).more;
+  const bool more = shard.eviction().EvictSome(loop_->config().eviction_rule(), 1, 1, storage::kAboveEveryScore).more;
   shard.End();
   PublishSurvey(host, more);
 }
@@ -400,27 +401,27 @@ void MemoryLimit::PublishSurvey(ShardHost& host, bool may_evict) {
   ShardHost::MemoryUse& use = host.memory();
   // A single shard is compared with no other, and equal scores put the floor at 0.
   const storage::EvictionSurvey survey =
-      shards_.count() == 1 ? storage::EvictionSurvey{.keys = 1} : host.shard()->eviction_survey();
+      shards_.count() == 1 ? storage::EvictionSurvey{.keys = 1} : host.shard()->eviction().survey();
   use.keys.store(survey.keys, std::memory_order_relaxed);
   for (size_t i = 0; i < survey.scores.size(); ++i) use.scores[i].store(survey.scores[i], std::memory_order_relaxed);
   use.may_evict.store(may_evict, std::memory_order_release);
   use.surveyed_for.store(PolicyOf(loop_->config()), std::memory_order_release);
 }
 
-storage::Shard::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
+storage::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
   const storage::EvictionRule rule = loop_->config().eviction_rule();
   const uint64_t floor = shards_.eviction_floor().load(std::memory_order_relaxed);
   LatencyMonitor& latencies = loop_->latency_monitor();
   storage::Shard& shard = *host.shard();
   const absl::Status allowed = shard.MayEvict();
-  storage::Shard::Evicted all;
+  storage::Evicted all;
   if (absl::IsUnavailable(allowed)) return all;  // its keys remain candidates
-  all.more = shard.decides_expiry() && shard.entry_bytes() != 0 && allowed.ok();
+  all.more = shard.expiration().enabled() && shard.entry_bytes() != 0 && allowed.ok();
   const int64_t begin = ReadClockNanos(CLOCK_MONOTONIC);
   int64_t now = begin;
   while (all.more && !all.spared && all.bytes < bytes && now < begin + kMostNanos) {
     host.BeginBackground(loop_->now_unix_ms());
-    const storage::Shard::Evicted gone = shard.EvictSome(rule, bytes - all.bytes, kStepKeys, floor);
+    const storage::Evicted gone = shard.eviction().EvictSome(rule, bytes - all.bytes, kStepKeys, floor);
     host.EndBackground();
     all = {all.keys + gone.keys, all.bytes + gone.bytes, gone.more && shard.entry_bytes() != 0, gone.spared};
     const int64_t before = std::exchange(now, ReadClockNanos(CLOCK_MONOTONIC));

@@ -27,6 +27,7 @@
 #include "node/shards/shard_locks.h"
 #include "node/shards/shard_work.h"
 #include "node/shards/small_write_budget.h"
+#include "storage/shard/eviction.h"
 
 namespace skein::node {
 
@@ -139,7 +140,7 @@ class MemoryLimit {
   void WakeFor(ShardHost& host);
   void LeaveRound(ShardHost& host);
   // Evicts about `bytes`, for one time slice at most.
-  storage::Shard::Evicted Evict(ShardHost& host, uint64_t bytes);
+  storage::Evicted Evict(ShardHost& host, uint64_t bytes);
 
   EventLoop* const loop_;
   ShardLocks* const locks_;

@@ -24,7 +24,7 @@ ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home,
     last_log_ = log();
     has_log_ = true;
   }
-  shard->AddObserver(this);
+  shard->notifier().AddObserver(this);
   if (index == storage::kLibraryShard) on_libraries_(shard->libraries());
 }
 
@@ -53,12 +53,12 @@ void ShardHost::Configure(const Config& config, uint64_t version) {
   State& s = state();
   s.config_version = version;
   s.keyspace_events = (config.notify_keyspace_events & (kByKey | kByEvent)) != 0 ? config.notify_keyspace_events : 0;
-  shard_->set_reports_new_keys((s.keyspace_events & kNewKeys) != 0);
+  shard_->notifier().set_reports_new_keys((s.keyspace_events & kNewKeys) != 0);
   const uint64_t tracked = config.tracking_table_max_keys;
   s.tracked.set_max_keys(tracked == 0 ? 0 : std::max<uint64_t>(1, tracked / shard_count_));
   s.room_until = 0;
-  shard_->set_limits(config.value_limits());
-  shard_->set_access_rule(config.access_rule());
+  shard_->context().set_limits(config.value_limits());
+  shard_->access().set_rule(config.access_rule());
   if (!config.cluster_enabled || !config.cluster_slot_stats_enabled) {
     s.slot_stats.reset();
   } else if (s.slot_stats == nullptr) {

@@ -115,7 +115,7 @@ class ShardHost final : public storage::MutationObserver {
   // ---- With the lock, or on the home loop
   storage::Log* log() const { return shard_->log(); }  // null: off
   bool loading() const { return shard_->loading(); }
-  bool snapshot_running() const { return shard_->snapshot_running(); }
+  bool snapshot_running() const { return shard_->snapshots().running(); }
 
   // ---- Any thread
   ShardLock& lock() { return lock_; }

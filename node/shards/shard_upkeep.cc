@@ -1,5 +1,7 @@
 #include "node/shards/shard_upkeep.h"
 
+#include "storage/shard/group_effects.h"
+
 namespace skein::node {
 namespace {
 
@@ -36,10 +38,10 @@ bool ShardUpkeep::ExpireStep(size_t i) {
     return false;
   }
   storage::Shard& shard = *host.shard();
-  const bool swept = shard.SweepPendingEntries();
-  if (!shard.decides_expiry() || !shard.MayWrite().ok()) return swept;
+  const bool swept = !shard.loading() && storage::SweepPendingEntries(shard.context());
+  if (!shard.expiration().enabled() || !shard.MayWrite().ok()) return swept;
   host.BeginBackground(loop_->now_unix_ms());
-  expiry_due_[i] = shard.ExpireSome(kExpireKeys).more_due || swept;
+  expiry_due_[i] = shard.expiration().ExpireSome(kExpireKeys).more_due || swept;
   host.EndBackground();
   return true;
 }

@@ -41,7 +41,7 @@ struct ShardWork {
   bool whole = false;                               // beside its keys it looks at, or changes, the whole shard
   std::span<const QueuedCall> queued = {};          // of a transaction
   std::span<const storage::Key> further_keys = {};  // see Call
-  bool disposable_argv = false;                     // see Shard::AddDisposable
+  bool disposable_argv = false;                     // see EffectLog::AddDisposable
 
   bool may_write() const { return (judged_as->flags & (kFlagWrite | kFlagMayReplicate)) != 0; }
   // Includes the flags that `judged_as` omits, such as kFlagReadonly.

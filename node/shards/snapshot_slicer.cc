@@ -25,7 +25,7 @@ storage::SnapshotStep SnapshotSlicer::Step(ShardHost& host) {
   if (!guard) return storage::SnapshotStep::kFull;  // the loop is woken when the lock is free
   // The clients of other loops wait for the shard as well.
   if (loop_->now_mono_ms() - host.state().last_command_ms <= 1) pace_.Worked(ReadClockNanos(CLOCK_MONOTONIC));
-  const storage::SnapshotStep step = host.shard()->StepSnapshot(kStepEntries);
+  const storage::SnapshotStep step = host.shard()->snapshots().Step(kStepEntries);
   // Writes may have waited for its end.
   if (step == storage::SnapshotStep::kDone) loop_->NotifyProgressLater(~LoopSet{0});
   return step;

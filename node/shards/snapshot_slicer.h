@@ -11,6 +11,7 @@
 #include "node/shards/shard_host.h"
 #include "node/shards/shard_locks.h"
 #include "node/shards/slice_pace.h"
+#include "storage/shard/snapshot.h"
 
 namespace skein::node {
 

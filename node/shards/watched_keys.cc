@@ -62,7 +62,8 @@ void WatchedKeys::OnChange(const storage::Change& change) {
     for (const Key& key : client.keys) {
       if (key.db != change.db) continue;
       const storage::Entry* const entry = key.shard->keyspace().db(key.db).Find(storage::Key(key.name));
-      client.changed = client.changed || key.existed || (entry != nullptr && !key.shard->IsExpired(*entry));
+      client.changed =
+          client.changed || key.existed || (entry != nullptr && !key.shard->context().clock().IsExpired(*entry));
     }
   }
 }

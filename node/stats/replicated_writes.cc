@@ -8,6 +8,7 @@
 
 #include "fmt/format.h"
 #include "node/util/clock.h"
+#include "storage/shard/effect_rows.h"
 
 namespace skein::node {
 namespace {

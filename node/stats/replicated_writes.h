@@ -8,7 +8,6 @@
 #include <unordered_map>
 
 #include "node/stats/command_meter.h"
-#include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {

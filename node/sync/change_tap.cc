@@ -26,51 +26,50 @@ ChangeTap::~ChangeTap() {
   record_.Clear();
 }
 
-void ChangeTap::OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, std::string_view event,
-                         storage::LoggedEffect::Words words, storage::LoggedEffect::Words rest) {
+void ChangeTap::OnEffect(uint32_t db, storage::Verb verb, std::string_view event, storage::LoggedEffect::Words words,
+                         storage::LoggedEffect::Words rest) {
   if (feed_->ended()) return;
   // The flush that begins a full synchronization of this node must not empty the client.
-  if (shard.loading()) return feed_->End(absl::AbortedError(kDataReplaced));
+  if (shard_.loading()) return feed_->End(absl::AbortedError(kDataReplaced));
   words_.assign(words.begin(), words.end());
   words_.insert(words_.end(), rest.begin(), rest.end());
-  const absl::Status status =
-      storage::RowOf(verb).keys == 0 ? AddNodeEffect(shard, db, verb) : AddKeyEffect(shard, db, verb, event);
+  const absl::Status status = storage::RowOf(verb).keys == 0 ? AddNodeEffect(db, verb) : AddKeyEffect(db, verb, event);
   if (!status.ok()) return feed_->End(status);
-  joiner_->OnEffect(shard.index());
+  joiner_->OnEffect(shard_.index());
 }
 
-bool ChangeTap::OnRecordEnd(storage::Shard& shard) {
-  if (const absl::Status status = AddOutdatedKey(shard); !status.ok()) feed_->End(status);
-  if (!feed_->ended()) joiner_->OnRecordEnd(shard);
+bool ChangeTap::OnRecordEnd() {
+  if (const absl::Status status = AddOutdatedKey(); !status.ok()) feed_->End(status);
+  if (!feed_->ended()) joiner_->OnRecordEnd(shard_);
   return !feed_->ended();
 }
 
-absl::Status ChangeTap::AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, std::string_view event) {
+absl::Status ChangeTap::AddKeyEffect(uint32_t db, storage::Verb verb, std::string_view event) {
   const std::string_view key = words_[0];
   if (absl::Status status = dialect_.Require(VersionNeededBy(verb), key); !status.ok()) return status;
   // One copy of a stream or module value covers a run of effects on it.
   const bool covered = IsStreamEffect(verb) || storage::RowOf(verb).module_effect != nullptr;
   if (outdated_ && covered && outdated_->name == key && outdated_->db == db) return absl::OkStatus();
-  if (absl::Status status = AddOutdatedKey(shard); !status.ok()) return status;
+  if (absl::Status status = AddOutdatedKey(); !status.ok()) return status;
   if (IsWholeValue(verb, event, words_)) {
     outdated_ = {std::string(key), db, storage::kCompressInRecords};
     return absl::OkStatus();
   }
-  const storage::Entry* const before = shard.keyspace().db(db).Find(storage::Key(key));
+  const storage::Entry* const before = shard_.keyspace().db(db).Find(storage::Key(key));
   // COPY needs the support of the replica's module, which RedisBloom lacks.
   if (verb == storage::Verb::kCopy && before != nullptr && before->type() == storage::ValueType::kModule) {
     outdated_ = {std::string(words_[1]), static_cast<uint32_t>(NumberInEffect(words_[3])), storage::kCompressQuickly};
-  } else if (!AddCommands({db, verb, key, ChangeText::Words(words_).subspan(1), before, shard.now()}, dialect_,
+  } else if (!AddCommands({db, verb, key, ChangeText::Words(words_).subspan(1), before, shard_.now()}, dialect_,
                           &record_)) {
     outdated_ = {std::string(key), db, storage::kCompressQuickly};
   }
   return absl::OkStatus();
 }
 
-absl::Status ChangeTap::AddOutdatedKey(storage::Shard& shard) {
+absl::Status ChangeTap::AddOutdatedKey() {
   if (!outdated_.has_value()) return absl::OkStatus();
   const auto [key, db, effort] = *std::exchange(outdated_, std::nullopt);
-  const storage::Entry* const entry = shard.keyspace().db(db).Find(storage::Key(key));
+  const storage::Entry* const entry = shard_.keyspace().db(db).Find(storage::Key(key));
   if (entry == nullptr) {
     record_.Add(db, {"DEL", key});
     return absl::OkStatus();
@@ -90,9 +89,9 @@ absl::Status ChangeTap::AddOutdatedKey(storage::Shard& shard) {
   return absl::OkStatus();
 }
 
-absl::Status ChangeTap::AddNodeEffect(storage::Shard& shard, uint32_t db, storage::Verb verb) {
+absl::Status ChangeTap::AddNodeEffect(uint32_t db, storage::Verb verb) {
   using storage::Verb;
-  if (absl::Status status = AddOutdatedKey(shard); !status.ok()) return status;
+  if (absl::Status status = AddOutdatedKey(); !status.ok()) return status;
   if (verb == Verb::kLibraryDelete) {
     record_.Add(0, {"FUNCTION", "DELETE", words_[0]});
   } else if (verb == Verb::kLibrarySet || verb == Verb::kLibraryReset) {
@@ -103,24 +102,24 @@ absl::Status ChangeTap::AddNodeEffect(storage::Shard& shard, uint32_t db, storag
   } else if (verb == Verb::kSwapDb) {
     return absl::AbortedError("one storage shard has swapped databases");
   } else {
-    return verb == Verb::kFlushDb ? AddFlush(shard, db, db + 1) : AddFlush(shard, 0, shard.databases());
+    return verb == Verb::kFlushDb ? AddFlush(db, db + 1) : AddFlush(0, shard_.databases());
   }
   return absl::OkStatus();
 }
 
 // Other storage shards flush at other points of the stream, so FLUSHALL could delete their newer keys.
-absl::Status ChangeTap::AddFlush(storage::Shard& shard, uint32_t first_db, uint32_t end_db) {
+absl::Status ChangeTap::AddFlush(uint32_t first_db, uint32_t end_db) {
   constexpr size_t kKeysPerCommand = 1024;
   uint64_t count = 0;
-  for (uint32_t db = first_db; db < end_db; ++db) count += shard.KeyCount(db);
+  for (uint32_t db = first_db; db < end_db; ++db) count += shard_.KeyCount(db);
   if (count > kMaxFlushedKeys) return absl::AbortedError("a flush of many keys needs a full synchronization");
   for (uint32_t db = first_db; db < end_db; ++db) {
-    if (shard.KeyCount(db) == 0) continue;
+    if (shard_.KeyCount(db) == 0) continue;
     uint64_t cursor = 0;
     do {
       std::vector<std::string_view> keys;
-      cursor = shard.Scan(db, cursor, kKeysPerCommand, storage::kNoSlot,
-                          [&keys](const storage::Entry& entry) { keys.push_back(entry.key()); });
+      cursor = shard_.Scan(db, cursor, kKeysPerCommand, storage::kNoSlot,
+                           [&keys](const storage::Entry& entry) { keys.push_back(entry.key()); });
       if (!keys.empty()) record_.Add(db, {"UNLINK"}, keys);
     } while (cursor != 0);
   }

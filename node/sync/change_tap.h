@@ -28,16 +28,20 @@ class ChangeTap final : public storage::EffectListener {
   static constexpr uint64_t kMaxFlushedKeys = 65536;
 
   // The taps of one client share `joiner`.
-  ChangeTap(std::shared_ptr<UnitJoiner> joiner, const Dialect& dialect, uint32_t shard)
-      : joiner_(std::move(joiner)), feed_(&joiner_->feed()), dialect_(dialect), record_(joiner_->record(shard)) {}
+  ChangeTap(std::shared_ptr<UnitJoiner> joiner, const Dialect& dialect, const storage::Shard* shard)
+      : shard_(*shard),
+        joiner_(std::move(joiner)),
+        feed_(&joiner_->feed()),
+        dialect_(dialect),
+        record_(joiner_->record(shard->index())) {}
   // Ends the feed.
   ~ChangeTap() override;
   ChangeTap(const ChangeTap&) = delete;
   ChangeTap& operator=(const ChangeTap&) = delete;
 
-  void OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, std::string_view event,
-                storage::LoggedEffect::Words words, storage::LoggedEffect::Words rest) override;
-  bool OnRecordEnd(storage::Shard& shard) override;
+  void OnEffect(uint32_t db, storage::Verb verb, std::string_view event, storage::LoggedEffect::Words words,
+                storage::LoggedEffect::Words rest) override;
+  bool OnRecordEnd() override;
 
  private:
   // A key that is sent whole, once the previous effect has changed it.
@@ -47,13 +51,14 @@ class ChangeTap final : public storage::EffectListener {
     storage::CompressionEffort effort;
   };
 
-  absl::Status AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, std::string_view event);
-  absl::Status AddNodeEffect(storage::Shard& shard, uint32_t db, storage::Verb verb);
-  absl::Status AddFlush(storage::Shard& shard, uint32_t first_db, uint32_t end_db);
+  absl::Status AddKeyEffect(uint32_t db, storage::Verb verb, std::string_view event);
+  absl::Status AddNodeEffect(uint32_t db, storage::Verb verb);
+  absl::Status AddFlush(uint32_t first_db, uint32_t end_db);
   void AddLibraries(bool replace_all);
   // Adds RESTORE for `outdated_`, if there is such a key.
-  absl::Status AddOutdatedKey(storage::Shard& shard);
+  absl::Status AddOutdatedKey();
 
+  const storage::Shard& shard_;  // owns this
   const std::shared_ptr<UnitJoiner> joiner_;
   ChangeFeed* const feed_;
   const Dialect dialect_;

@@ -18,7 +18,8 @@ class Tap : public testing::Test {
  protected:
   void Listen(int version, bool only_shard = true) {
     const auto joiner = std::make_shared<UnitJoiner>(feed_, only_shard ? 1 : 2, [] { return UnitJoiner::Hosts(); });
-    shard_.AddListener(std::make_unique<ChangeTap>(joiner, Dialect{.replica = true, .version = version}, 0));
+    shard_.effect_log().AddListener(
+        std::make_unique<ChangeTap>(joiner, Dialect{.replica = true, .version = version}, &shard_));
   }
   // Applies one record of effects, and returns the commands or the error. Both are separated by "; ".
   std::string Apply(const std::string& effects) {

@@ -5,7 +5,7 @@
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/module_entry.h"
-#include "storage/shard/module_effects.h"
+#include "storage/shard/module_rows.h"
 
 namespace skein::node {
 namespace {

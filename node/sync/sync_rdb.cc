@@ -53,7 +53,8 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
     if (shard.log() != nullptr) offset_ += shard.log()->end();
     if (feed_ != nullptr) {
       const uint32_t index = shard.index();
-      node_->shards().at(index).shard()->AddListener(std::make_unique<ChangeTap>(joiner, dialect_, index));
+      node_->shards().at(index).shard()->effect_log().AddListener(
+          std::make_unique<ChangeTap>(joiner, dialect_, &shard));
     }
     return storage::ShardPlace();
   };

@@ -49,7 +49,7 @@ class SnapshotSlicesTest : public testing::TestWithParam<Shape> {
       r.budget = std::make_shared<storage::SnapshotBudget>(limit, [this] {
         node_.node().loops().NotifyProgress();
       });
-      OnShard(shard, [&r](storage::Shard& s) { EXPECT_TRUE(s.BeginSnapshot({r.budget, r.sink}).ok()); });
+      OnShard(shard, [&r](storage::Shard& s) { EXPECT_TRUE(s.snapshots().Begin({r.budget, r.sink}).ok()); });
     }
   }
   void OnShard(uint32_t shard, const std::function<void(storage::Shard&)>& fn) {
@@ -145,7 +145,7 @@ TEST_P(SnapshotSlicesTest, WritesGoOnWhenTheSnapshotTheyWaitForIsCancelled) {
   ASSERT_TRUE(Await([&] { return AnyOverfull(); }));
   // Its chunks are still on their way.
   for (uint32_t shard = 0; shard < GetParam().shards; ++shard) {
-    OnShard(shard, [](storage::Shard& s) { s.CancelSnapshot(); });
+    OnShard(shard, [](storage::Shard& s) { s.snapshots().Cancel(); });
   }
   for (int i = 0; i < kKeys; ++i) ASSERT_EQ(writer.ReadReply(), "+OK\r\n");
   for (Running& r : running_) {

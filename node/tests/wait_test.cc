@@ -10,6 +10,7 @@
 #include "node/server/loop_impl.h"
 #include "node/tests/node_testing.h"
 #include "storage/base/slot.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -210,7 +211,7 @@ TEST_P(WaitTest, L21_WhatTheLastBatchOfALoopAppendsIsHandedToTheLog) {
     std::string key = "last";
     while (storage::KeySlot(key) % shards_ != shard) key += '.';
     s.Begin(loop.now_unix_ms());
-    s.SetString(0, storage::Key(key), "words", storage::kNoExpiry, "set");
+    storage::SetString(s.context(), 0, storage::Key(key), "words", storage::kNoExpiry, "set");
     end = s.End();
     loop.Stop();
   };

@@ -25,7 +25,7 @@ class ScratchSink : public storage::RecordSink {
                 .databases = manifest.databases,
                 .background_free = nullptr},
                nullptr) {
-    shard_.set_decides_expiry(false);
+    shard_.expiration().set_enabled(false);
   }
 
   absl::Status Apply(uint32_t db, storage::UnixMillis time, std::string_view body) override {

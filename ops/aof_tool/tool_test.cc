@@ -7,6 +7,8 @@
 #include "ops/aof_tool/tool_testing.h"
 #include "storage/folder/manifest.h"
 #include "storage/log/record.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::ops {
 namespace {
@@ -34,8 +36,8 @@ class ToolTest : public testing::Test {
       SetKey(&set, "a", "1", kNoon);                 // slot 15495, shard 1
       SetKey(&set, "b", "two\n\xff", kNoon + 1000);  // slot 3300, shard 0
       OnKey(&set, "b", kNoon + 2000, [](storage::Shard& shard, const storage::Key& key) {
-        shard.SetExpiry(0, key, kNoon + 60'000);
-        shard.SetString(5, key, "five", storage::kNoExpiry, "set");
+        storage::SetKeyExpiry(shard.context(), 0, key, kNoon + 60'000);
+        storage::SetString(shard.context(), 5, key, "five", storage::kNoExpiry, "set");
         shard.FlushDb(5, false);
       });
     });

@@ -13,6 +13,7 @@
 #include "storage/base/slot.h"
 #include "storage/data_set.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::ops {
 
@@ -69,8 +70,9 @@ inline void OnKey(storage::DataSet* set, const std::string& key, storage::UnixMi
 }
 
 inline void SetKey(storage::DataSet* set, const std::string& key, const std::string& value, storage::UnixMillis now) {
-  OnKey(set, key, now,
-        [&](storage::Shard& shard, const storage::Key& k) { shard.SetString(0, k, value, storage::kNoExpiry, "set"); });
+  OnKey(set, key, now, [&](storage::Shard& shard, const storage::Key& k) {
+    storage::SetString(shard.context(), 0, k, value, storage::kNoExpiry, "set");
+  });
 }
 
 // A node that opens the folder, does this and that, and ends cleanly.

@@ -1,7 +1,7 @@
 // The pages under ops/runbooks that refusals and -MISCONF replies send a person to.
 //
-// A name that has no page does not compile. tests/e2e/test_runbooks.py checks that each page is there and quotes the
-// messages that name it.
+// A name that has no page does not compile. tests/e2e/admin/test_runbooks.py checks that each page is there and quotes
+// the messages that name it.
 #ifndef SKEIN_STORAGE_BASE_RUNBOOK_H_
 #define SKEIN_STORAGE_BASE_RUNBOOK_H_
 

@@ -9,6 +9,7 @@
 #include "glog/logging.h"
 #include "storage/data_set.h"
 #include "storage/folder/log_set.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -134,7 +135,7 @@ void BM_ReplayIntoShards(benchmark::State& state) {
       const Key key(name);
       Shard& shard = (*set)->shard(key.slot % options.shards);
       shard.Begin(1);
-      shard.SetString(0, key, "value of 16 byte", kNoExpiry, "set");
+      SetString(shard.context(), 0, key, "value of 16 byte", kNoExpiry, "set");
       shard.End();
       shard.log()->Kick();
     }

@@ -34,7 +34,7 @@ absl::Status WriteUseBlocks(File* file, const Shard& shard, Lsn end, std::chrono
       if (std::chrono::steady_clock::now() > deadline)
         return absl::DeadlineExceededError("it would delay the shutdown");
       cursor = shard.Scan(db, cursor, kKeysPerStep, kNoSlot,
-                          [&](const Entry& entry) { hints.Add(shard.HintOf(db, entry, /*replaces=*/true)); });
+                          [&](const Entry& entry) { hints.Add(shard.access().HintOf(db, entry, /*replaces=*/true)); });
       for (std::string& batch : hints.Take()) {
         UseBlockHeader header{end, static_cast<uint32_t>(batch.size()), Crc32c(batch)};
         const std::vector<iovec> pieces{{&header, sizeof header}, {batch.data(), batch.size()}};
@@ -56,7 +56,8 @@ void ReadUseBlocks(File* file, Shard* shard, Lsn end) {
   std::string batch;
   for (UseBlockHeader header{}; read(&header, sizeof header) && header.end == end && header.size <= kMaxBlockBytes;) {
     batch.resize(header.size);
-    if (!read(batch.data(), batch.size()) || Crc32c(batch) != header.checksum || !shard->ApplyUseHints(batch, now))
+    if (!read(batch.data(), batch.size()) || Crc32c(batch) != header.checksum ||
+        !shard->access().ApplyHints(batch, now))
       return;
   }
 }
@@ -65,7 +66,7 @@ void ReadUseBlocks(File* file, Shard* shard, Lsn end) {
 
 void SaveKeyUse(FileSystem* fs, const std::string& append_dir, const Shard& shard, Lsn end,
                 std::chrono::steady_clock::time_point deadline) {
-  if (!shard.access_rule().evicts_by_use || shard.loading() || shard.entry_bytes() == 0) return;
+  if (!shard.access().rule().evicts_by_use || shard.loading() || shard.entry_bytes() == 0) return;
   const std::string path = KeyUsePath(append_dir, shard);
   const absl::StatusOr<std::unique_ptr<File>> file = fs->Open(path, FileSystem::Mode::kReplace);
   const absl::Status status = file.ok() ? WriteUseBlocks(file->get(), shard, end, deadline) : file.status();

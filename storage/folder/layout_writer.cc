@@ -120,7 +120,7 @@ RdbItem ItemOf(const Shard& shard, uint32_t db, const Entry& entry, IntText* scr
   item.db = db;
   item.key = entry.key();
   item.expire_at = entry.expire_at();
-  item.use = shard.UseOf(entry);
+  item.use = shard.access().UseOf(entry);
   SetValue(entry, scratch, &item);
   return item;
 }

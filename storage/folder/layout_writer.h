@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
 #include "storage/folder/manifest.h"
+#include "storage/rdb/item.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {

@@ -342,7 +342,7 @@ absl::Status RecordSink::ApplyBatch(std::span<const Shard::RecordRef> records, s
 }
 
 ShardSink::ShardSink(Shard* shard) : shard_(shard) {
-  shard->set_decides_expiry(false);
+  shard->expiration().set_enabled(false);
   shard->set_loading_time(WallClock());
 }
 

@@ -6,6 +6,8 @@
 #include "gtest/gtest.h"
 #include "storage/base/slot.h"
 #include "storage/follow/flows_testing.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -18,8 +20,8 @@ TEST(Digest, SeesEveryDifferenceAndNoOrder) {
     shard->Begin(1000);
     for (int i = 0; i < 500; ++i) {
       const int n = backwards ? 499 - i : i;
-      shard->SetString(static_cast<uint32_t>(n % 3), Key(Name(n)), std::to_string(n), n % 7 == 0 ? 5000 + n : kNoExpiry,
-                       "set");
+      SetString(shard->context(), static_cast<uint32_t>(n % 3), Key(Name(n)), std::to_string(n),
+                n % 7 == 0 ? 5000 + n : kNoExpiry, "set");
     }
     shard->End();
   };
@@ -39,11 +41,11 @@ TEST(Digest, SeesEveryDifferenceAndNoOrder) {
     c.End();
     return DigestOf(c) != same;
   };
-  EXPECT_FALSE(differs([](Shard& s) { s.SetString(1, Key(Name(1)), "1", kNoExpiry, "set"); }));
-  EXPECT_TRUE(differs([](Shard& s) { s.SetString(1, Key(Name(1)), "01", kNoExpiry, "set"); })) << "value";
-  EXPECT_TRUE(differs([](Shard& s) { s.SetExpiry(1, Key(Name(1)), 9999); })) << "expiry";
-  EXPECT_TRUE(differs([](Shard& s) { s.Rename(1, Key(Name(1)), Key("other")); })) << "key";
-  EXPECT_TRUE(differs([](Shard& s) { s.Move(1, Key(Name(1)), 3); })) << "database";
+  EXPECT_FALSE(differs([](Shard& s) { SetString(s.context(), 1, Key(Name(1)), "1", kNoExpiry, "set"); }));
+  EXPECT_TRUE(differs([](Shard& s) { SetString(s.context(), 1, Key(Name(1)), "01", kNoExpiry, "set"); })) << "value";
+  EXPECT_TRUE(differs([](Shard& s) { SetKeyExpiry(s.context(), 1, Key(Name(1)), 9999); })) << "expiry";
+  EXPECT_TRUE(differs([](Shard& s) { RenameKey(s.context(), 1, Key(Name(1)), Key("other")); })) << "key";
+  EXPECT_TRUE(differs([](Shard& s) { MoveKey(s.context(), 1, Key(Name(1)), 3); })) << "database";
   EXPECT_TRUE(differs([](Shard& s) { s.Delete(1, Key(Name(1)), "del", false); })) << "one less";
 }
 

@@ -12,6 +12,8 @@
 
 #include "gtest/gtest.h"
 #include "storage/follow/flows_testing.h"
+#include "storage/shard/hash_effects.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -80,7 +82,7 @@ TEST(Flows, APromotedReplicaListsItsReign) {
     for (uint32_t i = 0; i < 2; ++i) {
       b.Run(i, [&](Shard& shard) {
         shard.log()->set_follows(false);
-        shard.set_decides_expiry(true);
+        shard.expiration().set_enabled(true);
         ends[i] = shard.log()->BeginReign(7, 5);
         shard.log()->Kick();
       });
@@ -139,15 +141,15 @@ TEST(Flows, L09_MemoryAndFilesGiveTheSameRecords) {
     a.Run(0, [&](Shard& shard) {
       shard.Begin(1000 + i);
       for (int j = 0; j <= i % 3; ++j) {
-        shard.SetString(static_cast<uint32_t>(j), Key(Name(i)), std::string(static_cast<size_t>(i) * 37 % 9000, 'v'),
-                        kNoExpiry, "set");
+        SetString(shard.context(), static_cast<uint32_t>(j), Key(Name(i)),
+                  std::string(static_cast<size_t>(i) * 37 % 9000, 'v'), kNoExpiry, "set");
       }
       shard.End();
       if (i % 50 == 0) {
         shard.Begin(1000 + i);
         // The backlog shares the larger ones with the tail, whose chunks later records must not overwrite.
-        shard.SetString(0, Key("large"), std::string(i % 100 == 0 ? 700'000 : 4'500'000, static_cast<char>(i / 10)),
-                        kNoExpiry, "set");
+        SetString(shard.context(), 0, Key("large"),
+                  std::string(i % 100 == 0 ? 700'000 : 4'500'000, static_cast<char>(i / 10)), kNoExpiry, "set");
         shard.End();
       }
       if (i % 7 == 0) shard.log()->AppendTime(2000 + i);
@@ -220,8 +222,8 @@ TEST(Flows, ALargeValueIsStreamedPieceByPiece) {
         words.push_back(std::to_string(i) + ":" + std::to_string(j));
         words.push_back("the value of " + words.back());
       }
-      shard.HashSet(0, "hash", std::vector<std::string_view>(words.begin(), words.end()), "hset");
-      shard.AppendString(0, "string", std::string(20'000, static_cast<char>('a' + i % 26)));
+      HashSet(shard.context(), 0, "hash", std::vector<std::string_view>(words.begin(), words.end()), "hset");
+      AppendString(shard.context(), 0, "string", std::string(20'000, static_cast<char>('a' + i % 26)));
     }
     shard.End();
   });
@@ -279,7 +281,7 @@ TEST(Flows, ACancelledStreamWakesItsReaderAndFreesTheShard) {
   reader.join();
   stream.reset();
   bool running = true;
-  a.Run(0, [&](Shard& shard) { running = shard.snapshot_running(); });
+  a.Run(0, [&](Shard& shard) { running = shard.snapshots().running(); });
   EXPECT_FALSE(running);
   a.Hold(false);
 }

@@ -128,11 +128,11 @@ void DetachLog(Shard& shard, LogSet* logs) {
   if (shard.log() != nullptr) {
     shard.log()->Kick();
     shard.log()->KeepBacklog(0);
-    shard.SetLog(nullptr);
+    shard.effect_log().set_log(nullptr);
   }
   if (logs != nullptr) logs->BeginReplace(shard.index());
   shard.set_loading(true);
-  shard.set_decides_expiry(false);
+  shard.expiration().set_enabled(false);
 }
 
 void DetachAndEmpty(Shard& shard, LogSet* logs) {
@@ -140,14 +140,14 @@ void DetachAndEmpty(Shard& shard, LogSet* logs) {
   const UnixMillis now = WallClock();
   shard.Begin(now);
   shard.FlushAll(/*lazy=*/true);
-  shard.ResetLibraries({});
+  shard.library_store().Reset({});
   shard.End();
   shard.set_loading_time(now);
 }
 
 void GiveLog(Shard& shard, Log* log) {
   log->set_follows(true);
-  shard.SetLog(log);
+  shard.effect_log().set_log(log);
   shard.set_loading(false);
 }
 

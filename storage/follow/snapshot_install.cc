@@ -92,7 +92,7 @@ absl::Status SnapshotInstall::Suspend(Part& part, Shard& shard) {
 absl::Status SnapshotInstall::Restore(Part& part, Shard& shard) {
   if (!part.suspended) return absl::OkStatus();
   if (logs_ != nullptr) logs_->CancelReplace(shard.index());
-  shard.SetLog(part.old_log);
+  shard.effect_log().set_log(part.old_log);
   shard.set_loading(false);
   if (callbacks_.changed) callbacks_.changed(shard, /*replaced=*/false);
   return absl::OkStatus();

@@ -44,10 +44,10 @@ SnapshotStream::SnapshotStream(Env env)
             on_begin(shard, start.ok() ? absl::StatusOr<Lsn>(start->lsn) : absl::StatusOr<Lsn>(start.status()));
           }
           queue->Tell(shard.index(), std::move(said));
-          if (too_late) shard.CancelSnapshotOf(queue.get());
+          if (too_late) shard.snapshots().CancelFor(queue.get());
         };
         if (shard.log() == nullptr) return tell(NoLog());
-        shard.QueueSnapshot({.budget = budget, .sink = queue}, tell);
+        shard.snapshots().Queue({.budget = budget, .sink = queue}, tell);
       });
 }
 
@@ -57,7 +57,7 @@ SnapshotStream::~SnapshotStream() {
   // value.
   queue_->Forget();
   if (ended_) return;
-  env_.run_on_shard(env_.shard, [queue = queue_](Shard& shard) { shard.CancelSnapshotOf(queue.get()); });
+  env_.run_on_shard(env_.shard, [queue = queue_](Shard& shard) { shard.snapshots().CancelFor(queue.get()); });
 }
 
 void SnapshotStream::Cancel() { queue_->Interrupt(); }

@@ -189,7 +189,7 @@ absl::Status StagedLoad::Read(const Source& source) {
   shard.databases = options_.data.databases;
   shard.limits = options_.data.limits;
   tables_.push_back(std::make_unique<Shard>(shard, nullptr));
-  tables_.front()->set_access_rule(options_.data.access_rule);
+  tables_.front()->access().set_rule(options_.data.access_rule);
   if (options_.verify_only || (options_.in_memory && !options_.data.append_only)) return Decode(source, nullptr);
 
   std::random_device random;

@@ -284,7 +284,7 @@ std::vector<std::unique_ptr<Shard>> ScratchShards(const DataSetOptions& options,
   for (uint32_t i = 0; i < count; ++i) {
     shard_options.index = i;
     shards.push_back(std::make_unique<Shard>(shard_options, nullptr));
-    shards.back()->set_decides_expiry(false);
+    shards.back()->expiration().set_enabled(false);
   }
   return shards;
 }

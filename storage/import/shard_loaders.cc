@@ -81,7 +81,7 @@ class ShardLoaders::Worker {
 
 ShardLoaders::ShardLoaders(const std::vector<std::unique_ptr<Shard>>& shards) {
   for (const std::unique_ptr<Shard>& shard : shards) {
-    shard->set_decides_expiry(false);
+    shard->expiration().set_enabled(false);
     shard->set_loading_time(WallClock());
     open_.emplace_back(shard.get());
   }

@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "storage/rdb/item.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {

@@ -1,6 +1,6 @@
 // The tables of a shard: for each database one small table a slot, and an index of the keys with a time to live.
 //
-// Nothing here knows of logs, observers or clocks: that is Shard, which is the only user beside tests and snapshots.
+// Nothing here knows of logs, observers or clocks: those are in storage/shard.
 // Thread: the shard's, except for the Peek functions. A database that has been detached may be freed on another thread.
 #ifndef SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
 #define SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
@@ -291,6 +291,16 @@ class Keyspace {
   uint32_t databases() const { return static_cast<uint32_t>(databases_.size()); }
   Database& db(uint32_t i) { return *databases_[i]; }
   const Database& db(uint32_t i) const { return *databases_[i]; }
+  uint32_t shard_index() const { return shard_index_; }
+  uint32_t shard_count() const { return shard_count_; }
+  bool OwnsSlot(uint16_t slot) const { return slot < kSlots && slot % shard_count_ == shard_index_; }
+  // Like Database::size_in_slot and Database::Scan, but the slot may belong to another shard.
+  uint64_t KeyCountInSlot(uint32_t i, uint16_t slot) const { return OwnsSlot(slot) ? db(i).size_in_slot(slot) : 0; }
+  uint64_t Scan(uint32_t i, uint64_t cursor, size_t count, uint16_t only_slot,
+                const std::function<void(const Entry&)>& fn) const {
+    if (only_slot != kNoSlot && KeyCountInSlot(i, only_slot) == 0) return 0;
+    return db(i).Scan(cursor, std::max<size_t>(count, 1), only_slot, fn);
+  }
   // In ascending order. The others are empty, and so may some of these be. Valid until the keyspace changes.
   std::span<const uint32_t> used_databases() const {
     if (totals_.has_unlisted) ListUsed();
@@ -339,7 +349,7 @@ class Keyspace {
   uint64_t reclaiming_bytes() const;
   // Frees a bounded amount of what waits and is not the background thread's; true if more is left.
   bool Reclaim();
-  Reclaimer* reclaimer() { return reclaimer_.get(); }
+  Reclaimer* reclaimer() const { return reclaimer_.get(); }
 
  private:
   std::unique_ptr<Database> NewDatabase();

@@ -31,7 +31,7 @@ class StreamGroups {
   uint64_t abandoned() const { return abandoned_ + (index() == nullptr ? 0 : index()->excess()); }
   // Null until more than kFew groups are searched.
   const GroupIndex* index() const { return index_.box == nullptr ? nullptr : &index_.box->value(); }
-  // Leaves out the consumers' times, which a replica need not share (Shard::GroupTouchConsumer).
+  // Leaves out the consumers' times, which a replica need not share (GroupTouchConsumer).
   ValueDigest Digest(ValueDigest before) const;
 
   // No group has its name.

@@ -13,6 +13,7 @@
 #include "storage/folder/log_testing.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/shard_testing.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 
@@ -39,7 +40,7 @@ inline absl::Status RunSome(const std::vector<Shard*>& shards, uint32_t db, Unix
   shard.Begin(0);
   absl::Status status;
   if (argv[0] == "SET" && argv.size() == 3) {
-    shard.SetString(db, key, argv[2], kNoExpiry, "set");
+    SetString(shard.context(), db, key, argv[2], kNoExpiry, "set");
   } else if (argv[0] == "DEL" && argv.size() == 2) {
     shard.Delete(db, key, "del", false);
   } else {
@@ -66,8 +67,8 @@ inline Picture Fill(FaultFileSystem* fs, int keys = 40) {
     const Key key(name);
     Shard& shard = set->shard(key.slot % kShards);
     shard.Begin(kFirstTime + i);
-    shard.SetString(static_cast<uint32_t>(i % 3), key, std::to_string(i * i),
-                    i % 4 == 0 ? 9'000'000'000'000 : kNoExpiry, "set");
+    SetString(shard.context(), static_cast<uint32_t>(i % 3), key, std::to_string(i * i),
+              i % 4 == 0 ? 9'000'000'000'000 : kNoExpiry, "set");
     shard.End();
     shard.log()->Kick();
   }

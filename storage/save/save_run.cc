@@ -73,14 +73,14 @@ void SaveRun::StartSnapshot(Part& part) {
   SaverLogs* const logs = plan_.first ? env_.logs : nullptr;
   env_.run_on_shard(part.shard,
                     [queue = plan_.queue, budget = part.budget, logs, place_of = env_.place_of](Shard& shard) {
-                      const auto before = [logs](Shard& s) {
+                      const auto before = [logs, &shard] {
                         // Nothing comes between: what the snapshot does not hold, the log does.
-                        if (logs != nullptr) logs->Attach(&s);
+                        if (logs != nullptr) logs->Attach(&shard);
                       };
                       const auto tell = [queue, place_of, &shard](absl::StatusOr<SnapshotStart> start) {
                         SaveQueue::Begun begun;
                         begun.used_bytes = shard.used_bytes();
-                        begun.changes = shard.changes();
+                        begun.changes = shard.effect_log().changes();
                         begun.status = start.status();
                         if (start.ok()) begun.start = *std::move(start);
                         begun.time = WallClock();
@@ -91,7 +91,7 @@ void SaveRun::StartSnapshot(Part& part) {
                         }
                         queue->Tell(shard.index(), std::move(begun));
                       };
-                      shard.QueueSnapshot({.budget = budget, .sink = queue}, tell, before);
+                      shard.snapshots().Queue({.budget = budget, .sink = queue}, tell, before);
                     });
 }
 
@@ -290,7 +290,7 @@ void SaveRun::FailPart(Part& part, const absl::Status& status) {
     part.output.reset();
   }
   if (part.open && !std::exchange(part.cancelled, true)) {
-    env_.run_on_shard(part.shard, [queue = plan_.queue](Shard& shard) { shard.CancelSnapshotOf(queue.get()); });
+    env_.run_on_shard(part.shard, [queue = plan_.queue](Shard& shard) { shard.snapshots().CancelFor(queue.get()); });
   }
 }
 

@@ -94,7 +94,7 @@ class SaveQueue final : public SnapshotSink {
     absl::Status status;
     SnapshotStart start;      // if so
     uint64_t used_bytes = 0;  // of the shard
-    uint64_t changes = 0;     // Shard::changes()
+    uint64_t changes = 0;     // EffectLog::changes()
     UnixMillis time = 0;      // once it had begun
     ShardPlace place;         // of an RDB file
     UnitParts dependencies;   // of its log

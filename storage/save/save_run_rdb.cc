@@ -51,7 +51,7 @@ absl::Status SaveRun::BeginRdb() {
 bool SaveRun::StartAllSnapshots() {
   const bool gated = plan_.unit_gate != nullptr && env_.shards > 1;
   const auto idle = [this] {
-    return VisitShards(env_.run_on_shard, env_.shards, [](Shard& shard) { return !shard.snapshot_running(); });
+    return VisitShards(env_.run_on_shard, env_.shards, [](Shard& shard) { return !shard.snapshots().running(); });
   };
   // First with the gate open, so that units do not wait for another snapshot or a long script.
   if (gated && !idle()) return false;
@@ -97,7 +97,7 @@ void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env,
   env->run_on_shard = [&shards](uint32_t shard, const std::function<void(Shard&)>& fn) { fn(*shards[shard]); };
   plan->rate = [] { return uint64_t{0}; };
   plan->step = [&shards] {
-    for (Shard* const shard : shards) shard->StepSnapshot(256);
+    for (Shard* const shard : shards) shard->snapshots().Step(256);
   };
 }
 

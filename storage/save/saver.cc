@@ -442,7 +442,7 @@ void SaverImpl::AskForChanges() {
   changes_->asked.store(env_.shards, std::memory_order_relaxed);
   for (uint32_t i = 0; i < env_.shards; ++i) {
     env_.run_on_shard(i, [changes = changes_](Shard& shard) {
-      changes->of_shard[shard.index()].store(shard.changes(), std::memory_order_relaxed);
+      changes->of_shard[shard.index()].store(shard.effect_log().changes(), std::memory_order_relaxed);
       changes->asked.fetch_sub(1, std::memory_order_release);
     });
   }

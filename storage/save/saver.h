@@ -38,7 +38,7 @@ struct SaveStatus {
   int64_t last_save_seconds = -1;  // how long; -1: none yet
   uint64_t saves = 0;
   uint64_t last_save_peak = 0, last_rewrite_peak = 0;  // bytes_unwritten_peak of the last of its kind
-  uint64_t changes_at_save = 0;                        // sum of Shard::changes() that the last good save held
+  uint64_t changes_at_save = 0;                        // sum of EffectLog::changes() that the last good save held
   bool last_rewrite_ok = true;
   int64_t last_rewrite_seconds = -1;
   uint64_t rewrites = 0;

@@ -236,7 +236,7 @@ TEST(Saver, CancelLeavesNoTraceAtAnyInstant) {
   }
   EXPECT_GT(cancelled, 10);
   data.Hold(false);
-  for (uint32_t i = 0; i < 2; ++i) data.Run(i, [](Shard& shard) { EXPECT_FALSE(shard.snapshot_running()); });
+  for (uint32_t i = 0; i < 2; ++i) data.Run(i, [](Shard& shard) { EXPECT_FALSE(shard.snapshots().running()); });
   EXPECT_TRUE(data.SaveRdb().ok());
   EXPECT_NE(fs.Bytes("/data/dump.rdb"), first);
 }

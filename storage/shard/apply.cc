@@ -8,6 +8,7 @@
 #include "storage/keyspace/prefetcher.h"
 #include "storage/log/effect.h"
 #include "storage/shard/effect_rows.h"
+#include "storage/shard/effect_steps.h"
 #include "storage/shard/misplaced_key.h"
 #include "storage/shard/parsed_effects.h"
 #include "storage/shard/shard.h"
@@ -59,6 +60,16 @@ class BodyReader {
   std::string_view body_;
   size_t at_ = 0;
 };
+
+// Counts a replayed effect as a use of its key, as the command's lookup did on the primary.
+void TouchForEffect(WriteContext& context, const EffectRow& row, const AppliedEffect& effect) {
+  // SET does it by itself, and expiration is not a use.
+  if (row.keys == 0 || &row == &RowOf(Verb::kSet) || &row == &RowOf(Verb::kDel) ||
+      &row == &RowOf(Verb::kProducersExpire) || effect.event == "hexpired") {
+    return;
+  }
+  if (Entry* const entry = FindStored(context, effect.db, effect.key)) entry->set_access(context.access().Next(entry));
+}
 
 }  // namespace
 
@@ -131,7 +142,7 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
   ends.clear();
   absl::Status status;
   for (const RecordRef& record : records) {
-    if (status = ParseEffects(options_, record.db, record.body, &parsed); !status.ok()) break;
+    if (status = ParseEffects(context_.options(), record.db, record.body, &parsed); !status.ok()) break;
     ends.push_back(effects.size());
   }
   *applied = ends.size();
@@ -145,21 +156,21 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
     }
     prefetcher.Run();
   }
-  applying_ = true;
+  context_.clock().replaying = true;
   size_t at = 0;
   for (size_t i = 0; i < ends.size(); ++i) {
-    now_ = records[i].time;
+    context_.clock().now = records[i].time;
     for (; at < ends[i]; ++at) {
       const ParsedEffect& e = effects[at];
       const AppliedEffect effect{e.db, e.key, parsed.WordsOf(e), e.event};
-      TouchForEffect(*e.row, effect);
+      TouchForEffect(context_, *e.row, effect);
       e.row->Apply(*this, effect);
-      highest_level_ = std::max(highest_level_, e.row->level);
+      effect_log().NoteLevel(e.row->level);
       if (on_applied) on_applied(*e.row, effect);
     }
-    if (!listeners_.empty()) EndListenersRecord();
+    effect_log().EndReplayedRecord();
   }
-  applying_ = false;
+  context_.clock().replaying = false;
   return status;
 }
 

@@ -37,9 +37,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!shard.ApplyRecord(0, 1'700'000'000'001, body).ok() && PictureOf(shard) != before) std::abort();
   // The same bytes from the source of a migration.
   const auto all = std::make_shared<SlotSet>(SlotSet().set());
-  shard.pinned_slots().set_hidden(all);
+  shard.migration().pinned_slots().set_hidden(all);
   size_t next = 0;
   SlotImport effects;
-  if (effects.Read(body, *all).ok() && !shard.Import(effects, &next, effects.size()).ok()) std::abort();
+  if (effects.Read(body, *all).ok() && !effects.ApplyTo(shard, &next, effects.size()).ok()) std::abort();
   return 0;
 }

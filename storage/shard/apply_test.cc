@@ -46,11 +46,11 @@ TEST_F(ApplyTest, AppliesWithoutLogging) {
 TEST_F(ApplyTest, LibrariesAreReplayedAsTheyWereChanged) {
   const std::string_view sources[] = {"#!lua name=a\n1", "#!lua NAME='b'\r\n2", "#!lua name=c\n3", "#!lua name=b\n4"};
   shard.Begin(kNow);
-  shard.SetLibraries({sources, 1});
-  shard.ResetLibraries({sources + 1, 2});
-  shard.SetLibraries({sources + 3, 1});
-  EXPECT_FALSE(shard.DeleteLibrary("a"));
-  EXPECT_TRUE(shard.DeleteLibrary("c"));
+  shard.library_store().Set({sources, 1});
+  shard.library_store().Reset({sources + 1, 2});
+  shard.library_store().Set({sources + 3, 1});
+  EXPECT_FALSE(shard.library_store().Delete("a"));
+  EXPECT_TRUE(shard.library_store().Delete("c"));
   shard.FlushAll(/*lazy=*/false);
   shard.End();
   EXPECT_EQ(log.records.at(0).level, 2);
@@ -68,10 +68,10 @@ TEST_F(ApplyTest, L08_TheTimeOfReplayDecidesNothing) {
   Apply({"SET", "k", "x", "KEEPTTL"});
   Apply({"RENAME", "k", "l"});
   EXPECT_EQ(PictureOf(shard), (Picture{{{0, "l"}, {"x", 5, "embstr"}}}));
-  shard.set_decides_expiry(false);
+  shard.expiration().set_enabled(false);
   Apply({"DEL", "l"});
   EXPECT_TRUE(PictureOf(shard).empty());
-  EXPECT_EQ(shard.expired_keys(), 0u);
+  EXPECT_EQ(shard.expiration().stats().keys, 0u);
 }
 
 TEST_F(ApplyTest, EffectsOnAbsentKeysChangeNothing) {

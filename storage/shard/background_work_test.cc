@@ -9,7 +9,11 @@
 #include <vector>
 
 #include "storage/keyspace/keyspace.h"
+#include "storage/shard/eviction.h"
+#include "storage/shard/hash_effects.h"
+#include "storage/shard/key_effects.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -22,25 +26,25 @@ class BackgroundWorkTest : public testing::Test {
   BackgroundWorkTest() { shard_.Begin(kStart); }
 
   void Fill(uint32_t db, const std::string& prefix, int keys, UnixMillis expire_at = kNoExpiry) {
-    for (int i = 0; i < keys; ++i) shard_.SetString(db, prefix + std::to_string(i), "v", expire_at, "set");
+    for (int i = 0; i < keys; ++i) SetString(shard_.context(), db, prefix + std::to_string(i), "v", expire_at, "set");
   }
   void FillHashes(const std::string& prefix, int keys, UnixMillis field_expires_at) {
     for (int i = 0; i < keys; ++i) {
       const std::string key = prefix + std::to_string(i);
-      shard_.HashSet(0, key, std::array<std::string_view, 2>{"f", "v"}, "hset");
-      shard_.HashExpire(0, key, field_expires_at, std::array<std::string_view, 1>{"f"}, "hexpire");
+      HashSet(shard_.context(), 0, key, std::array<std::string_view, 2>{"f", "v"}, "hset");
+      HashExpire(shard_.context(), 0, key, field_expires_at, std::array<std::string_view, 1>{"f"}, "hexpire");
     }
   }
   void Hide(std::string_view tag) {
-    shard_.pinned_slots().set_hidden(std::make_shared<SlotSet>(SlotSet().set(KeySlot(tag))));
+    shard_.migration().pinned_slots().set_hidden(std::make_shared<SlotSet>(SlotSet().set(KeySlot(tag))));
   }
   // What the loop does after one tick.
   void ExpireCycle() {
     shard_.Begin(kLater);
-    for (int steps = 0; shard_.ExpireSome(kStep).more_due; ++steps) ASSERT_LT(steps, 1000);
+    for (int steps = 0; shard_.expiration().ExpireSome(kStep).more_due; ++steps) ASSERT_LT(steps, 1000);
   }
   uint64_t Evict(EvictionRule::First first, uint64_t keys) {
-    return shard_.EvictSome({.first = first}, UINT64_MAX, keys).keys;
+    return shard_.eviction().EvictSome({.first = first}, UINT64_MAX, keys).keys;
   }
 
   Shard shard_{{.databases = 40}, nullptr};
@@ -74,14 +78,14 @@ TEST_F(BackgroundWorkTest, NoExpiredKeyIsMissedWhileTheIndexGrowsAndShrinks) {
   for (const int writes : {12'000, 2000, 0, 500, 0, 0, 10, 0, 0, 0, 300, 0}) {
     for (int i = 0; i < writes; ++i) {
       const std::string key = std::to_string(random() % 20'000);
-      shard_.SetString(0, key, "v", model[key] = now + 1 + static_cast<UnixMillis>(random() % 3000), "set");
+      SetString(shard_.context(), 0, key, "v", model[key] = now + 1 + static_cast<UnixMillis>(random() % 3000), "set");
       if (i % 50 != 0) continue;
       shard_.Begin(++now);
-      shard_.ExpireSome(4);
+      shard_.expiration().ExpireSome(4);
     }
     shard_.Begin(now += 1000);
     // The first sweep may have begun earlier.
-    for (int sweeps = 0; sweeps < 2;) sweeps += shard_.ExpireSome(kStep).more_due ? 0 : 1;
+    for (int sweeps = 0; sweeps < 2;) sweeps += shard_.expiration().ExpireSome(kStep).more_due ? 0 : 1;
     std::erase_if(model, [now](const auto& key) { return key.second < now; });
     ASSERT_EQ(shard_.KeyCount(0), model.size());
   }
@@ -92,18 +96,18 @@ TEST_F(BackgroundWorkTest, KeysThatExpireDuringAnImportGoAfterIt) {
   Hide("import");
   ExpireCycle();
   EXPECT_EQ(shard_.KeyCount(0), 500U);
-  shard_.pinned_slots().set_hidden(nullptr);
+  shard_.migration().pinned_slots().set_hidden(nullptr);
   shard_.Begin(kLater + 2000);
-  EXPECT_EQ(shard_.ExpireSome(1000).expired, 500U);
+  EXPECT_EQ(shard_.expiration().ExpireSome(1000).expired, 500U);
 }
 
 TEST_F(BackgroundWorkTest, MassExpiryDoesNotDelayOtherDatabases) {
   Fill(0, "many", 5000, kStart + 1);
   shard_.Begin(kStart + 2);
-  ASSERT_TRUE(shard_.ExpireSome(kStep).more_due);
+  ASSERT_TRUE(shard_.expiration().ExpireSome(kStep).more_due);
   Fill(1, "few", 10, kStart + 3);
   shard_.Begin(kLater);
-  for (int step = 0; step < 2; ++step) shard_.ExpireSome(kStep);
+  for (int step = 0; step < 2; ++step) shard_.expiration().ExpireSome(kStep);
   EXPECT_EQ(shard_.KeyCount(1), 0U);
 }
 
@@ -115,16 +119,16 @@ TEST_F(BackgroundWorkTest, AnImportDoesNotDelayExpiryInOtherSlots) {
   Hide("import");
   for (int tick = 0; tick < 15; ++tick) ExpireCycle();
   EXPECT_EQ(shard_.KeyCount(0), 5100U);
-  shard_.pinned_slots().set_hidden(nullptr);
+  shard_.migration().pinned_slots().set_hidden(nullptr);
   ExpireCycle();
   EXPECT_EQ(shard_.KeyCount(0), 5000U);
 }
 
 TEST_F(BackgroundWorkTest, ExpiredHashesWithDueFieldsGoInSteps) {
   FillHashes("h", 1000, kStart + 1);
-  for (int i = 0; i < 1000; ++i) shard_.SetExpiry(0, "h" + std::to_string(i), kStart + 1);
+  for (int i = 0; i < 1000; ++i) SetKeyExpiry(shard_.context(), 0, "h" + std::to_string(i), kStart + 1);
   shard_.Begin(kLater);
-  EXPECT_TRUE(shard_.ExpireSome(kStep).more_due);
+  EXPECT_TRUE(shard_.expiration().ExpireSome(kStep).more_due);
   EXPECT_GT(shard_.KeyCount(0), 850U);
 }
 

@@ -10,7 +10,15 @@
 #include "storage/keyspace/sorted_set.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/digest.h"
+#include "storage/shard/group_effects.h"
+#include "storage/shard/hash_effects.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/list_effects.h"
+#include "storage/shard/set_effects.h"
 #include "storage/shard/snapshot_fixture.h"
+#include "storage/shard/sorted_set_effects.h"
+#include "storage/shard/stream_effects.h"
+#include "storage/shard/string_effects.h"
 
 // Present when jemalloc is linked.
 extern "C" int mallctl(const char* name, void* old, size_t* old_size, void* fresh, size_t fresh_size)
@@ -26,11 +34,11 @@ void AddStreamState(Shard& shard, uint32_t db, const Key& key, uint32_t number, 
   const StreamId id{number + 1u, 0};
   const std::string name = std::to_string(number % owners);
   const GroupRef group{db, key, name};
-  shard.GroupCreate(group, {});
-  shard.GroupRead(group, std::to_string(number % 2 * number), kNow, {id, 1}, {&id, 1});
+  GroupCreate(shard.context(), group, {});
+  GroupRead(shard.context(), group, std::to_string(number % 2 * number), kNow, {id, 1}, {&id, 1});
   const Delivery released{id, 0, 1};
-  if (number % 5 == 0) shard.GroupRelease(group, {&released, 1});
-  if (number % 7 == 0) shard.StreamDelete(db, key, {&id, 1});
+  if (number % 5 == 0) GroupRelease(shard.context(), group, {&released, 1});
+  if (number % 7 == 0) StreamDelete(shard.context(), db, key, {&id, 1});
   shard.keyspace().db(db).Edit(key, [&](Entry* entry) {
     StreamOps::OwnProducers(entry).Record({name, std::to_string(number)}, id);
     return entry;
@@ -44,15 +52,15 @@ void AddElement(Shard& shard, uint32_t db, const std::string& name, int type, ui
   const std::string_view words[] = {text, text};
   const ScoredMember member{text, number % 7 * 0.5};
   shard.Begin(kNow);
-  if (type == 0) shard.AppendString(db, key, text);
-  if (type == 1) shard.ListPush(db, key, ListEnd::kRight, {words, 1});
-  if (type == 2) shard.SetAdd(db, key, {words, 1}, "sadd");
-  if (type == 3) shard.SortedSetAdd(db, key, {&member, 1}, "zadd");
-  if (type == 4) shard.HashSet(db, key, words, "hset");
-  if (type == 4 && number % 3 == 0) shard.HashExpire(db, key, kNow + 5000, {words, 1}, "hexpire");
-  if (type >= 5) shard.StreamAdd(db, key, {number + 1u, 0}, words);
+  if (type == 0) AppendString(shard.context(), db, key, text);
+  if (type == 1) ListPush(shard.context(), db, key, ListEnd::kRight, {words, 1});
+  if (type == 2) SetAdd(shard.context(), db, key, {words, 1}, "sadd");
+  if (type == 3) SortedSetAdd(shard.context(), db, key, {&member, 1}, "zadd");
+  if (type == 4) HashSet(shard.context(), db, key, words, "hset");
+  if (type == 4 && number % 3 == 0) HashExpire(shard.context(), db, key, kNow + 5000, {words, 1}, "hexpire");
+  if (type >= 5) StreamAdd(shard.context(), db, key, {number + 1u, 0}, words);
   if (type >= 6) AddStreamState(shard, db, key, number, type == 6 ? 3 : 301);
-  if (name.back() == '1') shard.SetExpiry(db, key, kNow + 1000);
+  if (name.back() == '1') SetKeyExpiry(shard.context(), db, key, kNow + 1000);
   shard.End();
 }
 
@@ -94,9 +102,9 @@ TEST_F(DefragmentationTest, MovingEverythingBetweenChangesChangesNothing) {
     for (Shard* shard : {&shard_, &twin}) {
       AddElement(*shard, db, name, type, i, size);
       shard->Begin(kNow);
-      if (what < 20) shard->Copy(db, name, db, NameOf(type, 2 + what));
+      if (what < 20) CopyKey(shard->context(), db, name, db, NameOf(type, 2 + what));
       if (what == 20) shard->Delete(db, name, "del", /*lazy=*/false);
-      if (i % 5000 == 0) shard->SwapDb(0, 1);
+      if (i % 5000 == 0) SwapDb(shard->context(), 0, 1);
       shard->End();
     }
     Relocator relocator(4, Relocator::Moves::kAll);
@@ -109,7 +117,7 @@ TEST_F(DefragmentationTest, MovingEverythingBetweenChangesChangesNothing) {
   // The indexes must lead to the entries where they are now.
   for (Shard* shard : {&shard_, &twin}) {
     shard->Begin(kNow + 10'000);
-    for (int i = 0; i < 100; ++i) shard->ExpireSome(1000);
+    for (int i = 0; i < 100; ++i) shard->expiration().ExpireSome(1000);
     shard->End();
     EXPECT_EQ(shard->ExpiringKeyCount(0) + shard->PartlyExpiringKeyCount(0), 0u);
   }
@@ -156,10 +164,10 @@ TEST_F(DefragmentationTest, ASnapshotIsNeitherDisturbedNorMadeToSaveEarly) {
     for (uint32_t i = 0; i < 300; ++i) AddElement(shard_, 0, NameOf(type, i % 2 * i), type, i, 600);
   }
   ASSERT_TRUE(Begin().ok());
-  while (shard_.StepSnapshot(500) != SnapshotStep::kDone) {
-    const uint64_t saved = shard_.snapshot_saved_keys();
+  while (shard_.snapshots().Step(500) != SnapshotStep::kDone) {
+    const uint64_t saved = shard_.snapshots().saved_keys();
     EXPECT_GT(RunPass(shard_, Relocator::Moves::kAll), 3000u);
-    EXPECT_EQ(shard_.snapshot_saved_keys(), saved);
+    EXPECT_EQ(shard_.snapshots().saved_keys(), saved);
   }
   Check();
 }

@@ -1,4 +1,4 @@
-// Sees every effect of a storage shard together with the data that it is about to change, whether a command has caused
+// Sees every effect of a storage shard before the data changes, whether a command has caused
 // it or a record is being applied. Thread: the holder of the shard's lock. A listener must not change the shard.
 #ifndef SKEIN_STORAGE_SHARD_EFFECT_LISTENER_H_
 #define SKEIN_STORAGE_SHARD_EFFECT_LISTENER_H_
@@ -15,11 +15,11 @@ class EffectListener {
  public:
   virtual ~EffectListener() = default;
   // Before the change. `words` and then `rest` are the arguments, as storage/FORMAT.md lists them.
-  virtual void OnEffect(Shard& shard, uint32_t db, Verb verb, std::string_view event, LoggedEffect::Words words,
+  virtual void OnEffect(uint32_t db, Verb verb, std::string_view event, LoggedEffect::Words words,
                         LoggedEffect::Words rest) = 0;
   // After the last change of a record, or of a command that made none. False: the shard destroys the listener, as it
   // also does when keys are loaded into it without effects.
-  virtual bool OnRecordEnd(Shard& shard) = 0;
+  virtual bool OnRecordEnd() = 0;
 };
 
 }  // namespace skein::storage

@@ -11,8 +11,19 @@
 #include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/formula_effects.h"
+#include "storage/shard/group_effects.h"
+#include "storage/shard/hash_effects.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/list_effects.h"
 #include "storage/shard/module_effects.h"
+#include "storage/shard/module_rows.h"
+#include "storage/shard/producer_effects.h"
+#include "storage/shard/restore_effects.h"
+#include "storage/shard/set_effects.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/sorted_set_effects.h"
+#include "storage/shard/stream_effects.h"
+#include "storage/shard/string_effects.h"
 #include "storage/values/sorted_block.h"
 
 namespace skein::storage {
@@ -41,8 +52,8 @@ const char* CheckSet(Words words, uint32_t /*databases*/) {
 }
 
 void ApplySet(Shard& shard, const AppliedEffect& e) {
-  if (e.words.size() == 2) return shard.SetStringKeepExpiry(e.db, e.key, e.words[0], e.event);
-  shard.SetString(e.db, e.key, e.words[0], e.words.size() == 1 ? kNoExpiry : Number(e.words[2]), e.event);
+  if (e.words.size() == 2) return SetStringKeepExpiry(shard.context(), e.db, e.key, e.words[0], e.event);
+  SetString(shard.context(), e.db, e.key, e.words[0], e.words.size() == 1 ? kNoExpiry : Number(e.words[2]), e.event);
 }
 
 const char* CheckRange(Words words, uint32_t /*databases*/) {
@@ -103,7 +114,7 @@ void ApplyScores(Shard& shard, const AppliedEffect& e) {
     members.push_back({e.words[i + 1], 0});
     IsScore(e.words[i], &members.back().score);
   }
-  shard.SortedSetAdd(e.db, e.key, members, e.event);
+  SortedSetAdd(shard.context(), e.db, e.key, members, e.event);
 }
 
 const char* CheckRanks(Words words, uint32_t /*databases*/) {
@@ -116,7 +127,7 @@ const char* CheckLibraries(Words words, uint32_t /*databases*/) {
 }
 
 void ApplyRestore(Shard& shard, const AppliedEffect& e) {
-  shard.ApplyRestore(e.db, e.key, Number(e.words[0]), e.words[1], e.event);
+  RestorePayload(shard.context(), e.db, e.key, Number(e.words[0]), e.words[1], e.event);
 }
 
 bool ParseUnsigned(std::string_view text, uint64_t* number) {
@@ -154,7 +165,9 @@ absl::InlinedVector<StreamId, 8> Ids(Words words) {
   return ids;
 }
 
-void ApplyStreamDelete(Shard& shard, const AppliedEffect& e) { shard.StreamDelete(e.db, e.key, Ids(e.words)); }
+void ApplyStreamDelete(Shard& shard, const AppliedEffect& e) {
+  StreamDelete(shard.context(), e.db, e.key, Ids(e.words));
+}
 
 const char* CheckStreamTrim(Words words, uint32_t /*databases*/) {
   return words[0] == "MAXLEN" && IsCount(words[1]) ? nullptr : "malformed XTRIM";
@@ -174,7 +187,7 @@ const char* CheckCounters(Words words, uint32_t /*databases*/) {
 void ApplyCounters(Shard& shard, const AppliedEffect& e) {
   StreamCounters counters;
   ParseCounters(e.words, &counters);
-  shard.StreamSetCounters(e.db, e.key, counters);
+  StreamSetCounters(shard.context(), e.db, e.key, counters);
 }
 
 // The first word of an effect on a consumer group is the group's name.
@@ -209,7 +222,7 @@ void ApplyConsumer(Shard& shard, const AppliedEffect& e) {
   for (size_t i = 4; i < e.words.size(); i += 3) {
     deliveries.push_back({Id(e.words[i]), Number(e.words[i + 1]), Count(e.words[i + 2])});
   }
-  shard.GroupPutConsumer(GroupOf(e), e.words[1], {Number(e.words[2]), Number(e.words[3])}, deliveries);
+  GroupPutConsumer(shard.context(), GroupOf(e), e.words[1], {Number(e.words[2]), Number(e.words[3])}, deliveries);
 }
 
 const char* CheckGroupRead(Words words, uint32_t databases) {
@@ -218,7 +231,8 @@ const char* CheckGroupRead(Words words, uint32_t databases) {
 }
 
 void ApplyGroupRead(Shard& shard, const AppliedEffect& e) {
-  shard.GroupRead(GroupOf(e), e.words[1], Number(e.words[2]), PositionOf(e.words.subspan(3)), Ids(e.words.subspan(5)));
+  GroupRead(shard.context(), GroupOf(e), e.words[1], Number(e.words[2]), PositionOf(e.words.subspan(3)),
+            Ids(e.words.subspan(5)));
 }
 
 const char* CheckAcknowledge(Words words, uint32_t databases) { return CheckIds(words.subspan(1), databases); }
@@ -236,9 +250,9 @@ const char* CheckRuns(Words words, uint32_t databases) {
 }
 
 void ApplyRuns(Shard& shard, const AppliedEffect& e) {
-  absl::InlinedVector<Shard::StreamRun, 8> runs;
+  absl::InlinedVector<StreamRun, 8> runs;
   for (size_t i = 0; i < e.words.size(); i += 2) runs.push_back({Count(e.words[i]), Count(e.words[i + 1])});
-  shard.StreamTrimRuns(e.db, e.key, runs);
+  StreamTrimRuns(shard.context(), e.db, e.key, runs);
 }
 
 const char* CheckRelease(Words words, uint32_t databases) {
@@ -253,7 +267,7 @@ const char* CheckRelease(Words words, uint32_t databases) {
 void ApplyRelease(Shard& shard, const AppliedEffect& e) {
   absl::InlinedVector<Delivery, 8> deliveries;
   for (size_t i = 1; i < e.words.size(); i += 2) deliveries.push_back({Id(e.words[i]), 0, Count(e.words[i + 1])});
-  shard.GroupRelease(GroupOf(e), deliveries);
+  GroupRelease(shard.context(), GroupOf(e), deliveries);
 }
 
 bool ParseProducerSettings(Words words, ProducerSettings* settings) {
@@ -270,7 +284,7 @@ const char* CheckProducerSettings(Words words, uint32_t /*databases*/) {
 void ApplyProducerSettings(Shard& shard, const AppliedEffect& e) {
   ProducerSettings settings;
   ParseProducerSettings(e.words, &settings);
-  shard.ProducersSet(e.db, e.key, settings);
+  ProducersSet(shard.context(), e.db, e.key, settings);
 }
 
 const char* CheckProducedMessage(Words words, uint32_t databases) {
@@ -282,108 +296,115 @@ const char* CheckProducedMessage(Words words, uint32_t databases) {
 constexpr EffectRow kRows[] = {
     {"SET", "set", 0, 1, 1, 3, CheckSet, ApplySet},
     {"APPEND", "append", 0, 1, 1, 1, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.AppendString(e.db, e.key, e.words[0]); }},
+     [](Shard& s, const AppliedEffect& e) { AppendString(s.context(), e.db, e.key, e.words[0]); }},
     {"SETRANGE", "setrange", 0, 1, 2, 2, CheckRange,
      [](Shard& s, const AppliedEffect& e) {
-       s.SetRange(e.db, e.key, static_cast<size_t>(Number(e.words[0])), e.words[1], e.event);
+       SetRange(s.context(), e.db, e.key, static_cast<size_t>(Number(e.words[0])), e.words[1], e.event);
      }},
     {"DEL", "del", 0, 1, 0, 0, nullptr,
      [](Shard& s, const AppliedEffect& e) { s.Delete(e.db, e.key, e.event, /*lazy=*/true); }},
     {"PEXPIREAT", "expire", 0, 1, 1, 1, CheckTime,
-     [](Shard& s, const AppliedEffect& e) { s.SetExpiry(e.db, e.key, Number(e.words[0])); }},
-    {"PERSIST", "persist", 0, 1, 0, 0, nullptr, [](Shard& s, const AppliedEffect& e) { s.ClearExpiry(e.db, e.key); }},
+     [](Shard& s, const AppliedEffect& e) { SetKeyExpiry(s.context(), e.db, e.key, Number(e.words[0])); }},
+    {"PERSIST", "persist", 0, 1, 0, 0, nullptr,
+     [](Shard& s, const AppliedEffect& e) { ClearKeyExpiry(s.context(), e.db, e.key); }},
     {"RENAME", "", 0, 2, 1, 1, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.Rename(e.db, e.key, Key(e.words[0])); }},
+     [](Shard& s, const AppliedEffect& e) { RenameKey(s.context(), e.db, e.key, Key(e.words[0])); }},
     {"MOVE", "", 0, 1, 1, 1, CheckMove,
-     [](Shard& s, const AppliedEffect& e) { s.Move(e.db, e.key, static_cast<uint32_t>(Number(e.words[0]))); }},
+     [](Shard& s, const AppliedEffect& e) {
+       MoveKey(s.context(), e.db, e.key, static_cast<uint32_t>(Number(e.words[0])));
+     }},
     {"COPY", "", 0, 2, 4, 4, CheckCopy,
      [](Shard& s, const AppliedEffect& e) {
-       s.Copy(e.db, e.key, static_cast<uint32_t>(Number(e.words[2])), Key(e.words[0]));
+       CopyKey(s.context(), e.db, e.key, static_cast<uint32_t>(Number(e.words[2])), Key(e.words[0]));
      }},
     {"RESTORE", "restore", 1, 1, 2, 2, CheckTime, ApplyRestore},
     {"FLUSHDB", "", 0, 0, 0, 0, nullptr, [](Shard& s, const AppliedEffect& e) { s.FlushDb(e.db, /*lazy=*/true); }},
     {"FLUSHALL", "", 0, 0, 0, 0, nullptr, [](Shard& s, const AppliedEffect&) { s.FlushAll(/*lazy=*/true); }},
     {"SWAPDB", "", 0, 0, 2, 2, CheckSwap,
      [](Shard& s, const AppliedEffect& e) {
-       s.SwapDb(static_cast<uint32_t>(Number(e.words[0])), static_cast<uint32_t>(Number(e.words[1])));
+       SwapDb(s.context(), static_cast<uint32_t>(Number(e.words[0])), static_cast<uint32_t>(Number(e.words[1])));
      }},
     {"HSET", "hset", 1, 1, 2, EffectRow::kAny, CheckPairs,
-     [](Shard& s, const AppliedEffect& e) { s.HashSet(e.db, e.key, e.words, e.event); }},
+     [](Shard& s, const AppliedEffect& e) { HashSet(s.context(), e.db, e.key, e.words, e.event); }},
     {"HSETKEEP", "hset", 1, 1, 2, EffectRow::kAny, CheckPairs,
-     [](Shard& s, const AppliedEffect& e) { s.HashSetKeepExpiry(e.db, e.key, e.words, e.event); }},
+     [](Shard& s, const AppliedEffect& e) { HashSetKeepExpiry(s.context(), e.db, e.key, e.words, e.event); }},
     {"HDEL", "hdel", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.HashDelete(e.db, e.key, e.words, e.event); }},
+     [](Shard& s, const AppliedEffect& e) { HashDelete(s.context(), e.db, e.key, e.words, e.event); }},
     {"HPEXPIREAT", "hexpire", 1, 1, 2, EffectRow::kAny, CheckTime,
      [](Shard& s, const AppliedEffect& e) {
-       s.HashExpire(e.db, e.key, Number(e.words[0]), e.words.subspan(1), e.event);
+       HashExpire(s.context(), e.db, e.key, Number(e.words[0]), e.words.subspan(1), e.event);
      }},
     {"HPERSIST", "hpersist", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.HashPersist(e.db, e.key, e.words, e.event); }},
+     [](Shard& s, const AppliedEffect& e) { HashPersist(s.context(), e.db, e.key, e.words, e.event); }},
     {"SADD", "sadd", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.SetAdd(e.db, e.key, e.words, e.event); }},
+     [](Shard& s, const AppliedEffect& e) { SetAdd(s.context(), e.db, e.key, e.words, e.event); }},
     {"SREM", "srem", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.SetRemove(e.db, e.key, e.words, e.event); }},
+     [](Shard& s, const AppliedEffect& e) { SetRemove(s.context(), e.db, e.key, e.words, e.event); }},
     {"LPUSH", "lpush", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.ListPush(e.db, e.key, ListEnd::kLeft, e.words); }},
+     [](Shard& s, const AppliedEffect& e) { ListPush(s.context(), e.db, e.key, ListEnd::kLeft, e.words); }},
     {"RPUSH", "rpush", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.ListPush(e.db, e.key, ListEnd::kRight, e.words); }},
+     [](Shard& s, const AppliedEffect& e) { ListPush(s.context(), e.db, e.key, ListEnd::kRight, e.words); }},
     {"LPOP", "lpop", 1, 1, 1, 1, CheckCount,
-     [](Shard& s, const AppliedEffect& e) { s.ListPop(e.db, e.key, ListEnd::kLeft, Count(e.words[0])); }},
+     [](Shard& s, const AppliedEffect& e) { ListPop(s.context(), e.db, e.key, ListEnd::kLeft, Count(e.words[0])); }},
     {"RPOP", "rpop", 1, 1, 1, 1, CheckCount,
-     [](Shard& s, const AppliedEffect& e) { s.ListPop(e.db, e.key, ListEnd::kRight, Count(e.words[0])); }},
+     [](Shard& s, const AppliedEffect& e) { ListPop(s.context(), e.db, e.key, ListEnd::kRight, Count(e.words[0])); }},
     {"LSET", "lset", 1, 1, 2, 2, CheckCount,
-     [](Shard& s, const AppliedEffect& e) { s.ListSet(e.db, e.key, Count(e.words[0]), e.words[1]); }},
+     [](Shard& s, const AppliedEffect& e) { ListSet(s.context(), e.db, e.key, Count(e.words[0]), e.words[1]); }},
     {"LINSERT", "linsert", 1, 1, 2, 2, CheckCount,
-     [](Shard& s, const AppliedEffect& e) { s.ListInsert(e.db, e.key, Count(e.words[0]), e.words[1]); }},
+     [](Shard& s, const AppliedEffect& e) { ListInsert(s.context(), e.db, e.key, Count(e.words[0]), e.words[1]); }},
     {"LREM", "lrem", 1, 1, 2, 2, CheckNumber,
-     [](Shard& s, const AppliedEffect& e) { s.ListRemove(e.db, e.key, Number(e.words[0]), e.words[1]); }},
+     [](Shard& s, const AppliedEffect& e) { ListRemove(s.context(), e.db, e.key, Number(e.words[0]), e.words[1]); }},
     {"LTRIM", "ltrim", 1, 1, 2, 2, CheckCounts,
-     [](Shard& s, const AppliedEffect& e) { s.ListTrim(e.db, e.key, Count(e.words[0]), Count(e.words[1])); }},
+     [](Shard& s, const AppliedEffect& e) {
+       ListTrim(s.context(), e.db, e.key, Count(e.words[0]), Count(e.words[1]));
+     }},
     {"ZADD", "zadd", 1, 1, 2, EffectRow::kAny, CheckScores, ApplyScores},
     {"ZREM", "zrem", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.SortedSetRemove(e.db, e.key, e.words, e.event); }},
+     [](Shard& s, const AppliedEffect& e) { SortedSetRemove(s.context(), e.db, e.key, e.words, e.event); }},
     {"ZREMRANGEBYRANK", "zremrangebyrank", 1, 1, 2, 2, CheckRanks,
      [](Shard& s, const AppliedEffect& e) {
-       s.SortedSetRemoveRange(e.db, e.key, static_cast<uint64_t>(Number(e.words[0])),
-                              static_cast<uint64_t>(Number(e.words[1])) + 1, e.event);
+       SortedSetRemoveRange(s.context(), e.db, e.key, static_cast<uint64_t>(Number(e.words[0])),
+                            static_cast<uint64_t>(Number(e.words[1])) + 1, e.event);
      }},
     {"LIBSET", "", 2, 0, 1, EffectRow::kAny, CheckLibraries,
-     [](Shard& s, const AppliedEffect& e) { s.SetLibraries(e.words); }},
+     [](Shard& s, const AppliedEffect& e) { s.library_store().Set(e.words); }},
     {"LIBRESET", "", 2, 0, 0, EffectRow::kAny, CheckLibraries,
-     [](Shard& s, const AppliedEffect& e) { s.ResetLibraries(e.words); }},
-    {"LIBDEL", "", 2, 0, 1, 1, nullptr, [](Shard& s, const AppliedEffect& e) { s.DeleteLibrary(e.words[0]); }},
+     [](Shard& s, const AppliedEffect& e) { s.library_store().Reset(e.words); }},
+    {"LIBDEL", "", 2, 0, 1, 1, nullptr, [](Shard& s, const AppliedEffect& e) { s.library_store().Delete(e.words[0]); }},
     {"XADD", "xadd", kStreamLevel, 1, 3, EffectRow::kAny, CheckStreamEntry,
-     [](Shard& s, const AppliedEffect& e) { s.StreamAdd(e.db, e.key, Id(e.words[0]), e.words.subspan(1)); }},
+     [](Shard& s, const AppliedEffect& e) { StreamAdd(s.context(), e.db, e.key, Id(e.words[0]), e.words.subspan(1)); }},
     {"XDEL", "xdel", kStreamLevel, 1, 1, EffectRow::kAny, CheckIds, ApplyStreamDelete},
     {"XTRIM", "xtrim", kStreamLevel, 1, 2, 2, CheckStreamTrim,
-     [](Shard& s, const AppliedEffect& e) { s.StreamTrim(e.db, e.key, Count(e.words[1])); }},
+     [](Shard& s, const AppliedEffect& e) { StreamTrim(s.context(), e.db, e.key, Count(e.words[1])); }},
     {"XSETID", "xsetid", kStreamLevel, 1, 5, 5, CheckCounters, ApplyCounters},
     // The same effect as the other RESTORE, but a reader of level 1 would not know its payload.
     {"RESTORE", "restore", kStreamLevel, 1, 2, 2, CheckTime, ApplyRestore},
     {"XGCREATE", "xgroup-create", kGroupLevel, 1, 3, 3, CheckGroupPosition,
-     [](Shard& s, const AppliedEffect& e) { s.GroupCreate(GroupOf(e), PositionOf(e.words.subspan(1))); }},
+     [](Shard& s, const AppliedEffect& e) { GroupCreate(s.context(), GroupOf(e), PositionOf(e.words.subspan(1))); }},
     {"XGSETID", "xgroup-setid", kGroupLevel, 1, 3, 3, CheckGroupPosition,
-     [](Shard& s, const AppliedEffect& e) { s.GroupSetPosition(GroupOf(e), PositionOf(e.words.subspan(1))); }},
+     [](Shard& s,
+        const AppliedEffect& e) { GroupSetPosition(s.context(), GroupOf(e), PositionOf(e.words.subspan(1))); }},
     {"XGDESTROY", "xgroup-destroy", kGroupLevel, 1, 1, 1, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.GroupDestroy(GroupOf(e)); }},
+     [](Shard& s, const AppliedEffect& e) { GroupDestroy(s.context(), GroupOf(e)); }},
     {"XGCONSUMER", "", kGroupLevel, 1, 4, EffectRow::kAny, CheckConsumer, ApplyConsumer},
     {"XGDELCONSUMER", "xgroup-delconsumer", kGroupLevel, 1, 2, 2, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.GroupDeleteConsumer(GroupOf(e), e.words[1]); }},
+     [](Shard& s, const AppliedEffect& e) { GroupDeleteConsumer(s.context(), GroupOf(e), e.words[1]); }},
     {"XGREAD", "", kGroupLevel, 1, 5, EffectRow::kAny, CheckGroupRead, ApplyGroupRead},
     {"XACK", "", kGroupLevel, 1, 2, EffectRow::kAny, CheckAcknowledge,
-     [](Shard& s, const AppliedEffect& e) { s.GroupAcknowledge(GroupOf(e), Ids(e.words.subspan(1))); }},
+     [](Shard& s, const AppliedEffect& e) { GroupAcknowledge(s.context(), GroupOf(e), Ids(e.words.subspan(1))); }},
     {"XGRELEASE", "", kGroupLevel, 1, 3, EffectRow::kAny, CheckRelease, ApplyRelease},
     {"XGACKOLDEST", "", kGroupLevel, 1, 2, 2, CheckAcknowledgeOldest,
-     [](Shard& s, const AppliedEffect& e) { s.GroupAcknowledgeOldest(GroupOf(e), Count(e.words[1])); }},
+     [](Shard& s, const AppliedEffect& e) { GroupAcknowledgeOldest(s.context(), GroupOf(e), Count(e.words[1])); }},
     {"XTRIMRUNS", "xtrim", kGroupLevel, 1, 2, EffectRow::kAny, CheckRuns, ApplyRuns},
     // RESTORE again, of a stream with consumer groups or idempotent producers.
     {"RESTORE", "restore", kGroupLevel, 1, 2, 2, CheckTime, ApplyRestore},
     {"XIDMPSET", "", kGroupLevel, 1, 4, 4, CheckProducerSettings, ApplyProducerSettings},
     {"XIDMPADD", "", kGroupLevel, 1, 3, 3, CheckProducedMessage,
-     [](Shard& s,
-        const AppliedEffect& e) { s.ProducersRecord(e.db, e.key, {e.words[0], e.words[1]}, Id(e.words[2])); }},
+     [](Shard& s, const AppliedEffect&
+                      e) { ProducersRecord(s.context(), e.db, e.key, {e.words[0], e.words[1]}, Id(e.words[2])); }},
     {"XIDMPEXPIRE", "", kGroupLevel, 1, 2, 2, CheckCounts,
-     [](Shard& s, const AppliedEffect& e) { s.ProducersExpire(e.db, e.key, Number(e.words[0]), Count(e.words[1])); }},
+     [](Shard& s,
+        const AppliedEffect& e) { ProducersExpire(s.context(), e.db, e.key, Number(e.words[0]), Count(e.words[1])); }},
     // RESTORE again, of a compressed string.
     {"RESTORE", "restore", kFormulaLevel, 1, 2, 2, CheckTime, ApplyRestore},
     {"SUNIONSTORE", "sunionstore", kFormulaLevel, 1, 1, EffectRow::kAny, nullptr,
@@ -419,8 +440,8 @@ const char* EffectRow::Check(Words words, uint32_t databases) const {
 
 void EffectRow::Apply(Shard& shard, const AppliedEffect& e) const {
   if (module_effect == nullptr) return apply(shard, e);
-  shard.ChangeModuleValue(e.db, e.key, module, ModuleEffectIndex(*this), e.words, e.event,
-                          [&](ModuleValue& value) { module_effect->apply(value, e.words); });
+  ChangeModuleValue(shard.context(), e.db, e.key, module, ModuleEffectIndex(*this), e.words, e.event,
+                    [&](ModuleValue& value) { module_effect->apply(value, e.words); });
 }
 
 Verb RestoreVerbOf(const Entry& value) {

@@ -83,7 +83,7 @@ enum class Verb : uint8_t {
   kBitOperation,
   kHllUnion,
   kSort,
-  kFirstOfModules = 128,  // storage/shard/module_effects.h numbers the rest
+  kFirstOfModules = 128,  // storage/shard/module_rows.h numbers the rest
 };
 
 // An effect out of a record, its words checked.

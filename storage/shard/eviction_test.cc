@@ -1,4 +1,6 @@
 // Which keys go when there is no room: the right ones, and no others.
+#include "storage/shard/eviction.h"
+
 #include <cmath>
 #include <random>
 #include <string>
@@ -6,8 +8,10 @@
 
 #include "gtest/gtest.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/shard/key_effects.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/shard_testing.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -22,7 +26,9 @@ std::string Name(int i) { return "key:" + std::to_string(i); }
 // The first half of its keys is the worse one to lose.
 class EvictionTest : public testing::Test {
  protected:
-  void Set(int i, UnixMillis expire_at = kNoExpiry) { shard_.SetString(0, Name(i), "value", expire_at, "set"); }
+  void Set(int i, UnixMillis expire_at = kNoExpiry) {
+    SetString(shard_.context(), 0, Name(i), "value", expire_at, "set");
+  }
   // Of the better half and of the other.
   std::pair<int, int> Left() {
     std::pair<int, int> left;
@@ -31,15 +37,15 @@ class EvictionTest : public testing::Test {
     }
     return left;
   }
-  Shard::Evicted Evict(const EvictionRule& rule, uint64_t keys) {
+  Evicted Evict(const EvictionRule& rule, uint64_t keys) {
     shard_.Begin(now_);
-    const Shard::Evicted gone = shard_.EvictSome(rule, UINT64_MAX, keys);
+    const Evicted gone = shard_.eviction().EvictSome(rule, UINT64_MAX, keys);
     shard_.End();
     return gone;
   }
   // Of 400 that go most are of the worse half, though only a few are looked at.
   void ExpectWorseToGo(const EvictionRule& rule) {
-    const Shard::Evicted gone = Evict(rule, 400);
+    const Evicted gone = Evict(rule, 400);
     EXPECT_EQ(gone.keys, 400u);
     EXPECT_GT(gone.bytes, 400u * 16);
     const auto [better, worse] = Left();
@@ -61,19 +67,19 @@ TEST_F(EvictionTest, TheLeastRecentlyUsedGoFirst) {
   for (int i = 0; i < kKeys / 2; ++i) shard_.Find(0, Name(i));
   shard_.End();
   ExpectWorseToGo({.first = First::kLeastRecent});
-  EXPECT_EQ(shard_.evicted_keys(), 400u);
+  EXPECT_EQ(shard_.eviction().evicted_keys(), 400u);
 }
 
 TEST_F(EvictionTest, KeysBelowTheFloorStay) {
   const EvictionRule rule{.first = First::kSoonestGone, .only_expiring = true};
   shard_.Begin(now_);
   for (int i = 0; i < kKeys; ++i) Set(i, now_ + (i < kKeys / 2 ? 9000 : 1000));
-  const Shard::Evicted none = shard_.EvictSome(rule, UINT64_MAX, kKeys, kAboveEveryScore);
+  const Evicted none = shard_.eviction().EvictSome(rule, UINT64_MAX, kKeys, kAboveEveryScore);
   EXPECT_TRUE(none.keys == 0 && none.more && none.spared);
-  const EvictionSurvey survey = shard_.eviction_survey();
+  const EvictionSurvey survey = shard_.eviction().survey();
   EXPECT_EQ(survey.keys, uint64_t{kKeys});
   EXPECT_EQ(survey.scores.front() - survey.scores.back(), 8000u);
-  EXPECT_TRUE(shard_.EvictSome(rule, UINT64_MAX, kKeys, survey.scores.front()).spared);
+  EXPECT_TRUE(shard_.eviction().EvictSome(rule, UINT64_MAX, kKeys, survey.scores.front()).spared);
   shard_.End();
   const auto [better, worse] = Left();
   EXPECT_EQ(better, kKeys / 2);
@@ -81,7 +87,7 @@ TEST_F(EvictionTest, KeysBelowTheFloorStay) {
 }
 
 TEST_F(EvictionTest, TheLeastOftenUsedGoFirst) {
-  shard_.set_access_rule({.counts = true});
+  shard_.access().set_rule({.counts = true});
   shard_.Begin(now_);
   for (int i = 0; i < kKeys; ++i) Set(i);
   for (int use = 0; use < 100; ++use) {
@@ -105,7 +111,7 @@ TEST_F(EvictionTest, KeysWithoutATimeToLiveStay) {
     shard_.Begin(now_);
     for (int i = 0; i < kKeys; ++i) Set(i, i < kKeys / 2 ? kNoExpiry : kNow + 1'000'000);
     shard_.End();
-    const Shard::Evicted gone = Evict({.first = first, .only_expiring = true}, kKeys);
+    const Evicted gone = Evict({.first = first, .only_expiring = true}, kKeys);
     EXPECT_EQ(gone.keys, kKeys / 2u);
     EXPECT_FALSE(gone.more);
     EXPECT_EQ(Left(), std::pair(kKeys / 2, 0));
@@ -114,7 +120,8 @@ TEST_F(EvictionTest, KeysWithoutATimeToLiveStay) {
 
 TEST_F(EvictionTest, AllGoInTheEndAndAreLogged) {
   shard_.Begin(now_);
-  for (int i = 0; i < kKeys; ++i) shard_.SetString(static_cast<uint32_t>(i % 3), Name(i), "value", kNoExpiry, "set");
+  for (int i = 0; i < kKeys; ++i)
+    SetString(shard_.context(), static_cast<uint32_t>(i % 3), Name(i), "value", kNoExpiry, "set");
   shard_.End();
   log_.records.clear();
   EXPECT_EQ(Evict({.first = First::kAny}, UINT64_MAX).keys, uint64_t{kKeys});
@@ -135,13 +142,13 @@ TEST_F(EvictionTest, OnlyDatabasesInUseAreVisited) {
   using List = std::vector<uint32_t>;
   EXPECT_EQ(used(), List());
   shard_.Begin(now_);
-  for (const uint32_t db : {9, 2}) shard_.SetString(db, "key", "value", kNow + 1000, "set");
+  for (const uint32_t db : {9, 2}) SetString(shard_.context(), db, "key", "value", kNow + 1000, "set");
   EXPECT_EQ(used(), (List{2, 9}));
-  shard_.SwapDb(2, 11);
+  SwapDb(shard_.context(), 2, 11);
   EXPECT_EQ(used(), (List{9, 11}));
   shard_.FlushDb(9, /*lazy=*/false);
   EXPECT_EQ(used(), List{11});
-  shard_.SetString(9, "key", "value", kNoExpiry, "set");
+  SetString(shard_.context(), 9, "key", "value", kNoExpiry, "set");
   EXPECT_EQ(used(), (List{9, 11}));
   shard_.End();
   EXPECT_EQ(Evict({.first = First::kLeastRecent}, UINT64_MAX).keys, 2u);
@@ -158,7 +165,7 @@ TEST_F(EvictionTest, ACacheFindsMostOfWhatItIsAskedFor) {
   for (int i = 1; i <= kRange; ++i) sums.push_back(sum += 1.0 / i);
   const double best = sums[kRoom - 1] / sum;
   for (const First first : {First::kLeastRecent, First::kLeastUsed}) {
-    shard_.set_access_rule({.counts = first == First::kLeastUsed});
+    shard_.access().set_rule({.counts = first == First::kLeastUsed});
     std::mt19937_64 random(1);
     int found = 0;
     int asked = 0;
@@ -169,7 +176,7 @@ TEST_F(EvictionTest, ACacheFindsMostOfWhatItIsAskedFor) {
       shard_.Begin(now_);
       const bool hit = shard_.Find(0, Name(key)) != nullptr;
       if (!hit) {
-        if (shard_.KeyCount(0) >= kRoom) shard_.EvictSome({.first = first}, 1, 1);
+        if (shard_.KeyCount(0) >= kRoom) shard_.eviction().EvictSome({.first = first}, 1, 1);
         Set(key);
       }
       shard_.End();

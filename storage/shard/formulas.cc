@@ -9,6 +9,8 @@
 #include "storage/keyspace/set.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
+#include "storage/shard/restore_effects.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -28,8 +30,8 @@ uint64_t StoreSetCombination(Shard& shard, const Destination& to, SetOperation o
   if (result.members().empty()) {
     StoreNothing(shard, to);
   } else {
-    Entry* const set = SetOps::Of(to.key.bytes, result.members(), shard.limits().set);
-    shard.StoreResult(to.db, to.key, set, RowOf(formula.verb).event, &formula);
+    Entry* const set = SetOps::Of(to.key.bytes, result.members(), shard.context().limits().set);
+    StoreResult(shard.context(), to.db, to.key, set, RowOf(formula.verb).event, &formula);
   }
   return result.members().size();
 }
@@ -69,7 +71,8 @@ uint64_t StoreSortedSetRange(Shard& shard, const Destination& to, std::string_vi
 void StoreSortedSet(Shard& shard, const Destination& to, std::span<const ScoredMember> members, std::string_view event,
                     const Formula* formula) {
   if (members.empty()) return StoreNothing(shard, to);
-  shard.StoreResult(to.db, to.key, SortedSetOps::Of(to.key.bytes, members, shard.limits().sorted_set), event, formula);
+  StoreResult(shard.context(), to.db, to.key,
+              SortedSetOps::Of(to.key.bytes, members, shard.context().limits().sorted_set), event, formula);
 }
 
 void StoreBitOperation(Shard& shard, const Destination& to, const BitOperation& operation, const Operands& operands) {
@@ -78,28 +81,29 @@ void StoreBitOperation(Shard& shard, const Destination& to, const BitOperation& 
   FormulaWords words{operation.name};
   words.insert(words.end(), operands.keys.begin(), operands.keys.end());
   const auto compute = [&](char* result) { operation.Compute(operands.values, result, size); };
-  shard.SetComputedString(to.db, to.key, size, compute, {Verb::kBitOperation, words, operands.keys});
+  SetComputedString(shard.context(), to.db, to.key, size, compute, {Verb::kBitOperation, words, operands.keys});
 }
 
 // The bytes of a sparse result depend on hll-sparse-max-bytes, which a replica need not share.
 void StoreHllUnion(Shard& shard, const Destination& to, std::span<const std::string_view> sources,
                    std::string_view value) {
   const Formula formula{Verb::kHllUnion, sources, sources};
-  shard.SetStringKeepExpiry(to.db, to.key, value, RowOf(formula.verb).event, hll::IsDense(value) ? &formula : nullptr);
+  SetStringKeepExpiry(shard.context(), to.db, to.key, value, RowOf(formula.verb).event,
+                      hll::IsDense(value) ? &formula : nullptr);
 }
 
 void StoreSortedList(Shard& shard, const Destination& to, std::span<const std::string_view> elements,
                      const SortedRange* range) {
   if (elements.empty()) return StoreNothing(shard, to);
-  Entry* const list =
-      ListOps::Push(ListOps::New(to.key.bytes, kNoExpiry, 0, elements), ListEnd::kRight, elements, shard.limits().list);
+  Entry* const list = ListOps::Push(ListOps::New(to.key.bytes, kNoExpiry, 0, elements), ListEnd::kRight, elements,
+                                    shard.context().limits().list);
   const std::string_view event = RowOf(Verb::kSort).event;
-  if (range == nullptr) return shard.StoreResult(to.db, to.key, list, event, nullptr);
+  if (range == nullptr) return StoreResult(shard.context(), to.db, to.key, list, event, nullptr);
   const Decimal first = DecimalOfCount(range->first), count = DecimalOfCount(elements.size());
   const std::string_view words[] = {
       range->source_key, "LIMIT", first.text(), count.text(), range->order.descending ? "DESC" : "ASC", "ALPHA"};
   const Formula formula{Verb::kSort, std::span(words).first(range->order.alphabetic ? 6 : 5), {words, 1}};
-  shard.StoreResult(to.db, to.key, list, event, &formula);
+  StoreResult(shard.context(), to.db, to.key, list, event, &formula);
 }
 
 }  // namespace skein::storage

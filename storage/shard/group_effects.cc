@@ -1,14 +1,16 @@
-// The effects on the consumer groups of streams.
+#include "storage/shard/group_effects.h"
+
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
+#include "absl/functional/function_ref.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
-#include "storage/shard/shard.h"
+#include "storage/shard/effect_steps.h"
 
 namespace skein::storage {
 namespace {
@@ -66,17 +68,13 @@ class IdWords {
 
 }  // namespace
 
-void Shard::AnnounceClaimable(const GroupRef& ref) {
-  if (pinned_.IsHidden(ref.key.slot)) return;
-  const Change change{ref.db, ref.key.slot, ref.key.bytes, kSilentEvent, true};
-  for (MutationObserver* observer : observers_) observer->OnClaimable(change);
-}
-
-void Shard::GroupCreate(const GroupRef& ref, const GroupPosition& position) {
-  Database& database = keyspace_->db(ref.db);
+void GroupCreate(WriteContext& context, const GroupRef& ref, const GroupPosition& position) {
+  Database& database = context.keyspace().db(ref.db);
   const Table::Position at = database.Locate(ref.key);
-  if (at && (!Holds(*at.entry(), ValueType::kStream) || Stream(*at.entry()).groups().Find(ref.name) != nullptr)) return;
-  if (!Append(
+  if (at &&
+      (!HasType(context, *at.entry(), ValueType::kStream) || Stream(*at.entry()).groups().Find(ref.name) != nullptr))
+    return;
+  if (!context.Append(
           ref.db, ref.key.slot, Verb::kGroupCreate, "xgroup-create",
           {ref.key.bytes, ref.name, StreamIdText(position.last_id).text(), Decimal(position.entries_read).text()})) {
     return;
@@ -88,51 +86,53 @@ void Shard::GroupCreate(const GroupRef& ref, const GroupPosition& position) {
   if (at) {
     database.Edit(ref.key, at, add);
   } else {
-    database.Insert(ref.key, add(StreamOps::New(ref.key.bytes, AccessNow(nullptr))));
+    database.Insert(ref.key, add(StreamOps::New(ref.key.bytes, context.access().Next(nullptr))));
   }
-  Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-create", true);
+  context.Announce(ref.db, ref.key, "xgroup-create", true);
 }
 
-void Shard::GroupSetPosition(const GroupRef& ref, const GroupPosition& position) {
-  LocatedGroup group(*keyspace_, ref);
+void GroupSetPosition(WriteContext& context, const GroupRef& ref, const GroupPosition& position) {
+  LocatedGroup group(context.keyspace(), ref);
   if (!group) return;
-  if (!Append(
+  if (!context.Append(
           ref.db, ref.key.slot, Verb::kGroupSetPosition, "xgroup-setid",
           {ref.key.bytes, ref.name, StreamIdText(position.last_id).text(), Decimal(position.entries_read).text()})) {
     return;
   }
   group.Change([&](ConsumerGroup& changed) { changed.set_position(position); });
-  Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-setid", true);
+  context.Announce(ref.db, ref.key, "xgroup-setid", true);
 }
 
-void Shard::GroupDestroy(const GroupRef& ref) {
-  if (!LocatedGroup(*keyspace_, ref)) return;
-  if (!Append(ref.db, ref.key.slot, Verb::kGroupDestroy, "xgroup-destroy", {ref.key.bytes, ref.name})) return;
-  keyspace_->db(ref.db).Edit(ref.key, [&](Entry* entry) {
-    keyspace_->FreeLater(StreamOps::RemoveGroup(entry, ref.name));
+void GroupDestroy(WriteContext& context, const GroupRef& ref) {
+  if (!LocatedGroup(context.keyspace(), ref)) return;
+  if (!context.Append(ref.db, ref.key.slot, Verb::kGroupDestroy, "xgroup-destroy", {ref.key.bytes, ref.name})) return;
+  context.keyspace().db(ref.db).Edit(ref.key, [&](Entry* entry) {
+    context.keyspace().FreeLater(StreamOps::RemoveGroup(entry, ref.name));
     return entry;
   });
-  Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-destroy", true);
+  context.Announce(ref.db, ref.key, "xgroup-destroy", true);
 }
 
-void Shard::GroupPutConsumer(const GroupRef& ref, std::string_view consumer, const ConsumerTimes& times,
-                             std::span<const Delivery> deliveries) {
-  LocatedGroup group(*keyspace_, ref);
+void GroupPutConsumer(WriteContext& context, const GroupRef& ref, std::string_view consumer, const ConsumerTimes& times,
+                      std::span<const Delivery> deliveries) {
+  LocatedGroup group(context.keyspace(), ref);
   if (!group) return;
   struct Texts {
     StreamIdText id;
     Decimal time, count;
   };
   absl::InlinedVector<Texts, 4> texts;
-  absl::InlinedVector<std::string_view, 12> words;
-  if (RecordsEffects()) {
+  absl::InlinedVector<std::string_view, 12> arguments;
+  if (context.RecordsEffects()) {
     for (const Delivery& one : deliveries) {
       texts.push_back({StreamIdText(one.id), Decimal(one.time), Decimal(static_cast<int64_t>(one.count))});
     }
-    for (const Texts& one : texts) words.insert(words.end(), {one.id.text(), one.time.text(), one.count.text()});
+    for (const Texts& one : texts)
+      arguments.insert(arguments.end(), {one.id.text(), one.time.text(), one.count.text()});
   }
-  if (!Append(ref.db, ref.key.slot, Verb::kGroupPutConsumer, "",
-              {ref.key.bytes, ref.name, consumer, Decimal(times.seen).text(), Decimal(times.active).text()}, words)) {
+  if (!context.Append(ref.db, ref.key.slot, Verb::kGroupPutConsumer, "",
+                      {ref.key.bytes, ref.name, consumer, Decimal(times.seen).text(), Decimal(times.active).text()},
+                      arguments)) {
     return;
   }
   bool created = false;
@@ -144,31 +144,32 @@ void Shard::GroupPutConsumer(const GroupRef& ref, std::string_view consumer, con
         earlier |= changed.pending().size() > before;
       },
       deliveries);
-  if (earlier) AnnounceClaimable(ref);
-  if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
+  if (earlier) context.notifier().AnnounceClaimable(ref.db, ref.key);
+  if (created) context.Announce(ref.db, ref.key, "xgroup-createconsumer", true);
 }
 
-void Shard::GroupDeleteConsumer(const GroupRef& ref, std::string_view consumer) {
-  LocatedGroup group(*keyspace_, ref);
+void GroupDeleteConsumer(WriteContext& context, const GroupRef& ref, std::string_view consumer) {
+  LocatedGroup group(context.keyspace(), ref);
   if (!group || group->consumers().Find(consumer) == nullptr) return;
-  if (!Append(ref.db, ref.key.slot, Verb::kGroupDeleteConsumer, "xgroup-delconsumer",
-              {ref.key.bytes, ref.name, consumer})) {
+  if (!context.Append(ref.db, ref.key.slot, Verb::kGroupDeleteConsumer, "xgroup-delconsumer",
+                      {ref.key.bytes, ref.name, consumer})) {
     return;
   }
   group.Change([&](ConsumerGroup& changed) { changed.DeleteConsumer(consumer); });
-  Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-delconsumer", true);
+  context.Announce(ref.db, ref.key, "xgroup-delconsumer", true);
 }
 
-void Shard::GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis time, const GroupPosition& position,
-                      std::span<const StreamId> ids) {
-  LocatedGroup group(*keyspace_, ref);
+void GroupRead(WriteContext& context, const GroupRef& ref, std::string_view consumer, UnixMillis time,
+               const GroupPosition& position, std::span<const StreamId> ids) {
+  LocatedGroup group(context.keyspace(), ref);
   if (!group) return;
-  const bool appended = RecordsEffects()
-                            ? Append(ref.db, ref.key.slot, Verb::kGroupRead, "",
-                                     {ref.key.bytes, ref.name, consumer, Decimal(time).text(),
-                                      StreamIdText(position.last_id).text(), Decimal(position.entries_read).text()},
-                                     IdWords(ids).words())
-                            : Append(ref.db, ref.key.slot, Verb::kGroupRead, "", {});
+  const bool appended =
+      context.RecordsEffects()
+          ? context.Append(ref.db, ref.key.slot, Verb::kGroupRead, "",
+                           {ref.key.bytes, ref.name, consumer, Decimal(time).text(),
+                            StreamIdText(position.last_id).text(), Decimal(position.entries_read).text()},
+                           IdWords(ids).words())
+          : context.Append(ref.db, ref.key.slot, Verb::kGroupRead, "", {});
   if (!appended) return;
   ConsumerTimes times{time, time};
   if (ids.empty()) {
@@ -184,29 +185,29 @@ void Shard::GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis
         created = changed.PutConsumer(consumer, times, deliveries, /*in_stream=*/[](StreamId) { return true; });
       },
       deliveries);
-  if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
+  if (created) context.Announce(ref.db, ref.key, "xgroup-createconsumer", true);
 }
 
-void Shard::GroupRelease(const GroupRef& ref, std::span<const Delivery> deliveries) {
-  LocatedGroup group(*keyspace_, ref);
+void GroupRelease(WriteContext& context, const GroupRef& ref, std::span<const Delivery> deliveries) {
+  LocatedGroup group(context.keyspace(), ref);
   if (!group || deliveries.empty()) return;
   std::vector<std::pair<StreamIdText, Decimal>> texts;
-  std::vector<std::string_view> words;
-  if (RecordsEffects()) {
+  std::vector<std::string_view> arguments;
+  if (context.RecordsEffects()) {
     for (const Delivery& one : deliveries) texts.emplace_back(one.id, static_cast<int64_t>(one.count));
-    for (const auto& [id, count] : texts) words.insert(words.end(), {id.text(), count.text()});
+    for (const auto& [id, count] : texts) arguments.insert(arguments.end(), {id.text(), count.text()});
   }
-  if (!Append(ref.db, ref.key.slot, Verb::kGroupRelease, "", {ref.key.bytes, ref.name}, words)) return;
+  if (!context.Append(ref.db, ref.key.slot, Verb::kGroupRelease, "", {ref.key.bytes, ref.name}, arguments)) return;
   group.Change(
       [&](ConsumerGroup& changed) {
         for (const Delivery& one : deliveries) changed.Release(one.id, one.count, group.InStream());
       },
       deliveries);
-  AnnounceClaimable(ref);
+  context.notifier().AnnounceClaimable(ref.db, ref.key);
 }
 
-uint64_t Shard::GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> ids) {
-  LocatedGroup group(*keyspace_, ref);
+uint64_t GroupAcknowledge(WriteContext& context, const GroupRef& ref, std::span<const StreamId> ids) {
+  LocatedGroup group(context.keyspace(), ref);
   if (!group) return 0;
   absl::InlinedVector<StreamId, 16> found;
   for (const StreamId id : ids) {
@@ -215,34 +216,35 @@ uint64_t Shard::GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> 
   if (found.empty()) return 0;
   std::sort(found.begin(), found.end());
   found.erase(std::unique(found.begin(), found.end()), found.end());
-  if (!Append(ref.db, ref.key.slot, Verb::kGroupAcknowledge, "", {ref.key.bytes, ref.name},
-              IdWords({found.data(), RecordsEffects() ? found.size() : 0}).words())) {
+  if (!context.Append(ref.db, ref.key.slot, Verb::kGroupAcknowledge, "", {ref.key.bytes, ref.name},
+                      IdWords({found.data(), context.RecordsEffects() ? found.size() : 0}).words())) {
     return 0;
   }
   group.Acknowledge(found);
   return found.size();
 }
 
-void Shard::GroupAcknowledgeOldest(const GroupRef& ref, uint64_t count) {
-  const LocatedGroup group(*keyspace_, ref);
+void GroupAcknowledgeOldest(WriteContext& context, const GroupRef& ref, uint64_t count) {
+  const LocatedGroup group(context.keyspace(), ref);
   if (!group || count == 0 || count > group.stream().size()) return;
   const StreamIdRange range = group.stream().RangeOf(0, count);
   if (group->pending().CountInStream(range) == 0) return;
-  if (!Append(ref.db, ref.key.slot, Verb::kGroupAcknowledgeOldest, "",
-              {ref.key.bytes, ref.name, Decimal(static_cast<int64_t>(count)).text()})) {
+  if (!context.Append(ref.db, ref.key.slot, Verb::kGroupAcknowledgeOldest, "",
+                      {ref.key.bytes, ref.name, Decimal(static_cast<int64_t>(count)).text()})) {
     return;
   }
-  keyspace_->db(ref.db).Edit(ref.key, [&](Entry* entry) {
-    if (Entry* const removed = StreamOps::AcknowledgeRange(entry, ref.name, range)) keyspace_->FreeLater(removed);
+  context.keyspace().db(ref.db).Edit(ref.key, [&](Entry* entry) {
+    if (Entry* const removed = StreamOps::AcknowledgeRange(entry, ref.name, range))
+      context.keyspace().FreeLater(removed);
     return entry;
   });
 }
 
-bool Shard::SweepPendingEntries() {
-  for (uint32_t db = 0; !loading_ && db < databases(); ++db) {
-    const Entry* const stream = keyspace_->db(db).unswept_stream();
+bool SweepPendingEntries(WriteContext& context) {
+  for (uint32_t db = 0; db < context.keyspace().databases(); ++db) {
+    const Entry* const stream = context.keyspace().db(db).unswept_stream();
     if (stream == nullptr) continue;
-    keyspace_->db(db).Edit(Key(stream->key()), [](Entry* entry) {
+    context.keyspace().db(db).Edit(Key(stream->key()), [](Entry* entry) {
       StreamOps::Sweep(entry);
       return entry;
     });
@@ -251,16 +253,16 @@ bool Shard::SweepPendingEntries() {
   return false;
 }
 
-void Shard::GroupsNotePending(uint32_t db, const Key& key, std::span<const StreamIdRange> ranges) {
-  if (ranges.empty() || !slot_guard_.Allows(key.slot)) return;
-  keyspace_->db(db).Edit(key, [&](Entry* entry) {
+void GroupsNotePending(WriteContext& context, uint32_t db, const Key& key, std::span<const StreamIdRange> ranges) {
+  if (ranges.empty() || !context.slot_guard().Allows(key.slot)) return;
+  context.keyspace().db(db).Edit(key, [&](Entry* entry) {
     for (const StreamIdRange& range : ranges) StreamOps::AddPendingRange(entry, range);
     return entry;
   });
 }
 
-void Shard::GroupTouchConsumer(const GroupRef& ref, std::string_view consumer, UnixMillis time) {
-  LocatedGroup group(*keyspace_, ref);
+void GroupTouchConsumer(WriteContext& context, const GroupRef& ref, std::string_view consumer, UnixMillis time) {
+  LocatedGroup group(context.keyspace(), ref);
   const Consumer* const known = group ? group->consumers().Find(consumer) : nullptr;
   if (known == nullptr || known->times.seen == time) return;
   const ConsumerTimes times{time, known->times.active};

@@ -6,6 +6,8 @@
 
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/shard/hash_effects.h"
+#include "storage/shard/key_effects.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/shard_testing.h"
 
@@ -18,7 +20,7 @@ using Words = std::vector<std::string_view>;
 
 class HashExpiryTest : public testing::Test, public MutationObserver {
  protected:
-  HashExpiryTest() { shard_.AddObserver(this); }
+  HashExpiryTest() { shard_.notifier().AddObserver(this); }
   void OnChange(const Change& change) override {
     events_ += (events_.empty() ? "" : ", ") + std::string(change.event) + " " + std::string(change.key);
   }
@@ -28,8 +30,8 @@ class HashExpiryTest : public testing::Test, public MutationObserver {
     shard_.Begin(kNow);
     for (int i = 0; i < fields; ++i) {
       const std::string field = "f" + std::to_string(i);
-      shard_.HashSet(db, key, Words{field, "value"}, "hset");
-      shard_.HashExpire(db, key, kNow + first + i * step, Words{field}, "hexpire");
+      HashSet(shard_.context(), db, key, Words{field, "value"}, "hset");
+      HashExpire(shard_.context(), db, key, kNow + first + i * step, Words{field}, "hexpire");
     }
     shard_.End();
     events_.clear();
@@ -38,9 +40,9 @@ class HashExpiryTest : public testing::Test, public MutationObserver {
     const Entry* const entry = shard_.keyspace().db(db).Find(key);
     return entry == nullptr ? 0 : Hash(*entry).size();
   }
-  Shard::ExpireSlice Expire(UnixMillis now, uint32_t most = 1000) {
+  Expiration::Slice Expire(UnixMillis now, uint32_t most = 1000) {
     shard_.Begin(now);
-    const Shard::ExpireSlice slice = shard_.ExpireSome(most);
+    const Expiration::Slice slice = shard_.expiration().ExpireSome(most);
     shard_.End();
     return slice;
   }
@@ -61,9 +63,9 @@ TEST_F(HashExpiryTest, FieldsGoOnceTheirTimeHasPassedAndTheHashWithTheLast) {
   Expire(kNow + 1000);
   EXPECT_EQ(events_, "hexpired h, del h");
   EXPECT_EQ(shard_.KeyCount(0), 0u);
-  EXPECT_EQ(shard_.expired_fields(), 3u);
-  EXPECT_EQ(shard_.actively_expired_fields(), 3u);
-  EXPECT_EQ(shard_.expired_keys(), 0u);
+  EXPECT_EQ(shard_.expiration().stats().fields, 3u);
+  EXPECT_EQ(shard_.expiration().stats().active_fields, 3u);
+  EXPECT_EQ(shard_.expiration().stats().keys, 0u);
 }
 
 // However many hashes there are whose fields have time: what is due is found without looking at them.
@@ -80,7 +82,7 @@ TEST_F(HashExpiryTest, WhatWasDueFirstGoesFirstInBoundedSlices) {
   EXPECT_FALSE(Expire(kNow + 200).more_due);
   EXPECT_EQ(shard_.PartlyExpiringKeyCount(0), 2000u);
   EXPECT_EQ(shard_.PartlyExpiringKeyCount(1), 0u);
-  EXPECT_EQ(shard_.expired_fields(), 60u);
+  EXPECT_EQ(shard_.expiration().stats().fields, 60u);
 }
 
 TEST_F(HashExpiryTest, ALargeHashLosesThoseOfTheSecondsThatHavePassed) {
@@ -102,28 +104,28 @@ TEST_F(HashExpiryTest, ALargeHashLosesThoseOfTheSecondsThatHavePassed) {
 TEST_F(HashExpiryTest, OnlyWhoDecidesExpiryDeletes) {
   Make("h", 2, 10, 0);
   const std::string field = "f1";
-  shard_.set_decides_expiry(false);
+  shard_.expiration().set_enabled(false);
   shard_.Begin(kNow + 20);
-  shard_.ExpireFields(0, std::string("h"), Words{field, "none"});
+  shard_.expiration().ExpireFields(0, std::string("h"), Words{field, "none"});
   EXPECT_EQ(shard_.End(), 0u);
   EXPECT_EQ(Size("h"), 2u);
-  shard_.set_decides_expiry(true);
+  shard_.expiration().set_enabled(true);
   shard_.Begin(kNow + 20);
-  shard_.ExpireFields(0, std::string("h"), Words{field, "none"});
+  shard_.expiration().ExpireFields(0, std::string("h"), Words{field, "none"});
   shard_.End();
   EXPECT_EQ(log_.records.back().body, "*3\r\n$13\r\nHDEL:hexpired\r\n$1\r\nh\r\n$2\r\nf1\r\n");
   EXPECT_EQ(Size("h"), 1u);
-  EXPECT_EQ(shard_.expired_fields(), 1u);
-  EXPECT_EQ(shard_.actively_expired_fields(), 0u);
+  EXPECT_EQ(shard_.expiration().stats().fields, 1u);
+  EXPECT_EQ(shard_.expiration().stats().active_fields, 0u);
 }
 
 // A replica of an older version could not read that a field has gone.
 TEST_F(HashExpiryTest, NothingIsDeletedThatTheGroupCannotRead) {
   Make("h", 2, 10, 0);
-  shard_.set_level(0);
+  shard_.effect_log().set_level(0);
   EXPECT_FALSE(Expire(kNow + 20).more_due);
   EXPECT_EQ(Size("h"), 2u);
-  shard_.set_level(kEffectLevel);
+  shard_.effect_log().set_level(kEffectLevel);
   Expire(kNow + 20);
   EXPECT_EQ(Size("h"), 0u);
 }
@@ -131,22 +133,22 @@ TEST_F(HashExpiryTest, NothingIsDeletedThatTheGroupCannotRead) {
 TEST_F(HashExpiryTest, AKeyThatHasExpiredGoesAsAWhole) {
   Make("h", 3, 10, 10);
   shard_.Begin(kNow);
-  shard_.SetExpiry(0, std::string("h"), kNow + 5);
+  SetKeyExpiry(shard_.context(), 0, std::string("h"), kNow + 5);
   shard_.End();
   events_.clear();
   Expire(kNow + 20);
   EXPECT_EQ(events_, "expired h");
-  EXPECT_EQ(shard_.expired_fields(), 0u);
+  EXPECT_EQ(shard_.expiration().stats().fields, 0u);
 }
 
 // The times of fields follow whatever happens to the key, and are forgotten with it.
 TEST_F(HashExpiryTest, TimesFollowTheKey) {
   Make("h", 1, 10, 0);
   shard_.Begin(kNow);
-  shard_.Copy(0, std::string("h"), 1, std::string("copy"));
-  shard_.Rename(0, std::string("h"), std::string("renamed"));
-  shard_.Copy(0, std::string("renamed"), 0, std::string("persists"));
-  shard_.HashPersist(0, std::string("persists"), Words{"f0"}, "hpersist");
+  CopyKey(shard_.context(), 0, std::string("h"), 1, std::string("copy"));
+  RenameKey(shard_.context(), 0, std::string("h"), std::string("renamed"));
+  CopyKey(shard_.context(), 0, std::string("renamed"), 0, std::string("persists"));
+  HashPersist(shard_.context(), 0, std::string("persists"), Words{"f0"}, "hpersist");
   shard_.End();
   EXPECT_EQ(shard_.PartlyExpiringKeyCount(0), 1u);
   EXPECT_EQ(shard_.PartlyExpiringKeyCount(1), 1u);
@@ -167,7 +169,7 @@ TEST_F(HashExpiryTest, MemoryOfTheIndexIsCountedAndGivenBack) {
   for (int i = 0; i < 3000; ++i) Make("h" + std::to_string(i), 1, i, 0);
   const uint64_t timed = shard_.used_bytes();
   shard_.Begin(kNow);
-  for (int i = 0; i < 3000; ++i) shard_.HashPersist(0, "h" + std::to_string(i), Words{"f0"}, "hpersist");
+  for (int i = 0; i < 3000; ++i) HashPersist(shard_.context(), 0, "h" + std::to_string(i), Words{"f0"}, "hpersist");
   shard_.End();
   // A hash's place in the index.
   EXPECT_GT(timed - shard_.used_bytes(), 3000u * 16);

@@ -22,14 +22,14 @@ TEST(KeyUse, AUseByAFasterClockIsRecent) {
 
 TEST(UseHints, OnlyAReplacingHintMakesAKeyOlder) {
   Shard shard({}, nullptr);
-  shard.set_access_rule({.evicts_by_use = true});
+  shard.access().set_rule({.evicts_by_use = true});
   shard.set_loading_time(kUseTime);
   shard.LoadItem({.key = "k", .use = KeyUse::Idle(50), .string = "v"});
   const auto idle_after = [&](const UseHint& hint) {
     UseHints hints;
     hints.Add(hint);
-    EXPECT_TRUE(shard.ApplyUseHints(hints.Take().at(0), kUseTime));
-    return shard.UseOf(*shard.Find(0, "k", Shard::Touch::kNo)).value;
+    EXPECT_TRUE(shard.access().ApplyHints(hints.Take().at(0), kUseTime));
+    return shard.access().UseOf(*shard.Find(0, "k", Shard::Touch::kNo)).value;
   };
   const uint32_t clock = LruClock(kUseTime);
   EXPECT_EQ(idle_after({0, "k", clock - 90}), 50u);
@@ -50,13 +50,13 @@ TEST(UseHints, AreBoundedAndSurviveDamage) {
   for (UseHint read; ReadUseHint(&rest, &read);) ASSERT_EQ(read, hint);
   EXPECT_TRUE(rest.empty());
   Shard shard({}, nullptr);
-  shard.set_access_rule({.counts = true, .evicts_by_use = true});
+  shard.access().set_rule({.counts = true, .evicts_by_use = true});
   shard.LoadItem({.db = 3, .key = "some key", .string = "v"});
   for (int i = 0; i < 2000; ++i) {
     std::string bytes = batches[0].substr(0, 1 + random() % 100);
-    EXPECT_EQ(shard.ApplyUseHints(bytes, kUseTime), bytes.size() % 16 == 0);
+    EXPECT_EQ(shard.access().ApplyHints(bytes, kUseTime), bytes.size() % 16 == 0);
     bytes[random() % bytes.size()] = static_cast<char>(random());
-    shard.ApplyUseHints(bytes, kUseTime);
+    shard.access().ApplyHints(bytes, kUseTime);
   }
   EXPECT_EQ(shard.KeyCount(3), 1u);
 }

@@ -23,6 +23,7 @@
 #include "storage/shard/bench_measure.h"
 #include "storage/shard/repeated_runs.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -82,7 +83,8 @@ void Bytes(uint64_t keys, bool one_slot, bool expiring) {
   uint64_t worst_at = 0;
   for (uint64_t i = 0; i < keys; ++i) {
     shard.Begin(kNow);
-    shard.SetString(0, Key(Name(i, one_slot).text()), kValue, expiring ? kNow + 1'000'000 : kNoExpiry, "set");
+    SetString(shard.context(), 0, Key(Name(i, one_slot).text()), kValue, expiring ? kNow + 1'000'000 : kNoExpiry,
+              "set");
     shard.End();
     if (static_cast<double>(i + 1) < next) continue;
     next *= 1.0905;
@@ -96,7 +98,7 @@ void Bytes(uint64_t keys, bool one_slot, bool expiring) {
 void Fill(Shard* shard, uint64_t keys, bool one_slot) {
   for (uint64_t i = 0; i < keys; ++i) {
     shard->Begin(kNow);
-    shard->SetString(0, Key(Name(i, one_slot).text()), kValue, kNoExpiry, "set");
+    SetString(shard->context(), 0, Key(Name(i, one_slot).text()), kValue, kNoExpiry, "set");
     shard->End();
   }
 }
@@ -143,8 +145,9 @@ void Speed(uint64_t keys, bool one_slot) {
       IntText scratch;
       found += static_cast<unsigned char>(shard.Find(0, key)->string(&scratch)[0]) != 0;
     });
-    const double set = PerOperation(shard, keys, total, one_slot, prefetch,
-                                    [&](const Key& key) { shard.SetString(0, key, kValue, kNoExpiry, "set"); });
+    const double set = PerOperation(shard, keys, total, one_slot, prefetch, [&](const Key& key) {
+      SetString(shard.context(), 0, key, kValue, kNoExpiry, "set");
+    });
     std::printf("%-28s %9lu keys: Find %5.0f ns, SetString %5.0f ns, %s (hash and slot included)\n",
                 one_slot ? "one slot" : "all slots", keys, find, set, prefetch ? "prefetched by 16" : "one by one");
   }
@@ -166,7 +169,7 @@ void LongestOperations(RunRecord* run, uint64_t keys, bool one_slot) {
       longest.Time([&] {
         shard.Begin(kNow);
         if (growing) {
-          shard.SetString(0, Key(name.text()), kValue, kNoExpiry, "set");
+          SetString(shard.context(), 0, Key(name.text()), kValue, kNoExpiry, "set");
         } else {
           shard.Delete(0, Key(name.text()), "del", false);
         }

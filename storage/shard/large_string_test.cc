@@ -6,6 +6,7 @@
 #include "gtest/gtest.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/snapshot_fixture.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -26,7 +27,7 @@ TEST_F(LargeStringTest, OverwritingLeavesSharesAsTheyWereAndNothingOfTheOldValue
     Set(0, "key", text, expire_at);
     shard_.Begin(kNow);
     if (random() % 3 == 0) {
-      shard_.SetRange(0, "key", text.size() + 200, "end");
+      SetRange(shard_.context(), 0, "key", text.size() + 200, "end");
       text += std::string(200, '\0') + "end";
     }
     const Entry& entry = *shard_.Find(0, "key");

@@ -29,9 +29,15 @@
 #include "storage/keyspace/sorted_set.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/bench_measure.h"
+#include "storage/shard/hash_effects.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/list_effects.h"
 #include "storage/shard/repeated_runs.h"
+#include "storage/shard/set_effects.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/snapshot.h"
+#include "storage/shard/sorted_set_effects.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -125,9 +131,9 @@ class Bench {
     uint64_t most = before, writes = 0;
     const auto sink = std::make_shared<Encoding>();
     Longest longest(run_, what, Longest::Runs::kVary);
-    if (!shard_.BeginSnapshot({budget, sink}).ok()) std::abort();
+    if (!shard_.snapshots().Begin({budget, sink}).ok()) std::abort();
     while (!sink->done()) {
-      longest.Time([&] { shard_.StepSnapshot(256); });
+      longest.Time([&] { shard_.snapshots().Step(256); });
       for (uint64_t i = 0; i < kGroup; ++i, ++writes) Do(&longest, write);
       most = std::max(most, ResidentBytes());
       usleep(kGroup * 1'000'000 / kRate);
@@ -173,7 +179,7 @@ class HashBench : public Bench {
     SaveUnderWrites(Named("saved under writes"), [&] { SetNow(kKey, Random(fields_), "value_of_16bytes"); });
     {
       Longest longest(run_, Named("COPY"));
-      Do(&longest, [&] { shard_.Copy(0, Key(kKey), 0, Key(kCopy)); });
+      Do(&longest, [&] { CopyKey(shard_.context(), 0, Key(kKey), 0, Key(kCopy)); });
     }
     Sets(Named("changing after COPY"), kKey);
     Sets(Named("changing the copy"), kCopy);
@@ -183,15 +189,15 @@ class HashBench : public Bench {
     }
     Sets(Named("changing after DEL"), kKey);
     shard_.Begin(kNow);
-    shard_.Copy(0, Key(kKey), 0, Key(kCopy));
-    shard_.SetExpiry(0, Key(kCopy), kNow + 1);
+    CopyKey(shard_.context(), 0, Key(kKey), 0, Key(kCopy));
+    SetKeyExpiry(shard_.context(), 0, Key(kCopy), kNow + 1);
     shard_.End();
     Sets(Named("changing the copy"), kCopy);
     {
       Longest longest(run_, Named("expiring"));
       longest.Time([&] {
         shard_.Begin(kNow + 2);
-        if (shard_.ExpireSome(100).expired != 1) std::abort();
+        if (shard_.expiration().ExpireSome(100).expired != 1) std::abort();
         shard_.End();
       });
     }
@@ -211,20 +217,21 @@ class HashBench : public Bench {
   void RemoveNow(std::string_view key, uint64_t i) {
     const Field field(i);
     const std::string_view text = field.text();
-    is_set_ ? shard_.SetRemove(0, Key(key), {&text, 1}, "srem") : shard_.HashDelete(0, Key(key), {&text, 1}, "hdel");
+    is_set_ ? SetRemove(shard_.context(), 0, Key(key), {&text, 1}, "srem")
+            : HashDelete(shard_.context(), 0, Key(key), {&text, 1}, "hdel");
   }
   void SetNow(std::string_view key, uint64_t i, std::string_view value) {
     const Field field(i);
     if (is_set_) {
       // One that is there goes and comes again.
       const std::string_view text = field.text();
-      if (shard_.SetAdd(0, Key(key), {&text, 1}, "sadd") != 0) return;
+      if (SetAdd(shard_.context(), 0, Key(key), {&text, 1}, "sadd") != 0) return;
       RemoveNow(key, i);
-      shard_.SetAdd(0, Key(key), {&text, 1}, "sadd");
+      SetAdd(shard_.context(), 0, Key(key), {&text, 1}, "sadd");
       return;
     }
     const std::string_view pair[] = {field.text(), value};
-    shard_.HashSet(0, Key(key), pair, "hset");
+    HashSet(shard_.context(), 0, Key(key), pair, "hset");
   }
   void Set(Longest* longest, std::string_view key, uint64_t i, std::string_view value) {
     Do(longest, [&] { SetNow(key, i, value); });
@@ -251,13 +258,13 @@ class ListBench : public Bench {
     SaveUnderWrites("list: saved under writes", [&] { ChangeNow(kKey); });
     {
       Longest longest(run_, "list: COPY");
-      Do(&longest, [&] { shard_.Copy(0, Key(kKey), 0, Key(kCopy)); });
+      Do(&longest, [&] { CopyKey(shard_.context(), 0, Key(kKey), 0, Key(kCopy)); });
     }
     Changes("list: changing after COPY", kKey);
     Changes("list: changing the copy", kCopy);
     {
       Longest longest(run_, "list: LTRIM");
-      Do(&longest, [&] { shard_.ListTrim(0, Key(kKey), elements_ / 3, elements_ / 3 * 2); });
+      Do(&longest, [&] { ListTrim(shard_.context(), 0, Key(kKey), elements_ / 3, elements_ / 3 * 2); });
     }
     Changes("list: changing after LTRIM", kKey);
     {
@@ -267,7 +274,7 @@ class ListBench : public Bench {
     Changes("list: changing after DEL", kKey);
     {
       Longest longest(run_, "list: shrinking");
-      while (shard_.KeyCount(0) != 0) Do(&longest, [&] { shard_.ListPop(0, Key(kKey), AnyEnd(), 1); });
+      while (shard_.KeyCount(0) != 0) Do(&longest, [&] { ListPop(shard_.context(), 0, Key(kKey), AnyEnd(), 1); });
     }
   }
 
@@ -275,7 +282,7 @@ class ListBench : public Bench {
   static constexpr std::string_view kElement = "element-16-bytes";
 
   ListEnd AnyEnd() { return Random(2) == 0 ? ListEnd::kLeft : ListEnd::kRight; }
-  void Push(std::string_view key, ListEnd end) { shard_.ListPush(0, Key(key), end, {&kElement, 1}); }
+  void Push(std::string_view key, ListEnd end) { ListPush(shard_.context(), 0, Key(key), end, {&kElement, 1}); }
   // One element at an end or in the middle: as many come as go.
   void ChangeNow(std::string_view key) {
     const uint64_t size = List(*shard_.Find(0, Key(key))).size();
@@ -284,11 +291,11 @@ class ListBench : public Bench {
       case 1:
         return Push(key, AnyEnd());
       case 2:
-        return shard_.ListInsert(0, Key(key), Random(size), kElement);
+        return ListInsert(shard_.context(), 0, Key(key), Random(size), kElement);
       case 3:
-        return shard_.ListSet(0, Key(key), Random(size), "ELEMENT-16-BYTES");
+        return ListSet(shard_.context(), 0, Key(key), Random(size), "ELEMENT-16-BYTES");
       default:
-        return shard_.ListPop(0, Key(key), AnyEnd(), 1);
+        return ListPop(shard_.context(), 0, Key(key), AnyEnd(), 1);
     }
   }
   void Changes(const char* what, std::string_view key) {
@@ -324,7 +331,7 @@ class SortedSetBench : public Bench {
     SaveUnderWrites("zset: saved under writes", [&] { SetNow(kKey, Random(members_)); });
     {
       Longest longest(run_, "zset: COPY");
-      Do(&longest, [&] { shard_.Copy(0, Key(kKey), 0, Key(kCopy)); });
+      Do(&longest, [&] { CopyKey(shard_.context(), 0, Key(kKey), 0, Key(kCopy)); });
     }
     Sets("zset: changing after COPY", kKey);
     Sets("zset: changing the copy", kCopy);
@@ -336,7 +343,7 @@ class SortedSetBench : public Bench {
     {
       Longest longest(run_, "zset: taking the least");
       for (uint64_t i = 0; i < members_ / 4; ++i) {
-        Do(&longest, [&] { shard_.SortedSetRemoveRange(0, Key(kKey), 0, 1, "zpopmin"); });
+        Do(&longest, [&] { SortedSetRemoveRange(shard_.context(), 0, Key(kKey), 0, 1, "zpopmin"); });
       }
     }
     {
@@ -344,7 +351,7 @@ class SortedSetBench : public Bench {
       for (uint64_t i = 0, at = 0; i < members_; ++i, at = (at + 999'983) % members_) {
         const Field member(at);
         const std::string_view text = member.text();
-        Do(&longest, [&] { shard_.SortedSetRemove(0, Key(kKey), {&text, 1}, "zrem"); });
+        Do(&longest, [&] { SortedSetRemove(shard_.context(), 0, Key(kKey), {&text, 1}, "zrem"); });
       }
     }
     if (shard_.KeyCount(0) != 0 || ranks_ == 0) std::abort();
@@ -354,7 +361,7 @@ class SortedSetBench : public Bench {
   void SetNow(std::string_view key, uint64_t i) {
     const Field member(i);
     const ScoredMember scored{member.text(), static_cast<double>(Random(uint64_t{1} << 50)) / 1024};
-    shard_.SortedSetAdd(0, Key(key), {&scored, 1}, "zadd");
+    SortedSetAdd(shard_.context(), 0, Key(key), {&scored, 1}, "zadd");
   }
   void Set(Longest* longest, std::string_view key, uint64_t i) {
     Do(longest, [&] { SetNow(key, i); });
@@ -382,14 +389,14 @@ class StringBench : public Bench {
     Overwrites("string: SETRANGE");
     SaveUnderWrites("string: saved under writes", [&] {
       if (Random(2) == 0) {
-        shard_.AppendString(0, Key(kKey), "0123456789");
+        AppendString(shard_.context(), 0, Key(kKey), "0123456789");
       } else {
-        shard_.SetRange(0, Key(kKey), Random(bytes_), "0123456789");
+        SetRange(shard_.context(), 0, Key(kKey), Random(bytes_), "0123456789");
       }
     });
     {
       Longest longest(run_, "string: COPY");
-      Do(&longest, [&] { shard_.Copy(0, Key(kKey), 0, Key(kCopy)); });
+      Do(&longest, [&] { CopyKey(shard_.context(), 0, Key(kKey), 0, Key(kCopy)); });
     }
     Overwrites("string: SETRANGE after COPY");
     {
@@ -403,7 +410,7 @@ class StringBench : public Bench {
   static constexpr size_t kPiece = 16 << 10;
 
   void Append(Longest* longest, std::string_view bytes) {
-    Do(longest, [&] { shard_.AppendString(0, Key(kKey), bytes); });
+    Do(longest, [&] { AppendString(shard_.context(), 0, Key(kKey), bytes); });
   }
   void Appends(const char* what) {
     Longest longest(run_, what);
@@ -412,7 +419,7 @@ class StringBench : public Bench {
   void Overwrites(const char* what) {
     Longest longest(run_, what);
     for (uint64_t i = 0; i < kOperations; ++i) {
-      Do(&longest, [&] { shard_.SetRange(0, Key(kKey), Random(bytes_), "0123456789"); });
+      Do(&longest, [&] { SetRange(shard_.context(), 0, Key(kKey), Random(bytes_), "0123456789"); });
     }
   }
 

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "storage/rdb/item.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/shard_testing.h"
 
@@ -27,7 +28,7 @@ TEST(LoadItem, PutsKeysIntoTheTablesAndNowhereElse) {
   FakeLog log;
   Counting observer;
   Shard shard({0, 1, 4}, &log);
-  shard.AddObserver(&observer);
+  shard.notifier().AddObserver(&observer);
   const std::string large(5000, 'x');
   shard.LoadItem(ItemOf(0, "int", "12345"));
   shard.LoadItem(ItemOf(0, "small", "text"));
@@ -43,7 +44,7 @@ TEST(LoadItem, PutsKeysIntoTheTablesAndNowhereElse) {
   EXPECT_EQ(shard.End(), 0u);
   EXPECT_TRUE(log.records.empty());
   EXPECT_EQ(observer.changes, 0);
-  EXPECT_EQ(shard.changes(), 0u);
+  EXPECT_EQ(shard.effect_log().changes(), 0u);
 }
 
 TEST(LoadItem, ReplacesWhatTheKeyHeldWithItsExpiry) {

@@ -6,6 +6,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/runbook.h"
+#include "storage/shard/effect_rows.h"
 
 namespace skein::storage {
 namespace {

@@ -1,73 +1,21 @@
 #include "storage/shard/module_effects.h"
 
-#include <algorithm>
-#include <array>
-#include <iterator>
-
-#include "glog/logging.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/module_entry.h"
-#include "storage/shard/shard.h"
+#include "storage/shard/effect_rows.h"
+#include "storage/shard/effect_steps.h"
+#include "storage/shard/module_rows.h"
 
 namespace skein::storage {
-namespace {
 
-constexpr auto kFirstModuleVerb = static_cast<size_t>(Verb::kFirstOfModules);
-
-struct ModuleRows {
-  ModuleRows() {
-    for (const Module& module : kModuleRegistry) {
-      CHECK_LE(module.level, kEffectLevel);
-      restore[static_cast<size_t>(module.id)] = static_cast<Verb>(kFirstModuleVerb + count);
-      rows.at(count) = RowOf(Verb::kRestore);
-      rows[count++].level = module.level;
-      for (const ModuleEffect& e : module.type().effects()) {
-        rows.at(count++) = {e.name, e.event, module.level, 1, e.least, e.most, nullptr, nullptr, &e, module.id};
-      }
-    }
-  }
-
-  std::array<EffectRow, 256 - kFirstModuleVerb> rows{};
-  size_t count = 0;
-  std::array<Verb, std::size(kModuleRegistry)> restore{};  // the type's effects follow it
-};
-
-const ModuleRows& AllModuleRows() {
-  static const ModuleRows kAll;
-  return kAll;
-}
-
-}  // namespace
-
-Verb ModuleRestoreVerb(ModuleId id) { return AllModuleRows().restore[static_cast<size_t>(id)]; }
-
-Verb ModuleVerb(ModuleId id, size_t effect) {
-  return static_cast<Verb>(static_cast<size_t>(ModuleRestoreVerb(id)) + 1 + effect);
-}
-
-size_t ModuleEffectIndex(const EffectRow& row) {
-  return static_cast<size_t>(row.module_effect - ModuleOf(row.module).type().effects().data());
-}
-
-// Not inlined into the flattened Shard::Append.
-[[gnu::noinline]] const EffectRow& ModuleRowOf(Verb verb) {
-  return AllModuleRows().rows[static_cast<size_t>(verb) - kFirstModuleVerb];
-}
-
-const EffectRow* FindModuleEffect(std::string_view name) {
-  const std::span rows(AllModuleRows().rows.data(), AllModuleRows().count);
-  const auto found = std::ranges::find(rows, name, &EffectRow::name);
-  return found == rows.end() ? nullptr : &*found;
-}
-
-void Shard::ChangeModuleValue(uint32_t db, const Key& key, ModuleId id, size_t effect, ModuleWords words,
-                              std::string_view event, absl::FunctionRef<void(ModuleValue&)> change) {
-  Database& database = keyspace_->db(db);
+void ChangeModuleValue(WriteContext& context, uint32_t db, const Key& key, ModuleId id, size_t effect,
+                       ModuleWords arguments, std::string_view event, absl::FunctionRef<void(ModuleValue&)> change) {
+  Database& database = context.keyspace().db(db);
   const Table::Position at = database.Locate(key);
   if (at && !ModuleEntry::Holds(*at.entry(), id)) return;
-  if (!Append(db, key.slot, ModuleVerb(id, effect), event, {key.bytes}, words)) return;
+  if (!context.Append(db, key.slot, ModuleVerb(id, effect), event, {key.bytes}, arguments)) return;
   const auto edit = [&](Entry* entry) {
-    ModuleEntry value(id, key.bytes, entry, keyspace_.get());
+    ModuleEntry value(id, key.bytes, entry, &context.keyspace());
     change(value);
     return value.Release();
   };
@@ -76,10 +24,10 @@ void Shard::ChangeModuleValue(uint32_t db, const Key& key, ModuleId id, size_t e
   } else {
     Entry* const created = edit(nullptr);
     if (created == nullptr) return;
-    created->set_access(AccessNow(nullptr));
+    created->set_access(context.access().Next(nullptr));
     database.Insert(key, created);
   }
-  Announce(db, key.slot, key.bytes, event, true);
+  context.Announce(db, key, event, true);
 }
 
 }  // namespace skein::storage

@@ -1,23 +1,25 @@
-// The rows and verbs of the effects of module types. Each type also has a RESTORE of its own record level.
+// The effects on module types (storage/modules/module_type.h). See write_context.h for the conventions.
 #ifndef SKEIN_STORAGE_SHARD_MODULE_EFFECTS_H_
 #define SKEIN_STORAGE_SHARD_MODULE_EFFECTS_H_
 
 #include <cstddef>
+#include <cstdint>
+#include <span>
 #include <string_view>
 
-#include "storage/modules/registry.h"
-#include "storage/shard/effect_rows.h"
+#include "absl/functional/function_ref.h"
+#include "storage/base/types.h"
 
 namespace skein::storage {
 
-// `effect` is an index into ModuleType::effects, which ModuleEffectIndex gives back.
-Verb ModuleVerb(ModuleId id, size_t effect);
-size_t ModuleEffectIndex(const EffectRow& row);
-Verb ModuleRestoreVerb(ModuleId id);
+class WriteContext;
+class ModuleValue;
+enum class ModuleId : uint8_t;
 
-// Use RowOf and FindEffect, which call these.
-const EffectRow& ModuleRowOf(Verb verb);
-const EffectRow* FindModuleEffect(std::string_view name);
+// Logs the type's effect with `arguments`, and calls `change`, which must do the same as the effect's `apply`.
+void ChangeModuleValue(WriteContext& context, uint32_t db, const Key& key, ModuleId id, size_t effect,
+                       std::span<const std::string_view> arguments, std::string_view event,
+                       absl::FunctionRef<void(ModuleValue&)> change);
 
 }  // namespace skein::storage
 

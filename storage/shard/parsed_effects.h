@@ -9,7 +9,6 @@
 
 #include "absl/status/status.h"
 #include "storage/log/effect.h"
-#include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {

@@ -1,39 +1,40 @@
-// The effects on what streams remember of idempotent producers.
+#include "storage/shard/producer_effects.h"
+
 #include <string>
 
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
-#include "storage/shard/shard.h"
+#include "storage/shard/effect_steps.h"
 
 namespace skein::storage {
 
-void Shard::ProducersSet(uint32_t db, const Key& key, const ProducerSettings& settings) {
-  Database& database = keyspace_->db(db);
+void ProducersSet(WriteContext& context, uint32_t db, const Key& key, const ProducerSettings& settings) {
+  Database& database = context.keyspace().db(db);
   const Table::Position at = database.Locate(key);
-  if (!at || !Holds(*at.entry(), ValueType::kStream)) return;
-  if (!Append(db, key.slot, Verb::kProducersSet, "",
-              {key.bytes, std::to_string(settings.limits.seconds), std::to_string(settings.limits.messages),
-               std::to_string(settings.added), std::to_string(settings.duplicates)})) {
+  if (!at || !HasType(context, *at.entry(), ValueType::kStream)) return;
+  if (!context.Append(db, key.slot, Verb::kProducersSet, "",
+                      {key.bytes, std::to_string(settings.limits.seconds), std::to_string(settings.limits.messages),
+                       std::to_string(settings.added), std::to_string(settings.duplicates)})) {
     return;
   }
   database.Edit(key, at, [&](Entry* entry) {
     const StreamProducers* const before = Stream(*entry).producers();
     if (before != nullptr && before->settings().limits != settings.limits) {
-      keyspace_->FreeLater(StreamOps::RemoveProducers(entry));
+      context.keyspace().FreeLater(StreamOps::RemoveProducers(entry));
     }
     StreamOps::OwnProducers(entry).set_settings(settings);
     return entry;
   });
 }
 
-void Shard::ProducersRecord(uint32_t db, const Key& key, const ProducedMessage& message, StreamId id) {
-  Database& database = keyspace_->db(db);
+void ProducersRecord(WriteContext& context, uint32_t db, const Key& key, const ProducedMessage& message, StreamId id) {
+  Database& database = context.keyspace().db(db);
   const Table::Position at = database.Locate(key);
-  if (!at || !Holds(*at.entry(), ValueType::kStream)) return;
-  if (!Append(db, key.slot, Verb::kProducersRecord, "",
-              {key.bytes, message.producer, message.name, StreamIdText(id).text()})) {
+  if (!at || !HasType(context, *at.entry(), ValueType::kStream)) return;
+  if (!context.Append(db, key.slot, Verb::kProducersRecord, "",
+                      {key.bytes, message.producer, message.name, StreamIdText(id).text()})) {
     return;
   }
   database.Edit(key, at, [&](Entry* entry) {
@@ -42,16 +43,16 @@ void Shard::ProducersRecord(uint32_t db, const Key& key, const ProducedMessage& 
   });
 }
 
-void Shard::ProducersExpire(uint32_t db, const Key& key, UnixMillis time, uint64_t most) {
-  Database& database = keyspace_->db(db);
+void ProducersExpire(WriteContext& context, uint32_t db, const Key& key, UnixMillis time, uint64_t limit) {
+  Database& database = context.keyspace().db(db);
   const Table::Position at = database.Locate(key);
-  if (!at || !Holds(*at.entry(), ValueType::kStream) || Stream(*at.entry()).producers() == nullptr) return;
-  if (!Append(db, key.slot, Verb::kProducersExpire, "",
-              {key.bytes, Decimal(time).text(), Decimal(static_cast<int64_t>(most)).text()})) {
+  if (!at || !HasType(context, *at.entry(), ValueType::kStream) || Stream(*at.entry()).producers() == nullptr) return;
+  if (!context.Append(db, key.slot, Verb::kProducersExpire, "",
+                      {key.bytes, Decimal(time).text(), Decimal(static_cast<int64_t>(limit)).text()})) {
     return;
   }
   database.Edit(key, at, [&](Entry* entry) {
-    StreamOps::OwnProducers(entry).Expire(time, most);
+    StreamOps::OwnProducers(entry).Expire(time, limit);
     return entry;
   });
 }

@@ -12,7 +12,9 @@
 
 #include "gtest/gtest.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/shard/key_effects.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 
@@ -116,21 +118,21 @@ class Model {
     if (roll < 300) {
       const std::string text = RandomValue();
       const UnixMillis at = RandomExpiry();
-      shard_.SetString(db, key, text, at, "set");
+      SetString(shard_.context(), db, key, text, at, "set");
       data_[db][key] = {text, at};
     } else if (roll < 400) {
       const std::string text = RandomValue();
-      shard_.SetStringKeepExpiry(db, key, text, "set");
+      SetStringKeepExpiry(shard_.context(), db, key, text, "set");
       data_[db][key].value = text;
     } else if (roll < 450) {
       const auto number = static_cast<int64_t>(random_());
-      shard_.SetInteger(db, key, number, "incrby");
+      SetInteger(shard_.context(), db, key, number, "incrby");
       data_[db][key].value = std::to_string(number);
     } else if (roll < 550) {
       const std::string suffix = RandomValue();
       ModelValue& v = data_[db][key];
       v.value += suffix;
-      ASSERT_EQ(shard_.AppendString(db, key, suffix), v.value.size());
+      ASSERT_EQ(AppendString(shard_.context(), db, key, suffix), v.value.size());
       if (v.value.size() > 20000) {
         ASSERT_TRUE(shard_.Delete(db, key, "del", true));
         data_[db].erase(key);
@@ -141,20 +143,20 @@ class Model {
       ModelValue& v = data_[db][key];
       if (v.value.size() < offset + bytes.size()) v.value.resize(offset + bytes.size());
       v.value.replace(offset, bytes.size(), bytes);
-      ASSERT_EQ(shard_.SetRange(db, key, offset, bytes), v.value.size());
+      ASSERT_EQ(SetRange(shard_.context(), db, key, offset, bytes), v.value.size());
     } else if (roll < 750) {
       ASSERT_EQ(shard_.Delete(db, key, "del", Roll(2) == 0), value != nullptr);
       data_[db].erase(key);
     } else if (roll < 820) {
       if (value == nullptr) return;
       value->expire_at = now_ + Roll(1000);
-      shard_.SetExpiry(db, key, value->expire_at);
+      SetKeyExpiry(shard_.context(), db, key, value->expire_at);
     } else if (roll < 860) {
-      ASSERT_EQ(shard_.ClearExpiry(db, key), value != nullptr && value->expire_at != kNoExpiry);
+      ASSERT_EQ(ClearKeyExpiry(shard_.context(), db, key), value != nullptr && value->expire_at != kNoExpiry);
       if (value != nullptr) value->expire_at = kNoExpiry;
     } else if (roll < 900) {
       if (value == nullptr || key == other) return;
-      shard_.Rename(db, key, other);
+      RenameKey(shard_.context(), db, key, other);
       data_[db][other] = *value;
       data_[db].erase(key);
     } else if (roll < 930) {
@@ -162,20 +164,20 @@ class Model {
       if (value == nullptr || to == db) return;
       shard_.Find(to, key);
       if (Live(to, key) != nullptr) return;
-      shard_.Move(db, key, to);
+      MoveKey(shard_.context(), db, key, to);
       data_[to][key] = *value;
       data_[db].erase(key);
     } else if (roll < 960) {
       const auto to = static_cast<uint32_t>(Roll(static_cast<int>(databases_)));
       if (value == nullptr || (to == db && key == other)) return;
-      shard_.Copy(db, key, to, other);
+      CopyKey(shard_.context(), db, key, to, other);
       const ModelValue copy = *value;
       data_[to][other] = copy;
     } else if (roll < 990) {
-      shard_.ExpireSome(1 + static_cast<uint32_t>(Roll(30)));
+      shard_.expiration().ExpireSome(1 + static_cast<uint32_t>(Roll(30)));
     } else if (roll < 996) {
       const auto to = static_cast<uint32_t>(Roll(static_cast<int>(databases_)));
-      shard_.SwapDb(db, to);
+      SwapDb(shard_.context(), db, to);
       std::swap(data_[db], data_[to]);
     } else if (roll < 999 || Roll(4) != 0) {
       if (Roll(10) != 0) return;

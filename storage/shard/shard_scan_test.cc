@@ -8,6 +8,7 @@
 
 #include "gtest/gtest.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -17,7 +18,7 @@ constexpr UnixMillis kNow = 1'700'000'000'000;
 class ShardScan : public testing::Test {
  protected:
   ShardScan() { shard.Begin(kNow); }
-  void Set(const std::string& key) { shard.SetString(0, key, "v", kNoExpiry, "set"); }
+  void Set(const std::string& key) { SetString(shard.context(), 0, key, "v", kNoExpiry, "set"); }
   Shard shard{{0, 1, 2}, nullptr};
 };
 
@@ -115,7 +116,7 @@ TEST(ShardScanChurn, DeliversEveryKeyThatWasThereThroughout) {
         const std::string key = "stay" + std::to_string(i);
         if (!ours(key)) continue;
         wanted[key] = 0;
-        shard.SetString(0, key, "v", kNoExpiry, "set");
+        SetString(shard.context(), 0, key, "v", kNoExpiry, "set");
       }
       int low = 0;
       int high = 0;
@@ -126,7 +127,7 @@ TEST(ShardScanChurn, DeliversEveryKeyThatWasThereThroughout) {
           const std::string key = name(grow ? high++ : low++);
           if (!ours(key)) continue;
           if (grow) {
-            shard.SetString(0, key, "v", kNoExpiry, "set");
+            SetString(shard.context(), 0, key, "v", kNoExpiry, "set");
           } else {
             ASSERT_TRUE(shard.Delete(0, key, "del", false));
           }
@@ -167,7 +168,7 @@ TEST(ShardSlots, AnyNumberOfShardsSplitsTheSlots) {
       for (int i = 0; i < 3000; ++i) {
         const std::string key = std::to_string(i);
         if (KeySlot(key) % count != index) continue;
-        shard.SetString(0, key, key, kNoExpiry, "set");
+        SetString(shard.context(), 0, key, key, kNoExpiry, "set");
         slots.insert(KeySlot(key));
       }
       std::set<uint16_t> seen;

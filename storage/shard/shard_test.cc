@@ -12,7 +12,9 @@
 #include "storage/base/background_free.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/prefetcher.h"
+#include "storage/shard/key_effects.h"
 #include "storage/shard/shard_testing.h"
+#include "storage/shard/string_effects.h"
 
 // Present when jemalloc is linked.
 extern "C" int mallctl(const char* name, void* old, size_t* old_size, void* fresh, size_t fresh_size)
@@ -38,7 +40,7 @@ using Strings = std::vector<std::string>;
 
 class ShardTest : public testing::Test {
  protected:
-  ShardTest() { shard.AddObserver(&listener); }
+  ShardTest() { shard.notifier().AddObserver(&listener); }
 
   // A record's body in the words of a command line.
   static std::string Words(const std::string& body) {
@@ -76,7 +78,7 @@ class ShardTest : public testing::Test {
     return value;
   }
   void Set(const std::string& key, std::string_view value = "v", UnixMillis at = kNoExpiry, uint32_t db = 0) {
-    Run([&] { shard.SetString(db, key, value, at, "set"); });
+    Run([&] { SetString(shard.context(), db, key, value, at, "set"); });
   }
 
   FakeLog log;
@@ -85,26 +87,26 @@ class ShardTest : public testing::Test {
 };
 
 TEST_F(ShardTest, L08_EachEffectIsLoggedAsItsFactAndAnnounced) {
-  EXPECT_EQ(Run([&] { shard.SetString(0, "k", "v", kNoExpiry, "set"); }), "SET k v");
-  EXPECT_EQ(Run([&] { shard.SetString(0, "k", "v", kNow + 5, "set"); }), "SET k v PXAT 1700000000005");
-  EXPECT_EQ(Run([&] { shard.SetInteger(0, "k", -7, "incrby"); }), "SET:incrby k -7 KEEPTTL");
-  EXPECT_EQ(Run([&] { shard.SetStringKeepExpiry(0, "k", "w", "set"); }), "SET k w KEEPTTL");
-  EXPECT_EQ(Run([&] { EXPECT_EQ(shard.AppendString(0, "k", "xyz"), 4u); }), "APPEND k xyz");
-  EXPECT_EQ(Run([&] { EXPECT_EQ(shard.SetRange(0, "k", 1, "__"), 4u); }), "SETRANGE k 1 __");
+  EXPECT_EQ(Run([&] { SetString(shard.context(), 0, "k", "v", kNoExpiry, "set"); }), "SET k v");
+  EXPECT_EQ(Run([&] { SetString(shard.context(), 0, "k", "v", kNow + 5, "set"); }), "SET k v PXAT 1700000000005");
+  EXPECT_EQ(Run([&] { SetInteger(shard.context(), 0, "k", -7, "incrby"); }), "SET:incrby k -7 KEEPTTL");
+  EXPECT_EQ(Run([&] { SetStringKeepExpiry(shard.context(), 0, "k", "w", "set"); }), "SET k w KEEPTTL");
+  EXPECT_EQ(Run([&] { EXPECT_EQ(AppendString(shard.context(), 0, "k", "xyz"), 4u); }), "APPEND k xyz");
+  EXPECT_EQ(Run([&] { EXPECT_EQ(SetRange(shard.context(), 0, "k", 1, "__"), 4u); }), "SETRANGE k 1 __");
   EXPECT_EQ(Get(0, "k"), "w__z");
-  EXPECT_EQ(Run([&] { EXPECT_TRUE(shard.ClearExpiry(0, "k")); }), "PERSIST k");
-  EXPECT_EQ(Run([&] { EXPECT_FALSE(shard.ClearExpiry(0, "k")); }), "");
-  EXPECT_EQ(Run([&] { shard.SetExpiry(0, "k", kNow + 9); }), "PEXPIREAT k 1700000000009");
-  EXPECT_EQ(Run([&] { shard.Rename(0, "k", "{k}2"); }), "RENAME k {k}2");
+  EXPECT_EQ(Run([&] { EXPECT_TRUE(ClearKeyExpiry(shard.context(), 0, "k")); }), "PERSIST k");
+  EXPECT_EQ(Run([&] { EXPECT_FALSE(ClearKeyExpiry(shard.context(), 0, "k")); }), "");
+  EXPECT_EQ(Run([&] { SetKeyExpiry(shard.context(), 0, "k", kNow + 9); }), "PEXPIREAT k 1700000000009");
+  EXPECT_EQ(Run([&] { RenameKey(shard.context(), 0, "k", "{k}2"); }), "RENAME k {k}2");
   EXPECT_EQ(log.records.back().slot, KeySlot("k"));
-  EXPECT_EQ(Run([&] { shard.Rename(0, "{k}2", "{k}2"); }), "");
-  EXPECT_EQ(Run([&] { shard.Move(0, "{k}2", 3); }), "MOVE {k}2 3");
-  EXPECT_EQ(Run([&] { shard.Copy(3, "{k}2", 1, "other"); }), "COPY {k}2 other DB 1 REPLACE");
+  EXPECT_EQ(Run([&] { RenameKey(shard.context(), 0, "{k}2", "{k}2"); }), "");
+  EXPECT_EQ(Run([&] { MoveKey(shard.context(), 0, "{k}2", 3); }), "MOVE {k}2 3");
+  EXPECT_EQ(Run([&] { CopyKey(shard.context(), 3, "{k}2", 1, "other"); }), "COPY {k}2 other DB 1 REPLACE");
   EXPECT_EQ(log.records.back().slot, kNoSlot);
   EXPECT_EQ(log.records.back().db, 3u);
   EXPECT_EQ(Run([&] { EXPECT_TRUE(shard.Delete(1, "other", "del", false)); }), "DEL other");
   EXPECT_EQ(Run([&] { EXPECT_FALSE(shard.Delete(1, "other", "del", false)); }), "");
-  EXPECT_EQ(Run([&] { shard.SwapDb(3, 2); }), "SWAPDB 3 2");
+  EXPECT_EQ(Run([&] { SwapDb(shard.context(), 3, 2); }), "SWAPDB 3 2");
   EXPECT_EQ(Get(2, "{k}2"), "w__z");
   EXPECT_EQ(Run([&] { EXPECT_EQ(shard.FlushDb(2, true), 1u); }), "FLUSHDB");
   EXPECT_EQ(Run([&] { EXPECT_EQ(shard.FlushAll(true), 0u); }), "FLUSHALL");
@@ -119,8 +121,8 @@ TEST_F(ShardTest, L08_EachEffectIsLoggedAsItsFactAndAnnounced) {
 
 TEST_F(ShardTest, OneBracketIsOneRecord) {
   EXPECT_EQ(Run([&] {
-              shard.SetString(0, "a", "1", kNoExpiry, "set");
-              shard.SetString(2, "b", "2", kNoExpiry, "set");
+              SetString(shard.context(), 0, "a", "1", kNoExpiry, "set");
+              SetString(shard.context(), 2, "b", "2", kNoExpiry, "set");
             }),
             "SET a 1; SELECT 2; SET b 2");
   EXPECT_EQ(log.records.size(), 1u);
@@ -131,18 +133,20 @@ TEST_F(ShardTest, OneBracketIsOneRecord) {
 TEST_F(ShardTest, ArgumentsMayBeViewsOfTheValueThatGoes) {
   Set("k", "0123456789");
   IntText scratch;
-  Run([&] { shard.SetString(0, "k", shard.Find(0, "k")->string(&scratch).substr(2), kNow + 5000, "set"); });
+  Run([&] { SetString(shard.context(), 0, "k", shard.Find(0, "k")->string(&scratch).substr(2), kNow + 5000, "set"); });
   EXPECT_EQ(Get(0, "k"), "23456789");
-  Run([&] { shard.AppendString(0, "k", shard.Find(0, "k")->string(&scratch)); });
+  Run([&] { AppendString(shard.context(), 0, "k", shard.Find(0, "k")->string(&scratch)); });
   EXPECT_EQ(Get(0, "k"), "2345678923456789");
   for (int i = 0; i < 8; ++i) {
-    Run([&] { shard.AppendString(0, "k", shard.Find(0, "k")->string(&scratch)); });
+    Run([&] { AppendString(shard.context(), 0, "k", shard.Find(0, "k")->string(&scratch)); });
   }
   EXPECT_EQ(Get(0, "k").size(), 16u << 8);
-  Run([&] { shard.SetRange(0, "k", 1, shard.Find(0, "k")->string(&scratch)); });
+  Run([&] { SetRange(shard.context(), 0, "k", 1, shard.Find(0, "k")->string(&scratch)); });
   EXPECT_EQ(Get(0, "k").size(), (16u << 8) + 1);
   EXPECT_EQ(Get(0, "k").substr(0, 4), "2234");
-  Run([&] { shard.SetString(0, "k", shard.Find(0, "k")->string(&scratch).substr(0, 600), kNoExpiry, "set"); });
+  Run([&] {
+    SetString(shard.context(), 0, "k", shard.Find(0, "k")->string(&scratch).substr(0, 600), kNoExpiry, "set");
+  });
   EXPECT_EQ(Get(0, "k").size(), 600u);
   EXPECT_EQ(Words(log.records.back().body), "SET k " + Get(0, "k"));
 }
@@ -150,16 +154,16 @@ TEST_F(ShardTest, ArgumentsMayBeViewsOfTheValueThatGoes) {
 TEST_F(ShardTest, EncodingsOfEditedStrings) {
   const auto encoding = [&](std::string_view key) { return EncodingName(shard.Find(0, Key(key))->encoding()); };
   Run([&] {
-    shard.AppendString(0, "new", "12");
-    shard.SetRange(0, "range", 0, "12");
-    shard.SetString(0, "n", "12", kNoExpiry, "set");
+    AppendString(shard.context(), 0, "new", "12");
+    SetRange(shard.context(), 0, "range", 0, "12");
+    SetString(shard.context(), 0, "n", "12", kNoExpiry, "set");
   });
   EXPECT_EQ(encoding("new"), "int");
   EXPECT_EQ(encoding("range"), "raw");
-  Run([&] { shard.AppendString(0, "n", "3"); });
+  Run([&] { AppendString(shard.context(), 0, "n", "3"); });
   EXPECT_EQ(encoding("n"), "raw");
   EXPECT_EQ(Get(0, "n"), "123");
-  Run([&] { shard.SetStringKeepExpiry(0, "n", "123", "set"); });
+  Run([&] { SetStringKeepExpiry(shard.context(), 0, "n", "123", "set"); });
   EXPECT_EQ(encoding("n"), "int");
 }
 
@@ -167,16 +171,16 @@ TEST_F(ShardTest, AnExpiredKeyIsAbsentAndDeletedByWhoDecides) {
   Set("k", "v", kNow + 10);
   listener.Take();
   EXPECT_EQ(Get(0, "k", kNow + 10), "v");  // expired when its time has passed, not when it has come
-  shard.set_decides_expiry(false);
+  shard.expiration().set_enabled(false);
   EXPECT_EQ(Run([&] { EXPECT_EQ(shard.Find(0, "k"), nullptr); }, kNow + 11), "");
   EXPECT_EQ(Run([&] { EXPECT_FALSE(shard.Delete(0, "k", "del", false)); }, kNow + 11), "");
   EXPECT_EQ(shard.KeyCount(0), 1u);
-  shard.set_decides_expiry(true);
+  shard.expiration().set_enabled(true);
   EXPECT_EQ(Run([&] { EXPECT_EQ(shard.Find(0, "k"), nullptr); }, kNow + 11), "DEL:expired k");
   EXPECT_EQ(listener.Take(), Strings{"0 expired k -"});
   EXPECT_EQ(shard.KeyCount(0), 0u);
   EXPECT_EQ(shard.ExpiringKeyCount(0), 0u);
-  EXPECT_EQ(shard.expired_keys(), 1u);
+  EXPECT_EQ(shard.expiration().stats().keys, 1u);
 
   Set("k", "v", kNow + 10);
   listener.Take();
@@ -207,18 +211,18 @@ TEST_F(ShardTest, ActiveExpiryDeletesWhatIsDueWithBoundedWorkPerSlice) {
   while (expired < 1000) {
     ASSERT_LT(++slices, 1000);
     const uint64_t before = shard.KeyCount(0) + shard.KeyCount(1);
-    Shard::ExpireSlice slice{};
-    Run([&] { slice = shard.ExpireSome(20); }, kNow + 2);
+    Expiration::Slice slice{};
+    Run([&] { slice = shard.expiration().ExpireSome(20); }, kNow + 2);
     expired += slice.expired;
     ASSERT_EQ(before - shard.KeyCount(0) - shard.KeyCount(1), slice.expired);
     ASSERT_LE(slice.expired, 20u + 64u);  // it may finish the bucket it is in
   }
   EXPECT_EQ(expired, 1000u);
-  EXPECT_EQ(shard.expired_keys(), 1000u);
+  EXPECT_EQ(shard.expiration().stats().keys, 1000u);
   EXPECT_EQ(shard.KeyCount(0) + shard.KeyCount(1), 2000u);
   EXPECT_EQ(shard.ExpiringKeyCount(0) + shard.ExpiringKeyCount(1), 1000u);
   Run([&] {
-    const Shard::ExpireSlice slice = shard.ExpireSome(100'000);
+    const Expiration::Slice slice = shard.expiration().ExpireSome(100'000);
     EXPECT_EQ(slice.expired, 0u);
     EXPECT_FALSE(slice.more_due);
   });
@@ -226,7 +230,7 @@ TEST_F(ShardTest, ActiveExpiryDeletesWhatIsDueWithBoundedWorkPerSlice) {
 
 TEST_F(ShardTest, ActiveExpirySaysWhenMoreIsDue) {
   for (int i = 0; i < 1000; ++i) Set("k" + std::to_string(i), "v", kNow + 1);
-  Run([&] { EXPECT_TRUE(shard.ExpireSome(20).more_due); }, kNow + 2);
+  Run([&] { EXPECT_TRUE(shard.expiration().ExpireSome(20).more_due); }, kNow + 2);
   EXPECT_LT(shard.KeyCount(0), 1000u);
   EXPECT_GT(shard.KeyCount(0), 900u);
 }
@@ -237,11 +241,11 @@ TEST_F(ShardTest, AverageTimeToLive) {
   Set("b", "v", kNow + 3000);
   Set("c");
   EXPECT_EQ(shard.AverageTtlMillis(0), 2000u);
-  Run([&] { shard.SetExpiry(0, "b", kNow + 5000); });
+  Run([&] { SetKeyExpiry(shard.context(), 0, "b", kNow + 5000); });
   EXPECT_EQ(shard.AverageTtlMillis(0), 3000u);
   Run([&] { shard.Delete(0, "b", "del", false); });
   EXPECT_EQ(shard.AverageTtlMillis(0), 1000u);
-  Run([&] { shard.ClearExpiry(0, "a"); });
+  Run([&] { ClearKeyExpiry(shard.context(), 0, "a"); });
   EXPECT_EQ(shard.AverageTtlMillis(0), 0u);
 }
 
@@ -303,15 +307,15 @@ TEST_F(ShardTest, NothingIsAllocatedBeyondTheEntry) {
     return *allocated - before;
   };
   // This key keeps the slot's table and the expiry index allocated.
-  by([&] { bare.SetString(0, Key("{" + name + "}"), "v", kNow + 100, "set"); });
-  bare.SetString(0, Key(key.bytes), "value-of-16bytes", kNoExpiry, "set");
-  EXPECT_EQ(by([&] { bare.SetString(0, key, "another-16-bytes", kNoExpiry, "set"); }), 0u);
-  EXPECT_EQ(by([&] { bare.SetInteger(0, key, 1234567, "incr"); }), 32u);
-  EXPECT_EQ(by([&] { bare.SetInteger(0, key, 1234568, "incr"); }), 0u);
-  EXPECT_EQ(by([&] { bare.SetString(0, key, "value-of-16bytes", kNoExpiry, "set"); }), 48u);
-  EXPECT_EQ(by([&] { bare.SetExpiry(0, key, kNow + 5); }), 0u);
-  EXPECT_EQ(by([&] { bare.SetExpiry(0, key, kNow + 6); }), 0u);
-  EXPECT_EQ(by([&] { bare.AppendString(0, key, "x"); }), 0u);
+  by([&] { SetString(bare.context(), 0, Key("{" + name + "}"), "v", kNow + 100, "set"); });
+  SetString(bare.context(), 0, Key(key.bytes), "value-of-16bytes", kNoExpiry, "set");
+  EXPECT_EQ(by([&] { SetString(bare.context(), 0, key, "another-16-bytes", kNoExpiry, "set"); }), 0u);
+  EXPECT_EQ(by([&] { SetInteger(bare.context(), 0, key, 1234567, "incr"); }), 32u);
+  EXPECT_EQ(by([&] { SetInteger(bare.context(), 0, key, 1234568, "incr"); }), 0u);
+  EXPECT_EQ(by([&] { SetString(bare.context(), 0, key, "value-of-16bytes", kNoExpiry, "set"); }), 48u);
+  EXPECT_EQ(by([&] { SetKeyExpiry(bare.context(), 0, key, kNow + 5); }), 0u);
+  EXPECT_EQ(by([&] { SetKeyExpiry(bare.context(), 0, key, kNow + 6); }), 0u);
+  EXPECT_EQ(by([&] { AppendString(bare.context(), 0, key, "x"); }), 0u);
   EXPECT_EQ(by([&] { EXPECT_NE(bare.Find(0, key), nullptr); }), 0u);
   EXPECT_EQ(by([&] { EXPECT_TRUE(bare.Delete(0, key, "del", true)); }), 0u);
 }
@@ -329,7 +333,7 @@ TEST_F(ShardTest, OneSlotHoldsEverything) {
   Shard& s = shard;
   s.Begin(kNow);
   for (int i = 0; i < kKeys; ++i) {
-    watched([&] { s.SetString(0, "{t}" + std::to_string(i), "value-of-16bytes", kNoExpiry, "set"); });
+    watched([&] { SetString(s.context(), 0, "{t}" + std::to_string(i), "value-of-16bytes", kNoExpiry, "set"); });
   }
   EXPECT_EQ(s.KeyCountInSlot(0, KeySlot("t")), static_cast<uint64_t>(kKeys));
   EXPECT_LE(s.used_bytes() - start, 70u * kKeys);
@@ -367,10 +371,10 @@ TEST(ShardReclaim, TheBackgroundThreadGivesTheBytesBack) {
   const uint64_t start = shard.used_bytes();
   for (int round = 0; round < 3; ++round) {
     shard.Begin(kNow);
-    for (int i = 0; i < 20'000; ++i) shard.SetString(0, "k" + std::to_string(i), "value", kNow + i, "set");
-    shard.SetString(1, "large", std::string(1 << 20, 'x'), kNoExpiry, "set");
+    for (int i = 0; i < 20'000; ++i) SetString(shard.context(), 0, "k" + std::to_string(i), "value", kNow + i, "set");
+    SetString(shard.context(), 1, "large", std::string(1 << 20, 'x'), kNoExpiry, "set");
     shard.FlushAll(true);
-    shard.SetString(1, "large", std::string(1 << 20, 'x'), kNoExpiry, "set");
+    SetString(shard.context(), 1, "large", std::string(1 << 20, 'x'), kNoExpiry, "set");
     shard.Delete(1, "large", "del", true);
     shard.End();
   }
@@ -382,7 +386,7 @@ TEST(ShardReclaim, AFullQueueLeavesTheWorkToTheShard) {
   Shard shard({0, 1, 2, &background}, nullptr);
   const uint64_t start = shard.used_bytes();
   shard.Begin(kNow);
-  for (int i = 0; i < 20'000; ++i) shard.SetString(0, "k" + std::to_string(i), "value", kNoExpiry, "set");
+  for (int i = 0; i < 20'000; ++i) SetString(shard.context(), 0, "k" + std::to_string(i), "value", kNoExpiry, "set");
   shard.FlushAll(true);
   shard.End();
   EXPECT_GT(shard.used_bytes(), start);
@@ -396,9 +400,9 @@ TEST(ShardReclaim, WhatWaitsIsFreedWithTheShardAndWithTheThread) {
     auto background = std::make_unique<BackgroundFree>();
     auto shard = std::make_unique<Shard>(ShardOptions{0, 1, 1, thread_first ? nullptr : background.get()}, nullptr);
     shard->Begin(kNow);
-    for (int i = 0; i < 20'000; ++i) shard->SetString(0, "k" + std::to_string(i), "value", kNoExpiry, "set");
+    for (int i = 0; i < 20'000; ++i) SetString(shard->context(), 0, "k" + std::to_string(i), "value", kNoExpiry, "set");
     shard->FlushAll(true);
-    for (int i = 0; i < 20'000; ++i) shard->SetString(0, "k" + std::to_string(i), "value", kNow, "set");
+    for (int i = 0; i < 20'000; ++i) SetString(shard->context(), 0, "k" + std::to_string(i), "value", kNow, "set");
     shard->End();
     if (thread_first) background.reset();
     shard.reset();

@@ -18,7 +18,7 @@
 #include "storage/rdb/encoder.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/group_text.h"
-#include "storage/shard/module_effects.h"
+#include "storage/shard/module_rows.h"
 #include "storage/shard/string_runs.h"
 
 namespace skein::storage {

@@ -24,15 +24,16 @@ absl::Status TargetIsOlder(uint8_t level) {
 
 }  // namespace
 
-absl::Status SlotExport::CheckLevel(Shard& shard) const {
-  for (uint32_t db = 0; level_ < kEffectLevel && db < shard.databases(); ++db) {
-    const uint8_t needed = shard.KeyCount(db) == 0 ? 0 : shard.keyspace().db(db).level_census().HighestIn(slots_);
+absl::Status SlotExport::CheckLevel(const Keyspace& keyspace) const {
+  for (uint32_t db = 0; level_ < kEffectLevel && db < keyspace.databases(); ++db) {
+    const uint8_t needed = keyspace.db(db).size() == 0 ? 0 : keyspace.db(db).level_census().HighestIn(slots_);
     if (needed > level_) return TargetIsOlder(needed);
   }
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(Shard& shard, size_t keys) {
+absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(const Keyspace& keyspace, const AccessTracker& access,
+                                                                size_t keys) {
   // Few enough to bound what large values add, and enough to fetch their memory together.
   constexpr size_t kAtOnce = 16;
   constexpr uint64_t kEnoughBytes = 256u << 10;
@@ -43,20 +44,20 @@ absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(Shard& shard, si
     if (slots_[slot_]) {
       found.clear();
       cursor_ =
-          shard.Scan(db_, cursor_, std::min(keys, kAtOnce), static_cast<uint16_t>(slot_), [&](const Entry& entry) {
+          keyspace.Scan(db_, cursor_, std::min(keys, kAtOnce), static_cast<uint16_t>(slot_), [&](const Entry& entry) {
             PrefetchToRead(&entry);
             found.push_back(&entry);
           });
       for (const Entry* entry : found) {
         AddValue(db_, *entry);
-        if (shard.access_rule().evicts_by_use) hints_.Add(shard.HintOf(db_, *entry, /*replaces=*/true));
+        if (access.rule().evicts_by_use) hints_.Add(access.HintOf(db_, *entry, /*replaces=*/true));
         bytes += entry->memory_usage();
       }
       done += found.size();
     }
-    if (cursor_ != 0 || (++slot_ < kSlots && shard.KeyCount(db_) != 0)) continue;
+    if (cursor_ != 0 || (++slot_ < kSlots && keyspace.db(db_).size() != 0)) continue;
     slot_ = 0;
-    db_ = db_ + 1 < shard.databases() ? db_ + 1 : kScanned;
+    db_ = db_ + 1 < keyspace.databases() ? db_ + 1 : kScanned;
   }
   if (!status_.ok()) return status_;
   bytes_ = 0;
@@ -68,8 +69,8 @@ bool SlotExport::Passed(uint32_t db, uint16_t slot, std::string_view key) const 
   return slot < slot_ || (slot == slot_ && Database::ScanHasPassed(cursor_, Key(key, slot).hash));
 }
 
-void SlotExport::OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words,
-                          LoggedEffect::Words rest) {
+void SlotExport::OnEffect(const Keyspace& keyspace, UnixMillis now, uint32_t db, uint16_t slot, Verb verb,
+                          LoggedEffect::Words words, LoggedEffect::Words rest) {
   if (!status_.ok()) return;
   if (verb == Verb::kFlushAll || verb == Verb::kFlushDb || verb == Verb::kSwapDb) {
     status_ = absl::AbortedError("the keys of the source have been flushed");
@@ -78,9 +79,9 @@ void SlotExport::OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, L
   if (RowOf(verb).level > std::max(level_, kStreamLevel)) {
     status_ = TargetIsOlder(RowOf(verb).level);
   } else if (RowOf(verb).keys == 2 || verb == Verb::kMove) {
-    OnTwoKeys(shard, db, slot, verb, words);
+    OnTwoKeys(keyspace, db, slot, verb, words);
   } else if (Passed(db, slot, words[0])) {
-    verb == Verb::kHashSetKeep ? OnHashSetKeep(shard, db, words[0], rest) : AddEffect(db, verb, words, rest);
+    verb == Verb::kHashSetKeep ? OnHashSetKeep(keyspace, now, db, words[0], rest) : AddEffect(db, verb, words, rest);
   }
   if (bytes_ <= limit_) return;
   status_ = absl::ResourceExhaustedError(
@@ -90,12 +91,12 @@ void SlotExport::OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, L
 
 // RENAME, COPY and MOVE. The copy must end up with those of the two keys that the scan has passed, and without the
 // others.
-void SlotExport::OnTwoKeys(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words) {
+void SlotExport::OnTwoKeys(const Keyspace& keyspace, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words) {
   int64_t to_db = db;
   if (verb != Verb::kRename) ParseCanonicalInteger(words[verb == Verb::kMove ? 1 : 3], &to_db);
   const bool from = Passed(db, slot, words[0]);
   const bool to = Passed(static_cast<uint32_t>(to_db), slot, words[verb == Verb::kMove ? 0 : 1]);
-  if (to && !from) AddValue(db, *shard.keyspace().db(db).Find(Key(words[0], slot)));
+  if (to && !from) AddValue(db, *keyspace.db(db).Find(Key(words[0], slot)));
   if (to) {
     Require(static_cast<uint32_t>(to_db));
     AddEffect(db, verb, words);
@@ -104,12 +105,13 @@ void SlotExport::OnTwoKeys(Shard& shard, uint32_t db, uint16_t slot, Verb verb, 
 }
 
 // The only effect that looks at the clock. It is spelled out, since the copy has another.
-void SlotExport::OnHashSetKeep(Shard& shard, uint32_t db, std::string_view key, LoggedEffect::Words pairs) {
+void SlotExport::OnHashSetKeep(const Keyspace& keyspace, UnixMillis now, uint32_t db, std::string_view key,
+                               LoggedEffect::Words pairs) {
   AddEffect(db, Verb::kHashSet, {&key, 1}, pairs);
-  const Hash hash(*shard.keyspace().db(db).Find(Key(key)));
+  const Hash hash(*keyspace.db(db).Find(Key(key)));
   for (size_t i = 0; i < pairs.size(); i += 2) {
     FoundField found;
-    if (!hash.Find(pairs[i], &found) || found.expire_at == kNoExpiry || found.expire_at < shard.now()) continue;
+    if (!hash.Find(pairs[i], &found) || found.expire_at == kNoExpiry || found.expire_at < now) continue;
     AddEffect(db, Verb::kHashPexpireAt, std::array{key, Decimal(found.expire_at).text(), pairs[i]});
   }
 }

@@ -14,7 +14,9 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
-#include "storage/shard/shard.h"
+#include "storage/log/effect.h"
+#include "storage/shard/access_tracker.h"
+#include "storage/shard/pinned_slots.h"
 #include "storage/shard/snapshot_chunk.h"
 
 namespace skein::storage {
@@ -33,26 +35,27 @@ class SlotExport {
       : slots_(slots), limit_(limit), databases_(databases), level_(level) {}
 
   // Before the first Take: FailedPrecondition if the slots hold a key that the target cannot take.
-  absl::Status CheckLevel(Shard& shard) const;
+  absl::Status CheckLevel(const Keyspace& keyspace) const;
 
   // Scans about `keys` more, and gives what has gathered. An error is final: too much has waited, the keys have been
   // flushed, or the target cannot take an effect or lacks its database.
-  absl::StatusOr<std::vector<Piece>> Take(Shard& shard, size_t keys);
+  absl::StatusOr<std::vector<Piece>> Take(const Keyspace& keyspace, const AccessTracker& access, size_t keys);
   bool scanned() const { return db_ == kScanned; }
   bool Covers(uint16_t slot) const { return slots_[slot]; }
   // The use of the keys. It must reach the target after the pieces that have been taken so far.
   UseHints& hints() { return hints_; }
 
   // From the shard, before the change itself.
-  void OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words,
-                LoggedEffect::Words rest);
+  void OnEffect(const Keyspace& keyspace, UnixMillis now, uint32_t db, uint16_t slot, Verb verb,
+                LoggedEffect::Words words, LoggedEffect::Words rest);
 
  private:
   static constexpr uint32_t kScanned = UINT32_MAX;
 
   bool Passed(uint32_t db, uint16_t slot, std::string_view key) const;
-  void OnTwoKeys(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words);
-  void OnHashSetKeep(Shard& shard, uint32_t db, std::string_view key, LoggedEffect::Words pairs);
+  void OnTwoKeys(const Keyspace& keyspace, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words);
+  void OnHashSetKeep(const Keyspace& keyspace, UnixMillis now, uint32_t db, std::string_view key,
+                     LoggedEffect::Words pairs);
   // Fails the export if the copy lacks the database.
   void Require(uint32_t db);
   void AddValue(uint32_t db, const Entry& entry);

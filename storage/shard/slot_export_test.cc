@@ -13,8 +13,19 @@
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/digest.h"
+#include "storage/shard/eviction.h"
+#include "storage/shard/group_effects.h"
+#include "storage/shard/hash_effects.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/list_effects.h"
+#include "storage/shard/producer_effects.h"
+#include "storage/shard/restore_effects.h"
+#include "storage/shard/set_effects.h"
 #include "storage/shard/shard_testing.h"
 #include "storage/shard/slot_import.h"
+#include "storage/shard/sorted_set_effects.h"
+#include "storage/shard/stream_effects.h"
+#include "storage/shard/string_effects.h"
 #include "storage/values/sorted_block.h"
 
 namespace skein::storage {
@@ -26,11 +37,11 @@ constexpr UnixMillis kStart = 1'700'000'000'000;
 struct Move {
   explicit Move(uint64_t seed) : random(seed) {
     slots.set(Key("a").slot).set(Key("b").slot);
-    target.pinned_slots().set_hidden(std::make_shared<SlotSet>(slots));
+    target.migration().pinned_slots().set_hidden(std::make_shared<SlotSet>(slots));
   }
 
   void Begin(uint64_t limit = uint64_t{1} << 30) {
-    source.set_export(std::make_shared<SlotExport>(slots, limit, databases));
+    source.migration().set_export(std::make_shared<SlotExport>(slots, limit, databases));
   }
 
   // Keys of one first letter have one type. `deletes` in ten changes are deletions.
@@ -47,27 +58,27 @@ struct Move {
     if (random() % 10 < deletes) {
       source.Delete(db, key, "del", false);
     } else if (choice == 0) {
-      source.Rename(db, key, Key(other));
+      RenameKey(source.context(), db, key, Key(other));
     } else if (choice == 1 && random() % 2 == 0) {
-      source.Move(db, key, to_db);
+      MoveKey(source.context(), db, key, to_db);
     } else if (choice == 1) {
-      source.Copy(db, key, to_db, Key(other));
+      CopyKey(source.context(), db, key, to_db, Key(other));
     } else if (choice == 2) {
-      source.SetExpiry(db, key, now + static_cast<int64_t>(random() % 5000));
+      SetKeyExpiry(source.context(), db, key, now + static_cast<int64_t>(random() % 5000));
     } else if (name[0] == 's') {
-      source.AppendString(db, key, value);
+      AppendString(source.context(), db, key, value);
     } else if (name[0] == 'l') {
-      source.ListPush(db, key, ListEnd::kRight, pair);
+      ListPush(source.context(), db, key, ListEnd::kRight, pair);
     } else if (choice < 5) {
-      source.HashExpire(db, key, now + static_cast<int64_t>(random() % 5000), {pair.data(), 1}, "hexpire");
+      HashExpire(source.context(), db, key, now + static_cast<int64_t>(random() % 5000), {pair.data(), 1}, "hexpire");
     } else {
-      source.HashSetKeepExpiry(db, key, pair, "hincrby");
+      HashSetKeepExpiry(source.context(), db, key, pair, "hincrby");
     }
     source.End();
   }
 
   absl::Status Carry(size_t keys) {
-    const auto pieces = source.running_export()->Take(source, keys);
+    const auto pieces = source.migration().running_export()->Take(source.keyspace(), source.access(), keys);
     if (!pieces.ok()) return pieces.status();
     absl::Status status;
     for (const SlotExport::Piece& piece : *pieces) {
@@ -76,8 +87,8 @@ struct Move {
       SlotImport effects;
       status.Update(effects.Read(body, slots, databases));
       target.Begin(now + 3'600'000);
-      for (size_t next = 0; status.ok() && next < effects.size();) status = target.Import(effects, &next, 3);
-      target.ExpireSome(8);
+      for (size_t next = 0; status.ok() && next < effects.size();) status = effects.ApplyTo(target, &next, 3);
+      target.expiration().ExpireSome(8);
       target.End();
     }
     return status;
@@ -98,7 +109,7 @@ TEST(SlotExport, TheCopyAndItsLogEndUpEqualWhileTablesGrowAndShrink) {
     move.databases = seed % 3 == 0 ? 1 : 3;
     for (int i = 0; i < (seed % 2 == 0 ? 1500 : 150); ++i) move.Change(0);
     move.Begin();
-    while (!move.source.running_export()->scanned()) {
+    while (!move.source.migration().running_export()->scanned()) {
       for (int i = 0; i < 60; ++i) move.Change(seed % 4 == 0 ? 8 : 1);
       ASSERT_EQ(move.Carry(1), absl::OkStatus());
     }
@@ -118,8 +129,8 @@ TEST(SlotExport, ASourceWithoutALogExportsScoresAndStoredValues) {
   const std::array<std::string_view, 1> elements{"x"};
   Entry* const list = ListOps::Push(ListOps::New("b", kNoExpiry, 0, elements), ListEnd::kRight, elements, {});
   move.source.Begin(move.now);
-  move.source.SortedSetAdd(0, "a", std::array{ScoredMember{"member", 1.5}}, "zadd");
-  move.source.Restore(0, "b", list, kNoExpiry, "sortstore");
+  SortedSetAdd(move.source.context(), 0, "a", std::array{ScoredMember{"member", 1.5}}, "zadd");
+  RestoreValue(move.source.context(), 0, "b", list, kNoExpiry, "sortstore");
   move.source.End();
   ASSERT_EQ(move.Carry(1), absl::OkStatus());
   EXPECT_EQ(DigestOf(move.target), DigestOf(move.source));
@@ -133,18 +144,18 @@ TEST(SlotExport, ALongStreamIsSentAsSmallEffects) {
   const std::string value(100, 'v');
   move.source.Begin(move.now);
   for (uint64_t ms = 1; ms <= 5000; ++ms)
-    move.source.StreamAdd(db, key, {ms, 0}, std::array<std::string_view, 2>{"f", value});
-  move.source.GroupCreate({db, key, "g"}, {});
-  move.source.GroupRead({db, key, "g"}, "c", move.now, {{9, 0}, 9},
-                        std::array{StreamId{1, 0}, StreamId{9, 0}, StreamId{10, 0}});
-  move.source.StreamDelete(db, key, std::array{StreamId{9, 0}, StreamId{5000, 0}});
-  move.source.StreamTrim(db, key, 4995);
-  move.source.ProducersSet(db, key, {{100, 100}, 0, 0});
-  move.source.ProducersRecord(db, key, {"producer", "message"}, {4000, 0});
-  move.source.SetExpiry(db, key, move.now + 5000);
+    StreamAdd(move.source.context(), db, key, {ms, 0}, std::array<std::string_view, 2>{"f", value});
+  GroupCreate(move.source.context(), {db, key, "g"}, {});
+  GroupRead(move.source.context(), {db, key, "g"}, "c", move.now, {{9, 0}, 9},
+            std::array{StreamId{1, 0}, StreamId{9, 0}, StreamId{10, 0}});
+  StreamDelete(move.source.context(), db, key, std::array{StreamId{9, 0}, StreamId{5000, 0}});
+  StreamTrim(move.source.context(), db, key, 4995);
+  ProducersSet(move.source.context(), db, key, {{100, 100}, 0, 0});
+  ProducersRecord(move.source.context(), db, key, {"producer", "message"}, {4000, 0});
+  SetKeyExpiry(move.source.context(), db, key, move.now + 5000);
   move.source.End();
   move.Begin();
-  const auto pieces = move.source.running_export()->Take(move.source, 10);
+  const auto pieces = move.source.migration().running_export()->Take(move.source.keyspace(), move.source.access(), 10);
   ASSERT_TRUE(pieces.ok() && pieces->size() == 1);
   std::string body;
   const auto send = [&] {
@@ -153,7 +164,7 @@ TEST(SlotExport, ALongStreamIsSentAsSmallEffects) {
     ASSERT_EQ(effects.Read(body, move.slots, move.databases), absl::OkStatus());
     for (size_t next = 0; next < effects.size();) {
       move.target.Begin(move.now);
-      ASSERT_EQ(move.target.Import(effects, &next, 1), absl::OkStatus());
+      ASSERT_EQ(effects.ApplyTo(move.target, &next, 1), absl::OkStatus());
       move.target.End();
       ASSERT_LT(move.log.records.back().body.size(), 300u);
     }
@@ -178,14 +189,14 @@ TEST(SlotExport, LargeValuesAreSentAsSmallEffectsWithTheirExpiryTimes) {
     const std::string text = std::to_string(i) + std::string(i % 500 == 1 ? 20'000 : i % 2 * 200, 'x');
     const std::array<std::string_view, 2> pair{text, i % 3 == 0 ? "" : "7"};
     const std::span one(pair.data(), 1);
-    move.source.AppendString(db, keys[0], text);
-    move.source.ListPush(db, keys[1], ListEnd::kRight, one);
-    move.source.SetAdd(db, keys[2], one, "sadd");
-    move.source.HashSet(db, keys[3], pair, "hset");
-    if (i % 7 == 0) move.source.HashExpire(db, keys[3], move.now + 100 + i, one, "hexpire");
-    move.source.SortedSetAdd(db, keys[4], std::array{ScoredMember{text, scores[i % 3]}}, "zadd");
+    AppendString(move.source.context(), db, keys[0], text);
+    ListPush(move.source.context(), db, keys[1], ListEnd::kRight, one);
+    SetAdd(move.source.context(), db, keys[2], one, "sadd");
+    HashSet(move.source.context(), db, keys[3], pair, "hset");
+    if (i % 7 == 0) HashExpire(move.source.context(), db, keys[3], move.now + 100 + i, one, "hexpire");
+    SortedSetAdd(move.source.context(), db, keys[4], std::array{ScoredMember{text, scores[i % 3]}}, "zadd");
   }
-  for (const Key& key : keys) move.source.SetExpiry(db, key, move.now + 5000);
+  for (const Key& key : keys) SetKeyExpiry(move.source.context(), db, key, move.now + 5000);
   move.source.End();
   move.Begin();
   std::string body;
@@ -196,14 +207,15 @@ TEST(SlotExport, LargeValuesAreSentAsSmallEffectsWithTheirExpiryTimes) {
     ASSERT_EQ(effects.Read(body, move.slots, move.databases), absl::OkStatus());
     for (size_t next = 0; next < effects.size();) {
       move.target.Begin(move.now + 3'600'000);
-      ASSERT_EQ(move.target.Import(effects, &next, 100), absl::OkStatus());
-      move.target.ExpireSome(8);
+      ASSERT_EQ(effects.ApplyTo(move.target, &next, 100), absl::OkStatus());
+      move.target.expiration().ExpireSome(8);
       move.target.End();
     }
     body.clear();
   };
-  while (!move.source.running_export()->scanned()) {
-    const auto pieces = move.source.running_export()->Take(move.source, 10);
+  while (!move.source.migration().running_export()->scanned()) {
+    const auto pieces =
+        move.source.migration().running_export()->Take(move.source.keyspace(), move.source.access(), 10);
     ASSERT_TRUE(pieces.ok());
     for (const SlotExport::Piece& piece : *pieces) EncodePiece(piece, &body, send);
     send();
@@ -225,10 +237,10 @@ TEST(SlotExport, EndsWhenAKeyReachesADatabaseThatTheCopyLacks) {
   move.Begin();
   ASSERT_TRUE(move.Carry(1).ok());
   move.source.Begin(move.now);
-  move.source.SetString(0, "a", "1", kNoExpiry, "set");
-  move.source.SetString(1, "c", "1", kNoExpiry, "set");
+  SetString(move.source.context(), 0, "a", "1", kNoExpiry, "set");
+  SetString(move.source.context(), 1, "c", "1", kNoExpiry, "set");
   EXPECT_EQ(move.Carry(1), absl::OkStatus());
-  move.source.Move(0, "a", 1);
+  MoveKey(move.source.context(), 0, "a", 1);
   move.source.End();
   EXPECT_TRUE(absl::IsFailedPrecondition(move.Carry(1)));
 }
@@ -240,11 +252,11 @@ TEST(SlotImport, HiddenKeysAreNotEvictedButCanBeDeleted) {
   ASSERT_TRUE(move.Carry(1000).ok());
   Shard& target = move.target;
   EXPECT_GT(target.KeyCount(0), 100u);
-  EXPECT_EQ(target.VisibleKeyCount(0), 0u);
+  EXPECT_EQ(target.migration().VisibleKeyCount(0), 0u);
   target.Begin(move.now);
-  EXPECT_EQ(target.EvictSome({.first = EvictionRule::First::kAny}, 1000, 10).keys, 0u);
+  EXPECT_EQ(target.eviction().EvictSome({.first = EvictionRule::First::kAny}, 1000, 10).keys, 0u);
   for (const char* tag : {"a", "b"}) {
-    for (uint64_t cursor = 0; (cursor = target.DeleteInSlot(0, Key(tag).slot, cursor, 5)) != 0;) {
+    for (uint64_t cursor = 0; (cursor = DeleteInSlot(target.context(), 0, Key(tag).slot, cursor, 5)) != 0;) {
     }
   }
   target.End();

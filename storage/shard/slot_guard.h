@@ -1,4 +1,4 @@
-// Confines a command to the slot that it was routed for. Shard asks it before every lookup and every effect.
+// Confines a command to the slot that it was routed for. It is asked before every lookup and every effect.
 #ifndef SKEIN_STORAGE_SHARD_SLOT_GUARD_H_
 #define SKEIN_STORAGE_SHARD_SLOT_GUARD_H_
 

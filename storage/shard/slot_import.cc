@@ -7,6 +7,9 @@
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/log.h"
+#include "storage/shard/effect_rows.h"
+#include "storage/shard/restore_effects.h"
+#include "storage/shard/shard.h"
 
 namespace skein::storage {
 
@@ -38,27 +41,29 @@ size_t SlotImport::NextOf(uint32_t shard, uint32_t shards, size_t from) const {
   return from;
 }
 
-absl::Status Shard::Import(SlotImport& effects, size_t* next, size_t most) {
-  for (; (*next = effects.NextOf(index(), options_.count, *next)) < effects.size() && most > 0; ++*next, --most) {
-    const ParsedEffect& e = effects.parsed_.effects[*next];
-    const LoggedEffect::Words words = effects.parsed_.WordsOf(e);
-    if (e.row->level > level_)
+absl::Status SlotImport::ApplyTo(Shard& shard, size_t* next, size_t limit) {
+  WriteContext& context = shard.context();
+  for (; (*next = NextOf(shard.index(), context.options().count, *next)) < size() && limit > 0; ++*next, --limit) {
+    const ParsedEffect& e = parsed_.effects[*next];
+    const LoggedEffect::Words arguments = parsed_.WordsOf(e);
+    if (e.row->level > context.effect_log().level())
       return absl::FailedPreconditionError("a replica runs an older release: upgrade it first");
-    if (!pinned_.IsHidden(e.key.slot)) return absl::FailedPreconditionError("the slots are no longer expected here");
-    highest_level_ = std::max(highest_level_, e.row->level);
-    applying_ = true;
-    if (EntryPtr& value = effects.values_[*next]; value != nullptr) {
+    if (!context.migration().pinned_slots().IsHidden(e.key.slot))
+      return absl::FailedPreconditionError("the slots are no longer expected here");
+    context.effect_log().NoteLevel(e.row->level);
+    context.clock().replaying = true;
+    if (EntryPtr& value = values_[*next]; value != nullptr) {
       int64_t at = 0;
-      ParseCanonicalInteger(words[0], &at);
-      Restore(e.db, e.key, value.release(), at == 0 ? kNoExpiry : at, e.event, words[1]);
+      ParseCanonicalInteger(arguments[0], &at);
+      RestoreValue(context, e.db, e.key, value.release(), at == 0 ? kNoExpiry : at, e.event, arguments[1]);
     } else {
-      e.row->Apply(*this, {e.db, e.key, words, e.event});
+      e.row->Apply(shard, {e.db, e.key, arguments, e.event});
     }
-    applying_ = false;
+    context.clock().replaying = false;
     // Last, so that a large element is not in the message, the log and the value at the same time.
-    LoggedEffect logged(e.row->name, {}, {&e.key.bytes, 1}, words, e.row->level);
+    LoggedEffect logged(e.row->name, {}, {&e.key.bytes, 1}, arguments, e.row->level);
     logged.disposable = true;
-    if (log_ != nullptr) log_->AppendEffect(e.db, e.key.slot, logged);
+    if (shard.log() != nullptr) shard.log()->AppendEffect(e.db, e.key.slot, logged);
   }
   return absl::OkStatus();
 }

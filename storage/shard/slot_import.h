@@ -1,5 +1,5 @@
-// A part of a SlotExport's stream, made ready for Shard::Import: checked, its keys hashed and its values decoded. That
-// is most of the work, and any thread can do it.
+// A part of a SlotExport's stream, prepared for the target shards: checked, its keys hashed and its values decoded.
+// That is most of the work, and any thread can do it.
 #ifndef SKEIN_STORAGE_SHARD_SLOT_IMPORT_H_
 #define SKEIN_STORAGE_SHARD_SLOT_IMPORT_H_
 
@@ -17,16 +17,17 @@ namespace skein::storage {
 class SlotImport {
  public:
   // Replaces what it held by views of `body`. DataLoss: that is malformed, or touches anything but keys of `slots`
-  // in the first `databases` databases. Shard::Import reads `body` with CopyOnce.
+  // in the first `databases` databases. ApplyTo reads `body` with CopyOnce.
   absl::Status Read(std::string_view body, const SlotSet& slots, uint32_t databases = 1);
 
   size_t size() const { return parsed_.effects.size(); }
   // The first effect from `from` on that belongs to this shard; size() if there is none.
   size_t NextOf(uint32_t shard, uint32_t shards, size_t from) const;
+  // Applies and logs up to `limit` of the shard's effects from `*next` on, and advances `*next`. Between Shard::Begin
+  // and End. FailedPrecondition: a replica could not read an effect, or its slot is not hidden.
+  absl::Status ApplyTo(Shard& shard, size_t* next, size_t limit);
 
  private:
-  friend class Shard;
-
   ParsedEffects parsed_;
   std::vector<EntryPtr> values_;  // by effect: of a RESTORE
 };

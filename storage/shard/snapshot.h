@@ -1,8 +1,8 @@
 // A snapshot of a shard at one LSN, taken without a fork while commands go on.
 //
-// BeginSnapshot (storage/shard/shard.h) moves the version of the shard's tables on: a bucket of an older version has
+// Snapshots::Begin (snapshots.h) moves the version of the shard's tables on: a bucket of an older version has
 // not been saved. A bucket is saved immediately before it is first changed (Table::BeforeBucketChange), the others in
-// slices between commands (StepSnapshot). Databases that are flushed meanwhile are kept, detached, until they have been
+// slices between commands (Step). Databases that are flushed meanwhile are kept, detached, until they have been
 // saved; SWAPDB changes nothing for the snapshot, which knows each database by what it was called at its LSN. What has
 // been saved travels in chunks to whoever writes it: a file, later a replica's socket. Large values travel by
 // reference: where the shard changes one while it is borrowed, it copies the piece that it changes.
@@ -77,7 +77,7 @@ struct SnapshotOptions {
   std::shared_ptr<SnapshotSink> sink;
 };
 
-// What BeginSnapshot tells.
+// What Snapshots::Begin tells.
 struct SnapshotStart {
   Lsn lsn = 0;  // the snapshot holds the state after every record before this
   struct Db {

@@ -20,6 +20,7 @@
 #include "storage/shard/bench_measure.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/snapshot.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -106,13 +107,13 @@ void Run(uint64_t keys, size_t bytes) {
   Shard shard({0, 1, 16}, nullptr);
   const std::string value(bytes, 'v'), other(bytes, 'w');
   shard.Begin(kNow);
-  for (uint64_t i = 0; i < keys; ++i) shard.SetString(0, Key(Name(i)), value, kNoExpiry, "set");
+  for (uint64_t i = 0; i < keys; ++i) SetString(shard.context(), 0, Key(Name(i)), value, kNoExpiry, "set");
   shard.End();
   const auto budget = std::make_shared<SnapshotBudget>(8u << 20, nullptr);
   const auto sink = std::make_shared<Drain>();
   const auto begin = [&] {
     const uint64_t start = CpuNanoseconds();
-    if (!shard.BeginSnapshot({budget, sink}).ok()) std::abort();
+    if (!shard.snapshots().Begin({budget, sink}).ok()) std::abort();
     return CpuNanoseconds() - start;
   };
 
@@ -122,7 +123,7 @@ void Run(uint64_t keys, size_t bytes) {
     Longest steps;
     while (true) {
       const uint64_t step_start = CpuNanoseconds();
-      const SnapshotStep step = shard.StepSnapshot(256);
+      const SnapshotStep step = shard.snapshots().Step(256);
       if (step == SnapshotStep::kFull) {
         WaitForRoom(*budget);
         continue;
@@ -157,14 +158,14 @@ void Run(uint64_t keys, size_t bytes) {
     longest.Print(what);
   };
   measure("calm: nothing", [&](const Key&) {});
-  measure("calm: SET", [&](const Key& key) { shard.SetString(0, key, other, kNoExpiry, "set"); });
+  measure("calm: SET", [&](const Key& key) { SetString(shard.context(), 0, key, other, kNoExpiry, "set"); });
   measure("calm: DEL", [&](const Key& key) { shard.Delete(0, key, "del", true); });
   begin();
-  measure("snapshot: SET", [&](const Key& key) { shard.SetString(0, key, value, kNoExpiry, "set"); });
-  shard.CancelSnapshot();
+  measure("snapshot: SET", [&](const Key& key) { SetString(shard.context(), 0, key, value, kNoExpiry, "set"); });
+  shard.snapshots().Cancel();
   begin();
   measure("snapshot: DEL", [&](const Key& key) { shard.Delete(0, key, "del", true); });
-  shard.CancelSnapshot();
+  shard.snapshots().Cancel();
 
   begin();
   const uint64_t start = CpuNanoseconds();
@@ -174,7 +175,7 @@ void Run(uint64_t keys, size_t bytes) {
   std::printf("FLUSHALL during a snapshot: %.1f us\n", static_cast<double>(CpuNanoseconds() - start) / 1000);
   const uint64_t before = sink->keys, walk = CpuNanoseconds();
   for (SnapshotStep step = SnapshotStep::kMore; step != SnapshotStep::kDone;) {
-    step = shard.StepSnapshot(256);
+    step = shard.snapshots().Step(256);
     if (step == SnapshotStep::kFull) WaitForRoom(*budget);
   }
   std::printf("saved and freed: %.1f ns a key\n",

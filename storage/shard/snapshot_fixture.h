@@ -9,6 +9,7 @@
 #include "storage/shard/shard.h"
 #include "storage/shard/shard_testing.h"
 #include "storage/shard/snapshot_testing.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 
@@ -22,7 +23,7 @@ class SnapshotTest : public testing::Test {
  protected:
   void Set(uint32_t db, const std::string& key, const std::string& value, UnixMillis at = kNoExpiry) {
     shard_.Begin(kNow);
-    shard_.SetString(db, Key(key), value, at, "set");
+    SetString(shard_.context(), db, Key(key), value, at, "set");
     shard_.End();
   }
   void Fill(uint32_t db, int keys) {
@@ -32,12 +33,12 @@ class SnapshotTest : public testing::Test {
     sink_ = std::make_shared<HoldingSink>();
     budget_ = std::make_shared<SnapshotBudget>(limit, [this] { ++rooms_; });
     want_ = ContentsOf(shard_);
-    return shard_.BeginSnapshot({budget_, sink_});
+    return shard_.snapshots().Begin({budget_, sink_});
   }
   void Finish() {
     SnapshotStep step = SnapshotStep::kMore;
     while (step != SnapshotStep::kDone) {
-      step = shard_.StepSnapshot(100);
+      step = shard_.snapshots().Step(100);
       ASSERT_NE(step, SnapshotStep::kNone);
       sink_->ReadAll();
     }
@@ -51,7 +52,7 @@ class SnapshotTest : public testing::Test {
     EXPECT_TRUE(sink_->collected().contents() == want_)
         << sink_->collected().contents().size() << " keys instead of " << want_.size();
     EXPECT_EQ(budget_->bytes(), 0u);
-    EXPECT_EQ(shard_.snapshot_kept_bytes(), 0u);
+    EXPECT_EQ(shard_.snapshots().kept_bytes(), 0u);
   }
 
   FakeLog log_;

@@ -32,7 +32,7 @@ class Run {
     for (int i = 0; i < steps; ++i) {
       if (shard_.MayWrite().ok()) model_.Step();
       if (testing::Test::HasFatalFailure()) return;
-      if (!shard_.snapshot_running()) {
+      if (!shard_.snapshots().running()) {
         if (Roll(50) == 0) Begin();
       } else {
         Slice();
@@ -40,9 +40,9 @@ class Run {
       if (testing::Test::HasFatalFailure()) return;
       if (Roll(10) == 0) shard_.Housekeep();
     }
-    while (shard_.snapshot_running()) Slice();
+    while (shard_.snapshots().running()) Slice();
     while (shard_.keyspace().reclaiming_bytes() != 0) shard_.Housekeep();
-    EXPECT_EQ(shard_.snapshot_kept_bytes(), 0u);
+    EXPECT_EQ(shard_.snapshots().kept_bytes(), 0u);
     EXPECT_EQ(shard_.used_bytes(), UsedBytesOf(&shard_));
     model_.CheckAll();
   }
@@ -55,13 +55,13 @@ class Run {
     sink_ = std::make_shared<Sink>();
     budget_ = std::make_shared<SnapshotBudget>(limit_, nullptr);
     want_ = ContentsOf(shard_);
-    const absl::StatusOr<SnapshotStart> start = shard_.BeginSnapshot({budget_, sink_});
+    const absl::StatusOr<SnapshotStart> start = shard_.snapshots().Begin({budget_, sink_});
     ASSERT_TRUE(start.ok());
     EXPECT_EQ(start->lsn, log_.end());
     uint64_t keys = 0;
     for (const SnapshotStart::Db& db : start->databases) keys += db.keys;
     EXPECT_EQ(keys, want_.size());
-    EXPECT_FALSE(shard_.BeginSnapshot({budget_, sink_}).ok());
+    EXPECT_FALSE(shard_.snapshots().Begin({budget_, sink_}).ok());
     pace_ = 1 + Roll(12);
   }
 
@@ -69,13 +69,13 @@ class Run {
     Consume();
     if (Roll(pace_) != 0) return;
     if (Roll(200) == 0) {
-      shard_.CancelSnapshot();
+      shard_.snapshots().Cancel();
       ++counts_.cancelled;
       sink_.reset();
       EXPECT_EQ(budget_->bytes(), 0u);
       return;
     }
-    switch (shard_.StepSnapshot(1 + Roll(30))) {
+    switch (shard_.snapshots().Step(1 + Roll(30))) {
       case SnapshotStep::kNone:
         FAIL();
       case SnapshotStep::kMore:
@@ -95,7 +95,7 @@ class Run {
     }
   }
   void Check() {
-    EXPECT_FALSE(shard_.snapshot_running());
+    EXPECT_FALSE(shard_.snapshots().running());
     const Collected* collected;
     if constexpr (std::is_same_v<Sink, HoldingSink>) {
       sink_->ReadAll();

@@ -4,6 +4,7 @@
 
 #include "gtest/gtest.h"
 #include "storage/shard/snapshot_fixture.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -12,14 +13,14 @@ TEST_F(SnapshotTest, SlicesStopAtTheLimitAndWritesAtTwice) {
   Fill(0, 20'000);
   ASSERT_TRUE(Begin(200u << 10).ok());
   SnapshotStep step = SnapshotStep::kMore;
-  while (step == SnapshotStep::kMore) step = shard_.StepSnapshot(100);
+  while (step == SnapshotStep::kMore) step = shard_.snapshots().Step(100);
   EXPECT_EQ(step, SnapshotStep::kFull);
   EXPECT_TRUE(budget_->full());
   EXPECT_LE(budget_->bytes(), (200u << 10) + 2 * (64u << 10));
   EXPECT_TRUE(shard_.MayWrite().ok());
-  const uint64_t saved = shard_.snapshot_saved_keys();
-  EXPECT_EQ(shard_.StepSnapshot(1000), SnapshotStep::kFull);
-  EXPECT_EQ(shard_.snapshot_saved_keys(), saved);
+  const uint64_t saved = shard_.snapshots().saved_keys();
+  EXPECT_EQ(shard_.snapshots().Step(1000), SnapshotStep::kFull);
+  EXPECT_EQ(shard_.snapshots().saved_keys(), saved);
   // Writes go on up to twice that.
   for (int i = 0; shard_.MayWrite().ok(); ++i) {
     ASSERT_LT(i, 20'000);
@@ -40,16 +41,16 @@ TEST_F(SnapshotTest, SlicesStopAtTheLimitAndWritesAtTwice) {
 TEST_F(SnapshotTest, AReadOfAnExpiredKeySavesNothingWhenThereIsNoRoom) {
   for (int i = 0; i < 20'000; ++i) Set(0, Name(i), std::string(60, 'v'), kNow + 10);
   ASSERT_TRUE(Begin(200u << 10).ok());
-  while (shard_.StepSnapshot(100) == SnapshotStep::kMore) {
+  while (shard_.snapshots().Step(100) == SnapshotStep::kMore) {
   }
   for (int i = 0; shard_.MayWrite().ok(); ++i) Set(0, Name(i), "new");
-  const uint64_t bytes = budget_->bytes(), saved = shard_.snapshot_saved_keys(), keys = shard_.KeyCount(0);
+  const uint64_t bytes = budget_->bytes(), saved = shard_.snapshots().saved_keys(), keys = shard_.KeyCount(0);
   shard_.Begin(kNow + 20, /*admitted=*/false);
   for (int i = 10'000; i < 20'000; ++i) EXPECT_EQ(shard_.Find(0, Key(Name(i))), nullptr);
   EXPECT_EQ(shard_.End(), 0u) << "nothing was deleted";
   EXPECT_EQ(shard_.KeyCount(0), keys);
   EXPECT_EQ(budget_->bytes(), bytes);
-  EXPECT_EQ(shard_.snapshot_saved_keys(), saved);
+  EXPECT_EQ(shard_.snapshots().saved_keys(), saved);
   // Whoever writes has been let in, and must not find what the key held.
   shard_.Begin(kNow + 20);
   EXPECT_EQ(shard_.Find(0, Key(Name(19'999))), nullptr);
@@ -71,14 +72,14 @@ TEST_F(SnapshotTest, HugeValuesStopNeitherSlicesNorWrites) {
   for (int i = 0; i < 3; ++i) Set(0, "huge" + std::to_string(i), "small now");
   EXPECT_FALSE(budget_->full());
   EXPECT_TRUE(shard_.MayWrite().ok());
-  while (shard_.snapshot_running()) ASSERT_NE(shard_.StepSnapshot(10), SnapshotStep::kFull);
+  while (shard_.snapshots().running()) ASSERT_NE(shard_.snapshots().Step(10), SnapshotStep::kFull);
   Check();
 }
 
 TEST_F(SnapshotTest, NoNumberOfHugeValuesFillsTheBudget) {
   for (int i = 0; i < 20; ++i) Set(0, "huge" + std::to_string(i), std::string(300u << 10, 'h'));
   ASSERT_TRUE(Begin(4096).ok());
-  while (shard_.snapshot_running()) ASSERT_NE(shard_.StepSnapshot(1), SnapshotStep::kFull);
+  while (shard_.snapshots().running()) ASSERT_NE(shard_.snapshots().Step(1), SnapshotStep::kFull);
   Check();
 }
 
@@ -90,7 +91,7 @@ TEST_F(SnapshotTest, ALargeValueStopsSlicesButNotWrites) {
   Set(0, "large", "small now");
   EXPECT_TRUE(budget_->full());
   EXPECT_TRUE(shard_.MayWrite().ok());
-  EXPECT_EQ(shard_.StepSnapshot(1), SnapshotStep::kFull);
+  EXPECT_EQ(shard_.snapshots().Step(1), SnapshotStep::kFull);
   Finish();
 }
 
@@ -124,10 +125,10 @@ TEST(Snapshot, AFailedLogIsToldBeforeTheLackOfRoom) {
   FailedLog log;
   Shard shard({0, 1, 1}, &log);
   shard.Begin(kNow);
-  for (int i = 0; i < 1000; ++i) shard.SetString(0, Key(Name(i)), std::string(500, 'x'), kNoExpiry, "set");
+  for (int i = 0; i < 1000; ++i) SetString(shard.context(), 0, Key(Name(i)), std::string(500, 'x'), kNoExpiry, "set");
   shard.End();
   const auto sink = std::make_shared<HoldingSink>();
-  ASSERT_TRUE(shard.BeginSnapshot({std::make_shared<SnapshotBudget>(1, nullptr), sink}).ok());
+  ASSERT_TRUE(shard.snapshots().Begin({std::make_shared<SnapshotBudget>(1, nullptr), sink}).ok());
   shard.Begin(kNow);
   for (int i = 0; i < 1000; ++i) shard.Delete(0, Key(Name(i)), "del", true);
   shard.End();

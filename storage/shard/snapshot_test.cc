@@ -7,7 +7,9 @@
 #include "gtest/gtest.h"
 #include "storage/base/background_free.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/shard/key_effects.h"
 #include "storage/shard/snapshot_fixture.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -26,16 +28,16 @@ TEST_F(SnapshotTest, TellsItsLsnAndWhatThereIs) {
   EXPECT_EQ(start->databases[1].db, 2u);
   EXPECT_EQ(start->databases[1].keys, 6u);
   EXPECT_EQ(start->databases[1].expiring, 1u);
-  EXPECT_EQ(shard_.BeginSnapshot({budget_, sink_}).status().code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_EQ(shard_.snapshots().Begin({budget_, sink_}).status().code(), absl::StatusCode::kFailedPrecondition);
   Finish();
-  EXPECT_FALSE(shard_.snapshot_running());
-  EXPECT_EQ(shard_.StepSnapshot(1), SnapshotStep::kNone);
+  EXPECT_FALSE(shard_.snapshots().running());
+  EXPECT_EQ(shard_.snapshots().Step(1), SnapshotStep::kNone);
 }
 
 TEST_F(SnapshotTest, OfNothingIsWholeAtOnce) {
   ASSERT_TRUE(Begin().ok());
   Set(0, "later", "x");
-  EXPECT_EQ(shard_.StepSnapshot(1), SnapshotStep::kDone);
+  EXPECT_EQ(shard_.snapshots().Step(1), SnapshotStep::kDone);
   Check();
 }
 
@@ -48,8 +50,8 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
   constexpr uint64_t kBuckets = 3, kLongestChain = 4 * Bucket::kEntries;
   uint64_t saved = 0;
   const auto most = [&](uint64_t keys) {
-    EXPECT_LE(shard_.snapshot_saved_keys() - saved, keys * kBuckets * kLongestChain);
-    saved = shard_.snapshot_saved_keys();
+    EXPECT_LE(shard_.snapshots().saved_keys() - saved, keys * kBuckets * kLongestChain);
+    saved = shard_.snapshots().saved_keys();
   };
   for (int i = 0; i < kKeys; i += 7) {
     shard_.Begin(kNow);
@@ -57,7 +59,7 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
     const std::string text = Name(i);
     switch (i % 9) {
       case 0:
-        shard_.SetString(0, Key(text), "new", kNoExpiry, "set");
+        SetString(shard_.context(), 0, Key(text), "new", kNoExpiry, "set");
         most(1);
         break;
       case 1:
@@ -65,31 +67,31 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
         most(1);
         break;
       case 2:
-        shard_.SetExpiry(0, Key(text), kNow + 5000);
+        SetKeyExpiry(shard_.context(), 0, Key(text), kNow + 5000);
         most(1);
         break;
       case 3:
-        shard_.AppendString(0, Key(text), "suffix");
+        AppendString(shard_.context(), 0, Key(text), "suffix");
         most(1);
         break;
       case 4:
-        shard_.SetRange(0, Key(text), 2, "range");
+        SetRange(shard_.context(), 0, Key(text), 2, "range");
         most(1);
         break;
       case 5:
-        shard_.Rename(0, Key(text), Key(Name(i + kKeys)));
+        RenameKey(shard_.context(), 0, Key(text), Key(Name(i + kKeys)));
         most(2);
         break;
       case 6:
-        shard_.Copy(0, Key(text), 1, Key(Name(i + kKeys)));
+        CopyKey(shard_.context(), 0, Key(text), 1, Key(Name(i + kKeys)));
         most(2);
         break;
       case 7:
-        shard_.Move(0, Key(text), 1);
+        MoveKey(shard_.context(), 0, Key(text), 1);
         most(2);
         break;
       default:
-        shard_.SetString(0, Key(Name(i + kKeys)), "more", kNoExpiry, "set");
+        SetString(shard_.context(), 0, Key(Name(i + kKeys)), "more", kNoExpiry, "set");
         most(1);
     }
     shard_.End();
@@ -100,15 +102,15 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
   for (int i = 0; i < kKeys; ++i) shard_.Find(0, Key(Name(i)));
   shard_.End();
   // (Keys that had expired meanwhile have been deleted.)
-  EXPECT_LT(shard_.snapshot_saved_keys(), static_cast<uint64_t>(kKeys));
+  EXPECT_LT(shard_.snapshots().saved_keys(), static_cast<uint64_t>(kKeys));
   // Nor does any effect on all keys.
-  saved = shard_.snapshot_saved_keys();
+  saved = shard_.snapshots().saved_keys();
   shard_.Begin(kNow);
-  shard_.SwapDb(0, 1);
+  SwapDb(shard_.context(), 0, 1);
   shard_.FlushDb(0, false);
   shard_.FlushAll(false);
   shard_.End();
-  EXPECT_EQ(shard_.snapshot_saved_keys(), saved);
+  EXPECT_EQ(shard_.snapshots().saved_keys(), saved);
   Finish();
 }
 
@@ -118,18 +120,18 @@ TEST_F(SnapshotTest, MemoryFallsWhileWhatWasFlushedIsSaved) {
   Set(0, Name(8), "x", kNow + 1000);
   const uint64_t before = shard_.used_bytes();
   ASSERT_TRUE(Begin().ok());
-  ASSERT_EQ(shard_.StepSnapshot(2000), SnapshotStep::kMore);
+  ASSERT_EQ(shard_.snapshots().Step(2000), SnapshotStep::kMore);
   shard_.Begin(kNow);
   shard_.FlushAll(true);
   shard_.End();
   EXPECT_EQ(shard_.KeyCount(0), 0u);
   // A fresh database in its place costs next to nothing; the rest is kept, and counted.
   EXPECT_GE(shard_.used_bytes(), before);
-  EXPECT_GT(shard_.snapshot_kept_bytes(), before - (64u << 10));
+  EXPECT_GT(shard_.snapshots().kept_bytes(), before - (64u << 10));
   Set(0, "new", "not in the snapshot");
   uint64_t last = shard_.used_bytes();
   int falls = 0;
-  while (shard_.StepSnapshot(500) == SnapshotStep::kMore) {
+  while (shard_.snapshots().Step(500) == SnapshotStep::kMore) {
     sink_->ReadAll();
     falls += shard_.used_bytes() < last;
     last = shard_.used_bytes();
@@ -146,12 +148,12 @@ TEST_F(SnapshotTest, WhatIsFlushedWhenItIsSavedIsFreed) {
   Fill(1, 5000);
   ASSERT_TRUE(Begin().ok());
   // Database 0 is done first.
-  while (shard_.snapshot_saved_keys() <= 5000) ASSERT_EQ(shard_.StepSnapshot(10), SnapshotStep::kMore);
-  const uint64_t chunk = shard_.snapshot_kept_bytes();
+  while (shard_.snapshots().saved_keys() <= 5000) ASSERT_EQ(shard_.snapshots().Step(10), SnapshotStep::kMore);
+  const uint64_t chunk = shard_.snapshots().kept_bytes();
   shard_.Begin(kNow);
   shard_.FlushDb(0, true);
   shard_.End();
-  EXPECT_EQ(shard_.snapshot_kept_bytes(), chunk);
+  EXPECT_EQ(shard_.snapshots().kept_bytes(), chunk);
   Finish();
 }
 
@@ -175,20 +177,20 @@ TEST_F(SnapshotTest, LongStringsAreSharedUntilTheyChange) {
   ASSERT_TRUE(Begin().ok());
   // Saved by the effect, not copied by that: but then changed in place, and so copied there.
   shard_.Begin(kNow);
-  EXPECT_EQ(shard_.AppendString(0, "long", "!"), value.size() + 1);
+  EXPECT_EQ(AppendString(shard_.context(), 0, "long", "!"), value.size() + 1);
   EXPECT_EQ(place_of(0), first_at);
   EXPECT_NE(place_of(last), last_at);
-  EXPECT_EQ(shard_.SetRange(0, "long", 0, "V"), value.size() + 1);
+  EXPECT_EQ(SetRange(shard_.context(), 0, "long", 0, "V"), value.size() + 1);
   const char* const now_at = place_of(0);
   EXPECT_NE(now_at, first_at);
-  EXPECT_EQ(shard_.SetRange(0, "long", 1, "V"), value.size() + 1);
+  EXPECT_EQ(SetRange(shard_.context(), 0, "long", 1, "V"), value.size() + 1);
   EXPECT_EQ(place_of(0), now_at) << "nobody shares the new one";
   EXPECT_TRUE(shard_.Delete(0, "longer", "del", false));
   shard_.End();
   while (shard_.Housekeep()) {
   }
-  EXPECT_LT(shard_.used_bytes() - shard_.snapshot_kept_bytes(), used);
-  ASSERT_EQ(shard_.StepSnapshot(100), SnapshotStep::kDone);
+  EXPECT_LT(shard_.used_bytes() - shard_.snapshots().kept_bytes(), used);
+  ASSERT_EQ(shard_.snapshots().Step(100), SnapshotStep::kDone);
   EXPECT_GE(budget_->bytes(), 3 * value.size()) << "held by the chunk alone";
   Check();
 }
@@ -198,7 +200,7 @@ TEST_F(SnapshotTest, AStringIsFreedByWhoeverDropsItLast) {
   for (int i = 0; i < 20; ++i) Set(0, Name(i), value);
   const uint64_t used = shard_.used_bytes();
   ASSERT_TRUE(Begin().ok());
-  ASSERT_EQ(shard_.StepSnapshot(1000), SnapshotStep::kDone);
+  ASSERT_EQ(shard_.snapshots().Step(1000), SnapshotStep::kDone);
   EXPECT_EQ(shard_.used_bytes(), used) << "sharing costs nothing";
   shard_.Begin(kNow);
   for (int i = 0; i < 20; i += 2) shard_.Delete(0, Key(Name(i)), "del", true);
@@ -224,12 +226,12 @@ TEST_F(SnapshotTest, VersionsThatComeRoundAreNotTakenForSaved) {
   const auto sink = std::make_shared<HoldingSink>();
   for (const int rounds : {kRound - 1, kRound, kRound + 1, 2 * kRound - 1}) {
     for (int i = 0; i < rounds; ++i) {
-      ASSERT_TRUE(shard_.BeginSnapshot({budget_, sink}).ok());
+      ASSERT_TRUE(shard_.snapshots().Begin({budget_, sink}).ok());
       if (i % 1000 == 0) {
         Set(0, Name(i % kKeys), "touched " + std::to_string(i));
-        shard_.StepSnapshot(20);
+        shard_.snapshots().Step(20);
       }
-      shard_.CancelSnapshot();
+      shard_.snapshots().Cancel();
       if (i % 1000 == 0) sink->ReadAll();
     }
     ASSERT_TRUE(Begin().ok());
@@ -242,14 +244,14 @@ TEST_F(SnapshotTest, L12_ACancelledOneLeavesTheShardAsItWas) {
   Fill(1, 5000);
   const Picture before = PictureOf(shard_);
   ASSERT_TRUE(Begin().ok());
-  shard_.StepSnapshot(3000);
-  shard_.CancelSnapshot();
-  EXPECT_FALSE(shard_.snapshot_running());
+  shard_.snapshots().Step(3000);
+  shard_.snapshots().Cancel();
+  EXPECT_FALSE(shard_.snapshots().running());
   EXPECT_EQ(sink_->ends(), 1);
   EXPECT_EQ(sink_->end()->code(), absl::StatusCode::kCancelled);
-  EXPECT_EQ(shard_.snapshot_kept_bytes(), 0u);
+  EXPECT_EQ(shard_.snapshots().kept_bytes(), 0u);
   EXPECT_EQ(PictureOf(shard_), before);
-  shard_.CancelSnapshot();
+  shard_.snapshots().Cancel();
   EXPECT_EQ(sink_->ends(), 1);
   // What was kept for it alone is freed in steps.
   const uint64_t empty = Shard({0, 1, 4}, nullptr).used_bytes();
@@ -257,7 +259,7 @@ TEST_F(SnapshotTest, L12_ACancelledOneLeavesTheShardAsItWas) {
   shard_.Begin(kNow);
   shard_.FlushAll(false);
   shard_.End();
-  shard_.CancelSnapshot();
+  shard_.snapshots().Cancel();
   EXPECT_GT(shard_.used_bytes(), empty + (200u << 10));
   while (shard_.Housekeep()) {
   }
@@ -267,12 +269,12 @@ TEST_F(SnapshotTest, L12_ACancelledOneLeavesTheShardAsItWas) {
 TEST_F(SnapshotTest, TheShardMayGoWhileOneRuns) {
   auto shard = std::make_unique<Shard>(ShardOptions{0, 1, 4}, nullptr);
   shard->Begin(kNow);
-  for (int i = 0; i < 1000; ++i) shard->SetString(0, Key(Name(i)), std::string(5000, 'x'), kNoExpiry, "set");
+  for (int i = 0; i < 1000; ++i) SetString(shard->context(), 0, Key(Name(i)), std::string(5000, 'x'), kNoExpiry, "set");
   shard->End();
   const auto sink = std::make_shared<HoldingSink>();
   const auto budget = std::make_shared<SnapshotBudget>(kPlenty, nullptr);
-  ASSERT_TRUE(shard->BeginSnapshot({budget, sink}).ok());
-  shard->StepSnapshot(500);
+  ASSERT_TRUE(shard->snapshots().Begin({budget, sink}).ok());
+  shard->snapshots().Step(500);
   shard->Begin(kNow);
   shard->FlushAll(true);
   shard->End();
@@ -291,7 +293,7 @@ TEST(Snapshot, TheSinkMayBeginTheNextOneAtTheEnd) {
     void End(uint32_t, absl::Status status) override {
       ASSERT_TRUE(status.ok());
       if (next != nullptr) {
-        ASSERT_TRUE(shard_.BeginSnapshot({std::make_shared<SnapshotBudget>(kPlenty, nullptr), next}).ok());
+        ASSERT_TRUE(shard_.snapshots().Begin({std::make_shared<SnapshotBudget>(kPlenty, nullptr), next}).ok());
       }
     }
     uint64_t keys = 0;
@@ -302,14 +304,14 @@ TEST(Snapshot, TheSinkMayBeginTheNextOneAtTheEnd) {
   };
   Shard shard({0, 1, 1}, nullptr);
   shard.Begin(kNow);
-  for (int i = 0; i < 100; ++i) shard.SetString(0, Key(Name(i)), "x", kNoExpiry, "set");
+  for (int i = 0; i < 100; ++i) SetString(shard.context(), 0, Key(Name(i)), "x", kNoExpiry, "set");
   shard.End();
   const auto first = std::make_shared<Chain>(&shard), second = std::make_shared<Chain>(&shard);
   first->next = second;
-  ASSERT_TRUE(shard.BeginSnapshot({std::make_shared<SnapshotBudget>(kPlenty, nullptr), first}).ok());
-  EXPECT_EQ(shard.StepSnapshot(1000), SnapshotStep::kDone);
-  EXPECT_TRUE(shard.snapshot_running());
-  EXPECT_EQ(shard.StepSnapshot(1000), SnapshotStep::kDone);
+  ASSERT_TRUE(shard.snapshots().Begin({std::make_shared<SnapshotBudget>(kPlenty, nullptr), first}).ok());
+  EXPECT_EQ(shard.snapshots().Step(1000), SnapshotStep::kDone);
+  EXPECT_TRUE(shard.snapshots().running());
+  EXPECT_EQ(shard.snapshots().Step(1000), SnapshotStep::kDone);
   EXPECT_EQ(first->keys, 100u);
   EXPECT_EQ(second->keys, 100u);
 }
@@ -317,7 +319,7 @@ TEST(Snapshot, TheSinkMayBeginTheNextOneAtTheEnd) {
 TEST(SnapshotChunk, MayBeReadTwice) {
   Shard shard({0, 1, 1}, nullptr);
   shard.Begin(kNow);
-  for (int i = 0; i < 50; ++i) shard.SetString(0, Key(Name(i)), std::to_string(i * 1000), kNow + i, "set");
+  for (int i = 0; i < 50; ++i) SetString(shard.context(), 0, Key(Name(i)), std::to_string(i * 1000), kNow + i, "set");
   shard.End();
   class Twice final : public SnapshotSink {
    public:
@@ -339,24 +341,24 @@ TEST(SnapshotChunk, MayBeReadTwice) {
     void End(uint32_t, absl::Status) override {}
   };
   const SnapshotOptions options{std::make_shared<SnapshotBudget>(kPlenty, nullptr), std::make_shared<Twice>()};
-  ASSERT_TRUE(shard.BeginSnapshot(options).ok());
-  EXPECT_EQ(shard.StepSnapshot(1000), SnapshotStep::kDone);
+  ASSERT_TRUE(shard.snapshots().Begin(options).ok());
+  EXPECT_EQ(shard.snapshots().Step(1000), SnapshotStep::kDone);
 }
 
 TEST(Changes, CountEffectsAndEachKeyThatIsFlushed) {
   Shard shard({0, 1, 4}, nullptr);
   shard.Begin(kNow);
-  for (int i = 0; i < 10; ++i) shard.SetString(0, Key(Name(i)), "x", kNow + 1000, "set");
-  EXPECT_EQ(shard.changes(), 10u);
+  for (int i = 0; i < 10; ++i) SetString(shard.context(), 0, Key(Name(i)), "x", kNow + 1000, "set");
+  EXPECT_EQ(shard.effect_log().changes(), 10u);
   shard.Delete(0, "absent", "del", false);
   shard.Find(0, Key(Name(1)));
-  EXPECT_EQ(shard.changes(), 10u);
+  EXPECT_EQ(shard.effect_log().changes(), 10u);
   shard.Delete(0, Key(Name(0)), "del", false);
-  shard.Rename(0, Key(Name(1)), Key(Name(20)));
-  EXPECT_EQ(shard.changes(), 12u);
-  const uint64_t before = shard.changes();
+  RenameKey(shard.context(), 0, Key(Name(1)), Key(Name(20)));
+  EXPECT_EQ(shard.effect_log().changes(), 12u);
+  const uint64_t before = shard.effect_log().changes();
   shard.FlushAll(false);
-  EXPECT_EQ(shard.changes(), before + 9 + 1) << "its keys, and itself";
+  EXPECT_EQ(shard.effect_log().changes(), before + 9 + 1) << "its keys, and itself";
   shard.End();
 }
 

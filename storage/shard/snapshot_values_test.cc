@@ -25,14 +25,14 @@ TEST(SnapshotValues, AreThoseOfItsBeginningWhateverChanges) {
     Contents want;
     std::shared_ptr<ThreadSink> sink;
     std::shared_ptr<SnapshotBudget> budget;
-    for (int i = 0; i < kEffects || shard.snapshot_running(); ++i) {
+    for (int i = 0; i < kEffects || shard.snapshots().running(); ++i) {
       if (shard.MayWrite().ok()) model.RunOne(&shard, &rng);
-      if (!shard.snapshot_running() && rng() % 20 == 0) {
+      if (!shard.snapshots().running() && rng() % 20 == 0) {
         want = ContentsOf(shard);
         sink = std::make_shared<ThreadSink>();
         budget = std::make_shared<SnapshotBudget>(1u << 20, nullptr);
-        ASSERT_TRUE(shard.BeginSnapshot({budget, sink}).ok());
-      } else if (shard.snapshot_running() && rng() % 4 == 0 && shard.StepSnapshot(1) == SnapshotStep::kDone) {
+        ASSERT_TRUE(shard.snapshots().Begin({budget, sink}).ok());
+      } else if (shard.snapshots().running() && rng() % 4 == 0 && shard.snapshots().Step(1) == SnapshotStep::kDone) {
         const Collected& found = sink->Join();
         EXPECT_EQ(found.repeated(), 0u);
         EXPECT_EQ(found.miscounted(), 0u);
@@ -42,7 +42,7 @@ TEST(SnapshotValues, AreThoseOfItsBeginningWhateverChanges) {
     }
     EXPECT_EQ(ShardModel::Difference(model.StateAfter(model.records()), ShardModel::StateOf(shard)), "");
     while (shard.keyspace().reclaiming_bytes() != 0) shard.Housekeep();
-    EXPECT_EQ(shard.snapshot_kept_bytes(), 0u);
+    EXPECT_EQ(shard.snapshots().kept_bytes(), 0u);
   }
   EXPECT_GT(whole, 100);
 }

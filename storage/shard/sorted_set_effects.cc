@@ -1,35 +1,37 @@
-// The effects on sorted sets.
+#include "storage/shard/sorted_set_effects.h"
+
 #include <algorithm>
+#include <cstddef>
 #include <deque>
 
 #include "absl/container/inlined_vector.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/sorted_set.h"
-#include "storage/log/log.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
+#include "storage/shard/effect_steps.h"
 #include "storage/shard/remove_elements.h"
-#include "storage/shard/shard.h"
 
 namespace skein::storage {
 
-void Shard::SortedSetAdd(uint32_t db, const Key& key, std::span<const ScoredMember> members, std::string_view event) {
-  Database& database = keyspace_->db(db);
+void SortedSetAdd(WriteContext& context, uint32_t db, const Key& key, std::span<const ScoredMember> members,
+                  std::string_view event) {
+  Database& database = context.keyspace().db(db);
   const Table::Position at = database.Locate(key);
-  if (members.empty() || (at && !Holds(*at.entry(), ValueType::kSortedSet))) return;
+  if (members.empty() || (at && !HasType(context, *at.entry(), ValueType::kSortedSet))) return;
   std::deque<Decimal> scores;
-  absl::InlinedVector<std::string_view, 8> words;
-  if (RecordsEffects()) {
+  absl::InlinedVector<std::string_view, 8> arguments;
+  if (context.RecordsEffects()) {
     for (const ScoredMember& member : members) {
-      words.push_back(scores.emplace_back(Decimal::OfScore(member.score)).text());
-      words.push_back(member.member);
+      arguments.push_back(scores.emplace_back(Decimal::OfScore(member.score)).text());
+      arguments.push_back(member.member);
     }
   }
-  if (!Append(db, key.slot, Verb::kSortedSetAdd, event, {key.bytes}, words)) return;
+  if (!context.Append(db, key.slot, Verb::kSortedSetAdd, event, {key.bytes}, arguments)) return;
   const auto add = [&](Entry* entry) {
     for (const ScoredMember& member : members) {
       bool added;
-      entry = SortedSetOps::Set(entry, member, options_.limits.sorted_set, &added);
+      entry = SortedSetOps::Set(entry, member, context.limits().sorted_set, &added);
     }
     return entry;
   };
@@ -39,33 +41,34 @@ void Shard::SortedSetAdd(uint32_t db, const Key& key, std::span<const ScoredMemb
     size_t bytes = 0;
     for (const ScoredMember& member : members) bytes += SortedBlock::SizeOf(member.member);
     const size_t room = SortedBlock::RoomFor(members.size(), bytes);
-    database.Insert(key, add(SortedSetOps::New(key.bytes, kNoExpiry, AccessNow(nullptr), room)));
+    database.Insert(key, add(SortedSetOps::New(key.bytes, kNoExpiry, context.access().Next(nullptr), room)));
   }
-  Announce(db, key.slot, key.bytes, event, true);
+  context.Announce(db, key, event, true);
 }
 
-uint64_t Shard::SortedSetRemove(uint32_t db, const Key& key, std::span<const std::string_view> members,
-                                std::string_view event) {
-  return RemoveElements<SortedSet, SortedSetOps>(db, key, ValueType::kSortedSet, Verb::kSortedSetRemove, members,
-                                                 event);
+uint64_t SortedSetRemove(WriteContext& context, uint32_t db, const Key& key, std::span<const std::string_view> members,
+                         std::string_view event) {
+  return RemoveElements<SortedSet, SortedSetOps>(context, db, key, ValueType::kSortedSet, Verb::kSortedSetRemove,
+                                                 members, event);
 }
 
-void Shard::SortedSetRemoveRange(uint32_t db, const Key& key, uint64_t begin, uint64_t end, std::string_view event) {
-  Database& database = keyspace_->db(db);
+void SortedSetRemoveRange(WriteContext& context, uint32_t db, const Key& key, uint64_t begin, uint64_t end,
+                          std::string_view event) {
+  Database& database = context.keyspace().db(db);
   const Table::Position at = database.Locate(key);
-  if (!at || !Holds(*at.entry(), ValueType::kSortedSet)) return;
+  if (!at || !HasType(context, *at.entry(), ValueType::kSortedSet)) return;
   const uint64_t size = SortedSet(*at.entry()).size();
   const RankRange range{begin, std::min(end, size)};
   if (range.begin >= range.end) return;
-  if (!Append(db, key.slot, Verb::kSortedSetRemoveRange, event,
-              {key.bytes, Decimal(static_cast<int64_t>(range.begin)).text(),
-               Decimal(static_cast<int64_t>(range.end - 1)).text()})) {
+  if (!context.Append(db, key.slot, Verb::kSortedSetRemoveRange, event,
+                      {key.bytes, Decimal(static_cast<int64_t>(range.begin)).text(),
+                       Decimal(static_cast<int64_t>(range.end - 1)).text()})) {
     return;
   }
   const bool all = range.size() == size;
-  // A whole one goes as a whole.
+  // Deleting the key is faster than removing every member.
   if (!all) database.Edit(key, at, [&](Entry* entry) { return SortedSetOps::EraseRange(entry, range); });
-  AnnounceShrunk(db, key, event, all);
+  AnnounceShrunk(context, db, key, event, all);
 }
 
 }  // namespace skein::storage

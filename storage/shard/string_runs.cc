@@ -5,7 +5,8 @@
 
 #include "storage/keyspace/entry_ops.h"
 #include "storage/log/effect.h"
-#include "storage/shard/shard.h"
+#include "storage/shard/string_effects.h"
+#include "storage/shard/write_context.h"
 
 namespace skein::storage {
 namespace {
@@ -39,16 +40,16 @@ std::optional<std::vector<StringRun>> SparseRuns(std::string_view text, size_t k
   return runs;
 }
 
-bool StoreSparseString(Shard& shard, uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at,
+bool StoreSparseString(WriteContext& context, uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at,
                        std::string_view event) {
-  if (value.size() <= kBlobLimit || !shard.RecordsEffects()) return false;
+  if (value.size() <= kBlobLimit || !context.RecordsEffects()) return false;
   const std::optional<std::vector<StringRun>> runs = SparseRuns(value, key.bytes.size());
   if (!runs) return false;
-  const uint64_t changes = shard.changes();
-  shard.SetString(db, key, "", expire_at, event);
-  shard.SetRange(db, key, value.size() - 1, kZeroByte, kSilentEvent);
-  for (const StringRun& run : *runs) shard.SetRange(db, key, run.offset, run.bytes, kSilentEvent);
-  shard.CountAsOneChange(changes);
+  const uint64_t changes = context.effect_log().changes();
+  SetString(context, db, key, "", expire_at, event);
+  SetRange(context, db, key, value.size() - 1, kZeroByte, kSilentEvent);
+  for (const StringRun& run : *runs) SetRange(context, db, key, run.offset, run.bytes, kSilentEvent);
+  context.effect_log().CountAsOneChange(changes);
   return true;
 }
 

@@ -12,7 +12,7 @@
 
 namespace skein::storage {
 
-class Shard;
+class WriteContext;
 
 struct StringRun {
   size_t offset;
@@ -27,7 +27,7 @@ std::optional<std::vector<StringRun>> SparseRuns(std::string_view text, size_t k
 inline constexpr std::string_view kZeroByte("\0", 1);
 
 // Stores a long string as its runs, which count as one change. False, without storing it, if it is not sparse.
-bool StoreSparseString(Shard& shard, uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at,
+bool StoreSparseString(WriteContext& context, uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at,
                        std::string_view event);
 
 }  // namespace skein::storage

@@ -8,7 +8,9 @@
 #include "storage/keyspace/defragmenter.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/prefetcher.h"
+#include "storage/shard/key_effects.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -36,7 +38,7 @@ class UnlockedPrefetch : public testing::Test {
     while (sections_.load(std::memory_order_relaxed) < goal) std::this_thread::yield();
   }
   void Fill(size_t value_size) {
-    for (const Key& key : keys_) shard_.SetString(0, key, std::string(value_size, 'v'), kNoExpiry, "set");
+    for (const Key& key : keys_) SetString(shard_.context(), 0, key, std::string(value_size, 'v'), kNoExpiry, "set");
     AwaitReader();
   }
   void Empty() {
@@ -79,7 +81,7 @@ TEST_F(UnlockedPrefetch, WhileTablesGrowShrinkMoveAndAreFlushed) {
     ExpectGoodHints();
     Empty();
     Fill(24);
-    if (round == 1) shard_.SwapDb(0, 1);
+    if (round == 1) SwapDb(shard_.context(), 0, 1);
     EXPECT_EQ(shard_.FlushAll(/*lazy=*/false), keys_.size());
     while (shard_.Housekeep()) {
     }

@@ -4,6 +4,9 @@
 #include "glog/logging.h"
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/sorted_set.h"
+#include "storage/shard/list_effects.h"
+#include "storage/shard/set_effects.h"
+#include "storage/shard/sorted_set_effects.h"
 #include "tests/crash/power_model.h"
 
 namespace skein::storage {
@@ -42,14 +45,14 @@ bool ShardModel::SetEffect(Shard* shard, uint32_t db, const std::string& key, st
   const std::pair<uint32_t, std::string> at(db, key);
   const std::vector<std::string> members = RandomMembers(rng);
   if ((*rng)() % 3 == 0) {
-    if (shard->SetRemove(db, key, Views(members), "srem") == 0) return false;
+    if (SetRemove(shard->context(), db, key, Views(members), "srem") == 0) return false;
     changes->push_back([at, members](State* s) {
       for (const std::string& member : members) (*s)[at].members.erase(member);
       if ((*s)[at].members.empty()) s->erase(at);
     });
     return true;
   }
-  if (shard->SetAdd(db, key, Views(members), "sadd") == 0) return false;
+  if (SetAdd(shard->context(), db, key, Views(members), "sadd") == 0) return false;
   changes->push_back([at, members](State* s) { (*s)[at].members.insert(members.begin(), members.end()); });
   return true;
 }
@@ -65,7 +68,7 @@ void ShardModel::ListEffect(Shard* shard, uint32_t db, const std::string& key, s
   const size_t index = size == 0 ? 0 : (*rng)() % size;
   using Elements = std::vector<std::string>;
   if (kind < 4) {
-    CHECK_EQ(shard->ListPush(db, key, end, Views(elements)), size + elements.size());
+    CHECK_EQ(ListPush(shard->context(), db, key, end, Views(elements)), size + elements.size());
     changes->push_back([at, elements, end](State* s) {
       Elements& list = (*s)[at].elements;
       if (end == ListEnd::kRight) {
@@ -75,16 +78,16 @@ void ShardModel::ListEffect(Shard* shard, uint32_t db, const std::string& key, s
       }
     });
   } else if (kind == 4) {
-    shard->ListSet(db, key, index, elements[0]);
+    ListSet(shard->context(), db, key, index, elements[0]);
     changes->push_back([at, index, element = elements[0]](State* s) { (*s)[at].elements[index] = element; });
   } else if (kind == 5) {
-    shard->ListInsert(db, key, index, elements[0]);
+    ListInsert(shard->context(), db, key, index, elements[0]);
     changes->push_back([at, index, element = elements[0]](State* s) {
       Elements& list = (*s)[at].elements;
       list.insert(list.begin() + static_cast<std::ptrdiff_t>(index), element);
     });
   } else if (kind == 6) {
-    shard->ListPop(db, key, end, index + 1);
+    ListPop(shard->context(), db, key, end, index + 1);
     changes->push_back([at, end, count = static_cast<std::ptrdiff_t>(index) + 1](State* s) {
       Elements& list = (*s)[at].elements;
       end == ListEnd::kLeft ? list.erase(list.begin(), list.begin() + count)
@@ -93,7 +96,7 @@ void ShardModel::ListEffect(Shard* shard, uint32_t db, const std::string& key, s
     });
   } else {
     const std::string element = held->second.elements[index];
-    CHECK_GT(shard->ListRemove(db, key, 0, element), 0);
+    CHECK_GT(ListRemove(shard->context(), db, key, 0, element), 0);
     changes->push_back([at, element](State* s) {
       Elements& list = (*s)[at].elements;
       std::erase(list, element);
@@ -107,7 +110,7 @@ bool ShardModel::SortedSetEffect(Shard* shard, uint32_t db, const std::string& k
   const std::pair<uint32_t, std::string> at(db, key);
   const std::vector<std::string> members = RandomMembers(rng);
   if ((*rng)() % 3 == 0) {
-    if (shard->SortedSetRemove(db, key, Views(members), "zrem") == 0) return false;
+    if (SortedSetRemove(shard->context(), db, key, Views(members), "zrem") == 0) return false;
     changes->push_back([at, members](State* s) {
       for (const std::string& member : members) (*s)[at].scores.erase(member);
       if ((*s)[at].scores.empty()) s->erase(at);
@@ -118,7 +121,7 @@ bool ShardModel::SortedSetEffect(Shard* shard, uint32_t db, const std::string& k
   std::vector<ScoredMember> scored;
   scored.reserve(members.size());
   for (const std::string& member : members) scored.push_back({member, score});
-  shard->SortedSetAdd(db, key, scored, "zadd");
+  SortedSetAdd(shard->context(), db, key, scored, "zadd");
   changes->push_back([at, members, score](State* s) {
     for (const std::string& member : members) (*s)[at].scores[member] = score;
   });

@@ -9,6 +9,9 @@
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
+#include "storage/shard/hash_effects.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -72,14 +75,14 @@ void ShardModel::Write(Shard* shard, uint32_t db, const std::string& key, std::m
     case 0: {
       if (is_other) break;
       const int64_t number = static_cast<int64_t>((*rng)() % 100'000) - 50'000;
-      shard->SetInteger(db, key, number, "incrby");
+      SetInteger(shard->context(), db, key, number, "incrby");
       changes->push_back([at, number](State* s) { (*s)[at].value = std::to_string(number); });
       return;
     }
     case 1: {
       if (is_other) break;
       const std::string suffix = "+" + RandomValue(rng);
-      shard->AppendString(db, key, suffix);
+      AppendString(shard->context(), db, key, suffix);
       changes->push_back([at, suffix](State* s) { (*s)[at].value += suffix; });
       return;
     }
@@ -87,7 +90,7 @@ void ShardModel::Write(Shard* shard, uint32_t db, const std::string& key, std::m
       if (is_other) break;
       const size_t offset = (*rng)() % 300;
       const std::string bytes = "<" + RandomValue(rng) + ">";
-      shard->SetRange(db, key, offset, bytes);
+      SetRange(shard->context(), db, key, offset, bytes);
       changes->push_back([at, offset, bytes](State* s) {
         std::string& value = (*s)[at].value;
         value.resize(std::max(value.size(), offset + bytes.size()));
@@ -103,19 +106,19 @@ void ShardModel::Write(Shard* shard, uint32_t db, const std::string& key, std::m
     }
     case 4: {
       if (!there) break;
-      shard->SetExpiry(db, key, later);
+      SetKeyExpiry(shard->context(), db, key, later);
       changes->push_back([at, later](State* s) { (*s)[at].expire_at = later; });
       return;
     }
     case 5: {
       if (!there || held->second.expire_at == kNoExpiry) break;
-      CHECK(shard->ClearExpiry(db, key));
+      CHECK(ClearKeyExpiry(shard->context(), db, key));
       changes->push_back([at](State* s) { (*s)[at].expire_at = kNoExpiry; });
       return;
     }
     case 6: {
       const std::string value = RandomValue(rng);
-      shard->SetStringKeepExpiry(db, key, value, "set");
+      SetStringKeepExpiry(shard->context(), db, key, value, "set");
       changes->push_back([at, value](State* s) { (*s)[at] = {value, (*s)[at].expire_at}; });
       return;
     }
@@ -124,7 +127,7 @@ void ShardModel::Write(Shard* shard, uint32_t db, const std::string& key, std::m
   }
   const std::string value = RandomValue(rng);
   const UnixMillis expire_at = (*rng)() % 4 == 0 ? later : kNoExpiry;
-  shard->SetString(db, key, value, expire_at, "set");
+  SetString(shard->context(), db, key, value, expire_at, "set");
   changes->push_back([at, value, expire_at](State* s) { (*s)[at] = {value, expire_at}; });
 }
 
@@ -149,19 +152,19 @@ bool ShardModel::HashEffect(Shard* shard, uint32_t db, const std::string& key, s
     const std::string value = RandomValue(rng);
     std::vector<std::string_view> words;
     for (const std::string_view field : fields) words.insert(words.end(), {field, value});
-    shard->HashSet(db, key, words, "hset");
+    HashSet(shard->context(), db, key, words, "hset");
     changes->push_back([at, names, value](State* s) {
       for (const std::string& name : names) (*s)[at].fields[name] = {value};
     });
   } else if (kind < 6) {
-    if (shard->HashDelete(db, key, fields, "hdel") == 0) return false;
+    if (HashDelete(shard->context(), db, key, fields, "hdel") == 0) return false;
     changes->push_back([at, names](State* s) {
       for (const std::string& name : names) (*s)[at].fields.erase(name);
       if ((*s)[at].fields.empty()) s->erase(at);
     });
   } else {
     if (!held->second.fields.contains(names.back())) return false;
-    shard->HashExpire(db, key, later, std::span(&fields.back(), 1), "hexpire");
+    HashExpire(shard->context(), db, key, later, std::span(&fields.back(), 1), "hexpire");
     changes->push_back([at, later, name = names.back()](State* s) { (*s)[at].fields[name].expire_at = later; });
   }
   return true;
@@ -180,20 +183,20 @@ void ShardModel::KeyspaceEffect(Shard* shard, std::mt19937_64* rng, std::vector<
     changes->push_back(
         [db](State* s) { std::erase_if(*s, [db](const auto& held) { return held.first.first == db; }); });
   } else if (kind == 1) {
-    shard->SwapDb(0, 1);
+    SwapDb(shard->context(), 0, 1);
     changes->push_back([](State* s) {
       State swapped;
       for (auto& [at, held] : *s) swapped[{at.first < 2 ? 1 - at.first : at.first, at.second}] = std::move(held);
       *s = std::move(swapped);
     });
   } else if (kind < 6 && there && !now_.contains({1 - db, from})) {
-    shard->Move(db, from, 1 - db);
+    MoveKey(shard->context(), db, from, 1 - db);
     changes->push_back([source, db](State* s) {
       (*s)[{1 - db, source.second}] = (*s)[source];
       s->erase(source);
     });
   } else if (kind < 11 && there && from != to) {
-    shard->Rename(db, from, to);
+    RenameKey(shard->context(), db, from, to);
     changes->push_back([source, to](State* s) {
       Held held = (*s)[source];
       s->erase(source);
@@ -201,7 +204,7 @@ void ShardModel::KeyspaceEffect(Shard* shard, std::mt19937_64* rng, std::vector<
     });
   } else if (there && from != to) {
     const uint32_t to_db = static_cast<uint32_t>((*rng)() % kDatabases);
-    shard->Copy(db, from, to_db, to);
+    CopyKey(shard->context(), db, from, to_db, to);
     changes->push_back([source, to, to_db](State* s) { (*s)[{to_db, to}] = Held((*s)[source]); });
   }
 }

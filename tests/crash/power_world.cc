@@ -202,7 +202,7 @@ void PowerWorld::RunLoop(Loop* loop, uint64_t records) {
     for (const std::function<void()>& task : tasks) task();
     for (const uint32_t at : loop->shards) {
       Shard& shard = set_->shard(at);
-      if (shard.snapshot_running()) shard.StepSnapshot(1 + loop->rng() % 4);
+      if (shard.snapshots().running()) shard.snapshots().Step(1 + loop->rng() % 4);
       if (left == 0 || !shard.MayWrite().ok()) continue;
       for (uint64_t n = 1 + loop->rng() % 4; n > 0; --n) models_[at].RunOne(&shard, &loop->rng);
       shard.log()->Kick();

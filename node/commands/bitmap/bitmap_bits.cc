@@ -8,6 +8,7 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "storage/algebra/bit_kernels.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -111,7 +112,7 @@ void RunSetbit(Call& call) {
   const bool old_bit = (byte & mask) != 0;
   if (grows || old_bit != bit) {
     const auto changed = static_cast<char>(bit ? byte | mask : byte & ~mask);
-    call.shard->SetRange(call.caller.db, key, index, {&changed, 1}, "setbit");
+    storage::SetRange(call.shard->context(), call.caller.db, key, index, {&changed, 1}, "setbit");
   }
   call.reply->Integer(old_bit ? 1 : 0);
 }

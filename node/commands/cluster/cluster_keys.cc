@@ -18,8 +18,9 @@ namespace {
 
 // The other side of an atomic migration would not learn of a flush, or not in time.
 bool InAtomicMigration(const Call& call, uint16_t slot) {
-  const storage::SlotExport* const running = call.shard->running_export();
-  if (call.shard->pinned_slots().IsHidden(slot) || (running != nullptr && running->Covers(slot))) return true;
+  const storage::SlotExport* const running = call.shard->migration().running_export();
+  if (call.shard->migration().pinned_slots().IsHidden(slot) || (running != nullptr && running->Covers(slot)))
+    return true;
   const bus::TopologyPtr topology = call.node->topology();
   return std::ranges::any_of(topology->transfers, [slot](const bus::SlotTransfer& transfer) {
     const auto has_slot = [slot](bus::SlotRange range) { return range.first <= slot && slot <= range.last; };

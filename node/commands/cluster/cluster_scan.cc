@@ -145,14 +145,15 @@ void ClusterScan(Call& call) {
     const auto one = static_cast<uint16_t>(slot);
     storage::Shard& shard = *shards[slot % shards.size()];
     Verdict verdict = RouteScan(call, one);
-    if (verdict == Verdict::kServe && shard.pinned_slots().IsHidden(one)) verdict = Verdict::kHandingOver;
+    if (verdict == Verdict::kServe && shard.migration().pinned_slots().IsHidden(one)) verdict = Verdict::kHandingOver;
     if (verdict != Verdict::kServe) {
       if (slot != query.slot) break;
       return call.loop->routing().WriteRedirect(verdict, one, *call.config, call.caller, call.reply);
     }
     position = shard.Scan(call.caller.db, position, count - visited, one, [&](const storage::Entry& entry) {
       ++visited;
-      if (query.filter.Matches(entry) && !shard.OmitIfExpired(call.caller.db, entry)) keys.push_back(entry.key());
+      if (query.filter.Matches(entry) && !shard.expiration().OmitIfExpired(call.caller.db, entry))
+        keys.push_back(entry.key());
     });
     if (position != 0) break;
   }

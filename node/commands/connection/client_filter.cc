@@ -11,6 +11,7 @@
 #include "node/api/node.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
+#include "storage/shard/effect_rows.h"
 
 namespace skein::node {
 namespace {

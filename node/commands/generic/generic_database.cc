@@ -12,6 +12,7 @@
 #include "node/commands/parse.h"
 #include "node/config/config.h"
 #include "node/util/buffer.h"
+#include "storage/shard/key_effects.h"
 
 namespace skein::node {
 namespace {
@@ -47,7 +48,7 @@ bool ParseIndex(Call& call, std::string_view text, const char* error, int64_t* i
 // A partial is the number of keys in the shard and one of them, chosen about evenly; no key if none was found alive.
 void RunRandomkey(Call& call) {
   const std::optional<std::string> key = call.shard->RandomKey(call.caller.db);
-  PutCount(call, key ? call.shard->VisibleKeyCount(call.caller.db) : 0);
+  PutCount(call, key ? call.shard->migration().VisibleKeyCount(call.caller.db) : 0);
   if (key) call.reply->Raw(*key);
 }
 
@@ -65,7 +66,7 @@ void MergeRandomkey(Call& call, Partials partials) {
   }
 }
 
-void RunDbsize(Call& call) { PutCount(call, call.shard->VisibleKeyCount(call.caller.db)); }
+void RunDbsize(Call& call) { PutCount(call, call.shard->migration().VisibleKeyCount(call.caller.db)); }
 
 void MergeDbsize(Call& call, Partials partials) {
   uint64_t total = 0;
@@ -97,7 +98,8 @@ void RunSwapdb(Call& call) {
   if (first < 0 || first >= databases || second < 0 || second >= databases) {
     return call.reply->Error("ERR DB index is out of range");
   }
-  if (first != second) call.shard->SwapDb(static_cast<uint32_t>(first), static_cast<uint32_t>(second));
+  if (first != second)
+    storage::SwapDb(call.shard->context(), static_cast<uint32_t>(first), static_cast<uint32_t>(second));
   call.reply->Ok();
 }
 

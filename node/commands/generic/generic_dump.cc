@@ -22,6 +22,7 @@
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/effect_rows.h"
+#include "storage/shard/restore_effects.h"
 
 namespace skein::node {
 namespace {
@@ -123,7 +124,7 @@ bool ReplicasRead(const Call& call, std::string_view payload) {
   // Releases below this level reject the listpack back lengths that a newer payload may have.
   constexpr uint8_t kShortBacklenLevel = 4;
   return storage::EveryReleaseReads(payload) ||
-         (call.shard->level() >= kShortBacklenLevel && storage::CanDowngradePayload(payload));
+         (call.shard->effect_log().level() >= kShortBacklenLevel && storage::CanDowngradePayload(payload));
 }
 
 // Gives up the memory of a large payload on the way, so that the value is never held more than twice.
@@ -132,12 +133,14 @@ void Store(Call& call, const Key& key, const RdbItem& item, storage::PayloadStor
   const bool in_payload = item.entry == nullptr && item.string.data() != decoded->bytes.data();
   // Without a payload, the shard writes one that replicas of earlier releases can read.
   const bool needed = in_payload || (!decoded->has_large_lzf && (item.entry == nullptr || ReplicasRead(call, payload)));
-  if (!needed && call.shard->IsDisposable(payload)) storage::Discard(payload);
+  if (!needed && call.shard->effect_log().IsDisposable(payload)) storage::Discard(payload);
   const std::string_view kept = needed ? payload : std::string_view();
   if (item.entry == nullptr) {
-    return call.shard->RestoreString(call.caller.db, key, item.string, expire_at, /*decoded=*/!in_payload, kept);
+    return storage::RestoreString(call.shard->context(), call.caller.db, key, item.string, expire_at,
+                                  /*decoded=*/!in_payload, kept);
   }
-  call.shard->Restore(call.caller.db, key, decoded->entry.release(), expire_at, "restore", kept);
+  storage::RestoreValue(call.shard->context(), call.caller.db, key, decoded->entry.release(), expire_at, "restore",
+                        kept);
 }
 
 // A key of a slot that is being imported must not displace other keys. False: an error has been written.
@@ -164,7 +167,7 @@ void RunRestore(Call& call) {
   const uint64_t most = std::clamp(call.config->proto_max_bulk_len, kLeastRestored, storage::kMaxString);
   if (call.loop != nullptr) ++call.loop->stats().payloads_checked;
   const absl::StatusOr<RdbItem> item =
-      storage::DecodeDumpPayload(call.argv[3], &decoded, most, call.shard->IsDisposable(call.argv[3]));
+      storage::DecodeDumpPayload(call.argv[3], &decoded, most, call.shard->effect_log().IsDisposable(call.argv[3]));
   if (absl::IsOutOfRange(item.status())) {
     return call.reply->Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
@@ -188,7 +191,7 @@ void RunRestore(Call& call) {
     const auto use = lfu ? storage::KeyUse::Frequency(static_cast<uint8_t>(o.frequency))
                          : storage::KeyUse::Idle(static_cast<uint64_t>(o.idle_seconds));
     // The commands of a Redis primary or AOF run at time 0.
-    call.shard->SetAccess(db, key, use.ToAccess(now != 0 ? now : storage::WallClock(), call.config->access_rule()));
+    call.shard->access().Set(db, key, use.ToAccess(now != 0 ? now : storage::WallClock(), call.config->access_rule()));
   }
   call.reply->Ok();
 }

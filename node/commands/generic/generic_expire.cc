@@ -8,6 +8,7 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
+#include "storage/shard/key_effects.h"
 
 namespace skein::node {
 namespace {
@@ -76,7 +77,7 @@ void Expire(Call& call, bool seconds, bool absolute) {
   if (at <= call.shard->now()) {
     call.shard->Delete(call.caller.db, key, "del", call.config->lazyfree_lazy_expire);
   } else {
-    call.shard->SetExpiry(call.caller.db, key, at);
+    storage::SetKeyExpiry(call.shard->context(), call.caller.db, key, at);
   }
   call.reply->Integer(1);
 }
@@ -118,7 +119,7 @@ void RunPttl(Call& call) { TimeToLive(call, Answer::kMillisLeft); }
 void RunPersist(Call& call) {
   const Key key = call.key(1);
   if (FindToWrite(call, key) == nullptr) return call.reply->Integer(0);
-  call.reply->Integer(call.shard->ClearExpiry(call.caller.db, key) ? 1 : 0);
+  call.reply->Integer(storage::ClearKeyExpiry(call.shard->context(), call.caller.db, key) ? 1 : 0);
 }
 
 }  // namespace skein::node

@@ -8,6 +8,7 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
+#include "storage/shard/key_effects.h"
 
 namespace skein::node {
 namespace {
@@ -53,7 +54,7 @@ void RenameKey(Call& call, bool only_to_new) {
   if (FindToWrite(call, from) == nullptr) return call.reply->NoSuchKey();
   if (from.bytes != to.bytes) {
     if (FindToWrite(call, to) != nullptr && only_to_new) return call.reply->Integer(0);
-    call.shard->Rename(call.caller.db, from, to);
+    storage::RenameKey(call.shard->context(), call.caller.db, from, to);
   } else if (only_to_new) {
     return call.reply->Integer(0);
   }
@@ -101,7 +102,7 @@ void RunCopy(Call& call) {
   }
   if (FindToRead(call, from) == nullptr) return call.reply->Integer(0);
   if (call.shard->Find(to_db, to, call.touch()) != nullptr && !replace) return call.reply->Integer(0);
-  call.shard->Copy(call.caller.db, from, to_db, to);
+  storage::CopyKey(call.shard->context(), call.caller.db, from, to_db, to);
   call.reply->Integer(1);
 }
 
@@ -114,7 +115,7 @@ void RunMove(Call& call) {
   const Key key = call.key(1);
   if (FindToWrite(call, key) == nullptr) return call.reply->Integer(0);
   if (call.shard->Find(to_db, key, call.touch()) != nullptr) return call.reply->Integer(0);
-  call.shard->Move(call.caller.db, key, to_db);
+  storage::MoveKey(call.shard->context(), call.caller.db, key, to_db);
   call.reply->Integer(1);
 }
 

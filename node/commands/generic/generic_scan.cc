@@ -71,8 +71,8 @@ void RunKeys(Call& call) {
     uint64_t cursor = 0;
     do {
       cursor = call.shard->Scan(call.caller.db, cursor, kAtOnce, slot, [&](const Entry& entry) {
-        if (call.shard->pinned_slots().IsHidden(entry.key()) || (!all && !GlobMatch(pattern, entry.key())) ||
-            call.shard->OmitIfExpired(call.caller.db, entry))
+        if (call.shard->migration().pinned_slots().IsHidden(entry.key()) ||
+            (!all && !GlobMatch(pattern, entry.key())) || call.shard->expiration().OmitIfExpired(call.caller.db, entry))
           return;
         call.reply->Bulk(entry.key());
         ++count;
@@ -117,8 +117,8 @@ void RunScan(Call& call) {
   const uint64_t from = shard.index() == first ? (query.cursor >> kShardBits) & kScanMask : 0;
   page.next = shard.Scan(call.caller.db, from, count, slot, [&](const Entry& entry) {
     ++page.visited;
-    if (!query.filter.Matches(entry) || shard.pinned_slots().IsHidden(entry.key()) ||
-        shard.OmitIfExpired(call.caller.db, entry))
+    if (!query.filter.Matches(entry) || shard.migration().pinned_slots().IsHidden(entry.key()) ||
+        shard.expiration().OmitIfExpired(call.caller.db, entry))
       return;
     call.reply->Bulk(entry.key());
     ++page.keys;

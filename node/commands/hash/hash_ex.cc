@@ -6,6 +6,7 @@
 
 #include "node/commands/hash/hash.h"
 #include "node/commands/hash/hash_fields.h"
+#include "storage/shard/hash_effects.h"
 
 namespace skein::node {
 namespace {
@@ -121,7 +122,7 @@ void RunHgetex(Call& call) {
   if (words.expiry == Words::Expiry::kAt) {
     SetExpiry(call, key, words.at, changed.names());
   } else if (!changed.names().empty()) {
-    call.shard->HashPersist(call.caller.db, key, changed.names(), "hpersist");
+    storage::HashPersist(call.shard->context(), call.caller.db, key, changed.names(), "hpersist");
   }
 }
 
@@ -143,9 +144,9 @@ void RunHsetex(Call& call) {
     }
   }
   if (words.expiry == Words::Expiry::kWord) {
-    call.shard->HashSetKeepExpiry(db, key, words.fields, "hset");
+    storage::HashSetKeepExpiry(call.shard->context(), db, key, words.fields, "hset");
   } else {
-    call.shard->HashSet(db, key, words.fields, "hset");
+    storage::HashSet(call.shard->context(), db, key, words.fields, "hset");
   }
   if (words.expiry == Words::Expiry::kAt) SetExpiry(call, key, words.at, fields);
   call.reply->Integer(1);
@@ -167,7 +168,8 @@ void RunHgetdel(Call& call) {
     call.reply->Bulk(found.value);
     changed.Add(field);
   }
-  if (!changed.names().empty()) call.shard->HashDelete(call.caller.db, key, changed.names(), "hdel");
+  if (!changed.names().empty())
+    storage::HashDelete(call.shard->context(), call.caller.db, key, changed.names(), "hdel");
 }
 
 }  // namespace skein::node

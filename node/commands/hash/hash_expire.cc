@@ -4,6 +4,7 @@
 
 #include "node/commands/hash/hash.h"
 #include "node/commands/hash/hash_fields.h"
+#include "storage/shard/hash_effects.h"
 
 namespace skein::node {
 namespace {
@@ -159,7 +160,8 @@ void RunHpersist(Call& call) {
       call.reply->Integer(kPersists);
     }
   }
-  if (!changed.names().empty()) call.shard->HashPersist(call.caller.db, key, changed.names(), "hpersist");
+  if (!changed.names().empty())
+    storage::HashPersist(call.shard->context(), call.caller.db, key, changed.names(), "hpersist");
 }
 
 }  // namespace skein::node

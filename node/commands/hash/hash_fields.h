@@ -11,6 +11,7 @@
 #include "node/commands/hash/hash_lookup.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
+#include "storage/shard/hash_effects.h"
 
 namespace skein::node {
 
@@ -81,7 +82,7 @@ inline bool MayBeHash(Call& call) {
 
 // The hash, if there is one, without those of the fields whose time has come.
 inline std::optional<LiveHash> FindToChange(Call& call, const storage::Key& key, Args fields) {
-  call.shard->ExpireFields(call.caller.db, key, fields);
+  call.shard->expiration().ExpireFields(call.caller.db, key, fields);
   const storage::Entry* const entry = call.shard->Find(call.caller.db, key, Touch::kNo);
   if (entry == nullptr) return std::nullopt;
   return LiveHash(call, *entry);
@@ -91,9 +92,10 @@ inline std::optional<LiveHash> FindToChange(Call& call, const storage::Key& key,
 inline void SetExpiry(Call& call, const storage::Key& key, storage::UnixMillis at, Args fields) {
   if (fields.empty()) return;
   if (at <= call.shard->now()) {
-    call.shard->CountExpiredFields(call.shard->HashDelete(call.caller.db, key, fields, "hdel"));
+    const uint64_t deleted = storage::HashDelete(call.shard->context(), call.caller.db, key, fields, "hdel");
+    call.shard->expiration().AddStats({.fields = deleted});
   } else {
-    call.shard->HashExpire(call.caller.db, key, at, fields, "hexpire");
+    storage::HashExpire(call.shard->context(), call.caller.db, key, at, fields, "hexpire");
   }
 }
 

@@ -35,7 +35,7 @@ class LiveHash {
   }
   bool IsLive(const storage::FieldValue& pair) const {
     if (pair.expire_at == storage::kNoExpiry || pair.expire_at >= shard_->now()) return true;
-    shard_->OmitExpired(db_, *entry_, pair.field);
+    shard_->expiration().OmitExpired(db_, *entry_, pair.field);
     return false;
   }
   // Whether a field may go by itself.

@@ -20,7 +20,7 @@ std::optional<LiveHash> Read(Call& call, bool* refused) { return AsHash(call, Fi
 
 // After the reply of a command that asks for fields: those whose time has come are deleted now, as in Redis.
 void ExpireAsked(Call& call, const std::optional<LiveHash>& hash) {
-  if (hash && hash->timed()) call.shard->ExpireFields(call.caller.db, call.key(1), call.argv.subspan(2));
+  if (hash && hash->timed()) call.shard->expiration().ExpireFields(call.caller.db, call.key(1), call.argv.subspan(2));
 }
 
 // HGETALL and its halves.

@@ -6,6 +6,7 @@
 #include "node/commands/hash/hash.h"
 #include "node/commands/hash/hash_lookup.h"
 #include "node/commands/parse.h"
+#include "storage/shard/hash_effects.h"
 
 namespace skein::node {
 namespace {
@@ -19,7 +20,7 @@ bool FindHash(Call& call, const Key& key, std::optional<LiveHash>* hash, Args as
   bool refused;
   const storage::Entry* entry = FindToWrite(call, key);
   if (entry != nullptr && !asked.empty()) {
-    call.shard->ExpireFields(call.caller.db, key, asked);
+    call.shard->expiration().ExpireFields(call.caller.db, key, asked);
     entry = call.shard->Find(call.caller.db, key, Touch::kNo);
   }
   if (std::optional<LiveHash> found = AsHash(call, entry, &refused)) hash->emplace(*found);
@@ -35,7 +36,7 @@ bool SetFields(Call& call, uint64_t* added) {
   const Key key = call.key(1);
   std::optional<LiveHash> hash;
   if (!FindHash(call, key, &hash)) return false;
-  *added = call.shard->HashSet(call.caller.db, key, call.argv.subspan(2), "hset");
+  *added = storage::HashSet(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "hset");
   return true;
 }
 
@@ -57,7 +58,7 @@ void RunHsetnx(Call& call) {
   if (!FindHash(call, key, &hash, call.argv.subspan(2, 1))) return;
   FoundField found;
   if (hash && hash->Find(call.argv[2], &found)) return call.reply->Integer(0);
-  call.shard->HashSet(call.caller.db, key, call.argv.subspan(2), "hset");
+  storage::HashSet(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "hset");
   call.reply->Integer(1);
 }
 
@@ -66,7 +67,8 @@ void RunHdel(Call& call) {
   std::optional<LiveHash> hash;
   if (!FindHash(call, key, &hash)) return;
   if (!hash) return call.reply->Integer(0);
-  call.reply->Integer(static_cast<int64_t>(call.shard->HashDelete(call.caller.db, key, call.argv.subspan(2), "hdel")));
+  call.reply->Integer(static_cast<int64_t>(
+      storage::HashDelete(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "hdel")));
 }
 
 void RunHincrby(Call& call) {
@@ -85,7 +87,7 @@ void RunHincrby(Call& call) {
   }
   const std::string text = std::to_string(value);
   const std::string_view pair[] = {call.argv[2], text};
-  call.shard->HashSetKeepExpiry(call.caller.db, key, pair, "hincrby");
+  storage::HashSetKeepExpiry(call.shard->context(), call.caller.db, key, pair, "hincrby");
   call.reply->Integer(value);
 }
 
@@ -107,7 +109,7 @@ void RunHincrbyfloat(Call& call) {
   }
   const std::string text = FormatLongDouble(value);
   const std::string_view pair[] = {call.argv[2], text};
-  call.shard->HashSetKeepExpiry(call.caller.db, key, pair, "hincrbyfloat");
+  storage::HashSetKeepExpiry(call.shard->context(), call.caller.db, key, pair, "hincrbyfloat");
   call.reply->Bulk(text);
 }
 

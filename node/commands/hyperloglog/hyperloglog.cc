@@ -16,6 +16,7 @@
 #include "storage/algebra/hll_sparse.h"
 #include "storage/log/effect.h"
 #include "storage/shard/formulas.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -91,10 +92,10 @@ void PatchStoredSparse(Call& call, const Key& key, std::string_view before, std:
   while (before.size() == after.size() && end > begin + 1 && before[end - 1] == after[end - 1]) --end;
   // `before` is a view of the stored value, which the first effect may move.
   if (hll::CachedCardinality(before)) {
-    call.shard->SetRange(call.caller.db, key, hll::kStaleOffset, after.substr(hll::kStaleOffset, 1),
-                         storage::kSilentEvent);
+    storage::SetRange(call.shard->context(), call.caller.db, key, hll::kStaleOffset, after.substr(hll::kStaleOffset, 1),
+                      storage::kSilentEvent);
   }
-  call.shard->SetRange(call.caller.db, key, begin, after.substr(begin, end - begin), "pfadd");
+  storage::SetRange(call.shard->context(), call.caller.db, key, begin, after.substr(begin, end - begin), "pfadd");
 }
 
 // Merges the keys from argv[1] on. Returns whether any is dense; on nullopt it has written the error.
@@ -141,7 +142,7 @@ std::optional<hll::Histogram> HistogramOfHll(std::string_view value) {
 // paused nor blocked. A script may be read-only, and must not become unkillable by a write that it did not ask for.
 bool MayCacheCardinality(const Call& call) {
   if (call.loop != nullptr && call.loop->pause().until_ms > call.loop->now_mono_ms()) return false;
-  return call.shard->decides_expiry() && !call.caller.scripted && call.shard->MayWrite().ok();
+  return call.shard->expiration().enabled() && !call.caller.scripted && call.shard->MayWrite().ok();
 }
 
 void ReplyUnionCardinality(Call& call) {
@@ -200,7 +201,8 @@ void RunPfadd(Call& call) {
   if (dense.empty() && value->size() > kShortValue && editor.value().size() >= value->size()) {
     PatchStoredSparse(call, key, *value, editor.value());
   } else {
-    call.shard->SetStringKeepExpiry(call.caller.db, key, dense.empty() ? editor.value() : dense, "pfadd");
+    storage::SetStringKeepExpiry(call.shard->context(), call.caller.db, key, dense.empty() ? editor.value() : dense,
+                                 "pfadd");
   }
   call.reply->Integer(1);
 }
@@ -220,8 +222,8 @@ void RunPfcount(Call& call) {
   if (!histogram) return ReplyCorruptHll(call);
   const uint64_t cardinality = hll::Estimate(*histogram);
   if (MayCacheCardinality(call)) {
-    call.shard->SetRange(call.caller.db, key, hll::kCacheOffset,
-                         {reinterpret_cast<const char*>(&cardinality), sizeof(cardinality)}, storage::kSilentEvent);
+    storage::SetRange(call.shard->context(), call.caller.db, key, hll::kCacheOffset,
+                      {reinterpret_cast<const char*>(&cardinality), sizeof(cardinality)}, storage::kSilentEvent);
   }
   call.reply->Integer(static_cast<int64_t>(cardinality));
 }
@@ -247,7 +249,8 @@ void RunPfmerge(Call& call) {
   if (entry != nullptr && hll::IsDense(old_value) == hll::IsDense(value) &&
       hll::BodyOf(old_value) == hll::BodyOf(value)) {
     // No register has changed, but Redis still invalidates the cache and publishes the event.
-    call.shard->SetRange(call.caller.db, key, hll::kStaleOffset, {&value[hll::kStaleOffset], 1}, "pfadd");
+    storage::SetRange(call.shard->context(), call.caller.db, key, hll::kStaleOffset, {&value[hll::kStaleOffset], 1},
+                      "pfadd");
   } else {
     storage::StoreHllUnion(*call.shard, {call.caller.db, key}, call.argv.subspan(2), value);
   }

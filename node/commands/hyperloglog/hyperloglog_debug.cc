@@ -11,6 +11,7 @@
 #include "storage/algebra/hll_dense.h"
 #include "storage/algebra/hll_sparse.h"
 #include "storage/log/effect.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -95,7 +96,8 @@ void RunPfdebug(Call& call) {
   // GETREG converts the value too.
   const std::optional<std::string> dense = was_dense ? std::string(*value) : HllToDense(*value);
   if (!dense) return ReplyCorruptHll(call);
-  if (!was_dense) call.shard->SetStringKeepExpiry(call.caller.db, key, *dense, storage::kSilentEvent);
+  if (!was_dense)
+    storage::SetStringKeepExpiry(call.shard->context(), call.caller.db, key, *dense, storage::kSilentEvent);
   if (lists_registers) return ReplyHllRegisters(call, *dense);
   call.reply->Integer(was_dense ? 0 : 1);
 }

@@ -29,10 +29,10 @@ TEST(HyperLogLog, OnlyAPrimaryCachesTheCardinality) {
   Harness h;
   h.Run("PFADD k a b");
   h.TakeLog();
-  h.shard(0).set_decides_expiry(false);
+  h.shard(0).expiration().set_enabled(false);
   EXPECT_EQ(h.Run("PFCOUNT k"), ":2\r\n");
   EXPECT_EQ(h.TakeLog(), "");
-  h.shard(0).set_decides_expiry(true);
+  h.shard(0).expiration().set_enabled(true);
   EXPECT_EQ(h.Run("PFCOUNT k"), ":2\r\n");
   EXPECT_NE(h.TakeLog(), "");
   EXPECT_EQ(h.Run("PFCOUNT k"), ":2\r\n");

@@ -170,7 +170,7 @@ void JsonWriter::Commit(std::string_view event) {
   }
   if (edits.empty()) return;
   absl::InlinedVector<std::string_view, 2> words;
-  if (call_.shard->RecordsEffects()) {
+  if (call_.shard->context().RecordsEffects()) {
     for (const json::Edit& edit : edits) {
       words.push_back(Keep(json::EncodeEdit(edit)));
       words.push_back(edit.text.empty() ? "" : edit.text);

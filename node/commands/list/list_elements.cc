@@ -7,6 +7,7 @@
 #include "node/commands/list/list.h"
 #include "node/commands/list/list_lookup.h"
 #include "node/commands/parse.h"
+#include "storage/shard/list_effects.h"
 
 namespace skein::node {
 namespace {
@@ -173,7 +174,7 @@ void RunLset(Call& call) {
   uint64_t place;
   if (!Locate(index, list->size(), &place)) return call.reply->Error("ERR index out of range");
   if (!MayLogNew(call)) return;
-  call.shard->ListSet(call.caller.db, call.key(1), place, call.argv[3]);
+  storage::ListSet(call.shard->context(), call.caller.db, call.key(1), place, call.argv[3]);
   call.reply->Ok();
 }
 
@@ -188,7 +189,7 @@ void RunLinsert(Call& call) {
   if (pivot.empty()) return call.reply->Integer(-1);
   if (!MayLogNew(call)) return;
   const auto size = static_cast<int64_t>(list->size());
-  call.shard->ListInsert(call.caller.db, call.key(1), pivot[0] + (before ? 0 : 1), call.argv[4]);
+  storage::ListInsert(call.shard->context(), call.caller.db, call.key(1), pivot[0] + (before ? 0 : 1), call.argv[4]);
   call.reply->Integer(size + 1);
 }
 
@@ -204,7 +205,8 @@ void RunLrem(Call& call) {
   if (refused) return;
   if (!list) return call.reply->Integer(0);
   if (!MayLogNew(call)) return;
-  call.reply->Integer(static_cast<int64_t>(call.shard->ListRemove(call.caller.db, call.key(1), count, call.argv[3])));
+  call.reply->Integer(static_cast<int64_t>(
+      storage::ListRemove(call.shard->context(), call.caller.db, call.key(1), count, call.argv[3])));
 }
 
 void RunLtrim(Call& call) {
@@ -218,7 +220,8 @@ void RunLtrim(Call& call) {
     if (!MayLogNew(call)) return;
     const Range range(start, stop, list->size());
     const bool none = range.first == range.last;
-    call.shard->ListTrim(call.caller.db, call.key(1), none ? 1 : range.first, none ? 0 : range.last - 1);
+    storage::ListTrim(call.shard->context(), call.caller.db, call.key(1), none ? 1 : range.first,
+                      none ? 0 : range.last - 1);
   }
   call.reply->Ok();
 }

@@ -8,6 +8,7 @@
 #include "node/commands/list/list_lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/pop_words.h"
+#include "storage/shard/list_effects.h"
 
 namespace skein::node {
 namespace {
@@ -30,7 +31,8 @@ void Push(Call& call, ListEnd end, bool only_if_there) {
   if (refused) return;
   if (!there && only_if_there) return call.reply->Integer(0);
   if (!MayLogNew(call)) return;
-  call.reply->Integer(static_cast<int64_t>(call.shard->ListPush(call.caller.db, key, end, call.argv.subspan(2))));
+  call.reply->Integer(
+      static_cast<int64_t>(storage::ListPush(call.shard->context(), call.caller.db, key, end, call.argv.subspan(2))));
 }
 
 // Replies with elements at this end, the outermost first, and takes them out.
@@ -47,7 +49,7 @@ void PopSeveral(Call& call, const Key& key, const List& list, ListEnd end, uint6
   } else {
     list.ForEachBackwards(size - count, size, reply);
   }
-  call.shard->ListPop(call.caller.db, key, end, count);
+  storage::ListPop(call.shard->context(), call.caller.db, key, end, count);
 }
 
 void Pop(Call& call, ListEnd end) {
@@ -69,7 +71,7 @@ void Pop(Call& call, ListEnd end) {
   if (!MayLogNew(call)) return;
   if (counted) return PopSeveral(call, key, *list, end, static_cast<uint64_t>(count));
   ReplyElement(call, list->At(end == ListEnd::kLeft ? 0 : list->size() - 1));
-  call.shard->ListPop(call.caller.db, key, end, 1);
+  storage::ListPop(call.shard->context(), call.caller.db, key, end, 1);
 }
 
 // As LMPOP takes them, and replies.
@@ -87,7 +89,7 @@ void PopOrWait(Call& call, ListEnd end) {
     call.reply->Array(2);
     call.reply->Bulk(key.bytes);
     ReplyElement(call, list.At(end == ListEnd::kLeft ? 0 : list.size() - 1));
-    call.shard->ListPop(call.caller.db, key, end, 1);
+    storage::ListPop(call.shard->context(), call.caller.db, key, end, 1);
   });
 }
 
@@ -110,8 +112,8 @@ void Move(Call& call, ListEnd from_end, ListEnd to_end, std::optional<int64_t> t
   call.reply->Bulk(element);
   // In this order: a list that is its own destination is never empty, and Redis announces it so.
   const std::string_view moved = element;
-  call.shard->ListPush(call.caller.db, to, to_end, {&moved, 1});
-  call.shard->ListPop(call.caller.db, from, from_end, 1);
+  storage::ListPush(call.shard->context(), call.caller.db, to, to_end, {&moved, 1});
+  storage::ListPop(call.shard->context(), call.caller.db, from, from_end, 1);
 }
 
 }  // namespace

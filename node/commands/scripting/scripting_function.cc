@@ -53,7 +53,7 @@ void Install(Call& call, Args sources, Policy policy, std::string answer = "") {
   }
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
   if (!MayLogNew(call, kLibraryLevel)) return;
-  policy == Policy::kFlush ? call.shard->ResetLibraries(sources) : call.shard->SetLibraries(sources);
+  policy == Policy::kFlush ? call.shard->library_store().Reset(sources) : call.shard->library_store().Set(sources);
   write(*call.reply);
 }
 
@@ -69,7 +69,7 @@ void Load(Call& call) {
 void Delete(Call& call) {
   if (IsShared(call)) return ChangeSharedState(call, LibraryEditor::Delete(call.argv[2]));
   if (!MayLogNew(call, kLibraryLevel)) return;
-  call.shard->DeleteLibrary(call.argv[2]) ? call.reply->Ok() : call.reply->Error("ERR Library not found");
+  call.shard->library_store().Delete(call.argv[2]) ? call.reply->Ok() : call.reply->Error("ERR Library not found");
 }
 
 void Flush(Call& call) {

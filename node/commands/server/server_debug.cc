@@ -147,7 +147,7 @@ size_t SerializedLength(const storage::Entry& entry) {
 // The line about a key, or nothing. Only looks: an expired key stays for others to remove.
 std::string Describe(storage::Shard& shard, uint32_t db, const std::string& name, int64_t unix_seconds) {
   const storage::Entry* const entry = shard.keyspace().db(db).Find(storage::Key(name));
-  if (entry == nullptr || shard.IsExpired(*entry)) return "";
+  if (entry == nullptr || shard.context().clock().IsExpired(*entry)) return "";
   constexpr uint32_t kClockMask = 0xffffff;
   return fmt::format("Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
                      static_cast<const void*>(entry), storage::EncodingName(entry->encoding()),

@@ -5,6 +5,7 @@
 #include "node/commands/set/set.h"
 #include "node/commands/set/set_lookup.h"
 #include "node/util/buffer.h"
+#include "storage/shard/set_effects.h"
 
 namespace skein::node {
 namespace {
@@ -21,7 +22,8 @@ void RunSadd(Call& call) {
   bool refused;
   AsSet(call, FindToWrite(call, key), &refused);
   if (refused || !MayLogNew(call)) return;
-  call.reply->Integer(static_cast<int64_t>(call.shard->SetAdd(call.caller.db, key, call.argv.subspan(2), "sadd")));
+  call.reply->Integer(
+      static_cast<int64_t>(storage::SetAdd(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "sadd")));
 }
 
 void RunSrem(Call& call) {
@@ -30,7 +32,8 @@ void RunSrem(Call& call) {
   const std::optional<Set> set = AsSet(call, FindToWrite(call, key), &refused);
   if (refused || !MayLogNew(call)) return;
   if (!set) return call.reply->Integer(0);
-  call.reply->Integer(static_cast<int64_t>(call.shard->SetRemove(call.caller.db, key, call.argv.subspan(2), "srem")));
+  call.reply->Integer(static_cast<int64_t>(
+      storage::SetRemove(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "srem")));
 }
 
 void RunSmove(Call& call) {
@@ -46,8 +49,8 @@ void RunSmove(Call& call) {
   if (refused || !MayLogNew(call)) return;
   const bool there = set->Contains(member[0]);
   if (there && source != destination) {
-    call.shard->SetRemove(call.caller.db, from, member, "srem");
-    call.shard->SetAdd(call.caller.db, to, member, "sadd");
+    storage::SetRemove(call.shard->context(), call.caller.db, from, member, "srem");
+    storage::SetAdd(call.shard->context(), call.caller.db, to, member, "sadd");
   }
   call.reply->Integer(there ? 1 : 0);
 }

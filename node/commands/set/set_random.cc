@@ -8,6 +8,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/set/set.h"
 #include "node/commands/set/set_lookup.h"
+#include "storage/shard/set_effects.h"
 
 namespace skein::node {
 namespace {
@@ -19,7 +20,7 @@ using storage::Set;
 // Takes members out of the set and replies with them.
 void Pop(Call& call, const Key& key, const std::vector<std::string>& members) {
   const std::vector<std::string_view> words(members.begin(), members.end());
-  call.shard->SetRemove(call.caller.db, key, words, "spop");
+  storage::SetRemove(call.shard->context(), call.caller.db, key, words, "spop");
 }
 
 void PopSeveral(Call& call) {

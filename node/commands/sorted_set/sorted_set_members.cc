@@ -12,6 +12,7 @@
 #include "node/commands/sorted_set/sorted_set_add.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
 #include "node/util/buffer.h"
+#include "storage/shard/sorted_set_effects.h"
 
 namespace skein::node {
 namespace {
@@ -149,7 +150,8 @@ void AddToSortedSet(Call& call, const AddOptions& options, std::span<const Score
     }
     additions.Set({member, score});
   }
-  call.shard->SortedSetAdd(call.caller.db, key, additions.members(), options.increment ? "zincr" : "zadd");
+  storage::SortedSetAdd(call.shard->context(), call.caller.db, key, additions.members(),
+                        options.increment ? "zincr" : "zadd");
   if (!options.increment) return call.reply->Integer(options.count_changed ? added + changed : added);
   if (!taken) return call.reply->Null();
   call.reply->Double(score);
@@ -164,7 +166,8 @@ void RunZrem(Call& call) {
   const std::optional<SortedSet> set = AsSortedSet(call, FindToWrite(call, key), &refused);
   if (refused || !MayLogNew(call)) return;
   if (!set) return call.reply->Integer(0);
-  const uint64_t gone = call.shard->SortedSetRemove(call.caller.db, key, call.argv.subspan(2), "zrem");
+  const uint64_t gone =
+      storage::SortedSetRemove(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "zrem");
   call.reply->Integer(static_cast<int64_t>(gone));
 }
 

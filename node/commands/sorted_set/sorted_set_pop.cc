@@ -12,6 +12,7 @@
 #include "node/commands/pop_words.h"
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
+#include "storage/shard/sorted_set_effects.h"
 
 namespace skein::node {
 namespace {
@@ -30,7 +31,8 @@ void Pop(Call& call, const Key& key, const SortedSet& set, bool greatest, uint64
   const RankRange range = greatest ? RankRange{size - gone, size} : RankRange{0, gone};
   head(gone);
   set.ForEach(range, greatest, show);
-  call.shard->SortedSetRemoveRange(call.caller.db, key, range.begin, range.end, greatest ? "zpopmax" : "zpopmin");
+  storage::SortedSetRemoveRange(call.shard->context(), call.caller.db, key, range.begin, range.end,
+                                greatest ? "zpopmax" : "zpopmin");
 }
 
 void PopOfOne(Call& call, bool greatest) {

@@ -13,6 +13,7 @@
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
 #include "storage/shard/formulas.h"
+#include "storage/shard/sorted_set_effects.h"
 
 namespace skein::node {
 namespace {
@@ -197,7 +198,7 @@ void Remove(Call& call, By by, std::string_view event) {
   const std::optional<SortedSet> set = AsSortedSet(call, FindToWrite(call, key), &refused);
   if (refused || !MayLogNew(call)) return;
   const RankRange found = set ? range.In(*set, /*backwards=*/false) : RankRange();
-  call.shard->SortedSetRemoveRange(call.caller.db, key, found.begin, found.end, event);
+  storage::SortedSetRemoveRange(call.shard->context(), call.caller.db, key, found.begin, found.end, event);
   call.reply->Integer(static_cast<int64_t>(found.size()));
 }
 

@@ -9,6 +9,7 @@
 #include "absl/container/inlined_vector.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/stream_effects.h"
 
 namespace skein::node::streams {
 
@@ -19,7 +20,7 @@ class AcknowledgedRuns {
   // Finds up to `most` entries before the index `end`, and gives up after about `most_steps`. The stream has a group.
   AcknowledgedRuns(const storage::Stream& stream, uint64_t end, uint64_t most, uint64_t most_steps);
 
-  std::span<const storage::Shard::StreamRun> runs() const { return runs_; }
+  std::span<const storage::StreamRun> runs() const { return runs_; }
   uint64_t count() const { return count_; }
   // New ones, which hold once the runs have been removed.
   std::span<const storage::StreamIdRange> pending_ranges() const { return pending_ranges_; }
@@ -45,7 +46,7 @@ class AcknowledgedRuns {
   uint64_t next_ = 0, gap_end_ = 0;
   storage::StreamId next_id_;  // where the next new range begins
   uint64_t count_ = 0, steps_ = 0;
-  absl::InlinedVector<storage::Shard::StreamRun, 4> runs_;
+  absl::InlinedVector<storage::StreamRun, 4> runs_;
   std::vector<storage::StreamIdRange> pending_ranges_;
 };
 

@@ -11,6 +11,7 @@
 #include "node/commands/rows.h"
 #include "node/config/config.h"
 #include "storage/base/wall_clock.h"
+#include "storage/shard/group_effects.h"
 
 namespace skein::node {
 namespace {
@@ -177,8 +178,9 @@ bool MayChangeGroup(Call& call, std::string_view name) {
 }
 
 void SeeConsumer(Call& call, const storage::GroupRef& ref, const storage::ConsumerGroup& group, std::string_view name) {
-  if (group.consumers().Find(name) != nullptr) return call.shard->GroupTouchConsumer(ref, name, GroupClock(call));
-  call.shard->GroupPutConsumer(ref, name, {.seen = GroupClock(call)}, {});
+  if (group.consumers().Find(name) != nullptr)
+    return storage::GroupTouchConsumer(call.shard->context(), ref, name, GroupClock(call));
+  storage::GroupPutConsumer(call.shard->context(), ref, name, {.seen = GroupClock(call)}, {});
 }
 
 storage::UnixMillis GroupClock(const Call& call) {

@@ -9,6 +9,7 @@
 
 #include "node/api/call.h"
 #include "storage/keyspace/stream.h"
+#include "storage/shard/group_effects.h"
 
 namespace skein::node {
 

@@ -11,6 +11,7 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/stream/stream.h"
+#include "storage/shard/group_effects.h"
 
 namespace skein::node {
 namespace {
@@ -215,7 +216,7 @@ std::vector<ClaimedEntry> ClaimIdle(Call& call, const ReadOptions& read, const G
                      deliveries.push_back({entry.key(), now, entry.delivery.NextCount()});
                      return claimed.size() < read.count;
                    });
-  if (!claimed.empty()) call.shard->GroupPutConsumer(ref, read.consumer, {now, now}, deliveries);
+  if (!claimed.empty()) storage::GroupPutConsumer(call.shard->context(), ref, read.consumer, {now, now}, deliveries);
   return claimed;
 }
 
@@ -250,7 +251,7 @@ void ServeNew(Call& call, const ReadOptions& read, const GroupRef& ref, const st
     const storage::GroupPosition position = stream.Advance(before, served.first, served.last, [&](StreamId id) {
       if (!read.no_ack) ids.push_back(id);
     });
-    call.shard->GroupRead(ref, read.consumer, streams::GroupClock(call), position, ids);
+    storage::GroupRead(call.shard->context(), ref, read.consumer, streams::GroupClock(call), position, ids);
   } else if (claims == 0) {
     // A blocked client that is woken in vain has made no new attempt, and must not bring back a deleted consumer.
     const bool woken = call.waiting != nullptr && !call.waiting->written.empty();
@@ -281,7 +282,7 @@ void ServeHistory(Call& call, const ReadOptions& read, const GroupRef& ref, cons
   if (deliveries.empty()) {
     streams::SeeConsumer(call, ref, group, read.consumer);
   } else {
-    call.shard->GroupPutConsumer(ref, read.consumer, {now, consumer->times.active}, deliveries);
+    storage::GroupPutConsumer(call.shard->context(), ref, read.consumer, {now, consumer->times.active}, deliveries);
   }
   all->push_back({.key = ref.key.bytes, .stream = stream, .history = std::move(ids)});
 }

@@ -6,6 +6,7 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/stream/stream.h"
+#include "storage/shard/group_effects.h"
 
 namespace skein::node {
 namespace {
@@ -85,7 +86,7 @@ void RunXgroupCreate(Call& call) {
     return call.reply->Error("BUSYGROUP Consumer Group name already exists");
   }
   if (!MayChangeGroup(call, name)) return;
-  call.shard->GroupCreate({call.caller.db, key, name}, position);
+  storage::GroupCreate(call.shard->context(), {call.caller.db, key, name}, position);
   call.reply->Ok();
 }
 
@@ -96,7 +97,7 @@ void RunXgroupSetId(Call& call) {
   if (!ParseGroupOptions(call, /*creates=*/false, &o) || FindExistingGroup(call, key, &stream) == nullptr) return;
   GroupPosition position;
   if (!ParsePosition(call, /*creates=*/false, stream->counters(), o, &position) || !MayChangeGroup(call)) return;
-  call.shard->GroupSetPosition({call.caller.db, key, call.argv[3]}, position);
+  storage::GroupSetPosition(call.shard->context(), {call.caller.db, key, call.argv[3]}, position);
   call.reply->Ok();
 }
 
@@ -106,7 +107,7 @@ void RunXgroupDestroy(Call& call) {
   if (!FindStreamOfGroups(call, key, /*required=*/true, &stream)) return;
   if (stream->groups().Find(call.argv[3]) == nullptr) return call.reply->Integer(0);
   if (!MayChangeGroup(call)) return;
-  call.shard->GroupDestroy({call.caller.db, key, call.argv[3]});
+  storage::GroupDestroy(call.shard->context(), {call.caller.db, key, call.argv[3]});
   call.reply->Integer(1);
 }
 
@@ -131,7 +132,7 @@ void RunXgroupDelConsumer(Call& call) {
   if (consumer == nullptr) return call.reply->Integer(0);
   if (!MayChangeGroup(call)) return;
   call.reply->Integer(static_cast<int64_t>(consumer->pending.size()));
-  call.shard->GroupDeleteConsumer({call.caller.db, key, call.argv[3]}, call.argv[4]);
+  storage::GroupDeleteConsumer(call.shard->context(), {call.caller.db, key, call.argv[3]}, call.argv[4]);
 }
 
 void RunXgroupHelp(Call& call) {

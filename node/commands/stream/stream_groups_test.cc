@@ -146,7 +146,7 @@ TEST_F(ConsumerGroups, ProducersAreLoggedCountedAndForgotten) {
   int slices = 0;
   for (bool more = true; more; ++slices) {
     h_.shard(0).Begin(9002);
-    more = h_.shard(0).ExpireSome(32).more_due;
+    more = h_.shard(0).expiration().ExpireSome(32).more_due;
     h_.shard(0).End();
   }
   EXPECT_GT(slices, 3 * 2000 / 33);
@@ -181,7 +181,7 @@ TEST_F(ConsumerGroups, NeedLevelThree) {
   h_.Run("XREADGROUP GROUP g a COUNT 1 STREAMS s >");
   h_.Run({"RESTORE", "t", "0", Payload("s")});
   EXPECT_EQ(h_.log(0).records.back().level, 3);
-  h_.shard(0).set_level(2);
+  h_.shard(0).effect_log().set_level(2);
   for (const char* write :
        {"XGROUP CREATE s h 0", "XGROUP SETID s g 0", "XGROUP DESTROY s g", "XACK s g 1", "XGROUP CREATECONSUMER s g b",
         "XGROUP DELCONSUMER s g a", "XCLAIM s g b 0 1", "XREADGROUP GROUP g a STREAMS s >", "XAUTOCLAIM s g b 0 0",
@@ -231,12 +231,12 @@ TEST_F(ConsumerGroups, ASnapshotHoldsTheStateOfItsBeginning) {
   h_.Run("XREADGROUP GROUP g a COUNT 2000 STREAMS s >");
   const storage::Contents before = storage::ContentsOf(h_.shard(0));
   const auto sink = std::make_shared<storage::ThreadSink>();
-  ASSERT_TRUE(h_.shard(0).BeginSnapshot({std::make_shared<storage::SnapshotBudget>(1u << 24, nullptr), sink}).ok());
+  ASSERT_TRUE(h_.shard(0).snapshots().Begin({std::make_shared<storage::SnapshotBudget>(1u << 24, nullptr), sink}).ok());
   for (const char* change : {"XACK s g 5", "XAUTOCLAIM s g b 0 900", "XREADGROUP GROUP g c STREAMS s >",
                              "XGROUP DELCONSUMER s g a", "XGROUP CREATE s h $"}) {
     h_.Run(change);
   }
-  while (h_.shard(0).StepSnapshot(1) != storage::SnapshotStep::kDone) {
+  while (h_.shard(0).snapshots().Step(1) != storage::SnapshotStep::kDone) {
   }
   EXPECT_TRUE(sink->Join().contents() == before);
   EXPECT_FALSE(storage::ContentsOf(h_.shard(0)) == before);

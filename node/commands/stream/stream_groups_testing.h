@@ -9,6 +9,7 @@
 #include "gtest/gtest.h"
 #include "node/commands/harness.h"
 #include "storage/shard/digest.h"
+#include "storage/shard/group_effects.h"
 #include "storage/shard/shard_testing.h"
 
 namespace skein::node {
@@ -45,7 +46,7 @@ class ConsumerGroups : public testing::Test {
   // One step. It is not logged, so a replay may take another amount of memory afterwards.
   bool Sweep() {
     swept_ = true;
-    return h_.shard(0).SweepPendingEntries();
+    return storage::SweepPendingEntries(h_.shard(0).context());
   }
   void ExpectReplayEqual() {
     storage::Shard replayed(storage::ShardOptions{}, nullptr);

@@ -9,6 +9,7 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/stream/stream.h"
+#include "storage/shard/group_effects.h"
 
 namespace skein::node {
 namespace {
@@ -144,12 +145,12 @@ class Claim {
     const std::string_view consumer = call_.argv[3];
     const storage::GroupPosition position = group_.position();
     if (options_.last_id > position.last_id) {
-      call_.shard->GroupRead(ref, consumer, now_, {options_.last_id, position.entries_read}, {});
+      storage::GroupRead(call_.shard->context(), ref, consumer, now_, {options_.last_id, position.entries_read}, {});
     } else if (claimed_.empty()) {
       streams::SeeConsumer(call_, ref, group_, consumer);
     }
-    if (!claimed_.empty()) call_.shard->GroupPutConsumer(ref, consumer, {now_, now_}, claimed_);
-    if (!deleted_.empty()) call_.shard->GroupAcknowledge(ref, deleted_);
+    if (!claimed_.empty()) storage::GroupPutConsumer(call_.shard->context(), ref, consumer, {now_, now_}, claimed_);
+    if (!deleted_.empty()) storage::GroupAcknowledge(call_.shard->context(), ref, deleted_);
   }
   void ReplyClaimed() const {
     call_.reply->Array(claimed_.size());
@@ -286,7 +287,8 @@ void RunXack(Call& call) {
     if (!streams::ParseId(call, word, &ids.emplace_back())) return;
   }
   if (!streams::MayChangeGroup(call)) return;
-  call.reply->Integer(static_cast<int64_t>(call.shard->GroupAcknowledge({call.caller.db, key, call.argv[2]}, ids)));
+  call.reply->Integer(
+      static_cast<int64_t>(storage::GroupAcknowledge(call.shard->context(), {call.caller.db, key, call.argv[2]}, ids)));
 }
 
 void RunXpending(Call& call) {
@@ -371,7 +373,7 @@ void RunXnack(Call& call) {
     released.push_back({id, 0, count});
   }
   if (!streams::MayChangeGroup(call)) return;
-  call.shard->GroupRelease({call.caller.db, key, call.argv[2]}, released);
+  storage::GroupRelease(call.shard->context(), {call.caller.db, key, call.argv[2]}, released);
   call.reply->Integer(static_cast<int64_t>(released.size()));
 }
 

@@ -10,6 +10,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/stream/stream.h"
 #include "node/config/config.h"
+#include "storage/shard/producer_effects.h"
 
 namespace skein::node {
 namespace {
@@ -73,7 +74,7 @@ void RunXcfgset(Call& call) {
   if (!ParseProducerLimits(call, call.argv.subspan(2), &after.limits)) return;
   if (after != before) {
     if (!MayLogNew(call, storage::kGroupLevel)) return;
-    call.shard->ProducersSet(call.caller.db, key, after);
+    storage::ProducersSet(call.shard->context(), call.caller.db, key, after);
   }
   call.reply->Ok();
 }
@@ -135,15 +136,15 @@ void RecordMessage(Call& call, const Key& key, const storage::ProducedMessage& m
   const storage::Entry* const entry = call.shard->Find(call.caller.db, key, Touch::kNo);
   if (entry == nullptr) return;  // the slot guard has refused the key
   if (const Stream stream(*entry); stream.producers() == nullptr) {
-    call.shard->ProducersSet(call.caller.db, key, SettingsOf(*call.config, stream));
+    storage::ProducersSet(call.shard->context(), call.caller.db, key, SettingsOf(*call.config, stream));
   }
-  call.shard->ProducersRecord(call.caller.db, key, message, id);
+  storage::ProducersRecord(call.shard->context(), call.caller.db, key, message, id);
 }
 
 void CountDuplicate(Call& call, const Key& key, const Stream& stream) {
   ProducerSettings settings = SettingsOf(*call.config, stream);
   ++settings.duplicates;
-  call.shard->ProducersSet(call.caller.db, key, settings);
+  storage::ProducersSet(call.shard->context(), call.caller.db, key, settings);
 }
 
 }  // namespace streams

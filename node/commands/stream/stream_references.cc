@@ -11,7 +11,9 @@
 #include "node/commands/parse.h"
 #include "node/commands/stream/acknowledged_runs.h"
 #include "node/commands/stream/stream.h"
+#include "storage/shard/group_effects.h"
 #include "storage/shard/group_search.h"
+#include "storage/shard/stream_effects.h"
 
 namespace skein::node {
 namespace {
@@ -70,10 +72,11 @@ void DropReferences(Call& call, const Key& key, Stream stream, std::span<const S
       });
     }
   });
-  for (const auto& [name, pending] : held) call.shard->GroupAcknowledge({call.caller.db, key, name}, pending);
+  for (const auto& [name, pending] : held)
+    storage::GroupAcknowledge(call.shard->context(), {call.caller.db, key, name}, pending);
 }
 
-using StreamRuns = std::vector<storage::Shard::StreamRun>;
+using StreamRuns = std::vector<storage::StreamRun>;
 
 // Finds what AcknowledgedRuns finds, but entry by entry instead of group by group. Gives up when that is slower.
 std::optional<StreamRuns> ProbeAcknowledged(const Stream& stream, const GroupSearch& search, uint64_t end,
@@ -92,13 +95,13 @@ std::optional<StreamRuns> ProbeAcknowledged(const Stream& stream, const GroupSea
 }
 
 // Returns how many entries the runs have. `size`: of the stream.
-uint64_t TrimRuns(Call& call, const Key& key, uint64_t size, std::span<const storage::Shard::StreamRun> runs) {
+uint64_t TrimRuns(Call& call, const Key& key, uint64_t size, std::span<const storage::StreamRun> runs) {
   uint64_t count = 0;
-  for (const storage::Shard::StreamRun& run : runs) count += run.count;
+  for (const storage::StreamRun& run : runs) count += run.count;
   if (runs.size() == 1 && runs.front().index == 0) {
-    call.shard->StreamTrim(call.caller.db, key, size - count);
+    storage::StreamTrim(call.shard->context(), call.caller.db, key, size - count);
   } else {
-    call.shard->StreamTrimRuns(call.caller.db, key, runs);
+    storage::StreamTrimRuns(call.shard->context(), call.caller.db, key, runs);
   }
   return count;
 }
@@ -137,9 +140,9 @@ void DeleteEntries(Call& call, Args words, std::optional<std::string_view> group
   if (o.references == References::kDelete) {
     DropReferences(call, key, *stream, doomed);
   } else if (group != nullptr) {
-    call.shard->GroupAcknowledge({call.caller.db, key, *group_name}, ids);
+    storage::GroupAcknowledge(call.shard->context(), {call.caller.db, key, *group_name}, ids);
   }
-  call.shard->StreamDelete(call.caller.db, key, doomed);
+  storage::StreamDelete(call.shard->context(), call.caller.db, key, doomed);
 }
 
 }  // namespace
@@ -166,7 +169,8 @@ void DropReferencesToOldest(Call& call, const Key& key, Stream stream, uint64_t 
       return true;
     });
   });
-  for (const std::string_view name : names) call.shard->GroupAcknowledgeOldest({call.caller.db, key, name}, count);
+  for (const std::string_view name : names)
+    storage::GroupAcknowledgeOldest(call.shard->context(), {call.caller.db, key, name}, count);
 }
 
 uint64_t TrimAcknowledged(Call& call, const Key& key, Stream stream, uint64_t end, uint64_t most, bool approximate) {
@@ -179,7 +183,7 @@ uint64_t TrimAcknowledged(Call& call, const Key& key, Stream stream, uint64_t en
   if (probed) return TrimRuns(call, key, stream.size(), *probed);
   const AcknowledgedRuns found(stream, end, most, approximate ? kApproximateSteps : UINT64_MAX);
   TrimRuns(call, key, stream.size(), found.runs());
-  call.shard->GroupsNotePending(call.caller.db, key, found.pending_ranges());
+  storage::GroupsNotePending(call.shard->context(), call.caller.db, key, found.pending_ranges());
   return found.count();
 }
 

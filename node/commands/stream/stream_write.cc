@@ -8,6 +8,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/stream/stream.h"
 #include "node/config/config.h"
+#include "storage/shard/stream_effects.h"
 
 namespace skein::node {
 namespace {
@@ -119,7 +120,7 @@ uint64_t Trim(Call& call, const Key& key, const Stream& stream, const Options& o
                                      o.approximate && o.limit != 0);
   }
   if (MindsGroups(stream, o)) streams::DropReferencesToOldest(call, key, stream, count);
-  call.shard->StreamTrim(call.caller.db, key, size - count);
+  storage::StreamTrim(call.shard->context(), call.caller.db, key, size - count);
   return count;
 }
 
@@ -206,7 +207,7 @@ void AddStreamEntry(Call& call, bool logged) {
   StreamId id;
   if (!ChooseId(call, a.wanted, stream ? stream->counters().last_id : StreamId(), &id)) return;
   if (!storage::StreamEntry::Fits(a.pairs)) return call.reply->Error("ERR Elements are too large to be stored");
-  call.shard->StreamAdd(call.caller.db, key, id, a.pairs);
+  storage::StreamAdd(call.shard->context(), call.caller.db, key, id, a.pairs);
   if (a.options.idempotence) streams::RecordMessage(call, key, a.message(), id);
   streams::ReplyId(call, id);
   if (a.options.trim == Options::Trim::kNone) return;
@@ -282,7 +283,7 @@ void RunXdel(Call& call) {
     if (!ParseId(call, word, &ids.emplace_back())) return;
   }
   if (!MayLogNew(call, kStreamLevel)) return;
-  call.reply->Integer(static_cast<int64_t>(call.shard->StreamDelete(call.caller.db, key, ids)));
+  call.reply->Integer(static_cast<int64_t>(storage::StreamDelete(call.shard->context(), call.caller.db, key, ids)));
 }
 
 void RunXsetid(Call& call) {
@@ -298,7 +299,7 @@ void RunXsetid(Call& call) {
   counters.last_id = given.last_id;
   if (given.max_deleted_id != StreamId()) counters.max_deleted_id = given.max_deleted_id;
   if (given.entries_added >= 0) counters.entries_added = static_cast<uint64_t>(given.entries_added);
-  call.shard->StreamSetCounters(call.caller.db, key, counters);
+  storage::StreamSetCounters(call.shard->context(), call.caller.db, key, counters);
   call.reply->Ok();
 }
 

@@ -11,6 +11,7 @@
 #include "node/commands/string/string.h"
 #include "node/commands/string/string_options.h"
 #include "node/config/config.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -31,7 +32,7 @@ void IncrementBy(Call& call, int64_t by) {
   if (__builtin_add_overflow(value, by, &value)) {
     return call.reply->Error("ERR increment or decrement would overflow");
   }
-  call.shard->SetInteger(call.caller.db, key, value, "incrby");
+  storage::SetInteger(call.shard->context(), call.caller.db, key, value, "incrby");
   call.reply->Integer(value);
 }
 
@@ -69,7 +70,7 @@ void RunIncrbyfloat(Call& call) {
     return call.reply->Error("ERR increment would produce NaN or Infinity");
   }
   const std::string text = FormatLongDouble(value);
-  call.shard->SetStringKeepExpiry(call.caller.db, key, text, "incrbyfloat");
+  storage::SetStringKeepExpiry(call.shard->context(), call.caller.db, key, text, "incrbyfloat");
   call.reply->Bulk(text);
 }
 
@@ -167,8 +168,8 @@ void IncrementWithin(Call& call, const NumberOptions& n, const SetOptions& o) {
     text = FormatLongDouble(result);
   }
   const std::string_view event = n.by_float ? "incrbyfloat" : "incrby";
-  if (!timed && !o.persist) return call.shard->SetStringKeepExpiry(db, key, text, event);
-  call.shard->SetString(db, key, text, timed ? *expire_at : storage::kNoExpiry, event);
+  if (!timed && !o.persist) return storage::SetStringKeepExpiry(call.shard->context(), db, key, text, event);
+  storage::SetString(call.shard->context(), db, key, text, timed ? *expire_at : storage::kNoExpiry, event);
 }
 
 }  // namespace

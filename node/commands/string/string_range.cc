@@ -9,6 +9,7 @@
 #include "node/commands/working_memory.h"
 #include "node/config/config.h"
 #include "storage/base/limits.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -66,7 +67,8 @@ void RunAppend(Call& call) {
     if (!CheckString(call, *entry)) return;
     if (!CheckSize(call, entry->string_size(), call.argv[2].size())) return;
   }
-  call.reply->Integer(static_cast<int64_t>(call.shard->AppendString(call.caller.db, key, call.argv[2])));
+  call.reply->Integer(
+      static_cast<int64_t>(storage::AppendString(call.shard->context(), call.caller.db, key, call.argv[2])));
 }
 
 void RunSetrange(Call& call) {
@@ -83,8 +85,8 @@ void RunSetrange(Call& call) {
   if (!CheckSize(call, static_cast<uint64_t>(offset), bytes.size())) return;
   const int64_t padding = offset - (entry == nullptr ? 0 : static_cast<int64_t>(entry->string_size()));
   if (padding > 0 && !CheckWorkingMemory(call, static_cast<size_t>(padding))) return;
-  call.reply->Integer(
-      static_cast<int64_t>(call.shard->SetRange(call.caller.db, key, static_cast<size_t>(offset), bytes)));
+  call.reply->Integer(static_cast<int64_t>(
+      storage::SetRange(call.shard->context(), call.caller.db, key, static_cast<size_t>(offset), bytes)));
 }
 
 void RunGetrange(Call& call) {

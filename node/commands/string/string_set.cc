@@ -10,6 +10,8 @@
 #include "node/commands/string/string.h"
 #include "node/commands/string/string_options.h"
 #include "node/config/config.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/string_effects.h"
 
 namespace skein::node {
 namespace {
@@ -33,7 +35,7 @@ bool ReplyString(Call& call, const Entry* entry) {
 void SetWithExpiry(Call& call, bool seconds) {
   const std::optional<UnixMillis> at = ExpireTime(call, call.argv[2], seconds, false);
   if (!at) return;
-  call.shard->SetString(call.caller.db, call.key(1), call.argv[3], *at, "set");
+  storage::SetString(call.shard->context(), call.caller.db, call.key(1), call.argv[3], *at, "set");
   call.reply->Ok();
 }
 
@@ -42,7 +44,7 @@ void SetWithExpiry(Call& call, bool seconds) {
 void RunSet(Call& call) {
   const Key key = call.key(1);
   if (call.argv.size() == 3) {  // by far the most frequent form
-    call.shard->SetString(call.caller.db, key, call.argv[2], kNoExpiry, "set");
+    storage::SetString(call.shard->context(), call.caller.db, key, call.argv[2], kNoExpiry, "set");
     return call.reply->Ok();
   }
   SetOptions o;
@@ -68,9 +70,9 @@ void RunSet(Call& call) {
   } else if (o.keepttl) {
     // An expired key that still lies there must not lend its expiry to the new value: Find takes it away.
     FindToWrite(call, key);
-    call.shard->SetStringKeepExpiry(call.caller.db, key, call.argv[2], "set");
+    storage::SetStringKeepExpiry(call.shard->context(), call.caller.db, key, call.argv[2], "set");
   } else {
-    call.shard->SetString(call.caller.db, key, call.argv[2], *expire_at, "set");
+    storage::SetString(call.shard->context(), call.caller.db, key, call.argv[2], *expire_at, "set");
   }
   if (!o.get) call.reply->Ok();
 }
@@ -78,7 +80,7 @@ void RunSet(Call& call) {
 void RunSetnx(Call& call) {
   const Key key = call.key(1);
   if (FindToWrite(call, key) != nullptr) return call.reply->Integer(0);
-  call.shard->SetString(call.caller.db, key, call.argv[2], kNoExpiry, "set");
+  storage::SetString(call.shard->context(), call.caller.db, key, call.argv[2], kNoExpiry, "set");
   call.reply->Integer(1);
 }
 
@@ -99,9 +101,9 @@ void RunGetex(Call& call) {
   if (o.has_expire() && o.absolute && *at <= call.shard->now()) {
     call.shard->Delete(call.caller.db, key, "del", call.config->lazyfree_lazy_expire);
   } else if (o.has_expire()) {
-    call.shard->SetExpiry(call.caller.db, key, *at);
+    storage::SetKeyExpiry(call.shard->context(), call.caller.db, key, *at);
   } else if (o.persist) {
-    call.shard->ClearExpiry(call.caller.db, key);
+    storage::ClearKeyExpiry(call.shard->context(), call.caller.db, key);
   }
 }
 
@@ -115,13 +117,13 @@ void RunGetdel(Call& call) {
 void RunGetset(Call& call) {
   const Key key = call.key(1);
   if (!ReplyString(call, FindToRead(call, key))) return;
-  call.shard->SetString(call.caller.db, key, call.argv[2], kNoExpiry, "set");
+  storage::SetString(call.shard->context(), call.caller.db, key, call.argv[2], kNoExpiry, "set");
 }
 
 void RunMset(Call& call) {
   if (call.argv.size() % 2 == 0) return WrongArity(*call.spec, call.reply);
   for (size_t i = 1; i < call.argv.size(); i += 2) {
-    call.shard->SetString(call.caller.db, call.key(i), call.argv[i + 1], kNoExpiry, "set");
+    storage::SetString(call.shard->context(), call.caller.db, call.key(i), call.argv[i + 1], kNoExpiry, "set");
   }
   call.reply->Ok();
 }
@@ -132,7 +134,7 @@ void RunMsetnx(Call& call) {
     if (FindToWrite(call, call.key(i)) != nullptr) return call.reply->Integer(0);
   }
   for (size_t i = 1; i < call.argv.size(); i += 2) {
-    call.shard->SetString(call.caller.db, call.key(i), call.argv[i + 1], kNoExpiry, "set");
+    storage::SetString(call.shard->context(), call.caller.db, call.key(i), call.argv[i + 1], kNoExpiry, "set");
   }
   call.reply->Integer(1);
 }
@@ -156,9 +158,9 @@ void RunMsetex(Call& call) {
   }
   for (size_t i = 0; i < pairs.size(); i += 2) {
     if (o.keepttl) {
-      call.shard->SetStringKeepExpiry(call.caller.db, Key(pairs[i]), pairs[i + 1], "set");
+      storage::SetStringKeepExpiry(call.shard->context(), call.caller.db, Key(pairs[i]), pairs[i + 1], "set");
     } else {
-      call.shard->SetString(call.caller.db, Key(pairs[i]), pairs[i + 1], *expire_at, "set");
+      storage::SetString(call.shard->context(), call.caller.db, Key(pairs[i]), pairs[i + 1], *expire_at, "set");
     }
   }
   call.reply->Integer(1);

@@ -122,7 +122,7 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
       return (source_ && bytes.empty()) || OnRecords(lsn, bytes);
     }
     case FrameType::kUseHints:
-      if (transfer_ != nullptr || !host_->shard()->ApplyUseHints(frame.payload, loop_->now_unix_ms())) break;
+      if (transfer_ != nullptr || !host_->shard()->access().ApplyHints(frame.payload, loop_->now_unix_ms())) break;
       return true;
     case FrameType::kSnapshot:
       if (transfer_ == nullptr) break;

@@ -142,10 +142,11 @@ void FlowSender::Start() {
       whole ? storage::CommonPoint(ClaimedHistory(), log->end(), r.history, r.end).value_or(kNowhere) : kNowhere;
   // Before the lock is released, or another loop could append a formula that the replica cannot read.
   if (LevelOf(r.version) < storage::kFormulaLevel) {
-    host_->shard()->set_level(std::min<uint8_t>(host_->shard()->level(), storage::kFormulaLevel - 1));
+    host_->shard()->effect_log().set_level(
+        std::min<uint8_t>(host_->shard()->effect_log().level(), storage::kFormulaLevel - 1));
   }
   // What stands in the log behind its end may be of a level that it does not know: then it gets the state instead.
-  const bool readable = r.end == log->end() || host_->shard()->highest_level() <= LevelOf(r.version);
+  const bool readable = r.end == log->end() || host_->shard()->effect_log().highest_level() <= LevelOf(r.version);
   if (common != kNowhere && common == r.end && readable) return Continue(r.end);
   if (common == log->end() && loop_->role()->following()) {
     return Refuse("LOADING this node is behind its own replica until it has caught up with its primary; try again");

@@ -3,6 +3,7 @@
 #include <numeric>
 
 #include "ops/aof_tool/text.h"
+#include "storage/shard/effect_rows.h"
 
 namespace skein::admin {
 namespace {

@@ -13,6 +13,7 @@
 #include "storage/rdb/encoder.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/large_value.h"
+#include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 
 namespace skein::admin {

@@ -14,6 +14,7 @@
 #include "storage/rdb/large_value.h"
 #include "storage/rdb/value_reader.h"
 #include "storage/rdb/value_writer.h"
+#include "storage/shard/effect_rows.h"
 
 namespace skein::admin {
 namespace {
@@ -32,7 +33,7 @@ ReplayShard::ReplayShard(const storage::ShardOptions& shape, ScratchFile* values
 void ReplayShard::ClearMemory() {
   memory_.reset();
   memory_ = std::make_unique<storage::Shard>(shape_, nullptr);
-  memory_->set_decides_expiry(false);
+  memory_->expiration().set_enabled(false);
 }
 
 const storage::Entry* ReplayShard::InMemory(uint32_t db, std::string_view key) {

@@ -3,6 +3,7 @@
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/aof_tool/text.h"
+#include "storage/shard/effect_rows.h"
 #include "storage/shard/parsed_effects.h"
 
 namespace skein::admin {

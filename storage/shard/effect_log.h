@@ -1,0 +1,85 @@
+// Writes a storage shard's effects to its log, shows them to listeners, and counts them. Thread: the shard's.
+#ifndef SKEIN_STORAGE_SHARD_EFFECT_LOG_H_
+#define SKEIN_STORAGE_SHARD_EFFECT_LOG_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "storage/base/types.h"
+#include "storage/log/effect.h"
+#include "storage/shard/shard_clock.h"
+
+namespace skein::storage {
+
+class DeferredEffects;
+class EffectListener;
+class Log;
+enum class Verb : uint8_t;
+
+class EffectLog {
+ public:
+  // Both outlive this. Without a log, nothing is written and LSNs stay 0.
+  EffectLog(Log* log, const ShardClock* clock);
+  ~EffectLog();
+
+  Log* log() const { return log_; }
+  // Between commands. The new log, which may be null, continues the LSNs of the old one.
+  void set_log(Log* log) { log_ = log; }
+  // Between commands.
+  void AddListener(std::unique_ptr<EffectListener> listener);
+  void RemoveListeners();
+  // Whether the log or a listener reads the arguments of effects.
+  bool ReadsArguments() const { return (log_ != nullptr && !clock_.replaying) || !listeners_.empty(); }
+
+  // Lets the log read the large ones among these arguments with CopyOnce, unless they are keys. They must stay on the
+  // heap until EndRecord.
+  void AddDisposable(std::span<const std::string_view> arguments);
+  bool IsDisposable(std::string_view bytes) const;
+
+  // Counts an effect and shows it to the listeners, before the change.
+  void Begin(uint32_t db, Verb verb, std::string_view event, LoggedEffect::Words arguments, LoggedEffect::Words rest);
+  // Adds it to the open record, unless it is being replayed. This may follow the change.
+  void Write(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words arguments,
+             LoggedEffect::Words rest, bool disposable);
+  // Begin, then Write.
+  void Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words arguments,
+              LoggedEffect::Words rest);
+  // Returns the end LSN of the record, or 0 if it has no effects.
+  Lsn EndRecord();
+  void EndReplayedRecord() {
+    if (!listeners_.empty()) EndListenersRecord();
+  }
+
+  // The highest record level that the whole replica group can read. Callers must not use effects of a higher level.
+  // Level 0 omits the names of events.
+  void set_level(uint8_t level) { level_ = level; }
+  uint8_t level() const { return level_; }
+  // The highest level that has been written or replayed.
+  uint8_t highest_level() const { return highest_level_; }
+  void NoteLevel(uint8_t level) { highest_level_ = std::max(highest_level_, level); }
+
+  // What save points count: one change for each effect, and one for each flushed key.
+  uint64_t changes() const { return changes_; }
+  void CountChanges(uint64_t count) { changes_ += count; }
+  // The effects since changes() was `before` count as one.
+  void CountAsOneChange(uint64_t before) { changes_ = changes_ == before ? before : before + 1; }
+
+ private:
+  void EndListenersRecord();
+
+  Log* log_;
+  const ShardClock& clock_;
+  std::vector<std::unique_ptr<EffectListener>> listeners_;
+  std::unique_ptr<DeferredEffects> deferred_;  // from AddDisposable until EndRecord
+  uint64_t changes_ = 0;
+  uint8_t level_ = kEffectLevel;
+  uint8_t highest_level_ = 0;
+};
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_SHARD_EFFECT_LOG_H_

@@ -1,0 +1,32 @@
+#include "storage/shard/eviction.h"
+
+#include <string_view>
+
+#include "glog/logging.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/shard/expiration.h"
+#include "storage/shard/key_effects.h"
+#include "storage/shard/write_context.h"
+
+namespace skein::storage {
+
+Evicted Eviction::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t limit, uint64_t floor) {
+  DCHECK(expiration_.enabled());
+  Evicted gone;
+  const uint64_t before = context_.keyspace().entry_bytes();
+  const auto pinned = [this](std::string_view key) { return context_.migration().pinned_slots().Contains(key); };
+  while (gone.keys < limit && gone.bytes < bytes) {
+    const auto [next, spared] =
+        evictor_.Next(context_.keyspace(), rule, context_.access().rule(), context_.clock().now, floor, pinned);
+    gone.more = next.has_value() || spared;
+    gone.spared = spared;
+    if (!next.has_value()) break;
+    ++gone.keys;
+    DeleteKey(context_, expiration_, next->db, next->key, "evicted");
+    gone.bytes = before - context_.keyspace().entry_bytes();
+  }
+  evicted_keys_ += gone.keys;
+  return gone;
+}
+
+}  // namespace skein::storage

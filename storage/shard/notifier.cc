@@ -1,0 +1,38 @@
+#include "storage/shard/notifier.h"
+
+#include <utility>
+
+#include "storage/keyspace/keyspace.h"
+#include "storage/log/effect.h"
+
+namespace skein::storage {
+
+void Notifier::NoteKeyCount(uint32_t db) { keys_before_effect_ = keyspace_.db(db).size(); }
+
+[[gnu::noinline]] void Notifier::ReportIfNew(const Change& change) {
+  const bool grown = keyspace_.db(change.db).size() > std::exchange(keys_before_effect_, UINT64_MAX);
+  if (change.slot != kNoSlot && (grown || change.event == "restore"))
+    ReportKeyEvent(change.db, change.slot, change.key, "new");
+}
+
+void Notifier::ReportNewKey(uint32_t db, const Key& key) {
+  keys_before_effect_ = UINT64_MAX;
+  if (reports_new_keys_) ReportKeyEvent(db, key.slot, key.bytes, "new");
+}
+
+void Notifier::ReportKeyEvent(uint32_t db, uint16_t slot, std::string_view key, std::string_view event) {
+  if (pinned_.IsHidden(slot)) return;
+  for (MutationObserver* observer : observers_) observer->OnKeyEvent(db, key, event);
+}
+
+void Notifier::AnnounceClaimable(uint32_t db, const Key& key) {
+  if (pinned_.IsHidden(key.slot)) return;
+  const Change change{db, key.slot, key.bytes, kSilentEvent, true};
+  for (MutationObserver* observer : observers_) observer->OnClaimable(change);
+}
+
+void Notifier::AnnounceLibraries(const Libraries& libraries) {
+  for (MutationObserver* observer : observers_) observer->OnLibraries(libraries);
+}
+
+}  // namespace skein::storage
