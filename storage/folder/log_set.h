@@ -271,8 +271,8 @@ class LogSet {
   bool open_ = false;
   uint64_t remove_step_ = 32u << 20;
 
-  std::mutex retention_mutex_;  // for the policy, and changes of retained_
-  RetentionPolicy retention_;
+  Mutex retention_mutex_;  // also serializes changes of retained_
+  RetentionPolicy retention_ ABSL_GUARDED_BY(retention_mutex_);
   RetainedLogs retained_{fs_};
 
   // What stats() says of the files that are not written to.

@@ -22,7 +22,7 @@ uint64_t RoomForRetained(const std::string& dir, uint64_t retained, uint64_t liv
 }  // namespace
 
 bool LogSet::RetainSuperseded(uint32_t shard, Lsn first_incr) {
-  const std::lock_guard lock(retention_mutex_);
+  const MutexLock lock(&retention_mutex_);
   if (retention_.seconds == 0 || aside()) return false;
   const Manifest::Shard listed = store_->Get(shard);
   Generation generation{.retired = WallClock(), .end = first_incr, .base = listed.base, .incrs = listed.incrs};
@@ -37,7 +37,7 @@ bool LogSet::RetainSuperseded(uint32_t shard, Lsn first_incr) {
 }
 
 void LogSet::ApplyRetention(const RetentionPolicy& policy) {
-  const std::lock_guard lock(retention_mutex_);
+  const MutexLock lock(&retention_mutex_);
   retention_ = policy;
   if (retained_.bytes() == 0) return;
   const LogStats now = stats();

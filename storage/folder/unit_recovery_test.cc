@@ -6,6 +6,7 @@
 #include <map>
 #include <random>
 
+#include "storage/base/mutex.h"
 #include "storage/folder/log_change_testing.h"
 
 namespace skein::storage {
@@ -102,10 +103,10 @@ TEST_F(UnitLogsTest, APowerLossDuringRecoveryChangesNothing) {
     ASSERT_TRUE(set().Rotate(shard).ok());
   }
   const auto disk = fs_.AfterPowerLoss(0);
-  std::mutex mutex;
+  Mutex mutex;
   std::vector<std::unique_ptr<FaultFileSystem>> crashes;
   SetKillPointHook([&](std::string_view) {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(&mutex);
     crashes.push_back(disk->AfterPowerLoss(crashes.size()));
   });
   Recovered(disk.get());

@@ -6,35 +6,35 @@
 namespace skein::storage {
 
 void SnapshotIntake::Feed(std::string bytes) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(&mutex_);
   if (bytes.empty() || closed_) return;
   queued_bytes_ += bytes.size();
   queue_.push_back(std::move(bytes));
   full_ = queued_bytes_ >= kQueueLimit;
-  changed_.notify_all();
+  changed_.SignalAll();
 }
 
 bool SnapshotIntake::full() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(&mutex_);
   return full_;
 }
 
 void SnapshotIntake::Finish() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(&mutex_);
   finished_ = true;
-  changed_.notify_all();
+  changed_.SignalAll();
 }
 
 void SnapshotIntake::Close() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(&mutex_);
   closed_ = true;
   queue_.clear();
-  changed_.notify_all();
+  changed_.SignalAll();
 }
 
 void SnapshotIntake::AwaitClose() {
-  std::unique_lock lock(mutex_);
-  changed_.wait(lock, [this] { return closed_; });
+  const MutexLock lock(&mutex_);
+  while (!closed_) changed_.Wait(&mutex_);
 }
 
 absl::StatusOr<size_t> SnapshotIntake::Read(char* out, size_t size) {
@@ -54,18 +54,21 @@ absl::StatusOr<size_t> SnapshotIntake::Read(char* out, size_t size) {
 }
 
 absl::StatusOr<bool> SnapshotIntake::Take(bool wait) {
-  std::unique_lock lock(mutex_);
-  if (wait) changed_.wait(lock, [this] { return !queue_.empty() || finished_ || closed_; });
-  if (closed_) return absl::CancelledError("cancelled");
-  if (queue_.empty()) return false;
-  const std::string before = std::exchange(current_, std::move(queue_.front()));  // freed without the lock
-  taken_ = 0;
-  queue_.pop_front();
-  queued_bytes_ -= current_.size();
-  const bool room = full_ && queued_bytes_ < kQueueLimit / 2;
-  if (room) full_ = false;
-  lock.unlock();
-  if (room) on_room_();
+  std::string before;  // freed without the lock
+  bool drained = false;
+  {
+    const MutexLock lock(&mutex_);
+    while (wait && queue_.empty() && !finished_ && !closed_) changed_.Wait(&mutex_);
+    if (closed_) return absl::CancelledError("cancelled");
+    if (queue_.empty()) return false;
+    before = std::exchange(current_, std::move(queue_.front()));
+    taken_ = 0;
+    queue_.pop_front();
+    queued_bytes_ -= current_.size();
+    drained = full_ && queued_bytes_ < kQueueLimit / 2;
+    if (drained) full_ = false;
+  }
+  if (drained) on_room_();
   return true;
 }
 

@@ -2,15 +2,14 @@
 #ifndef SKEIN_STORAGE_FOLLOW_SNAPSHOT_INTAKE_H_
 #define SKEIN_STORAGE_FOLLOW_SNAPSHOT_INTAKE_H_
 
-#include <condition_variable>
 #include <cstddef>
 #include <deque>
 #include <functional>
-#include <mutex>
 #include <string>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "storage/base/mutex.h"
 
 namespace skein::storage {
 
@@ -40,11 +39,13 @@ class SnapshotIntake {
   absl::StatusOr<bool> Take(bool wait);
 
   const std::function<void()> on_room_;
-  mutable std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<std::string> queue_;
-  size_t queued_bytes_ = 0;
-  bool full_ = false, finished_ = false, closed_ = false;
+  mutable Mutex mutex_;
+  CondVar changed_;
+  std::deque<std::string> queue_ ABSL_GUARDED_BY(mutex_);
+  size_t queued_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool full_ ABSL_GUARDED_BY(mutex_) = false;
+  bool finished_ ABSL_GUARDED_BY(mutex_) = false;
+  bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   // The reading thread's own, so that it copies without the lock.
   std::string current_;
   size_t taken_ = 0;

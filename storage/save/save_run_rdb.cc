@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "glog/logging.h"
 #include "storage/base/kill_point.h"
+#include "storage/base/mutex.h"
 #include "storage/save/save_run.h"
 #include "storage/save/save_run_parts.h"
 #include "storage/shard/shard.h"
@@ -56,8 +56,8 @@ bool SaveRun::StartAllSnapshots() {
   // First with the gate open, so that units do not wait for another snapshot or a long script.
   if (gated && !idle()) return false;
   // An RDB needs the snapshots of all shards at once. Two that queued up in different orders would wait for each other.
-  static std::mutex same_order;
-  const std::lock_guard lock(same_order);
+  static Mutex same_order;
+  const MutexLock lock(&same_order);
   if (gated) no_units_.emplace(plan_.unit_gate);
   if (gated && !idle()) {
     no_units_.reset();

@@ -9,13 +9,11 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <condition_variable>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -24,6 +22,7 @@
 
 #include "storage/base/background_free.h"
 #include "storage/base/memory.h"
+#include "storage/base/mutex.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/sorted_set.h"
@@ -57,7 +56,7 @@ class Encoding final : public SnapshotSink {
     Push(nullptr);
   }
   bool done() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(&mutex_);
     return done_;
   }
   uint64_t bytes() const { return bytes_; }  // once done
@@ -65,10 +64,17 @@ class Encoding final : public SnapshotSink {
  private:
   void Push(std::unique_ptr<SnapshotChunk> chunk) {
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(&mutex_);
       chunks_.push_back(std::move(chunk));
     }
-    wake_.notify_one();
+    wake_.Signal();
+  }
+  std::unique_ptr<SnapshotChunk> Pop() {
+    const MutexLock lock(&mutex_);
+    while (chunks_.empty()) wake_.Wait(&mutex_);
+    std::unique_ptr<SnapshotChunk> chunk = std::move(chunks_.front());
+    chunks_.pop_front();
+    return chunk;
   }
   void Run() {
     std::string out;
@@ -81,24 +87,20 @@ class Encoding final : public SnapshotSink {
     encoder.set_drain(drain);
     encoder.Begin();
     while (true) {
-      std::unique_lock lock(mutex_);
-      wake_.wait(lock, [this] { return !chunks_.empty(); });
-      const std::unique_ptr<SnapshotChunk> chunk = std::move(chunks_.front());
-      chunks_.pop_front();
-      lock.unlock();
+      const std::unique_ptr<SnapshotChunk> chunk = Pop();
       if (chunk == nullptr) break;
       chunk->ForEachOnce([&](const RdbItem& item) {
         encoder.Add(item);
         drain();
       });
     }
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(&mutex_);
     done_ = true;
   }
-  std::mutex mutex_;
-  std::condition_variable wake_;
-  std::deque<std::unique_ptr<SnapshotChunk>> chunks_;
-  bool done_ = false;
+  Mutex mutex_;
+  CondVar wake_;
+  std::deque<std::unique_ptr<SnapshotChunk>> chunks_ ABSL_GUARDED_BY(mutex_);
+  bool done_ ABSL_GUARDED_BY(mutex_) = false;
   uint64_t bytes_ = 0;
   std::thread thread_;
 };
