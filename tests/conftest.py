@@ -5,6 +5,7 @@ Nodes made in a test are ended with it; one cluster of three serves the tests th
 
 import pathlib
 import tempfile
+from collections.abc import Iterator
 
 import pytest
 
@@ -13,6 +14,7 @@ import launcher
 import redis_server
 import sanitizers
 from support import harness, runbooks
+from support.wire import Wire
 
 # The modules with further fixtures.
 pytest_plugins = ["support." + name for name in ("browser", "buckets", "client_processes", "followers", "imports",
@@ -46,6 +48,14 @@ def pytest_runtest_teardown(item: pytest.Item) -> None:
     problems = item.config.stash[REPORTS].take() + launcher.take_crashes()
     if problems:
         pytest.fail("\n\n".join(problems), pytrace=False)
+
+
+@pytest.fixture(autouse=True)
+def close_wires() -> Iterator[None]:
+    shared = len(Wire.unclosed)  # These belong to fixtures with a wider scope.
+    yield
+    for wire in Wire.unclosed[shared:]:
+        wire.close()
 
 
 @pytest.fixture

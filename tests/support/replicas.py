@@ -1,8 +1,7 @@
-"""What tests of replication share: asking primaries and replicas, writing to them, cutting the wire between them."""
+"""What tests of replication share: querying primaries and replicas, and writing to them."""
 
 import contextlib
 import signal
-import socket
 import threading
 from typing import Any, Callable
 
@@ -96,80 +95,6 @@ class Load(threading.Thread):
     def stop(self) -> None:
         self.ended.set()
         self.join(TIMEOUT)
-
-
-class Wire(threading.Thread):
-    """A proxy between a replica and its primary, which can be cut and mended."""
-
-    def __init__(self, port: int) -> None:
-        super().__init__(daemon=True)
-        self.target = port
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        self.whole = True
-        self.limit: int | None = None  # bytes that a connection carries each way before it stands still
-        self.held: bytes | None = None  # data that contains this waits
-        self.stalled: list[tuple[str, int]] = []  # the flows, by node ID and storage shard, that carry nothing
-        self.open: list[socket.socket] = []
-        self.start()
-
-    def run(self) -> None:
-        while True:
-            try:
-                near, _ = self.listener.accept()
-            except OSError:
-                return
-            if not self.whole:
-                near.close()
-                continue
-            try:
-                far = socket.create_connection(("127.0.0.1", self.target))
-            except OSError:
-                near.close()
-                continue
-            self.open += [near, far]
-            threading.Thread(target=self.join_ends, args=(near, far), daemon=True).start()
-
-    def join_ends(self, near: socket.socket, far: socket.socket) -> None:
-        with near, far:
-            handshake = bytearray()
-            back = threading.Thread(target=self.carry, args=(far, near, handshake), daemon=True)
-            back.start()
-            self.carry(near, far, handshake)
-            back.join()
-
-    def is_stalled(self, handshake: bytearray) -> bool:
-        return any(node.encode() in handshake and b"\n%d/" % shard in handshake for node, shard in self.stalled)
-
-    def carry(self, source: socket.socket, sink: socket.socket, handshake: bytearray) -> None:
-        carried = 0
-        try:
-            while data := source.recv(65536):
-                handshake += data[:1000 - len(handshake)] if b"LOGSYNC" in data else b""
-                process.wait_until(lambda: not self.is_stalled(handshake), 1000)
-                process.wait_until(lambda: (held := self.held) is None or held not in data, 1000)
-                sink.sendall(data)
-                carried += len(data)
-                process.wait_until(lambda: self.limit is None or carried <= self.limit, 1000)
-        except OSError:
-            pass
-        for one in (source, sink):
-            try:
-                one.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass
-
-    def cut(self) -> None:
-        self.whole = False
-        for one in self.open:
-            try:
-                one.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass
-        self.open = []
-
-    def mend(self) -> None:
-        self.whole = True
 
 
 def served(node):

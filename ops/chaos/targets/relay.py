@@ -7,16 +7,17 @@ node/replication/PROTOCOL.md describes what passes through it.
 import contextlib
 import dataclasses
 import enum
+import functools
 import io
 import socket
 import struct
 import threading
 from typing import BinaryIO, Iterator, Sequence
 
-from connection import ignoring_peer_errors
 from needs import Need
 from node import Address, Node
 from targets import net
+from targets.tcp_proxy import Chunks, Filters, Link, TcpProxy
 
 _HEADER = struct.Struct("<II8x")  # the size of the payload, and the type
 SNAPSHOT, END_OF_SNAPSHOT, ACKNOWLEDGEMENT = 2, 3, 16
@@ -48,7 +49,7 @@ class Stall:
 
 @dataclasses.dataclass(eq=False)
 class Flow:
-    sockets: tuple[socket.socket, socket.socket]  # to the replica, and to the primary
+    link: Link
     primary: Address
     replica: str = ""  # its node ID
     shard: int = 0
@@ -65,7 +66,7 @@ class Relay(net.Loopback):
 
     def __init__(self) -> None:
         super().__init__()
-        self._listeners: list[socket.socket] = []
+        self._proxies: list[TcpProxy] = []
         self._changed = threading.Condition()  # guards the following
         self._flows: set[Flow] = set()
         self._blocked: set[str] = set()
@@ -74,8 +75,8 @@ class Relay(net.Loopback):
 
     def place(self, node: Node) -> None:
         super().place(node)
-        self._listeners.append(socket.create_server((node.address[0], self.ANNOUNCED_PORT)))
-        threading.Thread(target=self._accept, args=(self._listeners[-1], node.address), daemon=True).start()
+        self._proxies.append(TcpProxy(node.address, functools.partial(self._admit, node.address),
+                                      (node.address[0], self.ANNOUNCED_PORT)))
 
     def block(self, *replicas: Node) -> None:
         """Closes their flows, and lets new ones wait. Frames that were held back never arrive."""
@@ -114,40 +115,35 @@ class Relay(net.Loopback):
 
     def close(self) -> None:
         self.heal()
-        _shut(self._listeners)
+        for proxy in self._proxies:
+            proxy.close()
 
     def _is_held(self, flow: Flow) -> bool:
         return flow.held_at is not None and self._holds.get((flow.replica, flow.shard)) is flow.held_at
 
     def _end(self, flow: Flow) -> None:
         with self._changed:
-            _shut(flow.sockets)
+            flow.link.close()
             self._flows.discard(flow)
             self._changed.notify_all()
 
-    def _accept(self, listener: socket.socket, target: Address) -> None:
-        with listener, ignoring_peer_errors():
-            while True:
-                threading.Thread(target=self._join, args=(listener.accept()[0], target), daemon=True).start()
+    def _admit(self, primary: Address, link: Link) -> Filters:
+        flow = Flow(link, primary)
+        return (functools.partial(self._carry, flow, Direction.ACKS),
+                functools.partial(self._carry, flow, Direction.RECORDS))
 
-    def _join(self, near: socket.socket, target: Address) -> None:
-        with near, ignoring_peer_errors(), socket.create_connection(target) as far:
-            flow = Flow((near, far), target)
-            with self._changed:
-                self._flows.add(flow)
-            back = threading.Thread(target=self._carry, args=(flow, far, near, Direction.RECORDS), daemon=True)
-            back.start()
-            self._carry(flow, near, far, Direction.ACKS)
-            back.join()
-
-    def _carry(self, flow: Flow, source: socket.socket, sink: socket.socket, direction: Direction) -> None:
+    def _carry(self, flow: Flow, direction: Direction, source: socket.socket) -> Chunks:
         messages = self._from_primary if direction is Direction.RECORDS else self._from_replica
-        with contextlib.suppress(OSError, ValueError), source.makefile("rb") as stream:
-            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            for message in messages(flow, stream):
-                self._wait_while_stalled(flow, direction)
-                sink.sendall(message)
-        self._end(flow)
+        with self._changed:
+            if not flow.link.closed:  # The other direction may have ended already.
+                self._flows.add(flow)
+        try:
+            with contextlib.suppress(ValueError), source.makefile("rb") as stream:
+                for message in messages(flow, stream):
+                    self._wait_while_stalled(flow, direction)
+                    yield message
+        finally:
+            self._end(flow)
 
     def _wait_while_stalled(self, flow: Flow, direction: Direction) -> None:
         with self._changed:
@@ -229,9 +225,3 @@ def _frames(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
 
 def _lsn(frame: bytes) -> int:
     return int.from_bytes(frame[_HEADER.size:_HEADER.size + 8], "little")
-
-
-def _shut(sockets: Sequence[socket.socket]) -> None:
-    for one in sockets:
-        with contextlib.suppress(OSError):
-            one.shutdown(socket.SHUT_RDWR)

@@ -4,14 +4,14 @@ from needs import Need
 from node import Node
 from targets import net
 from targets.local_node import local
-from targets.proxy import Proxy
+from targets.partitions import Partitions
 
 
-class Wires(Proxy[Node], net.Loopback):
+class Wires(Partitions[Node], net.Loopback):
     OFFERS = frozenset({Need.CUT, Need.DELAY})
 
     def __init__(self) -> None:
-        Proxy.__init__(self, lambda node: local(node).pid)
+        Partitions.__init__(self, lambda node: local(node).pid)
         net.Loopback.__init__(self)
 
     def place(self, node: Node) -> None:

@@ -11,7 +11,8 @@ from support.admin_tool import Factory, admin, at
 from support.backups import finish, start_admin
 from support.import_sources import single
 from support.redis_primary import attach
-from support.replicas import Wire, await_that
+from support.replicas import await_that
+from support.wire import Wire
 
 pytestmark = skein_only
 
@@ -72,7 +73,7 @@ def test_a_reconnection_is_checked(make_node: Factory, backup: pathlib.Path, clu
     named.call("CLIENT", "PAUSE", 100000, "WRITE")
     tool = start_admin("restore", backup, "127.0.0.1:%d" % wire.port, "--replace", "--retry-for", 2)
     await_blocked_write(named)
-    wire.target = other.port
+    wire.target = ("127.0.0.1", other.port)
     named.kill()
     assert ("not the expected node" if clustered else "another server") in finish(tool, 1)
     assert other.call("KEYS", "*") == [b"other"]
@@ -83,7 +84,7 @@ def test_the_primary_of_a_named_replica_is_checked(make_node: Factory, backup: p
     wire = Wire(primary.port)
     attach(replica, wire.port)
     admin("restore", backup, at(replica), "--replace")
-    wire.target = other.port
+    wire.target = ("127.0.0.1", other.port)
     assert "different replication ID" in admin("restore", backup, at(replica), "--replace", code=2)
     assert (primary.call("KEYS", "*"), other.call("KEYS", "*")) == ([b"saved"], [b"old"])
 

@@ -1,6 +1,5 @@
 """skein-admin config and acl."""
 
-import concurrent.futures
 import hashlib
 import pathlib
 import shutil
@@ -14,6 +13,7 @@ from conftest import skein_only
 from support import harness
 from support.admin_tool import Factory, admin, admin_json, at, with_file
 from support.replicas import await_that, follow, linked
+from targets.tcp_proxy import Chunks, TcpProxy, chunks
 
 pytestmark = skein_only
 
@@ -79,19 +79,14 @@ def test_a_change_that_fails_midway_names_the_nodes(make_cluster: Factory) -> No
 def test_a_node_whose_reply_is_lost_may_have_changed(make_node: Factory) -> None:
     node = make_node(cluster_enabled="no").start()
 
-    def relay(listener: socket.socket) -> None:
-        with listener.accept()[0] as client, node.client() as server:
-            while request := client.recv(65536):
-                server.send_raw(request)
-                reply = server.raw_reply()
-                if reply == b"+OK\r\n":
-                    return
-                client.sendall(reply)
+    def until_ok(server: socket.socket) -> Chunks:
+        for reply in chunks(server):
+            if reply == b"+OK\r\n":
+                return
+            yield reply
 
-    with socket.create_server(("127.0.0.1", 0)) as listener, concurrent.futures.ThreadPoolExecutor(1) as pool:
-        listener.settimeout(60)
-        pool.submit(relay, listener)
-        address = "127.0.0.1:%d" % listener.getsockname()[1]
+    with TcpProxy(("127.0.0.1", node.port), lambda _: (chunks, until_ok)) as proxy:
+        address = "127.0.0.1:%d" % proxy.port
         assert "May have changed: " + address in admin("config", address, "set", "hz", "20", code=1)
     assert values([node], "hz") == ["20"]
 

@@ -1,15 +1,12 @@
 """What a node answers for a slot that is not its own, not whole, or nobody's."""
 
-import contextlib
-import socket
-import threading
-
 import pytest
 import redis
 
 import process
 import resp
 from support import harness
+from targets.tcp_proxy import TcpProxy
 
 pytestmark = pytest.mark.core
 
@@ -149,33 +146,6 @@ def test_slots_that_nobody_serves(make_node):
         assert "already unassigned" in error(client, "CLUSTER", "DELSLOTS", 0)
 
 
-@contextlib.contextmanager
-def mapped(port, host="127.0.0.2"):
-    """Another address under which a node of 127.0.0.1 is reached, as a container's is from outside."""
-    def carry(source, sink):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                sink.sendall(data)
-        for end in (source, sink):
-            with contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
-
-    def accept():
-        with contextlib.suppress(OSError):
-            while True:
-                near = listener.accept()[0]
-                far = socket.create_connection(("127.0.0.1", port))
-                for pair in ((near, far), (far, near)):
-                    threading.Thread(target=carry, args=pair, daemon=True).start()
-
-    with socket.create_server((host, port)) as listener:
-        thread = threading.Thread(target=accept, daemon=True)
-        thread.start()
-        yield host
-        listener.shutdown(socket.SHUT_RDWR)
-        thread.join()
-
-
 def test_a_lone_node_does_not_name_an_address_that_it_does_not_know(make_node):
     """Clients stay with the one that they dialled: only that may lead to the node."""
     node = make_node(cluster_bootstrap="yes").start()
@@ -186,7 +156,8 @@ def test_a_lone_node_does_not_name_an_address_that_it_does_not_know(make_node):
         member = dict(zip(shard[3][0][::2], shard[3][0][1::2]))
         assert member[b"ip"] == member[b"endpoint"] == b""
         assert client.call("CLUSTER", "NODES").split()[1].startswith(b":%d@" % node.port)
-    with mapped(node.port) as host:
+    host = "127.0.0.2"  # like the address under which a container is reached from outside
+    with TcpProxy(("127.0.0.1", node.port), listen=(host, node.port)):
         client = redis.RedisCluster(host=host, port=node.port)
         assert client.set("a", "1")
         assert {known.host for known in client.get_nodes()} == {host}

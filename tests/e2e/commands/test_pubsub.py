@@ -3,7 +3,6 @@
 import contextlib
 import socket
 import subprocess
-import threading
 import time
 
 import pytest
@@ -14,6 +13,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.cluster_replicas import replicate
+from targets.tcp_proxy import Chunks, Filters, Link, TcpProxy, chunks
 
 # What one client says and hears, all of it: (words to send, replies to read).
 CONVERSATION = (
@@ -151,49 +151,27 @@ def test_a_slot_that_moves_takes_its_shard_channels_along(make_cluster):
     assert home.info("stats")["pubsubshard_channels"] == "0"
 
 
-class SlowPath:
+class SlowPath(TcpProxy):
     """Stands in the path to a bus: control connections pass; published bytes pass at a trickle."""
 
-    def __init__(self, target, rate):
-        self.target, self.rate = target, rate
-        self.listener = socket.create_server(("127.0.0.1", 0), backlog=64)
-        self.port = self.listener.getsockname()[1]
-        self.sockets = []
+    def __init__(self, port: int, rate: int) -> None:
+        self.rate = rate
         self.slow = 0
-        self.ended = False
-        threading.Thread(target=self._accept, daemon=True).start()
+        super().__init__(("127.0.0.1", port), self._filters)
 
-    def _accept(self):
-        while not self.ended:
-            try:
-                client, _ = self.listener.accept()
-                # The Hello: a header of 16 bytes, versions in 4, then flags.
-                hello = client.recv(24, socket.MSG_WAITALL | socket.MSG_PEEK)
-                slow = len(hello) == 24 and hello[20] & 2 != 0
-                self.slow += slow
-                if slow:
-                    client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
-                server = socket.create_connection(("127.0.0.1", self.target), 10)
-            except OSError:
-                continue
-            self.sockets += [client, server]
-            threading.Thread(target=self._pump, args=(client, server, slow), daemon=True).start()
-            threading.Thread(target=self._pump, args=(server, client, False), daemon=True).start()
+    def _filters(self, link: Link) -> Filters:
+        # The Hello: a header of 16 bytes, versions in 4, then flags.
+        hello = link.client.recv(24, socket.MSG_WAITALL | socket.MSG_PEEK)
+        if len(hello) < 24 or not hello[20] & 2:
+            return chunks, chunks
+        self.slow += 1
+        link.client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
+        return self._trickle, chunks
 
-    def _pump(self, source, target, slow):
-        with contextlib.suppress(OSError):
-            while data := source.recv(self.rate // 20 if slow else 65536):
-                target.sendall(data)
-                if slow:
-                    time.sleep(0.05)
-        for end in (source, target):
-            with contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
-
-    def close(self):
-        self.ended = True
-        for end in [self.listener, *self.sockets]:
-            end.close()
+    def _trickle(self, source: socket.socket) -> Chunks:
+        for data in chunks(source, self.rate // 20):
+            yield data
+            time.sleep(0.05)
 
 
 @skein_only

@@ -2,7 +2,7 @@
 
 import os
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -12,7 +12,8 @@ from conftest import skein_only
 from support import harness
 from support.harness import Node
 from support.migrations import join, tags_of
-from support.replicas import Wire, await_that, caught_up, linked, replication
+from support.replicas import await_that, caught_up, linked, replication
+from support.wire import Wire
 
 pytestmark = skein_only
 Make = Callable[..., Node]
@@ -20,15 +21,6 @@ PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 TAGS = tags_of(range(2))  # one for each storage shard
 KEYS = 50
 WIRES: dict[Node, Wire] = {}  # to each node
-
-
-@pytest.fixture(autouse=True)
-def close_wires() -> Iterator[None]:
-    yield
-    while WIRES:
-        _, wire = WIRES.popitem()
-        wire.cut()
-        wire.stalled, wire.limit = [], None
 
 
 class Shard:

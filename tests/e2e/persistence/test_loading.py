@@ -11,7 +11,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.loading import KEYS, Held
-from support.replicas import Wire
+from support.wire import Wire
 
 pytestmark = skein_only
 

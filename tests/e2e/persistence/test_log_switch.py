@@ -8,7 +8,8 @@ import process
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import Wire, await_that, linked, replication
+from support.replicas import await_that, linked, replication
+from support.wire import Wire
 
 pytestmark = skein_only
 
@@ -361,50 +362,23 @@ def test_nothing_is_switched_before_the_last_shard_is_whole(make_node, logged):
 # ---- While a flow begins --------------------------------------------------------------------------------------------
 
 
-class Gate(Wire):
-    """A wire that keeps back what the primary says while it is shut."""
-
-    def __init__(self, port):
-        self.opened, self.kept = threading.Event(), threading.Event()
-        self.opened.set()
-        super().__init__(port)
-
-    def carry(self, source, sink, handshake):
-        if source.getpeername()[1] == self.target:
-            sink = self.Kept(self, sink)
-        super().carry(source, sink, handshake)
-
-    class Kept:
-        def __init__(self, gate, sink):
-            self.gate, self.sink = gate, sink
-
-        def sendall(self, data):
-            if not self.gate.opened.is_set():
-                self.gate.kept.set()
-                self.gate.opened.wait(100)
-            self.sink.sendall(data)
-
-        def shutdown(self, how):
-            self.sink.shutdown(how)
-
-
 def test_a_replica_s_log_is_switched_off_between_its_question_and_the_answer(make_node):
     primary, replica = (make_node(cluster_enabled="no", appendonly="yes").start() for _ in range(2))
-    gate = Gate(primary.port)
+    wire = Wire(primary.port)
     with primary.client() as client:
-        assert replica.call("REPLICAOF", "127.0.0.1", gate.port) == b"OK"
+        assert replica.call("REPLICAOF", "127.0.0.1", wire.port) == b"OK"
         client.call("SET", "first", "1")
         assert client.call("WAITAOF", 1, 1, 10000) == [1, 1]
-        gate.opened.clear()
-        gate.cut()
-        gate.mend()
-        assert gate.kept.wait(30)
+        wire.holds_replies = True
+        wire.cut()
+        wire.mend()
+        assert wire.has_held.wait(30)
         await_that(lambda: primary.info("stats")["sync_partial_ok"] == "1")
         assert replica.call("CONFIG", "SET", "appendonly", "no") == b"OK"
-        gate.opened.set()
+        wire.holds_replies = False
         client.call("SET", "last", "1")
         assert client.call("WAIT", 1, 30000) == 1
-    gate.cut()
+    wire.cut()
     assert primary.info("stats")["sync_full"] == "1"
     assert replica.call("MGET", "first", "last") == [b"1", b"1"]
 

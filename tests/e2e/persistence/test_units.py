@@ -17,8 +17,9 @@ from support import harness, quorum
 from support.cross_shard_writes import (INCREMENT, KEYS, KEYS_OF, OPTIONS, SHARDS, Make, add_replica, await_values,
                                         incrementing, make_primary, serving, values)
 from support.harness import Node
-from support.replicas import Wire, await_that, caught_up, linked, replication
+from support.replicas import await_that, caught_up, linked, replication
 from support.runbooks import AOF
+from support.wire import Wire
 
 pytestmark = skein_only
 
@@ -45,7 +46,7 @@ def send_partly(primary: Node, wire: Wire, replica: Node) -> resp.Client:
 
     goal = received() + 20000
     wire.held = KEYS[1].encode()
-    wire.whole = False  # no new connections
+    wire.accepting = False
     client = primary.client()
     padding = "redis.call('SET', '{%s}', string.rep('x', 20000)) " % KEYS[0]
     client.send("EVAL", padding + INCREMENT[1], *INCREMENT[2:])

@@ -15,7 +15,8 @@ from conftest import skein_only
 from support import harness, quorum
 from support.migrations import join, tags_of
 from support.redis_primary import start_primary
-from support.replicas import Load, Wire, await_that, caught_up, content, follow, linked, replication, same
+from support.replicas import Load, await_that, caught_up, content, follow, linked, replication, same
+from support.wire import Wire
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -62,7 +63,7 @@ class Shard:
         self.wire = Wire(self.primary.port)
         self.primary.call("CONFIG", "SET", "cluster-announce-bus-port", self.primary.port + 10000,
                           "cluster-announce-port", self.wire.port)
-        await_that(lambda: len(self.wire.open) >= 4 and linked(self.replica))
+        await_that(lambda: len(self.wire.links()) >= 2 and linked(self.replica))
         await_serving(self.primary)
         write(self.primary, "old", OLD, 10)
         caught_up(self.primary, self.replica)

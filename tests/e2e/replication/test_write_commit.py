@@ -15,7 +15,8 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.migrations import join
-from support.replicas import Wire, await_that, frozen, linked, replication
+from support.replicas import await_that, frozen, linked, replication
+from support.wire import Wire
 
 pytestmark = skein_only
 

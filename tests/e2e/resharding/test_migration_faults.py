@@ -19,7 +19,7 @@ from conftest import skein_only
 from support import harness, typed_keys
 from support.migrations import ENDED, Appender, begin, fill, jobs, join, move, stored, tags_of
 from support.replicas import await_that, linked
-from targets.proxy import Proxy
+from targets.partitions import Partitions
 
 pytestmark = skein_only
 STEPS = re.findall(r'"migrate\.([a-z-]+)"', (harness.ROOT / "storage/base/kill_point.h").read_text(encoding="utf-8"))
@@ -34,8 +34,8 @@ SETTINGS = {"client_loops": 1, "storage_shards": 2, "appendonly": "yes", "write_
 
 
 @pytest.fixture
-def proxy() -> Iterator[Proxy[harness.Node]]:
-    with contextlib.closing(Proxy(lambda node: node.process.pid if node.process else 0)) as made:
+def partitions() -> Iterator[Partitions[harness.Node]]:
+    with contextlib.closing(Partitions(lambda node: node.process.pid if node.process else 0)) as made:
         yield made
 
 
@@ -59,19 +59,19 @@ def await_served_without(group: list[harness.Node], writer: Appender) -> None:
 
 
 def cut(side: str, groups: dict[str, list[harness.Node]], nodes: list[harness.Node], writer: Appender,
-        proxy: Proxy[harness.Node]) -> None:
+        partitions: Partitions[harness.Node]) -> None:
     """One primary from all nodes, or both from each other. Clients still reach them."""
     source, target = groups["source"][0], groups["target"][0]
     near, far = ([source], [target]) if side == "both" else (groups[side][:1], nodes)
-    proxy.cut(near, far)
-    proxy.cut(far, near)
+    partitions.cut(near, far)
+    partitions.cut(far, near)
     resume(nodes)
     if side == "both":
         await_that(lambda: jobs(source)[0]["state"] in ENDED, lambda: jobs(source))
         writer.await_more()
     else:
         await_served_without(groups[side], writer)
-    proxy.heal()
+    partitions.heal()
 
 
 def inflict(fault: str, groups: dict[str, list[harness.Node]], nodes: list[harness.Node], writer: Appender) -> None:
@@ -120,12 +120,12 @@ def await_calm(nodes: list[harness.Node], groups: dict[str, list[harness.Node]])
 
 @pytest.mark.parametrize("step, fault, kind", CASES)
 def test_nothing_is_lost_or_left(make_node: Callable[..., harness.Node], faulty_calls: pathlib.Path, step: str,
-                                 fault: str, kind: str, proxy: Proxy[harness.Node]) -> None:
+                                 fault: str, kind: str, partitions: Partitions[harness.Node]) -> None:
     def make(name: str) -> harness.Node:
         node = make_node(name, **SETTINGS)
         if fault.endswith("cut"):
             node.directives.update(cluster_announce_ip="127.0.0.2", repl_timeout=6)
-            proxy.serve(node, "127.0.0.1", node.announced, (node.port, node.port + 10000))
+            partitions.serve(node, "127.0.0.1", node.announced, (node.port, node.port + 10000))
         return node
 
     source, target = make("source"), make("target")
@@ -149,7 +149,7 @@ def test_nothing_is_lost_or_left(make_node: Callable[..., harness.Node], faulty_
             begin(source, target, SLOTS[0], SLOTS[-1])
         await_that(lambda: has_halted(halting), lambda: source.log_text()[-2000:])
         if fault.endswith("cut"):
-            cut(fault.split("-")[0], groups, nodes, writer, proxy)
+            cut(fault.split("-")[0], groups, nodes, writer, partitions)
         else:
             inflict(fault, groups, nodes, writer)
         owner, other = await_calm(nodes, groups)
