@@ -20,10 +20,10 @@ import time
 import job_queues
 import launcher
 import peers
-import process
 import resp
 import sentinel_hosts
 from benchmarks import servers
+from support.waits import happens_within
 from targets import namespaces
 
 KINDS = ["kill", "pause", "partition", "planned"]
@@ -80,9 +80,11 @@ def drain(application: job_queues.Application, primary: resp.Client) -> None:
         application.supervise()
         return False
 
-    process.wait_until(drained, sentinel_hosts.PATIENCE, 0.5)
+    if not happens_within(drained, sentinel_hosts.PATIENCE, 0.5):
+        print("%s: the queue has not drained" % application.library.name)
     application.worker.terminate()  # It finishes or returns the jobs that it has taken.
-    process.wait_until(lambda: application.worker.poll() is not None, 30)
+    if not happens_within(lambda: application.worker.poll() is not None, 30):
+        print("%s: the worker has not stopped" % application.library.name)
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, cleanup: contextlib.ExitStack) -> int:

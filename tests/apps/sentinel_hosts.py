@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import launcher
-import process
 import resp
 from node import Node
+from support.waits import await_that
 from targets import namespaces
 from targets.net import BUS_PORT, PORT
 
@@ -23,12 +23,7 @@ PROBE_TIMEOUT = 0.2
 
 
 def await_result(what: Callable[[], Any], failure: str, interval: float = 0.2) -> None:
-    def attempt() -> Any:
-        with contextlib.suppress(OSError, resp.Error):
-            return what()
-
-    if not process.wait_until(attempt, PATIENCE, interval):
-        raise RuntimeError(failure)
+    await_that(what, failure, PATIENCE, interval)
 
 
 def _call(host: str, port: int, *words: Any, timeout: float = 10) -> Any:

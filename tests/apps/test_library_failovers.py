@@ -13,7 +13,7 @@ from benchmarks.library_writers import Writer
 from conftest import skein_only
 from support import harness, sentinels, unsharded
 from support.quorum import MakeNode
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

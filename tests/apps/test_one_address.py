@@ -15,7 +15,7 @@ import pytest
 
 from conftest import skein_only
 from support import harness, migrations, proxies
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 FOLDER = pathlib.Path(__file__).resolve().parent

@@ -8,7 +8,8 @@ import drivers
 from conftest import skein_only
 from support import harness
 from support.harness import Node
-from support.replicas import await_that, linked, replication
+from support.replicas import linked, replication
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -12,7 +12,7 @@ import job_queues
 from conftest import skein_only
 from support import harness, sentinels, unsharded
 from support.quorum import MakeNode
-from support.replicas import await_that
+from support.waits import await_that
 from targets import namespaces
 
 pytestmark = skein_only

@@ -4,7 +4,7 @@ import hashlib
 import pathlib
 
 import ports
-import process
+from support.waits import poll_until
 from transcript import Session, parse
 
 
@@ -41,8 +41,7 @@ def flags(session: Session) -> None:
               "CONFIG SET replica-serve-stale-data no": b"-RE-M"}
     for state, replies in states.items():
         session.call(*state.replace("PORT", str(ports.reserve())).split(), question=state)
-        assert process.wait_until(
-            lambda: session.raw("SET", "k", "v")[:3] + session.raw("GET", "k")[:2] == replies, 30), state
+        poll_until(lambda: session.raw("SET", "k", "v")[:3] + session.raw("GET", "k")[:2] == replies, 30, lambda: state)
         for script in (shebang + body for shebang in shebangs for body in bodies):
             session.call("EVAL", script, 0, state)
             if state == "PING":

@@ -10,7 +10,6 @@ import time
 import cells
 import faulty_disk
 import launcher
-import process
 import redis_server
 import replica_kills
 import resp
@@ -18,6 +17,7 @@ import shape_kills
 import tool_kills
 from cells import Cell, Failure, Node, contents
 from model import now_ms
+from support.waits import poll_until
 
 # Where a node comes to each of them, by the first part of its name.
 LIFE, REVIVAL, IMPORT, FIRST, SWITCH, NEWEST = "life", "revival", "import", "first start", "switch", "newest"
@@ -150,8 +150,7 @@ def _serves(node):
         except (OSError, resp.Error):
             return False
 
-    if not process.wait_until(answered, 30):
-        raise Failure("it neither serves nor ends")
+    poll_until(answered, 30, "it neither serves nor ends")
     return node.is_running()
 
 
@@ -253,9 +252,8 @@ def _revival(point, folder, library, counts):
         with node.client(timeout=30) as client:
             for number in range(1000):
                 client.call("SET", "key:%d" % number, number)
-            written = process.wait_until(lambda: node.info("persistence")["aof_buffer_length"] == "0", 10)
-            if not written:
-                raise Failure("what was written does not reach the file")
+            poll_until(lambda: node.info("persistence")["aof_buffer_length"] == "0", 10,
+                       "what was written does not reach the file")
             control.write_text("fdatasync fail 5\n")
             try:
                 _write_until_refused(client)
@@ -346,7 +344,7 @@ def _redis_folder(folder, chance):
                              for index, (key, value) in enumerate(wanted.items())])
             if with_log:
                 client.call("BGREWRITEAOF")
-                assert process.wait_until(lambda: resp.fields(client.call("INFO"))["aof_rewrite_in_progress"] == "0", 20)
+                poll_until(lambda: resp.fields(client.call("INFO"))["aof_rewrite_in_progress"] == "0", 20)
                 client.pipeline([("APPEND", key, "+") for key in list(wanted)[:100]])
                 for key in list(wanted)[:100]:
                     wanted[key] += b"+"

@@ -13,12 +13,11 @@ import subprocess
 import cells
 import digests
 import log_judge
-import process
-import resp
 import scripts
 import workload
 from cells import Failure, Node, contents
 from support import harness
+from support.waits import await_that, poll_until
 
 # Where each of them is met: which of the two dies, and how often at most it comes there before it does.
 SYNC, RECORDS, PARTING, PROMOTION, CATCH_UP = "full sync", "records", "parting", "promotion", "catch-up"
@@ -125,7 +124,7 @@ class Pair:
         for writer in self.writers:
             writer.start()
         for writer in self.writers:
-            writer.started.wait(30)
+            assert writer.started.wait(30), "a client has not started: %r" % writer.error
 
     def end_load(self):
         """Clients lose their connections, unless the primary has died. What they know is compared, and kept."""
@@ -163,8 +162,7 @@ class Pair:
     def load(self, writes=1000):
         """Some load that ends well."""
         self.begin_load()
-        if not process.wait_until(lambda: sum(writer.acknowledged for writer in self.writers) >= writes, 60):
-            raise Failure("the load stands still")
+        poll_until(lambda: sum(writer.acknowledged for writer in self.writers) >= writes, 60, "the load stands still")
         self.end_load()
         self.compare()
 
@@ -197,13 +195,8 @@ class Pair:
                 seen["words"] = "they hold other function libraries"
             return not seen["words"] and primary.call("DEBUG", "DIGEST") == replica.call("DEBUG", "DIGEST")
 
-        def equal_or_not_yet():
-            with contextlib.suppress(OSError, resp.Error):
-                return equal()
-            return False
-        if not process.wait_until(equal_or_not_yet, 30, 0.05):
-            raise Failure("they do not agree: %s\n%s" % (seen["words"] or difference(primary, replica),
-                                                        replica.log_text()[-1500:]))
+        await_that(equal, lambda: "they do not agree: %s\n%s" % (
+            seen["words"] or difference(primary, replica), replica.log_text()[-1500:]), interval=0.05)
 
     def agree_for_good(self, primary=None, replica=None):
         """They agree, write on, and still do after both have read their logs."""
@@ -223,23 +216,14 @@ class Pair:
             primary.await_state("ok")
         self.agree(primary, replica)
         # Keys end while this is asked.
-        if not process.wait_until(lambda: not difference(primary, replica), 10):
-            raise Failure("after a restart they differ: %s" % difference(primary, replica))
+        poll_until(lambda: not difference(primary, replica), 10,
+                   lambda: "after a restart they differ: %s" % difference(primary, replica))
         after, asked_ms = contents(primary)
         changed = [key for key in before.keys() | after.keys() if before.get(key) != after.get(key) and
                    not (key not in after and 0 < before[key][1] <= asked_ms + 1000)]
         if changed:
             raise Failure("a restart has changed %d keys, such as %r" % (len(changed), changed[:3]))
         self.counts.rounds += 1
-
-
-def await_that(what, words, seconds=30):
-    def holds():
-        with contextlib.suppress(OSError, resp.Error):
-            return what()
-        return False
-    if not process.wait_until(holds, seconds):
-        raise Failure(words)
 
 
 def difference(one, other):

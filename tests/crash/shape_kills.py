@@ -12,7 +12,8 @@ import time
 import replica_kills
 import resp
 from cells import Failure, Node
-from replica_kills import BULK, BULK_SIZE, Pair, await_that
+from replica_kills import BULK, BULK_SIZE, Pair
+from support.waits import await_that
 from tool_kills import RANDOM
 
 COMMAND = "shape"

@@ -11,10 +11,10 @@ import time
 
 import pytest
 
-import process
 import resp
 from cells import Node
 from disks import Disk
+from support.waits import await_thread, poll_until
 
 SHARDS = 2
 EIO, ENOSPC, EROFS = 5, 28, 30
@@ -104,12 +104,12 @@ def await_writes(client, ledger, source, timeout=15):
     def works():
         return all(ledger.write(client, next(source), "again") == b"OK" for _ in range(8))
 
-    assert process.wait_until(works, timeout, interval=0.1), ledger.write(client, next(source), "again")
+    poll_until(works, timeout, lambda: ledger.write(client, next(source), "again"), interval=0.1)
 
 
 def await_written(node):
     """Everything has been given to the system, which survives SIGKILL."""
-    assert process.wait_until(lambda: node.info("persistence")["aof_buffer_length"] == "0", 20)
+    poll_until(lambda: node.info("persistence")["aof_buffer_length"] == "0", 20)
 
 
 def refused_and_back(node, ledger, source, make_worse, make_better, reason):
@@ -226,7 +226,7 @@ def test_L15_a_failed_sync_under_everysec_needs_a_new_base(make_node, disk):
         def refused():
             return ledger.write(client, next(source), "2") != b"OK"
 
-        assert process.wait_until(refused, 10)
+        poll_until(refused, 10)
         refusal = ledger.write(client, next(source), "2")
         # Both shards fail, but not in the same instant.
         assert refusal == b"OK" or refusal.startswith("MISCONF Errors syncing"), refusal
@@ -240,7 +240,7 @@ def test_L15_a_failed_sync_under_everysec_needs_a_new_base(make_node, disk):
         assert state["aof_last_write_status"] == "ok"
         assert int(state["aof_base_size"]) > 0, "the way back leads over a new base"
         # A second and a sync later all of it is on disk; what came back is kept like everything else.
-        assert process.wait_until(lambda: synced(node), 10)
+        poll_until(lambda: synced(node), 10)
     node.kill()
     node.environment.clear()
     node.ready()
@@ -278,7 +278,7 @@ def test_L06_no_reply_before_the_sync_and_syncs_are_shared(make_node, disk):
         assert reader.call("GET", "old") == b"1"
         assert time.monotonic() - asked < 0.9, "other sessions are not held up"
     for thread in threads:
-        thread.join(30)
+        await_thread(thread)
     everything = time.monotonic() - started
     assert not failures, failures
     assert len(taken) == 40
@@ -359,7 +359,7 @@ def test_reads_go_on_while_a_write_waits_for_a_slow_disk(make_node, disk):
             assert reader.call("GET", "{tag}read") == b"1"
             slowest = max(slowest, time.monotonic() - started)
         disk.set()
-        thread.join(30)
+        await_thread(thread)
         assert pushed_back.is_set()
         assert slowest < 1.0, "a read of the same shard waited for the disk"
 
@@ -405,7 +405,7 @@ def test_L12_a_rewrite_without_room_leaves_the_old_files(make_node, tmpfs, polic
         space = os.statvfs(tmpfs)
         (tmpfs / "filler").write_bytes(bytes(space.f_bavail * space.f_frsize - (1 << 20)))
         client.call("BGREWRITEAOF")
-        assert process.wait_until(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0", 30)
+        poll_until(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0", 30)
         state = node.info("persistence")
         assert state["aof_last_bgrewrite_status"] == "err", state
         assert "No space left on device" in node.log_text()

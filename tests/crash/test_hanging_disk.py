@@ -6,6 +6,7 @@ import process
 from cells import Node
 from disks import Disk
 from support import harness
+from support.waits import poll_until
 
 NODE_TIMEOUT = 1.5
 
@@ -57,7 +58,7 @@ def test_a_hanging_disk_does_not_fail_a_primary_without_replicas(cluster):
     # A sync that does not return. No replica could do better.
     disk.set("fdatasync delay 600000")
     assert nodes[0].call("SET", keys[0], "3") == b"OK"
-    assert process.wait_until(lambda: int(nodes[0].info("persistence")["aof_disk_wait_ms"]) > 3000 * NODE_TIMEOUT, 60)
+    poll_until(lambda: int(nodes[0].info("persistence")["aof_disk_wait_ms"]) > 3000 * NODE_TIMEOUT, 60)
     assert all({"fail", "fail?"}.isdisjoint(flags(node, bad)) for node in nodes[1:])
     assert nodes[0].call("GET", keys[0]) == b"3"
 

@@ -16,7 +16,7 @@ import time
 import scripts
 from cells import Failure, Node, contents
 from model import now_ms
-from support import harness
+from support.waits import poll_until
 
 SHARDS, NEW_SHARDS = 3, 2
 KEYS = 2000
@@ -54,9 +54,8 @@ class Source:
             for name in (b"in_base", b"deleted_later"):
                 client.call("FUNCTION", "LOAD", scripts.library(name, 1))
             client.call("BGREWRITEAOF")
-            if not harness.process.wait_until(
-                    lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0", 20):
-                raise Failure("the rewrite does not end")
+            poll_until(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0", 20,
+                       "the rewrite does not end")
             client.pipeline([("APPEND", "key:%d" % number, "+") for number in range(0, KEYS, 7)])
             state = node.info("persistence")
             self.earlier_lsns = [dict(part.split("=") for part in state["aof_shard%d" % shard].split(","))["end"]

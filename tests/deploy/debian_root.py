@@ -12,8 +12,8 @@ from typing import Any, Iterator
 
 import pytest
 
-import process
 from programs import PROGRAMS, ROOT
+from support.waits import poll_until
 
 NEWER = "999.0"
 IN_ROOT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
@@ -133,7 +133,8 @@ def own_cgroup() -> Iterator[list[str]]:
     finally:
         for group in made:  # A cgroup stays busy until its last process has exited.
             delete = ["find", group, "-depth", "-type", "d", "-delete"]
-            process.wait_until(lambda: subprocess.run(delete, capture_output=True, check=False).returncode == 0, 30)
+            poll_until(lambda: subprocess.run(delete, capture_output=True, check=False).returncode == 0
+                       or not os.path.exists(group), 30, "cannot remove " + group)
 
 
 @contextlib.contextmanager
@@ -160,7 +161,8 @@ def _boot(root: pathlib.Path, prefix: list[str]) -> Iterator[Machine]:
         return []
 
     try:
-        assert process.wait_until(lambda: systemd() or machine.poll() is not None, 60) and machine.poll() is None
+        poll_until(lambda: systemd() or machine.poll() is not None, 60)
+        assert machine.poll() is None
         enter = Machine(systemd()[0])
         enter("systemctl", "is-system-running", "--wait")
         yield enter

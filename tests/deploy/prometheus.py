@@ -9,7 +9,7 @@ import subprocess
 import urllib.parse
 from typing import Any, Iterator, Sequence
 
-import process
+from support.waits import poll_until
 
 PATIENCE = 60  # seconds for what takes a few on a machine that is idle
 INTERVAL = "1s"  # between two looks at a node, and at the rules
@@ -46,9 +46,7 @@ class Prometheus:
         return [sample for sample in found if not math.isnan(sample[1])]
 
     def await_data(self, expression: str) -> list[Sample]:
-        found = process.wait_until(lambda: self.query(expression), PATIENCE, 0.2)
-        assert found, "there is no data for %s" % expression
-        return list(found)
+        return poll_until(lambda: self.query(expression), PATIENCE, "there is no data for %s" % expression, 0.2)
 
     def firing(self) -> set[str]:
         return {one["labels"]["alertname"] for one in self.ask("alerts")["alerts"] if one["state"] == "firing"}
@@ -74,7 +72,7 @@ def prometheus(folder: pathlib.Path, port: int, targets: Sequence[tuple[int, Lab
                                    cwd=folder, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
     try:
         made = Prometheus(port)
-        assert process.wait_until(lambda: made.is_ready() or running.poll() is not None, PATIENCE)
+        poll_until(lambda: made.is_ready() or running.poll() is not None, PATIENCE)
         assert running.poll() is None, (folder / "log").read_text()
         yield made
     finally:

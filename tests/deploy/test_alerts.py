@@ -11,11 +11,11 @@ from typing import Callable, Iterator
 
 import pytest
 
-import process
 from conftest import ROOT, Objects
 from rendered_chart import MONITORING, of
 from support import harness, http_port
 from support.tls_site import Site
+from support.waits import poll_until
 
 pytestmark = pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is missing: run ops/install deploy")
 Nodes = list[harness.Node]
@@ -79,8 +79,9 @@ def test_faults_raise_alerts(source: str, nodes: Nodes, site: Site, render: Call
         shutil.copy(ROOT / "deploy/monitoring/alerts.yaml", rules)
 
     def expect(condition: Callable[[set[str]], bool]) -> None:
-        assert process.wait_until(lambda: condition(firing(nodes, rules, LABELS[source])), 60, 0.5), firing(
-            nodes, rules, LABELS[source])
+        poll_until(lambda: condition(firing(nodes, rules, LABELS[source])), 60,
+                   lambda: firing(
+                       nodes, rules, LABELS[source]), interval=0.5)
 
     expect(lambda alerts: not alerts)
     soon, imminent = "warning SkeinCertificateExpiresSoon", "critical SkeinCertificateExpiryImminent"
@@ -103,5 +104,5 @@ def test_faults_raise_alerts(source: str, nodes: Nodes, site: Site, render: Call
 
 def test_a_frozen_member_does_not_fail_the_scrapes_of_the_others(nodes: Nodes) -> None:
     nodes[0].freeze()
-    assert process.wait_until(lambda: (("code", "node-down"), ("severity", "risk")) in http_port.metrics(
+    poll_until(lambda: (("code", "node-down"), ("severity", "risk")) in http_port.metrics(
         nodes[1].directives["http_port"]).get("skein_doctor_findings", {}), 60)

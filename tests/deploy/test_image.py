@@ -15,9 +15,9 @@ from typing import Any, Iterator
 import pytest
 
 import ports
-import process
 import resp
 from programs import PROGRAMS, ROOT
+from support.waits import poll_until
 from toolchain import architectures
 
 DEBIAN = "docker.io/library/debian:12-slim"
@@ -103,7 +103,7 @@ def await_client(port: int) -> resp.Client:
             return bool(client.call("PING") == b"PONG")
         return False
 
-    assert process.wait_until(answers, 30), "nobody serves on port %d" % port
+    poll_until(answers, 30, lambda: "nobody serves on port %d" % port)
     return made[-1]
 
 

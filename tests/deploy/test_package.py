@@ -21,10 +21,10 @@ from typing import Iterator
 import pytest
 
 import ports
-import process
 import resp
 from debian_root import IN_ROOT, NEWER, booted, entering, install_chaos, need, remove, run, within
 from programs import ROOT
+from support.waits import poll_until
 from test_runner import links
 
 UNIT = "lib/systemd/system/skein.service"
@@ -266,7 +266,7 @@ def test_the_archive_needs_no_library_of_the_system(clean: pathlib.Path, package
                     return client.call("SET", "key", "value") == b"OK"
                 return False
 
-            assert process.wait_until(answers, 30)
+            poll_until(answers, 30)
             maps = pathlib.Path("/proc/%d/maps" % node.pid).read_text(encoding="utf-8")
             loaded = {line.split()[-1] for line in maps.splitlines() if ".so" in line}
             assert len(loaded) > 10 and all(name.startswith("%s/lib/" % home) for name in loaded), sorted(loaded)

@@ -10,9 +10,9 @@ from typing import Iterator
 
 import pytest
 
-import process
 from debian_root import Machine, booted, need, remove, run, within
 from programs import ROOT
+from support.waits import poll_until
 
 PAGE = (ROOT / "docs" / "production.md").read_text(encoding="utf-8")
 BLOCKS = dict(re.findall(r"^```\w+ (\S+)\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL))
@@ -79,7 +79,7 @@ def await_clean_doctor(hosts: dict[str, Machine]) -> None:
     def findings() -> list[dict[str, str]]:
         return [one for host in hosts.values() for one in json.loads(cli(host, "--json CLUSTER DOCTOR"))]
 
-    assert process.wait_until(lambda: not findings(), PATIENCE, 0.5), findings()
+    poll_until(lambda: not findings(), PATIENCE, findings, interval=0.5)
 
 
 def check_monitoring(network: Network, host: Machine, folder: pathlib.Path) -> None:
@@ -89,8 +89,8 @@ def check_monitoring(network: Network, host: Machine, folder: pathlib.Path) -> N
     with subprocess.Popen([*network.enter, "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
                            "--web.listen-address=127.0.0.1:9090", "--log.level=warn"], cwd=folder) as server:
         try:
-            assert process.wait_until(
-                lambda: b"=> 3 @" in subprocess.run(query, capture_output=True, check=False).stdout, PATIENCE, 1)
+            poll_until(lambda: b"=> 3 @" in subprocess.run(query, capture_output=True, check=False).stdout, PATIENCE,
+                       interval=1)
         finally:
             server.terminate()
 
@@ -101,10 +101,10 @@ def lose_the_primarys_host(hosts: dict[str, Machine], network: Network) -> None:
     assert shell(other, "redis-cli -c $tls -r 100 INCR counter").split()[-1] == "100"
     network.ip("link set to%s down" % lost)
     hosts[lost]("systemctl", "kill", "--signal=KILL", "--kill-whom=main", "skein")
-    assert process.wait_until(lambda: cli(other, "SET after failover") == "OK", PATIENCE)
+    poll_until(lambda: cli(other, "SET after failover") == "OK", PATIENCE)
     assert cli(other, "GET counter") == "100"
     network.ip("link set to%s up" % lost)
-    assert process.wait_until(lambda: "master_link_status:up" in cli(hosts[lost], "INFO replication"), PATIENCE, 0.5)
+    poll_until(lambda: "master_link_status:up" in cli(hosts[lost], "INFO replication"), PATIENCE, interval=0.5)
 
 
 def test_the_production_example(hosts: dict[str, Machine], network: Network, tmp_path: pathlib.Path) -> None:
@@ -129,7 +129,7 @@ def test_the_production_example(hosts: dict[str, Machine], network: Network, tmp
     shell(first, BLOCKS["grow"])
     for host in hosts.values():
         shell(host, BLOCKS["second-shard"])
-    assert process.wait_until(lambda: "cluster_size:2" in cli(first, "CLUSTER INFO"), PATIENCE, 0.5)
+    poll_until(lambda: "cluster_size:2" in cli(first, "CLUSTER INFO"), PATIENCE, interval=0.5)
     await_clean_doctor(hosts)
     assert [cli(first, "-p 6380 GET " + key) for key in ("hello", "counter", "after")] == ["world", "100", "failover"]
 

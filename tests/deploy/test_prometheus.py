@@ -11,13 +11,13 @@ import pytest
 from redis.cluster import RedisCluster
 
 import faulty_disk
-import process
 import resp
 from conftest import Objects
 from prometheus import PATIENCE, prometheus
 from rendered_chart import MONITORING, of
 from support import harness
 from support.tls_site import Site
+from support.waits import poll_until
 
 pytestmark = pytest.mark.skipif(shutil.which("prometheus") is None,
                                 reason="prometheus is not here: run ops/install deploy")
@@ -86,7 +86,7 @@ def cluster(make_nodes: Callable[..., Nodes], tmp_path: pathlib.Path) -> Nodes:
     nodes[0].call("CONFIG", "SET", "tls-cert-file", site.path("node.crt"), "tls-key-file", site.path("node.key"),
                   "tls-auth-clients", "no", "tls-port", harness.free_port())
     harness.await_whole(nodes)
-    assert process.wait_until(lambda: sorted(map(replicas, nodes)) == [0, 0, 0, 1, 1, 1], PATIENCE)
+    poll_until(lambda: sorted(map(replicas, nodes)) == [0, 0, 0, 1, 1, 1], PATIENCE)
     return nodes
 
 
@@ -150,7 +150,7 @@ def test_panels_have_data_and_alerts_fire(cluster: Nodes, render: Callable[..., 
                                           tmp_path: pathlib.Path) -> None:
     objects = render(*MONITORING)
     with prometheus(tmp_path / "prometheus", harness.free_port(), pods(cluster), rules(objects)) as monitor:
-        assert process.wait_until(lambda: len(monitor.query("redis_up")) == len(cluster), PATIENCE)
+        poll_until(lambda: len(monitor.query("redis_up")) == len(cluster), PATIENCE)
         for node in cluster:
             use(node)
         with RedisCluster(host="127.0.0.1", port=cluster[0].port) as client:
@@ -159,12 +159,13 @@ def test_panels_have_data_and_alerts_fire(cluster: Nodes, render: Callable[..., 
         for title, queries in panels(objects).items():
             for query in queries:
                 monitor.await_data(query if title not in TELL else "%s == %d" % (query, TELL[title]))
-        assert process.wait_until(lambda: all(rule["health"] == "ok" for rule in monitor.rules()), PATIENCE), [
-            (rule["name"], rule["health"], rule.get("lastError")) for rule in monitor.rules()]
-        assert process.wait_until(lambda: monitor.firing() == set(), PATIENCE), monitor.firing()
+        poll_until(lambda: all(rule["health"] == "ok" for rule in monitor.rules()), PATIENCE,
+                   lambda: [
+                       (rule["name"], rule["health"], rule.get("lastError")) for rule in monitor.rules()])
+        poll_until(lambda: monitor.firing() == set(), PATIENCE, monitor.firing)
 
         def await_alerts(*names: str) -> None:
-            assert process.wait_until(lambda: monitor.firing() >= set(names), PATIENCE), monitor.firing()
+            poll_until(lambda: monitor.firing() >= set(names), PATIENCE, monitor.firing)
 
         primaries = [node for node in cluster if replicas(node)]
         refuse_a_client(cluster[0])
@@ -190,13 +191,13 @@ def test_lost_writes_are_told_of_a_pod_that_comes_back_with_another_address(
         make_nodes: Callable[..., Nodes], render: Callable[..., Objects], tmp_path: pathlib.Path) -> None:
     nodes = make_nodes(2, cluster_primaries=1, cluster_replicas=1, appendonly="yes")
     harness.await_whole(nodes)
-    assert process.wait_until(lambda: sorted(map(replicas, nodes)) == [0, 1], PATIENCE)
+    poll_until(lambda: sorted(map(replicas, nodes)) == [0, 1], PATIENCE)
     primary, replica = sorted(nodes, key=replicas, reverse=True)
     elsewhere = harness.free_port()
     targets = pods([primary, replica])
     targets.append((elsewhere, targets[0][1]))
     with prometheus(tmp_path / "prometheus", harness.free_port(), targets, rules(render(*MONITORING))) as monitor:
-        assert process.wait_until(lambda: len(monitor.query("redis_up")) == 2, PATIENCE)
+        poll_until(lambda: len(monitor.query("redis_up")) == 2, PATIENCE)
         replica.kill()
         write_all(primary)
         primary.kill()
@@ -206,6 +207,7 @@ def test_lost_writes_are_told_of_a_pod_that_comes_back_with_another_address(
         assert "SkeinWritesLost" not in monitor.firing()
         primary.directives["http_port"] = elsewhere
         primary.start()
-        assert process.wait_until(lambda: int(primary.info("replication")["lost_records"]) == KEYS, PATIENCE)
-        assert process.wait_until(lambda: "SkeinWritesLost" in monitor.firing(), PATIENCE), monitor.query(
-            "skein_lost_records_total")
+        poll_until(lambda: int(primary.info("replication")["lost_records"]) == KEYS, PATIENCE)
+        poll_until(lambda: "SkeinWritesLost" in monitor.firing(), PATIENCE,
+                   lambda: monitor.query(
+                       "skein_lost_records_total"))

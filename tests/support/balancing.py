@@ -1,8 +1,8 @@
 """The state of automatic balancing."""
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 
 def status(node: harness.Node) -> dict[str, str]:
@@ -10,4 +10,4 @@ def status(node: harness.Node) -> dict[str, str]:
 
 
 def await_status(node: harness.Node, **wanted: str) -> None:
-    assert process.wait_until(lambda: wanted.items() <= status(node).items(), 60), status(node)
+    poll_until(lambda: wanted.items() <= status(node).items(), 60, lambda: status(node))

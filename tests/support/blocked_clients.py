@@ -5,7 +5,7 @@ from typing import Iterator
 
 import resp
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that
 
 CHANGED = "UNBLOCKED force unblock from blocking operation, instance state changed"
 

@@ -8,8 +8,8 @@ from typing import Any, Callable, Iterator
 
 import pytest
 
-import process
 from support import harness
+from support.waits import poll_until
 
 PATIENCE = 30
 
@@ -61,7 +61,7 @@ class Page:
             except StaleElementReferenceException:  # drawn anew meanwhile
                 return False
 
-        assert process.wait_until(holds, PATIENCE), self.text()
+        poll_until(holds, PATIENCE, self.text)
 
     def row(self, node: harness.Node) -> str:
         """The line of a node in the table; empty: there is none."""

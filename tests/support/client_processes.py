@@ -11,7 +11,8 @@ import tempfile
 import pytest
 
 from support import harness
-from support.replicas import await_that, linked, replication
+from support.replicas import linked, replication
+from support.waits import await_that
 
 FOLDER = harness.ROOT / "tests" / "e2e"
 CLIENTS = {

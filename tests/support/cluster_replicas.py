@@ -1,6 +1,7 @@
 """Attaches replicas in a cluster, and compares their data with that of the primary."""
 
-from support.replicas import await_that, caught_up, linked, replication
+from support.replicas import caught_up, linked, replication
+from support.waits import await_that
 
 
 def contents(node):

@@ -8,7 +8,7 @@ from typing import Any
 import resp
 from support import harness
 from support.harness import Node
-from support.replicas import await_that
+from support.waits import await_that
 
 Make = Callable[..., Node]
 SHARDS = 3

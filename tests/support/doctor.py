@@ -8,9 +8,8 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-import process
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that, poll_until
 
 PATIENCE = 60
 KEYS = 100
@@ -52,7 +51,7 @@ def await_findings(node: harness.Node, code: str, count: int = 1, saying: str = 
         found[:] = [one for one in findings(node, code) if saying in str(one)]
         return len(found) == count and not any(b"has not answered" in one[b"fix"] for one in found)
 
-    assert process.wait_until(reported, PATIENCE), findings(node)
+    poll_until(reported, PATIENCE, lambda: findings(node))
     return found
 
 
@@ -64,7 +63,7 @@ def run(command: str) -> str:
         output = harness.run(command.split()).stdout.strip()
         return not output.startswith("ERR Unknown node")
 
-    assert process.wait_until(known, PATIENCE), command
+    poll_until(known, PATIENCE, lambda: command)
     return output
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from support import harness
 from support.admin_tool import Factory, admin, admin_json, at
-from support.replicas import await_that
+from support.waits import await_that
 
 TIMEOUT = 90
 

@@ -15,9 +15,8 @@ import time
 
 import launcher
 import ports
-import process
 import redis_server  # noqa: F401
-import resp
+from support.waits import await_that, poll_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BINARY = os.environ.get("SKEIN_NODE") or str(ROOT / "bazel-bin" / "node" / "skein-node")
@@ -100,15 +99,15 @@ def introduce(member: Node, newcomers: list[Node]) -> None:
             member.call("CLUSTER", "MEET", node.announced, node.port)
         return not missing
 
-    assert process.wait_until(all_known, 30), member.log_text()[-2000:]
+    poll_until(all_known, 30, lambda: member.log_text()[-2000:])
 
 
 def meet(newcomer, node):
     """A node without slots becomes one more of a cluster that is well."""
     known = str(int(node.cluster_info()["cluster_known_nodes"]) + 1)
     introduce(newcomer, [node])
-    assert process.wait_until(lambda: newcomer.cluster_info()["cluster_known_nodes"] == known and
-                              newcomer.cluster_info()["cluster_state"] == "ok", 30), newcomer.log_text()[-2000:]
+    poll_until(lambda: newcomer.cluster_info()["cluster_known_nodes"] == known and
+               newcomer.cluster_info()["cluster_state"] == "ok", 30, lambda: newcomer.log_text()[-2000:])
 
 
 def await_whole(nodes, timeout=30):
@@ -122,13 +121,8 @@ def await_whole(nodes, timeout=30):
             views.add(tuple(sorted(slots_by_node(node).items())))
         return len(views) == 1
 
-    def whole_or_not_yet():
-        with contextlib.suppress(OSError, resp.Error):
-            return whole()
-        return False
-
-    assert process.wait_until(whole_or_not_yet, timeout), "the nodes do not agree:\n" + "\n".join(
-        node.call("CLUSTER", "NODES").decode() for node in nodes)
+    await_that(whole, lambda: "the nodes do not agree:\n" + "\n".join(
+        node.call("CLUSTER", "NODES").decode() for node in nodes), timeout)
 
 
 def await_voters(nodes, later_ms=500):
@@ -140,7 +134,7 @@ def await_voters(nodes, later_ms=500):
         return all(int(line.split()[5]) >= since for node in nodes
                    for line in node.call("CLUSTER", "NODES").decode().splitlines() if "myself" not in line)
 
-    assert process.wait_until(heard, 30), "the nodes do not hear each other"
+    poll_until(heard, 30, "the nodes do not hear each other")
 
 
 def slots_by_node(node):

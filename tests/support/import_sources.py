@@ -9,9 +9,8 @@ import subprocess
 from typing import Any, Callable, Iterator
 
 import peers
-import process
 from support import harness, redis_primary
-from support.replicas import await_that
+from support.waits import await_that, poll_until
 
 Factory = Callable[..., Any]
 PEERS: dict[str, Callable[[], str]] = {"7.0": lambda: "redis-server", "redis": peers.redis, "valkey": peers.valkey}
@@ -87,7 +86,7 @@ class Import:
 
     def await_line(self, text: str) -> None:
         """Waits for this text behind that of the previous call."""
-        process.wait_until(lambda: text in self.said()[self.read:] or self.process.poll() is not None, 90)
+        poll_until(lambda: text in self.said()[self.read:] or self.process.poll() is not None, 90, self.said)
         assert text in self.said()[self.read:], self.said()
         self.read = self.said().index(text, self.read) + len(text)
 

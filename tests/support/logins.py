@@ -5,7 +5,7 @@ from typing import Any
 import launcher
 import resp
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that
 
 SECRET = "0123456789abcdef0123456789abcdef"
 

@@ -4,10 +4,10 @@ import shutil
 from collections.abc import Callable
 from typing import Any
 
-import process
 from support import harness
 from support.migrations import join, tags_of
-from support.replicas import await_that, caught_up, linked, replication
+from support.replicas import caught_up, linked, replication
+from support.waits import await_that, poll_until
 
 Make = Callable[..., harness.Node]
 KEYS = 300
@@ -38,7 +38,7 @@ def shard(make_node: Make, primaries: int = 1, replicas: int = 1, **directives: 
     for replica in nodes[primaries:]:
         caught_up(nodes[0], replica)
         if directives["appendonly"] == "yes":
-            assert process.wait_until(lambda: origin(replica).count(nodes[0].node_id()) == 2, 10)
+            poll_until(lambda: origin(replica).count(nodes[0].node_id()) == 2, 10)
     return [nodes[0], *nodes[primaries:], *nodes[1:primaries]]
 
 

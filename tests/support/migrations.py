@@ -12,7 +12,8 @@ from typing import Any
 import resp
 from support import harness, typed_keys
 from support.client_processes import CLIENTS, Client, Groups
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 ENDED = ("success", "failed", "cancelled")
 

@@ -15,7 +15,7 @@ from xml.etree import ElementTree
 
 import peers
 import ports
-import process
+from support.waits import poll_until
 
 KEYS = {"AWS_ACCESS_KEY_ID": "skein-test", "AWS_SECRET_ACCESS_KEY": "only/for+these-tests"}
 KMS_KEY = "test-key"
@@ -56,7 +56,7 @@ def _running(server: Minio, folder: pathlib.Path, settings: dict[str, str], *com
     words = [*server.prefix, "env", "-i", "HOME=%s" % folder, *map("=".join, settings.items()),
              "/bin/sh", "-c", '"$@" & read -r _; kill -9 $!; wait', "sh", *command]
     with subprocess.Popen(words, stdin=subprocess.PIPE):
-        assert process.wait_until(server.is_ready, 120, 0.3), command[0] + " did not start"
+        poll_until(server.is_ready, 120, lambda: command[0] + " did not start", interval=0.3)
         yield server
 
 

@@ -3,10 +3,10 @@
 import contextlib
 from typing import Any, Callable
 
-import process
 import resp
 from support import doctor, harness, runbooks
 from support.doctor import findings
+from support.waits import poll_until
 
 PATIENCE = 60
 KEYS = ("b", "c", "a")  # one in each third of the slots
@@ -19,7 +19,7 @@ def await_writable(node: harness.Node, key: str) -> None:
             return bool(node.call("SET", "{%s}probe" % key, 1) == b"OK")
         return False
 
-    assert process.wait_until(writes, PATIENCE), findings(node)
+    poll_until(writes, PATIENCE, lambda: findings(node))
 
 
 def fill(groups: list[tuple[harness.Node, list[harness.Node]]]) -> None:

@@ -3,9 +3,8 @@
 from typing import Callable
 
 import launcher
-import process
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that, poll_until
 
 MakeNode = Callable[..., harness.Node]
 ALONE = {"cluster_enabled": "no", "appendonly": "yes", "enable_debug_command": "yes"}
@@ -21,4 +20,4 @@ def await_idle(node, timeout=30):
         fields = node.info("persistence")
         return fields["rdb_bgsave_in_progress"] == "0" and fields["aof_rewrite_in_progress"] == "0"
 
-    assert process.wait_until(idle, timeout), node.info("persistence")
+    poll_until(idle, timeout, lambda: node.info("persistence"))

@@ -4,9 +4,9 @@ import contextlib
 import itertools
 from typing import Iterator
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 
 def tag(shard: int, shards: int) -> str:
@@ -35,7 +35,7 @@ def spread_clients(node: harness.Node, count: int) -> Iterator[list[resp.Client]
             yield [connect() for _ in range(count)]
             return
         observer = connect()
-        assert process.wait_until(lambda: sum(_clients_by_loop(observer)) == 1, 30), "the node has other clients"
+        poll_until(lambda: sum(_clients_by_loop(observer)) == 1, 30, "the node has other clients")
         before = _clients_by_loop(observer)
         loops = len(before)
         found: list[list[resp.Client]] = [[] for _ in range(loops)]

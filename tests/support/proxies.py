@@ -5,7 +5,8 @@ from typing import Any
 
 import resp
 from support import harness, quorum
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that, happens_within
 
 MakeNode = Callable[..., harness.Node]
 SECRET = "0123456789abcdef" * 2
@@ -64,7 +65,7 @@ def fail_over(replica: harness.Node, nodes: Sequence[harness.Node]) -> None:
         if replica.info("replication")["role"] == "master":
             return True
         replica.call("CLUSTER", "FAILOVER")
-        return bool(harness.process.wait_until(lambda: replica.info("replication")["role"] == "master", 6))
+        return happens_within(lambda: replica.info("replication")["role"] == "master", 6)
 
     await_that(promoted, lambda: quorum.logs(nodes))
     harness.await_whole(nodes)

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that
 
 MakeNode = Callable[..., harness.Node]
 SETTINGS = {"appendonly": "yes", "write_commit": "quorum", "client_loops": 2, "storage_shards": 2,

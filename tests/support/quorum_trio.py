@@ -4,10 +4,10 @@ from typing import Any, Callable
 
 import pytest
 
-import process
 from support import doctor, harness
 from support.doctor import PATIENCE, await_findings
 from support.outages import await_writable
+from support.waits import poll_until
 
 Factory = Callable[..., Any]
 QUORUM = {"write_commit": "quorum", "appendonly": "yes"}
@@ -15,8 +15,8 @@ QUORUM = {"write_commit": "quorum", "appendonly": "yes"}
 
 def await_info(nodes: list[harness.Node], field: str, value: object) -> None:
     for node in nodes:
-        assert process.wait_until(lambda: node.cluster_info().get("cluster_quorum_" + field) == str(value),
-                                  PATIENCE), node.cluster_info()
+        poll_until(lambda: node.cluster_info().get("cluster_quorum_" + field) == str(value), PATIENCE,
+                   node.cluster_info)
 
 
 def add_voter(voter: harness.Node, nodes: list[harness.Node]) -> harness.Node:

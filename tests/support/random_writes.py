@@ -12,7 +12,8 @@ from typing import Any
 import launcher
 import peers
 import resp
-from support import harness, replicas
+from support import harness
+from support.waits import await_that
 
 sys.path.append(str(harness.ROOT / "tests" / "compat"))
 import random_bits  # noqa: E402
@@ -151,4 +152,4 @@ def assert_same(one: launcher.Server, other: launcher.Server, ignore: str | None
     def differences() -> Any:
         return _difference(picture(one), picture(other), ignore)
 
-    replicas.await_that(lambda: not differences(), lambda: "SKEIN_SEED=%d: %r" % (SEED, differences()), timeout=10)
+    await_that(lambda: not differences(), lambda: "SKEIN_SEED=%d: %r" % (SEED, differences()), timeout=10)

@@ -8,7 +8,8 @@ from typing import Any, Callable, Sequence
 import peers
 import resp
 from support import harness
-from support.replicas import await_that, linked, replication
+from support.replicas import linked, replication
+from support.waits import await_that
 
 sys.path.append(str(harness.ROOT / "tests" / "compat"))
 

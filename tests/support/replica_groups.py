@@ -4,7 +4,8 @@ import pytest
 
 from support import harness
 from support.cluster_replicas import replicate
-from support.replicas import await_that, linked, replication
+from support.replicas import linked, replication
+from support.waits import await_that
 
 PATIENCE = 60
 

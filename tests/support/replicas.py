@@ -3,25 +3,11 @@
 import contextlib
 import signal
 import threading
-from typing import Any, Callable
+from typing import Any
 
-import process
 import resp
-import sanitizers
 from support import harness
-
-TIMEOUT = 30 * sanitizers.SLOWDOWN
-
-
-def await_that(what: Callable[[], Any], message: str | Callable[[], Any] = "not in time",
-               timeout: float = TIMEOUT) -> None:
-    def tried() -> Any:
-        try:
-            return what()
-        except (OSError, resp.Error):
-            return False
-
-    assert process.wait_until(tried, timeout), message() if callable(message) else message
+from support.waits import await_that, await_thread
 
 
 def replication(node: harness.Node) -> dict[str, str]:
@@ -94,7 +80,7 @@ class Load(threading.Thread):
 
     def stop(self) -> None:
         self.ended.set()
-        self.join(TIMEOUT)
+        await_thread(self)
 
 
 def served(node):

@@ -3,7 +3,7 @@
 import time
 
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that
 
 
 def moment() -> int:

@@ -12,6 +12,7 @@ import shutil
 import subprocess
 
 from support import harness
+from support.waits import poll_until
 
 FOLDER = harness.ROOT / "ops" / "runbooks"
 AOF = os.environ.get("SKEIN_AOF") or str(harness.ROOT / "bazel-bin" / "ops" / "skein-aof")
@@ -274,7 +275,7 @@ def killed(sandbox):
     node = fill(sandbox)
     shard = harness.key_slot("last") % 2
     node.call("SET", "last", "word" * 20)
-    assert harness.process.wait_until(lambda: b"word" * 20 in newest(sandbox, shard).read_bytes(), 10)
+    poll_until(lambda: b"word" * 20 in newest(sandbox, shard).read_bytes(), 10)
     node.kill()
     return shard
 

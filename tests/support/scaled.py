@@ -8,8 +8,8 @@ from typing import Callable, Iterator
 
 from redis.cluster import RedisCluster
 
-import process
 from support import harness
+from support.waits import poll_until
 
 KEYS = 12000
 
@@ -42,7 +42,7 @@ def await_even(owners: list[harness.Node]) -> None:
         held = keys()
         return sum(held) == KEYS and all(abs(count * len(owners) / KEYS - 1) < 0.05 for count in held)
 
-    assert process.wait_until(even, 60, 0.2), (keys(), owners[0].call("CLUSTER", "NODES").decode())
+    poll_until(even, 60, lambda: (keys(), owners[0].call("CLUSTER", "NODES").decode()), interval=0.2)
 
 
 @contextlib.contextmanager
@@ -69,7 +69,7 @@ def counting(node: harness.Node) -> Iterator[Callable[[], None]]:
 
         def await_round() -> None:
             begun.clear()
-            assert process.wait_until(lambda: begun.is_set() or counted.done(), 60)
+            poll_until(lambda: begun.is_set() or counted.done(), 60)
 
         try:
             await_round()

@@ -5,7 +5,8 @@ import socket
 from typing import Iterator
 
 from support import harness
-from support.replicas import TIMEOUT, await_that, linked, replication
+from support.replicas import linked, replication
+from support.waits import TIMEOUT, await_that
 
 EMPTY_RDB = b"REDIS0010\xff" + bytes(8)
 

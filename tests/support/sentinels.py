@@ -8,7 +8,7 @@ import launcher
 import resp
 from support import harness, unsharded
 from support.quorum import MakeNode
-from support.replicas import await_that
+from support.waits import await_that
 
 
 def ports(_index: int = 0) -> dict[str, Any]:

@@ -5,9 +5,9 @@ from typing import Any, Callable
 
 from redis.cluster import RedisCluster
 
-import process
 from support import formation, harness, quorum
 from support.http_port import get
+from support.waits import poll_until
 
 MakeNode = Callable[..., harness.Node]
 PATIENCE = 60
@@ -42,7 +42,7 @@ class Pods:
                 client.set("key:%d" % number, number)
 
     def wait(self, condition: Callable[[], object]) -> None:
-        assert process.wait_until(condition, PATIENCE), quorum.logs(self.nodes)
+        poll_until(condition, PATIENCE, lambda: quorum.logs(self.nodes))
 
     def await_whole(self) -> None:
         """Until all are ready, and know of no other node."""

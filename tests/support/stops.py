@@ -6,7 +6,8 @@ from typing import Any
 
 import resp
 from support import harness, quorum
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 KEYS = ("b", "c", "a")  # one in each third of the slots
 MODES = ("memory", "quorum")

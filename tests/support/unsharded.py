@@ -6,7 +6,8 @@ from typing import Any
 
 import resp
 from support import harness, quorum
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 SETTINGS = {"cluster_sharding": "no", "appendonly": "yes", "write_commit": "quorum", "cluster_node_timeout": 1000}
 

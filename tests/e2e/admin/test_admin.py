@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-import process
 from benchmarks import mixed_data
 from conftest import skein_only
 from support import formation, harness, scaled, tls_site
 from support.admin_tool import Factory, admin, admin_json, at
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -24,8 +24,7 @@ def replicated(make_node: Factory, **directives: Any) -> tuple[list[harness.Node
                            **directives)
     for node in nodes:
         node.start()
-    assert process.wait_until(
-        lambda: sum(node.info("replication").get("master_link_status") == "up" for node in nodes) == 3, 30)
+    poll_until(lambda: sum(node.info("replication").get("master_link_status") == "up" for node in nodes) == 3, 30)
     harness.await_voters(nodes)
     primaries = [node for node in nodes if scaled.slots(node)]
     return primaries, [node for node in nodes if node not in primaries]
@@ -174,8 +173,8 @@ def test_drain_waits_for_the_successor_of_a_node_that_dies(make_node: Factory) -
     scaled.fill([leaving, *others])
     leaving.call("CONFIG", "SET", "cluster-balance-rate", 1000)
     assert admin_json("drain", at(leaving), "--yes", "--no-wait")["state"] == "draining"
-    assert process.wait_until(lambda: all(leaving.node_id().encode() in node.call("CLUSTER", "DRAIN", "STATUS")
-                                          for node in replicas), 30)
+    poll_until(lambda: all(leaving.node_id().encode() in node.call("CLUSTER", "DRAIN", "STATUS")
+                           for node in replicas), 30)
     with subprocess.Popen([harness.admin_binary(), "drain", at(leaving), "--timeout=90"], stdout=subprocess.PIPE,
                           text=True) as run:
         assert run.stdout and any("Waiting for" in line for line in run.stdout)

@@ -11,7 +11,7 @@ from support.admin_tool import Factory, admin, at
 from support.backups import finish, start_admin
 from support.import_sources import single
 from support.redis_primary import attach
-from support.replicas import await_that
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -12,7 +12,8 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.admin_tool import Factory, admin, admin_json, at, with_file
-from support.replicas import await_that, follow, linked
+from support.replicas import follow, linked
+from support.waits import await_that
 from targets.tcp_proxy import Chunks, TcpProxy, chunks
 
 pytestmark = skein_only

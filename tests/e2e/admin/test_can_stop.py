@@ -10,7 +10,8 @@ from conftest import skein_only
 from support import doctor, harness, quorum, stops
 from support.admin_tool import admin, admin_json, at
 from support.quorum import MakeNode
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -9,8 +9,8 @@ import resp
 from conftest import skein_only
 from support import doctor, formation, harness
 from support.admin_tool import Factory, admin, admin_json, at
-from support.replicas import await_that
 from support.stateful_set import KEYS, PATIENCE, Pods
+from support.waits import await_that
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")

@@ -12,7 +12,8 @@ from support import doctor, harness, quorum
 from support.doctor import KEYS, apply, await_findings, expect_keys, target, write_keys
 from support.lost_data import await_status, lose_data, origin
 from support.replica_groups import view
-from support.replicas import await_that, caught_up, linked
+from support.replicas import caught_up, linked
+from support.waits import await_that
 
 pytestmark = skein_only
 Factory = Callable[..., Any]

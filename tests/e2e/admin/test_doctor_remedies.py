@@ -15,7 +15,8 @@ import resp
 from conftest import skein_only
 from support import doctor, harness, quorum, unsharded
 from support.doctor import apply, await_findings, expect_keys, follow, write_keys
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 Factory = Callable[..., Any]

@@ -12,7 +12,8 @@ from support import doctor, harness, quorum, runbooks
 from support.cluster_replicas import replicate
 from support.http_port import get
 from support.outages import fill_in
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 Factory = Callable[..., Any]

@@ -6,7 +6,6 @@ import shutil
 import pytest
 import redis
 
-import process
 from conftest import skein_only
 from support import doctor, harness, runbooks
 from support.doctor import apply, await_findings, findings
@@ -15,6 +14,7 @@ from support.replica_groups import make_groups as make_groups_fixture, view
 from support.replicas import linked
 from support.stateful_set import KEYS as POD_KEYS, Pods, is_primary
 from support.tls_site import Site
+from support.waits import poll_until
 
 pytestmark = skein_only
 make_groups = make_groups_fixture
@@ -37,10 +37,10 @@ def test_lost_node(make_groups: Factory, make_node: Factory, make_sandbox: Facto
     await_writable(replica, "b")
     await_findings(replica, "node-down")
     page.run(sandbox, 2)
-    assert process.wait_until(lambda: replica.node_id() in view(new), PATIENCE)
+    poll_until(lambda: replica.node_id() in view(new), PATIENCE)
     page.run(sandbox)
     page.finish()
-    assert process.wait_until(lambda: linked(new), PATIENCE)
+    poll_until(lambda: linked(new), PATIENCE)
     assert replica.call("GET", "b") == b"kept"
     await_findings(other, "node-down", 0)
     doctor.expect_keys(replica)
@@ -166,5 +166,5 @@ def test_a_renewed_certificate_counts_once_it_is_loaded(make_node: Factory, tmp_
     doctor.write_keys(node)
     doctor.follow(node, "certificate-expiry", NEW_FILE=site.path("node.crt"))
     # The authority is valid for two days, so it expires next.
-    assert process.wait_until(lambda: b"tls-ca" in await_findings(node, "certificate-expiry")[0][b"text"], PATIENCE)
+    poll_until(lambda: b"tls-ca" in await_findings(node, "certificate-expiry")[0][b"text"], PATIENCE)
     doctor.expect_keys(node)

@@ -5,9 +5,11 @@ import errno
 import pytest
 
 import faulty_disk
+import resp
 from conftest import skein_only
 from support import harness, runbooks
 from support.runbooks import await_on_disk, fill, keys
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -28,12 +30,12 @@ def refusal_of_writes(sandbox):
             for index in range(20):
                 try:
                     client.call("SET", "filler:%d" % index, "x" * 20000)
-                except harness.resp.Error as error:
+                except resp.Error as error:
                     refusals.append(sandbox.shown(str(error)))
                     return True
         return False
 
-    assert harness.process.wait_until(refused, 20), sandbox.node.log_text()
+    poll_until(refused, 20, sandbox.node.log_text)
     return refusals[0]
 
 
@@ -41,10 +43,10 @@ def takes_writes(sandbox):
     def taken():
         try:
             return all(sandbox.node.call("SET", "probe:%d" % index, "1") == b"OK" for index in range(8))
-        except harness.resp.Error:
+        except resp.Error:
             return False
 
-    assert harness.process.wait_until(taken, 20), sandbox.node.log_text()
+    poll_until(taken, 20, sandbox.node.log_text)
 
 
 @pytest.fixture

@@ -10,9 +10,9 @@ from collections.abc import Callable
 
 import pytest
 
-import process
 from conftest import skein_only
 from support import harness, runbooks
+from support.waits import poll_until
 
 pytestmark = [skein_only, pytest.mark.core]
 
@@ -30,7 +30,7 @@ def test_misplaced_key(make_sandbox: Callable[..., runbooks.Sandbox]) -> None:
     page.finish()
     page.expect(sandbox, sandbox.node.log_text())
     check_data()
-    assert process.wait_until(lambda: sandbox.node.info("persistence")["aof_rewrite_in_progress"] == "0", 60)
+    poll_until(lambda: sandbox.node.info("persistence")["aof_rewrite_in_progress"] == "0", 60)
     sandbox.stop()
     assert "misplaced-key.md" not in sandbox.start().log_text()
     check_data()

@@ -6,7 +6,7 @@ from support.doctor import await_findings
 from support.outages import fill_in
 from support.quorum_trio import Factory, read
 from support.replica_groups import view
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

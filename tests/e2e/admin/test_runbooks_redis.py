@@ -7,6 +7,7 @@ import pytest
 from conftest import skein_only
 from support import harness, runbooks
 from support.runbooks import fill, keys
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -74,7 +75,7 @@ def test_L46_restore_point_in_time(make_sandbox):
     node = fill(sandbox)
     node.call("SET", "account:7", "100")
     before = node.call("TIME")
-    assert harness.process.wait_until(lambda: node.call("TIME")[0] > before[0], 5)
+    poll_until(lambda: node.call("TIME")[0] > before[0], 5)
     node.call("DEL", "account:7")
     page.substitute("2026-11-22T01:02:03Z", before[0].decode() + ".999")
     page.run(sandbox, 5)

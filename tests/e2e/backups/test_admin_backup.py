@@ -15,7 +15,8 @@ from conftest import skein_only
 from support import harness, migrations
 from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY, filled, finish, start_admin
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 

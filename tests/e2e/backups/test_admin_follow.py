@@ -22,8 +22,9 @@ from support import cross_shard_writes, harness, migrations, random_writes, unsh
 from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY
 from support.followers import TIMEOUT, periods, restore, standalone
-from support.replicas import await_that, caught_up
+from support.replicas import caught_up
 from support.retention import moment, rewrite
+from support.waits import await_that
 
 pytestmark = skein_only
 

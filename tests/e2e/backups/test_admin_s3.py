@@ -134,10 +134,10 @@ def test_retention_spares_a_backup_that_is_being_restored(make_node: Factory, mi
     def stall(exchange: Exchange) -> None:
         if exchange.command == "PUT":
             uploading.set()
-            half_restored.wait(100)
+            assert half_restored.wait(100)
         elif "range" in exchange.headers and 0 < node.call("DBSIZE") < len(expected):
             half_restored.set()
-            backup_ended.wait(100)
+            assert backup_ended.wait(100)
         exchange.reply(*exchange.forward(minio.address))
 
     with through(stall):

@@ -12,8 +12,9 @@ from conftest import skein_only
 from support import harness
 from support.cross_shard_writes import INCREMENT, KEYS, add_replica, await_values, incrementing, make_primary
 from support.quorum import PATIENT, MakeNode, form
-from support.replicas import await_that, follow, linked, replication
+from support.replicas import follow, linked, replication
 from support.sync_stream import ask, read_bulk, read_change
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -7,8 +7,8 @@ import pytest
 from conftest import skein_only
 from support.admin_tool import Factory, admin
 from support.followers import periods, restore, standalone
-from support.replicas import await_that
 from support.retention import moment
+from support.waits import await_that
 
 pytestmark = skein_only
 

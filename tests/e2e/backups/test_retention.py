@@ -10,9 +10,9 @@ import pytest
 from conftest import skein_only
 from support import harness
 from support.admin_tool import Factory
-from support.replicas import await_that
 from support.retention import moment, rewrite
 from support.runbooks import AOF
+from support.waits import await_that
 
 pytestmark = skein_only
 

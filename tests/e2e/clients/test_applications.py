@@ -5,7 +5,8 @@ import pytest
 from conftest import skein_only
 from support import harness, leaderboard
 from support.client_processes import FOLDER, PATIENCE, Client
-from support.replicas import await_that, caught_up, linked
+from support.replicas import caught_up, linked
+from support.waits import await_that
 
 pytestmark = skein_only
 

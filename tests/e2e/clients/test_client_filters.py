@@ -7,7 +7,8 @@ import pytest
 import peers
 import resp
 from conftest import skein_only
-from support.replicas import await_that, follow
+from support.replicas import follow
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-import process
 import resp
 from support import harness
 from support.memory_use import memory
+from support.waits import poll_until
 
 MakeNode = Callable[..., harness.Node]
 MB = 1 << 20
@@ -58,7 +58,7 @@ def leave_little_memory(node: harness.Node) -> None:
 
 
 def await_stat(node: harness.Node, name: str, value: int) -> None:
-    assert process.wait_until(lambda: node.info()[name] == str(value), 30), node.info()[name]
+    poll_until(lambda: node.info()[name] == str(value), 30, lambda: node.info()[name])
 
 
 def ask_for_huge_replies(node: harness.Node, counter: str) -> None:
@@ -122,11 +122,11 @@ def test_default_settings_survive_a_fan_out(node: harness.Node, connect: Callabl
     for _ in range(100):
         connect().send(*wait.split())
     shown = "cmd=" + wait.split()[0].lower()
-    assert process.wait_until(lambda: node.call("CLIENT", "LIST").decode().count(shown) == 100, 30)
+    poll_until(lambda: node.call("CLIENT", "LIST").decode().count(shown) == 100, 30)
     leave_little_memory(node)
     with contextlib.suppress(ConnectionError):  # The sender is as large as a receiver, so it may be evicted too.
         node.call(*wake.split(), VALUE * 7)
-    assert process.wait_until(lambda: node.info()["evicted_clients"] != "0", 30)
+    poll_until(lambda: node.info()["evicted_clients"] != "0", 30)
 
 
 @pytest.mark.core
@@ -190,7 +190,7 @@ def test_a_client_that_never_reads_times_out(node: harness.Node, connect: Callab
 def test_clients_that_never_read_hold_up_nobody(node: harness.Node, connect: Callable[[], resp.Client]) -> None:
     for tag in TAGS * 5:
         connect().send_raw(resp.encode("GET", tag + "string") * 1000)
-    assert process.wait_until(lambda: int(node.info()["mem_clients_normal"]) > 400 * MB, 60)
+    poll_until(lambda: int(node.info()["mem_clients_normal"]) > 400 * MB, 60)
     assert len(connect().pipeline([("ECHO", VALUE)] * 40)) == 40
 
 
@@ -205,4 +205,4 @@ def test_little_is_buffered_before_authentication(node: harness.Node, connect: C
     node.call("CONFIG", "SET", "requirepass", "word")
     with pytest.raises(ConnectionError):
         connect().send_raw(b"HELLO\r\n" * (8 * MB))
-    assert process.wait_until(lambda: "the limit before authentication" in node.log_text(), 30)
+    poll_until(lambda: "the limit before authentication" in node.log_text(), 30)

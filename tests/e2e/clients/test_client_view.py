@@ -6,7 +6,8 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.redis_primary import MakeNode, start_primary
-from support.replicas import await_that, caught_up, follow, linked
+from support.replicas import caught_up, follow, linked
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -8,9 +8,9 @@ import time
 
 import pytest
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 MEBIBYTE = 1 << 20
 RESET = struct.pack("ii", 1, 0)  # SO_LINGER: closing sends a reset
@@ -22,7 +22,7 @@ def clients(node):
 
 def await_one_client(node, timeout=15):
     """INFO's own connection is the only one."""
-    assert process.wait_until(lambda: clients(node) == 1, timeout), "connected_clients is %d" % clients(node)
+    poll_until(lambda: clients(node) == 1, timeout, lambda: "connected_clients is %d" % clients(node))
 
 
 def received(node):
@@ -52,7 +52,7 @@ def test_L04_ten_thousand_connects_then_one_client(make_node):
             elif index % 3 == 2:
                 client.sendall(b"*1\r\n$4\r\nPI")
             sockets.append(client)
-        assert process.wait_until(lambda: clients(node) == storm + 1, 15), clients(node)
+        poll_until(lambda: clients(node) == storm + 1, 15, lambda: clients(node))
         for client in sockets[1::3]:
             assert client.recv(7) == b"+PONG\r\n"
         for index, client in enumerate(sockets):
@@ -69,7 +69,7 @@ def test_L03_maxclients_refuses_in_words_and_serves_the_next(make_node):
     node = make_node(cluster_bootstrap="yes", client_loops=2, storage_shards=2, maxclients=10).start()
     held = [node.client()]
     # Who has asked before has left when the others come.
-    assert process.wait_until(lambda: resp.fields(held[0].call("INFO", "clients"))["connected_clients"] == "1", 5)
+    poll_until(lambda: resp.fields(held[0].call("INFO", "clients"))["connected_clients"] == "1", 5)
     refused = int(resp.fields(held[0].call("INFO", "stats"))["rejected_connections"])
     held += [node.client() for _ in range(9)]
     for client in held:
@@ -91,7 +91,7 @@ def test_L03_maxclients_refuses_in_words_and_serves_the_next(make_node):
             return node.call("PING") == b"PONG"
         return False
 
-    assert process.wait_until(served, 5)
+    poll_until(served, 5)
     for client in held:
         client.close()
     await_one_client(node)
@@ -119,7 +119,7 @@ def test_L01_the_count_is_exact_after_every_kind_of_end(make_node):
             client.close()
     # On one connection: one that has just been closed may still be listed.
     with node.client() as last:
-        assert process.wait_until(lambda: resp.fields(last.call("INFO", "clients"))["connected_clients"] == "1", 15)
+        poll_until(lambda: resp.fields(last.call("INFO", "clients"))["connected_clients"] == "1", 15)
         listed = last.call("CLIENT", "LIST").decode().strip().splitlines()
     assert len(listed) == 1 and "cmd=client|list" in listed[0]
 
@@ -218,7 +218,7 @@ def test_keepalive_is_set_on_every_connection(make_node):
                             if row[1].endswith(":%04X" % node.port) and row[2].endswith(":" + peer))
 
             # Timer 02 is keep-alive; it runs out within the interval.
-            assert process.wait_until(lambda: timer()[0] == ("02" if seconds else "00"), 10)
+            poll_until(lambda: timer()[0] == ("02" if seconds else "00"), 10)
             assert (seconds - 60) * 100 < int(timer()[1], 16) <= seconds * 100 + 100
 
 

@@ -11,7 +11,7 @@ import pytest
 import resp
 from conftest import skein_only
 from support import harness, migrations, placement
-from support.replicas import await_that
+from support.waits import await_that
 
 MakeNode = Callable[..., harness.Node]
 pytestmark = skein_only

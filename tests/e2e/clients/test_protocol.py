@@ -5,9 +5,9 @@ import socket
 
 import pytest
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 pytestmark = pytest.mark.core
 
@@ -149,7 +149,7 @@ def test_unauthenticated_clients_have_low_limits(make_node):
             return False
         return False
 
-    assert process.wait_until(refuses, harness.START_TIMEOUT), node.log_text()
+    poll_until(refuses, harness.START_TIMEOUT, node.log_text)
     for data, error in ((b"*11\r\n", "unauthenticated multibulk length"),
                         (b"*2\r\n$3\r\nGET\r\n$16385\r\n", "unauthenticated bulk length")):
         with node.client() as client:
@@ -172,7 +172,7 @@ def test_unauthenticated_clients_have_low_limits(make_node):
                 return client.call("PING") == b"PONG"
             return False
 
-        assert process.wait_until(serves, 10)
+        poll_until(serves, 10)
     assert "secret" not in node.log_text()
 
 
@@ -187,7 +187,7 @@ def test_a_query_larger_than_its_buffer_may_be_closes_the_connection(make_node):
                 client.send_raw(chunk)
             client.reply()
     assert node.memory() - before < 32 * MEBIBYTE
-    assert process.wait_until(lambda: node.info("clients")["connected_clients"] == "1", 5)
+    poll_until(lambda: node.info("clients")["connected_clients"] == "1", 5)
 
 
 def test_half_a_request_then_the_end(single):
@@ -205,7 +205,7 @@ def test_half_a_request_then_the_end(single):
     assert client.reply() == b"PONG"
     assert client.at_end()
     client.close()
-    assert process.wait_until(lambda: single.call("CLIENT", "LIST", "ID", *gone) == b"", 5)
+    poll_until(lambda: single.call("CLIENT", "LIST", "ID", *gone) == b"", 5)
 
 
 def test_quit_answers_and_closes(single):

@@ -10,10 +10,10 @@ import time
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness, placement
+from support.waits import poll_until
 
 ROUNDS = 300
 
@@ -34,8 +34,7 @@ def connect(make_node):
 
 
 def await_blocked(client, count):
-    assert process.wait_until(lambda: resp.fields(client.call("INFO", "clients"))["blocked_clients"] == str(count),
-                              30, 0.001)
+    poll_until(lambda: resp.fields(client.call("INFO", "clients"))["blocked_clients"] == str(count), 30, interval=0.001)
 
 
 def has_input(client, seconds=0):
@@ -241,12 +240,12 @@ def test_a_pause_leaves_the_data_unchanged(connect):
     admin.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
     admin.call("SET", "brief", 1, "PX", 1)
     admin.call("CLIENT", "PAUSE", 100000, "WRITE")
-    assert process.wait_until(lambda: admin.call("GET", "brief") is None, 30)
+    poll_until(lambda: admin.call("GET", "brief") is None, 30)
     assert admin.call("DBSIZE") == 1
     abandoned = writer.call("CLIENT", "ID")
     writer.send("INCR", "n")
     writer.socket.shutdown(socket.SHUT_RDWR)
-    assert process.wait_until(lambda: not admin.call("CLIENT", "LIST", "ID", abandoned), 30)
+    poll_until(lambda: not admin.call("CLIENT", "LIST", "ID", abandoned), 30)
     admin.call("CLIENT", "UNPAUSE")
     assert [admin.call("GET", "n"), admin.call("GET", "brief"), admin.call("DBSIZE")] == [None, None, 0]
 
@@ -265,7 +264,7 @@ def test_a_client_keeps_its_transaction_when_it_moves_to_another_loop(connect, c
     mover.call("EVAL", "return redis.call('incr', KEYS[1])", 1, key)
     spinner.send("EVAL", "while true do end", 1, held)
     with pytest.raises(resp.Error, match="BUSY"):
-        process.wait_until(lambda: other.call("EXISTS", held), 30)
+        poll_until(lambda: other.call("EXISTS", held), 30)
     assert mover.call("EXEC") == (None if changed else [1, 2])  # A loop runs one script at a time.
     other.call("SCRIPT", "KILL")
     assert mover.call("CLIENT", "GETNAME") == b"mover"
@@ -291,4 +290,4 @@ def test_a_saturated_loop_passes_clients_on_even_if_it_gets_little_cpu_time(make
             assert all(client.reply() == 0 for client in clients for _ in range(depth))
             return int(resp.fields(clients[0].call("INFO", "stats"))["clients_moved"])
 
-        assert process.wait_until(work_and_count_moves, 20, 0)
+        poll_until(work_and_count_moves, 20, interval=0)

@@ -14,7 +14,8 @@ from support import harness
 from support.blocked_clients import wait
 from support.migrations import join, move
 from support.placement import spread_clients
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = skein_only
 MakeNode = Callable[..., harness.Node]

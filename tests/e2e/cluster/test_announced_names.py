@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 BAD = ["n2.example:7000", "a b", "zürich", "x" * 300]
 
@@ -126,7 +126,7 @@ def test_a_node_with_a_name_of_the_first_release_stays_itself(make_node, name):
     node.start()
     other = make_node().start()
     other.call("CLUSTER", "MEET", "127.0.0.1", node.port)
-    assert process.wait_until(lambda: other.cluster_info()["cluster_known_nodes"] == "2", 20), other.log_text()
+    poll_until(lambda: other.cluster_info()["cluster_known_nodes"] == "2", 20, other.log_text)
 
 
 def test_a_folder_of_the_first_release_keeps_its_identity(make_node):

@@ -4,9 +4,9 @@ import os
 
 import pytest
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 
 def workers(node):
@@ -31,7 +31,7 @@ def test_a_quiet_node_has_no_workers_until_it_is_told_to(make_node):
         assert node.call("CONFIG", "SET", "bus-io-threads", value) == b"OK"
         assert node.call("CONFIG", "GET", "bus-io-threads")[1] == value.lower().encode()
         if count is not None:
-            assert process.wait_until(lambda: workers(node) == count, 10), workers(node)
+            poll_until(lambda: workers(node) == count, 10, lambda: workers(node))
             assert node.cluster_info()["cluster_bus_io_threads"] == str(count)
     for value in ("-1", "65", "many", ""):
         with pytest.raises(resp.Error) as caught:

@@ -8,8 +8,9 @@ from support import harness
 from support.databases import OTHER, TAG, alone, fill, run, sizes
 from support.ipv6 import has_ipv6
 from support.migrations import as_fields, begin, ended, jobs, join, move, tags_of
-from support.replicas import await_that, caught_up, linked, replication
+from support.replicas import caught_up, linked, replication
 from support.tls_site import Site
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -13,7 +13,8 @@ from conftest import skein_only
 from support import harness
 from support.databases import TAG, alone, fill, run, sizes
 from support.migrations import begin, ended, join, move
-from support.replicas import await_that, caught_up, linked, replication
+from support.replicas import caught_up, linked, replication
+from support.waits import await_that
 
 pytestmark = skein_only
 

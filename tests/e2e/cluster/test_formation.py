@@ -5,11 +5,11 @@ from typing import Callable
 import pytest
 from redis.cluster import RedisCluster
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.formation import make, pairs, shape
+from support.waits import happens_within, poll_until
 
 pytestmark = skein_only
 
@@ -19,10 +19,10 @@ def test_six_nodes_form_a_cluster_and_a_new_one_takes_the_place_of_a_lost_one(
     nodes = make(make_node, 6, cluster_primaries=3, cluster_replicas=1)
     for node in nodes[:5]:
         node.start()
-    assert not process.wait_until(lambda: shape(nodes[0])[0] > 0, 2), "a part of them has taken slots"
+    assert not happens_within(lambda: shape(nodes[0])[0] > 0, 2), "a part of them has taken slots"
     nodes[5].start()
     for node in nodes:
-        assert process.wait_until(lambda node=node: shape(node) == (harness.SLOTS, [1, 1, 1], "ok"), 20), shape(node)
+        poll_until(lambda node=node: shape(node) == (harness.SLOTS, [1, 1, 1], "ok"), 20, lambda: shape(node))
     with RedisCluster(host="127.0.0.1", port=nodes[0].port) as client:
         for index in range(100):
             assert client.set("key:%d" % index, index)
@@ -32,8 +32,8 @@ def test_six_nodes_form_a_cluster_and_a_new_one_takes_the_place_of_a_lost_one(
     for path in replica.folder.glob("nodes.conf*"):
         path.unlink()
     replica.start()
-    assert process.wait_until(lambda: replica.info("replication")["role"] == "slave", 40), replica.log_text()[-2000:]
-    assert process.wait_until(lambda: shape(replica) == (harness.SLOTS, [1, 1, 1], "ok"), 20), shape(replica)
+    poll_until(lambda: replica.info("replication")["role"] == "slave", 40, lambda: replica.log_text()[-2000:])
+    poll_until(lambda: shape(replica) == (harness.SLOTS, [1, 1, 1], "ok"), 20, lambda: shape(replica))
 
 
 def zones(node: harness.Node) -> list[tuple[bytes, list[bytes]]]:
@@ -52,7 +52,7 @@ def test_primaries_and_replicas_stand_in_different_zones(make_node: Callable[...
         node.directives["availability_zone"] = zone
         node.start()
     for node in nodes:
-        assert process.wait_until(lambda node=node: shape(node) == (harness.SLOTS, [1, 1, 1], "ok"), 20), shape(node)
+        poll_until(lambda node=node: shape(node) == (harness.SLOTS, [1, 1, 1], "ok"), 20, lambda: shape(node))
     told = zones(nodes[0])
     assert [primary for primary, _ in told] == [b"a", b"b", b"c"]
     assert all([primary] != replicas for primary, replicas in told), told
@@ -60,7 +60,7 @@ def test_primaries_and_replicas_stand_in_different_zones(make_node: Callable[...
     assert nodes[5].info("server")["availability_zone"] == "c"
     assert pairs(nodes[5].call("HELLO"))["availability_zone"] == b"c"
     assert nodes[5].call("CONFIG", "SET", "availability-zone", "d") == b"OK"
-    assert process.wait_until(lambda: b"d" in [zone for one in zones(nodes[0]) for zone in (one[0], *one[1])], 10)
+    poll_until(lambda: b"d" in [zone for one in zones(nodes[0]) for zone in (one[0], *one[1])], 10)
     with pytest.raises(resp.Error):
         nodes[5].call("CONFIG", "SET", "availability-zone", "x" * 254)
 
@@ -78,13 +78,13 @@ def test_a_node_with_keys_does_not_give_them_up(make_node: Callable[..., harness
     alone.directives.update(forms, cluster_enabled="yes", cluster_seeds=seeds)
     for node in nodes[:2]:
         node.start()
-    assert process.wait_until(lambda: alone.cluster_info()["cluster_known_nodes"] == "2", 10)
-    assert not process.wait_until(lambda: shape(nodes[1])[0] > 0, 5)
+    poll_until(lambda: alone.cluster_info()["cluster_known_nodes"] == "2", 10)
+    assert not happens_within(lambda: shape(nodes[1])[0] > 0, 5)
     for node in nodes[:2]:
         node.await_condition(lambda: "skein-admin restore" in node.log_text(), "does not say why no cluster forms")
     assert "this node takes no part, because it started with keys" in alone.log_text()
     nodes[2].start()
-    assert process.wait_until(lambda: shape(nodes[1]) == (harness.SLOTS, [1], "ok"), 20), shape(nodes[1])
+    poll_until(lambda: shape(nodes[1]) == (harness.SLOTS, [1], "ok"), 20, lambda: shape(nodes[1]))
     assert alone.info("replication")["role"] == "master"
     assert alone.call("DBSIZE") == 1
 
@@ -94,7 +94,7 @@ def test_nodes_that_are_told_different_numbers_say_so(make_node: Callable[..., h
     nodes[1].directives.update(cluster_primaries=1, cluster_replicas=1)
     for node in nodes:
         node.start()
-    assert process.wait_until(lambda: any("no cluster is formed with" in node.log_text() for node in nodes), 10)
+    poll_until(lambda: any("no cluster is formed with" in node.log_text() for node in nodes), 10)
 
 
 def test_refused_combinations(make_node: Callable[..., harness.Node]) -> None:

@@ -11,7 +11,8 @@ import ports
 from conftest import skein_only
 from support import doctor, harness, quorum, stops
 from support.quorum import MakeNode
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")

@@ -3,11 +3,11 @@
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.ipv6 import Node, has_ipv6
+from support.waits import poll_until
 
 pytestmark = [skein_only, pytest.mark.skipif(not has_ipv6(), reason="there is no ::1 here")]
 
@@ -43,7 +43,7 @@ def test_nodes_meet_and_serve_over_ipv6(tmp_path):
             assert listener.reply() == [b"message", b"c", b"over ::1"]
 
         nodes[1].kill()
-        assert process.wait_until(lambda: nodes[0].cluster_info()["cluster_state"] == "fail", 20)
+        poll_until(lambda: nodes[0].cluster_info()["cluster_state"] == "fail", 20)
         nodes[1].start()
         harness.await_whole(nodes)
         assert addresses(nodes[0]) == everyone

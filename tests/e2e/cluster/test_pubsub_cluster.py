@@ -11,7 +11,7 @@ import resp
 from conftest import skein_only
 from support import harness, migrations
 from support.logins import replicate
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

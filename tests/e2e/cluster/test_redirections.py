@@ -3,9 +3,9 @@
 import pytest
 import redis
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 from targets.tcp_proxy import TcpProxy
 
 pytestmark = pytest.mark.core
@@ -169,4 +169,4 @@ def test_a_lone_node_does_not_name_an_address_that_it_does_not_know(make_node):
     def named():
         return node.call("CLUSTER", "SLOTS")[0][2][0] == b"127.0.0.1"
 
-    assert process.wait_until(named, 10)
+    poll_until(named, 10)

@@ -5,10 +5,10 @@ import contextlib
 
 import pytest
 
-import process
 import resp
 from support import harness
 from support.formation import known
+from support.waits import poll_until
 
 TIMEOUT_MS = 1000
 
@@ -20,7 +20,7 @@ def test_nodes_join_without_a_meet_and_move(make_node):
     nodes = [make_node(port=ports[0], cluster_bootstrap="yes", cluster_seeds=seeds, **common).start()]
     nodes += [make_node(port=port, cluster_seeds=seeds, **common).start() for port in ports[1:]]
     for node in nodes:
-        assert process.wait_until(lambda: known(node, 3), 20), node.call("CLUSTER", "NODES").decode()
+        poll_until(lambda: known(node, 3), 20, lambda: node.call("CLUSTER", "NODES").decode())
     harness.await_whole(nodes)
     ids = [node.node_id() for node in nodes]
     assert nodes[0].call("CONFIG", "GET", "cluster-seeds")[1].decode().split() == seeds
@@ -35,7 +35,7 @@ def test_nodes_join_without_a_meet_and_move(make_node):
         node.directives["cluster_seeds"] = ",".join(seeds)
         node.start()
     for node in nodes:
-        assert process.wait_until(lambda: known(node, 3), 30), node.call("CLUSTER", "NODES").decode()
+        poll_until(lambda: known(node, 3), 30, lambda: node.call("CLUSTER", "NODES").decode())
     harness.await_whole(nodes)
     assert [node.node_id() for node in nodes] == ids
 
@@ -44,7 +44,7 @@ def test_seeds_at_run_time_and_what_is_no_seed(make_node):
     first = make_node(cluster_bootstrap="yes").start()
     late = make_node().start()
     assert late.call("CONFIG", "SET", "cluster-seeds", "localhost:%d" % (first.port + 10000)) == b"OK"
-    assert process.wait_until(lambda: known(late, 2) and known(first, 2), 20)
+    poll_until(lambda: known(late, 2) and known(first, 2), 20)
     with pytest.raises(resp.Error) as caught:
         late.call("CONFIG", "SET", "cluster-seeds", "localhost:0")
     assert "'localhost:0' has no valid bus port" in str(caught.value)
@@ -53,7 +53,7 @@ def test_seeds_at_run_time_and_what_is_no_seed(make_node):
 def test_a_wrong_name_does_not_merge_two_clusters(make_node):
     one = make_node(cluster_bootstrap="yes").start()
     two = make_node(cluster_bootstrap="yes", cluster_seeds="127.0.0.1:%d" % (one.port + 10000)).start()
-    assert process.wait_until(lambda: "belongs to another cluster" in two.log_text(), 20), two.log_text()[-2000:]
+    poll_until(lambda: "belongs to another cluster" in two.log_text(), 20, lambda: two.log_text()[-2000:])
     for node in (one, two):
         assert node.cluster_info()["cluster_known_nodes"] == "1"
         assert node.cluster_info()["cluster_state"] == "ok"
@@ -110,17 +110,17 @@ def test_two_clusters_stay_two_when_one_gets_an_address_of_the_other(make_node):
     # Nor does an operator's word make them one.
     one, two = clusters[0][0], clusters[1][0]
     assert one.call("CLUSTER", "MEET", "127.0.0.1", two.port) == b"OK"
-    assert process.wait_until(lambda: "belongs to another cluster: not met" in one.log_text(), 20)
+    poll_until(lambda: "belongs to another cluster: not met" in one.log_text(), 20)
     # The other side calls back and is told the same; until then it shows whom it is being met by.
-    assert process.wait_until(lambda: all(members(node) == known_ids for cluster, known_ids in zip(clusters, ids)
-                                          for node in cluster), 20)
+    poll_until(lambda: all(members(node) == known_ids for cluster, known_ids in zip(clusters, ids)
+                           for node in cluster), 20)
     # Reset, a node can change.
     changing = clusters[1][1]
     for node in (two, changing):
         assert node.call("CONFIG", "SET", "cluster-seeds", "") == b"OK"
     assert changing.call("CLUSTER", "RESET") == b"OK"
     assert one.call("CLUSTER", "MEET", "127.0.0.1", changing.port) == b"OK"
-    assert process.wait_until(lambda: len(members(changing)) == 3 and len(members(one)) == 3, 20), members(changing)
+    poll_until(lambda: len(members(changing)) == 3 and len(members(one)) == 3, 20, lambda: members(changing))
 
 
 def test_a_name_for_people_and_a_changed_announcement(make_node):
@@ -133,9 +133,9 @@ def test_a_name_for_people_and_a_changed_announcement(make_node):
         return next(line for line in two.call("CLUSTER", "NODES").decode().splitlines()
                     if line.startswith(one.node_id()))
 
-    assert process.wait_until(lambda: ",one.example " in line(), 10), line()
+    poll_until(lambda: ",one.example " in line(), 10, line)
     assert "(alpha, 127.0.0.1:" in two.log_text()
     assert one.call("CONFIG", "SET", "cluster-announce-hostname", "") == b"OK"
-    assert process.wait_until(lambda: ",one.example " not in line(), 10), line()
+    poll_until(lambda: ",one.example " not in line(), 10, line)
     with pytest.raises(resp.Error):
         one.call("CONFIG", "SET", "cluster-announce-human-nodename", "a b")

@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 MakeNode = Callable[..., harness.Node]

@@ -13,7 +13,8 @@ from conftest import skein_only
 from support import harness
 from support.migrations import begin, ended, jobs
 from support.redis_folders import Peer
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = skein_only
 MakeNode = Callable[..., harness.Node]

@@ -14,7 +14,8 @@ from benchmarks import servers
 from conftest import skein_only
 from support import harness
 from support.blocked_clients import CHANGED, blocked, clients, wait
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -12,8 +12,9 @@ from conftest import skein_only
 from support import harness
 from support.module_source import ModuleSource
 from support.redis_primary import MakeNode, start_primary
-from support.replicas import await_that, linked, replication
+from support.replicas import linked, replication
 from support.sync_stream import ask, read_bulk, read_change
+from support.waits import await_that
 
 pytestmark = skein_only
 RECORDED = harness.ROOT / "tests" / "compat" / "modules"

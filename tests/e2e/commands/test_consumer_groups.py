@@ -21,7 +21,8 @@ from support.blocked_clients import CHANGED, blocked, clients, wait
 from support.migrations import as_fields, join, move
 from support.persistence import ALONE, MakeNode, rewrite
 from support.redis_folders import Peer
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = skein_only
 Binary = Callable[[], str]

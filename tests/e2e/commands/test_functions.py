@@ -10,7 +10,8 @@ import peers
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = skein_only
 TOOL = os.environ.get("SKEIN_AOF") or harness.ROOT / "bazel-bin" / "ops" / "skein-aof"

@@ -10,7 +10,8 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.cluster_replicas import replicate
-from support.replicas import await_that, caught_up, follow, linked, replication
+from support.replicas import caught_up, follow, linked, replication
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -3,11 +3,11 @@
 import pytest
 import redis
 
-import process
 import resp
 import launcher
 import peers
 from conftest import skein_only
+from support.waits import poll_until
 
 pytestmark = skein_only
 SMALL = {b"field:%d" % i: b"value %d" % (i * i) for i in range(40)}
@@ -44,7 +44,7 @@ def test_hashes_survive_the_process_and_reach_a_replica(make_node):
         ours, theirs = node.info("replication"), replica.info("replication")
         return theirs["master_link_status"] == "up" and ours["master_repl_offset"] == theirs["slave_repl_offset"]
 
-    assert process.wait_until(follows, 30)
+    poll_until(follows, 30)
     check(replica.port)
     # Out of the log, then out of a base with a log behind it, and by a full synchronization.
     node.kill()
@@ -53,13 +53,13 @@ def test_hashes_survive_the_process_and_reach_a_replica(make_node):
     client = redis.Redis(port=node.port)
     client.bgrewriteaof()
     client.hset("small", "field:0", "changed meanwhile")
-    assert process.wait_until(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0", 30)
+    poll_until(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0", 30)
     client.hset("small", "field:0", SMALL[b"field:0"])
     node.kill()
     node.start()
     check(node.port)
     fresh = make_node("fresh", cluster_enabled="no", replicaof="127.0.0.1 %d" % node.port).start()
-    assert process.wait_until(lambda: fresh.info("replication")["master_link_status"] == "up", 30)
+    poll_until(lambda: fresh.info("replication")["master_link_status"] == "up", 30)
     check(fresh.port)
 
 
@@ -84,9 +84,9 @@ def test_an_older_replica_is_written_what_it_can_read(make_node):
         assert client.call("HSET", "h", "f", "1") == 1
         client.call("DEL", "h")
         assert older.call("LOGSYNC", 1, "a" * 40, "-", 7000, "0/1", 16, "part", 0, "-").startswith(b"FULL 1 ")
-        assert process.wait_until(lambda: node.info("replication")["connected_slaves"] == "1", 10)
+        poll_until(lambda: node.info("replication")["connected_slaves"] == "1", 10)
         with pytest.raises(resp.Error, match="older version"):
             client.call("HSET", "h", "f", "1")
         assert client.call("INCR", "n") == 1
         older.close()
-        assert process.wait_until(lambda: not isinstance(client.pipeline([("HSET", "h", "f", "1")])[0], resp.Error), 10)
+        poll_until(lambda: not isinstance(client.pipeline([("HSET", "h", "f", "1")])[0], resp.Error), 10)

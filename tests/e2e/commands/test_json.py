@@ -19,9 +19,10 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.memory_use import peak
-from support.replicas import await_that, caught_up, follow, replication
+from support.replicas import caught_up, follow, replication
 from support.scripted_primary import full_sync, scripted_link
 from support.sync_stream import ask, read_bulk, read_change
+from support.waits import await_that
 
 # Not imported, because ops/chaos has a module of the same name.
 record = types.SimpleNamespace(**runpy.run_path(str(harness.ROOT / "tests" / "compat" / "record.py")))

@@ -16,7 +16,8 @@ from benchmarks import servers
 from conftest import skein_only
 from support import harness, plain_collections, plain_store
 from support.model_commands import Stream
-from support.replicas import await_that, caught_up, linked
+from support.replicas import caught_up, linked
+from support.waits import await_that
 
 pytestmark = skein_only
 

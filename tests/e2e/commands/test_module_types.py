@@ -15,9 +15,10 @@ from support import harness, migrations, quorum
 from support.admin_tool import Factory, admin, admin_json, at
 from support.module_source import ModuleSource
 from support.redis_primary import MakeNode
-from support.replicas import await_that, caught_up, follow, linked
+from support.replicas import caught_up, follow, linked
 from support.scripted_primary import full_sync, scripted_link
 from support.sync_stream import ask, read_bulk, read_change
+from support.waits import await_that
 
 pytestmark = skein_only
 Command = list[Any]

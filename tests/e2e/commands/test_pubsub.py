@@ -8,11 +8,11 @@ import time
 import pytest
 
 import launcher
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.cluster_replicas import replicate
+from support.waits import poll_until
 from targets.tcp_proxy import Chunks, Filters, Link, TcpProxy, chunks
 
 # What one client says and hears, all of it: (words to send, replies to read).
@@ -91,8 +91,8 @@ def test_python_client(make_cluster):
     assert publisher.execute_command("PUBLISH", "news", "hello", target_nodes=publisher.get_random_node()) == 2
     for listener in listeners:
         heard = []
-        assert process.wait_until(lambda: heard.append(listener.get_message(timeout=1)) or
-                                  len([m for m in heard if m]) == 2, 10)
+        poll_until(lambda: heard.append(listener.get_message(timeout=1)) or
+                   len([m for m in heard if m]) == 2, 10)
         kinds = sorted((m["type"], m["pattern"], m["channel"], m["data"]) for m in heard if m)
         assert kinds == [("message", None, "news", "hello"), ("pmessage", "n?ws", "news", "hello")]
 
@@ -103,14 +103,14 @@ def test_redis_cli_subscribes(make_cluster):
     with subprocess.Popen(["redis-cli", "-p", str(nodes[1].port), "subscribe", "c"], stdout=subprocess.PIPE,
                           stdin=subprocess.DEVNULL, text=True) as listener:
         try:
-            assert process.wait_until(lambda: nodes[1].call("PUBSUB", "NUMSUB", "c") == [b"c", 1], 10)
+            poll_until(lambda: nodes[1].call("PUBSUB", "NUMSUB", "c") == [b"c", 1], 10)
             assert harness.run(["redis-cli", "-p", nodes[0].port, "publish", "c", "over the bus"]).stdout.strip() == "0"
             heard = [listener.stdout.readline().strip() for _ in range(6)]
         finally:
             listener.terminate()
     assert heard == ["subscribe", "c", "1", "message", "c", "over the bus"]
     for node, name in zip(nodes, ("sent", "received")):
-        assert process.wait_until(lambda: node.cluster_info().get("cluster_stats_messages_publish_" + name) == "1", 10)
+        poll_until(lambda: node.cluster_info().get("cluster_stats_messages_publish_" + name) == "1", 10)
     links = [dict(zip(link[::2], link[1::2])) for link in nodes[0].call("CLUSTER", "LINKS")]
     assert sorted((link[b"class"], link[b"direction"]) for link in links) == [
         (b"control", b"from"), (b"control", b"to"), (b"publish", b"to")]
@@ -218,7 +218,7 @@ def test_what_waits_for_a_silent_subscriber_is_bounded(make_node):
     with node.client(60) as publisher:
         for _ in range(40):
             publisher.pipeline([("PUBLISH", "c", b"x" * 100_000)] * 20)
-        assert process.wait_until(lambda: publisher.call("PUBSUB", "NUMSUB", "c") == [b"c", 0], 10)
+        poll_until(lambda: publisher.call("PUBSUB", "NUMSUB", "c") == [b"c", 0], 10)
     assert int(node.info("stats")["client_output_buffer_limit_disconnections"]) == 4
     assert node.memory() - before < 60 << 20
     for listener in listeners:
@@ -241,7 +241,7 @@ def test_keyspace_notifications_are_those_of_redis(make_node, tmp_path):
             for words in commands[:9]:
                 writer.call(*words)
             writer.call(*commands[9])
-            assert process.wait_until(lambda: writer.call("EXISTS", "d") == 0, 5)
+            poll_until(lambda: writer.call("EXISTS", "d") == 0, 5)
             for words in commands[10:]:
                 with contextlib.suppress(resp.Error):
                     writer.call(*words)
@@ -272,7 +272,7 @@ def test_shard_channels_are_those_of_primary_and_replicas(make_cluster, make_nod
     name = channel.encode()
     with home.client() as at_home, replica.client() as at_replica, other.client() as elsewhere:
         assert at_home.call("SSUBSCRIBE", channel) == [b"ssubscribe", name, 1]
-        assert process.wait_until(lambda: replica.cluster_info()["cluster_state"] == "ok", 30)
+        poll_until(lambda: replica.cluster_info()["cluster_state"] == "ok", 30)
         assert at_replica.call("SSUBSCRIBE", channel) == [b"ssubscribe", name, 1]
         with pytest.raises(resp.Error, match="MOVED"):
             elsewhere.call("SSUBSCRIBE", channel)

@@ -11,7 +11,8 @@ import pytest
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = skein_only
 # Runs until somebody subscribes to `stop`, which another loop lets him do.

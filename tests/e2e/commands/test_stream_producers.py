@@ -14,8 +14,9 @@ from conftest import skein_only
 from support import harness, runbooks
 from support.migrations import as_fields, move
 from support.persistence import ALONE, MakeNode, rewrite
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
 from support.typed_keys import call_all
+from support.waits import await_that
 
 pytestmark = skein_only
 

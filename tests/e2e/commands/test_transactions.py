@@ -9,7 +9,7 @@ import redis
 import resp
 from benchmarks import servers
 from conftest import skein_only
-from support import harness
+from support.waits import poll_until
 
 pytestmark = skein_only
 # Commands of one client; a "!" in front: of another one, in between.
@@ -100,7 +100,7 @@ def test_all_of_it_or_nothing_survives_the_process(make_node):
     """Two keys that only change together are the same after a SIGKILL, and on a replica at any time."""
     primary = make_node("primary", cluster_enabled="no", client_loops=2, appendonly="yes").start()
     replica = make_node("replica", cluster_enabled="no", replicaof="127.0.0.1 %d" % primary.port).start()
-    harness.process.wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 30)
+    poll_until(lambda: replica.info("replication")["master_link_status"] == "up", 30)
     told = [0]
 
     def write():
@@ -120,7 +120,7 @@ def test_all_of_it_or_nothing_survives_the_process(make_node):
 
     writer = threading.Thread(target=write)
     writer.start()
-    assert harness.process.wait_until(lambda: pair(replica) > 500, 60)
+    poll_until(lambda: pair(replica) > 500, 60)
     for _ in range(200):
         pair(replica)
     primary.kill()

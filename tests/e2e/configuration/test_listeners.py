@@ -13,8 +13,9 @@ import redis
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that, linked
+from support.replicas import linked
 from support.tls_site import Site
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -9,11 +9,11 @@ import subprocess
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.startup import Manager
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -37,7 +37,7 @@ class Service(harness.Node):
     def await_start(self):
         """Until it has data as well: it answers PING before."""
         super().await_start()
-        assert process.wait_until(lambda: "ready to accept connections" in self.said(), 20), self.said()
+        poll_until(lambda: "ready to accept connections" in self.said(), 20, self.said)
         return self
 
     @property
@@ -117,7 +117,7 @@ def test_daemonize(make_service):
     assert os.getsid(pid) == pid, "a session of its own"
     assert {os.readlink("/proc/%d/fd/%d" % (pid, fd)) for fd in (0, 1)} == {"/dev/null"}
     os.kill(pid, signal.SIGTERM)
-    assert process.wait_until(lambda: gone(pid), 20)
+    poll_until(lambda: gone(pid), 20)
     assert not node.pid_file.exists()
 
 
@@ -137,7 +137,7 @@ def test_a_daemon_returns_freed_memory_to_the_system(make_service):
             client.pipeline([["SET", "%d:%d" % (batch, key), "v" * 4000] for key in range(250)])
         full = resident()
         client.call("FLUSHALL")
-    assert process.wait_until(lambda: resident() < full / 2, 60)
+    poll_until(lambda: resident() < full / 2, 60)
 
 
 def test_daemonize_says_why_it_does_not_start(make_service):
@@ -183,7 +183,7 @@ def test_supervised_by_upstart(make_service):
     node = make_service(supervised="auto", daemonize="no")
     launch_under(node, UPSTART_JOB="skein", NOTIFY_SOCKET="")
     state = pathlib.Path("/proc/%d/stat" % node.process.pid)
-    assert process.wait_until(lambda: state.read_text(encoding="ascii").rsplit(")", 1)[1].split()[0] == "T", 20)
+    poll_until(lambda: state.read_text(encoding="ascii").rsplit(")", 1)[1].split()[0] == "T", 20)
     node.process.send_signal(signal.SIGCONT)
     node.await_start()
 

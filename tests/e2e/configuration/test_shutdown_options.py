@@ -8,7 +8,8 @@ import pytest
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 

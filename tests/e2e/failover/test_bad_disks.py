@@ -15,7 +15,8 @@ import resp
 from conftest import skein_only
 from support import doctor, harness, quorum, stops, unsharded
 from support.quorum import MakeNode
-from support.replicas import await_that, caught_up, follow, linked
+from support.replicas import caught_up, follow, linked
+from support.waits import await_that
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")

@@ -12,7 +12,8 @@ from conftest import skein_only
 from support import harness
 from support.harness import Node
 from support.migrations import join, tags_of
-from support.replicas import await_that, caught_up, linked, replication
+from support.replicas import caught_up, linked, replication
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

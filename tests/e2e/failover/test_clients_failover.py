@@ -3,10 +3,10 @@
 
 import pytest
 
-import process
 from conftest import skein_only
 from support.client_processes import CLIENTS, PATIENCE
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that, happens_within
 
 pytestmark = skein_only
 
@@ -19,7 +19,7 @@ def fail_over(primary, replica):
     for _ in range(5):
         if replica.call("ROLE")[0] == b"slave":
             assert replica.call("CLUSTER", "FAILOVER") == b"OK"
-        if process.wait_until(done, 10):
+        if happens_within(done, 10):
             return
     raise AssertionError(replica.log_text()[-3000:])
 

@@ -4,10 +4,10 @@ import subprocess
 
 import pytest
 
-import process
 import resp
 from support import harness
 from support.cluster_tool import redis_cli
+from support.waits import poll_until
 
 
 @pytest.mark.parametrize("how", [["--fsync", "everysec"], ["--fsync", "always"], ["--wires"]], ids=lambda how: how[-1])
@@ -30,7 +30,7 @@ def test_redis_cli_makes_a_cluster_with_replicas_and_changes_it(make_node):
     def follows():
         fields = resp.fields(replica.call("INFO", "replication"))
         return fields["role"] == "slave" and fields["master_link_status"] == "up"
-    assert process.wait_until(follows, 30)
+    poll_until(follows, 30)
     assert "All 16384 slots covered" in redis_cli("check", at[6])
     with primary.client() as client:
         assert client.call("SET", "ccg", "here") == b"OK"  # slot 3
@@ -42,8 +42,7 @@ def test_redis_cli_makes_a_cluster_with_replicas_and_changes_it(make_node):
         assert client.call("GET", "ccg") == b"here"
 
     redis_cli("del-node", at[0], replica.call("CLUSTER", "MYID").decode())
-    assert process.wait_until(
-        lambda: all(len(node.call("CLUSTER", "NODES").decode().splitlines()) == 6 for node in nodes[:6]), 30)
+    poll_until(lambda: all(len(node.call("CLUSTER", "NODES").decode().splitlines()) == 6 for node in nodes[:6]), 30)
 
 
 def test_failover_says_no_as_redis_does(make_node):
@@ -70,7 +69,8 @@ def test_a_replica_that_is_reset_is_empty_and_a_primary(make_node):
             return replica.call("CLUSTER", "REPLICATE", name) == b"OK"
         except resp.Error:
             return False
-    assert process.wait_until(follow, 30) and process.wait_until(linked, 30)
+    poll_until(follow, 30)
+    poll_until(linked, 30)
     with primary.client() as client:
         client.pipeline([("SET", "key:%d" % i, "v") for i in range(1000)])
         assert client.call("WAIT", 1, 10000) == 1

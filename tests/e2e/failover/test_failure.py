@@ -7,6 +7,7 @@ import pytest
 import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 NODE_TIMEOUT = 1.0
 
@@ -57,7 +58,7 @@ def test_the_rest_is_served_without_full_coverage(make_cluster):
         return any(line.startswith(lost_id) and "fail " in line.replace("fail?", "pfail_")
                    for line in nodes[0].call("CLUSTER", "NODES").decode().splitlines())
 
-    assert process.wait_until(failed, 10 * NODE_TIMEOUT)
+    poll_until(failed, 10 * NODE_TIMEOUT)
     nodes[0].await_state("ok")
     assert nodes[0].call("SET", own, "1") == b"OK"
     with pytest.raises(resp.Error) as caught:

@@ -6,13 +6,13 @@ import signal
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.cluster_tool import redis_cli
 from support.replica_groups import PATIENCE, await_agreed, view
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that, happens_within
 
 pytestmark = skein_only
 
@@ -103,7 +103,7 @@ def test_a_replica_moves_to_a_primary_that_has_lost_its_own_and_takes_over(make_
 
     # Its primary would keep one, and is to keep two.
     await_that(lambda: "fail" in view(replicas[0])[name][0], "not noticed", PATIENCE)
-    assert not process.wait_until(moved, 8)
+    assert not happens_within(moved, 8)
     for replica in replicas:
         replica.call("CONFIG", "SET", "cluster-migration-barrier", 1)
     await_that(moved, lambda: replicas[0].log_text()[-3000:], PATIENCE)
@@ -128,7 +128,7 @@ def test_a_replica_that_must_not_take_over_does_not(make_groups):
     for node in (replica, *others):
         await_that(lambda: "fail" in view(node)[name][0] and node.cluster_info()["cluster_state"] == "fail",
                    lambda: str(view(node)), PATIENCE)
-    assert not process.wait_until(lambda: replica.call("ROLE")[0] == b"master", 4)
+    assert not happens_within(lambda: replica.call("ROLE")[0] == b"master", 4)
     # Told so, it does: nothing but the directive kept it.
     replica.call("CONFIG", "SET", "cluster-replica-no-failover", "no")
     await_that(lambda: replica.call("ROLE")[0] == b"master", lambda: replica.log_text()[-3000:], PATIENCE)

@@ -9,11 +9,11 @@ import threading
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.replicas import linked
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -62,11 +62,11 @@ class Teller:
 def told(nodes, keys):
     tellers = [Teller(node, keys) for node in nodes]
     try:
-        assert process.wait_until(lambda: all(one.served + one.moved > 50 for one in tellers), 30)
+        poll_until(lambda: all(one.served + one.moved > 50 for one in tellers), 30)
         yield tellers
         before = [one.served + one.moved for one in tellers]
-        assert process.wait_until(lambda: all(one.ended or one.served + one.moved > count + 50
-                                              for one, count in zip(tellers, before)), 30)
+        poll_until(lambda: all(one.ended or one.served + one.moved > count + 50
+                               for one, count in zip(tellers, before)), 30)
     finally:
         for one in tellers:
             one.stop()
@@ -97,7 +97,7 @@ def groups(request, in_memory):
         made = [[primary] + nodes[primaries + index::primaries] for index, primary in enumerate(nodes[:primaries])]
         for primary, *others in made:
             for node in others:
-                assert process.wait_until(lambda: follows(node, primary), 30)
+                poll_until(lambda: follows(node, primary), 30)
         await_settled(made)
         yield made
     finally:
@@ -115,7 +115,7 @@ def await_settled(groups):
     """All agree, every replica has its primary's data, and everybody knows who decides."""
     nodes = [node for group in groups for node in group]
     harness.await_whole(nodes)
-    assert process.wait_until(lambda: all(node.call("ROLE")[0] == b"master" or linked(node) for node in nodes), 60)
+    poll_until(lambda: all(node.call("ROLE")[0] == b"master" or linked(node) for node in nodes), 60)
     harness.await_voters(nodes, 1500)
 
 
@@ -142,7 +142,7 @@ def test_a_failover_by_hand_is_a_pause_and_a_redirection(groups):
         replica = in_order(group)[1 + turn % (len(group) - 1)]
         with told(nodes, keys):
             assert replica.call("CLUSTER", "FAILOVER") == b"OK"
-            assert process.wait_until(lambda: replica.call("ROLE")[0] == b"master", 20), logs(group)
+            poll_until(lambda: replica.call("ROLE")[0] == b"master", 20, lambda: logs(group))
         await_settled(groups)
 
 

@@ -8,7 +8,8 @@ import pytest
 from conftest import skein_only
 from support import doctor, harness, quorum, sentinels, unsharded
 from support.quorum import MakeNode
-from support.replicas import await_that, caught_up
+from support.replicas import caught_up
+from support.waits import await_that
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")

@@ -12,7 +12,8 @@ from conftest import skein_only
 from support import harness, quorum, random_writes
 from support.lost_data import KEYS, await_primary, shard, write
 from support.redis_replicas import await_caught_up
-from support.replicas import await_that, follow, frozen, replication
+from support.replicas import follow, frozen, replication
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

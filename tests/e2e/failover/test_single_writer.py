@@ -8,7 +8,6 @@ import time
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
@@ -16,6 +15,7 @@ from support.cluster_replicas import replicate
 from support.outages import KEYS, PATIENCE, Factory, await_writable, fill
 from support.replica_groups import await_agreed, make_groups as make_groups_fixture, view
 from support.replicas import linked
+from support.waits import poll_until
 
 pytestmark = skein_only
 make_groups = make_groups_fixture
@@ -54,7 +54,7 @@ def test_setslot_raises_an_epoch_only_with_a_majority(make_groups: Factory) -> N
         node.process.send_signal(signal.SIGCONT)
     target.await_state("ok")
     assert target.call(*assign) == b"OK"
-    assert process.wait_until(lambda: not view(other)[source.node_id()][2][0].startswith("%d-" % slot), PATIENCE)
+    poll_until(lambda: not view(other)[source.node_id()][2][0].startswith("%d-" % slot), PATIENCE)
 
 
 @pytest.mark.core
@@ -87,9 +87,9 @@ def test_a_primary_dies_as_the_second_shard_takes_its_first_slots(make_groups: F
     for node in (target, *followers):
         harness.meet(node, source)
     for node in followers:
-        assert process.wait_until(lambda: target.node_id() in view(node), PATIENCE)
+        poll_until(lambda: target.node_id() in view(node), PATIENCE)
         replicate(node, target)
-        assert process.wait_until(lambda: linked(node), PATIENCE)
+        poll_until(lambda: linked(node), PATIENCE)
     nodes = [source, *replicas, target, *followers]
     await_agreed(nodes)
     slot, deadline = harness.key_slot("b"), time.monotonic() + PATIENCE
@@ -108,4 +108,4 @@ def test_a_primary_dies_as_the_second_shard_takes_its_first_slots(make_groups: F
         except resp.Error:
             return False
 
-    assert process.wait_until(lambda: any(serves(node) for node in nodes if node is not dead), PATIENCE)
+    poll_until(lambda: any(serves(node) for node in nodes if node is not dead), PATIENCE)

@@ -13,8 +13,9 @@ from conftest import skein_only
 from support import harness
 from support.ipv6 import Node as Ipv6Node, has_ipv6
 from support.migrations import Appender
-from support.replicas import await_that, follow, linked, replication, same
+from support.replicas import follow, linked, replication, same
 from support.tls_site import Site
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -9,7 +9,8 @@ from conftest import skein_only
 from support import harness
 from support.blocked_clients import wait
 from support.migrations import join
-from support.replicas import await_that, follow, linked
+from support.replicas import follow, linked
+from support.waits import await_that
 
 pytestmark = skein_only
 MakeNode = Callable[..., harness.Node]

@@ -19,7 +19,7 @@ from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY, Nodes
 from support.import_sources import peer_directives, single
 from support.imports import call_all, every_peer, is_paused
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 KEYS = 6000

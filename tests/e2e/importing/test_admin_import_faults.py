@@ -12,7 +12,7 @@ from support import replicas
 from support.admin_tool import Factory, admin, at
 from support.import_sources import single
 from support.imports import call_all, empty_target
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -13,7 +13,7 @@ from support.buckets import peak_so_far
 from support.import_sources import single
 from support.imports import call_all, empty_target, every_peer
 from support.module_source import ModuleSource
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 ELEMENTS = [job_queue.job(number) for number in range(1500)]

@@ -8,7 +8,7 @@ from conftest import skein_only
 from support import harness, migrations, random_writes, unsharded
 from support.admin_tool import Factory
 from support.imports import call_all, is_paused
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -14,7 +14,7 @@ from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY
 from support.import_sources import MANAGED, Watched, disabling, peer_directives, server, single
 from support.imports import call_all, empty_target, is_paused
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -2,7 +2,6 @@
 
 import pytest
 
-import process
 from benchmarks.mixed_data import content
 from conftest import skein_only
 from support import harness, migrations
@@ -10,7 +9,7 @@ from support.admin_tool import Factory, admin, at
 from support.backups import finish, start_admin
 from support.import_sources import Import, single
 from support.imports import call_all, empty_target
-from support.replicas import await_that
+from support.waits import await_that, poll_until
 
 pytestmark = skein_only
 
@@ -63,7 +62,7 @@ def test_one_of_several_that_start_together_runs(make_node: Factory, make_cluste
                                                  start_import: Factory) -> None:
     sources, target = [source_of(make_node, "key%d" % n) for n in range(3)], make_cluster(3)
     tools: list[Import] = [start_import(source, node, "--replace") for source, node in zip(sources, target)]
-    assert process.wait_until(lambda: sum(tool.process.poll() == 2 for tool in tools) >= 2, 30)
+    poll_until(lambda: sum(tool.process.poll() == 2 for tool in tools) >= 2, 30)
     (winner,) = [tool for tool in tools if tool.process.poll() is None]
     winner.await_line("In sync")
     winner.cut_over()

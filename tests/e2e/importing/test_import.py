@@ -6,11 +6,11 @@ import subprocess
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.redis_folders import Peer
+from support.waits import poll_until
 
 SECONDS = 30
 
@@ -70,7 +70,7 @@ def make(folder, kind, databases):
                 fields = resp.fields(client.call("INFO", "persistence"))
                 return fields["aof_rewrite_in_progress"] == "0" and fields["aof_rewrite_scheduled"] == "0"
 
-            assert process.wait_until(done, SECONDS)
+            poll_until(done, SECONDS)
             client.call("SELECT", databases[0])
             client.call("SET", "after", "the rewrite")
             want = picture(client, databases)

@@ -17,9 +17,10 @@ from support import harness
 from support.admin_tool import Factory, admin, at
 from support.module_source import ModuleSource
 from support.redis_primary import MakeNode
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
 from support.scripted_primary import await_stop, full_sync, scripted_link
 from support.sync_stream import ask, read_bulk, read_change
+from support.waits import await_that
 
 pytestmark = skein_only
 Command = list[Any]

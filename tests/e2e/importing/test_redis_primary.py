@@ -18,8 +18,9 @@ from conftest import skein_only
 from support import harness
 from support.redis_primary import (BINARIES, LIBRARY, MakeNode, Writes, attach, await_offset, await_same, everything,
                                    start_primary, start_replica)
-from support.replicas import await_that, caught_up, follow, linked, replication
+from support.replicas import caught_up, follow, linked, replication
 from support.tls_site import Site
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -13,8 +13,9 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.redis_primary import MakeNode, attach, await_offset, await_same, everything, start_primary, start_replica
-from support.replicas import await_that, linked, replication
+from support.replicas import linked, replication
 from support.scripted_primary import EMPTY_RDB, await_error, await_stop, full_sync, scripted_link
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -5,10 +5,10 @@ from collections.abc import Callable
 
 import pytest
 
-import process
 import sanitizers
 from conftest import skein_only
 from support import harness
+from support.waits import poll_until
 
 pytestmark = [skein_only, pytest.mark.core]
 MakeNode = Callable[..., harness.Node]
@@ -33,7 +33,7 @@ def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) 
         lower = ["CONFIG", "SET", "maxmemory", used(node) // 10]
         sizes = client.pipeline([lower, ["SET", "k", "v"], ["DBSIZE"]] * 3)[2::3]
         assert 30000 < sizes[-1] < 60000
-        assert process.wait_until(lambda: client.call("DBSIZE") < 7000, 60)
+        poll_until(lambda: client.call("DBSIZE") < 7000, 60)
         assert client.call("DBSIZE") > 4000
 
 
@@ -67,7 +67,7 @@ def test_random_eviction_takes_the_same_share_of_each_storage_shard(make_node: M
     for tag in counts:
         node.call("SET", tag, "v")
     node.call("CONFIG", "SET", "maxmemory", limit)
-    assert process.wait_until(lambda: used(node) <= limit * 1.02, 60)
+    poll_until(lambda: used(node) <= limit * 1.02, 60)
     for tag, count in counts.items():
         assert 0.3 < node.call("CLUSTER", "COUNTKEYSINSLOT", node.call("CLUSTER", "KEYSLOT", tag)) / count < 0.7
 
@@ -77,7 +77,7 @@ def test_a_large_database_does_not_delay_expiry_in_another(make_node: MakeNode) 
     fill(node, "session", 40000, "EX", 86400)
     with node.client() as client:
         client.pipeline([["SELECT", 1]] + [["SET", i, 1, "PX", 300] for i in range(1000)])
-        assert process.wait_until(lambda: client.call("DBSIZE") == 0, 30)
+        poll_until(lambda: client.call("DBSIZE") == 0, 30)
 
 
 def test_a_few_expired_keys_among_many_are_found_in_one_sweep(make_node: MakeNode) -> None:
@@ -89,6 +89,6 @@ def test_a_few_expired_keys_among_many_are_found_in_one_sweep(make_node: MakeNod
         events = [subscriber.reply()[2]]
         fill(node, "later", 1000, "PX", 1)
         # Sampling would need more than a thousand ticks.
-        assert process.wait_until(lambda: node.call("DBSIZE") == 40000, 30)
+        poll_until(lambda: node.call("DBSIZE") == 40000, 30)
         events += [subscriber.reply()[2] for _ in range(1999)]
     assert len(set(events)) == 2000

@@ -8,10 +8,10 @@ import statistics
 import pytest
 import redis
 
-import process
 import launcher
 import peers
 from conftest import skein_only
+from support.waits import poll_until
 
 pytestmark = skein_only
 LIMIT = 8 << 20
@@ -39,10 +39,9 @@ def test_a_cache_stays_within_its_limit(make_node, policy):
     client = redis.Redis(port=node.port)
     options = {"ex": 10000} if policy.startswith("volatile") else {}
     assert all(reply is True for reply in write(client, ("key:%d" % i for i in range(30000)), **options))
-    assert process.wait_until(lambda: int(node.info("memory")["used_memory_dataset"]) <= LIMIT * 1.02, 10), \
-        node.info("memory")
+    poll_until(lambda: int(node.info("memory")["used_memory_dataset"]) <= LIMIT * 1.02, 10, lambda: node.info("memory"))
     # The last ones may still be going.
-    assert process.wait_until(lambda: int(node.info("stats")["evicted_keys"]) == 30000 - client.dbsize(), 10)
+    poll_until(lambda: int(node.info("stats")["evicted_keys"]) == 30000 - client.dbsize(), 10)
     assert 0.8 * LIMIT / 1100 < client.dbsize() < LIMIT / 1000
 
 
@@ -69,14 +68,14 @@ def test_a_replica_and_a_restart_have_what_was_not_evicted(make_node):
     replica = make_node(cluster_enabled="no", replicaof="127.0.0.1 %d" % node.port, maxmemory=LIMIT // 2,
                         maxmemory_policy="allkeys-lru").start()
     client = redis.Redis(port=node.port)
-    assert process.wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 30)
+    poll_until(lambda: replica.info("replication")["master_link_status"] == "up", 30)
     write(client, ("key:%d" % i for i in range(20000)))
     # The last write may have exceeded the limit.
-    assert process.wait_until(lambda: int(node.info("memory")["mem_counted_for_evict"]) <= LIMIT, 30)
+    poll_until(lambda: int(node.info("memory")["mem_counted_for_evict"]) <= LIMIT, 30)
     names = set(client.scan_iter(count=1000))
     assert 1000 < len(names) < 10000
     follower = redis.Redis(port=replica.port)
-    assert process.wait_until(lambda: set(follower.scan_iter(count=1000)) == names, 30)
+    poll_until(lambda: set(follower.scan_iter(count=1000)) == names, 30)
     node.kill()
     node.start()
     assert set(client.scan_iter(count=1000)) == names

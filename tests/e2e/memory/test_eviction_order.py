@@ -4,10 +4,10 @@ from collections.abc import Callable
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness, placement
+from support.waits import poll_until
 
 pytestmark = [skein_only, pytest.mark.core]
 Make = Callable[..., harness.Node]
@@ -40,7 +40,7 @@ def write_hot(client: resp.Client) -> None:
 
 
 def await_limit(node: harness.Node) -> None:
-    assert process.wait_until(lambda: int(node.info("memory")["used_memory_dataset"]) <= LIMIT, 60), node.info("memory")
+    poll_until(lambda: int(node.info("memory")["used_memory_dataset"]) <= LIMIT, 60, lambda: node.info("memory"))
 
 
 @pytest.mark.parametrize("policy", POLICIES)

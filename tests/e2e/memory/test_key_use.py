@@ -11,7 +11,8 @@ import launcher
 import peers
 from conftest import skein_only
 from support import harness, migrations, runbooks
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

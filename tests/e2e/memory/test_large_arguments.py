@@ -12,7 +12,8 @@ from support import harness
 from support.hot_keys import report
 from support.large_values import MIB, digest
 from support.redis_primary import attach, await_offset, start_primary
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

@@ -5,9 +5,9 @@ from collections.abc import Callable
 
 import pytest
 
-import process
 import resp
 from support import harness
+from support.waits import happens_within
 
 pytestmark = pytest.mark.core
 MakeNode = Callable[..., harness.Node]
@@ -26,7 +26,7 @@ def test_a_slow_reader_gets_the_values_as_they_were(make_node: MakeNode, appendo
         expected += [b"OK", value, size, value[:9] + b"x" + value[10:]]
     with node.client() as client:
         client.send_raw(b"".join(resp.encode(*words) for words in [*commands, ["SET", "done", 1]]))
-        process.wait_until(lambda: node.call("EXISTS", "done"), 2)  # unless the node waits for the reader
+        happens_within(lambda: node.call("EXISTS", "done"), 2)  # unless the node waits for the reader
         assert [i for i, reply in enumerate(expected) if client.reply() != reply] == []
 
 

@@ -7,9 +7,9 @@ from collections.abc import Callable
 
 import pytest
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 MakeNode = Callable[..., harness.Node]
 KIB = 1 << 10
@@ -20,7 +20,7 @@ def await_input(node: harness.Node, size: int) -> None:
     def longest() -> int:
         return max(int(word[5:]) for word in node.call("CLIENT", "LIST").split() if word.startswith(b"qbuf="))
 
-    assert process.wait_until(lambda: longest() >= size, 20), longest()
+    poll_until(lambda: longest() >= size, 20, longest)
 
 
 @pytest.mark.parametrize("missing", [1, 100, 64 * KIB - 1, 64 * KIB, 1100 * KIB])

@@ -12,7 +12,8 @@ from support import harness
 from support.large_values import CONSTANT, KEY, MIB, SIZE, digest, growing_at_most, store
 from support.migrations import begin, ended, jobs, join, move
 from support.redis_primary import attach, await_offset, start_primary
-from support.replicas import await_that, caught_up, follow
+from support.replicas import caught_up, follow
+from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.unsanitized]
 Make = Callable[..., harness.Node]

@@ -2,10 +2,10 @@
 
 import random
 
-import process
 from conftest import skein_only
 from support.persistence import await_idle
 from support.replicas import caught_up, follow
+from support.waits import poll_until
 
 SIZE, FIELDS = 20_000_000, 100_000
 
@@ -84,4 +84,4 @@ def test_a_replica_gets_large_values_that_change(make_node):
         change(client, "new")
         caught_up(primary, replica)
         digest = client.call("DEBUG", "DIGEST")
-    assert process.wait_until(lambda: replica.call("DEBUG", "DIGEST") == digest, 10)
+    poll_until(lambda: replica.call("DEBUG", "DIGEST") == digest, 10)

@@ -7,11 +7,11 @@ from collections.abc import Callable
 
 import pytest
 
-import process
 import sanitizers
 from conftest import skein_only
 from support import harness
 from support.memory_use import memory_cgroup, peak
+from support.waits import poll_until
 
 pytestmark = [skein_only, pytest.mark.unsanitized]
 MakeNode = Callable[..., harness.Node]
@@ -62,7 +62,7 @@ def test_transparent_huge_pages_follow_disable_thp(make_node: MakeNode) -> None:
     node = make_node().start()
     assert not enabled(node.process.pid)
     node.call("CONFIG", "SET", "disable-thp", "no")
-    assert process.wait_until(lambda: enabled(node.process.pid), 20)
+    poll_until(lambda: enabled(node.process.pid), 20)
     assert enabled(make_node(disable_thp="no").start().process.pid)
 
 
@@ -175,8 +175,8 @@ def test_memory_returns_after_scattered_deletions(make_node: MakeNode, command: 
     digest = node.call("DEBUG", "DIGEST")
     assert not is_compact() and node.info("stats")["active_defrag_hits"] == "0"
     node.call("CONFIG", "SET", "activedefrag", "yes")
-    assert process.wait_until(is_compact, PATIENCE, 0.2)
-    assert process.wait_until(lambda: node.info("memory")["active_defrag_running"] == "0", PATIENCE)
+    poll_until(is_compact, PATIENCE, interval=0.2)
+    poll_until(lambda: node.info("memory")["active_defrag_running"] == "0", PATIENCE)
     assert node.call("DEBUG", "DIGEST") == digest
 
 

@@ -10,7 +10,7 @@ import pytest
 import faulty_disk
 from conftest import skein_only
 from support import harness, placement
-from support.replicas import TIMEOUT, await_that
+from support.waits import TIMEOUT, await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

@@ -2,9 +2,9 @@
 
 import pytest
 
-import process
 from support import harness
 from support.formation import known
+from support.waits import poll_until
 
 SECRETS = {"none": {}, "secret": {"cluster_secret": "the-secret-of-a-healthy-cluster"}}
 
@@ -28,12 +28,12 @@ def test_a_healthy_cluster_complains_of_nothing(make_node, trust):
     for node in nodes:
         node.await_start()
     for node in nodes:
-        assert process.wait_until(lambda: known(node, 4), 30), node.call("CLUSTER", "NODES").decode()
+        poll_until(lambda: known(node, 4), 30, lambda: node.call("CLUSTER", "NODES").decode())
     for node in nodes[1:]:
         node.terminate()
         node.start()
     for node in nodes:
-        assert process.wait_until(lambda: known(node, 4), 30), node.call("CLUSTER", "NODES").decode()
+        poll_until(lambda: known(node, 4), 30, lambda: node.call("CLUSTER", "NODES").decode())
     for node in nodes:
         assert not complaints(node)
         assert not node.call("CLUSTER", "EVENTS", "KIND", "close")
@@ -44,8 +44,8 @@ def test_a_wrong_secret_is_said_once_and_in_words(make_node):
     seed = "127.0.0.1:%d" % (good.port + 10000)
     wrong = make_node(cluster_secret="the-secret-of-another-cluster", cluster_seeds=seed)
     wrong.start()
-    assert process.wait_until(lambda: complaints(wrong) and complaints(good), 20), wrong.log_text()
+    poll_until(lambda: complaints(wrong) and complaints(good), 20, wrong.log_text)
     tries = closed(good)
-    assert process.wait_until(lambda: closed(good) >= tries + 3, 30), "it has given up"
+    poll_until(lambda: closed(good) >= tries + 3, 30, "it has given up")
     assert len(complaints(wrong)) == 1 and "compare cluster-secret" in complaints(wrong)[0], complaints(wrong)
     assert len(complaints(good)) == 1 and "does not know this node's cluster-secret" in complaints(good)[0]

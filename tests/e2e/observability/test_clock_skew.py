@@ -9,7 +9,7 @@ from typing import Any
 from conftest import skein_only
 from support import doctor, harness, stops
 from support.quorum import MakeNode
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 SKEW = 120

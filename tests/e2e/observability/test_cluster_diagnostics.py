@@ -2,9 +2,9 @@
 
 import pytest
 
-import process
 import resp
 from support import harness
+from support.waits import poll_until
 
 
 def error(client, *words):
@@ -40,7 +40,7 @@ def test_events_tell_what_happened_newest_first(make_cluster):
 
     def failed():
         return [e for e in maps(nodes[0].call("CLUSTER", "EVENTS", "KIND", "fail")) if lost in e[b"text"]]
-    assert process.wait_until(failed, 30), nodes[0].call("CLUSTER", "EVENTS")
+    poll_until(failed, 30, lambda: nodes[0].call("CLUSTER", "EVENTS"))
     events = maps(nodes[0].call("CLUSTER", "EVENTS", "COUNT", "1000"))
     ids = [event[b"id"] for event in events]
     assert ids == sorted(ids, reverse=True)

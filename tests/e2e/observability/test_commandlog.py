@@ -5,7 +5,7 @@ import pytest
 import peers
 import resp
 from conftest import skein_only
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -7,11 +7,11 @@ from typing import Any, Callable
 
 import pytest
 
-import process
 from conftest import skein_only
 from support import doctor, harness
 from support.browser import PATIENCE, Page, get
 from support.stateful_set import Pods
+from support.waits import poll_until
 
 # Selenium is imported where it is used: the default tier collects this file without having it installed.
 pytestmark = [skein_only,
@@ -76,7 +76,7 @@ def test_texts_of_users_are_texts(make_node: Callable[..., harness.Node], chromi
 
 def test_the_password_is_asked_for(make_node: Callable[..., harness.Node], chromium: Any) -> None:
     node = make_node(cluster_enabled="no", requirepass="se:cret").launch()
-    assert process.wait_until(lambda: answers(node), PATIENCE)
+    poll_until(lambda: answers(node), PATIENCE)
     for path in ("/", "/main.js", "/cluster.json", "/history.json", "/nodes/%s.json" % ("0" * 40)):
         for login in ("", "default:wrong", "default:", "admin:se:cret"):
             status, headers, body = get(node, path, login)
@@ -155,7 +155,7 @@ def test_charts_show_the_time_before_the_page_was_opened(make_cluster: Callable[
     lost, observer, _ = make_cluster(3)
     lost_id = lost.node_id()
     doctor.write_keys(lost, 77)
-    assert process.wait_until(lambda: '"keys":77' in get(observer, "/history.json")[2], PATIENCE, 0.2)
+    poll_until(lambda: '"keys":77' in get(observer, "/history.json")[2], PATIENCE, interval=0.2)
     lost.kill()
     page = Page(chromium, observer)
     page.await_that(lambda: page.texts("[data-key=Keys] :is(b, .peak)") == ["0", "peak 77"])

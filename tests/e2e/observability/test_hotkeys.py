@@ -7,7 +7,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.hot_keys import pairs, report
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -8,11 +8,11 @@ from typing import Callable, Iterator
 
 import pytest
 
-import process
 from conftest import skein_only
 from support import harness
 from support.http_port import get, metrics
 from support.loading import Held
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -39,7 +39,7 @@ def test_a_node_that_knows_no_slots_is_alive_but_not_ready(make_node: Callable[.
     status, _, text = get(port, "/readyz")
     assert status == 503 and "no owner for 16384 of 16384 slots" in text
     node.call("CLUSTER", "ADDSLOTSRANGE", 0, harness.SLOTS - 1)
-    assert process.wait_until(lambda: get(port, "/readyz")[0] == 200, 10)
+    poll_until(lambda: get(port, "/readyz")[0] == 200, 10)
 
 
 def test_a_node_that_loads_is_alive_but_not_ready(held: Callable[..., Held]) -> None:
@@ -52,12 +52,12 @@ def test_a_node_that_loads_is_alive_but_not_ready(held: Callable[..., Held]) -> 
             return get(port, "/livez")[0] == 200
         return False
 
-    assert process.wait_until(answers, 10)
+    poll_until(answers, 10)
     status, _, text = get(port, "/readyz")
     assert status == 503 and "data is being loaded" in text
     assert metrics(port)["redis_loading_dump_file"][()] == 1
     slow.release()
-    assert process.wait_until(lambda: get(port, "/readyz")[0] == 200, 20)
+    poll_until(lambda: get(port, "/readyz")[0] == 200, 20)
 
 
 @pytest.mark.core
@@ -95,7 +95,7 @@ def test_metrics_need_no_password_and_no_place_among_clients(make_node: Callable
             return get(port, "/readyz")[0] == 200
         return False
 
-    assert process.wait_until(ready, 10)
+    poll_until(ready, 10)
     with node.client() as client:
         assert client.call("AUTH", "secret") == b"OK"
         assert metrics(port)["redis_connected_clients"][()] == 1
@@ -108,7 +108,7 @@ def test_a_replica_is_ready_once_it_has_the_data(make_node: Callable[..., harnes
     primary.call("SET", "key", "value")
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     port = replica.directives["http_port"]
-    assert process.wait_until(lambda: get(port, "/readyz")[0] == 200 and replica.call("GET", "key") == b"value", 20)
+    poll_until(lambda: get(port, "/readyz")[0] == 200 and replica.call("GET", "key") == b"value", 20)
     link = (("master_host", "127.0.0.1"), ("master_port", str(primary.port)))
     assert metrics(port)["redis_master_link_up"] == {link: 1}
     assert metrics(port)["redis_master_sync_in_progress"] == {link: 0}
@@ -135,7 +135,7 @@ def test_who_opens_more_connections_than_there_are_keeps_nobody_away(node: harne
         with contextlib.suppress(OSError, http.client.HTTPException):
             return get(port, "/livez")[0] == 200
         return False
-    assert process.wait_until(is_served, 10)
+    poll_until(is_served, 10)
 
 
 def test_a_port_that_is_taken_is_named(make_node: Callable[..., harness.Node]) -> None:
@@ -191,4 +191,4 @@ def test_replication_is_told_by_shard(make_node: Callable[..., harness.Node]) ->
         received = list(here.get("skein_replica_log_received", {}).values())
         return received == list(there.get("skein_flow_log_received", {}).values()) and received not in ([], [0])
 
-    assert process.wait_until(told, 20)
+    poll_until(told, 20)

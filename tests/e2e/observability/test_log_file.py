@@ -2,9 +2,9 @@
 
 import pytest
 
-import process
 from conftest import skein_only
 from support.log_lines import provoke
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -24,30 +24,31 @@ def lines(path):
     return [line for line in path.read_text(encoding="utf-8").splitlines() if "protocol error" in line]
 
 
-def holds(path, count):
+def await_lines(path, count):
     """The line is written behind the client's back."""
-    return process.wait_until(lambda: path.exists() and len(lines(path)) == count, 10)
+    poll_until(lambda: path.exists() and len(lines(path)) == count, 10)
 
 
 def test_a_log_that_is_moved_away_is_there_again_with_the_next_line(node, log):
     provoke(node)
-    assert holds(log, 1)
+    await_lines(log, 1)
     for number in (1, 2):
         moved = log.with_suffix(".%d" % number)
         log.rename(moved)
         provoke(node)
-        assert holds(log, 1) and len(lines(moved)) == 1
+        await_lines(log, 1)
+        assert len(lines(moved)) == 1
     log.unlink()
     provoke(node)
-    assert holds(log, 1)
+    await_lines(log, 1)
 
 
 def test_a_log_that_is_copied_and_truncated(node, log):
     provoke(node)
-    assert holds(log, 1)
+    await_lines(log, 1)
     log.write_bytes(b"")
     provoke(node)
-    assert holds(log, 1)
+    await_lines(log, 1)
     assert b"\0" not in log.read_bytes(), "what comes next is appended, not written where the old end was"
 
 
@@ -55,10 +56,10 @@ def test_a_folder_that_vanishes_and_comes_back(node, log):
     away = log.parent.with_name("away")
     log.parent.rename(away)
     provoke(node)
-    assert holds(away / "node.log", 1), "lines go on where they went"
+    await_lines(away / "node.log", 1)  # lines go on where they went
     log.parent.mkdir()
     provoke(node)
-    assert holds(log, 1)
+    await_lines(log, 1)
 
 
 def test_a_full_disk_is_no_reason_to_stop(make_node):
@@ -72,17 +73,17 @@ def test_a_full_disk_is_no_reason_to_stop(make_node):
 def test_the_standard_streams_by_name(make_node, name):
     node = make_node(logfile=name).start()
     provoke(node)
-    assert holds(node.log, 1)
+    await_lines(node.log, 1)
 
 
 def test_the_level_at_run_time(node, log):
     provoke(node)
-    assert holds(log, 1)
+    await_lines(log, 1)
     assert node.call("CONFIG", "SET", "loglevel", "warning") == b"OK"
     provoke(node)
     assert node.call("CONFIG", "SET", "loglevel", "notice") == b"OK"
     provoke(node)
-    assert holds(log, 2)
+    await_lines(log, 2)
 
 
 def test_errors_stand_in_the_log_once(make_node, tmp_path):

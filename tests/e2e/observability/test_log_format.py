@@ -10,7 +10,7 @@ import pytest
 
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -8,13 +8,13 @@ from typing import Any, Callable
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.http_port import get, metrics
 from support.log_lines import provoke
 from support.startup import Manager
+from support.waits import poll_until
 
 pytestmark = [skein_only, pytest.mark.core]
 
@@ -79,7 +79,7 @@ def test_metrics_are_served_during_a_busy_script(node: harness.Node, port: int) 
     with node.client() as client:
         client.send("EVAL", "while true do end", 1, "key")
         with pytest.raises(resp.Error, match="BUSY"):
-            process.wait_until(lambda: node.call("GET", "key") is None, 30)
+            poll_until(lambda: node.call("GET", "key") is None, 30)
         status, _, text = get(port, "/metrics")
         assert status == 200 and 'redis_db_keys{db="db0"} 1\n' in text
         assert get(port, "/livez")[0] == 200

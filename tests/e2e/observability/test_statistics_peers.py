@@ -9,7 +9,7 @@ import peers
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

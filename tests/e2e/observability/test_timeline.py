@@ -16,7 +16,7 @@ import resp
 from conftest import skein_only
 from support import harness, http_port, migrations, quorum, unsharded
 from support.admin_tool import Factory, admin, admin_json, at
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")

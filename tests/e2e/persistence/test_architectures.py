@@ -10,6 +10,7 @@ import digests
 import resp
 from benchmarks import mixed_data
 from support import harness, replicas
+from support.waits import await_that
 
 pytestmark = pytest.mark.architectures
 Pair = list[harness.Node]
@@ -91,7 +92,7 @@ def test_a_folder_moves_to_the_other_architecture(pair: Pair) -> None:
     mixed_data.fill(node.port, 600)
     write(node, 1)
     node.call("BGREWRITEAOF")
-    replicas.await_that(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0")
+    await_that(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0")
     write(node, 2)
     before = state(node)
     assert node.terminate() == 0

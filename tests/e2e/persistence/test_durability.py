@@ -9,6 +9,7 @@ import pytest
 import resp
 from conftest import skein_only
 from support import harness
+from support.waits import await_thread, poll_until
 
 WRITERS = 4
 SHARDS = (1, 2, 4)
@@ -116,8 +117,7 @@ def load_then_kill(node, round_number, seconds):
     time.sleep(seconds)  # The instant of the kill is random: there is no event to wait for.
     node.kill()
     for writer in writers:
-        writer.join(30)
-        assert not writer.is_alive()
+        await_thread(writer)
         assert writer.error is None, repr(writer.error)
     return writers
 
@@ -171,7 +171,7 @@ def test_L05_no_policy_lets_a_dying_process_take_what_it_acknowledged(make_node,
     time.sleep(0.4)  # As above: the instant is random.
     node.kill()
     for thread in threads:
-        thread.join(30)
+        await_thread(thread)
     node.start()
     node.await_state("ok")
     with node.client(timeout=30) as client:
@@ -229,7 +229,7 @@ def test_L21_a_clean_end_loses_nothing_and_exits_with_0(make_node, way, shards):
         code = node.wait()
     assert code == 0, node.log_text()[-2000:]
     for writer in writers:
-        writer.join(30)
+        await_thread(writer)
         assert writer.error is None, repr(writer.error)
     node.start()
     node.await_state("ok")
@@ -269,7 +269,7 @@ def test_expiry_goes_on_across_a_restart(make_node):
         soon = client.call("PEXPIRETIME", "soon")
     node.kill()
     # The key's life ends while the node is down.
-    assert harness.process.wait_until(lambda: time.time() * 1000 > soon, 10)
+    poll_until(lambda: time.time() * 1000 > soon, 10)
     node.start()
     node.await_state("ok")
     with node.client() as client:

@@ -20,7 +20,8 @@ from conftest import skein_only
 from support import harness, runbooks
 from support.admin_tool import admin, at
 from support.redis_primary import BINARIES, MakeNode, start_primary, start_replica
-from support.replicas import await_that, follow
+from support.replicas import follow
+from support.waits import await_that
 
 pytestmark = skein_only
 each_peer = pytest.mark.parametrize("peer", BINARIES)

@@ -10,7 +10,8 @@ from conftest import skein_only
 from support import harness
 from support.migrations import begin, ended, fill, move, stored
 from support.persistence import MakeNode
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 pytestmark = [skein_only, pytest.mark.legacy,

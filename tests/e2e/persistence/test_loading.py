@@ -6,11 +6,11 @@ from typing import Any, Callable
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.loading import KEYS, Held
+from support.waits import poll_until
 from support.wire import Wire
 
 pytestmark = skein_only
@@ -28,9 +28,7 @@ def await_answer(node: harness.Node, *words: Any) -> Any:
         except OSError:
             return None
 
-    said = process.wait_until(answer, 30)
-    assert said, node.log_text()
-    return said[0]
+    return poll_until(answer, 30, node.log_text)[0]
 
 
 @pytest.mark.parametrize("cluster", ["yes", "no"])
@@ -41,7 +39,7 @@ def test_a_node_that_reads_its_data_says_so(held: Callable[..., Held], cluster: 
     assert await_answer(node, "PING") == LOADING
     for words in (("GET", "key:1"), ("SET", "key:1", "y"), ("DBSIZE",), ("FLUSHALL",), ("BGSAVE",)):
         assert await_answer(node, *words) == LOADING, words
-    assert process.wait_until(lambda: node.info("persistence")["loading_total_bytes"] != "0", 10), "it does not read"
+    poll_until(lambda: node.info("persistence")["loading_total_bytes"] != "0", 10, "it does not read")
     info = node.info("persistence")
     assert info["loading"] == "1" and info["async_loading"] == "0"
     assert abs(int(info["loading_start_time"]) - time.time()) < 60
@@ -66,7 +64,7 @@ def test_it_ends_at_once_and_changes_nothing(held: Callable[..., Held], how: str
     assert await_answer(node, "PING") == LOADING
     # The port is open a moment before the file is there.
     pid_file = node.folder / "node.pid"
-    assert process.wait_until(lambda: pid_file.exists() and pid_file.read_text().strip() == str(node.process.pid), 10)
+    poll_until(lambda: pid_file.exists() and pid_file.read_text().strip() == str(node.process.pid), 10)
     asked = time.monotonic()
     if how == "SIGTERM":
         assert node.terminate() == 0
@@ -111,21 +109,21 @@ def test_a_replica_takes_over_from_a_primary_that_reads_for_long(make_cluster: C
     replica.call("CLUSTER", "REPLICATE", old)
     key = next("k%d" % index for index in range(1000) if harness.owner(nodes, "k%d" % index) is nodes[0])
     assert nodes[0].call("SET", key, "1") == b"OK"
-    assert process.wait_until(lambda: replica.info("replication").get("master_link_status") == "up", 20)
+    poll_until(lambda: replica.info("replication").get("master_link_status") == "up", 20)
     harness.await_voters([*nodes, replica])
     hold = Held(nodes[0], faulty_calls)
     nodes[0].kill()
     hold.launch()
     assert await_answer(nodes[0], "SET", key, "2") == LOADING
-    assert process.wait_until(lambda: replica.info("replication")["role"] == "master", 30), replica.log_text()[-2000:]
+    poll_until(lambda: replica.info("replication")["role"] == "master", 30, lambda: replica.log_text()[-2000:])
     assert await_answer(nodes[0], "SET", key, "2") == LOADING
     replica.await_state("ok")
     assert replica.call("SET", key, "3") == b"OK"
     hold.release()
-    assert process.wait_until(lambda: nodes[0].info("replication").get("master_link_status") == "up", 30)
+    poll_until(lambda: nodes[0].info("replication").get("master_link_status") == "up", 30)
     with nodes[0].client() as client:
         client.call("READONLY")
-        assert process.wait_until(lambda: client.call("GET", key) == b"3", 10)
+        poll_until(lambda: client.call("GET", key) == b"3", 10)
 
 
 def slots(node: harness.Node) -> set[str]:
@@ -163,9 +161,9 @@ def test_a_replica_that_is_being_filled_is_not_ready(make_node: Callable[..., ha
         return all(health(node, of) == as_what and (of in slots(node)) == read_from for node in nodes)
 
     def not_ready() -> None:
-        assert process.wait_until(lambda: replica.info("persistence")["loading"] == "1", 20), replica.log_text()[-2000:]
+        poll_until(lambda: replica.info("persistence")["loading"] == "1", 20, lambda: replica.log_text()[-2000:])
         assert await_answer(replica, "PING") == LOADING
-        assert process.wait_until(lambda: shown("loading", False), 20), [health(node, of) for node in nodes]
+        poll_until(lambda: shown("loading", False), 20, lambda: [health(node, of) for node in nodes])
 
     try:
         not_ready()
@@ -177,12 +175,12 @@ def test_a_replica_that_is_being_filled_is_not_ready(make_node: Callable[..., ha
         assert of in replica.call("CLUSTER", "NODES").decode()
         # Halfway, and nobody there to go on.
         wire.cut()
-        assert process.wait_until(lambda: replica.info("replication")["master_sync_in_progress"] == "0", 20)
+        poll_until(lambda: replica.info("replication")["master_sync_in_progress"] == "0", 20)
         not_ready()
     finally:
         wire.limit = None
     wire.mend()
-    assert process.wait_until(lambda: shown("online", True), 30), [health(node, of) for node in nodes]
+    poll_until(lambda: shown("online", True), 30, lambda: [health(node, of) for node in nodes])
     assert replica.call("PING") == b"PONG"
     assert replica.info("persistence")["loading"] == "0"
     assert "master_sync_read_bytes" not in replica.info("replication")

@@ -4,11 +4,11 @@ import threading
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that, linked, replication
+from support.replicas import linked, replication
+from support.waits import await_that, await_thread, poll_until
 from support.wire import Wire
 
 pytestmark = skein_only
@@ -89,18 +89,18 @@ def test_L05_from_rdb_to_the_log_under_load(make, policy):
     for load in loads:
         load.start()
     assert node.call("BGSAVE") == b"Background saving started"
-    assert process.wait_until(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "0", 30)
+    poll_until(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "0", 30)
     assert node.call("CONFIG", "SET", "appendonly", "yes") == b"OK"
     assert node.call("CONFIG", "GET", "appendonly") == [b"appendonly", b"yes"]
-    assert process.wait_until(lambda: switched_on(node), 30), node.info("persistence")
+    poll_until(lambda: switched_on(node), 30, lambda: node.info("persistence"))
     assert node.info("persistence")["aof_last_bgrewrite_status"] == "ok"
     assert node.call("CONFIG", "SET", "save", "") == b"OK"
     assert node.call("CONFIG", "REWRITE") == b"OK"
     reached = [load.acknowledged for load in loads]
-    assert process.wait_until(lambda: all(load.acknowledged > at + 50 for load, at in zip(loads, reached)), 30)
+    poll_until(lambda: all(load.acknowledged > at + 50 for load, at in zip(loads, reached)), 30)
     node.kill()
     for load in loads:
-        load.join(10)
+        await_thread(load)
         assert not load.errors, load.errors
     node.ready()
     with node.client() as client:
@@ -156,7 +156,7 @@ def test_a_replica_s_log_is_switched_on_while_it_follows(make_node):
     with primary.client() as client:
         client.pipeline([["SET", "key:%d" % number, "v" * 60] for number in range(2_000)])
         assert replica.call("REPLICAOF", "127.0.0.1", primary.port) == b"OK"
-        assert process.wait_until(lambda: client.call("WAIT", 1, 100) == 1, 10)
+        poll_until(lambda: client.call("WAIT", 1, 100) == 1, 10)
         assert replica.call("CONFIG", "SET", "appendonly", "yes") == b"OK"
         client.call("SET", "last", "1")
         assert client.call("WAITAOF", 0, 1, 1000) == [0, 0]
@@ -231,10 +231,10 @@ def test_off_and_on_under_load(make):
             assert client.call("CONFIG", "SET", "appendonly", "yes") == b"OK"
         assert client.call("WAITAOF", 1, 0, 0) == [1, 0]
     reached = [load.acknowledged for load in loads]
-    assert process.wait_until(lambda: all(load.acknowledged > at + 20 for load, at in zip(loads, reached)), 30)
+    poll_until(lambda: all(load.acknowledged > at + 20 for load, at in zip(loads, reached)), 30)
     node.kill()
     for load in loads:
-        load.join(10)
+        await_thread(load)
         assert not load.errors, load.errors
     node.ready()
     with node.client() as client:
@@ -329,7 +329,7 @@ def test_nothing_is_switched_during_a_full_synchronization(make_node, logged):
     assert replica.call("DBSIZE") == MANY
     if logged == "yes":
         assert b"started" in replica.call("BGREWRITEAOF")
-        assert process.wait_until(lambda: switched_on(replica), 30)
+        poll_until(lambda: switched_on(replica), 30)
     switched_after_it(primary, replica, logged)
     assert replica.call("DBSIZE") == MANY + 1
 

@@ -10,11 +10,11 @@ import redis
 
 import launcher
 import peers
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.persistence import await_idle
+from support.waits import await_thread, poll_until
 
 SHARDS = (1, 2, 4)
 
@@ -145,7 +145,7 @@ def test_l17_rewrite_under_load_then_sigkill(make_node, shards):
     node.call("BGREWRITEAOF")  # and while one runs
     node.kill()
     stop.set()
-    writer.join(30)
+    await_thread(writer)
     node.start()
     with node.client() as client:
         assert client.call("DBSIZE") >= 2000
@@ -224,7 +224,7 @@ def test_save_point_fires(make_node):
         client.call("CONFIG", "SET", "save", "1 5")
         for index in range(5):
             client.call("SET", "k%d" % index, "v")
-    assert process.wait_until(lambda: node.info("persistence")["rdb_changes_since_last_save"] == "0", 15)
+    poll_until(lambda: node.info("persistence")["rdb_changes_since_last_save"] == "0", 15)
     assert (node.folder / "by-time.rdb").exists()
 
 
@@ -240,7 +240,7 @@ def test_log_is_rewritten_by_growth(make_node):
         fields = node.info("persistence")  # writes during the first rewrite can make a second one necessary
         return int(fields["aof_rewrites"]) >= 1 and int(fields["aof_current_size"]) < 200_000
 
-    assert process.wait_until(rewritten, 15)
+    poll_until(rewritten, 15)
     await_idle(node)
     assert node.info("persistence")["aof_last_bgrewrite_status"] == "ok"
     assert node.call("GET", "same") == b"x" * 500
@@ -338,7 +338,7 @@ def test_resetstat_resets_what_redis_resets(make_node):
     node = make_node(cluster_enabled="no", appendonly="yes").start()
     with node.client() as client:
         client.call("SET", "a", "1", "PX", 1)
-        assert process.wait_until(lambda: node.info("stats")["expired_keys"] == "1", 10)
+        poll_until(lambda: node.info("stats")["expired_keys"] == "1", 10)
         client.call("GET", "a")
         assert client.call("SAVE") == b"OK"
         assert client.call("BGREWRITEAOF").startswith(b"Background")

@@ -5,11 +5,11 @@ import shutil
 
 import pytest
 
-import process
 from conftest import skein_only
 from support import harness
 from support.admin_tool import Factory, admin, at
 from support.released_data import RELEASED, RELEASES, expected, held
+from support.waits import poll_until
 
 pytestmark = [skein_only, pytest.mark.core]
 
@@ -54,7 +54,7 @@ def test_a_replica_group_opens_whole_and_goes_on(make_node, released):
         info = replica.info("replication")
         return info["role"] == "slave" and info["master_link_status"] == "up"
 
-    assert process.wait_until(follows, 30), replica.info("replication")
+    poll_until(follows, 30, lambda: replica.info("replication"))
     assert held(replica) == want
     with primary.client() as client:
         client.call("SET", "new", "1")

@@ -9,7 +9,8 @@ import resp
 from conftest import skein_only
 from support import harness, typed_keys
 from support.persistence import await_idle
-from support.replicas import await_that, caught_up, follow, linked
+from support.replicas import caught_up, follow, linked
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -7,7 +7,7 @@ import pytest
 from conftest import skein_only
 from support import doctor, harness, migrations
 from support.quorum import MakeNode
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

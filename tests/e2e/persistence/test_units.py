@@ -17,8 +17,9 @@ from support import harness, quorum
 from support.cross_shard_writes import (INCREMENT, KEYS, KEYS_OF, OPTIONS, SHARDS, Make, add_replica, await_values,
                                         incrementing, make_primary, serving, values)
 from support.harness import Node
-from support.replicas import await_that, caught_up, linked, replication
+from support.replicas import caught_up, linked, replication
 from support.runbooks import AOF
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

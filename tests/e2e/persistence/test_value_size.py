@@ -12,7 +12,8 @@ import resp
 from conftest import skein_only
 from support import harness, migrations, runbooks
 from support.redis_primary import MakeNode, attach, await_offset, everything, start_primary
-from support.replicas import await_that, caught_up, follow, replication
+from support.replicas import caught_up, follow, replication
+from support.waits import await_that
 
 pytestmark = skein_only
 SIZE = 18 << 20

@@ -19,6 +19,7 @@ import resp
 from benchmarks import bench_commands, bench_flood, bench_latency, bench_quorum, bench_replay, bench_traffic, servers
 from conftest import skein_only
 from support import harness
+from support.waits import poll_until
 from test_runner import links
 
 PAGES = [harness.ROOT / "README.md", *sorted((harness.ROOT / "docs").glob("*.md"))]
@@ -185,7 +186,7 @@ def test_up_status_down(ops: Ops) -> None:
     assert code == 1 and "ops/down" in said
 
     # A node that dies is told of, and comes back with the next ops/up.
-    with harness.resp.Client(port + 1) as client:
+    with resp.Client(port + 1) as client:
         client.send("SHUTDOWN", "NOSAVE")
         client.at_end()
     code, said = ops("status")
@@ -337,7 +338,7 @@ def test_bench_stops_its_servers_on_sigterm(tmp_path: pathlib.Path) -> None:
         children = pathlib.Path("/proc/%d/task/%d/children" % (bench.pid, bench.pid)).read_text("ascii").split()
         bench.terminate()
     assert len(children) >= 3
-    assert process.wait_until(lambda: not any(process.start_time(int(pid)) for pid in children), 10)
+    poll_until(lambda: not any(process.start_time(int(pid)) for pid in children), 10)
 
 
 @skein_only

@@ -13,7 +13,7 @@ import sanitizers
 from conftest import skein_only
 from support import harness, model_commands, proxies
 from support.proxies import TAGS, await_blocked, connect, error_of
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 Nodes = list[harness.Node]

@@ -11,8 +11,8 @@ from benchmarks import private_network
 from conftest import skein_only
 from support import harness, proxies
 from support.proxies import MakeNode, connect, error_of
-from support.replicas import await_that
 from support.tls_site import Site
+from support.waits import await_that
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")

@@ -13,7 +13,8 @@ import resp
 from conftest import skein_only
 from support import harness, migrations, proxies
 from support.proxies import MakeNode, await_blocked, connect, error_of
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 SLOT = harness.key_slot("b")

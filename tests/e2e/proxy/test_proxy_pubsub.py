@@ -12,7 +12,7 @@ import resp
 from conftest import skein_only
 from support import harness, proxies
 from support.proxies import TAGS, MakeNode, connect
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 SCRIPT = "return redis.call('PUBLISH', 'news', ARGV[1])"

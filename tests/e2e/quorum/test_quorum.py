@@ -12,7 +12,8 @@ from conftest import skein_only
 from support import harness, scaled
 from support.quorum import (MakeNode, await_in_sync, await_value, await_verified, await_writable, cut_replication,
                             field, form)
-from support.replicas import await_that, replication
+from support.replicas import replication
+from support.waits import await_that
 
 pytestmark = skein_only
 

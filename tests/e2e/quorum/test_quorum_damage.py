@@ -14,7 +14,8 @@ import resp
 from conftest import skein_only
 from support import doctor, harness, runbooks
 from support.quorum import MakeNode, await_in_sync, await_writable, field, form, logs
-from support.replicas import await_that, replication
+from support.replicas import replication
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -9,7 +9,7 @@ import resp
 from conftest import skein_only
 from support import harness, proxies
 from support.quorum import PATIENT, MakeNode, await_value, form
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

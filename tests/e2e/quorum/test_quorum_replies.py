@@ -17,7 +17,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.quorum import MakeNode, await_value, cut_replication, form
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 LIBRARY = "#!lua name=lib\nredis.register_function('version', function() return %d end)"

@@ -5,11 +5,11 @@ import random
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness, quorum, stops
 from support.quorum import MakeNode
+from support.waits import poll_until
 
 pytestmark = skein_only
 ON = {"appendonly": "yes", "write_commit": "quorum"}
@@ -21,7 +21,7 @@ def start_with(node: harness.Node, directives: dict[str, str]) -> bool:
     """Whether they were accepted. If not, it follows the remedy."""
     node.directives.update(directives)
     node.launch()
-    assert process.wait_until(lambda: not node.is_running() or stops.ask([node], "PING"), 60)
+    poll_until(lambda: not node.is_running() or stops.ask([node], "PING"), 60)
     if node.is_running():
         return True
     assert node.wait() == 2 and "Start it with 'appendonly yes'" in node.log_text()[-1000:], node.log_text()

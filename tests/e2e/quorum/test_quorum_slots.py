@@ -7,7 +7,8 @@ from support import harness, scaled, typed_keys
 from support.balancing import await_status
 from support.migrations import Appender, begin, ended, fill, move, stored
 from support.quorum import SETTINGS, MakeNode, await_in_sync, await_state, await_writable, field, form, logs
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 SLOT = harness.key_slot("b")

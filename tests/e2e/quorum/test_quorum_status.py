@@ -5,12 +5,12 @@ from typing import Any, Callable
 
 import pytest
 
-import process
 from conftest import skein_only
 from support import doctor, harness
 from support.browser import Page, get
 from support.doctor import PATIENCE, apply, await_findings, findings
 from support.quorum_trio import QUORUM, Factory, await_info, read, write
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -70,7 +70,7 @@ def test_advice_adds_a_replica_and_a_voter(make_groups: Factory, make_node: Fact
     for _ in range(2):
         new = make_node(**QUORUM).start()
         doctor.follow(primary, "too-few-voters", NEW_PORT=new.port)
-        assert process.wait_until(lambda: primary.node_id().encode() in new.call("CLUSTER", "NODES"), PATIENCE)
+        poll_until(lambda: primary.node_id().encode() in new.call("CLUSTER", "NODES"), PATIENCE)
     await_findings(primary, "too-few-voters", 0)
     await_findings(primary, "no-status", 0)
     apply(await_findings(primary, "one-in-sync-copy")[0])
@@ -97,7 +97,7 @@ def test_advice_replaces_a_voter(make_trio: Factory, make_node: Factory) -> None
 def test_advice_lowers_min_replicas(make_trio: Factory) -> None:
     primary, replica, voter = make_trio(min_replicas_to_write=1)
     replica.kill()
-    assert process.wait_until(lambda: metric(primary, "skein_quorum_stopped") == 1, PATIENCE)
+    poll_until(lambda: metric(primary, "skein_quorum_stopped") == 1, PATIENCE)
     (finding,) = await_findings(voter, "too-few-in-sync")
     assert b"has stopped" in finding[b"text"]
     apply(finding)
@@ -113,7 +113,7 @@ def test_advice_recovers_from_a_lost_majority(make_trio: Factory, survivor: int,
     node = others.pop(survivor)
     for other in reversed(others):
         other.kill()
-    assert process.wait_until(lambda: any(one[b"severity"] == b"problem" for one in findings(node, code)), PATIENCE)
+    poll_until(lambda: any(one[b"severity"] == b"problem" for one in findings(node, code)), PATIENCE)
     apply(await_findings(node, code)[0])
     assert read(node) == b"kept"
     doctor.follow(node, "past-takeover")
@@ -162,8 +162,8 @@ def test_advice_promotes_a_stale_replica_only_with_a_warning(make_trio: Factory)
     primary.kill()
     replica.start()
     await_info([replica], "in_sync", 1)
-    assert process.wait_until(lambda: any(one[b"commands"] for one in findings(voter, "no-in-sync-copy")),
-                              PATIENCE), findings(voter)
+    poll_until(lambda: any(one[b"commands"] for one in findings(voter, "no-in-sync-copy")), PATIENCE,
+               lambda: findings(voter))
     (finding,) = await_findings(voter, "no-in-sync-copy")
     assert finding[b"may-lose"].startswith(b"ACKNOWLEDGED WRITES") and b":%d" % primary.port in finding[b"fix"]
     apply(finding)
@@ -180,8 +180,8 @@ def test_advice_restarts_a_shard_whose_only_copy_is_gone(make_trio: Factory) -> 
     shutil.rmtree(primary.folder / "appendonlydir")
     primary.start()
     # A stopped primary is flagged as failing, although it answers.
-    assert process.wait_until(lambda: any(b"has lost its data" in one[b"text"] for one in findings(voter)),
-                              PATIENCE), findings(voter)
+    poll_until(lambda: any(b"has lost its data" in one[b"text"] for one in findings(voter)), PATIENCE,
+               lambda: findings(voter))
     apply(await_findings(voter, "no-in-sync-copy")[0])
     assert read(primary) is None
     await_findings(primary, "not-ready", 0)
@@ -200,9 +200,8 @@ def test_advice_restarts_a_shard_whose_directories_were_all_replaced(make_trio: 
     for node in (primary, replica):
         node.start()
     for node in nodes:
-        assert process.wait_until(
-            lambda: any(b"has lost its data" in one[b"text"] for one in findings(node, "no-in-sync-copy")),
-            PATIENCE), findings(node)
+        poll_until(lambda: any(b"has lost its data" in one[b"text"] for one in findings(node, "no-in-sync-copy")),
+                   PATIENCE, lambda: findings(node))
     (finding,) = await_findings(primary, "no-in-sync-copy")
     apply(finding)
     (owner,) = [node for node in nodes if b"-p %d " % node.port in finding[b"commands"][0]]
@@ -235,7 +234,7 @@ def test_advice_after_a_primary_was_forgotten(make_groups: Factory, restarted: b
     await_findings(observer, "shard-down")
     observer.call("CLUSTER", "FORGET", forgotten)
     for node, _ in others:
-        assert process.wait_until(lambda: forgotten.encode() not in node.call("CLUSTER", "NODES"), PATIENCE)
+        poll_until(lambda: forgotten.encode() not in node.call("CLUSTER", "NODES"), PATIENCE)
     (finding,) = await_findings(observer, "shard-down")
     assert finding[b"fix"].endswith(b":%d." % replica.port) and finding[b"may-lose"].startswith(b"ALL KEYS")
     assert not findings(observer, "slots-unassigned") and not findings(observer, "node-down")
@@ -255,7 +254,7 @@ def test_status_shows_the_mode_and_why_a_shard_has_stopped(make_trio: Factory) -
 
     assert status().splitlines()[0].endswith("write-commit quorum on")
     replica.kill()
-    assert process.wait_until(lambda: "stopped: an in-sync replica" in status(), PATIENCE)
+    poll_until(lambda: "stopped: an in-sync replica" in status(), PATIENCE)
 
 
 @pytest.mark.skipif(not shutil.which("chromedriver"), reason="Chromium is not installed: run ops/install full")

@@ -9,7 +9,8 @@ import resp
 from conftest import skein_only
 from support import formation, harness, scaled
 from support.quorum import SETTINGS, MakeNode, await_in_sync, await_state, await_value, field, form, logs
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")

@@ -11,7 +11,8 @@ from conftest import skein_only
 from support import harness
 from support.quorum import (SAFE_NODE_TIMEOUT, SETTINGS, MakeNode, await_in_sync, await_value, await_voters,
                             await_writable, field, form)
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")

@@ -9,7 +9,8 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.cluster_replicas import contents, replicate
-from support.replicas import await_that, caught_up, frozen, linked, replication, served
+from support.replicas import caught_up, frozen, linked, replication, served
+from support.waits import await_that
 
 pytestmark = skein_only
 

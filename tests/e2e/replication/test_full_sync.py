@@ -15,7 +15,8 @@ from conftest import skein_only
 from support import harness, quorum
 from support.migrations import join, tags_of
 from support.redis_primary import start_primary
-from support.replicas import Load, await_that, caught_up, content, follow, linked, replication, same
+from support.replicas import Load, caught_up, content, follow, linked, replication, same
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -10,7 +10,8 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.cluster_replicas import replicate, same
-from support.replicas import Load, await_that, caught_up, linked, replication
+from support.replicas import Load, caught_up, linked, replication
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -15,7 +15,8 @@ from support import harness
 from support.doctor import apply, await_findings
 from support.lost_data import (KEYS, TAGS, Make, await_following, await_primary, await_status, lose_data, origin, shard,
                                write)
-from support.replicas import await_that, caught_up, follow, frozen, linked, replication, served
+from support.replicas import caught_up, follow, frozen, linked, replication, served
+from support.waits import await_that
 
 pytestmark = skein_only
 

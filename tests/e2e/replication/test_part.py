@@ -7,7 +7,8 @@ import pytest
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that, content, linked, replication, same
+from support.replicas import content, linked, replication, same
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

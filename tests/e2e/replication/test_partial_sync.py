@@ -12,7 +12,8 @@ import launcher
 from conftest import skein_only
 from support import doctor, harness, random_writes
 from support.lost_data import KEYS, await_following, await_primary, await_status, shard, write
-from support.replicas import Load, await_that, caught_up, follow, frozen, linked, replication, same
+from support.replicas import Load, caught_up, follow, frozen, linked, replication, same
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

@@ -16,6 +16,7 @@ from conftest import skein_only
 from support import harness, random_writes, replicas, typed_keys
 from support.redis_replicas import await_caught_up, state
 from support.tls_site import Site
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -151,7 +152,7 @@ def test_slots_that_come_and_go(make_node: Make, follow: Follow) -> None:
     assert len(random_writes.picture(nodes[0])) > 10
     for source, target in (nodes, nodes[::-1]):
         source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 8191, "NODE", target.node_id())
-        replicas.await_that(lambda: not source.info("keyspace"))
+        await_that(lambda: not source.info("keyspace"))
         await_caught_up(nodes[1], replica)
         random_writes.assert_same(nodes[1], replica)
     assert full_syncs(nodes[1]) == 1
@@ -226,5 +227,5 @@ def test_a_redis_8_that_does_not_load_the_rdb_gets_an_older_version(make_node: M
             lines = (line for line in stream if line.strip())
             ids.add(next(lines).split()[1])
             assert stream.read(int(next(lines)[1:]))[:9] == head.encode()
-        replicas.await_that(lambda: not state(node))
+        await_that(lambda: not state(node))
     assert len(ids) == 6

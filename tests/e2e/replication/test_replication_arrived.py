@@ -6,7 +6,8 @@ import threading
 import pytest
 
 from conftest import skein_only
-from support.replicas import await_that, caught_up, follow, frozen, linked, replication
+from support.replicas import caught_up, follow, frozen, linked, replication
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -7,7 +7,8 @@ import pytest
 import resp
 from conftest import skein_only
 from support import harness
-from support.replicas import TIMEOUT, await_that, caught_up, follow, linked, replication, same
+from support.replicas import caught_up, follow, linked, replication, same
+from support.waits import TIMEOUT, await_that
 from support.wire import Wire
 
 pytestmark = skein_only

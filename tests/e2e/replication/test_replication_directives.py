@@ -5,7 +5,8 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support.replicas import Load, await_that, caught_up, follow, frozen, linked, replication, same
+from support.replicas import Load, caught_up, follow, frozen, linked, replication, same
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -4,7 +4,8 @@ import pytest
 
 from conftest import skein_only
 from support import harness, tls_site
-from support.replicas import Load, await_that, caught_up, content, follow, linked, replication, same
+from support.replicas import Load, caught_up, content, follow, linked, replication, same
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

@@ -14,7 +14,8 @@ import redis
 
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that, linked, replication
+from support.replicas import linked, replication
+from support.waits import await_that
 
 pytestmark = skein_only
 

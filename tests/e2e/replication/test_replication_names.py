@@ -8,7 +8,8 @@ import pytest
 
 from conftest import skein_only
 from support import harness
-from support.replicas import await_that, caught_up, follow, linked, replication
+from support.replicas import caught_up, follow, linked, replication
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -15,6 +15,7 @@ import resp
 from conftest import skein_only
 from support import harness, replicas, typed_keys
 from support.sync_stream import ask, read_bulk, read_change
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -81,7 +82,7 @@ def test_the_changes_begin_where_the_rdb_ends(node: harness.Node, tmp_path: path
         typed_keys.call_all(peer, changes)
         assert typed_keys.content(peer) == typed_keys.content(node)
     stream.close()
-    replicas.await_that(lambda: listed(node) == 0)
+    await_that(lambda: listed(node) == 0)
 
 
 def test_limits_and_refusals(make_node: Make) -> None:
@@ -101,16 +102,16 @@ def test_limits_and_refusals(make_node: Make) -> None:
     node.call("CONFIG", "SET", "client-output-buffer-limit", "replica 2mb 0 0")
     with ask(node, "SYNC") as deaf:
         read_bulk(deaf)
-        replicas.await_that(lambda: node.call("SET", "a", b"x" * (1 << 20)) and "does not keep up" in node.log_text())
+        await_that(lambda: node.call("SET", "a", b"x" * (1 << 20)) and "does not keep up" in node.log_text())
     node.call("REPLICAOF", "127.0.0.1", harness.free_port())
-    replicas.await_that(lambda: ask(node, "SYNC").readline().startswith(b"-NOMASTERLINK"))
+    await_that(lambda: ask(node, "SYNC").readline().startswith(b"-NOMASTERLINK"))
 
 
 def test_a_node_stops_while_it_writes_the_rdb(node: harness.Node) -> None:
     typed_keys.call_all(node, [["SET", key, os.urandom(10000)] for key in typed_keys.names(300)])
     node.call("CONFIG", "SET", "snapshot-max-rate", 10000)
     with ask(node, "SYNC"), ask(node, "SYNC"):
-        replicas.await_that(lambda: listed(node) == 2)
+        await_that(lambda: listed(node) == 2)
         assert node.terminate(timeout=10) == 0
 
 
@@ -121,7 +122,7 @@ def test_all_replication_traffic_is_counted(make_node: Make) -> None:
 
     def await_count(node: harness.Node, direction: str, values: int) -> None:
         field = "total_net_repl_%s_bytes" % direction
-        replicas.await_that(lambda: int(node.info("stats")[field]) // size == values, lambda: node.info("stats")[field])
+        await_that(lambda: int(node.info("stats")[field]) // size == values, lambda: node.info("stats")[field])
 
     primary.call("SET", "in the snapshot", os.urandom(size))
     replicas.follow(replica, primary)
@@ -129,12 +130,12 @@ def test_all_replication_traffic_is_counted(make_node: Make) -> None:
     await_count(replica, "input", 1)
     replica.call("CONFIG", "SET", "masterauth", "wrong")
     replica.call("CLIENT", "KILL", "TYPE", "master")
-    replicas.await_that(lambda: listed(primary) == 0)
+    await_that(lambda: listed(primary) == 0)
     primary.call("SET", "from the AOF", os.urandom(size))
     replica.call("CONFIG", "SET", "masterauth", "")
     await_count(primary, "output", 2)
     await_count(replica, "input", 2)
-    replicas.await_that(lambda: "from the AOF up to" in primary.log_text())
+    await_that(lambda: "from the AOF up to" in primary.log_text())
     with ask(primary, "SYNC") as stream:
         read_bulk(stream)
         await_count(primary, "output", 4)

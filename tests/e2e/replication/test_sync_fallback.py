@@ -13,7 +13,8 @@ from conftest import skein_only
 from support import harness
 from support.migrations import join
 from support.redis_primary import MakeNode, attach, start_primary
-from support.replicas import await_that, caught_up, content, linked, replication, same
+from support.replicas import caught_up, content, linked, replication, same
+from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only

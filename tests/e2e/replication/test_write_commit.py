@@ -10,12 +10,12 @@ from typing import Callable, Iterator
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.migrations import join
-from support.replicas import await_that, frozen, linked, replication
+from support.replicas import frozen, linked, replication
+from support.waits import await_that, poll_until
 from support.wire import Wire
 
 pytestmark = skein_only
@@ -28,7 +28,7 @@ def pair(make_node: Callable[..., harness.Node]) -> Iterator[list[harness.Node]]
     seeds = ["127.0.0.1:%d" % (port + 10000) for port in ports]
     nodes = [make_node(port=port, cluster_seeds=seeds, cluster_primaries=2, cluster_replicas=1, appendonly="yes",
                        write_commit="replica", client_loops=2, storage_shards=2).start() for port in ports]
-    assert process.wait_until(lambda: all(paired(node) for node in nodes), 30)
+    poll_until(lambda: all(paired(node) for node in nodes), 30)
     yield nodes
 
 
@@ -89,13 +89,13 @@ def test_no_acknowledged_write_is_lost_with_the_primary_and_its_disk(pair: list[
     writers = [threading.Thread(target=write, args=(offset,)) for offset in range(8)]
     for writer in writers:
         writer.start()
-    assert process.wait_until(lambda: len(acknowledged) > 500, 60)
+    poll_until(lambda: len(acknowledged) > 500, 60)
     os.kill(primary.process.pid, signal.SIGKILL)
     primary.process.wait()
     shutil.rmtree(primary.folder)
     for writer in writers:
         writer.join()
-    assert process.wait_until(lambda: role(replica) == "master" and replica.cluster_info()["cluster_state"] == "ok", 30)
+    poll_until(lambda: role(replica) == "master" and replica.cluster_info()["cluster_state"] == "ok", 30)
     with replica.client() as client:
         lost = [index for index in acknowledged if client.call("GET", tag + str(index)) != str(index).encode()]
     assert not lost, "%d of %d acknowledged writes" % (len(lost), len(acknowledged))
@@ -127,7 +127,7 @@ def test_nobody_is_refused_while_a_replica_takes_over_by_agreement(pair: list[ha
         thread.start()
     try:
         assert replica.call("CLUSTER", "FAILOVER") == b"OK"
-        assert process.wait_until(lambda: role(replica) == "master" and "MOVED" in answers, 20), answers
+        poll_until(lambda: role(replica) == "master" and "MOVED" in answers, 20, lambda: answers)
     finally:
         stop.set()
         for thread in clients:

@@ -15,8 +15,8 @@ import resp
 from conftest import skein_only
 from support import harness, typed_keys
 from support.migrations import as_fields, begin, ended, fill, jobs, join, libraries_at_work, move, stored, tags_of
-from support.replicas import await_that
 from support.tls_site import Site
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

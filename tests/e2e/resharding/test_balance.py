@@ -9,6 +9,7 @@ import resp
 from conftest import skein_only
 from support import formation, harness, scaled
 from support.balancing import await_status, status
+from support.waits import poll_until
 
 pytestmark = skein_only
 MakeNode = Callable[..., harness.Node]
@@ -24,7 +25,7 @@ def test_from_three_primaries_to_six_and_back(make_node: MakeNode) -> None:
     with scaled.counting(old[0]):
         for node in new:
             node.call("CLUSTER", "MEET", "127.0.0.1", old[0].port)
-        assert process.wait_until(lambda: all(status(node)["joining_primaries"].count(",") == 2 for node in old), 30)
+        poll_until(lambda: all(status(node)["joining_primaries"].count(",") == 2 for node in old), 30)
         assert not any(map(scaled.slots, new))
         refused = harness.run([harness.ROOT / "ops" / "rebalance", "127.0.0.1:%d" % old[0].port], check=False)
         assert "is receiving slots through cluster-auto-balance" in refused.stdout
@@ -50,8 +51,7 @@ def test_a_drain_is_cancelled_and_outlives_a_restart_and_a_failover(make_node: M
     nodes = formation.make(make_node, 6, cluster_primaries=3, cluster_balance_rate=100, appendonly="yes", hz=100)
     for node in nodes:
         node.start()
-    assert process.wait_until(
-        lambda: all(formation.shape(node) == (harness.SLOTS, [1, 1, 1], "ok") for node in nodes), 30)
+    poll_until(lambda: all(formation.shape(node) == (harness.SLOTS, [1, 1, 1], "ok") for node in nodes), 30)
     primary, *others = [node for node in nodes if scaled.slots(node)]
     replica = next(node for node in nodes if node.info("replication").get("master_port") == str(primary.port))
     scaled.fill([primary, *others])
@@ -74,7 +74,7 @@ def test_a_drain_is_cancelled_and_outlives_a_restart_and_a_failover(make_node: M
     primary.start().await_state("ok")
     assert status(primary)["state"] == "draining"
     await_status(replica, state="draining")
-    assert process.wait_until(lambda: replica.info("replication").get("master_link_status") == "up", 30)
+    poll_until(lambda: replica.info("replication").get("master_link_status") == "up", 30)
     primary.kill()
     replica.call("CONFIG", "SET", "cluster-balance-rate", 0)
     await_status(replica, state="drained")

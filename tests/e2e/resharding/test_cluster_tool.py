@@ -18,6 +18,7 @@ import peers
 from conftest import skein_only
 from support import harness, replicas, typed_keys
 from support.migrations import fill, libraries_at_work, tags_of
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -71,11 +72,11 @@ def add(nodes: list[harness.Node], newcomer: harness.Node, primary: harness.Node
     nodes.append(newcomer)
     harness.await_whole(nodes)
     if primary:
-        replicas.await_that(lambda: replicas.linked(newcomer))
+        await_that(lambda: replicas.linked(newcomer))
 
 
 def await_same(primary: harness.Node, replica: harness.Node) -> None:
-    replicas.await_that(lambda: primary.call("DEBUG", "DIGEST") == replica.call("DEBUG", "DIGEST"))
+    await_that(lambda: primary.call("DEBUG", "DIGEST") == replica.call("DEBUG", "DIGEST"))
 
 
 def test_a_cluster_grows_and_shrinks(make_node: Make) -> None:
@@ -100,7 +101,7 @@ def test_a_cluster_grows_and_shrinks(make_node: Make) -> None:
         harness.await_whole(nodes)
         assert first.call("DBSIZE") == 0
         assert typed_keys.content(new) == before
-        replicas.await_that(lambda: of_first.call("DBSIZE") == 0 and of_new.call("DBSIZE") == new.call("DBSIZE"))
+        await_that(lambda: of_first.call("DBSIZE") == 0 and of_new.call("DBSIZE") == new.call("DBSIZE"))
         tool("rebalance", address(first), "--cluster-weight", new.node_id() + "=0", "--cluster-pipeline", 100)
         harness.await_whole(nodes)
     assert (owned(new), new.call("DBSIZE")) == ("", 0)
@@ -166,7 +167,7 @@ def test_fix_after_a_failover(make_cluster: Callable[..., list[harness.Node]], m
     source.call("MIGRATE", "127.0.0.1", target.port, "", 0, 5000, "KEYS", *keys[::3])
     harness.await_voters(nodes, later_ms=0)
     heir.call("CLUSTER", "FAILOVER")
-    replicas.await_that(lambda: replicas.linked(primaries[side]))
+    await_that(lambda: replicas.linked(primaries[side]))
     harness.await_whole(nodes)
     tool("fix", address(heir))
     harness.await_whole(nodes)

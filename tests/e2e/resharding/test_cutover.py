@@ -11,7 +11,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.migrations import begin, ended, move, stored, tags_of
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

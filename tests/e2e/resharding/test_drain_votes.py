@@ -6,7 +6,7 @@ import resp
 from conftest import skein_only
 from support import harness, quorum, stops
 from support.quorum import MakeNode
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 

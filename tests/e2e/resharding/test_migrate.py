@@ -13,8 +13,9 @@ import launcher
 import peers
 import resp
 from conftest import skein_only
-from support import harness, replicas, typed_keys
+from support import harness, typed_keys
 from support.tls_site import Site
+from support.waits import await_that
 
 Make = Callable[..., harness.Node]
 Pair = tuple[harness.Node, harness.Node]
@@ -232,7 +233,7 @@ def test_keys_go_with_a_slot_that_is_taken_away(pair: Pair) -> None:
     target.call("CLUSTER", "SETSLOT", SLOT, "NODE", target.node_id())
     harness.await_whole(pair)
     assert said(source, "DBSIZE", "CLUSTER SETSLOT %d STABLE" % SLOT) == [1001, b"OK"]
-    replicas.await_that(lambda: source.call("KEYS", "*") == [b"c"])
+    await_that(lambda: source.call("KEYS", "*") == [b"c"])
     source.kill()
     assert source.start().call("DBSIZE") == 1
 

@@ -18,7 +18,8 @@ import faulty_disk
 from conftest import skein_only
 from support import harness, typed_keys
 from support.migrations import ENDED, Appender, begin, fill, jobs, join, move, stored, tags_of
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 from targets.partitions import Partitions
 
 pytestmark = skein_only

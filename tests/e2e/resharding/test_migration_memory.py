@@ -13,7 +13,7 @@ import resp
 from conftest import skein_only
 from support import doctor, harness, scaled
 from support.migrations import begin, ended, jobs, join, move, stored, tags_of
-from support.replicas import await_that
+from support.waits import await_that
 
 pytestmark = skein_only
 Factory = Callable[..., Any]

@@ -7,7 +7,8 @@ import pytest
 from conftest import skein_only
 from support import harness
 from support.migrations import begin, ended, fill, jobs, join, move, stored
-from support.replicas import await_that, follow, frozen
+from support.replicas import follow, frozen
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

@@ -7,10 +7,10 @@ import signal
 import subprocess
 from typing import Any, Callable
 
-import process
 import resp
 from conftest import skein_only
 from support import formation, harness, scaled, tls_site
+from support.waits import poll_until
 
 pytestmark = skein_only
 PROGRAM = str(harness.ROOT / "ops" / "rebalance")
@@ -58,8 +58,7 @@ def test_it_goes_on_when_the_source_fails_over(make_node: Any) -> None:
     nodes = formation.make(make_node, 6, cluster_primaries=3, write_commit="replica", appendonly="yes")
     for node in nodes:
         node.start()
-    assert process.wait_until(
-        lambda: sum(node.info("replication").get("master_link_status") == "up" for node in nodes) == 3, 30)
+    poll_until(lambda: sum(node.info("replication").get("master_link_status") == "up" for node in nodes) == 3, 30)
     harness.await_voters(nodes)
     source, *others = [node for node in nodes if scaled.slots(node)]
     scaled.fill([source, *others])

@@ -15,7 +15,8 @@ from conftest import skein_only
 from support import harness
 from support.migrations import join, stored, tags_of
 from support.quorum import cut_replication
-from support.replicas import await_that, caught_up, linked
+from support.replicas import caught_up, linked
+from support.waits import await_that
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]

@@ -14,7 +14,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.migrations import ended, move, stored, tags_of
-from support.replicas import await_that
+from support.waits import await_that
 
 sys.path.append(str(harness.ROOT / "storage"))
 from format_reader import crc32c  # noqa: E402

@@ -16,9 +16,10 @@ from support import harness
 from support.blocked_clients import wait
 from support.migrations import begin, ended, join, move
 from support.placement import spread_clients
-from support.replicas import await_that, linked
+from support.replicas import linked
 from support.startup import base, check_both
 from support.tls_site import Site
+from support.waits import await_that
 
 pytestmark = skein_only
 MakeNode = Callable[..., harness.Node]

@@ -11,9 +11,10 @@ import time
 
 import pytest
 
-import process
+import resp
 from conftest import skein_only
 from support import harness
+from support.waits import poll_until
 
 pytestmark = skein_only
 
@@ -190,13 +191,13 @@ class Watch:
     def __enter__(self):
         # A link each way to each of the others.
         self.links = [2 * (len(self.nodes) - 1)] * len(self.nodes)
-        assert process.wait_until(lambda: [connections(node) for node in self.nodes] == self.links, 20)
+        poll_until(lambda: [connections(node) for node in self.nodes] == self.links, 20)
         self.before = [view(node) for node in self.nodes]
         return self
 
     def __exit__(self, kind, value, traceback):
         if kind is None:
-            assert process.wait_until(lambda: [connections(node) for node in self.nodes] == self.links, 20)
+            poll_until(lambda: [connections(node) for node in self.nodes] == self.links, 20)
             assert [view(node) for node in self.nodes] == self.before
             for node in self.nodes:
                 assert node.cluster_info()["cluster_state"] == "ok"
@@ -205,7 +206,7 @@ class Watch:
 def grows(node, reason, attack):
     before = closes(node).get(reason, 0)
     result = attack()
-    assert process.wait_until(lambda: closes(node).get(reason, 0) > before, 10), "%s: %s" % (reason, closes(node))
+    poll_until(lambda: closes(node).get(reason, 0) > before, 10, lambda: "%s: %s" % (reason, closes(node)))
     return result
 
 
@@ -262,7 +263,7 @@ def test_garbage_and_malformed_frames(plain):
             peer = Peer(node).say(hello(member) + frame(MESSAGE, data, data[0] >> 3))
             assert peer.frame()[0] == HELLO
             peer.say(frame(MESSAGE, failed(member), 8))
-            assert process.wait_until(lambda: announced() == wanted, 10), node.cluster_info()
+            poll_until(lambda: announced() == wanted, 10, node.cluster_info)
             peer.socket.close()
 
 
@@ -285,7 +286,7 @@ def test_half_open_and_slow_connections(plain):
 
         refused, earlier = closes(node).get("address-limit", 0), ended()
         idle = [socket.create_connection(("127.0.0.1", node.port + 10000)) for _ in range(1000)]
-        assert process.wait_until(lambda: ended() - earlier >= 1000, 20), closes(node)
+        poll_until(lambda: ended() - earlier >= 1000, 20, lambda: closes(node))
         assert closes(node)["address-limit"] > refused
         for connection in idle:
             connection.close()
@@ -323,7 +324,7 @@ def test_without_the_secret_nothing_is_said(secret):
                 connection.sendall(hello(nonce=os.urandom(32)))
             except OSError:
                 pass
-        assert process.wait_until(lambda: closes(node).get("address-limit", 0) > refused, 10)
+        poll_until(lambda: closes(node).get("address-limit", 0) > refused, 10)
         for connection in half:
             connection.close()
     assert SECRET not in node.log_text()
@@ -350,8 +351,8 @@ def test_secrets_rotate_on_a_live_cluster(secret):
         for node in secret:
             assert node.cluster_info()["cluster_state"] == "ok"
         return sum(closes(node).get("secret-withdrawn", 0) for node in secret) >= 6
-    assert process.wait_until(renewed, 30)
-    assert process.wait_until(lambda: all(connections(node) == 4 for node in secret), 20)
+    poll_until(renewed, 30)
+    poll_until(lambda: all(connections(node) == 4 for node in secret), 20)
     assert [view(node) for node in secret] == before
     assert [node.cluster_info().get("cluster_stats_messages_failed_sent", "0") for node in secret] == fails
     for node in secret:
@@ -367,12 +368,12 @@ def test_a_secret_that_protects_nothing_is_refused(make_node, tmp_path):
     node = make_node(cluster_secret=SECRET).start()
     with node.client() as client:
         for value in ("short", "x" * 40, "a-good-secret-of-some-length short", 'with"quotes"in it'):
-            with pytest.raises(harness.resp.Error) as error:
+            with pytest.raises(resp.Error) as error:
                 client.call("CONFIG", "SET", "cluster-secret", value)
             assert value.split(" ", maxsplit=1)[0] not in str(error.value)
         file = tmp_path / "secrets"
         file.write_text("the first of the file\nthe second of the file\n", encoding="ascii")
-        with pytest.raises(harness.resp.Error):
+        with pytest.raises(resp.Error):
             client.call("CONFIG", "SET", "cluster-secret-file", str(file))  # one of the two, not both
         assert client.call("CONFIG", "SET", "cluster-secret", "", "cluster-secret-file", str(file)) == b"OK"
         client.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
@@ -457,6 +458,6 @@ def test_the_bus_over_tls(make_node, certificates):
         for each in nodes:
             assert each.cluster_info()["cluster_state"] == "ok"
         return sum(closes(each).get("tls-renewed", 0) for each in nodes) >= 6
-    assert process.wait_until(renewed, 30)
-    assert process.wait_until(lambda: all(connections(each) == 4 for each in nodes), 20)
+    poll_until(renewed, 30)
+    poll_until(lambda: all(connections(each) == 4 for each in nodes), 20)
     harness.await_whole(nodes)

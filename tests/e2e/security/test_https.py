@@ -12,11 +12,11 @@ from typing import Any
 
 import pytest
 
-import process
 from conftest import skein_only
 from support import doctor, harness, http_port
 from support.startup import base, check_both
 from support.tls_site import Site
+from support.waits import poll_until
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -125,7 +125,7 @@ def test_https_and_the_expiry_metric_follow_the_tls_settings(make: Make, site: S
 
     before = expiry()
     site.issue("renewed", days=1)
-    assert process.wait_until(lambda: expiry() < before, PATIENCE)
+    poll_until(lambda: expiry() < before, PATIENCE)
     assert http_port.metrics(node.directives["http_port"])["skein_tls_certificate_expiry_timestamp_seconds"] == {
         (("directive", "tls-cert-file"),): expiry()}
     node.call("CONFIG", "SET", "tls-protocols", "TLSv1.2", "tls-ciphers", "ECDHE-RSA-AES128-GCM-SHA256")
@@ -173,7 +173,7 @@ def test_idle_and_mistaken_clients_are_limited_and_released(make: Make, site: Si
             stack.enter_context(dial(node)).sendall(opening)
         assert get(node, "/livez", site)[0] == get(node, "/livez")[0] == 200
         assert descriptors() < before + 256
-    assert process.wait_until(lambda: descriptors() <= before, 20)
+    poll_until(lambda: descriptors() <= before, 20)
     assert "TLS handshake on https-port failed" in node.log_text()
 
 

@@ -15,7 +15,8 @@ import resp
 from conftest import skein_only
 from support import doctor, harness, scaled
 from support.logins import SECRET, accepts, library, log_in_as, replicate
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 Factory = Callable[..., Any]

@@ -11,11 +11,11 @@ import time
 
 import pytest
 
-import process
 import resp
 from conftest import skein_only
 from support import harness
 from support.tls_site import Site
+from support.waits import poll_until
 
 MEBIBYTE = 1 << 20
 
@@ -76,7 +76,7 @@ def test_tls_alone_with_port_zero(make_node, site):
         done = harness.run(["redis-cli", "-p", port, *site.words(), "ping"], check=False)
         return done.stdout == "PONG\n"
 
-    assert process.wait_until(serves, 20), node.log_text()
+    poll_until(serves, 20, node.log_text)
     assert harness.run(["redis-cli", "-p", port, "ping"], check=False).stdout != "PONG\n", "without TLS nobody answers"
     shards = harness.run(["redis-cli", "-p", port, *site.words(), "cluster", "shards"]).stdout
     assert "tls-port\n%d" % port in shards and "\nport\n" not in shards
@@ -117,7 +117,7 @@ def test_redis_benchmark(make_tls, site):
         done = harness.run(["redis-benchmark", "-p", node.tls_port, *site.words(), "-t", "set,get", "-n", 20000, "-P",
                             pipeline, "-c", 20, "-r", 1000, "--csv"], timeout=120)
         assert '"SET"' in done.stdout and '"GET"' in done.stdout and "rror" not in done.stdout, done.stdout
-    assert process.wait_until(lambda: clients(node) == 1, 10)
+    poll_until(lambda: clients(node) == 1, 10)
 
 
 def test_long_pipelines_and_large_values(make_tls, site):
@@ -209,7 +209,7 @@ def test_L01_garbage_half_a_handshake_and_silence(make_tls, site):
         assert client.call("PING") == b"PONG", "who has shaken hands has no deadline"
     assert stat(node, "tls_handshake_failures") == failures + 4
     assert stat(node, "tls_handshake_timeouts") == timeouts + 20
-    assert process.wait_until(lambda: clients(node) == 1, 10), clients(node)
+    poll_until(lambda: clients(node) == 1, 10, lambda: clients(node))
 
 
 @skein_only
@@ -247,7 +247,7 @@ def test_L04_L35_churn_of_handshakes_while_another_measures(make_tls, site):
     measuring.join()
     assert not errors, errors
     assert stat(node, "tls_handshakes") == handshakes + 500
-    assert process.wait_until(lambda: clients(node) == 1, 10), clients(node)
+    poll_until(lambda: clients(node) == 1, 10, lambda: clients(node))
     waits.sort()
     print("%d PINGs beside 500 handshakes: median %.2f ms, p99 %.2f ms, longest %.2f ms"
           % (len(waits), statistics.median(waits) * 1e3, waits[len(waits) * 99 // 100] * 1e3, waits[-1] * 1e3))
@@ -264,7 +264,7 @@ def test_L03_a_full_house_is_refused_and_counted(make_tls, site):
             resp.Client(node.tls_port, context=site.context())
         after = resp.fields(second.call("INFO", "stats"))["rejected_connections"]
         assert int(after) == int(before) + 1
-    assert process.wait_until(lambda: clients(node) == 1, 10)
+    poll_until(lambda: clients(node) == 1, 10)
     with resp.Client(node.tls_port, context=site.context()) as client:
         assert client.call("PING") == b"PONG"
 
@@ -374,7 +374,7 @@ def test_an_expired_certificate_is_said_in_the_log(make_tls, site):
     pair = {"tls_cert_file": site.path("expired.crt"), "tls_key_file": site.path("expired.key")}
     says = "'tls-cert-file %s': the certificate expired on " % pair["tls_cert_file"]
     node = make_tls(**pair)
-    assert process.wait_until(lambda: says in node.log_text(), 20)
+    poll_until(lambda: says in node.log_text(), 20)
     checked = harness.run([*node.command(), "--check-config", "--port", harness.free_port()], cwd=node.folder)
     assert says in checked.stdout
     good = make_tls()

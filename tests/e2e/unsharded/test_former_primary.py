@@ -17,7 +17,8 @@ import resp
 from conftest import skein_only
 from support import harness, sentinels, unsharded
 from support.quorum import MakeNode
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -15,8 +15,9 @@ import resp
 from conftest import skein_only
 from support import harness, quorum, sentinels, unsharded
 from support.quorum import MakeNode
-from support.replicas import await_that, linked
+from support.replicas import linked
 from support.tls_site import Site
+from support.waits import await_that
 
 pytestmark = skein_only
 

@@ -18,9 +18,10 @@ from conftest import skein_only
 from support import doctor, harness, quorum, unsharded
 from support.admin_tool import admin, admin_json, at
 from support.quorum import MakeNode
-from support.replicas import await_that, caught_up, linked
+from support.replicas import caught_up, linked
 from support.tls_site import Site
 from support.unsharded import MODES, replies
+from support.waits import await_that
 
 pytestmark = skein_only
 Nodes = list[harness.Node]

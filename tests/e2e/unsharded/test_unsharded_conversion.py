@@ -7,13 +7,12 @@ from typing import Any
 
 import pytest
 
-import process
 from conftest import skein_only
 from support import doctor, harness, quorum, runbooks, unsharded
 from support.quorum import MakeNode
 from support.released_data import RELEASED, RELEASES, expected, held
-from support.replicas import await_that
 from support.unsharded import MODES, replies
+from support.waits import await_that, happens_within
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
@@ -103,7 +102,7 @@ def test_replicas_without_the_data_yet_are_not_elected(make_node: MakeNode, mode
     harness.await_voters(nodes)
     converted.kill()
     empty[0].await_state("fail")
-    assert not process.wait_until(lambda: any(node.call("ROLE")[0] == b"master" for node in empty), 3)
+    assert not happens_within(lambda: any(node.call("ROLE")[0] == b"master" for node in empty), 3)
     for node in empty + [converted.start()]:
         node.call("CONFIG", "SET", "masterauth", "")
     doctor.expect_keys(unsharded.await_settled(nodes)[0])

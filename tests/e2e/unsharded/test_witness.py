@@ -7,7 +7,8 @@ from conftest import skein_only
 from support import doctor, formation, harness, quorum, scaled, stops
 from support.admin_tool import admin, admin_json, at
 from support.quorum import MakeNode
-from support.replicas import await_that, linked
+from support.replicas import linked
+from support.waits import await_that
 
 pytestmark = skein_only
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
