@@ -13,7 +13,7 @@ import faulty_disk
 import launcher
 import redis_server
 import sanitizers
-from support import harness, runbooks
+from support import clusters, harness, runbooks
 from support.wire import Wire
 
 # The modules with further fixtures.
@@ -83,9 +83,7 @@ def make_alone(request, make_node):
 def make_cluster(make_node):
     """make_cluster(count, **directives) gives started nodes that form a cluster."""
     def make(count=3, **directives):
-        nodes = [make_node(**directives).start() for _ in range(count)]
-        harness.form(nodes)
-        return nodes
+        return clusters.form(make_node(**directives) for _ in range(count))
 
     return make
 
@@ -97,9 +95,7 @@ def cluster(tmp_path_factory):
     nodes = [harness.Node(folder / ("node-%d" % index), client_loops=2, storage_shards=2, appendonly="yes")
              for index in range(3)]
     try:
-        for node in nodes:
-            node.start()
-        harness.form(nodes)
+        clusters.form(nodes)
         yield nodes
     finally:
         for node in nodes:

@@ -6,7 +6,7 @@ import pytest
 
 import drivers
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.harness import Node
 from support.replicas import linked, replication
 from support.waits import await_that
@@ -38,10 +38,10 @@ def test_no_acknowledged_job_is_lost_in_a_cluster(make_cluster: Callable[..., li
     directives = {"client_loops": 2, "storage_shards": 2, "appendonly": "yes", "write_commit": "replica"}
     nodes = make_cluster(3, **directives)
     primary, replica = harness.owner(nodes, "{jobs}"), make_node(**directives).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
     await_that(lambda: linked(replica))
-    harness.await_voters([*nodes, replica])
+    clusters.await_voters([*nodes, replica])
     acknowledged = acknowledged_until_killed(primary)
     await_that(lambda: replica.call("SET", "{jobs}:taken-over", "yes"), lambda: replica.log_text()[-3000:])
     assert acknowledged - succeeded_on(replica) == set()

@@ -5,7 +5,7 @@ import pytest
 import process
 from cells import Node
 from disks import Disk
-from support import harness
+from support import clusters, harness
 from support.waits import poll_until
 
 NODE_TIMEOUT = 1.5
@@ -23,9 +23,7 @@ def cluster(tmp_path, faulty_calls):
     nodes[0].environment.update(disk.environment())
     nodes += [Node(tmp_path / ("node-%d" % index), **common) for index in (1, 2)]
     try:
-        for node in nodes:
-            node.start()
-        harness.form(nodes)
+        clusters.form(nodes)
         yield nodes, disk
     finally:
         disk.set()

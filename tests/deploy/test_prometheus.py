@@ -15,7 +15,7 @@ import resp
 from conftest import Objects
 from prometheus import PATIENCE, prometheus
 from rendered_chart import MONITORING, of
-from support import harness
+from support import clusters, harness
 from support.tls_site import Site
 from support.waits import poll_until
 
@@ -85,7 +85,7 @@ def cluster(make_nodes: Callable[..., Nodes], tmp_path: pathlib.Path) -> Nodes:
     site.issue("node", days=30)
     nodes[0].call("CONFIG", "SET", "tls-cert-file", site.path("node.crt"), "tls-key-file", site.path("node.key"),
                   "tls-auth-clients", "no", "tls-port", harness.free_port())
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     poll_until(lambda: sorted(map(replicas, nodes)) == [0, 0, 0, 1, 1, 1], PATIENCE)
     return nodes
 
@@ -190,7 +190,7 @@ def test_panels_have_data_and_alerts_fire(cluster: Nodes, render: Callable[..., 
 def test_lost_writes_are_told_of_a_pod_that_comes_back_with_another_address(
         make_nodes: Callable[..., Nodes], render: Callable[..., Objects], tmp_path: pathlib.Path) -> None:
     nodes = make_nodes(2, cluster_primaries=1, cluster_replicas=1, appendonly="yes")
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     poll_until(lambda: sorted(map(replicas, nodes)) == [0, 1], PATIENCE)
     primary, replica = sorted(nodes, key=replicas, reverse=True)
     elsewhere = harness.free_port()

@@ -10,7 +10,7 @@ import tempfile
 
 import pytest
 
-from support import harness
+from support import clusters, harness
 from support.replicas import linked, replication
 from support.waits import await_that
 
@@ -102,8 +102,6 @@ def groups(request, in_memory, tmp_path):
                           cluster_node_timeout=timeout) for index in range(6)]
     clients = []
     try:
-        for node in nodes:
-            node.start()
         yield at_work(nodes, clients, programs, tmp_path)
     finally:
         for one in clients:
@@ -113,11 +111,7 @@ def groups(request, in_memory, tmp_path):
 
 
 def at_work(nodes, clients, programs, folder):
-    harness.form(nodes[:3])
-    harness.introduce(nodes[0], nodes[3:])
-    for primary, replica in zip(nodes, nodes[3:]):
-        await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
-    made = Groups(nodes, clients)
+    made = Groups(clusters.form(nodes, "PPP012"), clients)
     made.await_whole()
     for name, program in programs.items():
         clients.append(Client(name, program, [node.port for node in nodes], folder))

@@ -1,7 +1,6 @@
-"""Attaches replicas in a cluster, and compares their data with that of the primary."""
+"""Compares the data of a cluster replica with that of its primary."""
 
-from support.replicas import caught_up, linked, replication
-from support.waits import await_that
+from support.replicas import caught_up
 
 
 def contents(node):
@@ -20,8 +19,3 @@ def contents(node):
 def same(primary, replica):
     caught_up(primary, replica)
     assert contents(primary) == contents(replica)
-
-
-def replicate(replica, primary):
-    await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
-    await_that(lambda: linked(replica), lambda: "%s\n%s" % (replication(replica), replica.log_text()[-3000:]))

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import resp
-from support import harness
+from support import clusters, harness
 from support.harness import Node
 from support.waits import await_that
 
@@ -37,7 +37,7 @@ def make_primary(make_node: Make, **directives: Any) -> Node:
 
 def add_replica(make_node: Make, primary: Node, **directives: Any) -> Node:
     replica = make_node(**{**OPTIONS, **directives}).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
     return replica
 

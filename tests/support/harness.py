@@ -16,7 +16,6 @@ import time
 import launcher
 import ports
 import redis_server  # noqa: F401
-from support.waits import await_that, poll_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BINARY = os.environ.get("SKEIN_NODE") or str(ROOT / "bazel-bin" / "node" / "skein-node")
@@ -70,7 +69,7 @@ class Node(launcher.Server):
 
 
 def spread(count):
-    """The (first, last) slots of each of `count` nodes, as form() gives them out."""
+    """The (first, last) slots of each of `count` nodes, as clusters.form() gives them out."""
     bounds = [SLOTS * index // count for index in range(count + 1)]
     return [(bounds[index], bounds[index + 1] - 1) for index in range(count)]
 
@@ -79,62 +78,6 @@ def owner(nodes, key):
     """The node of a freshly formed cluster that owns a key."""
     slot = key_slot(key)
     return next(node for node, (first, last) in zip(nodes, spread(len(nodes))) if first <= slot <= last)
-
-
-def form(nodes):
-    """Slots spread evenly, nodes met; returns when every node says that the cluster is well."""
-    for index, (node, (first, last)) in enumerate(zip(nodes, spread(len(nodes)))):
-        node.call("CLUSTER", "ADDSLOTSRANGE", first, last)
-        node.call("CLUSTER", "SET-CONFIG-EPOCH", index + 1)
-    introduce(nodes[0], nodes[1:])
-    await_whole(nodes)
-
-
-def introduce(member: Node, newcomers: list[Node]) -> None:
-    """Repeats CLUSTER MEET until it takes effect, because a handshake can time out on a busy machine."""
-    def all_known() -> bool:
-        listed = member.call("CLUSTER", "NODES").decode()
-        missing = [node for node in newcomers if node.node_id() not in listed]
-        for node in missing:
-            member.call("CLUSTER", "MEET", node.announced, node.port)
-        return not missing
-
-    poll_until(all_known, 30, lambda: member.log_text()[-2000:])
-
-
-def meet(newcomer, node):
-    """A node without slots becomes one more of a cluster that is well."""
-    known = str(int(node.cluster_info()["cluster_known_nodes"]) + 1)
-    introduce(newcomer, [node])
-    poll_until(lambda: newcomer.cluster_info()["cluster_known_nodes"] == known and
-               newcomer.cluster_info()["cluster_state"] == "ok", 30, lambda: newcomer.log_text()[-2000:])
-
-
-def await_whole(nodes, timeout=30):
-    """Every node knows every other, and all see the same owners."""
-    def whole():
-        views = set()
-        for node in nodes:
-            state = node.cluster_info()
-            if state["cluster_state"] != "ok" or int(state["cluster_known_nodes"]) != len(nodes):
-                return False
-            views.add(tuple(sorted(slots_by_node(node).items())))
-        return len(views) == 1
-
-    await_that(whole, lambda: "the nodes do not agree:\n" + "\n".join(
-        node.call("CLUSTER", "NODES").decode() for node in nodes), timeout)
-
-
-def await_voters(nodes, later_ms=500):
-    """Until every node has heard every other a while after now. Who has just joined decides alone about itself, and if it
-    dies before the others are known to confirm it, nobody can declare it failed."""
-    since = time.time() * 1000 + later_ms
-
-    def heard():
-        return all(int(line.split()[5]) >= since for node in nodes
-                   for line in node.call("CLUSTER", "NODES").decode().splitlines() if "myself" not in line)
-
-    poll_until(heard, 30, "the nodes do not hear each other")
 
 
 def slots_by_node(node):

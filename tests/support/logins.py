@@ -5,7 +5,6 @@ from typing import Any
 import launcher
 import resp
 from support import harness
-from support.waits import await_that
 
 SECRET = "0123456789abcdef0123456789abcdef"
 
@@ -25,11 +24,6 @@ def accepts(node: harness.Node, user: str, password: str) -> bool:
         reply = client.pipeline([("AUTH", user, password)])[0]
     assert reply == b"OK" or reply.code == "WRONGPASS", reply
     return bool(reply == b"OK")
-
-
-def replicate(replica: harness.Node, primary: harness.Node) -> None:
-    await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()))
-    await_that(lambda: replica.info("replication")["master_link_status"] == "up", replica.log_text)
 
 
 def library(name: str, value: Any, function: str = "") -> str:

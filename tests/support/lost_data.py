@@ -4,8 +4,8 @@ import shutil
 from collections.abc import Callable
 from typing import Any
 
-from support import harness
-from support.migrations import join, tags_of
+from support import clusters, harness
+from support.migrations import tags_of
 from support.replicas import caught_up, linked, replication
 from support.waits import await_that, poll_until
 
@@ -28,11 +28,9 @@ def origin(node: harness.Node) -> str:
 def shard(make_node: Make, primaries: int = 1, replicas: int = 1, **directives: Any) -> list[harness.Node]:
     """A primary with KEYS keys, then its replicas, then the cluster's other primaries."""
     directives = {"client_loops": 2, "storage_shards": 2, "appendonly": "yes", "save": "", **directives}
-    nodes = [make_node(**directives).start() for _ in range(primaries)]
-    harness.form(nodes)
-    for _ in range(replicas):
-        join(nodes, make_node(**directives), nodes[0])
-    harness.await_voters(nodes)
+    roles = "P" * primaries + "0" * replicas
+    nodes = clusters.form([make_node(**directives) for _ in roles], roles)
+    clusters.await_voters(nodes)
     await_that(lambda: nodes[0].call("DEL", TAGS[0]) == 0)
     write(nodes[0])
     for replica in nodes[primaries:]:

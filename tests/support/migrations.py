@@ -12,7 +12,6 @@ from typing import Any
 import resp
 from support import harness, typed_keys
 from support.client_processes import CLIENTS, Client, Groups
-from support.replicas import linked
 from support.waits import await_that
 
 ENDED = ("success", "failed", "cancelled")
@@ -63,16 +62,6 @@ def move(source: harness.Node, target: harness.Node, *ranges: int) -> None:
 def stored(node: harness.Node, slots: Iterable[int]) -> int:
     """Keys in these slots, those that clients cannot see included."""
     return sum(node.call("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots)
-
-
-def join(nodes: list[harness.Node], newcomer: harness.Node, primary: harness.Node | None = None) -> harness.Node:
-    harness.introduce(nodes[0], [newcomer.start()])
-    nodes.append(newcomer)
-    harness.await_whole(nodes)
-    if primary is not None:
-        newcomer.call("CLUSTER", "REPLICATE", primary.node_id())
-        await_that(lambda: linked(newcomer) and primary.call("CLUSTER", "REPLICAS", primary.node_id()))
-    return newcomer
 
 
 @contextlib.contextmanager

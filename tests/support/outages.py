@@ -4,7 +4,7 @@ import contextlib
 from typing import Any, Callable
 
 import resp
-from support import doctor, harness, runbooks
+from support import clusters, doctor, harness, runbooks
 from support.doctor import findings
 from support.waits import poll_until
 
@@ -24,7 +24,7 @@ def await_writable(node: harness.Node, key: str) -> None:
 
 def fill(groups: list[tuple[harness.Node, list[harness.Node]]]) -> None:
     """Writes a key to every node, once the voters are settled."""
-    harness.await_voters([node for primary, replicas in groups for node in (primary, *replicas)])
+    clusters.await_voters([node for primary, replicas in groups for node in (primary, *replicas)])
     for key, (primary, replicas) in zip(KEYS, groups):
         doctor.write_keys(primary, tag=key)
         with primary.client(PATIENCE) as client:

@@ -4,8 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 import resp
-from support import harness, quorum
-from support.replicas import linked
+from support import clusters, harness, quorum
 from support.waits import await_that, happens_within
 
 MakeNode = Callable[..., harness.Node]
@@ -19,19 +18,9 @@ TAGS = ("b", "c", "a")
 
 def form(make_node: MakeNode, replica_of: Sequence[int] = (), **directives: Any) -> list[harness.Node]:
     """Three primaries, then a replica for each index in `replica_of`."""
-    nodes = [make_node(**{**SETTINGS, "proxy_port": harness.free_port(), **directives}).launch()
-             for _ in range(3 + len(replica_of))]
-    for node in nodes:
-        node.await_start()
-    harness.form(nodes[:3])
-    harness.introduce(nodes[0], nodes[3:])
-    harness.await_whole(nodes)
-    for replica, index in zip(nodes[3:], replica_of):
-        replica.call("CLUSTER", "REPLICATE", nodes[index].node_id())
-    for replica in nodes[3:]:
-        await_that(lambda: linked(replica) and all(b"slave" in line for node in nodes
-                                                   for line in node.call("CLUSTER", "NODES").splitlines()
-                                                   if line.startswith(replica.node_id().encode())))
+    roles = "PPP" + "".join(map(str, replica_of))
+    nodes = clusters.form([make_node(**{**SETTINGS, "proxy_port": harness.free_port(), **directives}) for _ in roles],
+                          roles)
     if directives.get("write_commit") == "quorum":
         quorum.await_state(nodes, "on")
         for replica, index in zip(nodes[3:], replica_of):
@@ -39,7 +28,7 @@ def form(make_node: MakeNode, replica_of: Sequence[int] = (), **directives: Any)
             quorum.await_verified(replica)
             quorum.await_voters([nodes[index], replica], (len(nodes) - 1) | 1)
     elif replica_of:
-        harness.await_voters(nodes)
+        clusters.await_voters(nodes)
     return nodes
 
 
@@ -68,7 +57,7 @@ def fail_over(replica: harness.Node, nodes: Sequence[harness.Node]) -> None:
         return happens_within(lambda: replica.info("replication")["role"] == "master", 6)
 
     await_that(promoted, lambda: quorum.logs(nodes))
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
 
 
 def begin_key_by_key(source: harness.Node, target: harness.Node, slot: int) -> None:

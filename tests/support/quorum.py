@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from support import harness
+from support import clusters, harness
 from support.waits import await_that
 
 MakeNode = Callable[..., harness.Node]
@@ -65,14 +65,11 @@ def cut_replication(replica: harness.Node) -> None:
 
 def form(make_node: MakeNode, primaries: int, replicas: int, spares: int = 0, **directives: Any) -> list[harness.Node]:
     """The primaries, then the replicas of the first, then nodes without data. The first primary owns the key `b`."""
-    nodes = [make_node(**{**SETTINGS, **directives}).launch() for _ in range(primaries + replicas + spares)]
+    roles = "P" * primaries + "0" * replicas + "S" * spares
+    nodes = clusters.start(make_node(**{**SETTINGS, **directives}) for _ in roles)
     for node in nodes:
-        node.await_start().call("CONFIG", "RESETSTAT")
-    harness.form(nodes[:primaries])
-    harness.introduce(nodes[0], nodes[primaries:])
-    harness.await_whole(nodes)
-    for node in nodes[primaries:primaries + replicas]:
-        node.call("CLUSTER", "REPLICATE", nodes[0].node_id())
+        node.call("CONFIG", "RESETSTAT")
+    clusters.form(nodes, roles)
     if directives.get("write_commit", "quorum") == "quorum":
         await_state(nodes, "on")
         await_in_sync(nodes[0], *nodes[primaries:primaries + replicas])

@@ -4,7 +4,7 @@ from typing import Any, Callable
 
 import pytest
 
-from support import doctor, harness
+from support import clusters, doctor, harness
 from support.doctor import PATIENCE, await_findings
 from support.outages import await_writable
 from support.waits import poll_until
@@ -20,7 +20,7 @@ def await_info(nodes: list[harness.Node], field: str, value: object) -> None:
 
 
 def add_voter(voter: harness.Node, nodes: list[harness.Node]) -> harness.Node:
-    nodes[0].call("CLUSTER", "MEET", "127.0.0.1", voter.start().port)
+    clusters.introduce(nodes[0], [voter.start()])
     await_info(nodes, "voters", 3)
     return voter
 

@@ -2,8 +2,7 @@
 
 import pytest
 
-from support import harness
-from support.cluster_replicas import replicate
+from support import clusters
 from support.replicas import linked, replication
 from support.waits import await_that
 
@@ -35,15 +34,9 @@ def await_agreed(nodes):
 def make_groups(make_node):
     """make_groups((2, 1, 0)): three primaries with so many replicas each, as [(primary, [replica, ...]), ...]."""
     def make(sizes, **directives):
-        primaries = [make_node(**directives).start() for _ in sizes]
-        replicas = [[make_node(**directives).start() for _ in range(size)] for size in sizes]
-        harness.form(primaries)
-        for primary, its in zip(primaries, replicas):
-            for replica in its:
-                harness.introduce(primaries[0], [replica])
-                await_that(lambda: primary.node_id() in view(replica), "they do not meet", PATIENCE)
-                replicate(replica, primary)
-        await_agreed([*primaries, *(replica for its in replicas for replica in its)])
-        return list(zip(primaries, replicas))
+        roles = "P" * len(sizes) + "".join(str(index) * size for index, size in enumerate(sizes))
+        nodes = clusters.form([make_node(**directives) for _ in roles], roles)
+        await_agreed(nodes)
+        return clusters.shards(nodes, roles)
 
     return make

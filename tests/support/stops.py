@@ -5,8 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import resp
-from support import harness, quorum
-from support.replicas import linked
+from support import clusters, harness, quorum
 from support.waits import await_that
 
 KEYS = ("b", "c", "a")  # one in each third of the slots
@@ -19,7 +18,7 @@ def on_host(number: int) -> dict[str, Any]:
 
 
 def form(make_node: quorum.MakeNode, mode: str, roles: str, hosts: str = "", **directives: Any) -> list[harness.Node]:
-    """One node per character of `roles`: P is a primary, a digit a replica of that node, W a witness and S a spare.
+    """A cluster with these `roles` (see clusters.form) and `mode` as its write-commit.
     Each digit of `hosts` is a node's host, which is also its zone. KEYS are on every copy."""
     nodes = []
     for index, role in enumerate(roles):
@@ -27,25 +26,16 @@ def form(make_node: quorum.MakeNode, mode: str, roles: str, hosts: str = "", **d
         if role == "W":
             own["cluster_witness"] = "yes"
         nodes.append(make_node(**{**quorum.SETTINGS, "write_commit": mode, "cluster_allow_replica_migration": "no",
-                                  **directives, **own}).launch())
-    for node in nodes:
-        node.await_start()
-    primaries = nodes[:roles.count("P")]
-    harness.form(primaries)
-    harness.introduce(nodes[0], nodes[len(primaries):])
-    harness.await_whole(nodes)
-    for index, primary in enumerate(primaries):
-        replicas = [node for node, role in zip(nodes, roles) if role == str(index)]
-        for replica in replicas:
-            replica.call("CLUSTER", "REPLICATE", primary.node_id())
-        await_that(lambda: all(map(linked, replicas)))  # noqa: B023
-        if mode == "quorum":
+                                  **directives, **own}))
+    primaries = clusters.form(nodes, roles)[:roles.count("P")]
+    if mode == "quorum":
+        for primary, replicas in clusters.shards(nodes, roles):
             quorum.await_in_sync(primary, *replicas)
     await_that(lambda: serves(nodes), lambda: quorum.logs(nodes))
     for key in KEYS:
         owner = harness.owner(primaries, key)
         await_that(lambda: store(owner, key, roles.count(str(nodes.index(owner)))))  # noqa: B023
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     return nodes
 
 

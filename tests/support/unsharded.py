@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 import resp
-from support import harness, quorum
+from support import clusters, harness, quorum
 from support.replicas import linked
 from support.waits import await_that
 
@@ -30,8 +30,7 @@ def make(make_node: quorum.MakeNode, count: int = 3, each: Callable[[int], dict[
 def form(make_node: quorum.MakeNode, count: int = 3, each: Callable[[int], dict[str, Any]] | None = None,
          **directives: Any) -> list[harness.Node]:
     """A cluster that can fail over: the primary, then its replicas."""
-    nodes = [node.launch() for node in make(make_node, count, each, **directives)]
-    return await_settled([node.await_start() for node in nodes])
+    return await_settled(clusters.start(make(make_node, count, each, **directives)))
 
 
 def await_primary(nodes: Sequence[harness.Node]) -> harness.Node:
@@ -60,7 +59,7 @@ def await_settled(nodes: Sequence[harness.Node]) -> list[harness.Node]:
         await_that(lambda: len(nodes) < 3 or all(int(quorum.field(node, "voters")) >= 3 for node in nodes),
                    lambda: quorum.logs(nodes))
     else:
-        harness.await_voters(nodes)
+        clusters.await_voters(nodes)
     return [primary, *(node for node in nodes if node is not primary)]
 
 

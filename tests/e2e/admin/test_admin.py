@@ -11,7 +11,7 @@ import pytest
 
 from benchmarks import mixed_data
 from conftest import skein_only
-from support import formation, harness, scaled, tls_site
+from support import clusters, formation, harness, scaled, tls_site
 from support.admin_tool import Factory, admin, admin_json, at
 from support.waits import poll_until
 
@@ -25,7 +25,7 @@ def replicated(make_node: Factory, **directives: Any) -> tuple[list[harness.Node
     for node in nodes:
         node.start()
     poll_until(lambda: sum(node.info("replication").get("master_link_status") == "up" for node in nodes) == 3, 30)
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     primaries = [node for node in nodes if scaled.slots(node)]
     return primaries, [node for node in nodes if node not in primaries]
 
@@ -74,7 +74,7 @@ def test_status_and_doctor_follow_the_cluster(make_cluster: Factory) -> None:
     assert "0 problems" in admin("doctor", at(nodes[0]))
     assert {"risk"} <= {one["severity"] for one in admin_json("doctor", at(nodes[0]), "--strict", code=1)["findings"]}
 
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     nodes[2].kill()
     assert "2 of 3 nodes up" in admin("status", at(nodes[2]), at(nodes[0]), code=1)
     nodes[0].await_state("fail")
@@ -102,7 +102,7 @@ def test_doctor_finds_a_half_migrated_slot(make_cluster: Factory, marks: tuple[s
             assert ("%s on %s: %d" % (mark, at(marked), slot) in finding["text"]) == (mark in marks)
     assert "1 problem," in admin("doctor", at(nodes[2]), code=1)
     subprocess.run(finding["commands"][0].split(), stdin=subprocess.DEVNULL, timeout=60, check=True)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     assert "0 problems" in admin("doctor", at(nodes[2]))
     with mixed_data.Router(source.port) as router:
         assert router.call("MGET", "{b}1", "{b}2") == [b"1", b"2"]

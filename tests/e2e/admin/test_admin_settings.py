@@ -10,7 +10,7 @@ import pytest
 import peers
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.admin_tool import Factory, admin, admin_json, at, with_file
 from support.replicas import follow, linked
 from support.waits import await_that
@@ -97,7 +97,7 @@ def test_changes_are_saved(make_node: Factory, tmp_path: pathlib.Path) -> None:
     users.write_text("")
     files[1].parent.mkdir()
     nodes = [with_file(make_node, files[0], aclfile=users), with_file(make_node, files[1])]
-    harness.form(nodes)
+    clusters.form(nodes)
     admin("acl", at(nodes[0]), "setuser", "app", "on", ">hers", "--save")
     assert "user app on" in users.read_text() and "user app on" in files[1].read_text()
     admin("config", at(nodes[0]), "set", "requirepass", "new", "--save")
@@ -112,7 +112,7 @@ def test_users_and_directives_of_each_server(make_node: Factory, server: str) ->
     binary = {"skein": lambda: None, "debian": lambda: shutil.which("redis-server"), "redis": peers.redis,
               "valkey": peers.valkey}[server]()
     nodes = by_port([make_node(binary=binary).start() for _ in range(2)])
-    harness.form(nodes)
+    clusters.form(nodes)
     assert "2 of 2 nodes up" in admin("status", at(nodes[0]))
     admin("config", at(nodes[0]), "set", "maxmemory", "1gb", "--dry-run")
     admin("config", at(nodes[0]), "set", "maxmemory", "1gb", "hz", "many", code=2)

@@ -7,7 +7,7 @@ import pytest
 
 import process
 from conftest import skein_only
-from support import doctor, harness, quorum, stops
+from support import clusters, doctor, harness, quorum, stops
 from support.admin_tool import admin, admin_json, at
 from support.quorum import MakeNode
 from support.replicas import linked
@@ -70,7 +70,7 @@ def test_random_nodes_stop_until_the_answer_is_no(make_node: MakeNode, mode: str
     running, serves = list(nodes), True
     while serves:
         gone = choice.sample(running, choice.randint(1, 2))
-        harness.await_voters(running, 2000)  # the voters of the last round have been replaced
+        clusters.await_voters(running, 2000)  # the voters of the last round have been replaced
         serves = stops.can_stop(choice.choice(running), *gone)
         stops.crash(*gone)
         check_outcome(nodes, serves)
@@ -119,6 +119,6 @@ def test_the_doctor_removes_the_dependence_on_a_host(make_node: MakeNode, mode: 
     await_that(lambda: linked(new))
     for node in nodes:
         doctor.await_findings(node, "single-point-of-failure", 0)
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     stops.crash(primary, replica)
     doctor.expect_keys(new)

@@ -7,7 +7,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import doctor, formation, harness
+from support import clusters, doctor, formation, harness
 from support.admin_tool import Factory, admin, admin_json, at
 from support.stateful_set import KEYS, PATIENCE, Pods
 from support.waits import await_that
@@ -66,7 +66,7 @@ def test_a_lost_node_and_then_its_host(make_node: Factory) -> None:
     observer, first, second = nodes = [
         make_node(cluster_announce_machine=name[0], cluster_announce_human_nodename=name, **SHARED).start()
         for name in ("a1", "b1", "b2")]
-    harness.form(nodes)
+    clusters.form(nodes)
     first.kill()
     await_that(lambda: groups(observer)[0]["text"].decode() == "Node b1 (%s) is unreachable" % at(first))
     second.kill()

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from conftest import skein_only
-from support import doctor, harness, quorum
+from support import clusters, doctor, harness, quorum
 from support.doctor import KEYS, apply, await_findings, expect_keys, target, write_keys
 from support.lost_data import await_status, lose_data, origin
 from support.replica_groups import view
@@ -75,7 +75,7 @@ def test_primaries_of_the_previous_release_are_compared(make_groups: Factory) ->
 def test_the_replica_with_more_writes_is_promoted(make_groups: Factory, mode: str) -> None:
     settings = {**MANUAL, "write_commit": mode, "appendonly": "no" if mode == "memory" else "yes"}
     ((primary, (behind, ahead)),) = make_groups((2,), **settings)
-    harness.await_voters([primary, behind, ahead])
+    clusters.await_voters([primary, behind, ahead])
     write_keys(primary, replicas=2)
     quorum.cut_replication(behind)
     write_keys(primary, prefix="late", replicas=1)

@@ -13,7 +13,7 @@ import pytest
 import faulty_disk
 import resp
 from conftest import skein_only
-from support import doctor, harness, quorum, unsharded
+from support import clusters, doctor, harness, quorum, unsharded
 from support.doctor import apply, await_findings, expect_keys, follow, write_keys
 from support.replicas import linked
 from support.waits import await_that
@@ -128,7 +128,7 @@ def test_a_single_node_becomes_able_to_fail_over(make_node: Factory) -> None:
     apply(finding)
     for node in (primary, *replicas):
         await_findings(node, "", 0)
-    harness.await_voters([primary, *replicas])
+    clusters.await_voters([primary, *replicas])
     primary.kill()
     expect_keys(next(node for node in replicas if node.port == doctor.target(finding)))
 
@@ -234,7 +234,7 @@ def test_a_primary_waits_for_its_voters(make_node: Factory) -> None:
 @doctor.remedy("mixed-versions")
 def test_an_upgrade_is_completed(make_node: Factory) -> None:
     old, new = make_node(binary=PREVIOUS, appendonly="yes").start(), make_node(appendonly="yes").start()
-    harness.form([old, new])
+    clusters.form([old, new])
     write_keys(old)
     follow(new, "mixed-versions")
     old.terminate()

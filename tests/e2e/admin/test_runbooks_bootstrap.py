@@ -8,8 +8,8 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import doctor, harness, quorum, runbooks
-from support.cluster_replicas import replicate
+from support import clusters, doctor, harness, quorum, runbooks
+from support.clusters import replicate
 from support.http_port import get
 from support.outages import fill_in
 from support.replicas import linked
@@ -33,7 +33,7 @@ def test_a_wiped_node_stops_and_rejoins(make_node: Factory, make_sandbox: Factor
     first = make_node(cluster_bootstrap="yes", http_port=harness.free_port(), **settings).start()
     peers = [make_node(**settings).start() for _ in range(2)]
     for peer in peers:
-        harness.meet(peer, first)
+        clusters.meet(peer, first)
         replicate(peer, first)
     for node in (first, *peers):
         doctor.await_findings(node, "", 0)
@@ -62,7 +62,7 @@ def test_a_wiped_node_stops_and_rejoins(make_node: Factory, make_sandbox: Factor
     page.substitute("/var/lib/skein", str(first.folder))
     page.run(sandbox)
     assert "cluster-bootstrap" not in sandbox.configuration.read_text()
-    harness.meet(first.start(), primary)
+    clusters.meet(first.start(), primary)
     replicate(first, primary)
     await_that(lambda: linked(first) and first.call("DBSIZE") == doctor.KEYS)
     doctor.expect_keys(primary)
@@ -71,7 +71,7 @@ def test_a_wiped_node_stops_and_rejoins(make_node: Factory, make_sandbox: Factor
 def stray_and_address(make_node: Factory) -> tuple[harness.Node, int]:
     """A stopped node that will call this port."""
     gone, stray = make_node(cluster_bootstrap="yes").start(), make_node().start()
-    harness.meet(stray, gone)
+    clusters.meet(stray, gone)
     stray.call("CLUSTER", "SAVECONFIG")
     stray.kill()
     gone.kill()
@@ -98,7 +98,7 @@ def test_a_separate_cluster_continues_on_request(make_node: Factory, make_sandbo
 def test_a_stray_node_does_not_stop_an_established_cluster(make_node: Factory) -> None:
     stray, port = stray_and_address(make_node)
     node = make_node(port=port, cluster_bootstrap="yes").start()
-    harness.meet(make_node().start(), node)
+    clusters.meet(make_node().start(), node)
     await_that(lambda: "joined" in node.log_text())
     doctor.write_keys(node)
     stray.start()

@@ -7,7 +7,7 @@ import pytest
 import redis
 
 from conftest import skein_only
-from support import doctor, harness, runbooks
+from support import clusters, doctor, harness, runbooks
 from support.doctor import apply, await_findings, findings
 from support.outages import KEYS, PATIENCE, Factory, await_writable, fill, fill_in
 from support.replica_groups import make_groups as make_groups_fixture, view
@@ -66,7 +66,7 @@ def test_lost_shard(make_groups: Factory, make_node: Factory, make_sandbox: Fact
     page.run(sandbox)
     page.skip_to(after)
     page.run(sandbox)
-    harness.await_whole([survivor, third])
+    clusters.await_whole([survivor, third])
     await_writable(survivor, "b")
     assert survivor.call("GET", "b") is None
     page.run(sandbox)

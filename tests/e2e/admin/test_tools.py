@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from support import harness
+from support import clusters, harness
 
 
 def addresses(nodes):
@@ -17,7 +17,7 @@ def test_create_check_and_info(make_node):
     done = harness.run(["redis-cli", "--cluster", "create", *addresses(nodes), "--cluster-yes"])
     assert "[OK] All nodes agree about slots configuration." in done.stdout
     assert "[OK] All 16384 slots covered." in done.stdout
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     for node in nodes:
         done = harness.run(["redis-cli", "--cluster", "check", "127.0.0.1:%d" % node.port])
         assert "[OK] All 16384 slots covered." in done.stdout
@@ -52,7 +52,7 @@ def test_reshard_moves_empty_slots(make_cluster):
     done = harness.run(["redis-cli", "--cluster", "reshard", "127.0.0.1:%d" % nodes[0].port, "--cluster-from", source,
                         "--cluster-to", target, "--cluster-slots", "20", "--cluster-yes"])
     assert done.stdout.count("Moving slot") >= 20
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     done = harness.run(["redis-cli", "--cluster", "check", "127.0.0.1:%d" % nodes[2].port])
     assert "[OK] All 16384 slots covered." in done.stdout
     owned = harness.slots_by_node(nodes[2])

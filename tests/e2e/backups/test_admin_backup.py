@@ -12,7 +12,7 @@ import pytest
 import peers
 from benchmarks import mixed_data
 from conftest import skein_only
-from support import harness, migrations
+from support import clusters, harness, migrations
 from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY, filled, finish, start_admin
 from support.replicas import linked
@@ -221,7 +221,7 @@ def test_slots_that_keep_moving_are_saved_once(make_cluster: Factory, make_node:
             for source, target in ((0, 1), (1, 2), (2, 0)):
                 migrations.move(nodes[source], nodes[target], first, first + 49)
                 moves.append(first)
-                harness.await_whole(nodes)
+                clusters.await_whole(nodes)
                 if stopping.is_set():
                     return
 
@@ -263,8 +263,8 @@ def test_a_half_moved_slot_is_waited_for(make_cluster: Factory, make_node: Facto
 def test_a_backup_survives_a_failover(make_cluster: Factory, make_node: Factory, tmp_path: pathlib.Path) -> None:
     nodes = filled(make_cluster, 3, keys=20000)
     expected = mixed_data.content(nodes)
-    migrations.join(nodes, make_node(), nodes[0])
-    harness.await_voters(nodes)
+    clusters.join(nodes, make_node(), nodes[0])
+    clusters.await_voters(nodes)
     nodes[0].call("CONFIG", "SET", "snapshot-max-rate", "10kb")
     tool = start_admin("backup", at(nodes[0]), tmp_path / "backup")
     await_that(lambda: any((tmp_path / "backup").iterdir()))
@@ -279,8 +279,8 @@ def test_a_restore_repeats_what_a_failover_has_lost(make_cluster: Factory, make_
     mixed_data.fill(source.port, 20000)
     admin("backup", at(source), tmp_path / "backup")
     nodes = make_cluster(3)
-    replica = migrations.join(nodes, make_node(), nodes[0])
-    harness.await_voters(nodes)
+    replica = clusters.join(nodes, make_node(), nodes[0])
+    clusters.await_voters(nodes)
     # The restore stalls in its first batch, which the replica does not receive.
     nodes[1].call("CLIENT", "PAUSE", 60000, "WRITE")
     nodes[0].call("CONFIG", "SET", "requirepass", "secret")

@@ -18,7 +18,7 @@ import resp
 from benchmarks import mixed_data
 from benchmarks.mixed_data import Writer, content
 from conftest import skein_only
-from support import cross_shard_writes, harness, migrations, random_writes, unsharded
+from support import clusters, cross_shard_writes, harness, migrations, random_writes, unsharded
 from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY
 from support.followers import TIMEOUT, periods, restore, standalone
@@ -58,15 +58,15 @@ def test_a_destroyed_cluster_is_restored_from_a_bucket(make_cluster: Factory, ma
     settings = {"appendonly": "yes", "storage_shards": 2, "write_commit": "replica"}
     nodes, place = make_cluster(3, **settings), "s3://%s/shop" % bucket
     primaries = list(nodes)
-    replica = migrations.join(nodes, make_node(**settings), nodes[0])
-    harness.await_voters(nodes)
+    replica = clusters.join(nodes, make_node(**settings), nodes[0])
+    clusters.await_voters(nodes)
     mixed_data.fill(nodes[0].port, 1000)
     follower = follow(nodes[0], place)
     with Writer([node.port for node in nodes], 1000, failovers=True) as writer:
         follower.process.kill()
         writer.await_more()
         follower = follow(nodes[0], place)
-        newcomer = migrations.join(nodes, make_node(**settings))
+        newcomer = clusters.join(nodes, make_node(**settings))
         follower.await_text("Archived a snapshot of " + at(newcomer))
         migrations.move(nodes[1], newcomer, 6000, 9000)
         writer.await_more()
@@ -337,7 +337,7 @@ def test_a_stopped_follower_delays_no_writer(make_node: Factory, follow: Factory
 def test_only_committed_changes_are_sent(make_cluster: Factory, make_node: Factory) -> None:
     settings = {"appendonly": "yes", "write_commit": "replica", "cluster_node_timeout": 60000}
     nodes = make_cluster(1, **settings)
-    replica = migrations.join(nodes, make_node(**settings), nodes[0])
+    replica = clusters.join(nodes, make_node(**settings), nodes[0])
     nodes[0].call("SET", "warm", 1)
     assert nodes[0].call("WAIT", 1, 0) == 1
     with nodes[0].client() as feed, nodes[0].client() as writer:

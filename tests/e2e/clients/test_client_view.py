@@ -4,9 +4,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.redis_primary import MakeNode, start_primary
-from support.replicas import caught_up, follow, linked
+from support.replicas import caught_up, follow
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -14,13 +14,8 @@ pytestmark = skein_only
 
 def with_replicas(make_node: MakeNode, count: int) -> list[harness.Node]:
     """Two primaries, then the replicas of the first, which owns the key `b`."""
-    nodes = [make_node(cluster_node_timeout=60000, client_loops=2, storage_shards=2).start() for _ in range(2 + count)]
-    harness.form(nodes[:2])
-    harness.introduce(nodes[0], nodes[2:])
-    harness.await_whole(nodes)
-    for node in nodes[2:]:
-        node.call("CLUSTER", "REPLICATE", nodes[0].node_id())
-    await_that(lambda: all(map(linked, nodes[2:])))
+    nodes = [make_node(cluster_node_timeout=60000, client_loops=2, storage_shards=2) for _ in range(2 + count)]
+    clusters.form(nodes, "PP" + "0" * count)
     await_that(lambda: all(len(node.call("CLUSTER", "SLOTS")[0]) == 3 + count for node in nodes))
     return nodes
 

@@ -10,9 +10,10 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.blocked_clients import wait
-from support.migrations import join, move
+from support.clusters import join
+from support.migrations import move
 from support.placement import spread_clients
 from support.replicas import caught_up, follow
 from support.waits import await_that
@@ -176,19 +177,19 @@ def test_databases_and_synchronization(make_node: MakeNode) -> None:
 
 @pytest.mark.parametrize("options", ["", "BCAST"])
 def test_a_node_that_loses_slots_invalidates_everything(make_node: MakeNode, options: str) -> None:
-    nodes = [make_node(client_loops=2, storage_shards=2).start() for _ in range(3)]
-    harness.form(nodes)
+    nodes = [make_node(client_loops=2, storage_shards=2) for _ in range(3)]
+    clusters.form(nodes)
     source, target, replica = nodes[0], nodes[1], join(nodes, make_node(), nodes[1])
     slot = harness.key_slot("ccg")
     with tracking(source, options) as old, tracking(target, options) as new, tracking(replica, options) as last:
         old.call("GET {ccg}k")
         move(source, target, slot, slot)
         old.await_invalid(EVERYTHING)
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
         assert new.call("GET {ccg}k") is None and new.take() == []
         replica.call("CLUSTER", "FAILOVER")
         new.await_invalid(EVERYTHING)
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
         last.take()
         # In a minority, it cannot know who has its slots.
         source.freeze()
@@ -235,8 +236,8 @@ def test_a_lost_invalidation_is_replaced_by_a_null_one(make_node: MakeNode) -> N
 
 
 def test_the_cache_of_node_redis_through_a_migration_and_a_failover(make_node: MakeNode) -> None:
-    nodes = [make_node().start() for _ in range(2)]
-    harness.form(nodes)
+    nodes = [make_node() for _ in range(2)]
+    clusters.form(nodes)
     join(nodes, make_node(), nodes[1])
     done = harness.run(["node", harness.ROOT / "tests" / "e2e" / "js" / "node_redis_cache.js",
                         *(node.port for node in nodes)], timeout=180)

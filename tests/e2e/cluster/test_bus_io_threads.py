@@ -5,7 +5,7 @@ import os
 import pytest
 
 import resp
-from support import harness
+from support import clusters
 from support.waits import poll_until
 
 
@@ -22,8 +22,8 @@ def workers(node):
 
 
 def test_a_quiet_node_has_no_workers_until_it_is_told_to(make_node):
-    nodes = [make_node().start() for _ in range(3)]
-    harness.form(nodes)
+    nodes = [make_node() for _ in range(3)]
+    clusters.form(nodes)
     node = nodes[0]
     assert node.call("CONFIG", "GET", "bus-io-threads") == [b"bus-io-threads", b"auto"]
     assert (workers(node), node.cluster_info()["cluster_bus_io_threads"]) == (0, "0")
@@ -37,4 +37,4 @@ def test_a_quiet_node_has_no_workers_until_it_is_told_to(make_node):
         with pytest.raises(resp.Error) as caught:
             node.call("CONFIG", "SET", "bus-io-threads", value)
         assert "'auto' or between 0 and 64" in str(caught.value)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)

@@ -4,10 +4,11 @@ import signal
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
+from support.clusters import join
 from support.databases import OTHER, TAG, alone, fill, run, sizes
 from support.ipv6 import has_ipv6
-from support.migrations import as_fields, begin, ended, jobs, join, move, tags_of
+from support.migrations import as_fields, begin, ended, jobs, move, tags_of
 from support.replicas import caught_up, linked, replication
 from support.tls_site import Site
 from support.waits import await_that
@@ -67,7 +68,7 @@ def test_clusterscan_misses_no_key_of_a_slot_that_moves(make_cluster):
     pages = scan(nodes, "COUNT", 100)
     seen = {key for _ in range(10) for key in next(pages)}
     move(source, target, 0, 0)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     assert len(seen.union(*pages)) == 4000
     source.call("CLUSTER", "SETSLOT", 1, "MIGRATING", target.node_id(), "TIMEOUT", 100)
     await_that(lambda: "TRYAGAIN" in run(source, 0, ["CLUSTERSCAN", "0-%s-0" % OTHER])[0])
@@ -134,7 +135,7 @@ def test_replicate_no_one(make_node):
         replica.kill()
         replica.start()
     await_that(lambda: primary.call("CLUSTER", "REPLICAS", primary.node_id()) == [])
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     assert sizes(primary) == {0: 80}
     move(primary, replica, 0, 0)
     await_that(lambda: replica.call("SET", TAG + "0", 1) == b"OK")
@@ -161,7 +162,7 @@ def test_clients_are_told_the_client_addresses(make_node, tmp_path):
     told = make_node(cluster_announce_client_ipv4="192.0.2.1", cluster_announce_client_ipv6="2001:db8::1",
                      cluster_announce_client_port=1000, cluster_announce_client_tls_port=2000).start()
     nodes, key = [asked, told], tags_of([16383])[0]
-    harness.form(nodes)
+    clusters.form(nodes)
 
     def check(client, ip, port):
         with client:

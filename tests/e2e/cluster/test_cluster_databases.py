@@ -10,9 +10,10 @@ import pytest
 import peers
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
+from support.clusters import join
 from support.databases import TAG, alone, fill, run, sizes
-from support.migrations import begin, ended, join, move
+from support.migrations import begin, ended, move
 from support.replicas import caught_up, linked, replication
 from support.waits import await_that
 
@@ -127,7 +128,7 @@ def test_atomic_migration_moves_all_databases_under_load(make_cluster, make_node
 
 
 def check_smaller_target(source, target):
-    harness.form([source, target])
+    clusters.form([source, target])
     fill(source, [0, 3])
     begin(source, target, 0, 1)
     job = ended(source)

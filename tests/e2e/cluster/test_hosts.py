@@ -9,7 +9,7 @@ import pytest
 
 import ports
 from conftest import skein_only
-from support import doctor, harness, quorum, stops
+from support import clusters, doctor, harness, quorum, stops
 from support.quorum import MakeNode
 from support.replicas import linked
 from support.waits import await_that
@@ -44,7 +44,7 @@ def owners(nodes: Nodes) -> list[harness.Node]:
 
 
 def await_formed(nodes: Nodes, replicas: int) -> None:
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     await_that(lambda: sum(map(linked, nodes)) == replicas, lambda: quorum.logs(nodes))
 
 
@@ -77,7 +77,7 @@ def test_any_host_can_stop_after_formation_and_a_rolling_restart(
         node.start()
         await_formed(nodes, primaries * replicas)
     await_any_host_can_stop(nodes, hosts)
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     stops.crash(*(node for node, host in zip(nodes, hosts) if host == "host-0"))
     stops.await_serving(nodes)
 
@@ -116,7 +116,7 @@ def test_a_pending_formation_says_what_it_needs(make_node: MakeNode) -> None:
     late.start()
     doctor.await_findings(first, "formation-pending", saying="every node has cluster-primaries 3")
     late.call("CONFIG", "SET", "cluster-primaries", 3)
-    harness.await_whole(nodes + bystanders)
+    clusters.await_whole(nodes + bystanders)
     for code in ("formation-pending", "seeds-failing"):
         doctor.await_findings(first, code, 0)
     check_keys(nodes)

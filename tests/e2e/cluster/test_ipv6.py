@@ -5,7 +5,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.ipv6 import Node, has_ipv6
 from support.waits import poll_until
 
@@ -24,7 +24,7 @@ def test_nodes_meet_and_serve_over_ipv6(tmp_path):
             node.call("CLUSTER", "ADDSLOTSRANGE", first, last)
         nodes[0].call("CLUSTER", "MEET", "::1", nodes[1].port)
         nodes[2].call("CLUSTER", "MEET", "::1", nodes[1].port)
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
         everyone = {"::1:%d" % node.port for node in nodes}
         for node in nodes:
             assert addresses(node) == everyone
@@ -45,7 +45,7 @@ def test_nodes_meet_and_serve_over_ipv6(tmp_path):
         nodes[1].kill()
         poll_until(lambda: nodes[0].cluster_info()["cluster_state"] == "fail", 20)
         nodes[1].start()
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
         assert addresses(nodes[0]) == everyone
     finally:
         for node in nodes:

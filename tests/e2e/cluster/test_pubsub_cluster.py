@@ -9,8 +9,8 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, migrations
-from support.logins import replicate
+from support import clusters, harness, migrations
+from support.clusters import replicate
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -137,8 +137,8 @@ def test_a_node_that_shuts_down_passes_on_what_it_has_accepted(make_cluster: Mak
 def test_shard_channels_survive_a_new_secret(make_node: Callable[..., harness.Node]) -> None:
     old, new = "the-first-secret-of-this-test", "the-second-secret-of-this-test"
     primary, replica = (make_node(cluster_secret=old).start() for _ in range(2))
-    harness.form([primary])
-    harness.meet(replica, primary)
+    clusters.form([primary])
+    clusters.meet(replica, primary)
     replicate(replica, primary)
     await_that(lambda: primary.call("CLUSTER", "REPLICAS", primary.node_id()))
     with primary.client() as publisher, replica.client() as subscriber:
@@ -165,10 +165,10 @@ def test_shard_channels_survive_a_new_secret(make_node: Callable[..., harness.No
 def test_a_replica_that_missed_a_slot_moving_away_and_back_ends_its_subscriptions(
         make_node: Callable[..., harness.Node]) -> None:
     secret, slot = "the-secret-of-this-test-cluster", harness.key_slot("b")
-    nodes = [make_node(cluster_secret=secret, cluster_node_timeout=5000).start() for _ in range(2)]
-    harness.form(nodes)
+    nodes = [make_node(cluster_secret=secret, cluster_node_timeout=5000) for _ in range(2)]
+    clusters.form(nodes)
     primary, other = nodes
-    replica = migrations.join(nodes, make_node(cluster_secret=secret, cluster_node_timeout=5000), primary)
+    replica = clusters.join(nodes, make_node(cluster_secret=secret, cluster_node_timeout=5000), primary)
     with replica.client() as subscriber:
         for channel in "b", "f":
             subscriber.call("SSUBSCRIBE", channel)
@@ -187,10 +187,10 @@ def test_a_replica_that_missed_a_slot_moving_away_and_back_ends_its_subscription
 @pytest.mark.parametrize("on_replica", [False, True], ids=["primary", "replica"])
 def test_a_subscription_at_the_target_of_a_migration_holds(make_node: Callable[..., harness.Node],
                                                            on_replica: bool) -> None:
-    nodes = [make_node(client_loops=2).start() for _ in range(2)]
-    harness.form(nodes)
+    nodes = [make_node(client_loops=2) for _ in range(2)]
+    clusters.form(nodes)
     source, target = nodes
-    listener = migrations.join(nodes, make_node(), target) if on_replica else target
+    listener = clusters.join(nodes, make_node(), target) if on_replica else target
     slots = {harness.key_slot(str(number)): str(number) for number in range(200)}
     for slot in sorted(slots)[:25]:
         channel = slots[slot]
@@ -208,7 +208,7 @@ def test_a_subscription_at_the_target_of_a_migration_holds(make_node: Callable[.
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 def test_a_node_of_the_previous_release_gets_everything(make_node: Callable[..., harness.Node]) -> None:
     nodes = [make_node().start(), make_node(binary=PREVIOUS).start()]
-    harness.form(nodes)
+    clusters.form(nodes)
     for source, target in (nodes, nodes[::-1]):
         with source.client() as publisher, target.client() as subscriber:
             publisher.call("PUBLISH", "nobody", "x")

@@ -4,7 +4,7 @@ import pytest
 import redis
 
 import resp
-from support import harness
+from support import clusters, harness
 from support.waits import poll_until
 from targets.tcp_proxy import TcpProxy
 
@@ -122,7 +122,7 @@ def test_ask_and_tryagain(make_cluster):
     with source.client() as client:
         assert error(client, "GET", "{m}gone") == "MOVED %d 127.0.0.1:%d" % (slot, target.port)
     assert target.call("GET", "{m}gone") == b"2"
-    harness.await_whole([source, target])
+    clusters.await_whole([source, target])
 
 
 def test_slots_that_nobody_serves(make_node):

@@ -6,7 +6,7 @@ import contextlib
 import pytest
 
 import resp
-from support import harness
+from support import clusters, harness
 from support.formation import known
 from support.waits import poll_until
 
@@ -21,7 +21,7 @@ def test_nodes_join_without_a_meet_and_move(make_node):
     nodes += [make_node(port=port, cluster_seeds=seeds, **common).start() for port in ports[1:]]
     for node in nodes:
         poll_until(lambda: known(node, 3), 20, lambda: node.call("CLUSTER", "NODES").decode())
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     ids = [node.node_id() for node in nodes]
     assert nodes[0].call("CONFIG", "GET", "cluster-seeds")[1].decode().split() == seeds
 
@@ -36,7 +36,7 @@ def test_nodes_join_without_a_meet_and_move(make_node):
         node.start()
     for node in nodes:
         poll_until(lambda: known(node, 3), 30, lambda: node.call("CLUSTER", "NODES").decode())
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     assert [node.node_id() for node in nodes] == ids
 
 
@@ -68,17 +68,17 @@ def members(node):
 def test_new_nodes_started_at_once_become_one_cluster(make_node):
     """Two such clusters at a time; the new nodes of each may find each other before the one that has the slots."""
     for _ in range(3):
-        clusters = []
+        groups = []
         for _ in range(2):
             ports = [harness.free_port() for _ in range(3)]
             seeds = ["127.0.0.1:%d" % (port + 10000) for port in ports]
-            clusters.append([make_node(port=port, cluster_seeds=seeds, cluster_node_timeout=TIMEOUT_MS,
-                                       cluster_bootstrap="yes" if port == ports[0] else "no") for port in ports])
-        nodes = [node for cluster in clusters for node in cluster]
+            groups.append([make_node(port=port, cluster_seeds=seeds, cluster_node_timeout=TIMEOUT_MS,
+                                     cluster_bootstrap="yes" if port == ports[0] else "no") for port in ports])
+        nodes = [node for cluster in groups for node in cluster]
         with concurrent.futures.ThreadPoolExecutor(len(nodes)) as starts:
             list(starts.map(lambda node: node.start(), nodes))
-        for cluster in clusters:
-            harness.await_whole(cluster)
+        for cluster in groups:
+            clusters.await_whole(cluster)
             for node in cluster:
                 assert "another cluster" not in node.log_text()
         for node in nodes:
@@ -87,35 +87,35 @@ def test_new_nodes_started_at_once_become_one_cluster(make_node):
 
 def test_two_clusters_stay_two_when_one_gets_an_address_of_the_other(make_node):
     ports = [harness.free_port() for _ in range(4)]
-    clusters = []
+    groups = []
     for first, second in (ports[:2], ports[2:]):
         whole = make_node(port=first, cluster_node_timeout=TIMEOUT_MS, cluster_bootstrap="yes").start()
         late = make_node(port=second, cluster_node_timeout=TIMEOUT_MS, cluster_seeds="127.0.0.1:%d" % (first + 10000))
-        clusters.append([whole, late.start()])
-        harness.await_whole(clusters[-1])
+        groups.append([whole, late.start()])
+        clusters.await_whole(groups[-1])
     everybody = " ".join("127.0.0.1:%d" % (port + 10000) for port in ports)
-    ids = [{node.node_id() for node in cluster} for cluster in clusters]
-    moving = [cluster[1] for cluster in clusters]
+    ids = [{node.node_id() for node in cluster} for cluster in groups]
+    moving = [cluster[1] for cluster in groups]
     for node in moving:
         node.terminate()
-    for cluster in clusters:
+    for cluster in groups:
         assert cluster[0].call("CONFIG", "SET", "cluster-seeds", everybody) == b"OK"
     for node, port in zip(moving, (ports[3], ports[1])):
         node.port = node.directives["port"] = port
         node.directives["cluster_seeds"] = everybody.replace(" ", ",")
         node.start()
-    for cluster, known_ids in zip(clusters, ids):
-        harness.await_whole(cluster)
+    for cluster, known_ids in zip(groups, ids):
+        clusters.await_whole(cluster)
         assert all(members(node) == known_ids for node in cluster)
     # Nor does an operator's word make them one.
-    one, two = clusters[0][0], clusters[1][0]
+    one, two = groups[0][0], groups[1][0]
     assert one.call("CLUSTER", "MEET", "127.0.0.1", two.port) == b"OK"
     poll_until(lambda: "belongs to another cluster: not met" in one.log_text(), 20)
     # The other side calls back and is told the same; until then it shows whom it is being met by.
-    poll_until(lambda: all(members(node) == known_ids for cluster, known_ids in zip(clusters, ids)
+    poll_until(lambda: all(members(node) == known_ids for cluster, known_ids in zip(groups, ids)
                            for node in cluster), 20)
     # Reset, a node can change.
-    changing = clusters[1][1]
+    changing = groups[1][1]
     for node in (two, changing):
         assert node.call("CONFIG", "SET", "cluster-seeds", "") == b"OK"
     assert changing.call("CLUSTER", "RESET") == b"OK"
@@ -127,7 +127,7 @@ def test_a_name_for_people_and_a_changed_announcement(make_node):
     one = make_node(cluster_announce_human_nodename="alpha").start()
     two = make_node().start()
     assert one.call("CONFIG", "SET", "cluster-announce-hostname", "one.example") == b"OK"
-    harness.form([one, two])
+    clusters.form([one, two])
 
     def line():
         return next(line for line in two.call("CLUSTER", "NODES").decode().splitlines()

@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Callable
 
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -13,13 +13,8 @@ MakeNode = Callable[..., harness.Node]
 
 def start(make_node: MakeNode, primaries: int, count: int) -> list[harness.Node]:
     """With this node timeout, a node pings one other node each second, and no timer makes it ping all."""
-    nodes = [make_node(client_loops=1, storage_shards=1, cluster_node_timeout=900000).launch() for _ in range(count)]
-    for node in nodes:
-        node.await_start()
-    harness.form(nodes[:primaries])
-    harness.introduce(nodes[0], nodes[primaries:])
-    harness.await_whole(nodes)
-    return nodes
+    nodes = [make_node(client_loops=1, storage_shards=1, cluster_node_timeout=900000) for _ in range(count)]
+    return clusters.form(nodes, ("P" * primaries).ljust(count, "S"))
 
 
 def test_a_new_replica_is_listed_without_a_round_of_pings(make_node: MakeNode) -> None:

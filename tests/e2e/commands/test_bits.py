@@ -10,7 +10,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.migrations import begin, ended, jobs
 from support.redis_folders import Peer
 from support.replicas import caught_up, follow
@@ -65,8 +65,8 @@ def test_a_replica_and_a_kill(make_node: MakeNode, tmp_path: pathlib.Path) -> No
 
 
 def test_a_migration_while_they_change(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
-    source, target = nodes = [make_node().start() for _ in range(2)]
-    harness.form(nodes)
+    source, target = nodes = [make_node() for _ in range(2)]
+    clusters.form(nodes)
     slot = harness.key_slot("ccg")
     with Peer(tmp_path / "peer") as peer, peer.client() as theirs, source.client() as ours:
         for client in (ours, theirs):

@@ -16,9 +16,10 @@ import launcher
 import peers
 import resp
 from conftest import skein_only
-from support import harness, runbooks
+from support import clusters, harness, runbooks
 from support.blocked_clients import CHANGED, blocked, clients, wait
-from support.migrations import as_fields, join, move
+from support.clusters import join
+from support.migrations import as_fields, move
 from support.persistence import ALONE, MakeNode, rewrite
 from support.redis_folders import Peer
 from support.replicas import caught_up, follow
@@ -285,8 +286,8 @@ class Worker(threading.Thread):
 
 def test_workers_go_through_a_migration_and_a_failover(make_node: MakeNode) -> None:
     settings = {"appendonly": "yes", "cluster_node_timeout": 30000}
-    nodes = [make_node(**settings).start() for _ in range(2)]
-    harness.form(nodes)
+    nodes = [make_node(**settings) for _ in range(2)]
+    clusters.form(nodes)
     source, target, replica = nodes[0], nodes[1], join(nodes, make_node(**settings), nodes[1])
     key, slot = "{ccg}jobs", harness.key_slot("ccg")
     fill(source, "{ccg}still", 20000)

@@ -9,7 +9,7 @@ import launcher
 import peers
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.replicas import caught_up, follow
 from support.waits import await_that
 
@@ -97,7 +97,7 @@ def test_a_replica_that_takes_over_other_shards_takes_them_too(make_node):
     primary, replica = make_node(**CLUSTER, storage_shards=3).start(), make_node(appendonly="yes").start()
     primary.await_state("ok")
     load(primary, "inherited")
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()))
     await_that(lambda: callable_in(replica) == {"inherited"})
 

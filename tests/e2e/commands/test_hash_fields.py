@@ -8,8 +8,8 @@ import redis
 
 import resp
 from conftest import skein_only
-from support import harness
-from support.cluster_replicas import replicate
+from support import clusters, harness
+from support.clusters import replicate
 from support.replicas import caught_up, follow, linked, replication
 from support.waits import await_that
 from support.wire import Wire
@@ -123,7 +123,7 @@ def test_who_takes_over_deletes(make_node):
     primary = make_node(cluster_bootstrap="yes", enable_debug_command="local", **options).start()
     primary.await_state("ok")
     replica = make_node(**options).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replicate(replica, primary)
     with primary.client() as client:
         client.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)  # nothing goes but by the replica

@@ -14,7 +14,7 @@ import pytest
 import resp
 from benchmarks import servers
 from conftest import skein_only
-from support import harness, plain_collections, plain_store
+from support import clusters, plain_collections, plain_store
 from support.model_commands import Stream
 from support.replicas import caught_up, linked
 from support.waits import await_that
@@ -158,7 +158,7 @@ class Place:
             return self.make_node(name, **self.directives, replicaof="127.0.0.1 %d" % of.port).start()
         # It must not take over while its primary restarts.
         node = self.make_node(name, **self.directives, cluster_replica_no_failover="yes").start()
-        harness.meet(node, of)
+        clusters.meet(node, of)
         await_that(lambda: node.call("CLUSTER", "REPLICATE", of.node_id()) == b"OK")
         return node
 

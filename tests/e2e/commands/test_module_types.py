@@ -11,7 +11,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, migrations, quorum
+from support import clusters, harness, migrations, quorum
 from support.admin_tool import Factory, admin, admin_json, at
 from support.module_source import ModuleSource
 from support.redis_primary import MakeNode
@@ -318,9 +318,9 @@ def test_skein_aof(kind: Kind, start: MakeNode, tmp_path: pathlib.Path) -> None:
 @needs_previous
 def test_the_previous_release_replicates_imports_and_loads_the_type(kind: Kind, make_node: MakeNode) -> None:
     source, target = nodes = [make_node(appendonly="yes").start(), make_node(binary=PREVIOUS).start()]
-    harness.form(nodes)
+    clusters.form(nodes)
     run(source, kind.filling())
-    replica = migrations.join(nodes, make_node(binary=PREVIOUS), source)
+    replica = clusters.join(nodes, make_node(binary=PREVIOUS), source)
     expected = state(run(source, [*kind.changes(), ["DEL", SMALL], kind.create(SMALL, 10)]))
     migrations.move(source, target, SLOT, SLOT)
     on_previous = state(target)  # the releases compress DUMP payloads differently
@@ -373,7 +373,7 @@ def test_an_older_replica_of_a_replica_waits_with_its_data(kind: Kind, start: Ma
 @needs_previous
 def test_an_older_member_counts_while_it_is_down(kind: Kind, make_cluster: Factory, make_node: MakeNode) -> None:
     primary = make_cluster(1)[0]
-    old = migrations.join([primary], make_node("replica", binary=PREVIOUS), primary)
+    old = clusters.join([primary], make_node("replica", binary=PREVIOUS), primary)
     old.terminate()
     await_that(lambda: primary.info("replication")["connected_slaves"] == "0")
     assert_refused(primary, kind.create(SMALL, 10))
@@ -387,7 +387,7 @@ def test_an_older_member_counts_while_it_is_down(kind: Kind, make_cluster: Facto
 @needs_previous
 def test_a_migration_to_an_older_node_fails_before_a_key_moves(kind: Kind, make_node: MakeNode) -> None:
     source, target = nodes = [make_node().start(), make_node(binary=PREVIOUS).start()]
-    harness.form(nodes)
+    clusters.form(nodes)
     expected = state(run(source, [*kind.filling(), ["XGROUP", "CREATE", "b", "group", 0, "MKSTREAM"]]))
     migrations.begin(source, target, SLOT, SLOT)
     assert "runs an older release: upgrade it first" in migrations.ended(source)["message"]

@@ -10,8 +10,8 @@ import pytest
 import launcher
 import resp
 from conftest import skein_only
-from support import harness
-from support.cluster_replicas import replicate
+from support import clusters, harness
+from support.clusters import replicate
 from support.waits import poll_until
 from targets.tcp_proxy import Chunks, Filters, Link, TcpProxy, chunks
 
@@ -184,7 +184,7 @@ def test_L30_heartbeats_are_answered_while_publishes_flood_a_slow_peer(make_node
     try:
         slow = make_node(port=port, cluster_node_timeout=timeout, cluster_announce_bus_port=path.port).start()
         first = make_node(cluster_node_timeout=timeout).start()
-        harness.form([slow, first])
+        clusters.form([slow, first])
         with first.client(30) as publisher, slow.client() as subscriber:
             subscriber.call("SUBSCRIBE", "flood")
             publisher.call("CLUSTER", "EVENTS", "RESET")
@@ -267,7 +267,7 @@ def test_shard_channels_are_those_of_primary_and_replicas(make_cluster, make_nod
     home = harness.owner(nodes, channel)
     other = next(node for node in nodes if node is not home)
     replica = make_node().start()
-    harness.meet(replica, home)
+    clusters.meet(replica, home)
     replicate(replica, home)
     name = channel.encode()
     with home.client() as at_home, replica.client() as at_replica, other.client() as elsewhere:

@@ -10,7 +10,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.replicas import caught_up, follow
 from support.waits import await_that
 
@@ -180,7 +180,7 @@ def test_no_write_is_acknowledged_after_a_takeover_during_a_long_script(make_nod
     primary = make_node(client_loops=loops, storage_shards=2, cluster_bootstrap="yes", busy_reply_threshold=20,
                         cluster_node_timeout=60000).start()
     replica = make_node(cluster_node_timeout=60000).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     await_that(lambda: not refusal(replica, "CLUSTER", "REPLICATE", primary.node_id()))
     await_that(lambda: replica.info("replication").get("master_link_status") == "up")
     with primary.client() as client, contextlib.ExitStack() as stack:

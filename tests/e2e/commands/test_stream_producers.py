@@ -11,7 +11,7 @@ import pytest
 import launcher
 import peers
 from conftest import skein_only
-from support import harness, runbooks
+from support import clusters, harness, runbooks
 from support.migrations import as_fields, move
 from support.persistence import ALONE, MakeNode, rewrite
 from support.replicas import caught_up, follow
@@ -59,8 +59,8 @@ def test_a_rewrite_a_replica_and_a_kill(make_node: MakeNode) -> None:
 
 
 def test_a_migration(make_node: MakeNode) -> None:
-    source, target = nodes = [make_node().start() for _ in range(2)]
-    harness.form(nodes)
+    source, target = nodes = [make_node() for _ in range(2)]
+    clusters.form(nodes)
     ids, expected = produce(source, "ccg"), state(source, "ccg")
     move(source, target, harness.key_slot("ccg"), harness.key_slot("ccg"))
     assert state(target, "ccg") == expected

@@ -12,7 +12,7 @@ import redis
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.replicas import linked
 from support.tls_site import Site
 from support.waits import await_that
@@ -167,7 +167,7 @@ def test_config_set_opens_swaps_and_closes_the_tls_port(make_node, tmp_path):
 def test_a_cluster_node_announces_its_new_port(make_node):
     primary, replica = make_node(cluster_bootstrap="yes").start(), make_node().start()
     primary.await_state("ok")
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     await_that(lambda: linked(replica))
     bus_port, new = primary.port + 10000, harness.free_port()

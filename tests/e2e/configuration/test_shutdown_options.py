@@ -7,7 +7,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.replicas import linked
 from support.waits import await_that
 
@@ -26,7 +26,7 @@ def pair(make_node):
     primary = make_node(cluster_bootstrap="yes", cluster_node_timeout=60000).start()
     replica = make_node(cluster_node_timeout=60000).start()
     primary.await_state("ok")
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     await_that(lambda: linked(replica) and primary.call("CLUSTER", "REPLICAS", primary.node_id()))
     return primary, replica

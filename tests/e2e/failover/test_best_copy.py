@@ -9,9 +9,10 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
+from support.clusters import join
 from support.harness import Node
-from support.migrations import join, tags_of
+from support.migrations import tags_of
 from support.replicas import caught_up, linked, replication
 from support.waits import await_that
 from support.wire import Wire
@@ -40,14 +41,14 @@ class Shard:
             WIRES[node] = wire
             return node
 
-        nodes = [make().start() for _ in range(primaries)]
-        harness.form(nodes)
+        nodes = [make() for _ in range(primaries)]
+        clusters.form(nodes)
         self.primary, *self.voters = nodes
         self.replicas = [join(nodes, make(binary), self.primary) for binary in binaries]
         for node in nodes:
             await_that(lambda: len(node.call("CLUSTER", "REPLICAS", self.primary.node_id())) == len(binaries))
         if primaries > 1:
-            harness.await_voters(nodes)
+            clusters.await_voters(nodes)
         await_that(lambda: serves(self.primary))
         for index in range(2):
             write(self.primary, index, "common", copies=len(binaries))

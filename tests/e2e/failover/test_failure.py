@@ -6,7 +6,7 @@ import pytest
 
 import process
 import resp
-from support import harness
+from support import clusters, harness
 from support.waits import poll_until
 
 NODE_TIMEOUT = 1.0
@@ -15,7 +15,7 @@ NODE_TIMEOUT = 1.0
 @pytest.mark.core
 def test_one_of_three_killed_and_back(make_cluster):
     nodes = make_cluster(3, appendonly="yes", appendfsync="always", cluster_node_timeout=int(NODE_TIMEOUT * 1000))
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     ids = [node.node_id() for node in nodes]
     slots = harness.slots_by_node(nodes[0])
     key = next(key for key in ("k%d" % index for index in range(1000)) if harness.owner(nodes, key) is nodes[1])
@@ -38,7 +38,7 @@ def test_one_of_three_killed_and_back(make_cluster):
         assert str(caught.value) == "CLUSTERDOWN The cluster is down"
 
     nodes[1].start()
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     assert [node.node_id() for node in nodes] == ids
     for node in nodes:
         assert harness.slots_by_node(node) == slots
@@ -48,7 +48,7 @@ def test_one_of_three_killed_and_back(make_cluster):
 
 def test_the_rest_is_served_without_full_coverage(make_cluster):
     nodes = make_cluster(3, cluster_node_timeout=int(NODE_TIMEOUT * 1000), cluster_require_full_coverage="no")
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     own = next(key for key in ("k%d" % index for index in range(1000)) if harness.owner(nodes, key) is nodes[0])
     lost = next(key for key in ("k%d" % index for index in range(1000)) if harness.owner(nodes, key) is nodes[2])
     lost_id = nodes[2].node_id()
@@ -68,7 +68,7 @@ def test_the_rest_is_served_without_full_coverage(make_cluster):
 
 def test_the_majority_lost_stops_the_minority(make_cluster):
     nodes = make_cluster(3, cluster_node_timeout=int(NODE_TIMEOUT * 1000), cluster_require_full_coverage="no")
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     own = next(key for key in ("k%d" % index for index in range(1000)) if harness.owner(nodes, key) is nodes[0])
     nodes[1].kill()
     nodes[2].kill()

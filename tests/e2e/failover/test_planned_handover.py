@@ -11,7 +11,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.replicas import linked
 from support.waits import poll_until
 
@@ -90,14 +90,8 @@ def groups(request, in_memory):
     nodes = [harness.Node(in_memory / ("node-%d" % index), client_loops=2, storage_shards=2, appendonly="yes",
                           cluster_node_timeout=5000) for index in range(primaries * (1 + replicas))]
     try:
-        for node in nodes:
-            node.start()
-        harness.form(nodes[:primaries])
-        harness.introduce(nodes[0], nodes[primaries:])
-        made = [[primary] + nodes[primaries + index::primaries] for index, primary in enumerate(nodes[:primaries])]
-        for primary, *others in made:
-            for node in others:
-                poll_until(lambda: follows(node, primary), 30)
+        roles = "P" * primaries + "012"[:primaries] * replicas
+        made = [[primary, *others] for primary, others in clusters.shards(clusters.form(nodes, roles), roles)]
         await_settled(made)
         yield made
     finally:
@@ -105,18 +99,12 @@ def groups(request, in_memory):
             node.clean_up()
 
 
-def follows(node, primary):
-    with contextlib.suppress(resp.Error):
-        return node.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK"
-    return False
-
-
 def await_settled(groups):
     """All agree, every replica has its primary's data, and everybody knows who decides."""
     nodes = [node for group in groups for node in group]
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     poll_until(lambda: all(node.call("ROLE")[0] == b"master" or linked(node) for node in nodes), 60)
-    harness.await_voters(nodes, 1500)
+    clusters.await_voters(nodes, 1500)
 
 
 def logs(nodes):

@@ -10,8 +10,8 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
-from support.cluster_replicas import replicate
+from support import clusters, harness
+from support.clusters import replicate
 from support.outages import KEYS, PATIENCE, Factory, await_writable, fill
 from support.replica_groups import await_agreed, make_groups as make_groups_fixture, view
 from support.replicas import linked
@@ -85,7 +85,7 @@ def test_a_primary_dies_as_the_second_shard_takes_its_first_slots(make_groups: F
     source, replicas = groups[0]
     target, *followers = [make_node().start() for _ in range(3)]
     for node in (target, *followers):
-        harness.meet(node, source)
+        clusters.meet(node, source)
     for node in followers:
         poll_until(lambda: target.node_id() in view(node), PATIENCE)
         replicate(node, target)

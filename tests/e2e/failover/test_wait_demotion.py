@@ -6,9 +6,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.blocked_clients import wait
-from support.migrations import join
+from support.clusters import join
 from support.replicas import follow, linked
 from support.waits import await_that
 
@@ -37,8 +37,8 @@ def test_a_standalone_primary_that_was_a_replica_meanwhile(make_node: MakeNode, 
 
 
 def test_a_cluster_primary_that_is_replaced(make_node: MakeNode) -> None:
-    nodes = [make_node().start() for _ in range(3)]
-    harness.form(nodes)
+    nodes = [make_node() for _ in range(3)]
+    clusters.form(nodes)
     replica = join(nodes, make_node(), nodes[0])
     with nodes[0].client() as client:
         client.call("SET", "{ccg}k", 1)

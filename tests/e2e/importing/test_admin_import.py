@@ -14,7 +14,7 @@ import resp
 from benchmarks import mixed_data
 from benchmarks.mixed_data import FAR_FUTURE_MS, Writer, content
 from conftest import skein_only
-from support import formation, harness, migrations, replicas, tls_site
+from support import clusters, formation, harness, migrations, replicas, tls_site
 from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY, Nodes
 from support.import_sources import peer_directives, single
@@ -239,8 +239,8 @@ def cut_off(replica: harness.Node, primary: harness.Node) -> None:
 def with_replica(nodes: Nodes, replica: harness.Node) -> Nodes:
     """Gives the owner of the writer's log a replica. Returns the two."""
     primary = harness.owner(nodes, mixed_data.LOG)
-    migrations.join(nodes, replica, primary)
-    harness.await_voters(nodes)
+    clusters.join(nodes, replica, primary)
+    clusters.await_voters(nodes)
     return [primary, replica]
 
 
@@ -321,7 +321,7 @@ def test_slots_move_on_both_sides(make_node: Factory, make_cluster: Factory, sta
         tool = start_import(source[0], target[0])
         tool.await_line("In sync")
         writer.await_more(400)
-        new = migrations.join(source, make_node(**peer_directives(peer)))
+        new = clusters.join(source, make_node(**peer_directives(peer)))
         if not atomic:
             for slot in range(log_slot - 20, log_slot + 20):
                 new.call("CLUSTER", "SETSLOT", slot, "IMPORTING", old.node_id())

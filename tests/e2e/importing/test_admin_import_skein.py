@@ -5,7 +5,7 @@ import pytest
 from benchmarks import mixed_data
 from benchmarks.mixed_data import Writer, content
 from conftest import skein_only
-from support import harness, migrations, random_writes, unsharded
+from support import clusters, migrations, random_writes, unsharded
 from support.admin_tool import Factory
 from support.imports import call_all, is_paused
 from support.waits import await_that
@@ -47,8 +47,8 @@ def test_every_kind_of_write_is_followed(make_node: Factory, start_import: Facto
 def test_the_source_reshards_and_fails_over(make_node: Factory, make_cluster: Factory,
                                             start_import: Factory) -> None:
     nodes, target = make_cluster(3, storage_shards=2), make_node(cluster_enabled="no").start()
-    replica = migrations.join(nodes, make_node(), nodes[0])
-    harness.await_voters(nodes)
+    replica = clusters.join(nodes, make_node(), nodes[0])
+    clusters.await_voters(nodes)
     mixed_data.fill(nodes[0].port, 1000)
     tool = start_import(nodes[1], target)
     tool.await_line("In sync")

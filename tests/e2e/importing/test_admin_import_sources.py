@@ -9,7 +9,7 @@ import peers
 from benchmarks import mixed_data
 from benchmarks.mixed_data import content
 from conftest import skein_only
-from support import harness, job_queue, redis_primary, replicas
+from support import clusters, harness, job_queue, redis_primary, replicas
 from support.admin_tool import Factory, admin, admin_json, at
 from support.backups import LIBRARY
 from support.import_sources import MANAGED, Watched, disabling, peer_directives, server, single
@@ -240,7 +240,7 @@ def test_an_old_cluster(make_node: Factory, start_import: Factory) -> None:
     for node, (first, last) in zip(source, harness.spread(2)):
         node.call("CLUSTER", "ADDSLOTS", *range(first, last + 1))
     source[0].call("CLUSTER", "MEET", "127.0.0.1", source[1].port)
-    harness.await_whole(source)
+    clusters.await_whole(source)
     mixed_data.fill(source[0].port, 1000)
     with mixed_data.Writer([source[0].port], 1000) as writer:
         tool = start_import(source[0], target)

@@ -4,7 +4,7 @@ import pytest
 
 from benchmarks.mixed_data import content
 from conftest import skein_only
-from support import harness, migrations
+from support import clusters, harness
 from support.admin_tool import Factory, admin, at
 from support.backups import finish, start_admin
 from support.import_sources import Import, single
@@ -73,7 +73,7 @@ def test_one_of_several_that_start_together_runs(make_node: Factory, make_cluste
 def test_the_lock_follows_a_failover(make_node: Factory, make_cluster: Factory, start_import: Factory) -> None:
     source, other, nodes = source_of(make_node, "first"), source_of(make_node, "second"), make_cluster(1)
     primary = nodes[0]
-    replica = migrations.join(nodes, make_node(), primary)
+    replica = clusters.join(nodes, make_node(), primary)
     tool = start_import(source, primary)
     tool.await_line("In sync")
     primary.kill()

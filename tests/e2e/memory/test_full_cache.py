@@ -7,7 +7,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, placement
+from support import clusters, harness, placement
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -121,7 +121,7 @@ def test_small_writes_do_not_wait_behind_large_ones(make_node: Make, shards: int
 def test_the_backlogs_of_all_storage_shards_leave_room_for_keys(make_node: Make) -> None:
     primary = start(make_node, maxmemory=16 * MIB, maxmemory_policy="allkeys-lru", repl_backlog_size=4 * MIB)
     replica = make_node(client_loops=2, storage_shards=SHARDS).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replica.await_condition(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()), "does not replicate")
     replica.await_condition(lambda: replica.info("replication")["master_link_status"] == "up", "does not synchronize")
 

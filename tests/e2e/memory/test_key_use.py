@@ -10,7 +10,7 @@ import pytest
 import launcher
 import peers
 from conftest import skein_only
-from support import harness, migrations, runbooks
+from support import clusters, harness, migrations, runbooks
 from support.replicas import caught_up, follow
 from support.waits import await_that
 
@@ -136,9 +136,9 @@ def test_a_running_node_does_not_scan_the_data_set_that_it_replaces(make: Make) 
     first, second, replica = nodes = [make(cluster_enabled="yes", appendonly="yes", storage_shards=count)
                                       for count in (2, 3, 2)]
     replica.environment["SKEIN_KILL_AT"] = "inherit.closed"
-    harness.form([first.start(), second.start()])
+    clusters.form([first.start(), second.start()])
     create_cold_keys(first)
-    migrations.join(nodes[:2], replica, first)
+    clusters.join(nodes[:2], replica, first)
     caught_up(first, replica)
     replica.call("CLUSTER", "REPLICATE", second.node_id())
     assert replica.wait() == -signal.SIGKILL
@@ -159,8 +159,8 @@ def test_a_redis_replica_reads_the_use_from_the_snapshot(make: Make, tmp_path: p
 def test_an_atomic_migration(make: Make) -> None:
     nodes = [make(cluster_enabled="yes", client_loops=2, storage_shards=shards).start() for shards in (2, 3)]
     source, target = nodes
-    harness.form(nodes)
-    replica = migrations.join(nodes, make(cluster_enabled="yes", client_loops=2, storage_shards=3), target)
+    clusters.form(nodes)
+    replica = clusters.join(nodes, make(cluster_enabled="yes", client_loops=2, storage_shards=3), target)
     create_cold_keys(source)
     use_keys(source)
     migrations.move(source, target, *[harness.key_slot(TAG)] * 2)
@@ -184,10 +184,10 @@ def test_the_previous_release_replicates_imports_and_loads_the_data(make: Make) 
     source = make(cluster_enabled="yes", appendonly="yes").start()
     target = make(cluster_enabled="yes", binary=previous).start()
     nodes = [source, target]
-    harness.form(nodes)
+    clusters.form(nodes)
     create_cold_keys(source)
     keys = source.call("DBSIZE")
-    replica = migrations.join(nodes, make(cluster_enabled="yes", binary=previous), source)
+    replica = clusters.join(nodes, make(cluster_enabled="yes", binary=previous), source)
     use_keys(source)
     for giver, taker in ((source, target), (target, source)):
         migrations.move(giver, taker, *[harness.key_slot(TAG)] * 2)

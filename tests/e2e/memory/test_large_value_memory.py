@@ -8,9 +8,9 @@ from collections.abc import Callable
 import pytest
 
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.large_values import CONSTANT, KEY, MIB, SIZE, digest, growing_at_most, store
-from support.migrations import begin, ended, jobs, join, move
+from support.migrations import begin, ended, jobs, move
 from support.redis_primary import attach, await_offset, start_primary
 from support.replicas import caught_up, follow
 from support.waits import await_that
@@ -54,11 +54,7 @@ def two_shards(make_node: Make, appendonly: str) -> list[harness.Node]:
     """A source, a target, and a replica of each."""
     directives = {"client_loops": 1, "appendonly": appendonly, "cluster_node_timeout": 30000,
                   "auto_aof_rewrite_percentage": 0, "enable_debug_command": "yes"}
-    nodes = [make_node(**directives).start() for _ in range(2)]
-    harness.form(nodes)
-    for primary in nodes[:2]:
-        join(nodes, make_node(**directives), primary)
-    return nodes
+    return clusters.form([make_node(**directives) for _ in range(4)], "PP01")
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import pytest
 
 import sanitizers
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.memory_use import memory_cgroup, peak
 from support.waits import poll_until
 
@@ -47,7 +47,7 @@ def await_copy(primary: harness.Node, replica: harness.Node) -> None:
 
 
 def follow(primary: harness.Node, replica: harness.Node) -> None:
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replica.await_condition(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()), "does not replicate")
 
 

@@ -12,7 +12,7 @@ import resp
 from benchmarks import realistic_data
 from benchmarks.realistic_data import Command, Commands
 from conftest import skein_only
-from support import harness, migrations, replicas
+from support import clusters, harness, migrations, replicas
 from support.redis_primary import MakeNode
 
 pytestmark = skein_only
@@ -113,10 +113,10 @@ def test_memory_does_not_depend_on_how_a_value_arrived(make_node: MakeNode, data
     source.kill()
     source.start().await_state("ok")
     check(source, "AOF replay")
-    replica = migrations.join([source], make_node(), source)
+    replica = clusters.join([source], make_node(), source)
     replicas.caught_up(source, replica)
     check(replica, "replication")
-    migrations.join([source, replica], target)
+    clusters.join([source, replica], target)
     migrations.move(source, target, 0, harness.SLOTS - 1)
     check(target, "migration")
     with target.client(timeout=120) as client:

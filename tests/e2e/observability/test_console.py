@@ -8,7 +8,7 @@ from typing import Any, Callable
 import pytest
 
 from conftest import skein_only
-from support import doctor, harness
+from support import clusters, doctor, harness
 from support.browser import PATIENCE, Page, get
 from support.stateful_set import Pods
 from support.waits import poll_until
@@ -194,7 +194,7 @@ def test_only_a_sharded_cluster_has_slots(make_node: Callable[..., harness.Node]
 def test_the_timeline_shows_a_failover_and_is_filtered(make_node: Callable[..., harness.Node], chromium: Any) -> None:
     pods = Pods(make_node)
     primary, replica = pods.shard()
-    harness.await_voters(pods.nodes)
+    clusters.await_voters(pods.nodes)
     page = Page(chromium, next(node for node in pods.nodes if node not in (primary, replica)))
     primary.kill()
     page.await_that(lambda: "failover" in page.texts(".timeline .kind"))

@@ -14,7 +14,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, http_port, migrations, quorum, unsharded
+from support import clusters, harness, http_port, migrations, quorum, unsharded
 from support.admin_tool import Factory, admin, admin_json, at
 from support.waits import await_that
 
@@ -107,7 +107,7 @@ def test_a_restart_of_all_nodes_shows_whether_they_crashed(make_cluster: Factory
 
 def test_an_outage_names_its_cause(make_cluster: Factory) -> None:
     lost, *others = nodes = make_cluster(3)
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     lost.kill()
     assert await_event(others, "state", "slots belong to the failed %s." % at(lost))["severity"] == "warning"
     lost.start()
@@ -121,7 +121,7 @@ def test_migrations_reach_the_console_of_a_later_node(make_cluster: Factory, mak
     moved = await_event(nodes, "migration", "%s moved 10 slots (0-9) to %s in " % (at(source), at(target)))
     port = harness.free_port()
     late = make_node(http_port=port).start()
-    harness.introduce(source, [late])
+    clusters.introduce(source, [late])
     await_event([late, *nodes], "join", at(late))
     shown = json.loads(http_port.get(port, "/cluster.json")[2])["events"]
     assert shown == sorted(shown, key=lambda event: -event["unix_ms"])
@@ -193,7 +193,7 @@ def test_a_hung_file_stops_nothing(make_node: Factory, file: str) -> None:
     nodes = [make_node(), make_node()]
     nodes[0].folder.mkdir(exist_ok=True)
     os.mkfifo(nodes[0].folder / file)  # opening it blocks
-    harness.form([node.start() for node in nodes])
+    clusters.form(nodes)
     for node in nodes:
         await_event(nodes, "join", at(node))
     assert nodes[0].terminate() == 0
@@ -253,17 +253,17 @@ def test_following_outlasts_its_node(make_cluster: Factory, tmp_path: pathlib.Pa
 @pytest.mark.upgrade
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 def test_the_previous_release_is_left_alone(make_node: Factory) -> None:
-    old, new, rolled_back = nodes = [make_node(binary=binary).start() for binary in (PREVIOUS, None, None)]
-    harness.form(nodes)
+    old, new, rolled_back = nodes = [make_node(binary=binary) for binary in (PREVIOUS, None, None)]
+    clusters.form(nodes)
     await_event([new, rolled_back], "join", at(rolled_back))
     rolled_back.terminate()
     assert (rolled_back.folder / FILE).exists()
     rolled_back.binary = PREVIOUS
     rolled_back.start()
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     new.call("CONFIG", "SET", "timeout", 123)
     await_that(lambda: "timeout to 123" in admin("events", at(old)), lambda: quorum.logs(nodes))
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     assert not [node for node in (old, rolled_back) if "cluster_stats_messages_unknown_received" in node.cluster_info()]
     rolled_back.terminate()
     rolled_back.binary = harness.BINARY

@@ -9,7 +9,7 @@ import pytest
 import digests
 import resp
 from benchmarks import mixed_data
-from support import harness, replicas
+from support import clusters, harness, replicas
 from support.waits import await_that
 
 pytestmark = pytest.mark.architectures
@@ -104,7 +104,7 @@ def test_both_form_one_cluster(pair: Pair) -> None:
     for node in pair:
         node.directives.update(cluster_enabled="yes", storage_shards=2)
         node.start()
-    harness.form(pair)
+    clusters.form(pair)
     keys = [bytes([byte]) for byte in HIGH_BYTES]
     with mixed_data.Router(pair[0].port) as writer, mixed_data.Router(pair[1].port) as reader:
         writer.run([["SET", key, key] for key in keys])

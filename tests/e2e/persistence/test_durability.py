@@ -8,7 +8,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.waits import await_thread, poll_until
 
 WRITERS = 4
@@ -199,7 +199,7 @@ def test_L05_every_node_of_a_cluster_is_killed_and_comes_back(make_cluster):
         node.kill()
     for node in nodes:
         node.start()
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     assert [node.node_id() for node in nodes] == ids
     for node in nodes:
         assert harness.slots_by_node(node) == slots

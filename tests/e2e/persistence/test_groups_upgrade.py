@@ -7,7 +7,7 @@ import os
 import pytest
 
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.migrations import begin, ended, fill, move, stored
 from support.persistence import MakeNode
 from support.replicas import linked
@@ -35,7 +35,7 @@ def test_a_replica_is_refused_and_disturbs_nobody(make_node: MakeNode, command: 
 @FEATURES
 def test_a_migration_fails_before_a_key_moves(make_node: MakeNode, command: str) -> None:
     source, target = nodes = [make_node(storage_shards=2).start(), make_node(binary=PREVIOUS).start()]
-    harness.form(nodes)
+    clusters.form(nodes)
     slot = harness.key_slot("ccg")
     others = [slot + 1, slot + 2]
     fill(source, others, 100)

@@ -8,7 +8,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.loading import KEYS, Held
 from support.waits import poll_until
 from support.wire import Wire
@@ -104,13 +104,13 @@ def test_a_replica_takes_over_from_a_primary_that_reads_for_long(make_cluster: C
     write that its successor does not have."""
     nodes = make_cluster(3, appendonly="yes", storage_shards=2, client_loops=2)
     replica = make_node(appendonly="yes").start()
-    harness.meet(replica, nodes[0])
+    clusters.meet(replica, nodes[0])
     old = nodes[0].node_id()
     replica.call("CLUSTER", "REPLICATE", old)
     key = next("k%d" % index for index in range(1000) if harness.owner(nodes, "k%d" % index) is nodes[0])
     assert nodes[0].call("SET", key, "1") == b"OK"
     poll_until(lambda: replica.info("replication").get("master_link_status") == "up", 20)
-    harness.await_voters([*nodes, replica])
+    clusters.await_voters([*nodes, replica])
     hold = Held(nodes[0], faulty_calls)
     nodes[0].kill()
     hold.launch()
@@ -152,7 +152,7 @@ def test_a_replica_that_is_being_filled_is_not_ready(make_node: Callable[..., ha
         client.pipeline([("SET", "key:%d" % index, "x" * 3000) for index in range(4000)])
     replica, witness = (make_node(**patient).start() for _ in range(2))
     for node in (replica, witness):
-        harness.meet(node, primary)
+        clusters.meet(node, primary)
     of = replica.node_id()
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     nodes = (primary, replica, witness)

@@ -7,7 +7,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, typed_keys
+from support import clusters, typed_keys
 from support.persistence import await_idle
 from support.replicas import caught_up, follow, linked
 from support.waits import await_that
@@ -32,7 +32,7 @@ def test_a_reload_under_load_loses_nothing_and_keeps_the_replica(make_node, appe
                "cluster_node_timeout": 60000}
     primary, replica = make_node(cluster_bootstrap="yes", **options).start(), make_node(**options).start()
     primary.await_state("ok")
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     await_that(lambda: linked(replica))
     typed_keys.fill(primary, typed_keys.names(600))

@@ -5,7 +5,7 @@ import pathlib
 import pytest
 
 from conftest import skein_only
-from support import doctor, harness, migrations
+from support import clusters, doctor, harness, migrations
 from support.quorum import MakeNode
 from support.waits import await_that
 
@@ -59,7 +59,7 @@ def test_the_doctor_says_how_to_get_one_storage_shard(make_node: MakeNode) -> No
     old = serving(make_node(cluster_bootstrap="yes", storage_shards=4, **ALWAYS))
     doctor.write_keys(old)
     doctor.follow(old, "many-storage-shards")
-    new = migrations.join([old], make_node(storage_shards=1, **ALWAYS))
+    new = clusters.join([old], make_node(storage_shards=1, **ALWAYS))
     migrations.move(old, new, 0, 16383)
     doctor.await_findings(new, "many-storage-shards", 0)
     doctor.expect_keys(new)

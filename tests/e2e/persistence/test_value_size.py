@@ -10,7 +10,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, migrations, runbooks
+from support import clusters, harness, migrations, runbooks
 from support.redis_primary import MakeNode, attach, await_offset, everything, start_primary
 from support.replicas import caught_up, follow, replication
 from support.waits import await_that
@@ -334,7 +334,7 @@ def test_rolling_back_a_node_without_a_replica(make_node: MakeNode) -> None:
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_a_stopped_member_of_the_previous_release_can_continue(make_node: MakeNode) -> None:
     primary = make_node(cluster_bootstrap="yes", appendonly="yes").start()
-    replica = migrations.join([primary], make_node(binary=PREVIOUS, appendonly="yes"))
+    replica = clusters.join([primary], make_node(binary=PREVIOUS, appendonly="yes"))
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     await_that(lambda: primary.call("CLUSTER", "REPLICAS", primary.node_id()))
     primary.call("SADD", "{a}set", *NAMES)
@@ -349,7 +349,7 @@ def test_a_stopped_member_of_the_previous_release_can_continue(make_node: MakeNo
 
 def test_a_shard_of_this_release_logs_formulas(make_node: MakeNode) -> None:
     primary = make_node(cluster_bootstrap="yes").start()
-    replica = migrations.join([primary], make_node())
+    replica = clusters.join([primary], make_node())
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     primary.call("SADD", "{a}set", *NAMES)
     caught_up(primary, replica)
@@ -387,7 +387,7 @@ def test_the_previous_release_reads_these_records(make_node: MakeNode) -> None:
 def test_a_migration_leaves_out_zeros(make_node: MakeNode) -> None:
     source = make_node(cluster_bootstrap="yes").start()
     source.await_state("ok")
-    target = migrations.join([source], make_node(appendonly="yes"))
+    target = clusters.join([source], make_node(appendonly="yes"))
     values = {key: scatter(source, key, size, last)
               for key, size, last in (("a", 4 << 20, b"x"), ("b", 4 << 20, b"\0"), ("c", 200_000, b"x"))}
     migrations.move(source, target, 0, harness.SLOTS - 1)

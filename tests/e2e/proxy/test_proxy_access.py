@@ -9,7 +9,7 @@ import pytest
 import resp
 from benchmarks import private_network
 from conftest import skein_only
-from support import harness, proxies
+from support import clusters, harness, proxies
 from support.proxies import MakeNode, connect, error_of
 from support.tls_site import Site
 from support.waits import await_that
@@ -79,8 +79,8 @@ def test_a_client_cannot_open_a_link(make_node: MakeNode) -> None:
 
 
 def test_a_node_without_proxy_port_serves_the_others(make_node: MakeNode) -> None:
-    nodes = [make_node(cluster_secret=proxies.SECRET, proxy_port=port).start() for port in (harness.free_port(), 0, 0)]
-    harness.form(nodes)
+    nodes = [make_node(cluster_secret=proxies.SECRET, proxy_port=port) for port in (harness.free_port(), 0, 0)]
+    clusters.form(nodes)
     with connect(nodes[0]) as client:
         assert client.pipeline([["MSET", "a", 1, "c", 2], ["DBSIZE"]]) == [b"OK", 2]
         # Links are no clients: an operator's CLIENT KILL spares them.
@@ -145,7 +145,7 @@ def test_an_owner_of_the_previous_release_is_named_and_left_alone(make_node: Mak
     settings = {"cluster_secret": proxies.SECRET, "appendonly": "yes"}
     entry = make_node(proxy_port=harness.free_port(), cluster_node_timeout=4000, **settings).start()
     old = make_node(binary=PREVIOUS, **settings).start()
-    harness.form([entry, old])
+    clusters.form([entry, old])
     old.call("SET", "a", "old")
     with connect(entry) as client, old.client() as subscriber:
         client.call("SET", "b", "old")
@@ -161,6 +161,6 @@ def test_an_owner_of_the_previous_release_is_named_and_left_alone(make_node: Mak
         assert subscriber.reply()[2] == b"text"
     assert old.terminate() == 0
     old.binary = entry.binary
-    harness.await_whole([entry, old.start()])
+    clusters.await_whole([entry, old.start()])
     with connect(entry) as client:
         assert client.call("MGET", "a", "b") == [b"old", b"old"]

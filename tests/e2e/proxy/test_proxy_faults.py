@@ -11,7 +11,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, migrations, proxies
+from support import clusters, harness, migrations, proxies
 from support.proxies import MakeNode, await_blocked, connect, error_of
 from support.replicas import linked
 from support.waits import await_that
@@ -67,13 +67,13 @@ def test_migrations_are_a_pause(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node)
     with appending(nodes[0]) as await_more:
         migrations.move(nodes[0], nodes[1], SLOT, SLOT)
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
         await_more()
         proxies.begin_key_by_key(nodes[1], nodes[2], SLOT)
         proxies.move_keys(nodes[1], nodes[2], "{b}2")
         await_more()
         proxies.end_key_by_key(nodes[1], nodes[2], SLOT)
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
         await_more()
         migrations.move(nodes[2], nodes[0], SLOT, SLOT)
 

@@ -9,7 +9,7 @@ import pytest
 import process
 import resp
 from conftest import skein_only
-from support import harness, scaled
+from support import clusters, harness, scaled
 from support.quorum import (MakeNode, await_in_sync, await_value, await_verified, await_writable, cut_replication,
                             field, form)
 from support.replicas import replication
@@ -208,8 +208,8 @@ def test_a_replica_with_another_storage_shard_count_gets_in_sync(make_node: Make
     primary, *_ = nodes = form(make_node, 1, 0, 1)
     primary.call("SET", "b", "kept")
     replica = make_node(appendonly="yes", write_commit="quorum", storage_shards=3, cluster_node_timeout=1000).start()
-    harness.meet(replica, primary)
-    harness.await_whole([*nodes, replica])
+    clusters.meet(replica, primary)
+    clusters.await_whole([*nodes, replica])
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     await_in_sync(primary, replica)
     await_that(lambda: field(replica, "voters") == "3")

@@ -3,7 +3,7 @@
 import pytest
 
 from conftest import skein_only
-from support import harness, scaled, typed_keys
+from support import clusters, harness, scaled, typed_keys
 from support.balancing import await_status
 from support.migrations import Appender, begin, ended, fill, move, stored
 from support.quorum import SETTINGS, MakeNode, await_in_sync, await_state, await_writable, field, form, logs
@@ -65,7 +65,7 @@ def test_a_primary_dies_during_a_migration(make_node: MakeNode, victim: str) -> 
     await_in_sync(source, source_replica)
     await_in_sync(target, target_replica)
     await_that(lambda: sum(stored(node, [SLOT]) != 0 for node in nodes) == 2, lambda: logs(nodes))
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     appender.await_more()
     appender.check(next(node for node in nodes if SLOT in scaled.slots(node)))
 

@@ -7,7 +7,7 @@ import pytest
 import process
 import resp
 from conftest import skein_only
-from support import formation, harness, scaled
+from support import clusters, formation, harness, scaled
 from support.quorum import SETTINGS, MakeNode, await_in_sync, await_state, await_value, field, form, logs
 from support.replicas import linked
 from support.waits import await_that
@@ -44,7 +44,7 @@ def test_the_mode_is_switched_under_load(make_node: MakeNode, primaries: int) ->
     nodes = form(make_node, primaries, 2, write_commit="memory", cluster_node_timeout=2000)
     primary, replicas = nodes[0], nodes[primaries:]
     await_that(lambda: all(map(linked, replicas)))
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     with scaled.counting(primary) as await_round:
         primary.call("CONFIG", "SET", "write-commit", "quorum")
         await_that(lambda: "does not have write-commit quorum" in field(primary, "waiting_for"))
@@ -57,7 +57,7 @@ def test_the_mode_is_switched_under_load(make_node: MakeNode, primaries: int) ->
         switch(nodes, "replica")
     assert scaled.errors(nodes) <= {"MOVED"}
     # The primaries elect again.
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     replicas[0].call("SET", "b", "kept")
     replicas[0].kill()
     await_that(lambda: any(node.info("replication")["role"] == "master" for node in (primary, replicas[1])),
@@ -96,7 +96,7 @@ def test_only_configurations_move_slots(make_node: MakeNode) -> None:
     for node in (first, second):
         node.kill()
         node.start()
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     assert 0 in scaled.slots(second) and 0 not in scaled.slots(first)
 
 
@@ -156,8 +156,8 @@ def test_a_node_that_claims_slots_of_the_cluster_cannot_join(make_node: MakeNode
 @needs_previous
 def test_an_earlier_release_delays_the_mode_and_is_then_refused(make_node: MakeNode) -> None:
     old = make_node(binary=PREVIOUS, appendonly="yes").start()
-    nodes = [make_node(appendonly="yes").start() for _ in range(2)] + [old]
-    harness.form(nodes)
+    nodes = [make_node(appendonly="yes") for _ in range(2)] + [old]
+    clusters.form(nodes)
     for node in nodes[:2]:
         node.call("CONFIG", "SET", "write-commit", "quorum")
     await_that(lambda: "must be upgraded" in field(nodes[0], "waiting_for"))

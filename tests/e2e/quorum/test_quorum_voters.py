@@ -8,7 +8,7 @@ import pytest
 
 import process
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.quorum import (SAFE_NODE_TIMEOUT, SETTINGS, MakeNode, await_in_sync, await_value, await_voters,
                             await_writable, field, form)
 from support.replicas import linked
@@ -23,14 +23,8 @@ def three_shards(make_node: MakeNode, hosts: str, **directives: Any) -> list[har
     """Three primaries, their replicas, then spare nodes; one on 127.0.0.N for each digit of `hosts`."""
     settings: dict[str, Any] = {**SETTINGS, "client_loops": 1, "storage_shards": 1, **directives}
     nodes = [make_node(bind="127.0.0.1 127.0.0.2 127.0.0.3".split(), cluster_announce_ip="127.0.0." + host,
-                       **settings).launch() for host in hosts]
-    for node in nodes:
-        node.await_start()
-    harness.form(nodes[:3])
-    harness.introduce(nodes[0], nodes[3:])
-    harness.await_whole(nodes)
-    for primary, replica in zip(nodes, nodes[3:6]):
-        replica.call("CLUSTER", "REPLICATE", primary.node_id())
+                       **settings) for host in hosts]
+    clusters.form(nodes, "PPP012".ljust(len(nodes), "S"))
     for primary, replica, key in zip(nodes, nodes[3:], KEYS):
         await_in_sync(primary, replica)
         await_that(lambda: primary.call("SET", key, "kept"))  # noqa: B023
@@ -104,7 +98,7 @@ def test_shards_share_their_voters_after_an_upgrade_and_can_be_rolled_back(make_
             if index < 6:
                 await_that(lambda: linked(node))  # noqa: B023
                 await_in_sync(node, nodes[(index + 3) % 6])
-            harness.await_whole(nodes)
+            clusters.await_whole(nodes)
 
     restart(harness.BINARY, 3, 4, 5, 0, 1, 2, 6)
     await_voters(nodes[:6], 5)

@@ -7,8 +7,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
-from support.cluster_replicas import contents, replicate
+from support import clusters, harness
+from support.cluster_replicas import contents
+from support.clusters import replicate
 from support.replicas import caught_up, frozen, linked, replication, served
 from support.waits import await_that
 
@@ -25,7 +26,7 @@ def pair(request, make_node):
     primary = make_node(cluster_bootstrap="yes", **options).start()
     primary.await_state("ok")
     replica = make_node(**options).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replicate(replica, primary)
     await_that(lambda: replica.node_id() in persisted(primary))
     return primary, replica
@@ -152,7 +153,7 @@ def test_without_known_replicas_nothing_is_waited_for(make_node):
 def test_what_follows_somebody_else_is_not_asked_for_its_data(pair, make_node):
     primary, replica = pair
     other = make_node(client_loops=2, storage_shards=SHARDS, appendonly="yes").start()
-    harness.meet(other, primary)
+    clusters.meet(other, primary)
     assert primary.call("CLUSTER", "DELSLOTSRANGE", 0, 99) == b"OK"
     await_that(lambda: other.call("CLUSTER", "ADDSLOTSRANGE", 0, 99) == b"OK")
     # All three agree on that.

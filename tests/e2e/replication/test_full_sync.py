@@ -12,8 +12,9 @@ import faulty_disk
 import process
 import resp
 from conftest import skein_only
-from support import harness, quorum
-from support.migrations import join, tags_of
+from support import clusters, harness, quorum
+from support.clusters import join
+from support.migrations import tags_of
 from support.redis_primary import start_primary
 from support.replicas import Load, caught_up, content, follow, linked, replication, same
 from support.waits import await_that
@@ -58,9 +59,9 @@ class Shard:
                       "cluster_node_timeout": 1000, "cluster_replica_validity_factor": 0, **directives}
         nodes = [make_node(binary=binary, **directives).start()]
         nodes += [make_node(**directives).start() for _ in range(voters)]
-        harness.form(nodes)
+        clusters.form(nodes)
         self.primary, self.replica = nodes[0], join(nodes, make_node(**directives), nodes[0])
-        harness.await_voters(nodes)
+        clusters.await_voters(nodes)
         self.wire = Wire(self.primary.port)
         self.primary.call("CONFIG", "SET", "cluster-announce-bus-port", self.primary.port + 10000,
                           "cluster-announce-port", self.wire.port)

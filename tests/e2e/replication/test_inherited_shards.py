@@ -9,7 +9,8 @@ import pytest
 import resp
 from conftest import skein_only
 from support import harness
-from support.cluster_replicas import replicate, same
+from support.cluster_replicas import same
+from support.clusters import replicate
 from support.replicas import Load, caught_up, linked, replication
 from support.waits import await_that
 

@@ -11,7 +11,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.doctor import apply, await_findings
 from support.lost_data import (KEYS, TAGS, Make, await_following, await_primary, await_status, lose_data, origin, shard,
                                write)
@@ -113,7 +113,7 @@ def test_the_replica_that_takes_over_fetches_what_another_has_beyond_it(make_nod
     ahead.start()
     behind.directives["masterauth"] = "prevents-synchronization"
     behind.start()
-    harness.await_voters([primary, ahead, behind])
+    clusters.await_voters([primary, ahead, behind])
     assert behind.call("CONFIG", "SET", "masterauth", "") == b"OK"
     await_primary(behind)
     assert ahead.call("CONFIG", "SET", "masterauth", "") == b"OK"

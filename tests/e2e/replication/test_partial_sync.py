@@ -10,7 +10,7 @@ import pytest
 
 import launcher
 from conftest import skein_only
-from support import doctor, harness, random_writes
+from support import clusters, doctor, harness, random_writes
 from support.lost_data import KEYS, await_following, await_primary, await_status, shard, write
 from support.replicas import Load, caught_up, follow, frozen, linked, replication, same
 from support.waits import await_that
@@ -101,7 +101,7 @@ def test_a_rolling_restart_of_a_shard_continues(make_node: Make) -> None:
         write(primary, 6, "round%d" % number)
         await_following(node, primary, KEYS + 6 * number)
         assert full_syncs(first, second) == 0
-        harness.await_voters([first, second])
+        clusters.await_voters([first, second])
 
 
 def test_a_restart_of_a_whole_shard_continues(make_node: Make) -> None:

@@ -13,7 +13,7 @@ import pytest
 import launcher
 import resp
 from conftest import skein_only
-from support import harness, random_writes, replicas, typed_keys
+from support import clusters, harness, random_writes, replicas, typed_keys
 from support.redis_replicas import await_caught_up, state
 from support.tls_site import Site
 from support.waits import await_that
@@ -143,8 +143,8 @@ def test_a_script_in_several_storage_shards_and_databases(make_node: Make, follo
 
 
 def test_slots_that_come_and_go(make_node: Make, follow: Follow) -> None:
-    nodes = [make_node(client_loops=2, storage_shards=2 + n, cluster_databases=16).start() for n in range(2)]
-    harness.form(nodes)
+    nodes = [make_node(client_loops=2, storage_shards=2 + n, cluster_databases=16) for n in range(2)]
+    clusters.form(nodes)
     with contextlib.closing(random_writes.Writer(nodes[0], "FLUSH")) as writer:
         writer.write(8000)
     replica = follow("redis-8.8", nodes[1])

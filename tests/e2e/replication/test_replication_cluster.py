@@ -4,8 +4,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
-from support.cluster_replicas import replicate, same
+from support import clusters
+from support.cluster_replicas import same
+from support.clusters import replicate
 from support.replicas import Load, caught_up, linked, replication
 from support.waits import await_that
 
@@ -19,7 +20,7 @@ def pair(request, make_node):
     primary = make_node(cluster_bootstrap="yes", **options).start()
     primary.await_state("ok")
     replica = make_node(**options).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     return primary, replica
 
 
@@ -125,7 +126,7 @@ def test_a_rewrite_does_not_wait_for_a_replica_that_syncs_nothing(make_node, the
     primary = make_node(cluster_bootstrap="yes", appendonly="yes", storage_shards=4).start()
     primary.await_state("ok")
     replica = make_node(storage_shards=4, **theirs).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replicate(replica, primary)
     with primary.client(timeout=30) as client:
         client.pipeline([("SET", "key:%d" % number, number) for number in range(100)])

@@ -13,8 +13,8 @@ import pytest
 import redis
 
 from conftest import skein_only
-from support import harness
-from support.replicas import linked, replication
+from support import clusters, harness
+from support.replicas import replication
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -98,13 +98,7 @@ def group(tmp_path_factory):
     nodes = [harness.Node(folder / ("node-%d" % index), client_loops=2, storage_shards=3, appendonly="yes")
              for index in range(3)]
     try:
-        primary, *replicas = [node.start() for node in nodes]
-        primary.call("CLUSTER", "ADDSLOTSRANGE", 0, harness.SLOTS - 1)
-        for replica in replicas:
-            harness.meet(replica, primary)
-            await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
-        for replica in replicas:
-            await_that(lambda: linked(replica), lambda: replica.log_text()[-2000:])
+        primary = clusters.form(nodes, "P00")[0]
         primary.call("SET", "a", 1)
         # Both have acknowledged something.
         await_that(lambda: len(re.findall("state=online,offset=[1-9]", text_of(primary, "replication"))) == 2)

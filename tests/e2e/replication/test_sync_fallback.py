@@ -10,8 +10,8 @@ import pytest
 
 import faulty_disk
 from conftest import skein_only
-from support import harness
-from support.migrations import join
+from support import clusters, harness
+from support.clusters import join
 from support.redis_primary import MakeNode, attach, start_primary
 from support.replicas import caught_up, content, linked, replication, same
 from support.waits import await_that
@@ -63,8 +63,8 @@ def test_the_old_keys_stay_until_the_new_ones_are_in_memory(make_node: MakeNode,
 
 @pytest.mark.parametrize("shards", [2, 3])
 def test_several_storage_shards(make_node: MakeNode, make_replica: MakeNode, shards: int) -> None:
-    nodes = [make_node(storage_shards=count).start() for count in (2, shards)]
-    harness.form(nodes)
+    nodes = [make_node(storage_shards=count) for count in (2, shards)]
+    clusters.form(nodes)
     for node, tag in zip(nodes, ("{b}", "{a}")):
         fill(node, tag)
     replica = join(nodes, make_replica(cluster_enabled="yes", storage_shards=2), nodes[0])

@@ -13,7 +13,7 @@ import pytest
 import resp
 from conftest import skein_only
 from support import harness
-from support.migrations import join
+from support.clusters import join
 from support.replicas import frozen, linked, replication
 from support.waits import await_that, poll_until
 from support.wire import Wire

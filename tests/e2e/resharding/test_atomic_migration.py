@@ -13,8 +13,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, typed_keys
-from support.migrations import as_fields, begin, ended, fill, jobs, join, libraries_at_work, move, stored, tags_of
+from support import clusters, harness, typed_keys
+from support.clusters import join
+from support.migrations import as_fields, begin, ended, fill, jobs, libraries_at_work, move, stored, tags_of
 from support.tls_site import Site
 from support.waits import await_that
 
@@ -29,10 +30,7 @@ LIBRARY = "#!lua name=%s\nredis.register_function('%s', function() return %d end
 @pytest.fixture
 def trio(make_node: Make) -> list[harness.Node]:
     """A source, a target with another number of shards, and the target's replica."""
-    nodes = [make_node(storage_shards=shards, **SETTINGS).start() for shards in (2, 3)]
-    harness.form(nodes)
-    join(nodes, make_node(storage_shards=3, **SETTINGS), nodes[1])
-    return nodes
+    return clusters.form([make_node(storage_shards=shards, **SETTINGS) for shards in (2, 3, 3)], "PP1")
 
 
 @contextlib.contextmanager
@@ -205,7 +203,7 @@ def test_over_tls_with_a_password_and_a_secret(make_node: Make, tmp_path: pathli
     site = Site(tmp_path / "site")
     source, target = nodes = [make_node(**site.directives(harness.free_port()), tls_replication="yes",
                                         cluster_secret="correct-horse-battery-staple").start() for _ in range(2)]
-    harness.form(nodes)
+    clusters.form(nodes)
     before = fill(source, [0], 1000)
     words = ["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", target.node_id()]
     with target.client() as admin:

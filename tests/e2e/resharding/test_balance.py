@@ -7,7 +7,7 @@ import pytest
 import process
 import resp
 from conftest import skein_only
-from support import formation, harness, scaled
+from support import clusters, formation, harness, scaled
 from support.balancing import await_status, status
 from support.waits import poll_until
 
@@ -18,7 +18,7 @@ MakeNode = Callable[..., harness.Node]
 def test_from_three_primaries_to_six_and_back(make_node: MakeNode) -> None:
     nodes = [make_node(cluster_auto_balance="yes", cluster_auto_balance_delay=60000, hz=100).start() for _ in range(6)]
     old, new = nodes[:3], nodes[3:]
-    harness.form(old)
+    clusters.form(old)
     scaled.fill(old)
     for node in old + new:
         node.call("CONFIG", "RESETSTAT")

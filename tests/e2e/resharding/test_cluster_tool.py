@@ -16,7 +16,7 @@ import redis  # type: ignore[import]
 import launcher
 import peers
 from conftest import skein_only
-from support import harness, replicas, typed_keys
+from support import clusters, harness, replicas, typed_keys
 from support.migrations import fill, libraries_at_work, tags_of
 from support.waits import await_that
 
@@ -70,7 +70,7 @@ def add(nodes: list[harness.Node], newcomer: harness.Node, primary: harness.Node
     role = ["--cluster-slave", "--cluster-master-id", primary.node_id()] if primary else []
     tool("add-node", address(newcomer), address(nodes[0]), *role)
     nodes.append(newcomer)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     if primary:
         await_that(lambda: replicas.linked(newcomer))
 
@@ -82,7 +82,7 @@ def await_same(primary: harness.Node, replica: harness.Node) -> None:
 def test_a_cluster_grows_and_shrinks(make_node: Make) -> None:
     first, second, new, of_first, of_new = (make_node(storage_shards=n, **SETTINGS).start() for n in (4, 2, 3, 4, 3))
     nodes = [first, second]
-    harness.form(nodes)
+    clusters.form(nodes)
     # redis-cli moves the lowest slots of a node.
     tags = tags_of(range(MOVED))
     before = fill(first, range(MOVED), KEYS)
@@ -92,25 +92,25 @@ def test_a_cluster_grows_and_shrinks(make_node: Make) -> None:
     # python3-redis cannot follow ASK to a node that has no slot yet.
     tool("reshard", address(first), "--cluster-from", second.node_id(), "--cluster-to", new.node_id(),
          "--cluster-slots", 1)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     bystanders = tags_of(range(harness.SLOTS - 5, harness.SLOTS))
 
     with clients_at_work(first, tags + bystanders):
         tool("reshard", address(first), "--cluster-from", first.node_id(), "--cluster-to", new.node_id(),
              "--cluster-slots", MOVED)
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
         assert first.call("DBSIZE") == 0
         assert typed_keys.content(new) == before
         await_that(lambda: of_first.call("DBSIZE") == 0 and of_new.call("DBSIZE") == new.call("DBSIZE"))
         tool("rebalance", address(first), "--cluster-weight", new.node_id() + "=0", "--cluster-pipeline", 100)
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
     assert (owned(new), new.call("DBSIZE")) == ("", 0)
     await_same(first, of_first)
     await_same(new, of_new)
     for node in (of_new, new):
         tool("del-node", address(first), node.node_id())
         nodes.remove(node)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     tool("check", address(first))
     assert typed_keys.content(first, second) == before
 
@@ -123,7 +123,7 @@ def test_client_libraries_follow_a_reshard(make_node: Make, tmp_path: pathlib.Pa
     source.call("CLUSTER", "ADDSLOTS", *slots)
     target.call("CLUSTER", "ADDSLOTS", *set(range(harness.SLOTS)) - slots)
     source.call("CLUSTER", "MEET", "127.0.0.1", target.port)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     before = fill(source, slots, KEYS)
     with libraries_at_work(nodes, tmp_path, key_by_key=True):
         tool("reshard", address(source), "--cluster-from", source.node_id(), "--cluster-to", target.node_id(),
@@ -145,11 +145,11 @@ def test_fix_ends_an_interrupted_move(make_cluster: Callable[..., list[harness.N
     assert len(set(source.call("DEBUG", "DIGEST-VALUE", *keys[1:30:2]))) == 15
     if state == "taken":
         target.call("CLUSTER", "SETSLOT", slot, "NODE", target.node_id())
-        harness.await_whole(nodes)
+        clusters.await_whole(nodes)
     elif state != "open":
         (source if state == "importing-only" else target).call("CLUSTER", "SETSLOT", slot, "STABLE")
     tool("fix", address(source))
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     tool("check", address(source))
     assert typed_keys.content(*nodes) == before
 
@@ -165,12 +165,12 @@ def test_fix_after_a_failover(make_cluster: Callable[..., list[harness.Node]], m
     target.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id())
     source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id())
     source.call("MIGRATE", "127.0.0.1", target.port, "", 0, 5000, "KEYS", *keys[::3])
-    harness.await_voters(nodes, later_ms=0)
+    clusters.await_voters(nodes, later_ms=0)
     heir.call("CLUSTER", "FAILOVER")
     await_that(lambda: replicas.linked(primaries[side]))
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     tool("fix", address(heir))
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     assert typed_keys.content(heir, primaries[1 - side]) == before
 
 

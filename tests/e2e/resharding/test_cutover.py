@@ -9,7 +9,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.migrations import begin, ended, move, stored, tags_of
 from support.waits import await_that
 
@@ -24,7 +24,7 @@ def make_pair(make_node: Make, step: str = "") -> list[harness.Node]:
                        cluster_node_timeout=60000) for _ in range(2)]
     if step:
         nodes[1].environment = {"SKEIN_STOP_AT": "migrate." + step}
-    harness.form([node.start() for node in nodes])
+    clusters.form(nodes)
     return nodes
 
 

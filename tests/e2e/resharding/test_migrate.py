@@ -13,7 +13,7 @@ import launcher
 import peers
 import resp
 from conftest import skein_only
-from support import harness, typed_keys
+from support import clusters, harness, typed_keys
 from support.tls_site import Site
 from support.waits import await_that
 
@@ -231,7 +231,7 @@ def test_keys_go_with_a_slot_that_is_taken_away(pair: Pair) -> None:
     typed_keys.fill(source, ["{b}%d" % index for index in range(1000)] + ["c"])
     open_slot(source, target)
     target.call("CLUSTER", "SETSLOT", SLOT, "NODE", target.node_id())
-    harness.await_whole(pair)
+    clusters.await_whole(pair)
     assert said(source, "DBSIZE", "CLUSTER SETSLOT %d STABLE" % SLOT) == [1001, b"OK"]
     await_that(lambda: source.call("KEYS", "*") == [b"c"])
     source.kill()
@@ -243,7 +243,7 @@ def test_tls(make_node: Make, tmp_path: pathlib.Path) -> None:
     site = Site(tmp_path / "site")
     ports = [harness.free_port() for _ in range(3)]
     source, target = (make_node(**site.directives(port)).start() for port in ports[:2])
-    harness.form([source, target])
+    clusters.form([source, target])
     outsider = alone(make_node, **site.directives(ports[2], tls_cluster="yes", rdbcompression="no"))
     value = b"x" * (8 << 20)
     outsider.call("SET", "b", value)

@@ -16,8 +16,9 @@ import pytest
 
 import faulty_disk
 from conftest import skein_only
-from support import harness, typed_keys
-from support.migrations import ENDED, Appender, begin, fill, jobs, join, move, stored, tags_of
+from support import clusters, harness, typed_keys
+from support.clusters import join
+from support.migrations import ENDED, Appender, begin, fill, jobs, move, stored, tags_of
 from support.replicas import linked
 from support.waits import await_that
 from targets.partitions import Partitions
@@ -135,13 +136,13 @@ def test_nothing_is_lost_or_left(make_node: Callable[..., harness.Node], faulty_
     halting = target if step in TARGET_STEPS else source
     halting.environment["SKEIN_STOP_AT"] = "migrate." + step
     nodes = [source, make("second"), target if kind == "owner" else make("third")]
-    harness.form([node.start() for node in nodes])
+    clusters.form(nodes)
     if kind == "empty":
         join(nodes, target)
     groups = {name: [node, join(nodes, make(name + "-replica"), node)]
               for name, node in (("source", source), ("target", target))}
     before = fill(source, SLOTS, 1500)
-    harness.await_voters(nodes, later_ms=0)
+    clusters.await_voters(nodes, later_ms=0)
     writer = Appender(groups["source"] + groups["target"], "list" + tags_of([1])[0])
     writer.start()
     try:

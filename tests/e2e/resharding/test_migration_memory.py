@@ -11,8 +11,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import doctor, harness, scaled
-from support.migrations import begin, ended, jobs, join, move, stored, tags_of
+from support import clusters, doctor, harness, scaled
+from support.clusters import join
+from support.migrations import begin, ended, jobs, move, stored, tags_of
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -167,7 +168,7 @@ def test_migrate_leaves_keys_that_do_not_fit_on_the_source(make_cluster: Factory
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_a_source_that_announces_no_size_is_stopped_in_time(make_node: Factory) -> None:
     old, new = nodes = [make_node(binary=PREVIOUS, **SMALL).start(), make_node(**SMALL).start()]
-    harness.form(nodes)
+    clusters.form(nodes)
     put(old, range(100), 400)
     fill(new, 500)
     refusal(old, new, 0, 99)
@@ -186,7 +187,7 @@ def test_a_full_cache_grows_although_clients_fill_the_new_shard(make_cluster: Fa
     new = join(nodes, make_node(**SMALL, cluster_auto_balance="yes" if how == "auto-balance" else "no"))
     await_that(lambda: how != "auto-balance" or old.cluster_info()["cluster_slot_migration_waiting_for"])
     move(old, new, 10000, LAST)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     for node in nodes:
         fill(node, 1200)
     if how == "auto-balance":
@@ -271,8 +272,8 @@ def test_rebalance_by_memory_levels_the_part_of_maxmemory_in_use(make_cluster: F
 # ---- Stalls
 @doctor.remedy("migration-needs-memory", "CONFIG SET maxmemory")
 def test_a_drain_without_room_moves_nothing_and_says_so(make_node: Factory) -> None:
-    leaving, staying = nodes = [make_node(**SMALL, http_port=harness.free_port()).start() for _ in range(2)]
-    harness.form(nodes)
+    leaving, staying = nodes = [make_node(**SMALL, http_port=harness.free_port()) for _ in range(2)]
+    clusters.form(nodes)
     doctor.write_keys(leaving)
     for node in nodes:
         fill(node, 500)
@@ -298,7 +299,7 @@ def test_balancing_that_keeps_failing_names_the_cause(make_cluster: Factory, mak
     old.call("FUNCTION", "LOAD", library % 2)
     new = make_node(**settings).start()
     new.call("FUNCTION", "LOAD", library % 1)
-    harness.introduce(old, [new])
+    clusters.introduce(old, [new])
     (finding,) = doctor.await_findings(new, "migration-stalled", saying="function library")
     assert "function library" in old.cluster_info()["cluster_slot_migration_waiting_for"]
     assert all(line.count(b":") == 1 for line in old.call("CLUSTER", "INFO").splitlines())

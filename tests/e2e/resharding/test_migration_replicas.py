@@ -5,8 +5,9 @@ from collections.abc import Callable
 import pytest
 
 from conftest import skein_only
-from support import harness
-from support.migrations import begin, ended, fill, jobs, join, move, stored
+from support import clusters, harness
+from support.clusters import join
+from support.migrations import begin, ended, fill, jobs, move, stored
 from support.replicas import follow, frozen
 from support.waits import await_that
 
@@ -18,10 +19,8 @@ SLOTS = range(10)
 def cluster(make_node: Make, **directives: object) -> list[harness.Node]:
     """A source with keys, a target, a third primary, and the target's replica."""
     directives = {"client_loops": 1, "appendonly": "yes", "repl_timeout": 4, **directives}
-    nodes = [make_node(**directives).start() for _ in range(3)]
-    harness.form(nodes)
-    join(nodes, make_node(**directives), nodes[1])
-    harness.await_voters(nodes)
+    nodes = clusters.form([make_node(**directives) for _ in range(4)], "PPP1")
+    clusters.await_voters(nodes)
     fill(nodes[0], SLOTS, 200)
     return nodes
 
@@ -71,7 +70,7 @@ def test_other_replicas_that_are_down_do_not_hold_the_job_up(make_node: Make, si
     primary = source if side == "source" else target
     replica = join(nodes, make_node(cluster_replica_no_failover="no" if side == "source" else "yes"), primary)
     replica_id = replica.node_id()
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     replica.kill()
     await_failed(primary, replica_id)
     move(source, target, 0, 9)

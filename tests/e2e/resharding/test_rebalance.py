@@ -9,7 +9,7 @@ from typing import Any, Callable
 
 import resp
 from conftest import skein_only
-from support import formation, harness, scaled, tls_site
+from support import clusters, formation, harness, scaled, tls_site
 from support.waits import poll_until
 
 pytestmark = skein_only
@@ -33,7 +33,7 @@ def test_from_three_primaries_to_six_and_back(make_cluster: MakeCluster, make_no
     scaled.fill(old)
     for node in new:
         node.call("CLUSTER", "MEET", "127.0.0.1", old[0].port)
-    harness.await_whole(old + new)
+    clusters.await_whole(old + new)
     assert "-> " + at(new[0]) in rebalance(at(old[0]), "--dry-run")
     assert "nothing was moved" in rebalance(at(old[0]), answer="n\n", code=1)
     assert not any(map(scaled.slots, new))
@@ -59,7 +59,7 @@ def test_it_goes_on_when_the_source_fails_over(make_node: Any) -> None:
     for node in nodes:
         node.start()
     poll_until(lambda: sum(node.info("replication").get("master_link_status") == "up" for node in nodes) == 3, 30)
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     source, *others = [node for node in nodes if scaled.slots(node)]
     scaled.fill([source, *others])
     with subprocess.Popen([PROGRAM, at(source), "--yes", "--empty", at(source)], stdout=subprocess.PIPE,
@@ -73,8 +73,8 @@ def test_it_goes_on_when_the_source_fails_over(make_node: Any) -> None:
 
 def test_by_load_and_by_bytes_with_tls_and_a_password(make_node: Any, tmp_path: pathlib.Path) -> None:
     site = tls_site.Site(tmp_path / "site")
-    nodes = [make_node(**site.directives(harness.free_port())).start() for _ in range(2)]
-    harness.form(nodes)
+    nodes = [make_node(**site.directives(harness.free_port())) for _ in range(2)]
+    clusters.form(nodes)
     assert "cluster-slot-stats-enabled yes" in rebalance(at(nodes[0]), "--by=load", code=1)
     for node in nodes:
         node.call("CONFIG", "SET", "cluster-slot-stats-enabled", "yes")

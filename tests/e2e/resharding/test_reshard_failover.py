@@ -12,8 +12,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
-from support.migrations import join, stored, tags_of
+from support import clusters, harness
+from support.clusters import join
+from support.migrations import stored, tags_of
 from support.quorum import cut_replication
 from support.replicas import caught_up, linked
 from support.waits import await_that
@@ -36,11 +37,11 @@ class Reshard:
         self.make = lambda name: make_node(name, binary=os.environ["SKEIN_PREVIOUS_NODE"] if name in old else None,
                                            **{**SETTINGS, **directives})
         self.nodes = [self.make(name).start() for name in ("source", "second", "third" if empty else "target")]
-        harness.form(self.nodes)
+        clusters.form(self.nodes)
         source, target = self.nodes[0], join(self.nodes, self.make("target")) if empty else self.nodes[2]
         self.source = [source, join(self.nodes, self.make("source-replica"), source)]
         self.target = [target, join(self.nodes, self.make("target-replica"), target)]
-        harness.await_voters(self.nodes, later_ms=0)
+        clusters.await_voters(self.nodes, later_ms=0)
         source.call("MSET", *[word for key in KEYS for word in (key, key)])
 
     def tool(self, verb: str, *options: str) -> list[str]:
@@ -69,7 +70,7 @@ class Reshard:
             await_that(lambda: linked(replica), replica.log_text)
 
     def check_keys(self) -> None:
-        harness.await_whole(self.nodes)
+        clusters.await_whole(self.nodes)
         replies = subprocess.run(["redis-cli", "-c", "-p", str(self.nodes[1].port)], text=True, capture_output=True,
                                  input="".join("GET %s\n" % key for key in KEYS), timeout=60, check=True).stdout
         assert [line for line in replies.splitlines() if not line.startswith("->")] == KEYS
@@ -81,7 +82,7 @@ class Reshard:
         self.check_keys()
 
     def finish(self) -> None:
-        harness.await_whole(self.nodes)
+        clusters.await_whole(self.nodes)
         harness.run(self.tool("fix"))
         self.check_keys()
         harness.run(self.tool("check"))
@@ -175,8 +176,8 @@ def test_a_target_without_slots_restarts_without_its_data(make_node: Make) -> No
 
 
 def test_setslot_waits_for_a_connected_replica(make_node: Make) -> None:
-    source, target = nodes = [make_node(cluster_node_timeout=60000).start() for _ in range(2)]
-    harness.form(nodes)
+    source, target = nodes = [make_node(cluster_node_timeout=60000) for _ in range(2)]
+    clusters.form(nodes)
     replica = join(nodes, make_node(cluster_node_timeout=60000), source)
     command = ("CLUSTER", "SETSLOT", 0, "MIGRATING", target.node_id(), "TIMEOUT")
     replica.freeze()
@@ -199,6 +200,6 @@ def test_with_the_previous_release(make_node: Make, old: tuple[str, ...]) -> Non
     if old == ("second",):
         reshard.check_open()
     if "source-replica" in old:  # 0.3.0 inherits no mark
-        harness.await_whole(reshard.nodes)
+        clusters.await_whole(reshard.nodes)
         reshard.target[0].call("CLUSTER", "SETSLOT", 0, "IMPORTING", reshard.source[0].node_id())
     reshard.finish()

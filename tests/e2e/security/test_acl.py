@@ -12,9 +12,10 @@ import launcher
 import peers
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.blocked_clients import wait
-from support.migrations import begin, ended, join, move
+from support.clusters import join
+from support.migrations import begin, ended, move
 from support.placement import spread_clients
 from support.replicas import linked
 from support.startup import base, check_both
@@ -300,8 +301,8 @@ def test_a_replica_needs_the_rules_of_a_redis_replica(make_node: MakeNode) -> No
 
 def test_replication_and_migration_in_a_cluster_use_masteruser(make_node: MakeNode) -> None:
     settings = {"masteruser": "repl", "masterauth": "pw", "user": "repl on >pw +psync +replconf +ping"}
-    nodes = [make_node(**settings).start() for _ in range(2)]
-    harness.form(nodes)
+    nodes = [make_node(**settings) for _ in range(2)]
+    clusters.form(nodes)
     source, target = nodes
     join(nodes, make_node(**settings), target)
     source.call("SET", "{ccg}k", "v")

@@ -4,8 +4,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
-from support.cluster_replicas import replicate, same
+from support import clusters
+from support.cluster_replicas import same
+from support.clusters import replicate
 from support.replicas import caught_up, linked, replication
 from support.waits import await_that
 
@@ -82,7 +83,7 @@ def test_in_a_cluster_bus_and_flows_share_the_secret(make_node):
     primary = make_node(cluster_bootstrap="yes", **options).start()
     primary.await_state("ok")
     replica = make_node(**options).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     with primary.client() as client:
         client.pipeline([("SET", "key:%d" % i, "v") for i in range(500)])
     replicate(replica, primary)

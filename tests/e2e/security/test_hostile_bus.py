@@ -13,7 +13,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters
 from support.waits import poll_until
 
 pytestmark = skein_only
@@ -413,7 +413,7 @@ def test_the_bus_over_tls(make_node, certificates):
         cert, key, authority = certificates("node-%d" % index)
         nodes.append(make_node(tls_cluster="yes", tls_cert_file=cert, tls_key_file=key, tls_ca_cert_file=authority,
                                bus_io_threads=index).start())
-    harness.form(nodes)
+    clusters.form(nodes)
     node, worker = nodes[0], nodes[1]
     assert int(node.cluster_info()["cluster_bus_accepts_inline"]) >= 2
     assert int(worker.cluster_info()["cluster_bus_accepts_offloaded"]) >= 2
@@ -460,4 +460,4 @@ def test_the_bus_over_tls(make_node, certificates):
         return sum(closes(each).get("tls-renewed", 0) for each in nodes) >= 6
     poll_until(renewed, 30)
     poll_until(lambda: all(connections(each) == 4 for each in nodes), 20)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)

@@ -13,8 +13,9 @@ from redis.cluster import RedisCluster
 import launcher
 import resp
 from conftest import skein_only
-from support import doctor, harness, scaled
-from support.logins import SECRET, accepts, library, log_in_as, replicate
+from support import clusters, doctor, harness, scaled
+from support.clusters import replicate
+from support.logins import SECRET, accepts, library, log_in_as
 from support.replicas import linked
 from support.waits import await_that
 
@@ -79,7 +80,7 @@ def test_changes_reach_nodes_that_are_down_or_new_and_survive_a_restart(
     nodes[0].call("FUNCTION", "LOAD", library("kept", 2))
     nodes[2].start()
     nodes.append(make_node(user="stale on nopass +@all", **SHARED).start())
-    harness.meet(nodes[3], nodes[0])
+    clusters.meet(nodes[3], nodes[0])
 
     def has_users_and_settings(node: harness.Node) -> bool:
         return node.call("ACL", "USERS") == [b"app", b"default"] and accepts(node, "app", "two") and setting(
@@ -208,8 +209,8 @@ def test_merging_an_outdated_acl_file_applies_only_its_own_changes(make_node: Fa
     files = [tmp_path / name for name in ("first.acl", "second.acl")]
     for file in files:
         file.write_text("user app on >old\n")
-    first, second = nodes = [make_node(aclfile=file, **SHARED).start() for file in files]
-    harness.form(nodes)
+    first, second = nodes = [make_node(aclfile=file, **SHARED) for file in files]
+    clusters.form(nodes)
     await_status(nodes, state="active", voters=2)
     first.call("ACL", "SETUSER", "app", "resetpass", ">new")
     first.call("ACL", "SETUSER", "later", "on", ">one")
@@ -367,7 +368,7 @@ def test_a_primary_that_restarts_empty_does_not_write_before_its_replica_is_back
                                                                                  make_node: Factory) -> None:
     primary, = make_sharing(1)
     replica = make_node(appendonly="yes", **SHARED).start()
-    harness.meet(replica, primary)
+    clusters.meet(replica, primary)
     replicate(replica, primary)
     primary.call("FUNCTION", "LOAD", library("f", 1))
     doctor.write_keys(primary, replicas=1)
@@ -397,7 +398,7 @@ def test_the_chart_passes_its_secrets_on(make_node: Factory, tmp_path: pathlib.P
              for pod in range(2)]
     for node in nodes:
         log_in_as(node, "default", "first")
-    harness.form([node.start() for node in nodes])
+    clusters.form(nodes)
     nodes[0].call("ACL", "SETUSER", "app", "on", ">one")
     assert not [one for one in doctor.findings(nodes[0]) if one[b"code"] in (b"unequal-users", b"weaker-access")]
     log_in_as(nodes[1], "skein-reload", (write_files(1, "second") / "password").read_text())
@@ -415,7 +416,7 @@ def test_a_client_stays_logged_in_through_rotation_growth_and_failovers(make_nod
         return node.start()
 
     nodes = [start() for _ in range(4)]
-    harness.introduce(nodes[0], nodes[1:])
+    clusters.introduce(nodes[0], nodes[1:])
     await_that(lambda: sum(map(linked, nodes)) == 2)
     nodes[0].call("ACL", "SETUSER", "app", "on", ">old", "~counter:*", "+@all", "-@admin")
     nodes[1].call("CONFIG", "SET", "requirepass", "root")
@@ -451,7 +452,7 @@ def test_a_client_stays_logged_in_through_rotation_growth_and_failovers(make_nod
             nodes[3].call("ACL", "SETUSER", "app", "<old")
 
             nodes += [start(), start()]
-            harness.introduce(nodes[0], nodes[4:])
+            clusters.introduce(nodes[0], nodes[4:])
             await_that(lambda: all(status(node)["state"] == "active" for node in nodes))
             nodes[0].call("CLUSTER", "SHARED-STATE", "SET", "cluster-primaries", 3)
             await_that(lambda: max(len(scaled.slots(node)) for node in nodes[4:]) >= harness.SLOTS // 3 and

@@ -13,7 +13,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.tls_site import Site
 from support.waits import poll_until
 
@@ -89,7 +89,7 @@ def test_python_and_its_cluster_client(make_node, site):
         tls_port = harness.free_port()
         nodes.append(make_node(**site.directives(tls_port), client_loops=2, storage_shards=2).start())
         nodes[-1].tls_port = tls_port
-    harness.form(nodes)
+    clusters.form(nodes)
     options = {"ssl": True, "ssl_ca_certs": site.path("ca.crt"), "ssl_certfile": site.path("client.crt"),
                "ssl_keyfile": site.path("client.key"), "ssl_check_hostname": False}
     with contextlib.closing(redis.Redis(port=nodes[0].tls_port, **options)) as client:

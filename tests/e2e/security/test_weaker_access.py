@@ -6,8 +6,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import doctor, harness, scaled
-from support.logins import library, log_in_as, replicate
+from support import clusters, doctor, harness, scaled
+from support.clusters import replicate
+from support.logins import library, log_in_as
 from support.replicas import linked
 from support.waits import await_that
 
@@ -38,7 +39,7 @@ def test_balancing_waits_for_the_password(make_node: Factory) -> None:
     source = start(make_node, cluster_bootstrap="yes", **balance, **PASSWORD)
     doctor.write_keys(source)
     new = start(make_node, **balance)
-    harness.meet(new, source)
+    clusters.meet(new, source)
     await_that(lambda: last_error(source) or scaled.slots(new))
     assert "its user 'default' needs no password" in last_error(source) and not scaled.slots(new)
 
@@ -51,7 +52,7 @@ def test_balancing_waits_for_the_password(make_node: Factory) -> None:
 def test_a_drain_avoids_a_node_with_a_revoked_user(make_node: Factory) -> None:
     source, target = (start(make_node, hz=100, **PASSWORD) for _ in range(2))
     target.call("ACL", "SETUSER", "revoked", "on", ">old", "~*", "+@read")
-    harness.form([source, target])
+    clusters.form([source, target])
     source.call("CLUSTER", "DRAIN")
     await_that(lambda: last_error(source) or len(scaled.slots(source)) != harness.SLOTS // 2)
     assert "its user 'revoked' does not exist on the source" in last_error(source)
@@ -62,7 +63,7 @@ def test_a_drain_avoids_a_node_with_a_revoked_user(make_node: Factory) -> None:
 
 def test_the_doctor_does_not_offer_a_weaker_node_as_a_replica(make_node: Factory) -> None:
     primary, spare = start(make_node, cluster_bootstrap="yes", **PASSWORD), start(make_node)
-    harness.meet(spare, primary)
+    clusters.meet(spare, primary)
     doctor.await_findings(primary, "weaker-access")
     assert b"NEW_HOST" in doctor.await_findings(primary, "no-replica")[0][b"commands"][0]
 
@@ -74,9 +75,9 @@ def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
     # The one with the lower ID has the first turn.
     weak, good = sorted((start(make_node, **shape) for _ in range(2)), key=harness.Node.node_id)
     good.call("CONFIG", "SET", "requirepass", "secret")
-    harness.meet(weak, primary)
+    clusters.meet(weak, primary)
     refuses_to_follow(weak)
-    harness.meet(good, primary)
+    clusters.meet(good, primary)
     await_that(lambda: linked(good), good.log_text)
     refuses_to_follow(weak)
 
@@ -87,11 +88,11 @@ def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
 def test_a_weaker_successor_does_not_take_over_a_lost_shard(make_node: Factory) -> None:
     shape = {"cluster_primaries": 3, "cluster_replicas": 0, "cluster_replace_lost_shards": "yes"}
     nodes = [start(make_node, cluster_announce_human_nodename=name, **shape, **PASSWORD) for name in "abc"]
-    harness.introduce(nodes[0], nodes[1:])
-    harness.await_whole(nodes)
+    clusters.introduce(nodes[0], nodes[1:])
+    clusters.await_whole(nodes)
     nodes[2].kill()
     successor = start(make_node, cluster_announce_human_nodename="c", **shape)
-    harness.introduce(nodes[0], [successor])
+    clusters.introduce(nodes[0], [successor])
     await_that(lambda: scaled.slots(successor) or "access rules are weaker" in successor.log_text(), successor.log_text)
     assert not scaled.slots(successor)
     successor.call("CONFIG", "SET", "requirepass", "secret")
@@ -100,9 +101,9 @@ def test_a_weaker_successor_does_not_take_over_a_lost_shard(make_node: Factory) 
 
 def test_a_weaker_replica_does_not_migrate(make_node: Factory) -> None:
     first, orphan, third, lost, *surplus = nodes = [start(make_node, **PASSWORD) for _ in range(6)]
-    harness.form(nodes[:3])
+    clusters.form(nodes[:3])
     for replica, primary in ((lost, orphan), (surplus[0], first), (surplus[1], first)):
-        harness.meet(replica, third)
+        clusters.meet(replica, third)
         replicate(replica, primary)
     for node in surplus:
         node.call("ACL", "SETUSER", "extra", "on", "nopass", "~*", "+@all")

@@ -15,7 +15,7 @@ import pytest
 import launcher
 import resp
 from conftest import skein_only
-from support import harness, sentinels, unsharded
+from support import clusters, harness, sentinels, unsharded
 from support.quorum import MakeNode
 from support.replicas import linked
 from support.waits import await_that
@@ -108,7 +108,7 @@ def test_a_promoted_replica_closes_its_connections(make_node: MakeNode, write_co
 def test_the_command_that_changes_the_role_is_answered(make_node: MakeNode) -> None:
     primary, spare = (make_node(cluster_sharding="no").start() for _ in range(2))
     primary.take_all_slots()
-    harness.introduce(primary, [spare])
+    clusters.introduce(primary, [spare])
     for node, command in ((spare, ("CLUSTER", "REPLICATE", primary.node_id())), (primary, ("FAILOVER",)),
                           (primary, ("CLUSTER", "FAILOVER", "TAKEOVER")), (spare, ("CLUSTER", "RESET"))):
         with node.client(launcher.START_TIMEOUT) as operator:

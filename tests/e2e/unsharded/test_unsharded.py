@@ -15,7 +15,7 @@ import redis.cluster
 
 import resp
 from conftest import skein_only
-from support import doctor, harness, quorum, unsharded
+from support import clusters, doctor, harness, quorum, unsharded
 from support.admin_tool import admin, admin_json, at
 from support.quorum import MakeNode
 from support.replicas import caught_up, linked
@@ -133,7 +133,7 @@ def test_no_command_makes_a_second_shard_or_writer(make_node: MakeNode) -> None:
     assert replies(primary, "CLUSTER ADDSLOTS 1", "CLUSTER ADDSLOTSRANGE 0 16383") == ["ERR", b"OK"]
     for node in replica, spare:
         node.call("CLUSTER", "MEET", "127.0.0.1", primary.port)
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     await_that(lambda: linked(replica))
     for node in nodes:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from conftest import skein_only
-from support import doctor, harness, quorum, runbooks, unsharded
+from support import clusters, doctor, harness, quorum, runbooks, unsharded
 from support.quorum import MakeNode
 from support.released_data import RELEASED, RELEASES, expected, held
 from support.unsharded import MODES, replies
@@ -99,7 +99,7 @@ def test_replicas_without_the_data_yet_are_not_elected(make_node: MakeNode, mode
     give_data(converted)
     start(nodes)
     await_that(lambda: all(node.call("ROLE")[0] == b"slave" for node in empty))
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     converted.kill()
     empty[0].await_state("fail")
     assert not happens_within(lambda: any(node.call("ROLE")[0] == b"master" for node in empty), 3)
@@ -177,7 +177,7 @@ def test_nodes_that_disagree_stay_apart(make_node: MakeNode, binary: str | None,
     if owner == 0:
         theirs.kill()
         theirs.binary, theirs.directives["cluster_sharding"] = harness.BINARY, "no"
-        harness.meet(theirs.start(), ours)
+        clusters.meet(theirs.start(), ours)
 
 
 @BINARIES

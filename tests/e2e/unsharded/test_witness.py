@@ -4,7 +4,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import doctor, formation, harness, quorum, scaled, stops
+from support import clusters, doctor, formation, harness, quorum, scaled, stops
 from support.admin_tool import admin, admin_json, at
 from support.quorum import MakeNode
 from support.replicas import linked
@@ -74,7 +74,7 @@ def test_a_witness_that_has_lost_its_directory_is_replaced(make_node: MakeNode, 
     primary, _, witness = nodes = two_copies(make_node, mode)
     witness.kill()
     nodes[2] = make_node(**{name: value for name, value in witness.directives.items() if name != "dir"}).start()
-    harness.await_whole(nodes)
+    clusters.await_whole(nodes)
     stops.await_redundant(nodes)
     primary.kill()
     stops.await_serving(nodes)
@@ -111,7 +111,7 @@ def test_it_answers_sentinel_clients(make_node: MakeNode, mode: str) -> None:
     witness.terminate()
     witness.directives["sentinel_port"] = port = harness.free_port()
     witness.start()
-    harness.await_voters(nodes)
+    clusters.await_voters(nodes)
     stops.await_redundant(nodes)
     with resp.Client(port) as sentinel:
         def names(node: harness.Node) -> bool:
