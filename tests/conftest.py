@@ -18,7 +18,7 @@ from support.wire import Wire
 
 # The modules with further fixtures.
 pytest_plugins = ["support." + name for name in ("browser", "buckets", "client_processes", "followers", "imports",
-                                                 "loading", "quorum_trio", "replica_groups")]
+                                                 "loading", "ops_scripts", "quorum_trio", "replica_groups")]
 
 REPORTS = pytest.StashKey[sanitizers.Reports]()
 
