@@ -37,6 +37,7 @@ def await_writes(writers: list[Writer]) -> None:
     await_that(lambda: not behind(), lambda: "\n".join(behind()), drivers.PATIENCE)
 
 
+@pytest.mark.extras
 def test_sentinel_mode(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     nodes = sentinels.form(make_node)
     with writing("sentinel", "tuned", [sentinels.port(node) for node in nodes], tmp_path) as writers:
@@ -57,6 +58,7 @@ def test_sentinel_mode(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
         await_writes(writers)
 
 
+@pytest.mark.extras
 def test_a_node_that_cannot_name_the_primary_is_skipped(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     nodes = sentinels.form(make_node)
     alone = make_node(**unsharded.SETTINGS, **sentinels.ports()).start()
@@ -66,6 +68,7 @@ def test_a_node_that_cannot_name_the_primary_is_skipped(make_node: MakeNode, tmp
 
 
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
+@pytest.mark.extras
 def test_cluster_mode(fault: str, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SKEIN_NODE", harness.BINARY)
     with bench_failover.cluster(str(tmp_path), bench_failover.SETUPS["QUORUM-2"]) as nodes, writing(

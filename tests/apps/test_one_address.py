@@ -81,6 +81,7 @@ class Clients:
         return found
 
 
+@pytest.mark.extras
 def test_plain_clients_work_through_resharding_and_failovers(make_node: proxies.MakeNode,
                                                              tmp_path_factory: pytest.TempPathFactory) -> None:
     nodes = proxies.form(make_node, replica_of=[0, 2], proxy_split_transactions="yes", **proxies.QUORUM)

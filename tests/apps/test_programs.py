@@ -33,12 +33,14 @@ def squares(count: int) -> list[int]:
     return [number * number for number in range(count)]
 
 
+@pytest.mark.extras
 def test_rq(alone: list[Node]) -> None:
     assert drivers.run("python/rq_jobs.py", alone) == {
         "squares": squares(20), "sum": sum(squares(20)), "retried": "second try", "scheduled": 49,
         "failed": ["ValueError: on purpose"], "finished": 23, "waiting": 0, "workers_left": 0}
 
 
+@pytest.mark.extras
 def test_sidekiq(alone: list[Node]) -> None:
     assert drivers.run("ruby/sidekiq_jobs.rb", alone) == {
         "squares": squares(210), "scheduled": [[1000]], "dead": ["on purpose"], "processed": 212, "failed": 2,
@@ -71,6 +73,7 @@ def test_connect_redis(nodes: list[Node]) -> None:
     assert len(lives) == 10 and all(86000 < seconds <= 86400 for seconds in lives)
 
 
+@pytest.mark.extras
 def test_limits(nodes: list[Node]) -> None:
     each = {"admitted": [10] * 12, "remaining": 0, "after_clear": 9}
     assert drivers.run("python/limits_windows.py", nodes) == {

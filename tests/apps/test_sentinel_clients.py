@@ -26,6 +26,7 @@ def await_all_write(primary: harness.Node) -> None:
                lambda: dict(zip(COUNTERS, primary.call("MGET", *COUNTERS))), drivers.PATIENCE)
 
 
+@pytest.mark.extras
 def test_clients_follow_failovers(make_node: MakeNode) -> None:
     nodes = sentinels.form(make_node)
     sentinels.require_password(nodes, "secret")
@@ -40,6 +41,7 @@ def test_clients_follow_failovers(make_node: MakeNode) -> None:
         await_all_write(unsharded.await_primary(replicas))
 
 
+@pytest.mark.extras
 def test_what_job_queues_do_with_indoubt(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     """The table in docs/sentinel.md. Both the push and the pop that it serves are in doubt."""
     primary, *replicas = nodes = sentinels.form(make_node)
@@ -68,6 +70,7 @@ def test_what_job_queues_do_with_indoubt(make_node: MakeNode, tmp_path: pathlib.
 
 
 @pytest.mark.skipif(not namespaces.possible(), reason="partitions need root")
+@pytest.mark.extras
 def test_job_queues_lose_no_acknowledged_write(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SKEIN_NODE", harness.BINARY)
     done = harness.run([drivers.FOLDER / "failovers", "skein", "--faults", 3], timeout=900)

@@ -56,6 +56,7 @@ def test_a_power_loss_takes_exactly_what_is_not_synced(server: str, fsync: str, 
     assert "1 rounds, %d with lost writes" % losing in said and re.search(r"lost power and [1-9]\d* bytes", said), said
 
 
+@pytest.mark.extras
 def test_a_pinned_reader_finds_the_stale_reads_of_a_primary_that_wakes_up(tmp_path: pathlib.Path) -> None:
     """Redis answers its clients or hears of its successor first, so it may take several rounds."""
     words = [*campaign.COMMON, "--node=" + peers.redis(), "--loopback"]

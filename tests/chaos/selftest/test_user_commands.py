@@ -94,7 +94,8 @@ def test_the_plan_shows_the_commands_and_runs_none(site: Site, tmp_path: pathlib
 
 @pytest.mark.parametrize("fault, actions", [
     ("kill-primary", "kill start"), ("terminate-primary", "stop start"), ("kill-pair", "kill kill start start"),
-    ("stop-primary", "pause resume"), ("cut-primary-off", "isolate reconnect")])
+    ("stop-primary", "pause resume"),
+    pytest.param("cut-primary-off", "isolate reconnect", marks=pytest.mark.extras)])
 def test_the_commands_cause_the_fault(site: Site, tmp_path: pathlib.Path, fault: str, actions: str) -> None:
     if "isolate" in actions and not site.fleet.can(Need.CUT):
         pytest.skip("network namespaces need root")

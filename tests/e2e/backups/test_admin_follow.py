@@ -417,6 +417,7 @@ def test_a_snapshot_that_is_not_read_delays_no_writer(make_node: Factory) -> Non
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
+@pytest.mark.extras
 def test_a_slow_reader_does_not_fill_the_disk(make_node: Factory) -> None:
     node = make_node(cluster_enabled="no", appendonly="yes", save="")
     node.folder.mkdir(parents=True, exist_ok=True)

@@ -90,18 +90,21 @@ def cloud(request: pytest.FixtureRequest, tmp_path: pathlib.Path, monkeypatch: p
             yield made
 
 
+@pytest.mark.extras
 def test_one_set_of_keys_serves_a_whole_backup(make_node: Factory, cloud: Cloud) -> None:
     cloud.failures = [503]
     admin("backup", at(holding(make_node, 9)), "s3://bucket/a")
     assert len(cloud.expiry) == 1 and admin_json("verify", "s3://bucket/a")["keys"] == 72
 
 
+@pytest.mark.extras
 def test_keys_are_renewed_before_they_expire(make_node: Factory, cloud: Cloud) -> None:
     cloud.lifetime, cloud.before_part = 6, cloud.await_half_life
     admin("backup", at(holding(make_node, 9)), "s3://bucket/a")
     assert len(cloud.expiry) > 1 and not cloud.refusals
 
 
+@pytest.mark.extras
 def test_valid_keys_outlast_a_failed_renewal(make_node: Factory, cloud: Cloud) -> None:
     def break_the_service() -> None:
         cloud.await_half_life()
@@ -111,12 +114,14 @@ def test_valid_keys_outlast_a_failed_renewal(make_node: Factory, cloud: Cloud) -
     assert "using the current ones" in admin("backup", at(holding(make_node, 9)), "s3://bucket/a")
 
 
+@pytest.mark.extras
 def test_keys_that_the_store_calls_expired_are_replaced(make_node: Factory, cloud: Cloud) -> None:
     cloud.before_part = lambda: cloud.expiry.update({"session-0": 0})
     admin("backup", at(holding(make_node, 9)), "s3://bucket/a")
     assert len(cloud.expiry) == 2 and cloud.refusals == 1
 
 
+@pytest.mark.extras
 def test_a_bad_token_is_reported_but_not_shown(cloud: Cloud) -> None:
     cloud.token_file.write_text("mistaken")
     said = admin("verify", "s3://bucket/a", code=1)

@@ -90,7 +90,6 @@ def test_temporary_redirections_and_conflicts(make_node: Factory, minio: Minio, 
         assert "too many redirections" in admin("verify", "s3://" + bucket, "--retry-for", 0, code=1)
 
 
-@pytest.mark.core
 def test_a_refused_deletion_is_a_warning(make_node: Factory, minio: Minio, bucket: str) -> None:
     words = ["backup", at(holding(make_node, 1)), "s3://" + bucket, "--cluster-name", "shop", "--keep"]
     oldest, held, newer = (admin_json(*words, 9)["folder"].rpartition("/")[2] for _ in range(3))

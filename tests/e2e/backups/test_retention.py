@@ -70,6 +70,7 @@ def test_retained_files_go_by_size_and_by_age(make_node: Factory) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
+@pytest.mark.extras
 def test_retained_files_do_not_fill_the_disk(make_node: Factory) -> None:
     node = logged(make_node, aof_disable_auto_gc="yes", save="")
     node.folder.mkdir(parents=True, exist_ok=True)

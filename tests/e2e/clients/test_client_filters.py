@@ -49,6 +49,7 @@ def population(node):
         yield clients["me"], lambda text: text.format(**values).split()
 
 
+@pytest.mark.extras
 def test_client_list_selects_as_valkey_does(start):
     def selections(node) -> dict[str, set[str]]:
         with population(node) as (me, words):
@@ -90,6 +91,7 @@ def test_errors(start, peer, script):
         assert list(map(repr, ours.pipeline(commands))) == list(map(repr, theirs.pipeline(commands)))
 
 
+@pytest.mark.extras
 def test_a_replica_redirects_as_valkey_does(start):
     script = """CLIENT CAPA redirect; GET k; SET k v; DBSIZE; FLUSHALL; PUBLISH c m; WATCH k; PING; MULTI; GET k; EXEC;
         MULTI; PING; EXEC; EVAL return(1) 1 k; EVAL_RO return(1) 1 k; READONLY; GET k; SET k v; READWRITE;

@@ -85,6 +85,7 @@ def test_javascript(alone, cluster, name):
     assert story["watched"] is None
 
 
+@pytest.mark.extras
 def test_django_keeps_its_cache_and_sessions(alone):
     done = harness.run(["/usr/bin/python3", CLIENTS / "python" / "django_cache.py", alone.port])
     assert done.stdout.splitlines()[-1] == "all is as Django has it"
@@ -92,6 +93,7 @@ def test_django_keeps_its_cache_and_sessions(alone):
 
 
 @pytest.mark.parametrize("clustered", (False, True))
+@pytest.mark.extras
 def test_php_keeps_its_sessions(alone, cluster, clustered):
     place = "&".join("seed[]=127.0.0.1:%d" % node.port for node in cluster) if clustered else \
         "tcp://127.0.0.1:%d" % alone.port

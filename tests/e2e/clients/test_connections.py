@@ -29,6 +29,7 @@ def received(node):
     return int(node.info("stats")["total_connections_received"])
 
 
+@pytest.mark.extras  # a raised limit on open files
 def test_L04_ten_thousand_connects_then_one_client(make_node):
     limit = harness.allow_many_files()
     storm = 10000

@@ -222,6 +222,7 @@ def test_a_moving_key_is_looked_for_in_the_database_that_select_has_chosen(make_
 
 
 @pytest.mark.parametrize("more", [[], ["--cluster-use-atomic-slot-migration"]], ids=["key-by-key", "atomic"])
+@pytest.mark.extras
 def test_reshard_with_valkey_cli(make_cluster, more):
     program = pathlib.Path(peers.valkey()).with_name("valkey-cli")
     source, target = make_cluster(2, cluster_databases=4)
@@ -231,6 +232,7 @@ def test_reshard_with_valkey_cli(make_cluster, more):
     await_that(lambda: (sizes(source), sizes(target)) == ({}, {0: 80, 3: 80}))
 
 
+@pytest.mark.extras
 def test_redis_cli_cannot_leave_other_databases_behind(make_cluster):
     source, target = make_cluster(2, cluster_databases=4, cluster_secret="0123456789abcdef" * 2)
     fill(source, [0, 3])

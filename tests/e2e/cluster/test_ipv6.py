@@ -9,7 +9,7 @@ from support import clusters, harness
 from support.ipv6 import Node, has_ipv6
 from support.waits import poll_until
 
-pytestmark = [skein_only, pytest.mark.skipif(not has_ipv6(), reason="there is no ::1 here")]
+pytestmark = [skein_only, pytest.mark.extras, pytest.mark.skipif(not has_ipv6(), reason="there is no ::1 here")]
 
 
 def addresses(node):

@@ -238,6 +238,7 @@ def test_the_commands_that_the_vendors_log_are_imported(make_node: MakeNode) -> 
     assert positives(node, "f", 200) == positives(node, "loaded", 200) == VALKEY_POSITIVES
 
 
+@pytest.mark.extras
 def test_a_replica_of_the_other_vendor_is_refused(node: harness.Node, make_node: MakeNode) -> None:
     replica = start_primary(make_node, "valkey-9.1")
     replica.call("REPLICAOF", "127.0.0.1", node.port)

@@ -47,6 +47,7 @@ def test_replies_are_those_recorded(name: str, recorded: Recorded, tmp_path: pat
 
 
 @pytest.mark.parametrize("name", scenarios.SCENARIOS)
+@pytest.mark.extras
 def test_replies_are_those_of_running_peers(name: str, tmp_path: pathlib.Path) -> None:
     seed = int(os.environ.get("SKEIN_SEED", random.randrange(1 << 30)))
     expected = scenarios.ask_peers(name, tmp_path, seed, scenarios.RECORDED_COUNT)

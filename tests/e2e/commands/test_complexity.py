@@ -90,6 +90,7 @@ def measure(counter: Counter, kind: str, size: int) -> dict[str, float]:
 
 
 @pytest.mark.parametrize("kind", LOADS)
+@pytest.mark.extras
 def test_work_does_not_grow_with_the_value(counter: Counter, kind: str) -> None:
     small, large = measure(counter, kind, SMALL), measure(counter, kind, LARGE)
     assert not {command: (small[command], count) for command, count in large.items()
@@ -97,6 +98,7 @@ def test_work_does_not_grow_with_the_value(counter: Counter, kind: str) -> None:
 
 
 @pytest.mark.parametrize("add, subtract", (("SADD %s m%d", "SDIFF {1}"), ("ZADD %s 1 m%d", "ZDIFF {0} {1}")))
+@pytest.mark.extras
 def test_a_difference_reads_each_small_set_once(counter: Counter, add: str, subtract: str) -> None:
     counter.run(["FLUSHALL", *(add % ("@0", i) for i in range(2000)), *(add % ("@%d" % i, i) for i in range(1, 100))])
     few, many = (subtract.format(count, " ".join("@%d" % i for i in range(count))) for count in (3, 100))

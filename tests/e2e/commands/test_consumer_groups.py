@@ -133,6 +133,7 @@ def test_an_aof_is_imported(make_node: MakeNode, tmp_path: pathlib.Path, binary:
     assert picture(make_node("node", **ALONE).start(), "seen-time", "active-time") == expected
 
 
+@pytest.mark.extras
 def test_what_only_redis_has(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     with launcher.Server(peers.redis(), tmp_path / "peer", appendonly="yes", sanitize_dump_payload="yes") as peer:
         fill(peer, "s")

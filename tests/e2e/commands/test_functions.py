@@ -39,6 +39,7 @@ def fill(client: resp.Client) -> set[str]:
     return {"based", "logged"}
 
 
+@pytest.mark.extras
 def test_through_a_kill_a_reshard_and_to_redis(make_node, tmp_path):
     node = make_node(**CLUSTER).start()
     node.await_state("ok")

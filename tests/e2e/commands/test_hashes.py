@@ -63,6 +63,7 @@ def test_hashes_survive_the_process_and_reach_a_replica(make_node):
     check(fresh.port)
 
 
+@pytest.mark.extras
 def test_hashes_go_to_valkey_and_come_back(make_node, tmp_path):
     node = make_node(cluster_enabled="no").start()
     fill(node.port)

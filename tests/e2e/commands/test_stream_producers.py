@@ -67,6 +67,7 @@ def test_a_migration(make_node: MakeNode) -> None:
     assert call_all(target, messages("ccg")) == ids
 
 
+@pytest.mark.extras
 def test_payloads_and_files_go_both_ways(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     node, ids = make_node("node", cluster_enabled="no").start(), {}
     with launcher.Server(peers.redis(), tmp_path / "peer", sanitize_dump_payload="yes") as peer:
@@ -87,6 +88,7 @@ def test_payloads_and_files_go_both_ways(make_node: MakeNode, tmp_path: pathlib.
         assert {key: call_all(peer, messages(key)) for key in ids} == ids
 
 
+@pytest.mark.extras
 def test_valkey_gets_the_stream_without_its_producers(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     node = make_node(cluster_enabled="no", rdb_dialect="valkey").start()
     produce(node, "s")
@@ -105,6 +107,7 @@ def test_a_file_for_valkey_that_needs_a_type_of_redis_is_read_back(make_node: Ma
 
 
 @pytest.mark.parametrize("rdb_base", ["yes", "no"])
+@pytest.mark.extras
 def test_an_aof_is_imported(make_node: MakeNode, tmp_path: pathlib.Path, rdb_base: str) -> None:
     with launcher.Server(peers.redis(), tmp_path / "peer", appendonly="yes", aof_use_rdb_preamble=rdb_base) as peer:
         ids = {"base": produce(peer, "base")}

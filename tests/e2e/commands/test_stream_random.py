@@ -98,6 +98,7 @@ def compare_replies(node: launcher.Server, redis: launcher.Server, stream: Strea
 
 
 @pytest.mark.parametrize("seed", (1, 2))
+@pytest.mark.extras
 def test_streams_follow_redis(make_node: Callable[..., harness.Node], tmp_path: pathlib.Path, seed: int) -> None:
     primary, replica = (make_node(name, cluster_enabled="no", appendonly="yes").start() for name in "ab")
     streams = [StreamCommands(key, seed) for key in GROUPS]

@@ -36,6 +36,7 @@ def test_other_unknown_commands_get_no_reason(single, command):
     assert "Skein" not in error(single, *command.split())
 
 
+@pytest.mark.extras
 def test_all_array_and_vector_set_commands_of_redis_are_named(single, tmp_path):
     with launcher.Server(peers.redis(), tmp_path) as peer:
         for pattern, reason in (("ar*", "arrays)"), ("v*", "vector sets)")):

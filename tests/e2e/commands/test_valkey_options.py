@@ -5,6 +5,8 @@ from __future__ import annotations
 import pathlib
 from typing import Callable
 
+import pytest
+
 import launcher
 import peers
 from conftest import skein_only
@@ -17,6 +19,7 @@ ZSCAN none 0 NOSCORES"""
 
 
 @skein_only
+@pytest.mark.extras
 def test_hsetex_nx_and_xx_and_zscan_noscores(make_node: Callable[..., harness.Node], tmp_path: pathlib.Path) -> None:
     node, commands = make_node(cluster_enabled="no").start(), [command.split() for command in COMMANDS.split(";")]
     with launcher.Server(peers.valkey(), tmp_path / "peer") as peer, peer.client() as theirs, node.client() as ours:

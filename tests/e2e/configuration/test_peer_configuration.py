@@ -109,6 +109,7 @@ def startup_error(server, name, value):
     return "" if ">>> 'port" in said else said
 
 
+@pytest.mark.extras
 def test_directives_without_effect_accept_what_a_peer_accepts(make_node, tmp_path):
     # The peers' CONFIG SET would act on these, or checks more than the value.
     by_startup = {"io-threads", "key-memory-histograms", "lua-enable-insecure-api", "array-sparse-kmin",

@@ -86,6 +86,7 @@ def test_a_standalone_node_is_safe_to_stop_and_cannot_fail_over(make_node):
     shut_down(node, "SAFE")
 
 
+@pytest.mark.extras
 def test_the_oom_score_follows_the_role(make_node):
     initial = int(pathlib.Path("/proc/self/oom_score_adj").read_text())
     if initial > 900:

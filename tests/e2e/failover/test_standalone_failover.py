@@ -175,6 +175,7 @@ def test_over_tls_with_a_secret(make_node, tmp_path):
 
 
 @pytest.mark.skipif(not has_ipv6(), reason="there is no ::1 here")
+@pytest.mark.extras
 def test_over_ipv6(tmp_path):
     with (Ipv6Node(tmp_path / "a", bind="::1", cluster_enabled="no") as primary,
           Ipv6Node(tmp_path / "b", bind="::1", cluster_enabled="no") as replica):
@@ -216,6 +217,7 @@ def test_a_replica_of_the_previous_release_is_refused(make_node):
     assert primary.call("SET", "key", 1) == b"OK"
 
 
+@pytest.mark.extras
 def test_coordinated_failover_by_valkey_sentinel(make_node, tmp_path):
     program = peers.valkey()
     primary, replica = pair(make_node)

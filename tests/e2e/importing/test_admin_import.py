@@ -110,6 +110,7 @@ def test_large_keys_are_not_copied_after_every_write(make_node: Factory, start_i
     assert target.call("XPENDING", "stream", "g") == source.call("XPENDING", "stream", "g")
 
 
+@pytest.mark.extras
 def test_keys_that_expire_on_the_target_first_come_back(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), make_node(cluster_enabled="no").start()
     tool = start_import(source, target)
@@ -145,6 +146,7 @@ def test_constant_expiry_and_a_busy_large_key(make_node: Factory, start_import: 
     assert content([target]) == content([source])
 
 
+@pytest.mark.extras
 def test_the_checks_refuse_before_any_write(make_node: Factory, make_cluster: Factory) -> None:
     source, target = single(make_node), make_cluster(1, maxmemory="20mb")[0]
     call_all(source, "VADD vectors VALUES 2 1 2 a", "SETRANGE big 30000000 x", "MGET a b", "SELECT 3", "SET k v")
@@ -166,6 +168,7 @@ def test_the_checks_refuse_before_any_write(make_node: Factory, make_cluster: Fa
     assert source.info("persistence")["rdb_changes_since_last_save"] == changes
 
 
+@pytest.mark.extras
 def test_an_unsupported_key_that_appears_later_stops_the_import(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), make_node(cluster_enabled="no").start()
     tool = start_import(source, target)
@@ -174,6 +177,7 @@ def test_an_unsupported_key_that_appears_later_stops_the_import(make_node: Facto
     assert 'key "array" in database 0 has a type that Skein lacks' in tool.finish(2)["error"]
 
 
+@pytest.mark.extras
 def test_the_verification_finds_differences(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), make_node(cluster_enabled="no").start()
     mixed_data.fill(source.port, 100000)
@@ -194,6 +198,7 @@ def test_the_verification_finds_differences(make_node: Factory, start_import: Fa
 
 
 @pytest.mark.parametrize("stop", [signal.SIGINT, signal.SIGKILL], ids=lambda stop: stop.name)
+@pytest.mark.extras
 def test_an_interrupted_import_can_be_repeated(make_node: Factory, make_cluster: Factory, start_import: Factory,
                                                stop: int) -> None:
     source, target = single(make_node, repl_diskless_sync="no"), make_cluster(2)
@@ -209,6 +214,7 @@ def test_an_interrupted_import_can_be_repeated(make_node: Factory, make_cluster:
     assert writer.discrepancies(target[0].port) == 0 and content(target) == content([source])
 
 
+@pytest.mark.extras
 def test_a_broken_link_continues_or_copies_again(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node, repl_backlog_size=16384), make_node(cluster_enabled="no").start()
     call_all(source, "SELECT 1", "SET deleted 1")
@@ -244,6 +250,7 @@ def with_replica(nodes: Nodes, replica: harness.Node) -> Nodes:
     return [primary, replica]
 
 
+@pytest.mark.extras
 def test_a_target_with_write_commit_quorum(make_node: Factory, start_import: Factory) -> None:
     source = single(make_node)
     target = [node.start() for node in formation.make(make_node, 4, cluster_primaries=2, appendonly="yes",
@@ -256,6 +263,7 @@ def test_a_target_with_write_commit_quorum(make_node: Factory, start_import: Fac
     assert content(node for node in target if node.call("ROLE")[0] == b"master") == content([source])
 
 
+@pytest.mark.extras
 def test_a_target_failover_that_loses_writes(make_node: Factory, make_cluster: Factory, start_import: Factory) -> None:
     source, target = single(make_node), make_cluster(3)
     primary, replica = with_replica(target, make_node())
@@ -294,6 +302,7 @@ def test_a_source_failover_that_loses_writes(make_node: Factory, make_cluster: F
 
 
 @pytest.mark.parametrize("planned", [True, False], ids=["planned", "crash"])
+@pytest.mark.extras
 def test_a_single_source_fails_over(make_node: Factory, start_import: Factory, planned: bool) -> None:
     primary, replica, target = single(make_node), single(make_node), make_node(cluster_enabled="no").start()
     mixed_data.fill(primary.port, KEYS)
@@ -346,6 +355,7 @@ def test_slots_move_on_both_sides(make_node: Factory, make_cluster: Factory, sta
     assert writer.discrepancies(target[0].port) == 0 and content(target) == content(source)
 
 
+@pytest.mark.extras
 def test_a_cutover_that_fails_lets_the_source_resume(make_node: Factory, make_cluster: Factory,
                                                      start_import: Factory) -> None:
     source, target = make_cluster(2, **peer_directives("redis")), make_node(cluster_enabled="no").start()
@@ -360,6 +370,7 @@ def test_a_cutover_that_fails_lets_the_source_resume(make_node: Factory, make_cl
         assert router.call("INCR", "b") == 1 and harness.owner(source, "b") is source[0]
 
 
+@pytest.mark.extras
 def test_the_cutover_waits_for_the_replicas_of_the_target(make_node: Factory, start_import: Factory) -> None:
     source = single(make_node)
     target, replica = (make_node(cluster_enabled="no").start() for _ in range(2))
@@ -378,6 +389,7 @@ def test_the_cutover_waits_for_the_replicas_of_the_target(make_node: Factory, st
     assert writer.discrepancies(replica.port) == 0
 
 
+@pytest.mark.extras
 def test_the_tool_counts_for_min_replicas_but_not_for_wait(make_node: Factory, start_import: Factory) -> None:
     source = single(make_node, min_replicas_to_write=1)
     with source.client() as client:
@@ -389,6 +401,7 @@ def test_the_tool_counts_for_min_replicas_but_not_for_wait(make_node: Factory, s
         assert client.call("WAIT", 1, 500) == 0
 
 
+@pytest.mark.extras
 def test_progress_is_drawn_on_a_terminal(make_node: Factory) -> None:
     source, target = single(make_node), make_node(cluster_enabled="no").start()
     mixed_data.fill(source.port, KEYS)

@@ -18,6 +18,7 @@ pytestmark = skein_only
 
 
 @pytest.mark.parametrize("accident", ["FLUSHALL", "FLUSHDB", "SWAPDB 0 1"])
+@pytest.mark.extras
 def test_a_flushed_target_is_copied_again(make_node: Factory, start_import: Factory, accident: str) -> None:
     source, target = single(make_node), empty_target(make_node)
     mixed_data.fill(source.port, 100)
@@ -28,6 +29,7 @@ def test_a_flushed_target_is_copied_again(make_node: Factory, start_import: Fact
     assert content([target]) == content([source]) and not content([target], db=1)
 
 
+@pytest.mark.extras
 def test_a_source_that_cannot_be_paused_is_refused(make_node: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)
     call_all(source, "SET k 1", "ACL SETUSER default -client|pause")
@@ -35,12 +37,14 @@ def test_a_source_that_cannot_be_paused_is_refused(make_node: Factory) -> None:
     assert target.call("DBSIZE") == 0
 
 
+@pytest.mark.extras
 def test_a_value_that_breaks_the_connection_ends_the_import(make_node: Factory) -> None:
     source = single(make_node, client_output_buffer_limit=("normal", "1mb", 0, 0))
     source.call("SET", "large", os.urandom(2 << 20))
     assert "client-output-buffer-limit" in admin("import", at(source), at(empty_target(make_node)), "--cutover", code=1)
 
 
+@pytest.mark.extras
 def test_a_source_that_restarts_empty_does_not_empty_the_target(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)
     mixed_data.fill(source.port, 100)
@@ -53,6 +57,7 @@ def test_a_source_that_restarts_empty_does_not_empty_the_target(make_node: Facto
     assert content([target]) == expected
 
 
+@pytest.mark.extras
 def test_a_source_that_restarts_with_its_data_is_followed(make_node: Factory, start_import: Factory) -> None:
     source = single(make_node, key_load_delay=2000, loading_process_events_interval_bytes=1024)
     target = empty_target(make_node)
@@ -67,6 +72,7 @@ def test_a_source_that_restarts_with_its_data_is_followed(make_node: Factory, st
     assert content([target]) == content([source])
 
 
+@pytest.mark.extras
 def test_a_promoted_replica_is_preferred_to_its_restarted_primary(make_node: Factory, start_import: Factory) -> None:
     primary, replica, target = single(make_node), single(make_node), empty_target(make_node)
     mixed_data.fill(primary.port, 100)
@@ -81,6 +87,7 @@ def test_a_promoted_replica_is_preferred_to_its_restarted_primary(make_node: Fac
     assert content([target]) == content([replica])
 
 
+@pytest.mark.extras
 def test_trimming_with_acked_is_not_repeated_on_a_large_stream(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)
     call_all(source, *["XADD s %d-0 f %s" % (n, "x" * 10) for n in range(1, 5001)], "XGROUP CREATE s g 0")

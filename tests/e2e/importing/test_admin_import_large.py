@@ -67,6 +67,7 @@ def test_no_write_has_a_large_key_copied_again(make_node: Factory, make_cluster:
 
 @pytest.mark.parametrize("write", ["SORT z ALPHA LIMIT 0 1 STORE result", "GEORADIUS z 1 1 1 km STORE result",
                                    "GEORADIUSBYMEMBER z here 1 km STOREDIST result", "RENAME z result"])
+@pytest.mark.extras
 def test_the_key_that_a_result_comes_from_is_not_copied(make_node: Factory, start_import: Factory, write: str) -> None:
     source, target = single(make_node), empty_target(make_node)
     source.call("ZADD", "z", *[word for n in range(2000) for word in (n, random.Random(n).randbytes(500).hex())])
@@ -80,6 +81,7 @@ def test_the_key_that_a_result_comes_from_is_not_copied(make_node: Factory, star
     assert content([target]) == content([source])
 
 
+@pytest.mark.extras
 def test_the_scan_method_leaves_a_busy_large_key_for_the_cutover(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node, notify_keyspace_events="EA"), empty_target(make_node)
     source.call("RPUSH", "queue", *ELEMENTS)
@@ -93,6 +95,7 @@ def test_the_scan_method_leaves_a_busy_large_key_for_the_cutover(make_node: Fact
     assert tool.cut_over()["keys_verified"] == 2 and content([target]) == content([source])
 
 
+@pytest.mark.extras
 def test_moves_back_and_forth_are_pipelined(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)
     job_queue.prepare(source)
@@ -134,6 +137,7 @@ def test_random_writes_to_large_keys(make_node: Factory, start_import: Factory, 
     assert tool.cut_over()["commands_repeated"] > 0
 
 
+@pytest.mark.extras
 def test_an_unsharded_target_takes_16_databases(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), unsharded.form(make_node)
     job_queue.prepare(source)
@@ -183,6 +187,7 @@ def test_writes_to_filters_and_documents_are_repeated(make_node: Factory, start_
 
 
 @pytest.mark.parametrize("early_worker", [False, True])
+@pytest.mark.extras
 def test_a_job_taken_from_the_target_is_copied_again(make_node: Factory, start_import: Factory,
                                                      early_worker: bool) -> None:
     source, target = single(make_node), empty_target(make_node)
@@ -216,6 +221,7 @@ def test_memory_does_not_depend_on_the_size_of_a_value(make_node: Factory, start
     assert same
 
 
+@pytest.mark.extras
 def test_large_values_need_no_temporary_folder(make_node: Factory, monkeypatch: pytest.MonkeyPatch,
                                                tmp_path: pathlib.Path) -> None:
     source, target, value = single(make_node), empty_target(make_node), random.randbytes(5 << 20)

@@ -38,7 +38,7 @@ def assert_same_queue(make_node: Factory, source: harness.Node, target: list[har
 
 
 @pytest.mark.parametrize("peer, events", [pytest.param("7.0", "EA", marks=pytest.mark.core), ("redis", "KAm"),
-                                          ("valkey", ""), ("old", "EA")])
+                                          ("valkey", ""), pytest.param("old", "EA", marks=pytest.mark.extras)])
 def test_a_managed_source_under_a_job_queue(make_node: Factory, make_cluster: Factory, start_import: Factory, peer: str,
                                             events: str) -> None:
     source, target = server(make_node, peer, notify_keyspace_events=events, **MANAGED), make_cluster(2)
@@ -57,6 +57,7 @@ def test_a_managed_source_under_a_job_queue(make_node: Factory, make_cluster: Fa
 
 
 @pytest.mark.parametrize("options", [["--method", "scan"], ["--no-pause"]], ids=["scan", "replication"])
+@pytest.mark.extras
 def test_no_cutover_while_a_writer_runs(make_node: Factory, start_import: Factory, options: list[str]) -> None:
     source, target = single(make_node), empty_target(make_node)
     job_queue.prepare(source)
@@ -84,6 +85,7 @@ def test_commands_that_change_nothing_do_not_stop_a_cutover(make_node: Factory, 
     assert "still being written to" not in tool.said() and content([target]) == content([source])
 
 
+@pytest.mark.extras
 def test_a_save_does_not_hide_a_write(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)
     call_all(source, "SET n 0", "SAVE")
@@ -95,6 +97,7 @@ def test_a_save_does_not_hide_a_write(make_node: Factory, start_import: Factory)
 
 
 @pytest.mark.parametrize("method", ["replication", "scan"])
+@pytest.mark.extras
 def test_a_source_without_the_memory_command(make_node: Factory, method: str) -> None:
     source, target = single(make_node, **disabling("MEMORY")), empty_target(make_node)
     mixed_data.fill(source.port, 1000)
@@ -106,6 +109,7 @@ def test_a_source_without_the_memory_command(make_node: Factory, method: str) ->
     assert "estimated from lengths" in admin(*words) and content([target]) == content([source])
 
 
+@pytest.mark.extras
 def test_the_scan_method_makes_up_for_missed_notifications(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node, notify_keyspace_events="EA"), empty_target(make_node)
     call_all(source, "MSET gone 1 kept 1", "XADD s 1-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >")
@@ -121,6 +125,7 @@ def test_the_scan_method_makes_up_for_missed_notifications(make_node: Factory, s
     assert not redis_primary.differences([source], target)
 
 
+@pytest.mark.extras
 def test_the_scan_method_reads_a_cluster(make_node: Factory, make_cluster: Factory, start_import: Factory) -> None:
     source = make_cluster(2, **peer_directives("valkey"), notify_keyspace_events="EA",
                           **disabling("PSYNC", "CONFIG", "CLIENT", "COMMAND", "FUNCTION"))
@@ -137,6 +142,7 @@ def test_the_scan_method_reads_a_cluster(make_node: Factory, make_cluster: Facto
 @pytest.mark.parametrize("side, denied", [
     *[("source", name) for name in "psync replconf dump pexpiretime exists multi client|unpause memory scan".split()],
     *[("target", name) for name in "restore unlink dump pexpiretime scan function|restore".split()]])
+@pytest.mark.extras
 def test_the_dry_run_predicts_the_import(make_node: Factory, side: str, denied: str) -> None:
     nodes = {"source": single(make_node), "target": empty_target(make_node)}
     nodes["source"].call("SET", "k", 1)
@@ -150,6 +156,7 @@ def test_the_dry_run_predicts_the_import(make_node: Factory, side: str, denied: 
     assert nodes["target"].call("DBSIZE") == (code == 0)
 
 
+@pytest.mark.extras
 def test_the_documented_permissions_suffice_for_the_scan_method(make_node: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)
     mixed_data.fill(source.port, 100)
@@ -203,6 +210,7 @@ def test_a_source_under_sentinel_and_a_job_queue(make_node: Factory, make_cluste
 
 
 @pytest.mark.parametrize("peer, options", [("redis", []), ("valkey", ["--method", "scan"]), ("old", [])])
+@pytest.mark.extras
 def test_no_cutover_from_a_deposed_primary(make_node: Factory, start_import: Factory, peer: str,
                                            options: list[str]) -> None:
     source, target = Watched(make_node, peer, 2, down_after=4000000), empty_target(make_node)
@@ -215,6 +223,7 @@ def test_no_cutover_from_a_deposed_primary(make_node: Factory, start_import: Fac
     assert target.call("MGET", "early", "late") == [b"1", b"1"]
 
 
+@pytest.mark.extras
 def test_an_old_server_under_a_job_queue(make_node: Factory, make_cluster: Factory, start_import: Factory) -> None:
     source, target = server(make_node, "old"), make_cluster(2)
     mixed_data.fill(source.port, 3000)
@@ -235,6 +244,7 @@ def test_an_old_server_under_a_job_queue(make_node: Factory, make_cluster: Facto
     assert_same_queue(make_node, source, target, load)
 
 
+@pytest.mark.extras
 def test_an_old_cluster(make_node: Factory, start_import: Factory) -> None:
     source, target = [make_node(binary=peers.old_redis()).start() for _ in range(2)], empty_target(make_node)
     for node, (first, last) in zip(source, harness.spread(2)):
@@ -250,6 +260,7 @@ def test_an_old_cluster(make_node: Factory, start_import: Factory) -> None:
     assert content([target]) == content(reference(make_node, node) for node in source)
 
 
+@pytest.mark.extras
 def test_a_replica_of_an_old_server_applies_relative_ttls(make_node: Factory) -> None:
     primary, node = server(make_node, "old"), empty_target(make_node)
     call_all(primary, "MSET a 1 b 1 c 1")
@@ -261,6 +272,7 @@ def test_a_replica_of_an_old_server_applies_relative_ttls(make_node: Factory) ->
 
 
 @pytest.mark.parametrize("index, method", enumerate(["replication", "scan"]))
+@pytest.mark.extras
 def test_the_documented_permissions_suffice_on_an_old_server(make_node: Factory, index: int, method: str) -> None:
     source, target = server(make_node, "old"), empty_target(make_node)
     if source.info("server")["redis_version"] < "6":

@@ -25,6 +25,7 @@ def assert_refused(command: str, pid: int, *words: object) -> None:
     assert "skein-admin:%s:" % command in said and ":pid-%d:" % pid in said, said
 
 
+@pytest.mark.extras
 def test_an_import_excludes_others(make_node: Factory, make_cluster: Factory, start_import: Factory) -> None:
     source, other, target = source_of(make_node, "first"), source_of(make_node, "second"), make_cluster(2)
     tool = start_import(source, target[0])
@@ -39,6 +40,7 @@ def test_an_import_excludes_others(make_node: Factory, make_cluster: Factory, st
     assert content(target) == content([other])
 
 
+@pytest.mark.extras
 def test_a_restore_excludes_others_until_it_is_killed(make_node: Factory) -> None:
     source, target = source_of(make_node, "k"), empty_target(make_node)
     restore = ["restore", source.folder / "dump.rdb", at(target), "--replace"]
@@ -58,6 +60,7 @@ def test_a_restore_excludes_others_until_it_is_killed(make_node: Factory) -> Non
     assert content([target]) == content([source])
 
 
+@pytest.mark.extras
 def test_one_of_several_that_start_together_runs(make_node: Factory, make_cluster: Factory,
                                                  start_import: Factory) -> None:
     sources, target = [source_of(make_node, "key%d" % n) for n in range(3)], make_cluster(3)
@@ -70,6 +73,7 @@ def test_one_of_several_that_start_together_runs(make_node: Factory, make_cluste
     assert sum(int(source.info("stats")["sync_full"]) for source in sources) == 1
 
 
+@pytest.mark.extras
 def test_the_lock_follows_a_failover(make_node: Factory, make_cluster: Factory, start_import: Factory) -> None:
     source, other, nodes = source_of(make_node, "first"), source_of(make_node, "second"), make_cluster(1)
     primary = nodes[0]
@@ -85,6 +89,7 @@ def test_the_lock_follows_a_failover(make_node: Factory, make_cluster: Factory, 
     assert content([replica]) == content([source])
 
 
+@pytest.mark.extras
 def test_an_import_that_has_lost_the_lock_stops(make_node: Factory, start_import: Factory) -> None:
     source, other, target = source_of(make_node, "first"), source_of(make_node, "second"), empty_target(make_node)
     first = start_import(source, target)
@@ -101,6 +106,7 @@ def test_an_import_that_has_lost_the_lock_stops(make_node: Factory, start_import
 
 
 @pytest.mark.parametrize("denied", ["client|list", "client|setname"])
+@pytest.mark.extras
 def test_a_user_who_cannot_lock_is_warned(make_node: Factory, make_cluster: Factory, start_import: Factory,
                                           denied: str) -> None:
     source, target = source_of(make_node, "k"), make_cluster(2)

@@ -52,6 +52,7 @@ def test_restore_loads_only_the_selection(make_node: Factory, tmp_path: pathlib.
     assert names(target) == {0: "app:3 job mine", 5: "app:0"}
 
 
+@pytest.mark.extras
 def test_what_the_target_cannot_hold_may_be_left_out(make_node: Factory, make_cluster: Factory) -> None:
     source, target = single(make_node), make_cluster(1)[0]
     call_all(source, "SELECT 9", "SET k 1", "ARSET array 0 a", "SAVE")
@@ -62,6 +63,7 @@ def test_what_the_target_cannot_hold_may_be_left_out(make_node: Factory, make_cl
         assert target.call("DEL", "k") == 1
 
 
+@pytest.mark.extras
 def test_a_selection_is_not_taken_for_all_the_data(make_node: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)
     call_all(source, *DATA, "SAVE")

@@ -78,6 +78,7 @@ def test_a_host_name_is_sent_as_sni(make_node: Factory, tmp_path: pathlib.Path, 
     assert names == [sent]
 
 
+@pytest.mark.extras
 def test_the_memory_of_a_container_is_its_limit(make_node: Factory) -> None:
     node = make_node(cluster_enabled="no")
     with memory_cgroup(1 << 30) as group:

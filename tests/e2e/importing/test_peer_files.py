@@ -120,6 +120,7 @@ def fill_with_unsupported_keys(source: launcher.Server) -> None:
 
 
 @pytest.mark.parametrize("kind", ["rdb", "aof", "rewritten-aof"])
+@pytest.mark.extras
 def test_unsupported_keys_are_refused_or_skipped(make_node: Make, tmp_path: pathlib.Path, kind: str) -> None:
     with server("redis-8.8", tmp_path / "source", aof_use_rdb_preamble="yes") as source:
         fill_with_unsupported_keys(source)
@@ -137,6 +138,7 @@ def test_unsupported_keys_are_refused_or_skipped(make_node: Make, tmp_path: path
     assert node.call("TTL", "after") == node.call("TTL", "before") == -1
 
 
+@pytest.mark.extras
 def test_migrate_names_an_unsupported_key_and_keeps_it(make_node: Make, tmp_path: pathlib.Path) -> None:
     node = make_node(cluster_enabled="no").start()
     with server("redis-8.8", tmp_path / "source") as source:

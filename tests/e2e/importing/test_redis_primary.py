@@ -138,6 +138,7 @@ def test_partial_resynchronization_after_the_primarys_failover(make_node: MakeNo
         assert replication(replica)[name] == replication(successor)[name]
 
 
+@pytest.mark.extras
 def test_a_replica_of_redis_as_the_primary_gives_the_selected_database(make_node: MakeNode) -> None:
     primary, middle, replica = start_primary(make_node), start_primary(make_node), start_replica(make_node)
     attach(middle, primary.port)
@@ -148,6 +149,7 @@ def test_a_replica_of_redis_as_the_primary_gives_the_selected_database(make_node
     await_same(primary, replica)
 
 
+@pytest.mark.extras
 def test_a_redis_replica_of_the_node_follows_a_change_of_primary(make_node: MakeNode) -> None:
     first, second, last = (start_primary(make_node) for _ in range(3))
     replica = start_replica(make_node)
@@ -159,6 +161,7 @@ def test_a_redis_replica_of_the_node_follows_a_change_of_primary(make_node: Make
         await_same(primary, last)
 
 
+@pytest.mark.extras
 def test_only_the_primary_expires_keys(make_node: MakeNode) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node)
     primary.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
@@ -178,6 +181,7 @@ def test_only_the_primary_expires_keys(make_node: MakeNode) -> None:
     assert replica.call("DBSIZE") == 1
 
 
+@pytest.mark.extras
 def test_messages_notifications_and_functions_reach_the_replicas_clients(make_node: MakeNode) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node, notify_keyspace_events="EA", client_loops=2)
     reader = "#!lua name=%s\nredis.register_function{function_name='%s', flags={'no-writes'}, callback=function() end}"
@@ -194,6 +198,7 @@ def test_messages_notifications_and_functions_reach_the_replicas_clients(make_no
     assert [replica.call("FCALL_RO", name, 0) for name in ("early", "late")] == [None, None]
 
 
+@pytest.mark.extras
 def test_promotion_makes_a_writable_primary_that_keeps_its_replicas(make_node: MakeNode) -> None:
     primary = start_primary(make_node)
     replica, chained = start_replica(make_node, appendonly="yes"), start_replica(make_node, appendonly="yes")
@@ -214,6 +219,7 @@ def test_promotion_makes_a_writable_primary_that_keeps_its_replicas(make_node: M
 
 
 @pytest.mark.parametrize("other", ["promoted", "skein"])
+@pytest.mark.extras
 def test_data_that_has_changed_meanwhile_gets_a_full_synchronization(make_node: MakeNode, other: str) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node)
     primary.call("SET", "k", "redis")
@@ -228,6 +234,7 @@ def test_data_that_has_changed_meanwhile_gets_a_full_synchronization(make_node: 
     assert syncs(primary) == (2, 0)
 
 
+@pytest.mark.extras
 def test_the_aof_can_be_switched_and_rewritten_while_the_link_stays_up(make_node: MakeNode) -> None:
     primary, replica, chained = start_primary(make_node), start_replica(make_node), start_replica(make_node)
     reference = start_primary(make_node)
@@ -253,6 +260,7 @@ def test_the_aof_can_be_switched_and_rewritten_while_the_link_stays_up(make_node
     await_same(primary, replica.start(), reference)
 
 
+@pytest.mark.extras
 def test_a_restarted_replica_serves_its_log_until_the_primary_is_back(make_node: MakeNode) -> None:
     primary = start_primary(make_node)
     wire = Wire(primary.port)
@@ -305,6 +313,7 @@ def test_tls(make_node: MakeNode, tmp_path: pathlib.Path, kind: str, diskless: s
 
 
 @pytest.mark.parametrize("load", ["disabled", "on-empty-db"])
+@pytest.mark.extras
 def test_diskless_loading_asks_for_an_uncompressed_file(make_node: MakeNode, load: str) -> None:
     primary = start_primary(make_node, repl_diskless_sync="yes")
     primary.call("SET", "key", "x" * 1000000)

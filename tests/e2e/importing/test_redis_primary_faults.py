@@ -29,6 +29,7 @@ def listener() -> Iterator[socket.socket]:
         yield server
 
 
+@pytest.mark.extras
 def test_a_command_on_an_unsupported_type_stops_replication_until_replicaof(make_node: MakeNode) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node)
     attach(replica, primary.port)
@@ -52,6 +53,7 @@ def test_a_command_on_an_unsupported_type_stops_replication_until_replicaof(make
 
 
 @pytest.mark.parametrize("command", ["XADD k ACKED MAXLEN 5 * f v", "SORT l BY w* ALPHA LIMIT 0 1 STORE k"])
+@pytest.mark.extras
 def test_a_command_whose_result_can_differ_is_logged_once(make_node: MakeNode, command: str) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node)
     attach(replica, primary.port)
@@ -62,6 +64,7 @@ def test_a_command_whose_result_can_differ_is_logged_once(make_node: MakeNode, c
         assert replica.log_text().count("can differ from the primary's") == warnings
 
 
+@pytest.mark.extras
 def test_skip_unsupported_keys_lists_them_and_replicates_the_rest(make_node: MakeNode) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node, skip_unsupported_keys="yes")
     primary.call("ARSET", "early", 0, "x")
@@ -74,6 +77,7 @@ def test_skip_unsupported_keys_lists_them_and_replicates_the_rest(make_node: Mak
 
 
 @each_log
+@pytest.mark.extras
 def test_a_database_that_the_replica_lacks_stops_replication(make_node: MakeNode, appendonly: str) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node, databases=4, appendonly=appendonly)
     attach(replica, primary.port)
@@ -128,6 +132,7 @@ def test_a_corrupt_rdb_file_leaves_the_data(make_node: MakeNode, listener: socke
     assert replica.call("GET", "own") == b"1"
 
 
+@pytest.mark.extras
 def test_cluster_secret_rules_out_a_redis_primary(make_node: MakeNode) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node, cluster_secret=os.urandom(16).hex())
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
@@ -143,6 +148,7 @@ def with_keys(make_node: MakeNode, **directives: Any) -> harness.Node:
 @each_log
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 @pytest.mark.parametrize("then", ["mend", "promote"])
+@pytest.mark.extras
 def test_an_interrupted_full_synchronization_leaves_the_data(make_node: MakeNode, appendonly: str, diskless: str,
                                                              then: str) -> None:
     primary = with_keys(make_node, repl_diskless_sync=diskless)
@@ -172,6 +178,7 @@ def test_an_interrupted_full_synchronization_leaves_the_data(make_node: MakeNode
 
 @pytest.mark.parametrize("point, replaced", [("reload.base-synced", False), ("reload.folder-synced", False),
                                              ("reload.listed", True), ("reload.old-removed", True)])
+@pytest.mark.extras
 def test_L12_a_crash_in_a_full_synchronization_leaves_the_old_data_or_the_new(make_node: MakeNode, point: str,
                                                                               replaced: bool) -> None:
     primary, replica = with_keys(make_node), make_node(cluster_enabled="no", appendonly="yes")
@@ -191,6 +198,7 @@ def on_faulty_disk(make_node: MakeNode, library: pathlib.Path) -> tuple[harness.
     return replica.start(), disk
 
 
+@pytest.mark.extras
 def test_a_full_disk_delays_replication_and_loses_nothing(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
     primary = with_keys(make_node)
     replica, disk = on_faulty_disk(make_node, faulty_calls)
@@ -215,6 +223,7 @@ def test_a_full_disk_delays_replication_and_loses_nothing(make_node: MakeNode, f
 
 
 @pytest.mark.unsanitized
+@pytest.mark.extras
 def test_memory_is_bounded_when_the_primary_is_faster_than_the_disk(make_node: MakeNode,
                                                                     faulty_calls: pathlib.Path) -> None:
     primary = start_primary(make_node, client_output_buffer_limit="replica 0 0 0")

@@ -98,6 +98,7 @@ def ratios(port, figure):
 
 
 @pytest.mark.parametrize("policy", ("allkeys-lru", "allkeys-lfu"))
+@pytest.mark.extras
 def test_as_much_is_found_as_in_redis_server(make_node, tmp_path, policy):
     node = make_node(cluster_enabled="no", maxmemory_policy=policy).start()
     with launcher.Server(peers.redis(), tmp_path / "redis", maxmemory_policy=policy) as peer:

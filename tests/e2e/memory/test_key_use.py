@@ -145,6 +145,7 @@ def test_a_running_node_does_not_scan_the_data_set_that_it_replaces(make: Make) 
     assert not list(replica.folder.glob("*/key-use-*"))
 
 
+@pytest.mark.extras
 def test_a_redis_replica_reads_the_use_from_the_snapshot(make: Make, tmp_path: pathlib.Path) -> None:
     node = make().start()
     create_cold_keys(node)

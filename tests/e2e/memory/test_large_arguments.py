@@ -47,6 +47,7 @@ def run(node: harness.Node, commands: str) -> list[Any]:
         return [hashed(client.call(*command)) for command in parse(commands)]
 
 
+@pytest.mark.extras
 def test_replies_replicas_and_the_aof_agree_with_redis(make_alone: Make, make_node: Make) -> None:
     redis = start_primary(make_node, client_output_buffer_limit=("replica", 0, 0, 0))
     primary, replica, replica_of_redis = (make_alone(enable_debug_command="yes").start() for _ in range(3))
@@ -67,6 +68,7 @@ def test_replies_replicas_and_the_aof_agree_with_redis(make_alone: Make, make_no
 
 
 @pytest.mark.parametrize("small_writes", [1, 40])
+@pytest.mark.extras
 def test_a_transaction_of_redis_keeps_its_order(make_node: Make, small_writes: int) -> None:
     redis = start_primary(make_node)
     replica = make_node(cluster_enabled="no", appendonly="yes", enable_debug_command="yes").start()
@@ -103,6 +105,7 @@ def test_a_large_key_is_counted_as_one_hot_key(make_node: Make) -> None:
     assert len(report(node)["by-net-bytes"]) == 2  # one name and its weight
 
 
+@pytest.mark.extras
 def test_an_unsupported_value_with_a_large_element_is_skipped(make_node: Make) -> None:
     redis = start_primary(make_node, stream_node_max_entries=1, stream_node_max_bytes=0)
     with redis.client(timeout=60) as client:

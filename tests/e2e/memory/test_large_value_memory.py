@@ -191,6 +191,7 @@ def test_one_large_write_and_then_a_full_synchronization(make: Make, kind: str) 
 
 
 @pytest.mark.parametrize("kind, compressible", [("string", True), ("list", True), ("zset", False), ("stream", True)])
+@pytest.mark.extras
 def test_a_replica_of_redis(make: Make, make_node: Make, kind: str, compressible: bool) -> None:
     primary, replica, later = start_primary(make_node), make(), make()
     attach(replica, primary.port)
@@ -203,6 +204,7 @@ def test_a_replica_of_redis(make: Make, make_node: Make, kind: str, compressible
         expect_written(kind, compressible, node)
 
 
+@pytest.mark.extras
 def test_a_redis_replica_adds_one_copy_to_a_write(make: Make, make_node: Make) -> None:
     primary, replica = make(), start_primary(make_node)
     attach(replica, primary.port)

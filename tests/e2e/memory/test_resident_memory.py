@@ -137,6 +137,7 @@ def test_a_cache_refuses_no_write_while_a_save_is_behind(make_node: MakeNode) ->
 
 
 @pytest.mark.parametrize("appendonly", ("yes", "no"))
+@pytest.mark.extras
 def test_the_charts_defaults_survive_in_a_cgroup(make_node: MakeNode, appendonly: str) -> None:
     limit = 768 * MIB
     node = cache(make_node, limit, maxmemory_policy="allkeys-lru", appendonly=appendonly)

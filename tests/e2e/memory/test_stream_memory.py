@@ -65,6 +65,7 @@ def measure(server: launcher.Server, kind: str) -> list[int]:
 
 
 @pytest.mark.parametrize("kind", LOADS)
+@pytest.mark.extras
 def test_streams_take_less_than_in_redis(make_node: Callable[..., harness.Node], tmp_path: pathlib.Path,
                                          kind: str) -> None:
     ours = measure(make_node(cluster_enabled="no").start(), kind)

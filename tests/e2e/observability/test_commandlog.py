@@ -22,6 +22,7 @@ def logged(node, kind: str) -> list[tuple]:
     return [(entry[2], entry[3], entry[5]) for entry in reversed(node.call("COMMANDLOG", "GET", -1, kind))]
 
 
+@pytest.mark.extras
 def test_large_requests_and_replies_are_logged_as_in_valkey(start):
     def work(node) -> list:
         with node.client() as a, node.client() as b:
@@ -90,6 +91,7 @@ def test_credentials_are_redacted(start):
         assert "sesame" not in text and text.count("(redacted)") == 5
 
 
+@pytest.mark.extras
 def test_errors_are_those_of_valkey(start):
     commands = [("COMMANDLOG", *line.split()) for line in ("GET 1 x", "GET x slow", "GET -2 x", "LEN x", "RESET x")]
     with start().client() as ours, start(binary=peers.valkey()).client() as valkey:

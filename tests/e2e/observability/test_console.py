@@ -14,7 +14,7 @@ from support.stateful_set import Pods
 from support.waits import poll_until
 
 # Selenium is imported where it is used: the default tier collects this file without having it installed.
-pytestmark = [skein_only,
+pytestmark = [skein_only, pytest.mark.extras,
               pytest.mark.skipif(not shutil.which("chromium") or not shutil.which("chromedriver"),
                                  reason="Chromium is not installed: run ops/install full")]
 

@@ -22,6 +22,7 @@ def replies(node, script: str) -> list[str]:
         return [repr(reply) for reply in client.pipeline([["HOTKEYS", *line.split()] for line in script.split(";")])]
 
 
+@pytest.mark.extras
 def test_states_and_errors_are_those_of_redis(start):
     script = """GET; STOP; RESET; START; START METRICS; START COUNT 1 METRICS 1 CPU; START METRICS 1;
         START METRICS 0 CPU; START METRICS 1 CPU x 1;
@@ -32,6 +33,7 @@ def test_states_and_errors_are_those_of_redis(start):
     assert replies(start(), script) == replies(start(binary=peers.redis()), script)
 
 
+@pytest.mark.extras
 def test_traffic_is_attributed_as_in_redis(start):
     def work(node) -> dict:
         with node.client() as a, node.client() as b, node.client() as c:
@@ -88,6 +90,7 @@ def test_a_session_ends_after_its_duration(start):
     assert report(node) == ended and ended["collection-duration-ms"] >= 1000
 
 
+@pytest.mark.extras
 def test_slots_and_sampling(start):
     nodes = [start(cluster_enabled="yes", cluster_bootstrap="yes", binary=binary) for binary in (None, peers.redis())]
     slot = harness.key_slot("in")

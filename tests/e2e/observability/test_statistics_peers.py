@@ -241,6 +241,7 @@ def runs(make_node) -> Iterator[list[Run]]:
 
 
 @pytest.mark.parametrize("workload", WORKLOADS, ids=lambda workload: workload.__name__)
+@pytest.mark.extras
 def test_statistics_are_those_of_a_peer(runs: list[Run], workload: Callable[[Run], None]) -> None:
     for run in runs:
         workload(run)
@@ -252,6 +253,7 @@ def test_statistics_are_those_of_a_peer(runs: list[Run], workload: Callable[[Run
 
 
 @pytest.mark.unsanitized  # a sanitizer's allocator has no statistics
+@pytest.mark.extras
 def test_the_fields_of_both_peers_exist(runs: list[Run]) -> None:
     def fields(run: Run) -> set[str]:
         run.admin.call("SET", "k", "v")

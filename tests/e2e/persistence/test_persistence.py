@@ -52,6 +52,7 @@ def redis_tool(name):
 
 @skein_only
 @pytest.mark.parametrize("shards", SHARDS)
+@pytest.mark.extras
 def test_redis_server_loads_what_bgsave_wrote(make_node, tmp_path, shards):
     node = make_node(client_loops=2, storage_shards=shards, cluster_bootstrap="yes").start()
     values = fill(node)
@@ -76,6 +77,7 @@ def test_redis_server_loads_what_bgsave_wrote(make_node, tmp_path, shards):
 
 
 @skein_only
+@pytest.mark.extras
 def test_databases_keep_their_numbers(make_node, tmp_path):
     node = make_node(cluster_enabled="no").start()
     with node.client() as client:
@@ -314,6 +316,7 @@ def test_saving_while_flushed_and_filled_again(make_node):
 
 
 @skein_only
+@pytest.mark.extras
 def test_dump_payloads_are_those_of_redis_server(make_node, tmp_path):
     node = make_node(cluster_enabled="no").start()
     folder = tmp_path / "redis"

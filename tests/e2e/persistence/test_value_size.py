@@ -70,6 +70,7 @@ def test_snapshots_and_payloads(make_node: MakeNode, kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", ["bitmap", "string", "hash", "stream"])
+@pytest.mark.extras
 def test_redis_reads_them_and_its_payloads_stay_small(make_node: MakeNode, kind: str) -> None:
     node, redis = make_node(cluster_enabled="no", appendonly="yes").start(), start_primary(make_node)
     create(redis, kind)
@@ -86,6 +87,7 @@ def test_redis_reads_them_and_its_payloads_stay_small(make_node: MakeNode, kind:
     assert node.start().call("DUMP", "k") == node.call("DUMP", "later")
 
 
+@pytest.mark.extras
 def test_the_elements_of_a_list_are_compressed_together(make_node: MakeNode) -> None:
     node, replica = (make_node(cluster_enabled="no", appendonly="no").start() for _ in range(2))
     redis, older = start_primary(make_node), start_primary(make_node, "redis-7.0")
@@ -151,6 +153,7 @@ COLLECTIONS: dict[str, Command] = {
 
 
 @pytest.mark.parametrize("kind", COLLECTIONS)
+@pytest.mark.extras
 def test_collections_are_no_larger_than_in_redis(make_node: MakeNode, tmp_path: pathlib.Path, kind: str) -> None:
     node, redis = make_node(cluster_enabled="no", appendonly="yes").start(), start_primary(make_node)
     older = start_primary(make_node, "redis-7.0", sanitize_dump_payload="yes")
@@ -179,6 +182,7 @@ def test_collections_are_no_larger_than_in_redis(make_node: MakeNode, tmp_path: 
     assert everything(node.start()) == expected
 
 
+@pytest.mark.extras
 def test_a_restored_string_reaches_a_redis_replica_compressed(make_node: MakeNode) -> None:
     node, redis = make_node(cluster_enabled="no").start(), start_primary(make_node)
     create(node, "string")
@@ -226,6 +230,7 @@ def events_until(listener: resp.Client, last: bytes) -> list[Any]:
     return list(iter(lambda: listener.reply()[2:], [b"__keyevent@0__:new", last]))
 
 
+@pytest.mark.extras
 def test_a_result_is_logged_as_a_formula(make_node: MakeNode) -> None:
     node, replica = (make_node(cluster_enabled="no", appendonly="yes", notify_keyspace_events="EAn").start()
                      for _ in range(2))
@@ -396,6 +401,7 @@ def test_a_migration_leaves_out_zeros(make_node: MakeNode) -> None:
 
 
 @pytest.mark.unsanitized
+@pytest.mark.extras
 def test_loading_never_holds_the_zeros(make_node: MakeNode) -> None:
     def peak() -> int:
         return int(pathlib.Path("/proc/%d/status" % node.process.pid).read_text().split("VmHWM:")[1].split()[0]) << 10

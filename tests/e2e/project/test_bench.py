@@ -44,6 +44,7 @@ def test_every_command_that_bench_measures_succeeds(make_node: Callable[..., Any
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_stops_its_servers_on_sigterm(tmp_path: pathlib.Path) -> None:
     command = [str(harness.ROOT / "ops" / "bench"), "throughput", "--no-install", "--quick", "--layouts", "1x1",
                "--pairs", "1", "--keys", "1000"]
@@ -56,6 +57,7 @@ def test_bench_stops_its_servers_on_sigterm(tmp_path: pathlib.Path) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_both_servers(ops: Ops) -> None:
     code, said = ops("bench", "--no-install", "--quick", "--json", "--pairs", 1, "--layouts", "1x1", "--pipelines", 16,
                      "--keys", 10000)
@@ -101,6 +103,7 @@ def test_bench_measures_both_servers(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_everyday_loads(ops: Ops, tmp_path: pathlib.Path) -> None:
     servers.built("//node/net:bare_server_bench")  # outside of the time limit
     code, said = ops("bench", "loads", "--no-install", "--quick", "--json", "--pairs", 1,
@@ -119,6 +122,7 @@ def test_bench_measures_everyday_loads(ops: Ops, tmp_path: pathlib.Path) -> None
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_the_cost_of_activedefrag(ops: Ops) -> None:
     code, said = ops("bench", "defrag", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said
@@ -129,6 +133,7 @@ def test_bench_measures_the_cost_of_activedefrag(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_failovers(ops: Ops) -> None:
     code, said = ops("bench", "failover", "--no-install", "--json", "--pairs", 1, "--only", "quorum-3,etcd")
     assert code == 0, said
@@ -138,6 +143,7 @@ def test_bench_measures_failovers(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_client_libraries(ops: Ops) -> None:
     code, said = ops("bench", "clients", "--no-install", "--json", "--pairs", 1, "--only", "sentinel")
     assert code == 0, said
@@ -147,6 +153,7 @@ def test_bench_measures_client_libraries(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_counts_failovers_over_a_slow_link(ops: Ops) -> None:
     code, said = ops("bench", "steady", "--no-install", "--quick", "--json", "--only", "delay")
     assert code == 0, said
@@ -155,6 +162,7 @@ def test_bench_counts_failovers_over_a_slow_link(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_idle_clusters(ops: Ops) -> None:
     code, said = ops("bench", "idle", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said
@@ -163,6 +171,7 @@ def test_bench_measures_idle_clusters(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_pubsub(ops: Ops) -> None:
     code, said = ops("bench", "pubsub", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said
@@ -172,6 +181,7 @@ def test_bench_measures_pubsub(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_json(ops: Ops) -> None:
     code, said = ops("bench", "json", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said
@@ -180,6 +190,7 @@ def test_bench_measures_json(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_scaling(ops: Ops) -> None:
     quick = ("bench", "scaling", "--no-install", "--quick", "--pairs", 1, "--keys", 10500)
     code, said = ops(*quick, "--json", "--only", "mix")
@@ -195,6 +206,7 @@ def test_bench_measures_scaling(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_sweeps_cores(ops: Ops, tmp_path: pathlib.Path) -> None:
     code, said = ops("bench", "cores", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
                      "--only", "standalone-get", "--loops", 5, "--no-peers", "--chart", tmp_path / "cores.svg")
@@ -207,6 +219,7 @@ def test_bench_sweeps_cores(ops: Ops, tmp_path: pathlib.Path) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_latency(ops: Ops) -> None:
     bench_latency.generator()  # built outside of the time limit
     code, said = ops("bench", "latency", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
@@ -220,6 +233,7 @@ def test_bench_measures_latency(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_quorum_with_delays(ops: Ops) -> None:
     bench_quorum.generator(), bench_quorum.slow_sync()  # built outside of the time limit
     code, said = ops("bench", "quorum", "--no-install", "--quick", "--json", "--pairs", 1, "--only", "far",
@@ -232,6 +246,7 @@ def test_bench_measures_quorum_with_delays(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_generators_reject_wrong_replies(tmp_path: pathlib.Path) -> None:
     with servers.Server("skein", tmp_path / "node", os.sched_getaffinity(0), {}, binary=harness.BINARY) as server:
         server.fill(0, 1000, size=17)
@@ -245,6 +260,7 @@ def test_bench_generators_reject_wrong_replies(tmp_path: pathlib.Path) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_threads(ops: Ops) -> None:
     code, said = ops("bench", "threads", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
                      "--only", "lone,publish,scaling,scripts,baseline", "--against", harness.BINARY)
@@ -260,6 +276,7 @@ def test_bench_measures_threads(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_replication_from_redis(ops: Ops) -> None:
     code, said = ops("bench", "follow", "--no-install", "--json", "--pairs", 1, "--keys", 200000)
     assert code == 0, said
@@ -268,6 +285,7 @@ def test_bench_measures_replication_from_redis(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_bench_measures_replication(ops: Ops) -> None:
     code, said = ops("bench", "fullsync", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 200000)
     assert code == 0, said

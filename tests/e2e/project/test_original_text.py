@@ -89,6 +89,7 @@ def test_command_descriptions_are_original(tmp_path: pathlib.Path, peer: Callabl
     assert not found, "\n".join("%r resembles %r" % pair for pair in found)
 
 
+@pytest.mark.extras
 def test_directive_descriptions_are_original() -> None:
     stock = pathlib.Path(peers.redis()).parents[1] / "etc" / "redis.conf"
     if not stock.exists():

@@ -186,6 +186,7 @@ def test_the_temporary_file_goes_with_the_replica(make_node: Make) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
+@pytest.mark.extras
 def test_temporary_files_do_not_fill_the_disk(make_node: Make, tmp_path: pathlib.Path) -> None:
     primary, replica = (make_node(cluster_enabled="no", appendonly="no", save="", enable_debug_command="yes",
                                   enable_protected_configs="yes").start() for _ in range(2))

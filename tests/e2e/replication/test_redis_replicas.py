@@ -70,6 +70,7 @@ def test_random_writes_have_the_same_result(make_node: Make, follow: Follow, pee
 
 
 @pytest.mark.parametrize("peer", random_writes.PEERS)
+@pytest.mark.extras
 def test_restored_values_and_libraries(make_node: Make, follow: Follow, peer: str) -> None:
     """The payloads are those of Redis 8.8, which the other two cannot read."""
     node, other = start(make_node), start(make_node)
@@ -130,6 +131,7 @@ def test_a_flush_of_many_keys_in_several_storage_shards(make_node: Make, follow:
     assert replica.call("KEYS", "*") == [b"after"]
 
 
+@pytest.mark.extras
 def test_a_script_in_several_storage_shards_and_databases(make_node: Make, follow: Follow) -> None:
     node = start(make_node, sharded=True)
     replica = follow("redis-8.8", node)
@@ -142,6 +144,7 @@ def test_a_script_in_several_storage_shards_and_databases(make_node: Make, follo
     assert replica.info("commandstats")["cmdstat_exec"].startswith("calls=1,")
 
 
+@pytest.mark.extras
 def test_slots_that_come_and_go(make_node: Make, follow: Follow) -> None:
     nodes = [make_node(client_loops=2, storage_shards=2 + n, cluster_databases=16) for n in range(2)]
     clusters.form(nodes)
@@ -167,6 +170,7 @@ def test_a_database_that_the_replica_lacks_is_not_mistaken_for_another(make_node
     assert "more than 16 databases" in replica.log_text()
 
 
+@pytest.mark.extras
 def test_timeouts_on_both_sides(make_node: Make, follow: Follow) -> None:
     node = start(make_node, repl_ping_replica_period=1, repl_timeout=3, rdbcompression="no",
                  snapshot_max_rate=400000)
@@ -181,6 +185,7 @@ def test_timeouts_on_both_sides(make_node: Make, follow: Follow) -> None:
     node.await_condition(lambda: "has not acknowledged" in node.log_text() and not state(node), "keeps a dead replica")
 
 
+@pytest.mark.extras
 def test_the_replica_keeps_its_data_while_the_node_replaces_its_own(make_node: Make, follow: Follow) -> None:
     node, primary = start(make_node), start(make_node)
     node.call("SET", "old", 1)

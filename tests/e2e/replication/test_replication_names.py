@@ -46,6 +46,7 @@ def silence(address, port):
 
 
 @pytest.mark.parametrize("first, second", [("refuses", "127.0.0.1"), ("is silent", "127.0.0.1"), ("refuses", "::1")])
+@pytest.mark.extras  # IPv6
 def test_the_next_address_is_tried(make_node, names, first, second):
     primary = make_node(**ALONE, bind=["127.0.0.1", "::1"]).start()
     replica = start_with(make_node(**ALONE), names, "primary.test 127.0.0.2 127.0.0.3 " + second)

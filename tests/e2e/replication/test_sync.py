@@ -32,6 +32,7 @@ def listed(node: harness.Node) -> int:
     return len(node.call("CLIENT", "LIST", "TYPE", "replica").splitlines())
 
 
+@pytest.mark.extras
 def test_redis_reads_what_redis_cli_has_fetched(node: harness.Node, tmp_path: pathlib.Path) -> None:
     typed_keys.fill(node, typed_keys.names(500))
     files = set(node.folder.iterdir())
@@ -56,6 +57,7 @@ def test_redis_cli_shows_the_changes_of_a_replica(make_alone: Make) -> None:
         assert replica.terminate() == 0
 
 
+@pytest.mark.extras
 def test_the_changes_begin_where_the_rdb_ends(node: harness.Node, tmp_path: pathlib.Path) -> None:
     keys, stop = typed_keys.names(12), threading.Event()
 

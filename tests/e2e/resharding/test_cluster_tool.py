@@ -174,6 +174,7 @@ def test_fix_after_a_failover(make_cluster: Callable[..., list[harness.Node]], m
     assert typed_keys.content(heir, primaries[1 - side]) == before
 
 
+@pytest.mark.extras
 def test_import_and_backup(make_cluster: Callable[..., list[harness.Node]], make_node: Make,
                            tmp_path: pathlib.Path) -> None:
     nodes = make_cluster(2, storage_shards=3, **SETTINGS)

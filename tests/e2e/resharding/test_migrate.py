@@ -101,6 +101,7 @@ def test_words_and_errors(make_node: Make) -> None:
 
 
 @skein_only
+@pytest.mark.extras
 def test_every_type_goes_to_redis_and_back(make_node: Make, tmp_path: pathlib.Path) -> None:
     node, keys = alone(make_node), typed_keys.names(1100)
     typed_keys.fill(node, keys)

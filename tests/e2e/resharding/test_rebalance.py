@@ -7,6 +7,8 @@ import signal
 import subprocess
 from typing import Any, Callable
 
+import pytest
+
 import resp
 from conftest import skein_only
 from support import clusters, formation, harness, scaled, tls_site
@@ -114,6 +116,7 @@ def test_what_is_refused(single: harness.Node) -> None:
     assert "no primary would be left" in rebalance(at(single), "--empty", at(single), code=1)
 
 
+@pytest.mark.extras
 def test_bench_measures_migrations() -> None:
     said = harness.run([harness.ROOT / "ops" / "bench", "migration", "--no-install", "--quick", "--json", "--pairs=1",
                         "--keys=10000", "--slots=10"], env={**os.environ, "SKEIN_NODE": harness.BINARY}).stdout

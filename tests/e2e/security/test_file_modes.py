@@ -43,6 +43,7 @@ def test_the_files_of_a_node(make_node: Factory, tmp_path: pathlib.Path) -> None
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@pytest.mark.extras
 def test_what_root_writes_offline_belongs_to_the_folders_owner(make_node: Factory) -> None:
     node = make_node(cluster_enabled="no", appendonly="yes").start()
     node.terminate()

@@ -35,6 +35,7 @@ def test_config_set_applies_to_scripts_and_protocol_errors(make_node: MakeNode) 
 
 @both_settings
 @pytest.mark.parametrize("skip, message", [("yes", "skipped key"), ("no", "replication has stopped")])
+@pytest.mark.extras
 def test_an_unsupported_key_in_a_full_synchronization(make_node: MakeNode, hide: str, skip: str, message: str) -> None:
     primary = start_primary(make_node)
     primary.call("ARSET", PRIVATE, 0, "x")
@@ -58,6 +59,7 @@ def test_commands_from_a_redis_primary(make_node: MakeNode, hide: str, sent: byt
 
 
 @both_settings
+@pytest.mark.extras
 def test_a_key_that_a_valkey_replica_cannot_hold(make_node: MakeNode, hide: str) -> None:
     node = make_node(cluster_enabled="no", hide_user_data_from_log=hide).start()
     attach(start_primary(make_node, "valkey-9.1"), node.port)
@@ -80,6 +82,7 @@ def test_a_file_that_prevents_startup(make_node: MakeNode, hide: str, name: str,
         assert name in output and (PRIVATE in output) == (hide == "no")
 
 
+@pytest.mark.extras
 def test_a_password_that_the_primary_repeats_is_never_logged(make_node: MakeNode) -> None:
     primary = start_primary(make_node, rename_command=("AUTH", "LOGIN"))
     node = start_replica(make_node, masterauth=PRIVATE, replicaof=("127.0.0.1", primary.port))

@@ -329,6 +329,7 @@ def test_L14_check_config_refuses_what_starting_refuses(make_node, site):
 
 
 @skein_only
+@pytest.mark.extras
 def test_protected_mode_says_why_over_tls(make_node, site):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:

@@ -163,6 +163,7 @@ def test_the_check_on_standalone_nodes(make_node: MakeNode) -> None:
     await_that(lambda: (check(primary), check(replica)) == (200, 503))
 
 
+@pytest.mark.extras
 def test_haproxy_with_the_configuration_of_the_manual(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     nodes = sentinels.form(make_node)
     port = harness.free_port()

@@ -71,6 +71,7 @@ def redis_sentinel(make_node: MakeNode, tmp_path: pathlib.Path) -> Iterator[int]
         yield port
 
 
+@pytest.mark.extras
 def test_replies_and_events_match_redis_sentinel(make_node: MakeNode, redis_sentinel: int) -> None:
     named = ["MASTER", "REPLICAS", "SLAVES", "SENTINELS", "GET-MASTER-ADDR-BY-NAME", "CKQUORUM"]
     commands = [*("SENTINEL %s %s" % (word, name) for word in named for name in ("mymaster", "other", "")),
@@ -97,6 +98,7 @@ def test_replies_and_events_match_redis_sentinel(make_node: MakeNode, redis_sent
         assert len(events[0]) == 4 and events[0] <= events[1]
 
 
+@pytest.mark.extras
 def test_every_harmless_command_of_redis_sentinel_is_known(make_node: MakeNode, redis_sentinel: int) -> None:
     harmful = set(b"acl|deluser acl|load acl|save acl|setuser client|kill client|pause client|unblock client|unpause "
                   b"publish shutdown sentinel|debug sentinel|monitor sentinel|remove sentinel|set "
