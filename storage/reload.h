@@ -20,7 +20,7 @@ absl::Status ReplayLogs(const DataSetOptions& options, LogSet* logs, const std::
 // Whether a key is in both shards.
 bool SharesKeys(const Shard& a, Shard& b);
 
-// The following write nothing to the log of `to`, and tell its observers nothing about keys. Not inside a bracket.
+// The following write nothing to the log of `to`, and tell its observers nothing about keys. Between commands.
 // Copies all keys and function libraries, replacing those of the same name.
 void CopyContent(const Shard& from, Shard* to);
 // Exchanges the keys of `to` for those of `from`, which has the same digest. No snapshot may be running.

@@ -1,8 +1,8 @@
-// What a start does with a folder that holds more than one thing that may be the data: logs of ours, an RDB file, an
-// append-only file of Redis or Valkey. The newest is served (storage/folder/newest.h). What is not is kept under
-// another name, unless the data has all of it.
+// Chooses what to load at startup if the data directory has several candidates: Skein's AOF, an RDB file, or an AOF of
+// Redis or Valkey. The newest wins (storage/folder/newest.h). The others are kept under new names, unless the winner
+// contains all their data.
 //
-// One thread. The caller holds the folder's lock where something is changed.
+// One thread. Functions that change files need the directory's lock.
 #ifndef SKEIN_STORAGE_SETTLE_H_
 #define SKEIN_STORAGE_SETTLE_H_
 
@@ -20,30 +20,30 @@
 
 namespace skein::storage {
 
-// Whether there is anything beside an RDB file, finished or not. Changes nothing.
+// Whether the directory has any AOF, even an incomplete one. Changes nothing.
 absl::StatusOr<bool> HoldsLogs(const DataSetOptions& options);
 
-// What a manifest says, before the files are read; and once they have been.
+// These describe the logs from the manifest alone, and after their files have been read.
 FoundLog FoundIn(const Manifest& manifest);
 FoundLog FoundIn(const Manifest& manifest, const std::vector<ShardRecovery>& found);
 
-// Which is the newest: the logs, or the RDB file beside them? `shards`: what the logs hold, if they have been read.
-// Changes nothing. An error if the RDB file may be the data and cannot be read.
+// Decides whether the logs or the RDB file are newer. `shards` is the content of the logs, if they have been read.
+// Changes nothing. Fails if the RDB file may be newer but cannot be read.
 absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log,
                               const std::vector<std::unique_ptr<Shard>>* shards);
 
 // What is to be opened.
 struct Ready {
-  bool logs = false;  // logs, which may have to be made (with append_only); else the RDB file, if there is one
-  // Without logs: what is older than the RDB file. Kept aside (KeepOlder) once that has been read.
+  bool logs = false;  // open the logs, or create them with append_only; otherwise load the RDB file, if any
+  // Without logs: the files older than the RDB file. Pass them to KeepOlder once it has loaded.
   std::vector<std::string> older = {};
 };
-// Before the first log is read: an interrupted change is finished, what Redis or Valkey left is taken in, and so is an
-// RDB file that was saved after the log had ended.
+// Call it before reading any log. Completes an interrupted change, and imports the files of Redis or Valkey, or an RDB
+// file that was saved after the log ended.
 absl::StatusOr<Ready> MakeReady(const DataSetOptions& options);
 // The same after a verdict that is not kLog. The logs are closed.
 absl::StatusOr<Ready> TakeDump(const DataSetOptions& options, const Verdict& verdict);
-// Gives what is called `name` in options.dir another name, because `newer` is the data.
+// Renames `name` in options.dir, because `newer` supersedes it.
 absl::Status KeepOlder(const DataSetOptions& options, const std::string& name, const std::string& newer);
 
 }  // namespace skein::storage

@@ -1,4 +1,4 @@
-// What commands share that wait for a value: BLPOP and its relatives.
+// Helpers for blocking commands such as BLPOP.
 #ifndef SKEIN_NODE_COMMANDS_AWAIT_H_
 #define SKEIN_NODE_COMMANDS_AWAIT_H_
 
@@ -15,13 +15,13 @@
 
 namespace skein::node {
 
-// Seconds, with a fraction, as milliseconds. Nothing: the error is in the reply.
+// Parses fractional seconds into milliseconds. On failure, writes the error reply.
 inline std::optional<int64_t> ParseTimeout(Call& call, std::string_view word) {
   const auto refuse = [&call](std::string_view why) {
     call.reply->Error(why);
     return std::nullopt;
   };
-  // Nearly all are whole, and strtold is slow.
+  // Most timeouts are integers, and strtold is slow.
   if (int64_t whole; ParseInt64(word, &whole) && whole >= 0 && whole <= INT32_MAX) return whole * 1000;
   long double seconds;
   if (!ParseLongDouble(word, &seconds)) return refuse("ERR timeout is not a float or out of range");
@@ -31,7 +31,7 @@ inline std::optional<int64_t> ParseTimeout(Call& call, std::string_view word) {
   return static_cast<int64_t>(millis);
 }
 
-// There is nothing yet. False: the client may not wait, and is to be told so. `after`: Awaited::after.
+// Blocks the client on the keys. Returns false if it may not block; the caller then replies. `after`: Awaited::after.
 inline bool Await(Call& call, std::optional<storage::ValueType> type, Args keys, int64_t timeout_ms,
                   std::vector<storage::StreamId> after = {}) {
   if (call.waiting == nullptr) return false;
@@ -40,8 +40,8 @@ inline bool Await(Call& call, std::optional<storage::ValueType> type, Args keys,
   return true;
 }
 
-// Takes from the first of the keys that holds such a value, as `take(key, value)` does it. `as`: AsList and its like.
-// False: none does, and there is no reply.
+// Calls `take(key, value)` for the first key that has a value. `as` is AsList or a similar function. Returns false,
+// without replying, if no key has one.
 template <typename As, typename F>
 bool PopFirst(Call& call, Args keys, const As& as, const F& take) {
   for (const std::string_view name : keys) {
@@ -56,7 +56,7 @@ bool PopFirst(Call& call, Args keys, const As& as, const F& take) {
   return false;
 }
 
-// The same for a client that waits if it must, for as long as the word `timeout` says.
+// The same, but blocks the client if necessary, for up to `timeout`.
 template <typename As, typename F>
 void PopFirstOrWait(Call& call, storage::ValueType type, Args keys, std::string_view timeout, const As& as,
                     const F& take) {

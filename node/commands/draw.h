@@ -1,4 +1,4 @@
-// Elements of a collection drawn at random: HRANDFIELD, SRANDMEMBER, SPOP and their like.
+// Random selection for HRANDFIELD, SRANDMEMBER, SPOP and similar commands.
 #ifndef SKEIN_NODE_COMMANDS_DRAW_H_
 #define SKEIN_NODE_COMMANDS_DRAW_H_
 
@@ -16,7 +16,7 @@
 
 namespace skein::node {
 
-// Elements that one command may draw again and again: more would fill the memory of any client, and of this node.
+// The limit for a negative count, which allows repeats. A larger reply would exhaust the client's or the node's memory.
 inline constexpr int64_t kMostDrawn = 1 << 24;
 
 // The arguments of HRANDFIELD and ZRANDMEMBER: key [count [option]].
@@ -26,7 +26,7 @@ struct DrawOptions {
   bool with_values = false;
 };
 
-// Nothing: the error has been written.
+// On failure, writes the error reply.
 inline std::optional<DrawOptions> ParseDrawOptions(Call& call, std::string_view option) {
   DrawOptions parsed{.counted = call.argv.size() > 2,
                      .with_values = call.argv.size() == 4 && IsWord(call.argv[3], option)};
@@ -44,14 +44,14 @@ inline std::optional<DrawOptions> ParseDrawOptions(Call& call, std::string_view 
   return std::nullopt;
 }
 
-// `count` different numbers below `size`, or all if there are no more, then in their order.
+// Returns `count` distinct numbers below `size`, or all of them in ascending order if `count` is at least `size`.
 inline std::vector<uint64_t> DrawDifferent(uint64_t size, uint64_t count) {
   std::vector<uint64_t> places;
   if (count >= size) {
     for (uint64_t i = 0; i < size; ++i) places.push_back(i);
     return places;
   }
-  // R. Floyd's way to a sample: each step draws one that is new, or takes the last.
+  // Floyd's sampling algorithm.
   std::unordered_set<uint64_t> drawn;
   for (uint64_t last = size - count; last < size; ++last) {
     const uint64_t place = RandomBelow(last + 1);
@@ -61,8 +61,8 @@ inline std::vector<uint64_t> DrawDifferent(uint64_t size, uint64_t count) {
   return places;
 }
 
-// What a command means by `count`: so many different ones, or, below 0, so many of which some may come again.
-// Those are drawn on demand, because their number is not bounded by the collection's size.
+// Selects `count` distinct positions, or, for a negative count, positions that may repeat. The latter are drawn on
+// demand, because their number is not bounded by the collection's size.
 class Draw {
  public:
   Draw(uint64_t size, int64_t count)

@@ -1,4 +1,4 @@
-// The words of HSCAN, SSCAN and ZSCAN, and their reply.
+// The arguments and the reply of HSCAN, SSCAN and ZSCAN.
 #ifndef SKEIN_NODE_COMMANDS_ELEMENT_SCAN_H_
 #define SKEIN_NODE_COMMANDS_ELEMENT_SCAN_H_
 
@@ -17,7 +17,7 @@ class ElementScan {
  public:
   // Reads the cursor. False: the error has been written.
   bool ReadCursor(Call& call) {
-    // Redis takes an empty one for 0.
+    // Redis treats an empty cursor as 0.
     if (call.argv[2].empty() || ParseUint64(call.argv[2], &cursor_)) return true;
     call.reply->Error("ERR invalid cursor");
     return false;
@@ -55,7 +55,7 @@ class ElementScan {
   bool values() const { return values_; }
   bool Wants(std::string_view element) const { return pattern_ == "*" || GlobMatch(pattern_, element); }
 
-  // The reply: where to go on, then what has been found, whose number is known only now.
+  // Writes the next cursor, and then the `total` elements that were buffered in `found`.
   static void Reply(Call& call, uint64_t next, size_t total, const Buffer& found) {
     call.reply->Array(2);
     call.reply->Bulk(std::to_string(next));

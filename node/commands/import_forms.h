@@ -1,4 +1,4 @@
-// What Redis and Valkey log for their replicas and AOFs, but Skein's command table does not run as it is.
+// Commands in the AOFs and replication streams of Redis and Valkey that Skein's command table cannot run directly.
 #ifndef SKEIN_NODE_COMMANDS_IMPORT_FORMS_H_
 #define SKEIN_NODE_COMMANDS_IMPORT_FORMS_H_
 
@@ -25,9 +25,10 @@ struct UnsupportedTarget {
   std::string_view key;
   std::string why;
 };
-// Of a RESTORE that has failed, if that is the reason.
+// The key of a RESTORE that failed because its type is unsupported.
 std::optional<UnsupportedTarget> TargetOfRestore(uint32_t db, Args argv);
-// Of RENAME, RENAMENX or COPY whose source is missing. They are logged only if they succeed, so it has been skipped.
+// The destination of a RENAME, RENAMENX or COPY whose source is missing. Only successful commands are logged, so the
+// source must have been skipped.
 std::optional<UnsupportedTarget> TargetOfSkippedSource(uint32_t db, Args argv);
 
 }  // namespace skein::node

@@ -1,5 +1,4 @@
-// The key specifications that most commands have, named in the words of COMMAND INFO. A command with another one has it
-// beside its row.
+// Common key specifications, named after their flags in COMMAND INFO. Others are defined next to their command.
 #ifndef SKEIN_NODE_COMMANDS_KEY_SPECS_H_
 #define SKEIN_NODE_COMMANDS_KEY_SPECS_H_
 
@@ -7,8 +6,8 @@
 
 namespace skein::node {
 
-// The first argument is the key. RO: the value is read; RW: changed; OW: replaced whatever it was.
-inline constexpr KeySpec kKeyRo[] = {{.flags = KeySpec::kRo}};  // what is answered is about the value, not in it
+// The first argument is the key. RO: read-only; RW: read and written; OW: overwritten.
+inline constexpr KeySpec kKeyRo[] = {{.flags = KeySpec::kRo}};  // returns only metadata
 inline constexpr KeySpec kKeyRoAccess[] = {{.flags = KeySpec::kRo | KeySpec::kAccess}};
 inline constexpr KeySpec kKeyRwInsert[] = {{.flags = KeySpec::kRw | KeySpec::kInsert}};
 inline constexpr KeySpec kKeyRwUpdate[] = {{.flags = KeySpec::kRw | KeySpec::kUpdate}};
@@ -34,17 +33,17 @@ inline constexpr KeySpec kCountedKeysRoAccess[] = {
 inline constexpr KeySpec kCountedKeysRwAccessDelete[] = {
     {.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kDelete, .by_keynum = true, .first_key = 1}};
 
-// The same of commands that wait: the time stands behind the keys, or before their number.
+// For blocking commands, whose timeout follows the keys or precedes numkeys.
 inline constexpr KeySpec kKeysTimeoutRwAccessDelete[] = {
     {.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kDelete, .last_key = -2}};
 inline constexpr KeySpec kTimeoutCountedKeysRwAccessDelete[] = {
     {.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kDelete, .index = 2, .by_keynum = true, .first_key = 1}};
 
-// An element goes from the first to the second.
+// Moves an element from the first key to the second.
 inline constexpr KeySpec kKeysFromTo[] = {{.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kDelete},
                                           {.flags = KeySpec::kRw | KeySpec::kInsert, .index = 2}};
 
-// The first takes what is made of the others.
+// The first key stores a result computed from the others.
 inline constexpr KeySpec kKeyOwFromKeys[] = {{.flags = KeySpec::kOw | KeySpec::kUpdate},
                                              {.flags = KeySpec::kRo | KeySpec::kAccess, .index = 2, .last_key = -1}};
 inline constexpr KeySpec kKeyRwFromKeys[] = {{.flags = KeySpec::kRw | KeySpec::kUpdate},
@@ -56,7 +55,7 @@ inline constexpr KeySpec kKeyOwFromCountedKeys[] = {
     {.flags = KeySpec::kOw | KeySpec::kUpdate},
     {.flags = KeySpec::kRo | KeySpec::kAccess, .index = 2, .by_keynum = true, .first_key = 1}};
 
-// The key stands behind a subcommand: OBJECT FREQ key.
+// The key follows a subcommand: OBJECT FREQ key.
 inline constexpr KeySpec kSubcommandKeyRo[] = {{.flags = KeySpec::kRo, .index = 2}};
 
 }  // namespace skein::node

@@ -31,7 +31,7 @@ inline bool MayLogModule(Call& call, storage::ModuleId id) { return MayLogNew(ca
 // configurable limits must not refuse it.
 inline bool IsImported(const Call& call) { return call.caller.imported; }
 
-// See ChangeModuleValue.
+// Calls storage::ChangeModuleValue in the caller's database.
 inline void ChangeModuleValue(Call& call, const storage::Key& key, storage::ModuleId id, size_t effect,
                               storage::ModuleWords words, std::string_view event,
                               absl::FunctionRef<void(storage::ModuleValue&)> change) {

@@ -1,4 +1,4 @@
-// The words of commands that take elements from the first of several values: numkeys key ... WHERE [COUNT count].
+// The arguments of LMPOP, ZMPOP and their blocking forms: numkeys key ... WHERE [COUNT count].
 #ifndef SKEIN_NODE_COMMANDS_POP_WORDS_H_
 #define SKEIN_NODE_COMMANDS_POP_WORDS_H_
 
@@ -14,11 +14,11 @@ namespace skein::node {
 
 struct PopWords {
   Args keys;
-  bool at_second;  // WHERE was the second of its two words
+  bool at_second;  // WHERE was the keyword `second`
   uint64_t count = 1;
 };
 
-// Nothing: the error is in the reply. WHERE is `first` or `second`. The words begin at `begin`.
+// Parses from argv[begin] on. WHERE must be `first` or `second`. On failure, writes the error reply.
 inline std::optional<PopWords> ParsePopWords(Call& call, std::string_view first, std::string_view second,
                                              size_t begin = 1) {
   const Args words = call.argv.subspan(begin);

@@ -1,4 +1,5 @@
-// Rows of the command table, a line each, by where a command runs. What they leave out (CommandSpec) it does not need.
+// Builds rows of the command table, with one function for each place where a command can run. The other fields of
+// CommandSpec keep their defaults.
 #ifndef SKEIN_NODE_COMMANDS_ROWS_H_
 #define SKEIN_NODE_COMMANDS_ROWS_H_
 
@@ -19,7 +20,7 @@ constexpr CommandSpec OnKeys(const char* name, int arity, uint32_t flags, uint32
   return {name, arity, flags, acl, Scope::kShard, run, keys};
 }
 
-// With the client's session, without a shard. `keys`: what clients choose the node by (SPUBLISH).
+// On the client's session, without a shard. `keys` only tell clients which node to use (SPUBLISH).
 constexpr CommandSpec OnSession(const char* name, int arity, uint32_t flags, uint32_t acl, void (*run)(Call&),
                                 std::span<const KeySpec> keys = {}) {
   return {name, arity, flags, acl, Scope::kSession, run, keys};
@@ -31,8 +32,7 @@ constexpr CommandSpec OnSlot(const char* name, int arity, uint32_t flags, uint32
   return {.name = name, .arity = arity, .flags = flags, .acl = acl, .scope = Scope::kShard, .run = run, .route = route};
 }
 
-// On every shard; `merge` makes one reply of theirs. `route`: the one slot that the arguments confine it to, if they
-// do.
+// On every shard; `merge` combines the replies. `route` finds the slot, if any, to which the arguments restrict it.
 constexpr CommandSpec OnAllShards(const char* name, int arity, uint32_t flags, uint32_t acl, void (*run)(Call&),
                                   void (*merge)(Call&, std::span<const std::string_view>),
                                   std::optional<uint16_t> (*route)(Args) = nullptr) {
@@ -56,7 +56,7 @@ constexpr CommandSpec Container(const char* name, std::span<const CommandSpec> s
           .subcommands = subcommands};
 }
 
-// The rows as those of the container's subcommands.
+// Marks the rows as subcommands of the container.
 template <size_t N>
 constexpr std::array<CommandSpec, N> SubcommandsOf(const char* container, const CommandSpec (&rows)[N]) {
   std::array<CommandSpec, N> subcommands{};

@@ -9,8 +9,8 @@
 
 namespace skein::node {
 
-// The command of these words (container subcommands resolved), or null. Case-insensitive; no allocation; any thread.
-// For a container with an unknown subcommand the container's own row is returned.
+// Looks up a command or subcommand; null if it is unknown. For an unknown subcommand, returns the container.
+// Case-insensitive; no allocation; any thread.
 const CommandSpec* FindCommand(Args argv);
 // The command of this name, as COMMAND INFO takes it: "get", "object|freq". Null if there is none.
 const CommandSpec* FindCommandByName(std::string_view name);

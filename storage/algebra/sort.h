@@ -18,7 +18,7 @@ struct SortOrder {
 };
 
 struct SortItem {
-  // Sets what the item is sorted by. False if that must be a number and is none.
+  // Sets the sort key. Returns false if the sort is numeric and the text is not a number.
   bool SetWeight(std::optional<std::string_view> text, SortOrder order);
 
   std::string_view element;
@@ -34,7 +34,7 @@ size_t CountSortItems(const Entry& entry);
 // The elements [begin, end), which for a set must be all. `entry` may be null if there are none.
 std::vector<SortItem> ReadSortItems(const Entry* entry, size_t begin, size_t end, KeptTexts* texts);
 
-// Puts the items [begin, end) of the order in their places.
+// A partial sort: only the positions [begin, end) get their final items.
 void SortItems(SortOrder order, size_t begin, size_t end, std::vector<SortItem>* items);
 
 }  // namespace skein::storage

@@ -56,7 +56,7 @@ void WaitForReaders();
 // Allocations that new sections cannot find, but earlier ones may still read. Thread: the owner's.
 class RetiredMemory {
  public:
-  // With so many bytes, the owner waits for the readers.
+  // At this many bytes, the owner waits for the readers.
   static constexpr size_t kLimit = size_t{1} << 20;
 
   RetiredMemory() = default;
@@ -65,7 +65,7 @@ class RetiredMemory {
   RetiredMemory(const RetiredMemory&) = delete;
   RetiredMemory& operator=(const RetiredMemory&) = delete;
 
-  // Takes the place of std::free.
+  // Call this instead of free.
   void Add(void* allocation, size_t bytes);
   // Frees what no reader can see any more. Add calls this at intervals.
   void Collect();

@@ -1,7 +1,7 @@
-// How long things may be: what commands may write is what files, logs and flows may hold, and what their readers take.
+// Size limits shared by commands and by the readers of files, logs and replication streams, so that anything written
+// can be read.
 //
-// A reader that meets more has met damage, or somebody who wants its memory. Below these limits it believes a length as
-// far as bytes for it have arrived.
+// A reader treats a larger length as corrupt or malicious. It trusts a smaller one only as far as the data has arrived.
 #ifndef SKEIN_STORAGE_BASE_LIMITS_H_
 #define SKEIN_STORAGE_BASE_LIMITS_H_
 
@@ -9,13 +9,13 @@
 
 namespace skein::storage {
 
-// A string, however it has grown: proto-max-bulk-len may allow less, not more. An allocation counts 64 GiB at most.
+// The size of a string. proto-max-bulk-len can only lower it. An allocation can record a size of at most 64 GiB.
 inline constexpr uint64_t kMaxString = uint64_t{32} << 30;
-// One argument of a command, so also a key, whose length an entry has in 32 bits.
+// The size of one argument, and therefore of a key, whose length an entry stores in 32 bits.
 inline constexpr uint64_t kMaxArgument = 0xffff'ffff;
-// The arguments of a command.
+// The number of arguments of a command.
 inline constexpr uint64_t kMaxArguments = 0x7fff'ffff;
-// The body of a record: all that a command, a transaction or a script has changed. More than memory holds.
+// The size of a record's body: all changes of one command, transaction or script. In practice, memory runs out first.
 inline constexpr uint64_t kMaxRecordBody = uint64_t{1} << 40;
 
 }  // namespace skein::storage

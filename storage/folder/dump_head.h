@@ -1,5 +1,5 @@
-// What an RDB file says of the logs beside it: where in its log each shard was when the file was saved. The words stand
-// in storage/FORMAT.md.
+// The auxiliary fields of an RDB file that record each shard's log position at the time of the save. See
+// storage/FORMAT.md.
 #ifndef SKEIN_STORAGE_FOLDER_DUMP_HEAD_H_
 #define SKEIN_STORAGE_FOLDER_DUMP_HEAD_H_
 
@@ -20,18 +20,18 @@ namespace skein::storage {
 
 class RdbEncoder;
 
-// A place in a shard's log.
+// A position in a shard's log.
 struct LogPlace {
-  decltype(Reign::id) reign{};  // the one that had begun last before it
+  decltype(Reign::id) reign{};  // the last reign that began before it
   Lsn lsn = 0;
-  bool ended = false;  // the log ended there, and the shard went on without it
+  bool ended = false;  // the AOF ended there, and the shard continued without it
   bool operator==(const LogPlace&) const = default;
 };
 
 // Where a shard without an AOF is in the replication stream.
 struct SavedPosition {
   LogPosition position;
-  bool backlog = false;  // one was kept, so replicas may return
+  bool backlog = false;  // a backlog was kept, so replicas may resume
   bool operator==(const SavedPosition&) const = default;
 };
 
@@ -42,8 +42,8 @@ struct ShardPlace {
 };
 
 struct DumpHead {
-  UnixMillis saved = 0;                       // when, in whole seconds; 0: it does not say
-  std::vector<LogPlace> places = {};          // by shard; empty if it does not say it of all
+  UnixMillis saved = 0;                       // save time, with a precision of seconds; 0: unknown
+  std::vector<LogPlace> places = {};          // by shard; empty unless recorded for every shard
   std::vector<SavedPosition> positions = {};  // likewise
   bool operator==(const DumpHead&) const = default;
 };
@@ -52,8 +52,8 @@ struct DumpHead {
 void WriteLogPlace(uint32_t shard, uint32_t shards, const LogPlace& place, RdbEncoder* encoder);
 void WriteSavedPosition(uint32_t shard, uint32_t shards, const SavedPosition& saved, RdbEncoder* encoder);
 
-// Reads what stands before the first key. Files of Redis, and of versions before this one, just say when they were
-// saved. Nothing if there is no such file. An error, as of ReadRdb, if it is no RDB file of a known version.
+// Reads the fields before the first key. Files of Redis and of earlier releases have only the save time. Returns
+// nullopt if the file is missing, and fails like ReadRdb if it is not an RDB file of a known version.
 absl::StatusOr<std::optional<DumpHead>> ReadDumpHead(FileSystem* fs, const std::string& path);
 
 }  // namespace skein::storage

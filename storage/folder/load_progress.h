@@ -1,6 +1,6 @@
-// How far a start has come with reading its files, for INFO.
+// The progress of loading at startup, for INFO.
 //
-// Told by the threads that read, asked by any other.
+// The loading threads update it, and any thread may read it.
 #ifndef SKEIN_STORAGE_FOLDER_LOAD_PROGRESS_H_
 #define SKEIN_STORAGE_FOLDER_LOAD_PROGRESS_H_
 
@@ -12,18 +12,17 @@ namespace skein::storage {
 
 class LoadProgress {
  public:
-  // `total` bytes are about to be read. A start that first converts what another program left reads twice, and begins
-  // twice.
+  // `total` bytes are about to be read. Called twice if the files of Redis or Valkey are converted first.
   void Begin(uint64_t total) {
     loaded_.store(0, std::memory_order_relaxed);
     total_.store(total, std::memory_order_relaxed);
   }
   void Add(uint64_t bytes) { loaded_.fetch_add(bytes, std::memory_order_relaxed); }
-  // An RDB file says how much memory the server used that wrote it.
+  // The memory use of the server that wrote the RDB file, as recorded in it.
   void SetUsedMemory(uint64_t bytes) { used_memory_.store(bytes, std::memory_order_relaxed); }
 
   uint64_t total() const { return total_.load(std::memory_order_relaxed); }
-  // Never more than the total, whatever a file that grows has.
+  // Capped at the total, in case a file grows.
   uint64_t loaded() const { return std::min(loaded_.load(std::memory_order_relaxed), total()); }
   uint64_t used_memory() const { return used_memory_.load(std::memory_order_relaxed); }
 

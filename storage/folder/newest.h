@@ -1,6 +1,6 @@
-// Which of the things that a data folder holds is the data: the newest, whatever `appendonly` says now.
+// Decides whether to load the AOF or the RDB file. The newer one wins, regardless of `appendonly`.
 //
-// Pure functions; any thread. What is found, and what is done about it, is in storage/settle.h.
+// Pure functions; any thread. storage/settle.h finds the files and acts on the decision.
 #ifndef SKEIN_STORAGE_FOLDER_NEWEST_H_
 #define SKEIN_STORAGE_FOLDER_NEWEST_H_
 
@@ -21,9 +21,9 @@ struct FoundLog {
     std::vector<Reign> history;  // oldest first
   };
   std::vector<PerShard> shards;
-  // When it was switched off while the node went on without it; 0: it was not.
+  // When the AOF was disabled on a running node; 0 if it was not.
   UnixMillis off = 0;
-  // Its files have been read. Else the ends are what its manifest says: they may lie further on.
+  // Whether the files have been read. If not, the end LSNs come from the manifest and are lower bounds.
   bool read = false;
   UnixMillis latest = 0;   // if read: no record is later
   bool untouched = false;  // if read: nothing was ever written to it
@@ -32,23 +32,23 @@ struct FoundLog {
 enum class Newest : uint8_t {
   kLog,
   kDump,       // the RDB file
-  kEach,       // of some shards the log, of others the RDB file
-  kReadFirst,  // that depends on what the log's files hold
+  kEach,       // the log for some shards, the RDB file for others
+  kReadFirst,  // undecided until the log's files have been read
 };
 
 struct Verdict {
   Newest newest = Newest::kLog;
   std::vector<bool> from_dump = {};  // by shard, with kEach
-  // With kLog: all that the RDB file holds went through this log, so that nothing is lost if it is written over.
+  // With kLog: the log covers everything in the RDB file, which can therefore be overwritten safely.
   bool dump_in_log = false;
   bool operator==(const Verdict&) const = default;
 };
 
-// An RDB file that knows its place in the logs is judged by that. Another (Redis's, a version's before this one, one of
-// another data set) by time: newer than a log that was switched off before it was saved, or whose last record is older.
+// Compares log positions if the RDB file has them. A file from Redis, an earlier release or another data set is
+// compared by time: it is newer if it was saved after the log was disabled, or after the log's last record.
 Verdict Judge(const FoundLog& log, const DumpHead& dump);
 
-// The same beside an append-only file of Redis or Valkey that was last changed at `modified` (0: not known).
+// The same for an AOF of Redis or Valkey that was last changed at `modified` (0: unknown).
 bool NewerThanRedisLog(UnixMillis modified, const DumpHead& dump);
 
 }  // namespace skein::storage

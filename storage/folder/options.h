@@ -1,5 +1,4 @@
-// How a data folder is opened, what was found in it, and what its logs say of themselves: the words that all who work
-// with a data set share.
+// The options for opening a data set, the report of its recovery, and the statistics of its logs.
 #ifndef SKEIN_STORAGE_FOLDER_OPTIONS_H_
 #define SKEIN_STORAGE_FOLDER_OPTIONS_H_
 
@@ -43,7 +42,7 @@ struct SaveOptions {
   std::string rdb_dir;                    // dir as it was set at run time; empty: the data folder
   bool compress = true;                   // rdbcompression
   bool checksum = true;                   // rdbchecksum: of the RDB file; bases always have one
-  bool valkey = false;                    // rdb-dialect: of the RDB file; bases are as Redis has them
+  bool valkey = false;                    // rdb-dialect: of the RDB file; bases use the Redis dialect
   bool short_backlen = false;             // rdb-listpack-backlen: of the RDB file only
   std::vector<SavePoint> save_points;     // save
   bool stop_writes_on_error = true;       // stop-writes-on-bgsave-error
@@ -51,9 +50,9 @@ struct SaveOptions {
   bool rewrite_incremental_sync = true;   // aof-rewrite-incremental-fsync
   uint32_t rewrite_percentage = 100;      // auto-aof-rewrite-percentage; 0: never
   uint64_t rewrite_min_size = 64u << 20;  // auto-aof-rewrite-min-size, of a shard's files
-  uint64_t buffer_limit = 8u << 20;       // snapshot-buffer-limit, bytes a shard on their way to the file
-  uint64_t max_rate = 0;                  // snapshot-max-rate, bytes a second written; 0: no limit
-  std::string redis_version = "7.4.0";    // what the files say of who wrote them
+  uint64_t buffer_limit = 8u << 20;       // snapshot-buffer-limit: unwritten bytes per shard
+  uint64_t max_rate = 0;                  // snapshot-max-rate, in bytes per second; 0: no limit
+  std::string redis_version = "7.4.0";    // the server version recorded in the files
   RetentionPolicy retention = {};
   bool operator==(const SaveOptions&) const = default;
 };
@@ -66,41 +65,40 @@ struct DataSetOptions {
   bool load_truncated = true;                  // --aof-load-truncated: cut torn tails; else they are refused
   bool skip_unsupported = false;               // --skip-unsupported-keys, in the files of Redis and Valkey
   uint32_t databases = 16;
-  // Shards to make in an empty folder, and whether the user configured it, which is recorded with it. Where a data set
-  // has another number, a configured one is refused with `manifest=N, config=M`; a default gives way to the data set's,
-  // with a line in the log. So does any setting to a number that a replica inherited from its primary.
+  // The number of shards for a new data set, and whether the user configured it; both are recorded. If an existing data
+  // set has another number, a configured value is refused with `manifest=N, config=M`, while a default is overridden
+  // with a log message. A number that a replica inherited from its primary overrides either.
   uint32_t shards = 1;
   bool shards_configured = false;
-  bool shards_fixed = false;      // no other number can be served, whoever chose it: any difference is refused
+  bool shards_fixed = false;      // refuse any other number, even an inherited one
   bool shards_inherited = false;  // `shards` and `databases` are those of the primary that is about to send its data
-  // The node starts as a replica: no reign is begun, the logs go on where they end, and nothing expires by itself.
+  // The node starts as a replica: the logs continue without a new reign, and expiration is left to the primary.
   bool follow = false;
-  uint64_t log_buffer_limit = 64u << 20;  // bytes a shard, appended and not yet written
+  uint64_t log_buffer_limit = 64u << 20;  // unwritten bytes per shard
   FileSystem* fs = nullptr;               // null: the real one
-  LoadProgress* progress = nullptr;       // told how far Open has read; null: nobody
+  LoadProgress* progress = nullptr;       // receives the progress of Open; may be null
   SaveOptions save;
   ValueLimits limits = {};
   AccessRule access_rule = {};
-  std::string append_file = "appendonly.aof";  // --appendfilename: what a folder of Redis or Valkey calls its files
+  std::string append_file = "appendonly.aof";  // --appendfilename, for importing from Redis or Valkey
   // In a cluster, only databases below this one may hold keys at startup. 0: not in a cluster.
   uint32_t cluster_databases = 0;
-  // Runs one command of a Redis append-only file on those of the shards that it is about, for import (node/commands has
-  // the commands). They have no logs, nothing in them expires meanwhile. `annotated`: the time that the file tells for
-  // it, 0 if it tells none. Null: such files are refused in words.
+  // Runs one command of an imported Redis AOF on the shards that it affects; node/commands implements it. Nothing is
+  // logged or expires meanwhile. `annotated` is the command's timestamp annotation, or 0. If this is null, such files
+  // are refused with an error.
   std::function<absl::Status(const std::vector<Shard*>& shards, uint32_t db, UnixMillis annotated,
                              const std::vector<std::string_view>& argv)>
       run_command;
   // Called on a writer thread whenever a shard's durable() moved or its MayWrite() changed, until Close has
   // returned. Must not block.
   std::function<void(uint32_t shard)> on_progress;
-  // If set, called instead of on_progress where nothing but durable() moved: to `durable`, stored before. By the same
-  // rules.
+  // If set, replaces on_progress when only durable() has changed. `durable` is its new value, which is already visible.
   std::function<void(uint32_t shard, Lsn durable)> on_durable;
-  // If set, called when written() moved: to `written`, stored before. On the writer's threads and, from Log::Write, on
-  // the shard's loop.
+  // If set, called after written() has advanced to `written`: on the writer's threads or, from Log::Write, on the
+  // shard's loop.
   std::function<void(uint32_t shard, Lsn written)> on_written;
-  // Called on a writer thread when a sync failed under `always`: the process must exit with code 1. Default: LOG(FATAL)
-  // is not used; it writes the reason to the log and calls _exit(1).
+  // Called on a writer thread when a sync fails under `always`. It must exit the process with code 1. The default logs
+  // the reason and calls _exit(1), avoiding LOG(FATAL).
   std::function<void(const std::string& why)> on_fatal;
 };
 
@@ -132,7 +130,7 @@ struct LogStats {
   uint64_t fsyncs = 0;
   uint64_t writes = 0;
   bool last_write_ok = true;
-  std::string last_error;  // why writes are, or were last, off
+  std::string last_error;  // the latest reason for refusing writes
   struct PerShard {
     Lsn end = 0, written = 0, durable = 0;
     uint64_t incr_size = 0, base_size = 0;  // base_size: of the newest base

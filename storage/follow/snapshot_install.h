@@ -25,7 +25,7 @@ class SnapshotInstall : public std::enable_shared_from_this<SnapshotInstall> {
     std::shared_ptr<StagedLoad> staged;
     std::shared_ptr<ShardFeeder> feeder;  // cancelling it ends the installation
     MemoryLog* memory = nullptr;          // the shard's next log, if there is no AOF
-    bool suspended = false;               // the shard was whole, and has given up `old_log`
+    bool suspended = false;               // the shard was complete, and has detached `old_log`
     Log* old_log = nullptr;
   };
   // `logs` is null without an AOF. `check_logs`, on a shard's thread, fails if the AOF has been switched since.
@@ -39,7 +39,7 @@ class SnapshotInstall : public std::enable_shared_from_this<SnapshotInstall> {
   using Step = absl::Status (SnapshotInstall::*)(Part& part, Shard& shard);
 
   absl::Status Replace();
-  // `intact`: whether the old files are certainly still the data.
+  // `intact`: whether the old files are known to be still current.
   absl::Status ReplaceFiles(bool* intact);
   absl::Status LoadFiles();
   // Runs the steps in one visit to each shard's thread, and waits for all shards.

@@ -31,7 +31,7 @@ class UnitAssembler {
   // Applies records and appends them to the log. It may overwrite them.
   using Follow = absl::FunctionRef<absl::Status(uint32_t shard, std::string_view records)>;
 
-  // Checks all logs, which stand still.
+  // Checks all logs, which must not change meanwhile.
   UnitAssembler(uint32_t shards, LogOf log_of);
 
   // ---- Flows

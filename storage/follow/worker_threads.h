@@ -19,7 +19,7 @@ class WorkerThreads {
  public:
   ~WorkerThreads() { Join(); }
 
-  // Unavailable after Join, or if more jobs run than a data set of so many shards needs.
+  // Returns Unavailable after Join, or if more jobs are running than this number of shards can need.
   absl::Status Run(uint32_t shards, std::function<void()> job);
   // Waits for the jobs, which the caller has cancelled.
   void Join();

@@ -1,5 +1,5 @@
 // Valkey and Redis log and replicate JSON commands as they received them, and their modules give some of them different
-// results (docs/json.md). So such a command reaches DataSetOptions::run_command behind a word that names its source.
+// results (docs/json.md). So such a command reaches DataSetOptions::run_command with a prefix that names its source.
 #ifndef SKEIN_STORAGE_IMPORT_VALKEY_JSON_H_
 #define SKEIN_STORAGE_IMPORT_VALKEY_JSON_H_
 

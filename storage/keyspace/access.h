@@ -1,10 +1,9 @@
-// What maxmemory-policy is about: how the use of keys is remembered, and which go first.
+// The LRU and LFU data of keys, and the eviction policies of maxmemory-policy.
 //
-// Of a key's use 24 bits are kept, which are a clock or a counter.
+// Each key has 24 bits of access data.
 //
-// As a clock they are the second of the last use (LruClock). As a counter they are the minute of the last use, in 16
-// bits, and in 8 bits how often it has been used: a logarithm, which chance lets grow the more slowly the higher it is,
-// and which falls with time.
+// For LRU, they hold the second of the last access (LruClock). For LFU, they hold the minute of the last access in 16
+// bits, and an 8-bit probabilistic logarithmic counter that decays over time.
 #ifndef SKEIN_STORAGE_KEYSPACE_ACCESS_H_
 #define SKEIN_STORAGE_KEYSPACE_ACCESS_H_
 
@@ -17,14 +16,14 @@
 namespace skein::storage {
 
 struct AccessRule {
-  bool counts = false;         // a counter, not a clock
-  uint32_t log_factor = 10;    // how slowly it grows (lfu-log-factor)
-  uint32_t decay_minutes = 1;  // in which it falls by one; 0: it does not (lfu-decay-time)
+  bool counts = false;         // LFU instead of LRU
+  uint32_t log_factor = 10;    // lfu-log-factor
+  uint32_t decay_minutes = 1;  // lfu-decay-time: minutes per decrement; 0: no decay
   bool evicts_by_use = false;  // an LRU or LFU policy: key use is saved, replicated and migrated
   bool operator==(const AccessRule&) const = default;
 };
 
-// Of a new key: so it is not the first to go before it has been used again.
+// The counter of a new key, which protects it from immediate eviction.
 inline constexpr uint32_t kFirstFrequency = 5;
 
 // Clocks of loops and nodes differ, and a snapshot sees reads from after its start. A last use up to this far in the
@@ -34,7 +33,7 @@ inline constexpr uint32_t kMaxIdleSeconds = kAccessMask - kMaxSkewMinutes * 60;
 
 inline uint32_t MinuteOf(UnixMillis now) { return static_cast<uint32_t>(now / 60'000) & 0xffff; }
 
-// How often a key has been used, by now.
+// The LFU counter after decay.
 inline uint32_t FrequencyOf(uint32_t access, UnixMillis now, const AccessRule& rule) {
   const uint32_t counter = access & 0xff;
   if (rule.decay_minutes == 0) return counter;
@@ -53,12 +52,12 @@ inline uint32_t FirstAccess(UnixMillis now, const AccessRule& rule) {
   return rule.counts ? MinuteOf(now) << 8 | kFirstFrequency : LruClock(now);
 }
 
-// After another use. `random`: 32 bits.
+// The access data after another access. `random`: 32 random bits.
 inline uint32_t NextAccess(uint32_t access, UnixMillis now, const AccessRule& rule, uint32_t random) {
   if (!rule.counts) return LruClock(now);
   uint32_t counter = FrequencyOf(access, now, rule);
   const uint64_t above = counter - std::min(counter, kFirstFrequency);
-  // One in so many uses counts.
+  // The counter is incremented with probability 1 / one_in.
   const uint64_t one_in = above * rule.log_factor + 1;
   if (counter < 255 && uint64_t{random} * one_in < (uint64_t{1} << 32)) ++counter;
   return MinuteOf(now) << 8 | counter;
@@ -92,7 +91,7 @@ struct KeyUse {
 // A maxmemory-policy.
 struct EvictionRule {
   enum class First : uint8_t {
-    kNone,         // nothing goes
+    kNone,         // noeviction
     kLeastRecent,  // lru
     kLeastUsed,    // lfu
     kSoonestGone,  // ttl

@@ -20,7 +20,7 @@
 
 namespace skein::storage {
 
-// The level of records that knows consumer groups and idempotent producers (storage/log/effect.h).
+// The record level that introduced consumer groups and idempotent producers (storage/log/effect.h).
 inline constexpr uint8_t kGroupLevel = 3;
 
 // How far a group has read its stream.
@@ -69,11 +69,11 @@ class ConsumerGroup {
   void ForEachIdle(StreamId from, UnixMillis latest, Visit fn) const;
   // Whether these two merge the lists of all owners, because that is faster than passing the abandoned entries.
   bool MergesOwners() const;
-  // The lowest and the highest pending ID. There is one at least.
+  // The lowest and the highest pending ID. At least one must exist.
   StreamIdRange PendingBounds() const;
   // No higher ID was ever pending.
   StreamId highest_id() const { return highest_id_; }
-  // What it takes outside of this object.
+  // Bytes allocated outside this object.
   size_t bytes() const { return name_.bytes() + pending_.bytes() + consumers_.bytes() + owner_bytes_; }
 
   void set_position(const GroupPosition& position) { position_ = position; }
@@ -88,8 +88,8 @@ class ConsumerGroup {
   void Release(StreamId id, uint64_t count, InStream in_stream);
   // Removes an entry that is pending.
   void Acknowledge(StreamId id);
-  // Removes what PendingEntries::CountInStream counts, without visiting it. Returns a group that holds what is left to
-  // be freed, and is good for nothing else.
+  // Removes the entries that PendingEntries::CountInStream counts, without visiting them. Returns them as a group that
+  // may only be freed.
   ConsumerGroup AcknowledgeInStream(const StreamIdRange& range);
   // Notes whether the stream has an entry that is pending.
   void SetInStream(StreamId id, bool in_stream);

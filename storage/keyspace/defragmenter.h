@@ -1,7 +1,7 @@
 // One pass over a keyspace, in bounded steps, that moves its memory out of sparsely used slabs.
 //
 // It keeps no pointers between steps, so the keyspace may change in any way meanwhile. What it then misses is left to
-// the next pass. Thread: the shard's, outside of brackets.
+// the next pass. Thread: the shard's, between commands.
 #ifndef SKEIN_STORAGE_KEYSPACE_DEFRAGMENTER_H_
 #define SKEIN_STORAGE_KEYSPACE_DEFRAGMENTER_H_
 

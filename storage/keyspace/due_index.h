@@ -1,5 +1,5 @@
-// The entries of which a part goes by itself (fields of hashes, messages of a stream's producers), in the order of
-// the times at which it does.
+// Hashes and streams, ordered by the next expiration of a field or of a producer's message. Entries are never
+// dereferenced. Thread: the owner's.
 #ifndef SKEIN_STORAGE_KEYSPACE_DUE_INDEX_H_
 #define SKEIN_STORAGE_KEYSPACE_DUE_INDEX_H_
 
@@ -19,14 +19,14 @@ namespace skein::storage {
 // Thread: the owner's. Entries are not looked at.
 class DueIndex {
  public:
-  // An entry and its time; kNoExpiry: it is not in here.
+  // An entry and its time; kNoExpiry means that it is not indexed.
   struct Due {
     UnixMillis at = kNoExpiry;
     Entry* entry = nullptr;
     friend auto operator<=>(const Due&, const Due&) = default;
   };
 
-  // `after` stands in the place of `before`. Logarithmic, whatever the times.
+  // Replaces `before` with `after`, in logarithmic time.
   void Replace(const Due& before, const Due& after) {
     if (before == after) return;
     if (before.at != kNoExpiry) set_.erase(before);
@@ -38,7 +38,7 @@ class DueIndex {
     const auto next = set_.upper_bound(due);
     return next == set_.end() ? Due() : *next;
   }
-  // Forgets up to `entries`; how many it has forgotten.
+  // Removes up to `entries`, and returns how many.
   size_t Forget(size_t entries) {
     size_t forgotten = 0;
     for (; forgotten < entries && !set_.empty(); ++forgotten) set_.erase(std::prev(set_.end()));
@@ -47,7 +47,7 @@ class DueIndex {
   uint64_t bytes() const { return bytes_; }
 
  private:
-  // Counts what the set takes.
+  // An allocator that counts the set's memory.
   template <typename T>
   struct Counting {
     using value_type = T;

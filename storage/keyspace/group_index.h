@@ -98,7 +98,7 @@ class GroupIndex {
   size_t name_bytes_ = 0;
 };
 
-// Searches the groups of a stream, which are one at least and must not change meanwhile.
+// Searches the groups of a stream, which must exist and must not change meanwhile.
 class GroupSearch {
  public:
   // Without an index, it visits all groups.

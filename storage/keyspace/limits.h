@@ -1,4 +1,4 @@
-// What a small collection may be called, by the directives of Redis.
+// The directives that limit the compact encodings, as OBJECT ENCODING reports them.
 #ifndef SKEIN_STORAGE_KEYSPACE_LIMITS_H_
 #define SKEIN_STORAGE_KEYSPACE_LIMITS_H_
 
@@ -32,8 +32,7 @@ struct SortedSetLimits {
   bool operator==(const SortedSetLimits&) const = default;
 };
 
-// Up to this a list is a "listpack": so many elements, or, below 0, one of five numbers of bytes
-// (list-max-listpack-size).
+// The limit for a "listpack" list (list-max-listpack-size): a number of elements, or -1 to -5 for a size in bytes.
 struct ListLimits {
   int64_t size = -2;
   bool operator==(const ListLimits&) const = default;

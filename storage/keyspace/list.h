@@ -1,8 +1,8 @@
-// A list as an entry holds it: packed within the entry while it is small, or in a tree of its own.
+// The list type: packed into its entry while it is small, or stored in a separate tree.
 //
-// What it is called does not follow from that, but from its size and how it has changed, as in Redis: a "listpack" that
-// outgrows list-max-listpack-size becomes a "quicklist", and that a listpack again when it has shrunk to half of it.
-// Thread: the shard's; an entry that is in no table may be read and made on any.
+// The reported encoding is independent of that, and follows Redis: a "listpack" becomes a "quicklist" above
+// list-max-listpack-size, and a listpack again at half of it. Thread: the shard's; any thread may create and read an
+// entry that is in no table.
 #ifndef SKEIN_STORAGE_KEYSPACE_LIST_H_
 #define SKEIN_STORAGE_KEYSPACE_LIST_H_
 
@@ -27,10 +27,10 @@ enum class ListEnd : uint8_t { kLeft, kRight };
 // Reads the list of an entry, which must not change meanwhile. Indexes are counted from 0.
 class List {
  public:
-  // Shown elements, until it returns false.
+  // Called for each element; returns whether to continue.
   using Visit = ListTree::Visit;
 
-  // entry.type() == kList.
+  // Requires entry.type() == kList.
   explicit List(const Entry& entry);
 
   uint64_t size() const { return tree_ != nullptr ? tree_->size() : elements_.size(); }
@@ -40,7 +40,7 @@ class List {
   // The elements [first, last).
   void ForEach(uint64_t first, uint64_t last, Visit fn) const;
   void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
-  // What Redis counts when it names the list: all elements in one listpack.
+  // The size of all elements as one listpack, by which Redis chooses the encoding.
   uint64_t listpack_bytes() const;
 
  private:
@@ -48,30 +48,30 @@ class List {
   PackedElements elements_;
 };
 
-// Makes and changes lists. What it returns in place of an entry that was given replaces it; the old one is gone.
-// Elements that it is given are no views of the entry.
+// Creates and changes lists. A returned entry replaces the one passed in, which may have been freed. Elements must not
+// point into the entry.
 class ListOps {
  public:
   using Free = absl::FunctionRef<void(Entry*)>;
 
-  // An entry with an empty list; the caller owns it until it is in a table. `elements`: what it is about to take, for
-  // which it has room if they are few.
+  // Creates an empty list, which the caller owns until it is in a table. Reserves capacity for `elements` if they are
+  // few.
   static Entry* New(std::string_view key, UnixMillis expire_at, uint32_t access,
                     std::span<const std::string_view> elements = {});
   // A list of these, built in one pass and without a key. Null unless they fit into the entry.
   static Entry* TryPack(std::span<const ListElement> elements);
-  // One after the other, so that the last one stands at the end.
+  // Pushes the elements in order, as LPUSH and RPUSH do.
   static Entry* Push(Entry* entry, ListEnd end, std::span<const std::string_view> elements, const ListLimits& limits);
   // `index` <= size().
   static Entry* Insert(Entry* entry, uint64_t index, std::string_view element, const ListLimits& limits);
   static Entry* Set(Entry* entry, uint64_t index, std::string_view element, const ListLimits& limits);
-  // The elements [first, last). `free` is given an entry with what is large of them, if there is anything.
+  // Erases the elements [first, last). If that leaves much to free, it is passed to `free` as an entry.
   static Entry* Erase(Entry* entry, uint64_t first, uint64_t last, const ListLimits& limits, Free free);
-  // Those that are equal to this one: the first `count`, or the last ones if it is below 0, or, at 0, all. *removed:
-  // how many there were.
+  // Removes the first `count` equal elements: the last ones if it is negative, and all if it is 0. Sets *removed to
+  // their number.
   static Entry* Remove(Entry* entry, int64_t count, std::string_view element, const ListLimits& limits, Free free,
                        uint64_t* removed);
-  // One that was made under other limits.
+  // Adjusts the encoding of a value that was built under other limits.
   static Entry* ApplyLimits(Entry* entry, const ListLimits& limits);
 
   static const ValueTypeRow kRow;
@@ -81,16 +81,16 @@ class ListOps {
 
   static char* Value(const Entry* entry) { return const_cast<char*>(entry->value()); }
   static bool IsListpack(const Entry& entry);
-  // Gives it this name.
+  // Sets the reported encoding.
   static void SetListpack(Entry* entry, bool listpack);
-  // The names that it has before elements with texts of so many bytes come, and after some have gone.
+  // These update the reported encoding: before adding elements of `bytes` in total, and after removing some.
   static void Grow(Entry* entry, uint64_t elements, uint64_t bytes, const ListLimits& limits);
   static void Shrink(Entry* entry, const ListLimits& limits);
-  // An empty packed one, called a listpack, with at least `room` bytes for it.
+  // An empty packed list with the encoding "listpack" and a capacity of at least `room` bytes.
   static Entry* NewPacked(std::string_view key, UnixMillis expire_at, uint32_t access, size_t room);
-  // The same list with room for `bytes` more: in the entry, or in a tree.
+  // Adds capacity for `bytes`, converting the list to a tree if necessary.
   static Entry* MakeRoom(Entry* entry, size_t bytes);
-  // The same in no more room than it needs; in the entry, if it has become small.
+  // Releases unused capacity, and packs a list that has become small into its entry.
   static Entry* Compact(Entry* entry);
   static Entry* InsertElement(Entry* entry, uint64_t index, const ListElement& element);
 };

@@ -37,13 +37,13 @@ class PackedValue {
     std::free(entry);
     return fresh;
   }
-  // Gives back unused room beyond `spare` bytes.
+  // Releases unused capacity beyond `spare` bytes.
   static Entry* Shrink(Entry* entry, size_t spare = 0) {
     const size_t needed = PieceOf(*entry).RoomNeeded() + spare;
     const auto around = static_cast<size_t>(entry->value() - entry->bytes());
     return IsWorthShrinking(around + needed, around + entry->value_size_) ? Resize(entry, needed) : entry;
   }
-  // Keeps room for one average element, so that a collection of a steady size does not move.
+  // Keeps capacity for one average element, so that a collection of a steady size is not reallocated.
   static Entry* ShrinkAfterErase(Entry* entry) {
     const Piece piece = PieceOf(*entry);
     return piece.size() == 0 ? entry : Shrink(entry, static_cast<uint32_t>(piece.RoomNeeded()) / piece.size());
@@ -76,7 +76,7 @@ class PackedOrTree : public PackedValue<Piece> {
     if (own != tree) EntryOps::SetPointer(entry, own);
     return own;
   }
-  // An entry like this one that owns the share in `tree`.
+  // Creates an entry modelled on `like`, which takes over the reference to `tree`.
   static Entry* NewTree(const Entry& like, Tree* tree) {
     Entry* const entry =
         EntryOps::New(like.key(), like.expire_at(), like.access(), like.type(), Entry::kFormTree, sizeof(void*));

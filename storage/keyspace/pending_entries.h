@@ -142,11 +142,11 @@ class PendingEntries {
   void Replace(const PendingEntry& entry);
   void Erase(StreamId id) { entries_.Erase(id); }
   void MoveTo(bool in_stream, StreamId id) { entries_.MoveTo(in_stream, id); }
-  // Removes what CountInStream counts. Returns what is left to be freed, which is good for nothing else.
+  // Removes the entries that CountInStream counts, and returns them as an object that may only be freed.
   PendingEntries CutInStream(const StreamIdRange& range);
   // Abandons all entries of an owner, which has these IDs. Up to kSweepStep are removed at once.
   void Abandon(const SharedName& owner, const PendingIds& ids);
-  // Removes up to `most` abandoned entries. There is one at least.
+  // Removes up to `most` abandoned entries. At least one must exist.
   void Sweep(size_t most) { SweepOwner(former_owners_.front().key(), most); }
   bool DropSome(size_t* budget) { return entries_.DropSome(budget) || former_owners_.DropSome(budget); }
   // Leaves out the former owners, which are about to be swept.

@@ -1,9 +1,9 @@
-// A set as an entry holds it, in one of three forms:
+// The set type, in one of three forms:
 //   - integers in ascending order within the entry, while it has only integers and few (set-max-intset-entries);
 //   - a block of members in the order of insertion within the entry, while it is a small "listpack";
 //   - otherwise as a hash, with the members as fields that have no value.
 //
-// Thread: the shard's; an entry that is in no table may be read and made on any.
+// Thread: the shard's; any thread may create and read an entry that is in no table.
 #ifndef SKEIN_STORAGE_KEYSPACE_SET_H_
 #define SKEIN_STORAGE_KEYSPACE_SET_H_
 
@@ -29,15 +29,15 @@ class Set {
   // The view is valid only during the call; see KeptTexts.
   using Visit = absl::FunctionRef<void(std::string_view member)>;
 
-  // entry.type() == kSet.
+  // Requires entry.type() == kSet.
   explicit Set(const Entry& entry);
 
   uint64_t size() const { return members_ ? members_->size() : block_ ? block_->size() : integers_.size(); }
   bool Contains(std::string_view member) const;
   void ForEach(Visit fn) const;
-  // As HashTree::Scan; a small one is shown whole.
+  // Like HashTree::Scan. A small set is visited in one call.
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;
-  // The member at this place, < size(), in the order in which ForEach shows them. A view of the entry, or of *scratch.
+  // The member at this index, < size(), in the order of ForEach. The result points into the entry or *scratch.
   std::string_view At(uint64_t place, IntText* scratch) const;
 
  private:
@@ -47,21 +47,21 @@ class Set {
   std::optional<Hash> members_;
 };
 
-// Makes and changes sets. What it returns in place of an entry that was given replaces it; the old one is gone.
+// Creates and changes sets. A returned entry replaces the one passed in, which may have been freed.
 class SetOps {
  public:
-  // An entry with an empty set; the caller owns it until it is in a table. `members`: what it is about to take.
+  // Creates an empty set prepared for `members`. The caller owns it until it is in a table.
   static Entry* New(std::string_view key, UnixMillis expire_at, uint32_t access,
                     std::span<const std::string_view> members, const SetLimits& limits);
-  // A set of these, which are different: integers if there is nothing else, and else in their order.
+  // Creates a set of distinct members: as integers if they all are, and otherwise in the given order.
   static Entry* Of(std::string_view key, std::span<const std::string_view> members, const SetLimits& limits);
-  // What Add would make of these without limits, built in one pass and without a key. Null unless they are different,
-  // fit into the entry, and either are ascending integers or begin with another member.
+  // Builds in one pass, without a key, what Add would build without limits. Returns null unless the members are
+  // distinct, fit into an entry, and either are ascending integers or begin with a non-integer.
   static Entry* TryPack(std::span<const ListElement> members);
-  // `member` is no view of the entry. *added: it is new.
+  // `member` must not point into the entry. *added: the member is new.
   static Entry* Add(Entry* entry, std::string_view member, const SetLimits& limits, bool* added);
   static Entry* Erase(Entry* entry, std::string_view member, bool* erased);
-  // One that was made under other limits.
+  // Adjusts the encoding of a value that was built under other limits.
   static Entry* ApplyLimits(Entry* entry, const SetLimits& limits);
 
   static const ValueTypeRow kRow;
@@ -78,7 +78,7 @@ class SetOps {
   // The same integers with room for `count` of `width` bytes each.
   static Entry* Resize(Entry* entry, size_t count, size_t width);
   static Entry* AddInteger(Entry* entry, int64_t value, const SetLimits& limits, bool* added);
-  // The same set, no longer held as integers; a "listpack" if it may have that name with a member of `bytes` more.
+  // Converts an "intset". The result is a "listpack" if the limits allow that with one more member of `bytes`.
   static Entry* ToMembers(Entry* entry, size_t bytes, const SetLimits& limits);
 
   // An entry with an empty block of at least `room` bytes.

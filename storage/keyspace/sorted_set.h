@@ -1,8 +1,7 @@
-// A sorted set as an entry holds it: packed within the entry, or in a tree of its own; in both in the order of score
-// and member.
+// The sorted set type: packed into its entry, or stored in a separate tree. Both are ordered by score, then member.
 //
-// It is packed while it may be called "listpack" (the directives zset-max-listpack-*), and while it is small. Thread:
-// the shard's; an entry that is in no table may be read and made on any.
+// It is packed while it is small and within the zset-max-listpack-* limits. Thread: the shard's; any thread may create
+// and read an entry that is in no table.
 #ifndef SKEIN_STORAGE_KEYSPACE_SORTED_SET_H_
 #define SKEIN_STORAGE_KEYSPACE_SORTED_SET_H_
 
@@ -37,7 +36,7 @@ class SortedSet {
  public:
   using Visit = SortedTree::Visit;
 
-  // entry.type() == kSortedSet.
+  // Requires entry.type() == kSortedSet.
   explicit SortedSet(const Entry& entry);
 
   uint64_t size() const { return tree_ != nullptr ? tree_->size() : block_.size(); }
@@ -46,26 +45,26 @@ class SortedSet {
     double score;
     return Find(member, &score);
   }
-  // Hints what leads to such a member of a large one, which is returned for PrefetchLeaf; null: a small one.
+  // Prefetches the member's index page, and returns the tree for PrefetchLeaf. Returns null for a packed set.
   const SortedTree* Prefetch(uint64_t hash) const {
     if (tree_ != nullptr) tree_->Prefetch(hash);
     return tree_;
   }
-  // How many members stand before this place.
+  // The number of members before the bound.
   uint64_t CountBefore(const SortedBound& bound) const {
     return tree_ != nullptr ? tree_->CountBefore(bound) : block_.CountBefore(bound);
   }
-  // Those between two members, where all have one score. Where they have not, it means little, and of a packed one
-  // exactly what it does in Redis, which also looks from the other end when it goes `backwards`.
+  // The ranks of a lexicographic range. If scores differ, the result is unspecified, except that a packed set matches
+  // Redis, which searches from the other end when going `backwards`.
   RankRange Between(const LexBound& min, const LexBound& max, bool backwards) const;
   // The member at this rank, < size(). A view of the entry, or of *scratch.
   ScoredMember At(uint64_t rank, NumberText* scratch) const {
     return tree_ != nullptr ? tree_->At(rank, scratch) : block_.At(static_cast<uint32_t>(rank), scratch);
   }
   void ForEach(Visit fn) const;
-  // Those of a range, from its first member on or from its last one back.
+  // Visits a range in ascending or descending order.
   void ForEach(const RankRange& range, bool backwards, Visit fn) const;
-  // As SortedTree::Scan; a packed one is shown whole.
+  // Like SortedTree::Scan. A packed set is visited in one call.
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;
 
  private:
@@ -73,22 +72,22 @@ class SortedSet {
   SortedBlock block_;
 };
 
-// Makes and changes sorted sets. What it returns in place of an entry that was given replaces it; the old one is gone.
+// Creates and changes sorted sets. A returned entry replaces the one passed in, which may have been freed.
 class SortedSetOps {
  public:
-  // An entry with an empty one, which has room for `bytes` of members (SortedBlock::RoomFor) if they are few; the
-  // caller owns it until it is in a table.
+  // Creates an empty sorted set, which the caller owns until it is in a table. Reserves `bytes` (SortedBlock::RoomFor)
+  // if that is small.
   static Entry* New(std::string_view key, UnixMillis expire_at, uint32_t access, size_t bytes = 0);
-  // One of these, which are different and in their order.
+  // Creates a sorted set from distinct members in sorted order.
   static Entry* Of(std::string_view key, std::span<const ScoredMember> members, const SortedSetLimits& limits);
-  // What Set would make of these members and their scores without limits, built in one pass and without a key. Null
-  // unless they are different, in order, and fit into the entry. No score is NaN.
+  // Builds in one pass, without a key, what Set would build without limits. Returns null unless the members are
+  // distinct, sorted, and fit into an entry. No score may be NaN.
   static Entry* TryPack(std::span<const ListElement> members, std::span<const double> scores);
-  // Sets the score of the member, which is no view of the entry. *added: it is new.
+  // Sets the score of the member, which must not point into the entry. *added: the member is new.
   static Entry* Set(Entry* entry, const ScoredMember& member, const SortedSetLimits& limits, bool* added);
   static Entry* Erase(Entry* entry, std::string_view member, bool* erased);
   static Entry* EraseRange(Entry* entry, const RankRange& range);
-  // One that was made under other limits.
+  // Adjusts the encoding of a value that was built under other limits.
   static Entry* ApplyLimits(Entry* entry, const SortedSetLimits& limits);
 
   static const ValueTypeRow kRow;

@@ -1,7 +1,7 @@
 // A stream: entries of fields and values in the order of their ids, counters that outlive the entries, consumer
 // groups, and the messages of idempotent producers.
 //
-// Thread: the shard's; a key that is in no table may be read and made on any.
+// Thread: the shard's; any thread may create and read an entry that is in no table.
 #ifndef SKEIN_STORAGE_KEYSPACE_STREAM_H_
 #define SKEIN_STORAGE_KEYSPACE_STREAM_H_
 
@@ -23,7 +23,7 @@
 
 namespace skein::storage {
 
-// The level of records that knows streams (storage/log/effect.h).
+// The record level that introduced streams (storage/log/effect.h).
 inline constexpr uint8_t kStreamLevel = 2;
 
 // An id as "milliseconds-sequence".
@@ -49,24 +49,24 @@ class Stream {
  public:
   using Visit = StreamEntries::Visit;
 
-  // entry.type() == kStream.
+  // Requires entry.type() == kStream.
   explicit Stream(const Entry& entry);
 
   uint64_t size() const { return entries().size(); }
-  // What the entries take side by side as text with their field names, which depends on the content alone.
+  // The size of the entries as text, including field names. It does not depend on how they are stored.
   uint64_t packed_bytes() const { return entries().packed_bytes(); }
   const StreamCounters& counters() const { return head_.counters; }
   StreamEntry At(uint64_t index) const { return entries().At(index); }
   StreamId IdAt(uint64_t index) const { return entries().IdAt(index); }
-  // Of the entries that are there; 0-0 if there are none.
+  // These cover only existing entries, and are 0-0 for an empty stream.
   StreamId lowest_id() const { return size() == 0 ? StreamId() : IdAt(0); }
   StreamId highest_id() const { return size() == 0 ? StreamId() : IdAt(size() - 1); }
-  // How many entries have a lower id, and how many have no higher one.
+  // The number of entries below `id`, and up to and including it.
   uint64_t CountBelow(StreamId id) const;
   uint64_t CountUpTo(StreamId id) const;
   std::optional<uint64_t> IndexOf(StreamId id) const { return entries().IndexOf(id); }
   bool Has(StreamId id) const { return IndexOf(id).has_value(); }
-  // The IDs at both ends of the entries [first, last), which are one at least.
+  // The IDs at both ends of the entries [first, last), which must not be an empty range.
   StreamIdRange RangeOf(uint64_t first, uint64_t last) const { return {IdAt(first), IdAt(last - 1)}; }
   // The entries [first, last).
   void ForEach(uint64_t first, uint64_t last, Visit fn) const { entries().ForEach(first, last, fn); }
@@ -78,7 +78,7 @@ class Stream {
   const StreamProducers* producers() const { return head_.producers == nullptr ? nullptr : &head_.producers->value(); }
 
   const SharedMap<ConsumerGroup>& groups() const;
-  // It has a group.
+  // The stream must have a group.
   const PendingRanges& pending_ranges() const { return head_.groups->value().pending_ranges(); }
   const GroupIndex* group_index() const { return head_.groups->value().index(); }
   // How many abandoned entries its groups hold (storage/keyspace/pending_entries.h).
@@ -98,7 +98,7 @@ class Stream {
   friend class StreamOps;
 
   const StreamEntries& entries() const { return head_.entries->value(); }
-  // Whether XDEL has removed an entry at or after `id` from between those that are there. `lowest`: lowest_id().
+  // Whether XDEL has left a gap among the remaining entries, at or after `id`. `lowest`: lowest_id().
   bool HasGapFrom(StreamId id, StreamId lowest) const;
   int64_t AddedUpTo(StreamId id, StreamId lowest) const;
 
@@ -120,9 +120,9 @@ class StreamOps {
   // `id` is above the last id. `words` are fields and values in turn, and StreamEntry::Fits them.
   static void Add(Entry* entry, StreamId id, std::span<const std::string_view> words);
   static void Delete(Entry* entry, uint64_t index);
-  // Removes the `count` oldest entries. Returns what the caller is to free for them, or null.
+  // Removes the `count` oldest entries. Returns an entry for the caller to free, or null.
   [[nodiscard]] static Entry* RemoveOldest(Entry* entry, uint64_t count);
-  // The same for the entries [first, last), which are one at least.
+  // The same for the entries [first, last), which must not be an empty range.
   [[nodiscard]] static Entry* RemoveRange(Entry* entry, uint64_t first, uint64_t last);
   // No entry has an id above counters.last_id.
   static void SetCounters(Entry* entry, const StreamCounters& counters);
@@ -132,7 +132,7 @@ class StreamOps {
   // See StreamGroups::Change.
   static void ChangeGroup(Entry* entry, std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change,
                           std::span<const Delivery> deliveries = {});
-  // The group exists. Returns what the caller is to free for it.
+  // The group exists. Returns an entry for the caller to free.
   [[nodiscard]] static Entry* RemoveGroup(Entry* entry, std::string_view name);
   // See StreamGroups.
   static void Acknowledge(Entry* entry, std::string_view group, std::span<const StreamId> ids) {
@@ -141,14 +141,14 @@ class StreamOps {
   static GroupSearch SearchGroups(Entry* entry) { return OwnGroups(entry).Search(); }
   static void AddPendingRange(Entry* entry, const StreamIdRange& range) { OwnGroups(entry).AddPendingRange(range); }
   // Removes from a group that exists the pending entries of the stream's entries in `range`, which begins at the lowest
-  // ID or above. Returns what the caller is to free for them, or null.
+  // ID or above. Returns an entry for the caller to free, or null.
   [[nodiscard]] static Entry* AcknowledgeRange(Entry* entry, std::string_view group, const StreamIdRange& range);
-  // Removes some abandoned entries. There is one at least.
+  // Removes some abandoned entries. At least one must exist.
   static void Sweep(Entry* entry) { OwnGroups(entry).Sweep(); }
 
   // The stream's producers, which are created if needed and may now be changed.
   static StreamProducers& OwnProducers(Entry* entry);
-  // Removes the producers with their settings. Returns what the caller is to free for them.
+  // Removes the producers with their settings. Returns an entry for the caller to free.
   [[nodiscard]] static Entry* RemoveProducers(Entry* entry);
 
   static const ValueTypeRow kRow;

@@ -32,7 +32,7 @@ class StreamBlock {
 
   struct Totals {
     Totals operator+(const Totals& o) const { return {weight + o.weight, memory + o.memory, packed + o.packed}; }
-    // Wraps around, and back when it is added.
+    // Unsigned wrap-around cancels out when the result is added.
     Totals operator-(const Totals& o) const { return {weight - o.weight, memory - o.memory, packed - o.packed}; }
 
     uint64_t weight = 0;  // entries
@@ -40,12 +40,12 @@ class StreamBlock {
     uint64_t packed = 0;  // see Stream::packed_bytes
   };
 
-  // ---- Reading. Places are counted from 0.
+  // ---- Reading. A place is an index, starting at 0.
   uint32_t size() const { return count_; }
   StreamId IdAt(uint32_t place) const;
   StreamEntry At(uint32_t place) const;
   uint32_t CountBelow(StreamId id) const;
-  // Estimates of what the entries take, and of what erased ones still take.
+  // Estimated bytes of live entries, and of erased ones that still occupy the block.
   size_t live_bytes() const { return used_ - erased_bytes(); }
   size_t erased_bytes() const { return erased_ == 0 ? 0 : uint64_t{used_} * erased_ / (packed_ + erased_); }
 

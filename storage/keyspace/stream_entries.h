@@ -35,8 +35,8 @@ class StreamEntries {
   // ---- Changing
   // `id` is above those of all entries.
   void Append(StreamId id, std::span<const std::string_view> words);
-  // Erases the entries [first, last). If they are many, returns what is left to be freed, which is good for nothing but
-  // bytes() and dropping.
+  // Erases the entries [first, last). If they are many, returns them as an object that supports only bytes() and
+  // freeing.
   std::optional<StreamEntries> Erase(uint64_t first, uint64_t last);
 
   // For SharedBox.

@@ -1,4 +1,4 @@
-// One entry of a stream, as a view of its block (storage/keyspace/stream_block.h), and the encoding of its words.
+// One entry of a stream, as a view of its block (stream_block.h), and the encoding of its fields and values.
 //
 // A field name is its length as a varint, and its bytes. A value begins with a tag, which is a short length or a small
 // number, or says what follows.
@@ -57,7 +57,7 @@ inline uint64_t TakeMagnitude(const char** at, uint8_t tag) {
 }
 inline bool IsNegative(uint8_t tag) { return tag >= kNegative && tag < kSmall; }
 
-// At most one more than the text behind its length.
+// At most one byte more than the length-prefixed text.
 size_t ValueSize(std::string_view value);
 char* PutValue(char* at, std::string_view value);
 
@@ -71,7 +71,7 @@ class StreamEntry {
   StreamId id() const { return id_; }
   // Fields and values together.
   uint64_t words() const { return 2 * pairs_; }
-  // What the words take as text, each behind its length.
+  // The size of the fields and values as length-prefixed text.
   size_t bytes() const { return Measure().text; }
   // Calls fn(field, value). A value of up to stream_coding::kLongestNumber bytes is valid only during the call.
   template <typename F>
@@ -94,7 +94,7 @@ class StreamEntry {
   }
   // Appends the fields and values in turn. `*storage` is overwritten, and holds the short values.
   void AppendWords(std::vector<std::string_view>* words, std::string* storage) const;
-  // The hash of the ID, the number of words, and each word behind its length, with all numbers as varints. Nodes of
+  // The hash of the ID, words(), and each length-prefixed field and value, with all numbers as varints. Nodes of
   // different releases compare it.
   ValueDigest Digest(uint64_t seed) const;
 

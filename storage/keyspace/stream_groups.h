@@ -46,7 +46,7 @@ class StreamGroups {
   // Changes the groups that GroupSearch::ForEachHolder visits, once each.
   void ChangeHolders(const StreamIdRange& range, absl::FunctionRef<void(ConsumerGroup&)> change);
   ConsumerGroup Take(std::string_view name);
-  // Removes some abandoned entries. There is one at least.
+  // Removes some abandoned entries. At least one must exist.
   void Sweep();
   void AddPendingRange(const StreamIdRange& range) { pending_ranges_.Add(range); }
   void ForgetPendingRanges() { pending_ranges_ = PendingRanges(); }

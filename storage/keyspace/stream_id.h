@@ -11,7 +11,7 @@ namespace skein::storage {
 
 struct StreamId {
   static constexpr StreamId Max() { return {UINT64_MAX, UINT64_MAX}; }
-  // Nothing behind the highest id, and before 0-0.
+  // These return nullopt after the highest ID and before 0-0.
   std::optional<StreamId> Next() const {
     if (*this == Max()) return std::nullopt;
     return sequence == UINT64_MAX ? StreamId{ms + 1, 0} : StreamId{ms, sequence + 1};

@@ -49,7 +49,7 @@ class Producer {
 
   std::string_view name() const { return name_.view(); }
   uint64_t size() const { return by_name_.size(); }
-  // What it takes outside of this object.
+  // Bytes allocated outside this object.
   size_t bytes() const { return name_.bytes() + by_name_.bytes() + by_age_.bytes() + name_bytes_; }
   std::optional<StreamId> Find(std::string_view message) const;
   // Calls fn(name, id) for each message, oldest first.
@@ -60,7 +60,7 @@ class Producer {
 
   // Replaces a message of the same name.
   void Put(std::string_view message, StreamId id);
-  // There is one.
+  // Requires at least one message.
   void ForgetOldest() { Forget(by_age_.front()); }
 
   // For SharedMap. The rank is the time of the oldest message.

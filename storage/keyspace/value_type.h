@@ -1,7 +1,7 @@
-// The types of values: a row for each, by which everything goes that handles values without knowing them.
+// The dispatch table for code that handles values of any type. It has one row for each type.
 //
-// What a value has outside of its entry is shared, not copied: who makes a copy of the entry's bytes takes a share, and
-// whoever has one may give it up, on any thread.
+// Memory outside an entry is reference-counted. A copy of the entry's bytes must take a reference (a share), and any
+// thread may drop one.
 #ifndef SKEIN_STORAGE_KEYSPACE_VALUE_TYPE_H_
 #define SKEIN_STORAGE_KEYSPACE_VALUE_TYPE_H_
 
@@ -15,36 +15,37 @@
 
 namespace skein::storage {
 
-// 128 bits of a value.
+// A 128-bit hash of a value.
 struct ValueDigest {
   uint64_t low = 0, high = 0;
 };
 
 struct ValueTypeRow {
   std::string_view name;  // as TYPE answers
-  // Null for strings, which are the entry's own.
+  // Null for strings, which Entry handles itself.
   Encoding (*encoding)(const Entry& entry) = nullptr;
   // How many elements there are; null for strings.
   uint64_t (*size)(const Entry& entry) = nullptr;
-  // Bytes of what stands outside of the entry.
+  // Bytes allocated outside the entry.
   size_t (*outside_bytes)(const Entry& entry) = nullptr;
   void (*share)(const Entry& entry) = nullptr;
-  // The same of a copy of an entry's bytes that will only be read in order, which may cost less; null: as `share`.
+  // A cheaper `share` for a copy that will only be read sequentially. If null, `share` is used.
   void (*share_to_read)(Entry* copy) = nullptr;
   void (*drop)(const Entry& entry) = nullptr;
-  // The same in steps that take no longer than a tenth of a millisecond; true if more is left.
+  // Like `drop`, in steps of at most 0.1 ms. Returns true if more is left.
   bool (*drop_some)(const Entry& entry) = nullptr;
-  // The value of an entry that is in no table will be read once more, and then dropped: what has been read may be given
-  // up at once.
+  // Declares that an entry outside the tables will be read once and then dropped, so parts can be released as they are
+  // read.
   void (*read_once)(Entry* entry) = nullptr;
   // See EntryOps::RelocateValue.
   uint64_t (*relocate)(Entry* entry, uint64_t cursor, Relocator* relocator) = nullptr;
-  // For a value that uses the spare room of its entry: a copy of the entry in the smallest allocation that holds it,
-  // without a share in what is outside. If this or its result is null, the value's bytes are copied as they are.
+  // For a value that uses the spare capacity of its entry: copies the entry into the smallest possible allocation,
+  // without taking a reference to outside memory. If this or its result is null, the value's bytes are copied
+  // unchanged.
   Entry* (*repack)(const Entry& entry, std::string_view key, UnixMillis expire_at) = nullptr;
-  // One that was made under other limits, as it is called under these. Returns the entry, or the one that replaces it.
+  // Adjusts the encoding of a value that was built under other limits. Returns the entry or its replacement.
   Entry* (*apply_limits)(Entry* entry, const ValueLimits& limits) = nullptr;
-  // Of the content, whatever its encoding and order where order means nothing. `seed`: of key and type.
+  // Independent of the encoding and, for unordered types, of element order. `seed` is derived from the key and type.
   ValueDigest (*digest)(const Entry& entry, uint64_t seed) = nullptr;
 };
 

@@ -1,5 +1,4 @@
-// An effect as it is logged: its name, the name of the event that it means to clients where that does not go without
-// saying, and its arguments.
+// An effect as it is logged: its name, its keyspace event if that is not the default, and its arguments.
 #ifndef SKEIN_STORAGE_LOG_EFFECT_H_
 #define SKEIN_STORAGE_LOG_EFFECT_H_
 
@@ -11,7 +10,7 @@
 
 namespace skein::storage {
 
-// The newest level of records that is written and read: what a record's header says that its reader must know.
+// The highest record level that this release writes and reads. A record's header states the level needed to read it.
 //   0  strings, keys and databases
 //   1  the other types; names of events; serialized values
 //   2  function libraries; streams
@@ -26,7 +25,7 @@ constexpr std::string_view KeysOfLevel(uint8_t level) {
   return level == 3 ? "consumer groups or idempotent producers" : "JSON documents or Bloom filters";
 }
 
-// Views; whoever makes one says how long they live.
+// Owns nothing: its creator keeps the viewed memory alive.
 struct LoggedEffect {
   using Words = std::span<const std::string_view>;
 
@@ -45,8 +44,8 @@ struct LoggedEffect {
   }
 
   std::string_view name;
-  std::string_view event;  // empty: the usual one
-  Words arguments, rest;   // one after the other
+  std::string_view event;  // empty: the effect's default event
+  Words arguments, rest;   // `rest` follows `arguments`
   uint8_t level = 0;
   bool disposable = false;  // the log may read the arguments with CopyOnce
 };

@@ -1,14 +1,13 @@
-// When a sync waits for company.
+// Group commit: decides how long to delay an fsync so that it covers more writes.
 //
-// Under `appendfsync always` a reply leaves once a sync covers its record, and a client that waited for it writes again
-// soon after. A sync that began at once would take along only the few that came during the one before, and syncs would
-// cost more than the writes. Two ways are better, and each has its place:
-// - All in one: the sync waits for everybody. Best where clients come back sooner than a sync takes.
-// - Two halves in turn: the sync waits for half of them, and the loop serves the others while it runs. Best where the
-//   loop is the slower one.
-// Who comes back is not known: as much as the last sync covered and found behind it is expected, for at most a few
-// times as long as a sync takes. Where less comes, because clients think or go, the next syncs do not wait; the more
-// often that happens, the more of them.
+// Under `appendfsync always`, a client gets its reply after a sync covers its record, and usually writes again soon. An
+// immediate sync would cover only the few writes that arrived during the previous one, so syncs would dominate. There
+// are two better strategies:
+// - Wait for all clients. This is best when they write again in less time than a sync takes.
+// - Wait for half of them, and serve the other half during the sync. This is best when the loop is the bottleneck.
+// The expected volume is what the last sync covered plus what arrived during it. The wait is limited to a few times the
+// duration of a sync. If less arrives, because clients pause or disconnect, waiting is suspended with exponential
+// back-off.
 #ifndef SKEIN_STORAGE_LOG_GROUP_COMMIT_H_
 #define SKEIN_STORAGE_LOG_GROUP_COMMIT_H_
 
@@ -24,26 +23,26 @@ class GroupCommit {
   using Clock = std::chrono::steady_clock;
 
   struct Wait {
-    Lsn until = 0;  // enough has come
+    Lsn until = 0;  // stop waiting when the log reaches this LSN
     Clock::time_point limit;
   };
 
-  // A sync has ended at `now`, after `took`. It covered the records from `before` to `durable`; the log has come to
-  // `end` meanwhile.
+  // Reports a sync that ended at `now`, lasted `took`, and covered the records from `before` to `durable`. `end` is the
+  // current end of the log.
   void Synced(Lsn before, Lsn durable, Lsn end, Clock::duration took, Clock::time_point now);
 
-  // What the sync that is due now, of a log that has come to `end`, is to wait for; none: nothing.
+  // What the next sync should wait for, given the log's `end`. Nullopt: sync at once.
   std::optional<Wait> Company(Lsn end, Clock::time_point now) const;
 
-  // It has waited until `now`; the log has come to `end`.
+  // Reports that the wait ended at `now`, with the log at `end`.
   void Waited(Lsn end, Clock::time_point now);
 
  private:
   Wait wait_;
-  bool all_ = true;  // it is for everybody
-  int halves_ = 0;   // so many syncs wait for half of them
-  int passes_ = 0;   // so many do not wait
-  int penalty_ = 0;  // how many will not, if the next wait is in vain
+  bool all_ = true;  // the current wait is for all clients
+  int halves_ = 0;   // remaining syncs that wait for half of them
+  int passes_ = 0;   // remaining syncs that do not wait
+  int penalty_ = 0;  // the back-off, from which a timeout sets passes_
 
   // Of the last sync.
   Lsn whole_ = 0;

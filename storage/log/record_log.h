@@ -35,7 +35,7 @@ class RecordLog : public Log {
   const std::vector<Reign>& history() const final { return history_.all(); }
   // The reigns that began before `lsn`. Any thread.
   std::vector<Reign> HistoryUpTo(Lsn lsn) const { return history_.UpTo(lsn); }
-  // Of a restarted log, before its shard has it: no record before its end is later.
+  // Sets an upper bound for the times of a reopened log's records. Call it before the shard uses the log.
   void set_latest(UnixMillis time) { latest_ = time; }
 
   bool follows() const { return follows_; }
@@ -98,7 +98,7 @@ class RecordLog : public Log {
 
   std::atomic<Lsn> end_{0};
   Lsn timed_ = 0;          // end of the last time record, or where the log was opened
-  UnixMillis latest_ = 0;  // of all records: a time record is not earlier, whatever the clock does
+  UnixMillis latest_ = 0;  // the latest record time, which keeps time records monotonic
   RecordHeader open_;
   uint32_t current_db_ = 0;
   bool follows_ = false;

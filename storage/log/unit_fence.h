@@ -36,7 +36,7 @@ class UnitFence {
   // The log is being truncated or replaced, so nothing waits for it any longer.
   void Forget(uint32_t shard);
 
-  // How much counts of what the log's writer has `reached`.
+  // Limits the LSN that the log's writer has `reached` to what may be reported.
   Lsn Limit(Stage stage, uint32_t shard, Lsn reached) const {
     return std::min(reached, logs_[shard].limit[stage].load());
   }

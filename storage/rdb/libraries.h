@@ -1,4 +1,4 @@
-// Function libraries as data: named sources. What is in them is the business of who runs them (node/scripting).
+// Function libraries as named source texts. Only node/scripting interprets them.
 #ifndef SKEIN_STORAGE_RDB_LIBRARIES_H_
 #define SKEIN_STORAGE_RDB_LIBRARIES_H_
 

@@ -64,7 +64,7 @@ class ListpackBuilder {
   }
   void Write(CompressionLuck* luck, RdbWriter* writer) {
     Little(0xff, 1);
-    // The highest count tells readers to count for themselves.
+    // The maximum count means "unknown", so readers count the elements.
     PutLittle(PutLittle(bytes_.data(), static_cast<uint32_t>(size())),
               static_cast<uint16_t>(std::min<size_t>(elements_, UINT16_MAX)));
     if (references_.empty()) return writer->String(bytes_, luck);
@@ -97,7 +97,7 @@ class ListpackBuilder {
     Little(tag, 1);
     Little(number, size);
   }
-  // Its size follows, seven bits a byte, the highest first; all bytes but the first have the top bit set.
+  // Appends the back length: seven bits per byte, most significant first, with the top bit set in all but the first.
   void EndElement(size_t begin) {
     const size_t size = this->size() - begin;
     size_t left = rdb::ListpackBackLength(size, short_backlen_) - 1;

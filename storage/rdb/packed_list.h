@@ -32,11 +32,11 @@ class PackedList {
   // The next elements, valid until the thread's next call; none where Next would return false. Only the last batch can
   // end within a pair or a triple.
   std::span<const std::string_view> NextBatch();
-  // The end has been reached, and it is where it should be.
+  // Whether the end has been reached, and was at the expected offset.
   bool whole() const { return whole_; }
 
  private:
-  // These give a string as a text even if it is that of a number.
+  // These do not convert numeric strings to integers.
   bool NextAsWritten(ListElement* element);
   bool NextOfListpack(ListElement* element);
   bool NextOfZiplist(ListElement* element);
@@ -48,7 +48,7 @@ class PackedList {
   const Kind kind_;
   std::string_view left_;
   bool whole_ = false;
-  bool is_value_ = false;  // of a zipmap: a value comes next, which has spare room behind it
+  bool is_value_ = false;  // in a zipmap: a value is next, followed by unused bytes
 };
 
 }  // namespace skein::storage

@@ -11,7 +11,7 @@ namespace skein::storage {
 // The oldest type that holds the stream. `valkey`, `active_times`: see RdbEncoderOptions.
 uint8_t StreamTypeOf(const Stream& stream, bool valkey, bool active_times);
 
-// `type`: what StreamTypeOf gave. `pause` is called after each part, and may take away what has been written.
+// `type` is the result of StreamTypeOf. `pause` is called after each part, and may drain the output.
 void WriteStream(const Stream& stream, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                  absl::FunctionRef<void()> pause);
 

@@ -1,5 +1,5 @@
-// What ReadValue (storage/rdb/value_reader.h) is made of: a function a type, in a file of its name. Each takes the
-// number by which the value's form goes, one of its type's.
+// The readers behind ReadValue (value_reader.h), each in the file named after its type. `form` is the RDB type byte,
+// which must be an encoding of that type.
 #ifndef SKEIN_STORAGE_RDB_TYPE_READERS_H_
 #define SKEIN_STORAGE_RDB_TYPE_READERS_H_
 

@@ -1,4 +1,4 @@
-// Values as the RDB format has them: a row a form, read into an entry of its own.
+// Decodes RDB values into new entries.
 #ifndef SKEIN_STORAGE_RDB_VALUE_READER_H_
 #define SKEIN_STORAGE_RDB_VALUE_READER_H_
 
@@ -18,16 +18,17 @@ using HashTemplates = std::map<uint64_t, std::vector<std::string>>;
 // Reads what follows rdb::kHashTemplate.
 bool ReadHashTemplate(RdbReader* reader, HashTemplates* templates);
 
-// Whether values of this number (rdb::TypeName) can be held. Strings are not meant. `module_id` follows the key if
-// the type is rdb::kTypeModule.
+// Whether Skein supports this RDB type (rdb::TypeName), which is not a string. For rdb::kTypeModule, `module_id` is the
+// ID that follows the key.
 bool CanReadValue(uint8_t type, uint64_t module_id, bool valkey);
 
-// The value that follows, in an entry without a key. Null if it is malformed, and then reader->status() says why. An
-// empty one is no error: Redis passes it over. What it may be called is for the shard that takes it to say.
+// Reads a value into an entry without a key. Returns null if it is malformed; see reader->status(). An empty collection
+// is not an error, since Redis skips it. The shard that takes the entry applies the encoding limits.
 EntryPtr ReadValue(uint8_t type, uint64_t module_id, bool valkey, RdbReader* reader,
                    const HashTemplates& templates = {});
 
-// A string, as RdbReader::String gives it; or a long one, in pieces, in *entry, which else stays null.
+// Reads a string like RdbReader::String, except that a long one is stored in pieces in *entry, which otherwise stays
+// null.
 bool ReadString(RdbReader* reader, std::string* storage, std::string_view* text, EntryPtr* entry);
 
 }  // namespace skein::storage

@@ -1,4 +1,4 @@
-// The elements of the RDB format, written: numbers, lengths, strings. rdb/reader.h reads them.
+// Writes the primitives of the RDB format: numbers, lengths and strings. reader.h reads them.
 #ifndef SKEIN_STORAGE_RDB_WRITER_H_
 #define SKEIN_STORAGE_RDB_WRITER_H_
 
@@ -30,14 +30,13 @@ char* PutLittle(char* at, T number) {
 // Nine bytes at most.
 char* PutLength(char* at, uint64_t n);
 
-// Whether it is worth trying to compress a small string. A try that saves nothing costs ten times what writing the
-// string costs; where a run of them has failed, as with random or already compressed values, only some are tried until
-// one works.
+// Decides whether to try compressing a small string. A failed attempt costs ten times as much as writing the string.
+// After a run of failures, as with random or compressed data, only a sample is tried until one succeeds.
 class CompressionLuck {
  public:
   static constexpr size_t kSmall = 1024;     // larger ones are always tried
-  static constexpr uint32_t kPatience = 32;  // tries in a row that may fail
-  static constexpr uint32_t kEvery = 16;     // from then on one in so many is tried
+  static constexpr uint32_t kPatience = 32;  // consecutive failures before sampling begins
+  static constexpr uint32_t kEvery = 16;     // the sampling interval
 
   bool Try(size_t size) { return size > kSmall || failed_ < kPatience || ++passed_ % kEvery == 0; }
   void Tried(bool saved) { failed_ = saved ? 0 : failed_ + (failed_ < kPatience); }
@@ -66,9 +65,9 @@ class RdbWriter {
 
   RdbWriter(bool compress, std::string* out, CompressionEffort effort = {})
       : compress_(compress), effort_(effort), out_(out) {}
-  // `pause` is called between two parts of a long string, and may take away what there is. Null, the default: never.
+  // `pause` is called between the parts of a long string, and may drain the output. None by default.
   void set_pause(std::function<void()> pause) { pause_ = std::move(pause); }
-  // From now on String appends nothing: the value that is being written is not wanted any more.
+  // Abandons the current value: from now on, String appends nothing.
   void Stop() { stopped_ = true; }
 
   void Byte(uint8_t byte) { out_->push_back(static_cast<char>(byte)); }
@@ -79,7 +78,7 @@ class RdbWriter {
     out_->append(bytes, sizeof(bytes));
   }
   void Length(uint64_t n);
-  // As a number if it is one, compressed where that saves something. `luck` null: never compressed.
+  // Uses the integer encoding if possible, or compression if that saves space. A null `luck` disables compression.
   void String(std::string_view text, CompressionLuck* luck);
   // The same for a string that is not in one piece. A long one is not collected in memory.
   void String(uint64_t size, Parts parts, CompressionLuck* luck);

@@ -17,7 +17,7 @@ namespace skein::storage {
 struct SaveRun::Output {
   Output(FileSystem* fs, std::string path, bool incremental_sync, SavePace* pace, const RdbEncoderOptions& options)
       : file(fs, std::move(path), incremental_sync, pace), encoder(options, file.buffer()) {}
-  // What has been written since it was last asked.
+  // The bytes written since the last call.
   uint64_t NewBytes() { return file.written() - std::exchange(counted_, file.written()); }
   SaveFile file;
   RdbEncoder encoder;
@@ -31,14 +31,14 @@ struct SaveRun::Part {
   absl::Status status;
   std::shared_ptr<SnapshotBudget> budget;
   std::optional<SnapshotStart> start;
-  UnixMillis time = 0;                                // when it had begun
-  ShardPlace place;                                   // then
-  UnitParts dependencies;                             // then
-  bool follows = false;                               // then
-  bool open = false;                                  // more will come of its snapshot
+  UnixMillis time = 0;                                // when the snapshot began
+  ShardPlace place;                                   // at that time
+  UnitParts dependencies;                             // at that time
+  bool follows = false;                               // at that time
+  bool open = false;                                  // its snapshot will deliver more
   bool cancelled = false;                             // its snapshot has been told to end
   bool done = false;                                  // a rewrite's base is in place
-  std::vector<std::unique_ptr<SnapshotChunk>> early;  // that came before all could be written
+  std::vector<std::unique_ptr<SnapshotChunk>> early;  // chunks received before writing could begin
   // Of a rewrite:
   bool revive = false;
   SaverLogs::NewBase base;

@@ -1,4 +1,4 @@
-// What the benchmarks of a shard measure with.
+// Clocks and counters for the benchmarks of a shard.
 #ifndef SKEIN_STORAGE_SHARD_BENCH_MEASURE_H_
 #define SKEIN_STORAGE_SHARD_BENCH_MEASURE_H_
 
@@ -22,7 +22,7 @@ inline uint64_t Nanoseconds(clockid_t clock) {
 // CPU time of this thread.
 inline uint64_t CpuNanoseconds() { return Nanoseconds(CLOCK_THREAD_CPUTIME_ID); }
 
-// Pages that were not there when this thread wanted them.
+// The page faults of this thread.
 inline uint64_t PageFaults() {
   rusage usage;
   getrusage(RUSAGE_THREAD, &usage);

@@ -14,7 +14,7 @@ namespace skein::storage {
 class Decimal {
  public:
   explicit Decimal(int64_t number) { Write(number); }
-  // The shortest text that reads back the same, which no double needs more room for.
+  // The shortest text that parses back to the same double. It always fits the buffer.
   static Decimal OfScore(double score) {
     Decimal decimal;
     decimal.Write(score);

@@ -1,5 +1,5 @@
-// Sees every effect of a storage shard before the data changes, whether a command has caused
-// it or a record is being applied. Thread: the holder of the shard's lock. A listener must not change the shard.
+// Sees every effect of a storage shard before the data changes, whether it comes from a command or a replayed record.
+// Thread: the holder of the shard's lock. A listener must not change the shard.
 #ifndef SKEIN_STORAGE_SHARD_EFFECT_LISTENER_H_
 #define SKEIN_STORAGE_SHARD_EFFECT_LISTENER_H_
 

@@ -1,5 +1,4 @@
-// The effects: one row for each, by which the log is written and a record is applied. What a record may hold stands in
-// storage/FORMAT.md.
+// The table of effects, used both to log and to replay them. storage/FORMAT.md specifies their forms.
 #ifndef SKEIN_STORAGE_SHARD_EFFECT_ROWS_H_
 #define SKEIN_STORAGE_SHARD_EFFECT_ROWS_H_
 
@@ -86,11 +85,11 @@ enum class Verb : uint8_t {
   kFirstOfModules = 128,  // storage/shard/module_rows.h numbers the rest
 };
 
-// An effect out of a record, its words checked.
+// An effect from a record, with validated arguments.
 struct AppliedEffect {
   uint32_t db;
   const Key& key;
-  std::span<const std::string_view> words;  // behind the key
+  std::span<const std::string_view> words;  // the arguments after the key
   std::string_view event;
 };
 
@@ -98,11 +97,11 @@ struct EffectRow {
   static constexpr size_t kAny = std::numeric_limits<size_t>::max();
 
   std::string_view name;
-  std::string_view event;  // that goes without saying; empty: the effect has none, or one of its own
-  uint8_t level;           // the lowest that knows it (storage/log/effect.h)
-  uint8_t keys;            // 0, 1, or 2: the second is the first word behind the key
-  size_t least, most;      // words behind the key
-  // What is wrong with the words, or null. Null: nothing can be.
+  std::string_view event;  // the default, which is not logged; empty: it has none, or chooses its own
+  uint8_t level;           // the record level that introduced it (storage/log/effect.h)
+  uint8_t keys;            // 0, 1 or 2; a second key directly follows the first
+  size_t least, most;      // the number of arguments after the key
+  // Returns an error message, or null for valid arguments. May itself be null.
   const char* (*check)(std::span<const std::string_view> words, uint32_t databases);
   void (*apply)(Shard& shard, const AppliedEffect& effect);
   // Set, instead of `check` and `apply`, for an effect that a module type defines.

@@ -1,5 +1,5 @@
-// Which keys go when memory is short: the best of a few that chance chooses, and of those that were nearly chosen
-// before. So the order is kept well, though nobody keeps a list of all keys.
+// Chooses keys to evict from random samples and a pool of earlier candidates. This approximates the policy's order
+// without a list of all keys.
 #ifndef SKEIN_STORAGE_SHARD_EVICTOR_H_
 #define SKEIN_STORAGE_SHARD_EVICTOR_H_
 
@@ -34,22 +34,22 @@ class Evictor {
     std::optional<Candidate> candidate;  // it exists when Next returns
     bool spared = false;                 // there are keys, but those that were found score below the floor
   };
-  // The key to go next, which has a score of at least `floor`.
+  // The next key to evict, which has a score of at least `floor`.
   Choice Next(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
               uint64_t floor, Exempt exempt);
-  // What Next has seen last.
+  // Summarizes the last sample of keys.
   const EvictionSurvey& survey();
 
  private:
   struct Scored {
-    uint64_t score;      // the highest goes first
+    uint64_t score;      // the highest is evicted first
     const Entry* entry;  // may have been freed: Database::Holds tells
     uint64_t hash;
     uint32_t db;
     uint16_t slot;
   };
   static constexpr size_t kKept = 32;
-  // The samples for so many evictions are taken together.
+  // One sampling pass serves this many evictions.
   static constexpr uint32_t kBatch = 8;
 
   void Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,

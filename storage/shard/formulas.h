@@ -1,6 +1,6 @@
 // Stores results that are computed from other keys. A large one is logged as a formula: an effect that names the
 // operation and its sources, from which replicas and recovery compute the same value. storage/FORMAT.md defines them.
-// Thread: the shard's, inside a bracket.
+// Thread: the shard's, between Shard::Begin and End.
 #ifndef SKEIN_STORAGE_SHARD_FORMULAS_H_
 #define SKEIN_STORAGE_SHARD_FORMULAS_H_
 

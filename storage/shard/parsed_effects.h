@@ -1,4 +1,4 @@
-// The body of a record, taken apart and checked. Any thread.
+// The parsed and validated body of a record. Any thread.
 #ifndef SKEIN_STORAGE_SHARD_PARSED_EFFECTS_H_
 #define SKEIN_STORAGE_SHARD_PARSED_EFFECTS_H_
 
@@ -18,7 +18,7 @@ struct ParsedEffect {
   uint32_t db;
   Key key;
   std::string_view event;
-  size_t begin, end;  // of the words behind the key
+  size_t begin, end;  // the range of the arguments after the key
 };
 
 // Views of the bodies.

@@ -1,7 +1,7 @@
 // The longest operations of a benchmark that does the same thing in several runs.
 //
-// A machine that stands still for a moment, or an interrupt, makes some operation long, and in another run another one.
-// What the program itself takes long for is long in every run: of each operation the least of its times counts.
+// Interrupts and machine stalls delay different operations in each run, while a slow operation is slow in all of them.
+// Each operation is therefore rated by its minimum time.
 #ifndef SKEIN_STORAGE_SHARD_REPEATED_RUNS_H_
 #define SKEIN_STORAGE_SHARD_REPEATED_RUNS_H_
 
@@ -31,7 +31,7 @@ class RunRecord {
     static constexpr uint32_t kMost = 1 << 18;
     char what[48];
     char note[160];
-    bool varies;  // the operations of one run are not those of another
+    bool varies;  // operations cannot be matched between runs
     uint64_t operations, nanoseconds;
     uint32_t kept;
     Operation longest[kMost];
@@ -77,7 +77,7 @@ class Longest {
   }
 
  private:
-  // Shorter ones are kept of the first few alone, for parts that have no more.
+  // Times below kLong are kept only for the first kFirst operations, so that short parts have results too.
   static constexpr uint64_t kLong = 20'000, kFirst = 16;
   RunRecord::Part& part_;
 };
@@ -122,7 +122,7 @@ class RepeatedRuns {
     return run;
   }
 
-  // Of each operation the least of its times; where runs differ, of the longest, of the second longest, and so on.
+  // The minimum time of each operation. If the runs differ, operations are matched by their rank in duration.
   std::vector<uint64_t> Least(uint32_t part) const {
     std::unordered_map<uint64_t, std::pair<int, uint64_t>> least;  // runs that have it, and the time
     for (const RunRecord* run : runs_) {

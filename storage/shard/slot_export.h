@@ -1,8 +1,8 @@
-// Some slots of a shard as one stream of effects, which makes an empty copy equal to them while commands go on.
+// Exports slots as a stream of effects that rebuilds them on an empty target, while commands continue.
 //
 // The databases are scanned in turn, slot by slot. An effect on a key that the scan has passed goes into the stream; an
 // effect on another key does not, because the scan will find its result. So nothing is saved before a change, no write
-// ever waits for the reader, and snapshots run beside it. Thread: the shard's, but for EncodePiece.
+// ever waits for the reader, and snapshots run beside it. Thread: the shard's, except for EncodePiece.
 #ifndef SKEIN_STORAGE_SHARD_SLOT_EXPORT_H_
 #define SKEIN_STORAGE_SHARD_SLOT_EXPORT_H_
 
@@ -37,12 +37,12 @@ class SlotExport {
   // Before the first Take: FailedPrecondition if the slots hold a key that the target cannot take.
   absl::Status CheckLevel(const Keyspace& keyspace) const;
 
-  // Scans about `keys` more, and gives what has gathered. An error is final: too much has waited, the keys have been
-  // flushed, or the target cannot take an effect or lacks its database.
+  // Scans about `keys` more keys, and returns the buffered pieces. Errors are final: the buffer overflowed, the keys
+  // were flushed, or the target does not support an effect or lacks its database.
   absl::StatusOr<std::vector<Piece>> Take(const Keyspace& keyspace, const AccessTracker& access, size_t keys);
   bool scanned() const { return db_ == kScanned; }
   bool Covers(uint16_t slot) const { return slots_[slot]; }
-  // The use of the keys. It must reach the target after the pieces that have been taken so far.
+  // The keys' LRU or LFU data. It must reach the target after the pieces that have been taken so far.
   UseHints& hints() { return hints_; }
 
   // From the shard, before the change itself.
@@ -65,7 +65,7 @@ class SlotExport {
   const uint64_t limit_;
   const uint32_t databases_;
   const uint8_t level_;
-  uint32_t db_ = 0, slot_ = 0;  // that are being scanned
+  uint32_t db_ = 0, slot_ = 0;  // the position of the scan
   uint64_t cursor_ = 0;
   std::vector<Piece> pieces_;
   UseHints hints_;

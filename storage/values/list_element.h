@@ -1,5 +1,4 @@
-// An element of a list or of another collection: a text, or the number of which the text is the one and only decimal
-// form.
+// An element of a list or another collection: a string, or an integer if the string is its canonical decimal form.
 #ifndef SKEIN_STORAGE_VALUES_LIST_ELEMENT_H_
 #define SKEIN_STORAGE_VALUES_LIST_ELEMENT_H_
 
@@ -13,10 +12,10 @@
 
 namespace skein::storage {
 
-// What it shows stands elsewhere: in a list, or with the caller.
+// A view: the bytes belong to a list or to the caller.
 class ListElement {
  public:
-  // Room for the text of a number.
+  // A buffer for the text of a number.
   struct Scratch {
     char bytes[20];
   };
@@ -33,7 +32,7 @@ class ListElement {
     element.number_ = number;
     return element;
   }
-  // A text that is known to be no number.
+  // For text that is known not to be an integer.
   explicit ListElement(std::string_view text) : text_(text) {}
   // The same, but a list may take a share instead of a copy.
   explicit ListElement(SharedBytes* text) : text_(text->view()), is_shared_(true) {}
@@ -48,7 +47,7 @@ class ListElement {
     const auto [end, error] = std::to_chars(scratch->bytes, scratch->bytes + sizeof(scratch->bytes), number_);
     return {scratch->bytes, static_cast<size_t>(end - scratch->bytes)};
   }
-  // Of one that is no number.
+  // The element must not be an integer.
   std::string_view text() const { return text_; }
   // Null unless it was made from shared bytes.
   SharedBytes* shared() const { return is_shared_ ? SharedBytes::OfView(text_) : nullptr; }

@@ -3,10 +3,10 @@
 // A leaf is a piece of 1 to 14 KiB; inner nodes know for each child how many elements are below it. So the
 // n-th element is found in logarithmic time, and so are the places where a range is cut out.
 //
-// Trees are shared, not copied: a snapshot, a copy or a migration takes a share, which costs nothing. Whoever changes a
-// tree that others read as well replaces the nodes on its way, once each (storage/values/shared_nodes.h).
+// Trees are copy-on-write: a snapshot, copy or migration only takes a reference. A writer copies each shared node on
+// its path once (storage/values/shared_nodes.h).
 //
-// Thread: one changes; any may read and drop a share that it was given.
+// Thread: one writer; any thread may read and drop a reference that it holds.
 #ifndef SKEIN_STORAGE_VALUES_LIST_TREE_H_
 #define SKEIN_STORAGE_VALUES_LIST_TREE_H_
 
@@ -23,44 +23,43 @@ namespace skein::storage {
 
 class ListTree : public SharedTree<ListTree> {
  public:
-  // Shown elements, until it returns false.
+  // Called for each element; returns whether to continue.
   using Visit = absl::FunctionRef<bool(const ListElement&)>;
 
-  // An empty one with one owner. Whoever has a share gives it up with Drop.
+  // Creates an empty tree with one reference. Release each reference with Drop.
   static ListTree* New();
-  // One of these elements, which take no more than a leaf. What stands outside of them is now the tree's as well, which
-  // nobody has counted (see PackedElements::ShareOutside).
+  // Creates a tree from elements that fit into one leaf. It points to their outside allocations without taking
+  // references (see PackedElements::ShareOutside).
   static ListTree* Of(const PackedElements& elements);
 
   // ---- Reading. Indexes are counted from 0.
   uint64_t size() const { return sum_.elements; }
-  // What it takes in memory, as the allocator counts; what it shares with others included.
+  // Allocated bytes, including shared parts.
   size_t bytes() const;
-  // What the elements would take in one listpack, without its head and end.
+  // The size of the elements as one listpack, without its header and terminator.
   uint64_t listpack_bytes() const { return sum_.listpack; }
-  // Whether all elements stand in one piece, and which it is.
+  // If all elements are in one block, sets *piece to it and returns true.
   bool InOnePiece(PackedElements* piece) const;
   ListElement At(uint64_t index) const;
   // The elements [first, last).
   void ForEach(uint64_t first, uint64_t last, Visit fn) const;
   void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
 
-  // ---- Changing. `element` is no part of this tree.
+  // ---- Changing. `element` must not point into this tree.
   // kLarge: a tree of long elements or of more than a megabyte grows by larger leaves, which take less memory and
   // longer to search.
   enum class Leaves : uint8_t { kSmall, kLarge };
-  // It will stand at this index, <= size().
+  // The new element gets this index, <= size().
   void Insert(uint64_t index, const ListElement& element, Leaves leaves = Leaves::kSmall);
   void Set(uint64_t index, const ListElement& element);
   void Erase(uint64_t index);
-  // Takes out the elements [first, last). Returns what is to be freed for it, with one owner, which holds nothing that
-  // can be read.
+  // Removes the elements [first, last). Returns them as a tree with one reference, which may only be dropped.
   ListTree* Cut(uint64_t first, uint64_t last);
 
  private:
   friend SharedTree;
 
-  // Of what is below a node.
+  // The totals of a subtree.
   struct Sum {
     Sum& operator+=(const Sum& other) {
       elements += other.elements;
@@ -68,7 +67,7 @@ class ListTree : public SharedTree<ListTree> {
       listpack += other.listpack;
       return *this;
     }
-    // Wraps around, and back when it is added.
+    // Unsigned wrap-around cancels out when the result is added.
     Sum operator-() const { return {0 - elements, 0 - memory, 0 - listpack}; }
     uint64_t elements = 0, memory = 0, listpack = 0;
   };
@@ -85,25 +84,25 @@ class ListTree : public SharedTree<ListTree> {
 
   static Sum SumOf(const Node* node);
   static Sum SumOf(const ListElement& element);
-  // The child below which this index is, which is counted from where that one begins then. `elements`: below `inner`.
+  // Finds the child that holds *index, and makes *index relative to it. `elements`: the total below `inner`.
   static uint32_t FindChild(const Inner* inner, uint64_t elements, uint64_t* index);
   static bool Show(const Node* node, uint64_t elements, uint64_t first, uint64_t last, Visit fn);
   static bool ShowBackwards(const Node* node, uint64_t elements, uint64_t first, uint64_t last, Visit fn);
 
-  // The way to the leaf of this index, < size() or 0, each node on it owned by this tree alone.
+  // Finds the path to the leaf of this index, < size() or 0, copying any shared nodes on it.
   Path Descend(uint64_t index);
   Node** PlaceOf(const Path& path, size_t depth);
-  // What the nodes above the leaf, and the tree, say of it changes by this much.
+  // Adds `change` to the totals of the leaf's ancestors and of the tree.
   void Add(const Path& path, const Sum& change);
-  // Room for `bytes` more in the leaf: a larger one, or two.
+  // Enlarges or splits the leaf for `bytes` more.
   void MakeRoom(const Path& path, size_t bytes);
-  // Puts a node beside the one at this depth of the path, and counts anew what the nodes above say.
+  // Inserts a sibling of the node at this depth of the path, and recomputes the ancestors' totals.
   void InsertBeside(Path path, size_t depth, bool behind, Node* node);
-  // After elements have gone from the leaf: removes an empty one, joins small ones, gives back what is too much.
+  // After a removal: deletes an empty leaf, merges small ones and releases excess capacity.
   void Settle(const Path& path);
-  // After children have come to or gone from the node at this depth: the same, and counts anew.
+  // The same for an inner node whose children have changed. Also recomputes the totals.
   void SettleInner(const Path& path, size_t depth);
-  // Puts one node in the place of a child and the next one.
+  // Replaces a child and its right sibling with one node.
   static void Join(Inner* parent, uint32_t left, Node* joined);
 
   Sum sum_;  // of the root

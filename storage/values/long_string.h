@@ -1,11 +1,10 @@
 // A long string: pieces of 14 KiB below a tree of pointers, so that growing moves only the last, shorter piece.
 //
-// Such strings are shared, not copied: a snapshot or a copy takes a share, which costs nothing. Whoever changes a
-// string that others read as well replaces the pieces that he changes, once each; what nobody reads any more is freed
-// by who drops it last, on whatever thread. A part with several owners never changes. Pieces that hold only zeros
-// are not stored, however they were written.
+// These strings are copy-on-write: a snapshot or copy only takes a reference. A writer copies each shared piece that it
+// changes once, so shared parts never change. The thread that drops the last reference frees a part. Pieces that hold
+// only zeros are not stored, however they were written.
 //
-// Thread: one changes; any may read and drop a share that it was given.
+// Thread: one writer; any thread may read and drop a reference that it holds.
 #ifndef SKEIN_STORAGE_VALUES_LONG_STRING_H_
 #define SKEIN_STORAGE_VALUES_LONG_STRING_H_
 
@@ -23,7 +22,7 @@ class LongString {
  public:
   using Visit = absl::FunctionRef<void(std::string_view)>;
 
-  // One with one owner. Whoever has a share gives it up with Drop.
+  // Creates a string with one reference. Release each reference with Drop.
   static LongString* New(std::string_view text);
   LongString* Share() {
     owners_.fetch_add(1, std::memory_order_relaxed);
@@ -32,19 +31,19 @@ class LongString {
   static void Drop(LongString* string);
   // The same in steps of about `pieces` pieces; true if more is left. What is left is not a usable string.
   static bool DropSome(LongString* string, size_t pieces);
-  // The share in `string` becomes the only one in a string of the same content: the same one, or another head over the
-  // same pieces. Only then may it be changed.
+  // Call it before any change. Exchanges a reference for an exclusive one: to the same string, or to a new head over
+  // the same pieces.
   static LongString* Own(LongString* string);
   // Relocates the unshared parts from `*cursor` on, until the budget is spent. The cursor is 0 at the start and at the
   // end. Returns the string, which may have moved.
   [[nodiscard]] static LongString* Relocate(LongString* string, uint64_t* cursor, Relocator* relocator);
 
   uint64_t size() const { return size_; }
-  // What it takes in memory, as the allocator counts; what it shares with others included.
+  // Allocated bytes, including shared parts.
   size_t bytes() const { return bytes_; }
   // Shows `size` bytes from `offset` on, in order and in pieces; offset + size <= size().
   void ForEach(uint64_t offset, uint64_t size, Visit fn) const;
-  // Overwrites from `offset` on. The string grows where it has to, with zeros up to `offset`. `bytes` are no part of
+  // Overwrites from `offset` on, growing the string and padding it with zeros as needed. `bytes` must not point into
   // it.
   void Write(uint64_t offset, std::string_view bytes);
   // Replaces the content, reusing the pieces. False, and nothing has changed, if the string is shared or `text` needs
@@ -61,7 +60,7 @@ class LongString {
   static void DropPart(Part* part);
   static bool DropParts(Part* part, size_t* pieces);
   static bool RelocatePart(Part** place, uint64_t* cursor, Relocator* relocator);
-  // The node in this place, made if there is none, and replaced by a copy if others have a share in it.
+  // Returns the node at `place`, after creating it if it is missing or copying it if it is shared.
   Inner* OwnInner(Part** place, uint8_t level);
   // The same for a piece, which also gets the room that size_ requires. The caller overwrites its first `skipped`
   // bytes.

@@ -1,9 +1,9 @@
-// Where members stand, by the hashes of their names: for each a number, such as that of a leaf of a tree.
+// Maps the hash of a member to a number, such as that of the tree leaf that holds it.
 //
-// Linear hashing over small pages, which are as large as what they hold. The names are not kept: whoever looks for one
-// is shown a few numbers and looks there. Copies share their pages until they change them.
+// It uses linear hashing over small pages that are sized to their content. Names are not stored, so a lookup yields
+// candidates for the caller to check. Pages are copy-on-write.
 //
-// Thread: one changes an index; any may drop one that it was given.
+// Thread: one writer; any thread may drop a copy that it holds.
 #ifndef SKEIN_STORAGE_VALUES_MEMBER_INDEX_H_
 #define SKEIN_STORAGE_VALUES_MEMBER_INDEX_H_
 
@@ -24,7 +24,7 @@ namespace skein::storage {
 class MemberIndex {
  public:
   static constexpr uint32_t kMostNumber = (1u << 24) - 1;
-  // What the index knows of a hash: whether two have the same.
+  // The bits of a hash that the index stores.
   static uint32_t KnownOf(uint64_t hash) { return static_cast<uint32_t>(hash >> 32); }
 
   MemberIndex() = default;
@@ -33,7 +33,7 @@ class MemberIndex {
   uint64_t size() const { return size_; }
   size_t bytes() const { return bytes_ + pages_.bytes(); }
 
-  // Shows `is_there` the numbers that may be those of the member, until it says true. False: it never did.
+  // Calls `is_there` with each candidate number until it returns true. Returns whether it did.
   template <typename F>
   bool Find(uint64_t hash, F&& is_there) const {
     return size_ != 0 &&
@@ -44,22 +44,22 @@ class MemberIndex {
   }
 
   void Insert(uint64_t hash, uint32_t number);
-  // One of this hash with this number is there.
+  // An item with this hash and number must exist.
   void Erase(uint64_t hash, uint32_t number);
   void Move(uint64_t hash, uint32_t from, uint32_t to);
 
-  // Shows what is known of some members from `cursor` on, and their numbers. Returns where to go on, 0 after the last.
-  // Who is there from the first call (0) to the last is shown, whatever changes meanwhile. Cursors have 24 bits.
+  // Visits the stored hash bits and the numbers of some members. Returns the next cursor, which has 24 bits and is 0 at
+  // the start and the end. A member that exists throughout the scan is always visited.
   uint64_t Scan(uint64_t cursor, absl::FunctionRef<void(uint32_t known, uint32_t number)> fn) const;
 
   // Relocates the unshared pages from this one on, until the budget is spent. Returns the next one, 0 after the last.
   size_t Relocate(size_t first, Relocator* relocator);
 
-  // Gives up a part of it; false: nothing is left.
+  // Releases a part of the index. Returns false once nothing is left.
   bool DropSome();
 
  private:
-  // Members a page, on average.
+  // The average number of members per page.
   static constexpr size_t kMembers = 48;
   // The lower bits of this part of the hash say in which page a member is.
   static constexpr int kAddressBits = 24;
@@ -79,7 +79,7 @@ class MemberIndex {
       std::memcpy(&word, bytes + capacity + place * kWord, sizeof(word));
       return word & ((uint64_t{1} << (8 * kWord)) - 1);
     }
-    // The place for which `matches(place, number)`, of those that have this hash; -1: there is none.
+    // The position with this hash for which `matches(place, number)` is true, or -1.
     template <typename F>
     int Find(uint64_t hash, F&& matches) const {
       return FindTagged(bytes, count, TagOf(hash), [&](uint32_t place) {
@@ -119,7 +119,7 @@ class MemberIndex {
     return at < pages_.size() ? at : at & (mask_ >> 1);
   }
   const Page* PageAt(size_t at) const { return Owners::PageOf(pages_[at]); }
-  // The page, to be changed, with room for one more.
+  // Returns the page, unshared and with capacity for `room` more members.
   Page* OwnPage(size_t at, size_t room);
   void Replace(size_t at, Page* page);
   void Split();
@@ -129,7 +129,7 @@ class MemberIndex {
   uint64_t size_ = 0;
   size_t bytes_ = 0;  // of the pages
   SharedArray<Owners> pages_;
-  uint64_t mask_ = 0;  // of the bits that say in which page a member is, where there is one of that number
+  uint64_t mask_ = 0;  // the hash bits that select a page, provided that page exists
 };
 
 }  // namespace skein::storage

@@ -37,7 +37,7 @@ inline void StoreNarrow(char* at, size_t width, int64_t value) {
 // Writes the digits so that they end at `end`, and returns where they begin.
 char* PutDigitsBefore(char* end, uint64_t number);
 
-// Room for the decimal form of an integer.
+// A buffer for the decimal form of an integer.
 struct NumberText {
   // The view begins at `bytes`, by which callers tell it from a stored text.
   std::string_view Format(int64_t value);

@@ -1,14 +1,14 @@
-// Elements of a list, one after the other in one piece of memory that can stand anywhere: within an entry, or as a leaf
-// of a tree. There may be room at both ends, so that an element comes and goes at the left as fast as at the right.
+// List elements in one contiguous block, within an entry or as a leaf of a tree. Free space may lie at both ends, so
+// pushing and popping are equally fast at either.
 //
 //   uint16  number of elements; the highest bit: some may stand outside
-//   uint16  bytes of the whole piece (its room)
+//   uint16  bytes of the whole piece (its capacity)
 //   uint16  where the first element begins
 //   uint16  where the last one ends
-//   elements, with free room before and behind them
+//   elements, with free space before and after them
 //
-// Elements are written as the listpacks of Redis have them, so numbers take few bytes, and each has its length behind
-// it for who comes from there. Large ones stand in allocations of their own, which any number of pieces can share:
+// Elements use the listpack encoding of Redis, with compact integers and a trailing length for backward traversal.
+// Large ones are stored outside, in allocations that any number of blocks can share:
 //
 //   0xf5, a pointer, 9
 //
@@ -31,7 +31,7 @@ class PackedElements {
  public:
   static constexpr size_t kMostRoom = 65528;
 
-  // What has been made at `at`.
+  // Views an existing block.
   explicit PackedElements(char* at) : at_(at) {}
   explicit PackedElements(const char* at) : at_(const_cast<char*>(at)) {}
   // An empty piece of `room` bytes, at most kMostRoom.
@@ -39,15 +39,15 @@ class PackedElements {
 
   uint32_t size() const { return Get(kCountAt) & kMostCount; }
   size_t room() const { return Get(kRoomAt); }
-  // What the elements take.
+  // The total size of the elements.
   size_t bytes() const { return size_t{Get(kEndAt)} - Get(kBeginAt); }
-  // The room for elements that take so many bytes.
+  // The capacity needed for elements of this total size.
   static constexpr size_t RoomFor(size_t bytes) { return kHead + bytes; }
   size_t RoomNeeded() const { return RoomFor(bytes()); }
 
-  // ---- Reading. Places are counted from 0.
+  // ---- Reading. A place is an index, starting at 0.
   ListElement At(uint32_t place) const { return Read(Find(place)); }
-  // Shows the elements [first, last), and may do it backwards, until `fn` returns false; whether it never did.
+  // Visits the elements [first, last), forwards or backwards, until `fn` returns false. Returns true if it never did.
   template <typename F>
   bool ForEach(uint32_t first, uint32_t last, F&& fn) const {
     const char* at = first == last ? nullptr : Find(first);
@@ -66,15 +66,15 @@ class PackedElements {
     return true;
   }
 
-  // ---- Changing. What an element shows is no part of this piece.
-  // At this place, <= size(). False, and nothing has changed, if there is no room.
+  // ---- Changing. Arguments must not point into this block.
+  // Inserts at this index, <= size(). Returns false, and changes nothing, if the capacity is insufficient.
   bool Insert(uint32_t place, const ListElement& element);
-  // False likewise.
+  // Fails like Insert.
   bool Set(uint32_t place, const ListElement& element);
-  // Those of the places [first, last).
+  // Erases the elements [first, last).
   void Erase(uint32_t first, uint32_t last);
-  // Appends those of the places [first, last) of another piece, as they stand there: what is outside of it is now this
-  // one's as well, which nobody has counted (see ShareOutside). There is room.
+  // Appends the encoded elements [first, last) of another block, without taking references to their outside allocations
+  // (see ShareOutside). They must fit.
   void Take(const PackedElements& from, uint32_t first, uint32_t last);
 
   // ---- Filling a piece that has just been made
@@ -85,14 +85,14 @@ class PackedElements {
   // ---- Sizes
   // Bytes that an element takes here.
   static size_t SizeOf(const ListElement& element);
-  // And that it would take in a listpack, where none stands outside.
+  // Its size in a real listpack, which stores nothing outside.
   static size_t ListpackSizeOf(const ListElement& element);
-  // Of the elements before this place.
+  // The size of the elements before this index.
   size_t BytesBefore(uint32_t place) const { return static_cast<size_t>(Find(place) - at_) - Get(kBeginAt); }
-  // About the place at which the second half of the bytes begins: of two elements or more, one is on either side.
+  // The index that splits the bytes roughly in half. With two or more elements, neither half is empty.
   uint32_t Middle() const;
 
-  // ---- What stands outside, in allocations that pieces share. Any thread may give up a share.
+  // ---- Outside allocations, which blocks share. Any thread may drop a reference.
   bool has_outside() const { return (Get(kCountAt) & kOutside) != 0; }
   static size_t BytesOutside(const ListElement& element);
   size_t OutsideBytes() const;
@@ -141,13 +141,13 @@ class PackedElements {
     }
     return ReadOther(at);
   }
-  // The same of those that are no short texts.
+  // The slow path, for elements other than short strings.
   static size_t SizeOfOther(const char* at);
   static ListElement ReadOther(const char* at);
   static void Write(const ListElement& element, char* at);
   static void Drop(const char* at);
-  // Puts a gap of `wanted` bytes in the place of `present` ones, which are no more needed, and returns where it is;
-  // null, and nothing has changed, if there is no room.
+  // Replaces `present` bytes with a gap of `wanted` bytes, and returns its address. Returns null, and changes nothing,
+  // if the capacity is insufficient.
   char* Reshape(const char* at, size_t present, size_t wanted);
 
   char* at_;

@@ -1,4 +1,4 @@
-// Different integers in ascending order, side by side within an entry.
+// A sorted array of distinct integers within an entry.
 //
 //   uint16  how many there are
 //   uint16  bytes of each: 1 to 8, as the widest needs
@@ -18,26 +18,26 @@ namespace skein::storage {
 
 class PackedIntegers {
  public:
-  // What has been made at `at`.
+  // Views an existing block.
   explicit PackedIntegers(char* at) : at_(at) {}
   explicit PackedIntegers(const char* at) : at_(const_cast<char*>(at)) {}
-  // None yet, each of `width` bytes.
+  // Creates an empty array for integers of `width` bytes.
   static PackedIntegers Make(char* at, size_t width);
 
-  // The room for so many.
+  // The capacity needed for `count` integers.
   static size_t RoomFor(size_t count, size_t width) { return kHead + count * width; }
 
   uint32_t size() const { return Get<uint16_t>(0); }
   size_t width() const { return Get<uint16_t>(2); }
   int64_t At(uint32_t place) const { return LoadNarrow(at_ + kHead + place * width(), width()); }
-  // Whether it is here; *place: where it stands, or would.
+  // Returns whether the value exists. *place is its index, or where to insert it.
   bool Find(int64_t value, uint32_t* place) const;
 
   // ---- Changing
-  // `value` belongs at this place, is no wider than the others, and has room.
+  // `value` must belong at this index, and fit both the width and the capacity.
   void Insert(uint32_t place, int64_t value);
   void Erase(uint32_t place);
-  // Takes those of another piece in the place of what is here; none is wider than these. There is room.
+  // Replaces the content with that of another array, which must fit both the width and the capacity.
   void Take(const PackedIntegers& from);
 
  private:

@@ -28,7 +28,7 @@ namespace skein::storage {
 struct FieldValue {
   std::string_view field;
   std::string_view value;
-  UnixMillis expire_at = kNoExpiry;  // when the field goes by itself
+  UnixMillis expire_at = kNoExpiry;  // the field's expiration time
 };
 
 // The result of a lookup. Its views may point into it.
@@ -45,7 +45,7 @@ class PackedPairs : public PackedRows {
   using PackedRows::PackedRows;
   static PackedPairs Make(char* at, size_t room) { return PackedPairs(Initialize(at, room)); }
 
-  // What Find and Append take of the field's hash.
+  // The bits of the field's hash that Find and Append need.
   static uint8_t TagOf(uint64_t hash) { return static_cast<uint8_t>(hash); }
 
   // Whether some field has, or once had, an expiration time.
@@ -55,7 +55,7 @@ class PackedPairs : public PackedRows {
   // The place of the field, or -1.
   int Find(std::string_view field, uint8_t tag) const;
   bool Find(std::string_view field, uint8_t tag, FoundField* found) const;
-  // Hints the memory that Find reads: the tags of the first pairs, and then the pair.
+  // Prefetches the memory that Find reads: the tags of the first pairs, and then the pair.
   void PrefetchTags() const {
     PrefetchToRead(data());
     PrefetchToRead(data() + 64);
@@ -94,7 +94,7 @@ class PackedPairs : public PackedRows {
   // The earliest expiration time, or kNoExpiry.
   UnixMillis NextExpiry() const;
 
-  // ---- Changing. `pair` holds no view of this block. Without room, these change nothing and return false.
+  // ---- Changing. `pair` must not point into this block. Without room, these change nothing and return false.
   // Sets *place as Find does. Replaces the value only if that changes no size and no expiration time.
   bool Overwrite(const FieldValue& pair, uint8_t tag, int* place);
   // The field must be new.
@@ -111,7 +111,7 @@ class PackedPairs : public PackedRows {
 
   // ---- Sizes
   static size_t SizeOf(const FieldValue& pair);  // of its payload
-  // The room that Replace needs, or Append if `place` is -1.
+  // The capacity that Replace needs, or Append if `place` is -1.
   size_t RoomWith(int place, const FieldValue& pair) const;
   size_t RoomWithExpiry(UnixMillis at) const { return RoomFor(size(), used(), WidthWithInteger(IntegerOf(at))); }
 

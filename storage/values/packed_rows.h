@@ -2,7 +2,7 @@
 // tree. A row has a tag (8 bits of a hash), an integer and a payload.
 //
 //   uint16  number of rows
-//   uint16  bytes of the whole block (its room)
+//   uint16  bytes of the whole block (its capacity)
 //   uint16  bytes at the end that hold payloads
 //   uint8   bytes of each integer: as many as the widest has needed, and 0 while all are zero
 //   uint8   whether a payload is, or has been, outside
@@ -80,7 +80,7 @@ class PackedRows {
   size_t SizeAt(uint32_t place) const { return SizeOfCode(CodeAt(place)); }
   // A quick bound on the length of any text in a payload, including that of an integer.
   size_t TextSizeBound() const;
-  // The room for `count` rows whose payloads add up to `bytes`.
+  // The capacity for `count` rows whose payloads add up to `bytes`.
   static size_t RoomFor(size_t count, size_t bytes, size_t width = 0) {
     return kHead + std::max<size_t>(count * (kEach + width) + bytes, 1 + kTagsOverread);
   }

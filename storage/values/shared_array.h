@@ -1,7 +1,6 @@
-// An array of words in segments that several arrays can share: a copy costs a pointer for each segment, and who changes
-// a segment that others read as well replaces it once.
+// An array of 64-bit words in copy-on-write segments. Copying the array costs one pointer for each segment.
 //
-// Thread: one changes an array; any may drop one that it was given.
+// Thread: one writer; any thread may drop a copy that it holds.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_ARRAY_H_
 #define SKEIN_STORAGE_VALUES_SHARED_ARRAY_H_
 
@@ -21,7 +20,7 @@
 
 namespace skein::storage {
 
-// `Owners` says what a segment that is copied or freed does to its words: Prefetch(word), Share(word), Drop(word).
+// `Owners` handles the words of a segment that is copied or freed: Prefetch(word), Share(word), Drop(word).
 template <typename Owners>
 class SharedArray {
  public:
@@ -38,7 +37,7 @@ class SharedArray {
     std::free(static_cast<void*>(segments_));
   }
 
-  // Another of the same content.
+  // The copy shares all segments.
   SharedArray Copy() const {
     SharedArray copy;
     copy.Reserve(capacity_);
@@ -87,7 +86,7 @@ class SharedArray {
     std::free(last);
     return word;
   }
-  // Gives up the last segment with its words; false: there is none.
+  // Releases the last segment and its words. Returns false if there is none.
   bool DropLast() {
     if (size_ == 0) return false;
     const size_t index = segment_count() - 1, begin = index * kSlots;
@@ -106,7 +105,7 @@ class SharedArray {
  private:
   // With its head a full segment takes two kilobytes.
   static constexpr size_t kSlots = 255;
-  // How many are on their way from memory at a time.
+  // The prefetch distance.
   static constexpr size_t kAhead = 16;
 
   struct Segment {
@@ -139,7 +138,7 @@ class SharedArray {
     }
     std::free(segment);
   }
-  // The segment, nobody else's any more and with room for `slots`.
+  // Returns the segment, unshared and with capacity for `slots`.
   Segment* OwnSegment(size_t index, size_t slots) {
     Segment* const segment = segments_[index];
     const bool own = segment->owners.load(std::memory_order_acquire) == 1;

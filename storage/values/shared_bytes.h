@@ -1,5 +1,4 @@
-// Bytes in an allocation of their own, which any number of values can share: never changed, freed by who drops the last
-// share, on whatever thread.
+// Immutable, reference-counted bytes. The thread that drops the last reference frees them.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_BYTES_H_
 #define SKEIN_STORAGE_VALUES_SHARED_BYTES_H_
 
@@ -18,7 +17,7 @@ namespace skein::storage {
 
 class SharedBytes {
  public:
-  // One share in a copy of the two, one behind the other.
+  // Returns one reference to a concatenation of the two.
   static SharedBytes* New(std::string_view bytes, std::string_view more = {}) {
     char* data;
     SharedBytes* const made = NewUnwritten(bytes.size() + more.size(), &data);
@@ -42,7 +41,7 @@ class SharedBytes {
   }
   [[nodiscard]] SharedBytes* Relocate(Relocator* relocator) { return relocator->RelocateOwned(this, owners_); }
   std::string_view view() const { return {bytes_, size_}; }
-  // What the allocator gives for so many.
+  // The allocated size for `size` bytes of content.
   static size_t Allocated(size_t size) { return FootprintOf(sizeof(SharedBytes) + size); }
 
  private:

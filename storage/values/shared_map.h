@@ -1,4 +1,4 @@
-// An ordered map that is shared, not copied: a B+ tree whose nodes count their owners.
+// A copy-on-write ordered map: a B+ tree with reference-counted nodes.
 //
 // Copying a map takes a share in its root. A change replaces the shared nodes on its path, once each, so the other
 // copies keep their content. Items may contain maps themselves.
@@ -172,8 +172,7 @@ class SharedMap : private SharedMapNodes<Item> {
     EraseBelow(&root_, keys);
     Shrunk(keys.size());
   }
-  // Erases the items with a key from `first` to `last`. Returns a map that holds what is left to be freed, and is good
-  // for nothing but bytes() and dropping.
+  // Erases the items with a key from `first` to `last`. Returns them as a map that supports only bytes() and freeing.
   SharedMap Cut(const Key& first, const Key& last) {
     const uint64_t count = CountBetween(first, last);
     if (count == 0) return {};

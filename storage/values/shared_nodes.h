@@ -1,12 +1,12 @@
-// Nodes of a tree that is shared, not copied: each counts its owners, and one with several never changes.
+// The reference-counted nodes of a copy-on-write tree. A reference is called a share. A shared node never changes.
 //
-// Leaves are pieces of packed things; inner nodes have for each child a sum of what is below it. How the tree is
-// ordered, and when nodes are split and joined, is for the tree to say (storage/values/list_tree.h).
+// Leaves are packed blocks, and inner nodes hold a summary of each child's subtree. The tree itself decides the order,
+// and when to split and merge nodes (storage/values/list_tree.h).
 //
 // A Piece has, as PackedElements: Make(at, room), room(), kMostRoom, ShareOutside(), DropOutside() and
 // RelocateOutside(). A Sum that owns something has Share() and Drop().
 //
-// Thread: one changes a tree; whoever has a share in a node may read it and give it up.
+// Thread: one thread changes a tree; any thread may read and drop a reference that it holds.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_NODES_H_
 #define SKEIN_STORAGE_VALUES_SHARED_NODES_H_
 
@@ -35,7 +35,7 @@ inline bool IsWorthShrinking(size_t needed, size_t allocated) {
 struct SharedNode {
   std::atomic<uint32_t> owners{1};
   uint8_t level = 0;  // 0: a leaf
-  uint8_t count = 0;  // of an inner node: children there are, and room for them
+  uint8_t count = 0;  // for an inner node: the number of children, and the capacity for them
   uint8_t capacity = 0;
   uint8_t spare = 0;
 };
@@ -73,7 +73,7 @@ struct SharedNodes {
       std::copy(children + at + number, children + this->count, children + at);
       this->count = static_cast<uint8_t>(this->count - number);
     }
-    // Takes those of another node behind its own; whoever calls sees to their owners.
+    // Appends children of another node. The caller adjusts their reference counts.
     void Take(const Inner& from, uint32_t begin, uint32_t end) {
       std::copy(from.children + begin, from.children + end, children + this->count);
       this->count = static_cast<uint8_t>(this->count + end - begin);
@@ -89,7 +89,7 @@ struct SharedNodes {
     return leaf;
   }
 
-  // A copy of the leaf with another room. It takes no share in what is outside.
+  // Copies the leaf with another capacity, without taking references to its outside allocations.
   static Leaf* Resized(const Leaf& leaf, size_t room) {
     Leaf* const copy = NewLeaf(room, leaf.number());
     copy->piece().Take(leaf.piece(), 0, leaf.piece().size());
@@ -145,10 +145,9 @@ struct SharedNodes {
     return false;
   }
 
-  // The same of a node whose content the caller has copied to another one: who owned it through this node does so
-  // through that one.
+  // Drops a node whose content the caller has copied to another node. The copy inherits the references to that content.
   static void DropCopied(Node* node) {
-    // Pairs with the release of who dropped its share: what it read is read before this is freed.
+    // Pairs with the release in another thread's drop, so that its reads happen before the node is freed.
     if (node->owners.load(std::memory_order_acquire) == 1) return std::free(node);
     if (node->level == 0) {
       static_cast<Leaf*>(node)->piece().ShareOutside();
@@ -163,9 +162,9 @@ struct SharedNodes {
     Drop(node);
   }
 
-  // The node in this place, replaced by a copy if others have a share in it: now it may be changed.
+  // Makes the node at `place` writable, by copying it if it is shared.
   static Node* Own(Node** place) {
-    // Pairs with the release of who dropped its share: what it read is read before this is changed.
+    // Pairs with the release in another thread's drop, so that its reads happen before the node changes.
     return (*place)->owners.load(std::memory_order_acquire) == 1 ? *place : Replace(place);
   }
 
@@ -188,15 +187,15 @@ struct SharedNodes {
     });
   }
 
-  // Shows the pieces below a node in order, and drops the share in it bit by bit.
+  // Visits the blocks of a subtree in order, and releases each after its visit.
   template <typename F>
   static void TakeApart(Node* node, F&& fn) {
     if (node->level == 0) {
       fn(static_cast<Leaf*>(node)->piece());
       return Drop(node);
     }
-    // The share in the node becomes one in each of its children: who changes what has been shown then finds it his
-    // alone.
+    // Exchanges the reference to the node for references to its children, so that a writer need not copy those that
+    // have been visited.
     const auto* const inner = static_cast<Inner*>(node);
     const uint32_t count = inner->count;
     Child children[kFanout];

@@ -24,7 +24,7 @@ struct ScoredMember {
   double score;
 };
 
-// A place between members in their order.
+// A boundary between members in sorted order.
 class SortedBound {
  public:
   static SortedBound Before(double score) { return {score, {}, kBeforeScore}; }
@@ -33,7 +33,7 @@ class SortedBound {
   static SortedBound Behind(const ScoredMember& member) { return {member.score, member.member, kBehindMember}; }
 
   double score() const { return score_; }
-  // Whether such a member stands before this place. `member` is only asked for where scores are equal.
+  // Whether a member sorts before this bound. `member` is called only if the scores are equal.
   template <typename F>
   bool IsBehind(double score, F&& member) const {
     if (score != score_) return score < score_;
@@ -41,7 +41,7 @@ class SortedBound {
     const int order = member().compare(member_);
     return order < 0 || (order == 0 && at_ == kBehindMember);
   }
-  // The same, or at this place.
+  // The same, but also true for a member at the bound.
   template <typename F>
   bool IsAtOrBehind(double score, F&& member) const {
     if (score != score_) return score < score_;
@@ -62,7 +62,7 @@ class SortedBlock : public PackedRows {
   using PackedRows::PackedRows;
   static SortedBlock Make(char* at, size_t room) { return SortedBlock(Initialize(at, room)); }
 
-  // What Find and Insert take of the member's hash.
+  // The bits of the member's hash that Find and Insert need.
   static uint8_t TagOf(uint64_t hash) { return static_cast<uint8_t>(hash >> 32); }
 
   // ---- Reading. The text of a member that is an integer is written to *scratch.
@@ -76,7 +76,7 @@ class SortedBlock : public PackedRows {
     return Member(CodeAt(place), PayloadAt(place), scratch);
   }
   ScoredMember At(uint32_t place, NumberText* scratch) const { return {MemberAt(place, scratch), ScoreAt(place)}; }
-  // Shows those of the places [begin, end), in order or in reverse. Faster than At for each.
+  // Visits the members [begin, end), in order or in reverse. Faster than calling At for each.
   template <typename F>
   void ForEach(uint32_t begin, uint32_t end, bool backwards, F&& fn) const {
     NumberText scratch;
@@ -93,13 +93,13 @@ class SortedBlock : public PackedRows {
       }
     }
   }
-  // How many stand before this place.
+  // The number of members before the bound.
   uint32_t CountBefore(const SortedBound& bound) const;
 
-  // ---- Changing. What is given is no view of this piece.
-  // The member is not here and belongs at `place`. False, and nothing has changed, if there is no room.
+  // ---- Changing. Arguments must not point into this block.
+  // The member must be new and belong at `place`. Returns false, and changes nothing, if it does not fit.
   bool Insert(uint32_t place, const ScoredMember& member, uint8_t tag);
-  // Gives the member at `place` another score, and the place where it then belongs. False likewise.
+  // Changes the score of the member at `place`, and moves it to keep the order. Fails like Insert.
   bool SetScore(uint32_t place, double score);
 
   // ---- Filling an empty block, in the given order. `scores` has one for each member, or is empty if all are zero.
@@ -115,7 +115,7 @@ class SortedBlock : public PackedRows {
     return member.size() <= kMostInside ? 0 : Outside::Footprint(member.size());
   }
   size_t WidthWith(double score) const { return WidthWithInteger(IntegerOf(score)); }
-  // The room that Insert needs.
+  // The capacity that Insert needs.
   size_t RoomWith(const ScoredMember& member) const {
     return RoomFor(size() + 1, used() + SizeOf(member.member), WidthWith(member.score));
   }

@@ -1,14 +1,13 @@
 // A large sorted set: a tree of packed members in the order of score and member, and an index that knows in which leaf
 // a member is.
 //
-// A leaf is a piece of about a kilobyte; inner nodes have for each child what it begins with and how many members there
-// are, so that ranks, ranges and their counts take logarithmic time. Each leaf has a number, which the index has for
-// its members: a leaf that is replaced changes one place, where the leaf of that number stands.
+// A leaf is a block of about a kilobyte. For each child, inner nodes store its lower bound and number of members, so
+// ranks, ranges and counts take logarithmic time. The index refers to leaves by number, so replacing a leaf updates
+// only one pointer, in the table of leaves.
 //
-// Trees are shared, not copied, as those of hashes are (storage/values/hash_tree.h): who changes a tree that others
-// read as well replaces the nodes on its way, once each. A share that is only read has no index.
+// Trees are copy-on-write, like those of hashes (storage/values/hash_tree.h). A read-only copy has no index.
 //
-// Thread: one changes; any may read and drop a share that it was given.
+// Thread: one writer; any thread may read and drop a reference that it holds.
 #ifndef SKEIN_STORAGE_VALUES_SORTED_TREE_H_
 #define SKEIN_STORAGE_VALUES_SORTED_TREE_H_
 
@@ -28,10 +27,10 @@ class SortedTree : public SharedTree<SortedTree> {
  public:
   using Visit = absl::FunctionRef<void(const ScoredMember&)>;
 
-  // An empty one with one owner. Whoever has a share gives it up with Drop.
+  // Creates an empty tree with one reference. Release each reference with Drop.
   static SortedTree* New();
-  // A tree of the same content that can be read in order, and no more: no Find, Scan or change. It costs nothing to who
-  // changes this one but the nodes that he changes.
+  // A copy that supports only reading in order: no Find, Scan or changes. A writer of the original then has to copy
+  // only the nodes that it changes.
   SortedTree* ShareToRead() const;
   // As those of SharedTree, including the index.
   static void Drop(SortedTree* tree);
@@ -40,29 +39,29 @@ class SortedTree : public SharedTree<SortedTree> {
 
   // ---- Reading. `hash` is HashKey(member).
   uint64_t size() const { return size_; }
-  // What it takes in memory, as the allocator counts; what it shares with others included.
+  // Allocated bytes, including shared parts.
   size_t bytes() const;
   bool Find(std::string_view member, uint64_t hash, double* score) const;
-  // Hints the memory that Find reads: first of the index, then of the leaf.
+  // Prefetches the memory that Find reads: first of the index, then of the leaf.
   void Prefetch(uint64_t hash) const { index_.Prefetch(hash); }
   void PrefetchLeaf(uint64_t hash) const;
-  // How many members stand before this place.
+  // The number of members before the bound.
   uint64_t CountBefore(const SortedBound& bound) const;
   // The member at this rank, < size().
   ScoredMember At(uint64_t rank, NumberText* scratch) const;
   void ForEach(Visit fn) const;
-  // Those of the ranks [begin, end), from the first on or from the last back.
+  // Visits the ranks [begin, end), in ascending or descending order.
   void ForEach(uint64_t begin, uint64_t end, bool backwards, Visit fn) const;
-  // From `cursor` on until about `count` members have been shown, in an order of their own. Returns where to go on, 0
-  // after the last. What is there from the first call (0) to the last is shown, whatever changes meanwhile.
+  // Visits about `count` members, in no particular order. Returns the next cursor, which is 0 at the start and the end.
+  // A member that exists throughout the scan is always visited.
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;
 
-  // ---- Changing. What is given holds no views of this tree.
+  // ---- Changing. Arguments must not point into this tree.
   // Sets the score of the member. True if it is new.
   bool Set(const ScoredMember& member, uint64_t hash);
   // False if there is no such member.
   bool Erase(std::string_view member, uint64_t hash);
-  // Those of the ranks [begin, end).
+  // Erases the ranks [begin, end).
   void EraseRange(uint64_t begin, uint64_t end);
 
  private:
@@ -78,7 +77,7 @@ class SortedTree : public SharedTree<SortedTree> {
   using Inner = Nodes::Inner;
   using Child = Nodes::Child;
   struct Path;
-  struct Plain {  // what the places of leaves own: nothing
+  struct Plain {  // the table of leaves holds no references
     static void Prefetch(uint64_t) {}
     static void Share(uint64_t) {}
     static void Drop(uint64_t) {}
@@ -90,9 +89,9 @@ class SortedTree : public SharedTree<SortedTree> {
   ~SortedTree() = default;
 
   // ---- Nodes (sorted_tree_nodes.cc)
-  // The child to which this place belongs.
+  // The child that contains the bound.
   static uint32_t IndexOf(const Inner& inner, const SortedBound& bound);
-  // The child of this rank, which becomes the rank within it.
+  // Finds the child that holds *rank, and makes *rank relative to it.
   static uint32_t IndexOf(const Inner& inner, uint64_t* rank);
   static void Show(const Node* node, uint64_t begin, uint64_t end, bool backwards, Visit fn);
   static uint64_t CountOf(const Node* node);
@@ -106,24 +105,24 @@ class SortedTree : public SharedTree<SortedTree> {
   void FreeNumber(uint32_t number);
   void BeginNumbers();
   void SetLeaf(Leaf* leaf);
-  // The places [begin, end) of a piece belong to another leaf than the index says.
+  // Updates the index after the members [begin, end) of a block have moved to another leaf.
   void Renumber(const SortedBlock& block, uint32_t begin, uint32_t end, uint32_t from, uint32_t to);
 
   // ---- Changing
-  // The nodes from the root to a leaf, each owned by this tree alone: `choose(inner)` says which child to take.
+  // Finds a path to a leaf, copying any shared nodes on it. `choose(inner)` selects each child.
   template <typename F>
   void Descend(Path* path, F&& choose);
   void DescendTo(const SortedBound& bound, Path* path);
   Node** PlaceOf(const Path& path, size_t depth);
-  // So many members more below each node on the way; wraps around for less.
+  // Adds `gained` to the member counts along the path. A decrease is passed as a wrapped-around value.
   void Count(const Path& path, uint64_t gained);
   void ReplaceLeaf(Path* path, Leaf* leaf);
   void Insert(const ScoredMember& member, uint64_t hash);
-  // The same, at a place in a leaf that is full.
+  // Inserts into a full leaf by splitting it.
   void Split(Path path, uint32_t place, const ScoredMember& member, uint64_t hash);
   void InsertChild(const Path& path, size_t depth, const Child& child);
   void EraseAt(Path* path, uint32_t place, uint64_t hash);
-  // After members have gone: joins small neighbours, gives back what is too much.
+  // After a removal: merges small neighbours and releases excess capacity.
   void Settle(Path* path);
   bool JoinLeaf(const Path& path);
   void RemoveFrom(Inner* inner, uint32_t at);
@@ -133,8 +132,8 @@ class SortedTree : public SharedTree<SortedTree> {
 
   uint64_t size_ = 0;
   uint64_t bytes_ = 0;         // of the nodes, and what they have outside
-  SharedArray<Plain> leaves_;  // by number; for a free one the next that is free
-  uint32_t free_numbers_ = 0;  // the first of them, counted from one
+  SharedArray<Plain> leaves_;  // by number; unused numbers form a free list
+  uint32_t free_numbers_ = 0;  // the head of the free list, plus one
   MemberIndex index_;
 };
 

@@ -1,4 +1,4 @@
-// What a SortedTree is made of: for its own sources.
+// The private types of SortedTree, shared by its source files.
 #ifndef SKEIN_STORAGE_VALUES_SORTED_TREE_NODES_H_
 #define SKEIN_STORAGE_VALUES_SORTED_TREE_NODES_H_
 
@@ -14,15 +14,15 @@
 
 namespace skein::storage {
 
-// Where one child ends and the next begins: a score, and the first bytes of a member where the score alone does not
-// tell them apart. Who holds one in a node owns it.
+// The boundary between two children: a score and, if that does not separate them, a prefix of a member. The node that
+// stores it owns it.
 class SortedTree::Separator {
  public:
   Separator() = default;
   // Between two members that follow each other.
   static Separator Between(const ScoredMember& before, const ScoredMember& behind);
 
-  // Whether the place belongs behind it.
+  // Whether the bound belongs after this separator.
   bool IsBefore(const SortedBound& bound) const {
     if (!has_text()) [[likely]] {
       return bound.IsAtOrBehind(std::bit_cast<double>(bits_), [] { return std::string_view(); });
@@ -44,7 +44,7 @@ class SortedTree::Separator {
   size_t bytes() const { return has_text() ? SharedBytes::Allocated(text()->view().size()) : 0; }
 
  private:
-  // No score is a NaN: those of this sign say where score and text stand, in the 48 bits that an address has.
+  // Scores are never NaN, so this NaN pattern tags a 48-bit pointer to a score and a prefix.
   static constexpr uint64_t kText = uint64_t{0xffff} << 48;
 
   explicit Separator(uint64_t bits) : bits_(bits) {}
@@ -55,13 +55,13 @@ class SortedTree::Separator {
   uint64_t bits_ = 0;
 };
 
-// What an inner node has for a child.
+// The summary that an inner node stores for each child.
 struct SortedTree::Sum {
   void Share() const { begin.Share(); }
   void Drop() const { begin.Drop(); }
   void Relocate(Relocator* relocator) { begin.Relocate(relocator); }
 
-  Separator begin;  // the first child of a node has none: what is before the others is its
+  Separator begin;  // unset for the first child, which holds everything before the second
   uint64_t members = 0;
 };
 
@@ -91,7 +91,7 @@ struct SortedTree::Path {
 };
 
 inline SortedTree::Node* SortedTree::OwnNode(Node** place) {
-  // Pairs with the release of who dropped its share: what it read is read before this is changed.
+  // Pairs with the release in another thread's drop, so that its reads happen before the node changes.
   if ((*place)->owners.load(std::memory_order_acquire) == 1) return *place;
   Node* const node = Nodes::Own(place);
   if (node->level == 0) SetLeaf(static_cast<Leaf*>(node));

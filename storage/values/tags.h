@@ -1,5 +1,4 @@
-// Eight bits of a hash each, side by side: who looks for a name compares eight of them at a time, and then only the
-// names that have its tag.
+// Arrays of 8-bit hash tags. A lookup compares eight tags at a time, and then only the names whose tag matches.
 #ifndef SKEIN_STORAGE_VALUES_TAGS_H_
 #define SKEIN_STORAGE_VALUES_TAGS_H_
 
@@ -8,7 +7,7 @@
 
 namespace skein::storage {
 
-// Reads up to so many bytes beyond the last tag.
+// A search may read this many bytes beyond the last tag.
 inline constexpr uint32_t kTagsOverread = 7;
 
 // The first place that has this tag and that `matches`; -1: none does.
@@ -20,7 +19,7 @@ int FindTagged(const char* tags, uint32_t count, uint8_t tag, F&& matches) {
     uint64_t eight;
     std::memcpy(&eight, tags + base, sizeof(eight));
     const uint64_t differing = eight ^ wanted;
-    // The high bit of each byte that is zero, and perhaps of some behind the first: they are compared anyway.
+    // Sets the high bit of each zero byte. False positives after the first are harmless, because matches are verified.
     uint64_t hits = (differing - kOnes) & ~differing & kHighs;
     for (; hits != 0; hits &= hits - 1) {
       const uint32_t place = base + static_cast<uint32_t>(__builtin_ctzll(hits)) / 8;

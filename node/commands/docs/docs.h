@@ -1,5 +1,5 @@
-// What COMMAND DOCS says of a command, and the tips of COMMAND INFO: nothing that the program acts by. It is written in
-// the *.txt of this folder, a file for each group of commands; README.md says how.
+// The text of COMMAND DOCS and the tips of COMMAND INFO. Neither affects behaviour. The source is one *.txt file in
+// this folder for each command group; see README.md.
 #ifndef SKEIN_NODE_COMMANDS_DOCS_DOCS_H_
 #define SKEIN_NODE_COMMANDS_DOCS_DOCS_H_
 
@@ -10,13 +10,13 @@
 
 namespace skein::node {
 
-// An argument. What is empty is left out of the reply.
+// An argument. Empty fields are omitted from the reply.
 struct ArgDoc {
   std::string_view name;
   std::string_view type;                // "key", "string", "integer", "pure-token", "oneof", "block", "unix-time", …
-  std::string_view token;               // the literal word that stands before the value; a pure-token is nothing else
+  std::string_view token;               // the keyword before the value, or all of a pure-token
   std::vector<std::string_view> flags;  // "optional", "multiple", "multiple_token"
-  int key_spec_index = -1;              // which of the row's key specifications finds it; -1: none
+  int key_spec_index = -1;              // index into the command's key specifications; -1: none
   std::string_view since;
   std::vector<ArgDoc> arguments;  // of a "oneof" or a "block"
 };

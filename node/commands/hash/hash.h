@@ -1,4 +1,4 @@
-// The hash commands' functions; the rows are in hash.cc.
+// The hash commands' handlers. Their table is in hash.cc.
 #ifndef SKEIN_NODE_COMMANDS_HASH_HASH_H_
 #define SKEIN_NODE_COMMANDS_HASH_HASH_H_
 

@@ -1,4 +1,4 @@
-// What the commands on times of fields share: reading their words, and the hash that they change.
+// Argument parsing and lookups for the commands on hash field expiration.
 #ifndef SKEIN_NODE_COMMANDS_HASH_HASH_FIELDS_H_
 #define SKEIN_NODE_COMMANDS_HASH_HASH_FIELDS_H_
 
@@ -15,7 +15,7 @@
 
 namespace skein::node {
 
-// The latest time at which a field may go, in the year 4199, as in Redis.
+// The latest expiration time of a field, in the year 4199, as in Redis.
 inline constexpr storage::UnixMillis kLastFieldExpiry = (storage::UnixMillis{1} << 46) - 1;
 
 // Reads a time: `text` in seconds or milliseconds, counted from `base`. False: the error has been written.
@@ -35,8 +35,7 @@ inline bool ParseFieldExpiry(Call& call, std::string_view text, bool seconds, st
   return false;
 }
 
-// Reads "FIELDS numfields field ..." of a command that has nothing else behind its key. False: the error has been
-// written.
+// Parses "FIELDS numfields field ..." when nothing else follows the key. On failure, writes the error reply.
 inline bool ParseFieldsAlone(Call& call, Args* fields) {
   int64_t count = 0;
   *fields = call.argv.subspan(4);
@@ -52,9 +51,9 @@ inline bool ParseFieldsAlone(Call& call, Args* fields) {
   return false;
 }
 
-// Reads "numfields field ..." behind a FIELDS that may have other words behind it, `words` a field: argv[*i] is
-// "FIELDS", and then the last of its words. `wrong_count`: the error where numfields is no number above 0. False: the
-// error has been written.
+// Parses "FIELDS numfields field ..." at argv[*i] when options may follow, and leaves *i at its last argument. Each
+// field takes `words` arguments. `wrong_count` is the error for a numfields that is not a positive integer. On failure,
+// writes the error reply.
 inline bool ParseFieldsAmong(Call& call, size_t words, std::string_view wrong_count, size_t* i, Args* fields) {
   int64_t count = 0;
   if (!ParseInt64(call.argv[*i + 1], &count) || count < 1 || count > std::numeric_limits<int>::max()) {
@@ -72,15 +71,14 @@ inline bool ParseFieldsAmong(Call& call, size_t words, std::string_view wrong_co
   return true;
 }
 
-// Whether the key may hold a hash; if it holds something else, the reply is WRONGTYPE. Redis looks before it reads the
-// other words.
+// Replies WRONGTYPE and returns false if the key has another type. Redis checks this before parsing other arguments.
 inline bool MayBeHash(Call& call) {
   bool refused;
   AsHash(call, FindToWrite(call, call.key(1)), &refused);
   return !refused;
 }
 
-// The hash, if there is one, without those of the fields whose time has come.
+// Deletes the expired ones among `fields`, and returns the hash if it still exists.
 inline std::optional<LiveHash> FindToChange(Call& call, const storage::Key& key, Args fields) {
   call.shard->expiration().ExpireFields(call.caller.db, key, fields);
   const storage::Entry* const entry = call.shard->Find(call.caller.db, key, Touch::kNo);
@@ -88,7 +86,7 @@ inline std::optional<LiveHash> FindToChange(Call& call, const storage::Key& key,
   return LiveHash(call, *entry);
 }
 
-// The fields, which are there, go at this time; at once if it has passed.
+// Sets the expiration time of existing fields, or deletes them if that time has passed.
 inline void SetExpiry(Call& call, const storage::Key& key, storage::UnixMillis at, Args fields) {
   if (fields.empty()) return;
   if (at <= call.shard->now()) {
@@ -99,10 +97,10 @@ inline void SetExpiry(Call& call, const storage::Key& key, storage::UnixMillis a
   }
 }
 
-// The fields that a command changes, each once: it may name one twice.
+// The distinct fields that a command changes. A command may name a field twice.
 class ChangedFields {
  public:
-  // Of so many that it names.
+  // `named`: the number of fields in the command.
   explicit ChangedFields(size_t named) : several_(named > 1) {}
   bool Has(std::string_view field) const { return several_ && seen_.contains(field); }
   void Add(std::string_view field) {

@@ -1,4 +1,4 @@
-// What the hash commands share: the hash of a key, without the fields whose time has come.
+// Hash lookups that hide expired fields.
 #ifndef SKEIN_NODE_COMMANDS_HASH_HASH_LOOKUP_H_
 #define SKEIN_NODE_COMMANDS_HASH_HASH_LOOKUP_H_
 
@@ -11,7 +11,7 @@
 
 namespace skein::node {
 
-// A hash as a command sees it. A field whose time has come is not there any more, though only the primary deletes it.
+// A hash as a command sees it. Expired fields count as missing, although only the primary deletes them.
 class LiveHash {
  public:
   LiveHash(const Call& call, const storage::Entry& entry)
@@ -38,7 +38,7 @@ class LiveHash {
     shard_->expiration().OmitExpired(db_, *entry_, pair.field);
     return false;
   }
-  // Whether a field may go by itself.
+  // Whether any field may have an expiration time.
   bool timed() const { return hash_.expires(); }
   const storage::Hash& all() const { return hash_; }
 
@@ -49,8 +49,7 @@ class LiveHash {
   const uint32_t db_;
 };
 
-// The hash of an entry that a command has found. Nothing if there is none (`entry` null), or if it holds something
-// else: then *refused is set, and the reply is WRONGTYPE.
+// Returns nullopt if `entry` is null or not a hash. In the latter case, sets *refused and replies WRONGTYPE.
 inline std::optional<LiveHash> AsHash(Call& call, const storage::Entry* entry, bool* refused) {
   *refused = entry != nullptr && entry->type() != storage::ValueType::kHash;
   if (*refused) call.reply->WrongType();

@@ -1,4 +1,4 @@
-// The list commands' functions; the rows are in list.cc.
+// The list commands' handlers. Their table is in list.cc.
 #ifndef SKEIN_NODE_COMMANDS_LIST_LIST_H_
 #define SKEIN_NODE_COMMANDS_LIST_LIST_H_
 

@@ -1,4 +1,4 @@
-// What the list commands share: the list of a key, and its elements in replies.
+// Lookup and reply helpers for list commands.
 #ifndef SKEIN_NODE_COMMANDS_LIST_LIST_LOOKUP_H_
 #define SKEIN_NODE_COMMANDS_LIST_LIST_LOOKUP_H_
 
@@ -9,8 +9,7 @@
 
 namespace skein::node {
 
-// The list of an entry that a command has found. Nothing if there is none (`entry` null), or if it holds something
-// else: then *refused is set, and the reply is WRONGTYPE.
+// Returns nullopt if `entry` is null or not a list. In the latter case, sets *refused and replies WRONGTYPE.
 inline std::optional<storage::List> AsList(Call& call, const storage::Entry* entry, bool* refused) {
   *refused = entry != nullptr && entry->type() != storage::ValueType::kList;
   if (*refused) call.reply->WrongType();

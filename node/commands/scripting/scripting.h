@@ -10,7 +10,7 @@ namespace skein::node {
 
 std::span<const CommandSpec> FunctionSubcommands();
 
-// Of SCRIPT KILL and FUNCTION KILL, on every loop.
+// The part of SCRIPT KILL and FUNCTION KILL that runs on every loop.
 void KillRunning(Call& call, bool functions);
 // Whether nothing follows the subcommand but SYNC or ASYNC.
 bool HasFlushMode(Args argv);

@@ -1,4 +1,4 @@
-// Free text as a value of INFO: paths, names and error messages, some of which others have written.
+// Makes untrusted text, such as paths, names and error messages, safe as an INFO value.
 #ifndef SKEIN_NODE_COMMANDS_SERVER_INFO_VALUE_H_
 #define SKEIN_NODE_COMMANDS_SERVER_INFO_VALUE_H_
 
@@ -7,8 +7,8 @@
 
 namespace skein::node {
 
-// One line, and never taken for a list of "name=value": clients split every value that holds both "," and "=", and some
-// fail on the whole answer where a part is no pair. Such a text shows semicolons for its commas.
+// Returns one line. If the text contains both "," and "=", commas become semicolons: clients would parse it as
+// "name=value" pairs, and some reject the whole reply if a part is not a pair.
 inline std::string InfoValue(std::string text) {
   std::replace_if(
       text.begin(), text.end(), [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');

@@ -19,9 +19,9 @@ class CommandLatency {
  public:
   void Add(const std::vector<LatencyCount>& counts);
   uint64_t calls() const { return calls_; }
-  // The time, in microseconds, within which so many of a hundred calls were done.
+  // In microseconds.
   double Percentile(double percent) const;
-  // How many took no longer than this.
+  // The number of calls that took at most this long.
   uint64_t CallsWithin(double micros) const;
   TimeHistogram Histogram() const;
 
@@ -30,7 +30,7 @@ class CommandLatency {
   uint64_t calls_ = 0;
 };
 
-// By full name ("client|list"); those that were called.
+// The commands that have been called, by full name ("client|list").
 std::map<std::string, CommandLatency> LatenciesOf(const Figures& figures);
 
 void LatencyHistogram(Call& call);

@@ -1,4 +1,4 @@
-// LATENCY GRAPH and LATENCY DOCTOR: what the monitor has seen, for people.
+// The human-readable reports of LATENCY GRAPH and LATENCY DOCTOR.
 #ifndef SKEIN_NODE_COMMANDS_SERVER_LATENCY_REPORT_H_
 #define SKEIN_NODE_COMMANDS_SERVER_LATENCY_REPORT_H_
 
@@ -11,11 +11,11 @@
 
 namespace skein::node {
 
-// Columns of characters, a sample each, with its age at `now` (Unix seconds) below; as redis-server draws them. There
-// are samples.
+// Draws one column for each sample, labelled with its age at `now` (Unix seconds), as Redis does. The history must not
+// be empty.
 std::string DrawLatencies(std::string_view event, const LatencyHistory& history, int64_t now);
 
-// What has been seen, and what helps against it here.
+// Describes the latency events, and gives advice for this configuration.
 std::string ReportLatencies(const LatencyHistories& all, const Config& config, int64_t now);
 
 }  // namespace skein::node

@@ -12,7 +12,7 @@
 
 namespace skein::node {
 
-// 0 if `whole` is.
+// Returns 0 if `whole` is 0.
 inline double RatioOf(uint64_t part, uint64_t whole) {
   return whole == 0 ? 0.0 : static_cast<double>(part) / static_cast<double>(whole);
 }
@@ -27,7 +27,7 @@ struct MemoryUse {
         peak(PeakMemory(used)) {}
 
   uint64_t overhead() const { return used - std::min(used, data); }
-  // Of what has been allocated since startup, as in Redis.
+  // Relative to the memory allocated since startup, as in Redis.
   double data_percent() const { return 100 * RatioOf(data, std::max(data, used - std::min(used, startup))); }
   double peak_percent() const { return 100 * RatioOf(used, peak); }
 

@@ -16,7 +16,7 @@ class ReplicaLockoutCheck {
  public:
   explicit ReplicaLockoutCheck(const Node* node) : node_(node), before_(Obstacle()) {}
 
-  // Called after the change. Logs a warning if it has caused an obstacle, and the node's shard has replicas.
+  // Call it after the change. Logs a warning if the shard has replicas and the change locks them out.
   void Finish() const;
 
  private:

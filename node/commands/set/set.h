@@ -1,4 +1,4 @@
-// The set commands' functions; the rows are in set.cc.
+// The set commands' handlers. Their table is in set.cc.
 #ifndef SKEIN_NODE_COMMANDS_SET_SET_H_
 #define SKEIN_NODE_COMMANDS_SET_SET_H_
 

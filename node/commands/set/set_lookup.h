@@ -1,4 +1,4 @@
-// What the set commands share: the set of a key.
+// Lookup helper for set commands.
 #ifndef SKEIN_NODE_COMMANDS_SET_SET_LOOKUP_H_
 #define SKEIN_NODE_COMMANDS_SET_SET_LOOKUP_H_
 
@@ -9,8 +9,7 @@
 
 namespace skein::node {
 
-// The set of an entry that a command has found. Nothing if there is none (`entry` null), or if it holds something else:
-// then *refused is set, and the reply is WRONGTYPE.
+// Returns nullopt if `entry` is null or not a set. In the latter case, sets *refused and replies WRONGTYPE.
 inline std::optional<storage::Set> AsSet(Call& call, const storage::Entry* entry, bool* refused) {
   *refused = entry != nullptr && entry->type() != storage::ValueType::kSet;
   if (*refused) call.reply->WrongType();

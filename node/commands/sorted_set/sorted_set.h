@@ -1,4 +1,4 @@
-// The sorted set commands' functions; the rows are in sorted_set.cc.
+// The sorted set commands' handlers. Their table is in sorted_set.cc.
 #ifndef SKEIN_NODE_COMMANDS_SORTED_SET_SORTED_SET_H_
 #define SKEIN_NODE_COMMANDS_SORTED_SET_SORTED_SET_H_
 

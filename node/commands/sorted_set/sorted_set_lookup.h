@@ -1,4 +1,4 @@
-// What the sorted set commands share: the sorted set of a key, and how members are shown.
+// Lookup and reply helpers for sorted set commands.
 #ifndef SKEIN_NODE_COMMANDS_SORTED_SET_SORTED_SET_LOOKUP_H_
 #define SKEIN_NODE_COMMANDS_SORTED_SET_SORTED_SET_LOOKUP_H_
 
@@ -10,8 +10,7 @@
 
 namespace skein::node {
 
-// The sorted set of an entry that a command has found. Nothing if there is none (`entry` null), or if it holds
-// something else: then *refused is set, and the reply is WRONGTYPE.
+// Returns nullopt if `entry` is null or not a sorted set. In the latter case, sets *refused and replies WRONGTYPE.
 inline std::optional<storage::SortedSet> AsSortedSet(Call& call, const storage::Entry* entry, bool* refused) {
   *refused = entry != nullptr && entry->type() != storage::ValueType::kSortedSet;
   if (*refused) call.reply->WrongType();
@@ -19,13 +18,13 @@ inline std::optional<storage::SortedSet> AsSortedSet(Call& call, const storage::
   return storage::SortedSet(*entry);
 }
 
-// The same of the command's first key, which it only reads.
+// The same, after looking up the command's first key for reading.
 inline std::optional<storage::SortedSet> ReadSortedSet(Call& call, bool* refused) {
   return AsSortedSet(call, FindToRead(call, call.key(1)), refused);
 }
 
-// The head of a reply of so many members, and one of them. With their scores they are pairs in RESP3, and else follow
-// each other.
+// These write the array header for `count` members, and one member. With scores, RESP3 has pairs and RESP2 a flat
+// array.
 inline void MembersHead(Call& call, size_t count, bool with_scores) {
   call.reply->Array(with_scores && call.reply->resp() == 2 ? 2 * count : count);
 }

@@ -22,7 +22,7 @@ class AcknowledgedRuns {
 
   std::span<const storage::StreamRun> runs() const { return runs_; }
   uint64_t count() const { return count_; }
-  // New ones, which hold once the runs have been removed.
+  // Newly found ranges, which are valid once the runs have been removed.
   std::span<const storage::StreamIdRange> pending_ranges() const { return pending_ranges_; }
   // The work that it took: entries looked at, plus ranges counted.
   uint64_t steps() const { return steps_; }
@@ -36,7 +36,7 @@ class AcknowledgedRuns {
   // How many of the entries [next_, last) are pending in the group.
   uint64_t PendingBefore(const storage::ConsumerGroup& group, uint64_t last);
   void Take(uint64_t index, uint64_t count);
-  // Each of these decides some entries, and moves next_ behind them.
+  // Each of these classifies some entries, and advances next_ past them.
   void TakeAcknowledgedRun();
   void SkipPendingRuns();
   void TakeFromMixedEntries();

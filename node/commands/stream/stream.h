@@ -63,19 +63,18 @@ void RunXdelex(Call& call);
 // stream.cc. Where these return false, the error is in the reply.
 namespace streams {
 
-// The stream of an entry that a command has found. Nothing if there is none (`entry` null), or if it holds something
-// else: then *refused is set, and the reply is WRONGTYPE.
+// Returns nullopt if `entry` is null or not a stream. In the latter case, sets *refused and replies WRONGTYPE.
 std::optional<storage::Stream> AsStream(Call& call, const storage::Entry* entry, bool* refused);
-// Always false.
+// Writes the error reply and returns false.
 bool Refuse(Call& call, std::string_view error);
 bool ParseNumber(Call& call, std::string_view word, int64_t* number);
 // "milliseconds-sequence", or the milliseconds alone, which get `default_sequence`.
 bool ParseId(Call& call, std::string_view word, storage::StreamId* id, uint64_t default_sequence = 0);
 // The same without an error reply.
 bool IsId(std::string_view word, storage::StreamId* id, uint64_t default_sequence = 0);
-// One end of a range, as the outermost id that is inside: an id, "(id", "-" or "+".
+// Parses an ID, "(id", "-" or "+" into an inclusive bound.
 bool ParseBound(Call& call, std::string_view word, bool upper, storage::StreamId* id);
-// For options of a subcommand that make no sense. Always false.
+// Writes the error for invalid options of a subcommand, and returns false.
 bool RefuseSubcommand(Call& call, std::string_view container);
 
 void ReplyId(Call& call, storage::StreamId id);

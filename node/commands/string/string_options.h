@@ -1,4 +1,4 @@
-// What the commands that set strings share: their options, and the conditions on what a key holds.
+// The options and conditions of SET and related commands.
 #ifndef SKEIN_NODE_COMMANDS_STRING_STRING_OPTIONS_H_
 #define SKEIN_NODE_COMMANDS_STRING_STRING_OPTIONS_H_
 
@@ -25,10 +25,10 @@ struct ValueCondition {
   Kind kind = Kind::kNone;
   std::string_view operand;
 
-  // Reads the word; false: it is none of them.
+  // Returns false if the argument is not one of these keywords.
   bool Read(std::string_view word);
-  // Whether a value of this kind satisfies it; `entry` null: there is none. The error is written if the operand is no
-  // digest, and then *refused is set.
+  // Evaluates the condition; `entry` is null for a missing key. For a malformed digest, writes the error and sets
+  // *refused.
   bool Holds(Call& call, const storage::Entry* entry, bool* refused) const;
 };
 
@@ -39,21 +39,22 @@ struct SetOptions {
   bool seconds = false, absolute = false;
 
   bool has_expire() const { return expire.data() != nullptr; }
-  // Takes the option at argv[*i], which then is the last of its words. False: it is none, or goes not with the others.
+  // Parses the option at argv[*i], and leaves *i at its last argument. Returns false if it is unknown or conflicts with
+  // an earlier one.
   bool Take(Args argv, size_t* i, SetWords words);
   // The same for all from argv[first] on. False: a syntax error.
   bool TakeAll(Args argv, size_t first, SetWords words);
-  // When the key expires; kNoExpiry: nothing was said. Nothing: the error has been written.
+  // The expiration time, or kNoExpiry if none was given. On failure, writes the error reply.
   std::optional<storage::UnixMillis> ExpireTime(Call& call) const;
 
  private:
   bool TakeExpire(std::string_view number, bool in_seconds, bool is_absolute);
 };
 
-// The absolute time that an expiry argument means. Nothing: the error has been written.
+// The absolute time that an expiry argument means. On failure, writes the error reply.
 std::optional<storage::UnixMillis> ExpireTime(Call& call, std::string_view text, bool seconds, bool absolute);
 
-// 64 bits of a string, as DIGEST gives them.
+// The 64-bit hash that DIGEST returns.
 uint64_t ValueDigest(const storage::Entry& entry);
 
 }  // namespace skein::node

@@ -4,7 +4,7 @@
 // in a shared page goes into a small patch in front of it instead. The next write merges the patch if it is full, or if
 // the page is no longer shared. Pages that were never written do not exist.
 //
-// Thread: one changes; any may read and drop a share that it was given.
+// Thread: one writer; any thread may read and drop a reference that it holds.
 #ifndef SKEIN_STORAGE_MODULES_BLOOM_PAGED_BITS_H_
 #define SKEIN_STORAGE_MODULES_BLOOM_PAGED_BITS_H_
 

@@ -18,7 +18,7 @@ namespace skein::storage::json {
 
 struct Node;
 
-// A share in a node, with the totals of its subtree. Copying a Link does not take another share.
+// A counted reference to a node, with the totals of its subtree. Copying a Link does not increment the count.
 struct Link {
   Node* node = nullptr;
   uint64_t label = 0;      // of the first leaf, in a sequence that is searched by label
