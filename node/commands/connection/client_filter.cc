@@ -11,7 +11,6 @@
 #include "node/api/node.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
-#include "storage/shard/effect_rows.h"
 
 namespace skein::node {
 namespace {
