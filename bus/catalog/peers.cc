@@ -5,12 +5,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/state/ids.h"
+#include "storage/base/backoff.h"
 
 namespace skein::bus::catalog {
 namespace {
 
 constexpr int64_t kNoProbe = INT64_MAX;
-constexpr int64_t kFirstBackoffMs = 200, kMaxBackoffMs = 10'000;
+constexpr storage::Backoff<int64_t> kProbeBackoffMs{200, 10'000};
 // Repairs what an overtaken status has hidden.
 constexpr int64_t kIdleProbeMs = 5000;
 constexpr int kMaxProbesAtOnce = 16;
@@ -70,7 +71,7 @@ const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogStatu
     peer.probe_ms = kNoProbe;
     peer.backoff_ms = 0;
   } else if (peer.probe_ms == kNoProbe) {
-    peer.probe_ms = host_->NowMs() + kFirstBackoffMs;
+    peer.probe_ms = host_->NowMs() + kProbeBackoffMs.first;
   }
   return &peer;
 }
@@ -121,7 +122,7 @@ void Peers::Probe() {
   int left = kMaxProbesAtOnce;
   for (auto& [id, peer] : peers_) {
     if (!peer.reachable || now < peer.probe_ms) continue;
-    peer.backoff_ms = std::clamp(2 * peer.backoff_ms, kFirstBackoffMs, kMaxBackoffMs);
+    peer.backoff_ms = kProbeBackoffMs.Next(peer.backoff_ms);
     peer.probe_ms = now + peer.backoff_ms;
     Send(id, ProbeMessage());
     if (--left == 0) return;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/base/backoff.h"
+
 namespace skein::bus::catalog {
 namespace {
 constexpr int64_t kLongestRequestMs = 60'000;
@@ -11,7 +13,7 @@ constexpr int64_t kResendMs = 200;
 constexpr int64_t kYieldMs = 200;
 // How long a reply waits for reachable members beyond the quorum.
 constexpr int64_t kSpreadMs = 2000;
-constexpr uint32_t kMostBackoffDoublings = 6;
+constexpr storage::Backoff<uint64_t> kProposalBackoffMs{4, 256};
 
 // Repeating a large request that is in doubt then sends next to nothing.
 Changes WithoutUnchanged(const Changes& changes, const Entries& entries) {
@@ -178,7 +180,7 @@ void Proposer::Spread() {
 
 void Proposer::BackOff() {
   phase_ = Phase::kIdle;
-  const uint64_t window = uint64_t{4} << std::min(failures_, kMostBackoffDoublings);
+  const uint64_t window = kProposalBackoffMs.Delay(failures_);
   failures_ = std::min<uint32_t>(failures_ + 1, 1000);
   not_before_ms_ = std::max(not_before_ms_, host_->NowMs() + 1 + static_cast<int64_t>(random_->Below(window)));
 }

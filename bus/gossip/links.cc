@@ -10,6 +10,7 @@
 #include "bus/gossip/heartbeat.h"
 #include "bus/gossip/identity.h"
 #include "bus/state/invariants.h"
+#include "storage/base/backoff.h"
 
 namespace skein::bus {
 namespace {
@@ -104,7 +105,7 @@ void PeerLinks::LostOut(OutLink* out) {
   if (was_bound) {
     out->failures = 0;
   } else {
-    wait = std::min<int64_t>(kMaxBackoffMs, 50 << std::min<uint32_t>(out->failures, 8));
+    wait = storage::Backoff<int64_t>{50, kMaxBackoffMs}.Delay(out->failures);
     wait += static_cast<int64_t>(random_.Below(wait / 2 + 1));
     ++out->failures;
   }

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "bus/state/announced.h"
+#include "storage/base/backoff.h"
 
 namespace skein::bus {
 namespace {
@@ -67,7 +68,7 @@ void SeedSearch::Look(bool no_slots) {
     return;
   }
   // What is known is tried first; and many nodes that start together do not ask at once.
-  int64_t wait = alone ? std::min(kLongestWaitMs, kFirstWaitMs << std::min<uint32_t>(rounds_, 10)) : kSeldomMs;
+  int64_t wait = alone ? storage::Backoff<int64_t>{kFirstWaitMs, kLongestWaitMs}.Delay(rounds_) : kSeldomMs;
   if (++rounds_ == 1) wait = table_->size() == 1 ? kFirstWaitMs / 4 : std::min<int64_t>(clock_.timeout(), 1000);
   next_ms_ = clock_.now() + wait / 2 + static_cast<int64_t>(random_->Below(static_cast<uint64_t>(wait) + 1));
   if (rounds_ > 1) left_.assign(options_->seeds.begin(), options_->seeds.end());

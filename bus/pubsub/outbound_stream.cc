@@ -7,13 +7,15 @@
 #include <utility>
 
 #include "proto/bus.pb.h"
+#include "storage/base/backoff.h"
 
 namespace skein::bus {
 namespace {
 
 // Allows for clocks that run at different rates.
 constexpr int64_t kUsableLeaseMs = kInterestLeaseMs * 9 / 10;
-constexpr int64_t kFirstRetryMs = 50, kLastRetryMs = 2000, kPollAfterMs = 2000;
+constexpr storage::Backoff<int64_t> kStreamBackoffMs{50, 2000};
+constexpr int64_t kPollAfterMs = 2000;
 constexpr size_t kLinkQueueBytes = 4 * kBatchBytes;
 // What a frame, and a message that is filtered, cost the bus thread, in bytes that it could copy instead.
 constexpr int64_t kFrameCost = 2048, kFilterCost = 64;
@@ -243,13 +245,13 @@ void OutboundStream::Dial(LinkId link) {
 void OutboundStream::OnLinkUp(int64_t now_ms) {
   state_ = State::kUp;
   used_ms_ = now_ms;
-  retry_ms_ = now_ms + kFirstRetryMs;  // in case it breaks at once
+  retry_ms_ = now_ms + kStreamBackoffMs.first;  // in case it breaks at once
   if (legacy_) retry_delay_ms_ = 0;
 }
 
 void OutboundStream::OnLinkDown(size_t unsent_frames, int64_t now_ms) {
   if (state_ != (legacy_ ? State::kUp : State::kOpen)) {
-    retry_delay_ms_ = std::clamp(2 * retry_delay_ms_, kFirstRetryMs, kLastRetryMs);
+    retry_delay_ms_ = kStreamBackoffMs.Next(retry_delay_ms_);
   }
   retry_ms_ = std::max(now_ms + retry_delay_ms_, retry_ms_);
   if (legacy_) parts_->counters.dropped += unsent_frames + (framer_.done() ? 0 : 1);

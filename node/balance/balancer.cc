@@ -12,6 +12,7 @@
 #include "node/balance/drain_forecast.h"
 #include "node/balance/planner.h"
 #include "node/migration/messages.h"
+#include "storage/base/backoff.h"
 
 namespace skein::node {
 namespace {
@@ -20,8 +21,7 @@ using bus::GroupStage;
 using bus::TopologyNode;
 
 // After a failure: doubled with each further one, up to 16 s.
-constexpr int64_t kFirstRetryMs = 500;
-constexpr uint32_t kMostDoublings = 5;
+constexpr storage::Backoff<int64_t> kBalancerBackoffMs{500, 16'000};
 // A failover that does not succeed holds writes back for 5 s.
 constexpr int64_t kFailoverAgainMs = 15000;
 constexpr int64_t kFilledAgainMs = 1000;
@@ -240,7 +240,7 @@ void Balancer::Failed(int64_t now_ms, std::string why) {
       why.begin(), why.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
   LOG_IF(WARNING, why != last_error_) << "balancing: slot migration failed and will be retried: " << why;
   last_error_ = std::move(why);
-  retry_ms_ = now_ms + (kFirstRetryMs << std::min(failures_++, kMostDoublings));
+  retry_ms_ = now_ms + kBalancerBackoffMs.Delay(failures_++);
   ++turn_;
 }
 

@@ -6,6 +6,7 @@
 #include "node/api/refusals.h"
 #include "node/forward/peers.h"
 #include "node/forward/request_queue.h"
+#include "storage/base/backoff.h"
 
 namespace skein::node {
 namespace {
@@ -127,7 +128,7 @@ void RequestQueue::Recover() {
     if (in_flight_ != 0 || order_.confirming()) return;
   }
   rested_ = true;
-  context_->agenda->Sleep(s_, std::min(kLongestRestMs, int64_t{1} << std::min(rounds_, 16u)));
+  context_->agenda->Sleep(s_, storage::Backoff<int64_t>{1, kLongestRestMs}.Delay(rounds_));
 }
 
 bool RequestQueue::HasTimedOut() {

@@ -10,11 +10,13 @@
 #include <vector>
 
 #include "node/replication/loop_replication.h"
+#include "storage/base/backoff.h"
 
 namespace skein::node {
 namespace {
 
-constexpr std::chrono::milliseconds kMinPollInterval(1), kMaxPollInterval(32);
+constexpr storage::Backoff<std::chrono::milliseconds> kCommitPolls{std::chrono::milliseconds(1),
+                                                                   std::chrono::milliseconds(32)};
 
 struct CommitGoal {
   uint32_t shard;
@@ -60,7 +62,7 @@ uint64_t CommitWait::Replacements() const {
 absl::Status CommitWait::Await(absl::FunctionRef<absl::Status()> keep_waiting) const {
   std::vector<CommitGoals> open(node_->loops().count());
   for (uint32_t shard = 0; shard < node_->shard_count(); ++shard) open[node_->LoopOf(shard)].push_back({shard});
-  for (auto pause = kMinPollInterval;; pause = std::min(2 * pause, kMaxPollInterval)) {
+  for (auto pause = kCommitPolls.first;; pause = kCommitPolls.Next(pause)) {
     // Also before the first poll, so that a busy stream costs a loop at most one message per millisecond.
     std::this_thread::sleep_for(pause);
     std::vector<std::future<CommitGoals>> answers(open.size());
@@ -71,7 +73,7 @@ absl::Status CommitWait::Await(absl::FunctionRef<absl::Status()> keep_waiting) c
     absl::Status status;
     for (uint32_t loop = 0; loop < open.size(); ++loop) {
       if (!answers[loop].valid()) continue;
-      while (answers[loop].wait_for(kMaxPollInterval) == std::future_status::timeout) {
+      while (answers[loop].wait_for(kCommitPolls.max) == std::future_status::timeout) {
         if (status.ok()) status = keep_waiting();
       }
       open[loop] = answers[loop].get();

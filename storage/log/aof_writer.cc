@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/backoff.h"
 #include "storage/base/runbook.h"
 
 namespace skein::storage {
@@ -237,7 +238,7 @@ bool AofWriter::TryAgain(const absl::Status& status, int* tries_when_stopping, s
   } else {
     parker_.Park(*pause);
   }
-  *pause = std::min(*pause * 2, options_.retry_last);
+  *pause = Backoff<std::chrono::nanoseconds>{options_.retry_first, options_.retry_last}.Next(*pause);
   return true;
 }
 

@@ -342,9 +342,9 @@ void SaverImpl::Finished(const Request& request, const absl::Status& result, uin
     if (result.ok()) {
       status_.last_save = WallClock();
       status_.changes_at_save = changes;
-      rdb_back_off_.Worked();
+      rdb_back_off_.Reset();
     } else {
-      rdb_back_off_.Failed(env_.retry, env_.retry);
+      rdb_back_off_.OnFailure({env_.retry, env_.retry});
     }
   }
   if (request.kind == Kind::kRewrite && !cancelled) {
@@ -352,11 +352,11 @@ void SaverImpl::Finished(const Request& request, const absl::Status& result, uin
     status_.last_rewrite_seconds = seconds;
     status_.consecutive_rewrite_failures = result.ok() ? 0 : status_.consecutive_rewrite_failures + 1;
     if (result.ok()) {
-      rewrite_back_off_.Worked();
-      revive_back_off_.Worked();
+      rewrite_back_off_.Reset();
+      revive_back_off_.Reset();
     } else {
-      rewrite_back_off_.Failed(env_.retry, 12 * env_.retry);
-      revive_back_off_.Failed(env_.revive_first, env_.revive_last);
+      rewrite_back_off_.OnFailure({env_.retry, 12 * env_.retry});
+      revive_back_off_.OnFailure({env_.revive_first, env_.revive_last});
     }
   }
   queue_.reset();
@@ -396,16 +396,16 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
     idle_.notify_all();
     if (logs_ == nullptr) return;
     if (status_.running != Kind::kNone || stopping_ || cancelling_) return;
-    if (!poisoned.empty() && revive_back_off_.Over()) {
+    if (!poisoned.empty() && revive_back_off_.Due()) {
       return Begin({.kind = Kind::kRewrite, .shards = std::move(poisoned), .callbacks = {}, .reviving = true});
     }
-    if (std::vector<uint32_t> grown = GrownShards(stats); !grown.empty() && rewrite_back_off_.Over()) {
+    if (std::vector<uint32_t> grown = GrownShards(stats); !grown.empty() && rewrite_back_off_.Due()) {
       LOG(INFO) << "the append-only files of " << grown.size() << " shards have grown past auto-aof-rewrite-percentage";
       return Begin({.kind = Kind::kRewrite, .shards = std::move(grown), .callbacks = {}});
     }
   }
   if (options_.save_points.empty()) return;
-  if (SavePointReached() && rdb_back_off_.Over()) {
+  if (SavePointReached() && rdb_back_off_.Due()) {
     return Begin({.kind = Kind::kRdb, .shards = AllShards(), .callbacks = {}});
   }
   AskForChanges();

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "storage/save/back_off.h"
+#include "storage/base/backoff.h"
 #include "storage/save/save_run.h"
 #include "storage/save/saver.h"
 
@@ -95,7 +95,7 @@ class SaverImpl final : public Saver {
   Clock::time_point started_{};
   bool cancelling_ = false;  // nothing new begins meanwhile
   bool stopping_ = false;
-  BackOff rdb_back_off_, rewrite_back_off_, revive_back_off_;
+  RetryTimer rdb_back_off_, rewrite_back_off_, revive_back_off_;
 
   // The shards' changes, as they last said; outlives questions that are on their way.
   struct Changes {

@@ -9,13 +9,14 @@
 #include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/redis_link.h"
+#include "storage/base/backoff.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 
 namespace skein::node {
 namespace {
 
-constexpr int64_t kFirstPauseMs = 100, kLongestPauseMs = 2000;
+constexpr storage::Backoff<int64_t> kRedialBackoffMs{100, 2000};
 // How often it acknowledges unasked: when there is something new, and when there is not.
 constexpr int64_t kAckMs = 100, kIdleAckMs = 1000;
 // How soon it comes again to a primary that is there, and not yet ready.
@@ -139,8 +140,7 @@ void FlowReceiver::Fail(std::string_view why, FlowDial::Reason reason) {
   }
   Disconnect();
   SetState(FlowState::kConnect);
-  pause_ms_ =
-      reason == FlowDial::Reason::kNotReady ? kReadyPauseMs : std::clamp(pause_ms_ * 2, kFirstPauseMs, kLongestPauseMs);
+  pause_ms_ = reason == FlowDial::Reason::kNotReady ? kReadyPauseMs : kRedialBackoffMs.Next(pause_ms_);
   next_ms_ = loop_->now_mono_ms() + pause_ms_;
 }
 

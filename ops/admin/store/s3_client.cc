@@ -16,12 +16,13 @@
 #include "ops/admin/base/reply.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/store/xml.h"
+#include "storage/base/backoff.h"
 
 namespace skein::admin {
 namespace {
 
-constexpr std::chrono::milliseconds kFirstBackoff(100);
-constexpr std::chrono::milliseconds kLongestBackoff(5000);
+constexpr storage::Backoff<std::chrono::milliseconds> kS3Backoff{std::chrono::milliseconds(100),
+                                                                 std::chrono::seconds(5)};
 constexpr int kMaxListPages = 1000;
 constexpr int kMaxRedirects = 5;
 
@@ -166,7 +167,7 @@ absl::StatusOr<HttpResponse> S3Client::Attempt(const S3Request& request, absl::S
 
 absl::StatusOr<HttpResponse> S3Client::Call(const S3Request& request) {
   std::chrono::steady_clock::time_point deadline;
-  for (std::chrono::milliseconds backoff = kFirstBackoff;; backoff = std::min(2 * backoff, kLongestBackoff)) {
+  for (std::chrono::milliseconds backoff = kS3Backoff.first;; backoff = kS3Backoff.Next(backoff)) {
     absl::Status status;
     absl::StatusOr<HttpResponse> response = Attempt(request, &status);
     status.Update(response.status());
@@ -176,12 +177,12 @@ absl::StatusOr<HttpResponse> S3Client::Call(const S3Request& request) {
     if (!absl::IsUnavailable(status)) return absl::Status(status.code(), text);
 
     const auto now = std::chrono::steady_clock::now();
-    if (backoff == kFirstBackoff) deadline = now + retry_limit_;
+    if (backoff == kS3Backoff.first) deadline = now + retry_limit_;
     const auto pause = response.ok() ? std::max<std::chrono::milliseconds>(backoff, response->retry_after) : backoff;
     if (!request.retry || now + pause > deadline) {
       return absl::DeadlineExceededError(fmt::format("{}; gave up (--retry-for is {} s)", text, retry_limit_.count()));
     }
-    if (backoff == kFirstBackoff) output_->Warn(text + "; retrying");
+    if (backoff == kS3Backoff.first) output_->Warn(text + "; retrying");
     RETURN_IF_ERROR(Sleep(pause));
   }
 }
