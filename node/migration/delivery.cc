@@ -4,8 +4,8 @@
 
 #include "node/util/clock.h"
 #include "node/util/numbers.h"
+#include "storage/base/resp_array.h"
 #include "storage/base/wall_clock.h"
-#include "storage/log/record.h"
 
 namespace skein::node {
 namespace {
@@ -45,7 +45,7 @@ void Delivery::Restore(const storage::RdbItem& item) {
       item.expire_at == storage::kNoExpiry ? 0 : std::max<int64_t>(1, item.expire_at - storage::WallClock()));
   const std::string_view command = parcel_.asking ? "RESTORE-ASKING" : "RESTORE";
   const bool has_use = item.use.kind != storage::KeyUse::Kind::kUnknown;
-  out_.append("*").append(std::to_string(4 + (parcel_.replace ? 1 : 0) + (has_use ? 2 : 0))).append("\r\n");
+  storage::AppendRespArrayHeader(4 + (parcel_.replace ? 1 : 0) + (has_use ? 2 : 0), &out_);
   for (const std::string_view word : {command, item.key, std::string_view(ttl), std::string_view(payload)})
     AddWord(word);
   if (parcel_.replace) AddWord("REPLACE");
@@ -58,7 +58,7 @@ void Delivery::Restore(const storage::RdbItem& item) {
 }
 
 void Delivery::AddWord(std::string_view word) {
-  out_.append("$").append(std::to_string(word.size())).append("\r\n");
+  storage::AppendRespBulkHeader(word.size(), &out_);
   if (word.size() < kFlushBytes) {
     out_ += word;
   } else {

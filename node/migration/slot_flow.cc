@@ -12,6 +12,7 @@
 #include "node/replication/host.h"
 #include "node/replication/wire/flow_proof.h"
 #include "node/replication/wire/logsync.h"
+#include "node/resp/client.h"
 #include "node/util/numbers.h"
 #include "storage/log/record.h"
 
@@ -59,8 +60,8 @@ absl::Status OfConnection(const absl::Status& status) {
 
 }  // namespace
 
-absl::StatusOr<std::string> SlotFlow::Say(const std::vector<std::string>& words) {
-  SKEIN_STEP(link_.Write(EncodeCommand(words), worker_->patience()));
+absl::StatusOr<std::string> SlotFlow::SendCommand(std::string_view encoded) {
+  SKEIN_STEP(link_.Write(encoded, worker_->patience()));
   return link_.ReadReply(worker_->patience());
 }
 
@@ -78,19 +79,18 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
 
   const ConfigPtr config = node.config();
   const std::string& password = config->masterauth.empty() ? config->requirepass : config->masterauth;
-  bool logged_in = false;
-  if (const std::vector<std::string> login = MemberLoginCommand(*config, node.secrets().get()); !login.empty()) {
-    const absl::StatusOr<std::string> reply = Say(login);
+  AuthHandshake auth;
+  auth.AddOptional(MemberLoginCommand(*config, node.secrets().get()));
+  if (!password.empty()) auth.Add(config->masteruser.empty() ? "default" : config->masteruser, password);
+  // A rejection matters only if the request then gets NOAUTH.
+  while (auth.pending()) {
+    const absl::StatusOr<std::string> reply = SendCommand(auth.command());
     SKEIN_STEP(OfConnection(reply.status()));
-    logged_in = reply->starts_with('+');
-  }
-  if (!logged_in && !password.empty()) {
-    SKEIN_STEP(
-        OfConnection(Say({"AUTH", config->masteruser.empty() ? "default" : config->masteruser, password}).status()));
+    auth.OnReply(reply->starts_with('+'));
   }
   const std::vector<std::string> words = SlotFlowWords(request);
   FlowProver prover(words, request.from_id, node.secrets());
-  absl::StatusOr<std::string> line = Say(words);
+  absl::StatusOr<std::string> line = SendCommand(EncodeCommand(words));
   if (line.ok() && FlowProver::IsChallenge(line->substr(1))) {
     const absl::StatusOr<std::vector<std::string>> proof = prover.Answer(line->substr(1));
     SKEIN_STEP(

@@ -60,7 +60,7 @@ class SlotFlow {
 
  private:
   absl::Status Write(Frame type, std::string_view payload, Patience patience);
-  absl::StatusOr<std::string> Say(const std::vector<std::string>& words);
+  absl::StatusOr<std::string> SendCommand(std::string_view encoded);
 
   MigrationWorker* const worker_;
   TargetLink link_;

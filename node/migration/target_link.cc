@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <cstring>
 #include <functional>
 #include <future>
 #include <thread>
@@ -14,6 +13,7 @@
 
 #include "bus/util/resolver.h"
 #include "node/replication/wire/dialer.h"
+#include "node/resp/client.h"
 #include "node/util/clock.h"
 #include "node/util/numbers.h"
 
@@ -60,12 +60,6 @@ absl::StatusOr<std::vector<std::string>> AddressesOf(const std::string& host, Pa
   return std::move(found.ips);
 }
 
-// `result` is 0 at the end of the stream, or a negative errno.
-absl::Status Broken(ssize_t result) {
-  return absl::UnavailableError(result == 0 ? "it has closed the connection"
-                                            : std::strerror(static_cast<int>(-result)));
-}
-
 }  // namespace
 
 absl::StatusOr<TargetLink> TargetLink::Dial(const MigrateTarget& target, Patience patience) {
@@ -108,7 +102,7 @@ absl::Status TargetLink::Write(std::string_view bytes, Patience patience) {
       bytes.remove_prefix(static_cast<size_t>(n));
       continue;
     }
-    if (n != -EAGAIN) return Broken(n);
+    if (n != -EAGAIN) return absl::UnavailableError(FlowChannel::ErrorText(n));
     if (absl::Status status = Await(/*writing=*/true, patience); !status.ok()) return status;
   }
   return absl::OkStatus();
@@ -116,12 +110,13 @@ absl::Status TargetLink::Write(std::string_view bytes, Patience patience) {
 
 absl::StatusOr<std::string> TargetLink::ReadReply(Patience patience, char sign) {
   while (true) {
-    if (in_.size() > kMaxReply || (!in_.empty() && in_[0] != sign && in_[0] != '-')) {
+    const ReplyLine next = ReplyLine::Find(in_, kMaxReply, ReplyLine::Ending::kCrLf);
+    if (next.too_long() || (!in_.empty() && in_[0] != sign && in_[0] != '-')) {
       return absl::DataLossError("its reply is neither a status nor an error");
     }
-    if (const size_t end = in_.find("\r\n"); end != std::string::npos) {
-      std::string line = in_.substr(0, end);
-      in_.erase(0, end + 2);
+    if (next.complete()) {
+      std::string line(next.text);
+      in_.erase(0, next.size);
       return line;
     }
     char buffer[4096];
@@ -151,7 +146,7 @@ absl::StatusOr<size_t> TargetLink::ReadSome(char* to, size_t room, Patience pati
   while (true) {
     const ssize_t n = channel_->Read(to, room);
     if (n > 0) return static_cast<size_t>(n);
-    if (n != -EAGAIN) return Broken(n);
+    if (n != -EAGAIN) return absl::UnavailableError(FlowChannel::ErrorText(n));
     if (channel_->has_pending()) continue;
     if (absl::Status status = Await(/*writing=*/false, patience); !status.ok()) return status;
   }

@@ -4,6 +4,7 @@
 #include <cctype>
 
 #include "fmt/format.h"
+#include "node/resp/client.h"
 #include "node/resp/resp.h"
 #include "storage/base/user_data.h"
 
@@ -28,15 +29,11 @@ bool TakePrefix(std::string_view prefix, std::string_view* text) {
 
 absl::StatusOr<std::optional<std::string_view>> TakePsyncLine(std::string_view* in) {
   in->remove_prefix(std::min(in->size(), in->find_first_not_of('\n')));
-  const size_t end = in->substr(0, kMaxPsyncLine).find('\n');
-  if (end == std::string_view::npos) {
-    if (in->size() >= kMaxPsyncLine) return absl::InvalidArgumentError("the primary's reply is too long");
-    return std::nullopt;
-  }
-  std::string_view line = in->substr(0, end);
-  in->remove_prefix(end + 1);
-  if (line.ends_with('\r')) line.remove_suffix(1);
-  return line;
+  const ReplyLine line = ReplyLine::Find(*in, kMaxPsyncLine);
+  if (line.too_long()) return absl::InvalidArgumentError("the primary's reply is too long");
+  if (!line.complete()) return std::nullopt;
+  in->remove_prefix(line.size);
+  return line.text;
 }
 
 std::string PrintableText(std::string_view text) {

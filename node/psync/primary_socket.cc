@@ -1,7 +1,6 @@
 #include "node/psync/primary_socket.h"
 
 #include <cerrno>
-#include <cstring>
 #include <utility>
 
 namespace skein::node {
@@ -54,9 +53,7 @@ absl::StatusOr<size_t> PrimarySocket::Read() {
     in_.Advance(static_cast<size_t>(n));
     total += static_cast<size_t>(n);
   } while (total < kReadSize && has_pending());
-  if (total == 0 && n != -EAGAIN) {
-    return absl::AbortedError(n == 0 ? "it has closed the connection" : std::strerror(static_cast<int>(-n)));
-  }
+  if (total == 0 && n != -EAGAIN) return absl::AbortedError(FlowChannel::ErrorText(n));
   if (total != 0) received_ms_ = loop_->now_mono_ms();
   loop_->stats().CountReplicationInput(total);
   return total;
@@ -69,12 +66,7 @@ void PrimarySocket::Send(std::string_view bytes) {
 }
 
 void PrimarySocket::Flush() {
-  while (sending()) {
-    const iovec piece{out_.data(), out_.size()};
-    const ssize_t n = channel_->Write(&piece, 1);
-    if (n == -EAGAIN) break;
-    out_.erase(0, n <= 0 ? out_.size() : static_cast<size_t>(n));
-  }
+  channel_->WriteBuffered(&out_);
   set_reading(reading_);
 }
 

@@ -7,7 +7,7 @@
 #include "node/psync/handshake.h"
 #include "node/psync/lookahead.h"
 #include "node/psync/stream_testing.h"
-#include "node/replication/wire/logsync.h"
+#include "node/resp/client.h"
 
 namespace skein::node {
 namespace {

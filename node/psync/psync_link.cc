@@ -8,7 +8,7 @@
 #include "node/api/refusals.h"
 #include "node/psync/handshake.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/wire/logsync.h"
+#include "node/resp/client.h"
 
 namespace skein::node {
 namespace {

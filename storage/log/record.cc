@@ -11,7 +11,6 @@
 
 #include "glog/logging.h"
 #include "storage/log/effect.h"
-#include "storage/log/effect_text.h"
 
 namespace skein::storage {
 namespace {
@@ -271,17 +270,6 @@ absl::StatusOr<FileHeader> DecodeFileHeader(std::string_view bytes, size_t* size
   }
   *size = length;
   return header;
-}
-
-void AppendResp(const std::vector<std::string_view>& argv, std::string* out) {
-  // Growing for the bytes that follow a large argument would copy it.
-  size_t size = out->size() + kEffectFrame;
-  for (const std::string_view arg : argv) size += kEffectFrame + arg.size();
-  if (size > out->capacity()) out->reserve(std::max(size, 2 * out->capacity()));
-  out->append("*").append(std::to_string(argv.size())).append("\r\n");
-  for (const std::string_view arg : argv) {
-    out->append("$").append(std::to_string(arg.size())).append("\r\n").append(arg).append("\r\n");
-  }
 }
 
 bool TakeResp(std::string_view* body, std::vector<std::string_view>* argv) {

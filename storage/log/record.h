@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "storage/base/resp_array.h"
 #include "storage/base/types.h"
 
 namespace skein::storage {
@@ -114,8 +115,6 @@ std::string EncodeFileHeader(const FileHeader& header);
 // damaged, Unimplemented if the version is newer.
 absl::StatusOr<FileHeader> DecodeFileHeader(std::string_view bytes, size_t* size);
 
-// Appends `argv` as a RESP array of bulk strings: the form of an effect.
-void AppendResp(const std::vector<std::string_view>& argv, std::string* out);
 // Takes one RESP array of bulk strings off the front of `body`. False, with nothing taken, if it does not start with
 // one.
 bool TakeResp(std::string_view* body, std::vector<std::string_view>* argv);

@@ -61,6 +61,19 @@ ssize_t FlowChannel::WriteSome(const iovec* pieces, size_t count) {
   return total;
 }
 
+const char* FlowChannel::ErrorText(ssize_t result) {
+  return result == 0 ? "it has closed the connection" : std::strerror(static_cast<int>(-result));
+}
+
+void FlowChannel::WriteBuffered(std::string* output) {
+  while (!output->empty()) {
+    const iovec piece{output->data(), output->size()};
+    const ssize_t n = Write(&piece, 1);
+    if (n == -EAGAIN) break;
+    output->erase(0, n <= 0 ? output->size() : static_cast<size_t>(n));
+  }
+}
+
 absl::Status FlowChannel::WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel) {
   return WriteWhile(&bytes, timeout_ms, cancel, [] { return true; });
 }

@@ -41,6 +41,11 @@ class FlowChannel {
   // Read gives what has arrived and then the end: who wants to know all of it reads on until there.
   ssize_t Read(void* to, size_t length);
   ssize_t Write(const iovec* pieces, size_t count);
+  // Describes a result of Read or Write that has ended the connection.
+  static const char* ErrorText(ssize_t result);
+  // Writes as much as the socket accepts, and removes it from `output`. After an error it discards the rest: the peer
+  // may have sent a reason before closing, so Read reports the end.
+  void WriteBuffered(std::string* output);
   // Input that the descriptor does not tell of.
   bool has_pending() const { return tls_ != nullptr && tls_->pending() != 0; }
   // All of it, waiting; Unavailable after `timeout_ms` without any progress, Cancelled once `cancel` is set. A thread

@@ -3,7 +3,6 @@
 #include <errno.h>
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 #include <vector>
 
@@ -116,20 +115,18 @@ void FlowDial::AdvanceDialer() {
 }
 
 void FlowDial::Greet() {
-  const std::vector<std::string> login = MemberLoginCommand(loop_->config(), loop_->node().secrets().get());
-  if (login.empty()) return SendMasterauth();
-  step_ = Step::kMemberLogin;
-  Say(EncodeCommand(login));
+  const Config& config = loop_->config();
+  auth_ = AuthHandshake();
+  // A primary that does not share its users rejects this.
+  auth_.AddOptional(MemberLoginCommand(config, loop_->node().secrets().get()));
+  if (!config.masterauth.empty()) auth_.Add(config.masteruser, config.masterauth);
+  Authenticate();
 }
 
-void FlowDial::SendMasterauth() {
-  const Config& config = loop_->config();
-  if (config.masterauth.empty()) return Identify();
+void FlowDial::Authenticate() {
+  if (!auth_.pending()) return Identify();
   step_ = Step::kAuth;
-  std::vector<std::string> words{"AUTH"};
-  if (!config.masteruser.empty()) words.push_back(config.masteruser);
-  words.push_back(config.masterauth);
-  Say(EncodeCommand(words));
+  Say(auth_.command());
 }
 
 void FlowDial::Identify() {
@@ -153,13 +150,7 @@ void FlowDial::Say(const std::string& words) {
 }
 
 void FlowDial::Flush() {
-  while (!out_.empty()) {
-    const iovec piece{out_.data(), out_.size()};
-    const ssize_t n = channel_->Write(&piece, 1);
-    if (n == -EAGAIN) break;
-    // Whoever has closed the connection may have said why: that is read first, and then the end.
-    out_.erase(0, n <= 0 ? out_.size() : static_cast<size_t>(n));
-  }
+  channel_->WriteBuffered(&out_);
   Watch();
 }
 
@@ -171,10 +162,10 @@ void FlowDial::Watch() {
 void FlowDial::Read() {
   char buffer[16384];
   while (true) {
-    if (const size_t end = in_.find('\n'); end != std::string::npos) {
-      std::string line = in_.substr(0, end);
-      in_.erase(0, end + 1);
-      if (line.ends_with('\r')) line.pop_back();
+    const ReplyLine next = ReplyLine::Find(in_, kMaxAnswer);
+    if (next.complete()) {
+      const std::string line(next.text);
+      in_.erase(0, next.size);
       if (step_ == Step::kAnswer && line.starts_with('+') && FlowProver::IsChallenge(line.substr(1))) {
         absl::StatusOr<std::vector<std::string>> proof = prover_->Answer(line.substr(1));
         if (!proof.ok()) return Fail(std::string(proof.status().message()));
@@ -191,25 +182,18 @@ void FlowDial::Read() {
         Ask();
         continue;
       }
-      if (step_ == Step::kMemberLogin && !line.starts_with('+')) {  // it does not share its users
-        SendMasterauth();
-        continue;
-      }
-      if (!line.starts_with('+')) {
-        // A server without AUTH repeats the password in its error.
-        const std::string error = line.substr(0, line.find(", with args"));
+      auth_.OnReply(line.starts_with('+'));
+      if (auth_.rejected()) {
+        const std::string error = WithoutEchoedArguments(line);
         return Fail("it does not take masterauth: " + error.substr(line.starts_with('-') ? 1 : 0, kMaxEndText));
       }
-      Identify();
+      Authenticate();
       continue;
     }
-    if (in_.size() > kMaxAnswer) return Fail("its reply is malformed");
+    if (next.too_long()) return Fail("its reply is malformed");
     const ssize_t n = channel_->Read(buffer, sizeof buffer);
     if (n == -EAGAIN) return Watch();
-    if (n <= 0) {
-      return Fail(n == 0 ? std::string("it has closed the connection")
-                         : std::string(std::strerror(static_cast<int>(-n))));
-    }
+    if (n <= 0) return Fail(FlowChannel::ErrorText(n));
     loop_->stats().CountReplicationInput(static_cast<uint64_t>(n));
     in_.append(buffer, static_cast<size_t>(n));
   }

@@ -17,6 +17,7 @@
 #include "node/replication/wire/flow_channel.h"
 #include "node/replication/wire/flow_proof.h"
 #include "node/replication/wire/logsync.h"
+#include "node/resp/client.h"
 #include "node/util/buffer.h"
 
 namespace skein::node {
@@ -65,14 +66,14 @@ class FlowDial {
   void OnResolved(const bus::Resolved& found);
 
  private:
-  enum class Step : uint8_t { kResolve, kConnect, kMemberLogin, kAuth, kIdentity, kAnswer, kEnded };
+  enum class Step : uint8_t { kResolve, kConnect, kAuth, kIdentity, kAnswer, kEnded };
 
   // To the next address.
   void Connect();
   void OnReady(int events);
   void AdvanceDialer();
   void Greet();
-  void SendMasterauth();
+  void Authenticate();
   // In a cluster, another node may have taken over the address.
   void Identify();
   void Ask();
@@ -100,6 +101,7 @@ class FlowDial {
   std::unique_ptr<FlowChannel> channel_;
   FlowWatch watch_;
   std::string out_, in_;
+  AuthHandshake auth_;
   std::unique_ptr<FlowProver> prover_;  // of the LOGSYNC that has been said
 };
 

@@ -119,12 +119,6 @@ absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv) {
   return r;
 }
 
-std::string EncodeCommand(const std::vector<std::string>& words) {
-  std::string text;
-  storage::AppendResp({words.begin(), words.end()}, &text);
-  return text;
-}
-
 std::string EncodeAnswer(const LogsyncAnswer& a) {
   constexpr const char* kKinds[] = {"CONTINUE", "FULL", "PARTED", "SHAPE", "KNOWS"};
   std::string line = fmt::format("{} {} {}", kKinds[static_cast<size_t>(a.kind)], a.version, a.primary_id);

@@ -67,9 +67,6 @@ std::vector<std::string> EncodeLogsync(const LogsyncRequest& request);
 // The error's message is the error reply's text, code included.
 absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv);
 
-// The words of a handshake as they are sent.
-std::string EncodeCommand(const std::vector<std::string>& words);
-
 struct LogsyncAnswer {
   enum class Kind : uint8_t {
     kContinue,  // records from the replica's end on

@@ -25,6 +25,14 @@ TEST(ReplyReader, ReadsRepliesAndRawBytesHoweverTheyAreSplit) {
   }
 }
 
+TEST(ReplyReader, PeekKeepsUnconsumedBytes) {
+  StringReplyReader reader("abcdefg", 2);
+  EXPECT_EQ(reader.Peek().value(), "ab");
+  reader.Consume(1);
+  EXPECT_EQ(reader.Peek(4).value(), "bcdef");
+  EXPECT_TRUE(absl::IsUnavailable(reader.Peek(7).status()));
+}
+
 TEST(ReplyReader, RefusesWhatIsNotResp) {
   std::string nested;
   for (int i = 0; i < 100; ++i) nested += "*1\r\n";

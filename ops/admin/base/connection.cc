@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "node/resp/client.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
@@ -46,16 +47,21 @@ bool IsHostName(const std::string& host) {
 
 absl::Status Authenticate(Connection& connection, const Access& access) {
   if (access.user.empty() && access.password.empty()) return absl::OkStatus();
-  const auto attempt = [&](const std::string& password) {
-    return connection.Try(access.user.empty() ? Words{"AUTH", password} : Words{"AUTH", access.user, password});
-  };
-  ASSIGN_OR_RETURN(Reply reply, attempt(access.password));
+  node::AuthHandshake auth;
+  auth.Add(access.user, access.password);
   // "$(cat FILE)" keeps the CR of a file that was saved on Windows.
-  if (const std::string typed = WithoutFileMarks(access.password); reply.is_error() && typed != access.password) {
-    ASSIGN_OR_RETURN(reply, attempt(typed));
+  if (const std::string typed = WithoutFileMarks(access.password); typed != access.password) {
+    auth.Add(access.user, typed);
+  }
+  Reply reply;
+  while (auth.pending()) {
+    connection.QueueRaw(auth.command());
+    RETURN_IF_ERROR(connection.Flush());
+    ASSIGN_OR_RETURN(reply, connection.Receive());
+    auth.OnReply(!reply.is_error());
   }
   // As in redis-cli, a password that the server does not need is no obstacle.
-  if (!reply.is_error() || reply.text.find("without any password configured") != std::string::npos ||
+  if (!auth.rejected() || reply.text.find("without any password configured") != std::string::npos ||
       reply.text.ends_with("no password is set")) {
     return absl::OkStatus();
   }
@@ -175,7 +181,7 @@ absl::Status Connection::AwaitRetry(long result, int events) {
     return Await(events);
   }
   if (error != 0 && error != ECONNRESET && error != EPIPE) return Fail(std::strerror(error));
-  if (consumed() > 0) return Fail("it has closed the connection");
+  if (consumed() + buffered() > 0) return Fail("it has closed the connection");
   return Fail("it has closed the connection before its first reply; check the TLS options");
 }
 
@@ -239,8 +245,7 @@ absl::StatusOr<Reply> Connection::Call(const Words& words) {
 
 absl::Status Connection::Check(const Reply& reply) const {
   if (!reply.is_error()) return absl::OkStatus();
-  // The error for an unknown command repeats its arguments, which may be secret.
-  const std::string text = address_.Text() + ": " + reply.text.substr(0, reply.text.find(", with args beginning with"));
+  const std::string text = address_.Text() + ": " + node::WithoutEchoedArguments(reply.text);
   return reply.IsError("NOAUTH") ? absl::UnauthenticatedError(text + " " + password_hint_) : absl::AbortedError(text);
 }
 

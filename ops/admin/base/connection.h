@@ -10,6 +10,7 @@
 
 #include "ops/admin/base/access.h"
 #include "ops/admin/base/reply.h"
+#include "storage/base/resp_array.h"
 
 struct ssl_st;
 
@@ -42,7 +43,7 @@ class Connection final : public ReplyReader {
   absl::Status Check(const Reply& reply) const;
 
   // Pipelining: Queue any number of commands, Flush, then Receive one reply for each. The caller limits queued().
-  void Queue(const Words& words) { AppendCommand(words, &output_); }
+  void Queue(const Words& words) { storage::AppendResp(words, &output_); }
   void QueueRaw(std::string_view bytes) { output_.append(bytes); }
   size_t queued() const { return output_.size(); }
   absl::Status Flush();

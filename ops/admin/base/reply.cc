@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstring>
 #include <optional>
 
+#include "node/resp/client.h"
 #include "ops/admin/base/spooled_bytes.h"
 #include "ops/admin/base/status_macros.h"
 
@@ -26,10 +28,6 @@ std::optional<int64_t> WholeInteger(std::string_view text) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
   return value;
-}
-
-void AppendHeader(char type, size_t length, std::string* out) {
-  out->append(1, type).append(std::to_string(length)).append("\r\n");
 }
 
 }  // namespace
@@ -72,19 +70,14 @@ int64_t InfoNumber(std::string_view info, std::string_view name) {
   return WholeInteger(InfoField(info, name)).value_or(0);
 }
 
-void AppendCommand(std::span<const std::string_view> words, std::string* out) {
-  AppendHeader('*', words.size(), out);
-  for (const std::string_view word : words) {
-    AppendHeader('$', word.size(), out);
-    out->append(word).append("\r\n");
-  }
-}
-
-absl::StatusOr<std::string_view> ReplyReader::Peek() {
-  if (begin_ == end_) {
-    buffer_.resize(kBufferBytes);
-    begin_ = end_ = 0;
-    ASSIGN_OR_RETURN(end_, Fill(buffer_.data(), buffer_.size()));
+absl::StatusOr<std::string_view> ReplyReader::Peek(size_t min_size) {
+  while (buffered() < min_size) {
+    buffer_.resize(std::max(kBufferBytes, min_size));
+    if (begin_ != 0) std::memmove(buffer_.data(), buffer_.data() + begin_, buffered());
+    end_ -= begin_;
+    begin_ = 0;
+    ASSIGN_OR_RETURN(const size_t added, Fill(buffer_.data() + end_, buffer_.size() - end_));
+    end_ += added;
   }
   return std::string_view(buffer_.data() + begin_, buffered());
 }
@@ -117,16 +110,13 @@ absl::Status ReplyReader::ReadSpooled(size_t size, Reply* reply) {
 }
 
 absl::StatusOr<std::string> ReplyReader::ReadLine() {
-  std::string line;
-  for (size_t end = std::string_view::npos; end == std::string_view::npos;) {
-    ASSIGN_OR_RETURN(const std::string_view bytes, Peek());
-    end = bytes.find('\n');
-    line.append(bytes.substr(0, end));
-    if (line.size() > kMaxLineBytes) return Malformed("a line is longer than 64 KiB");
-    Consume(end == std::string_view::npos ? bytes.size() : end + 1);
+  for (size_t min_size = 1;; min_size = buffered() + 1) {
+    ASSIGN_OR_RETURN(const std::string_view bytes, Peek(min_size));
+    const node::ReplyLine line = node::ReplyLine::Find(bytes, kMaxLineBytes + 1);
+    if (line.too_long()) return Malformed("a line is longer than 64 KiB");
+    Consume(line.size);
+    if (line.complete()) return std::string(line.text);
   }
-  if (line.ends_with('\r')) line.pop_back();
-  return line;
 }
 
 absl::StatusOr<Reply> ReplyReader::Receive(bool spool) {

@@ -1,4 +1,4 @@
-// RESP2 as a client sees it: commands to send and replies received.
+// Decodes RESP2 replies from a blocking stream.
 #ifndef SKEIN_OPS_ADMIN_BASE_REPLY_H_
 #define SKEIN_OPS_ADMIN_BASE_REPLY_H_
 
@@ -44,8 +44,6 @@ std::vector<std::string_view> Split(std::string_view text, std::string_view sepa
 std::string InfoField(std::string_view info, std::string_view name);
 int64_t InfoNumber(std::string_view info, std::string_view name);
 
-void AppendCommand(std::span<const std::string_view> words, std::string* out);
-
 // A buffered stream of bytes from a server. Malformed input is an Internal error.
 class ReplyReader {
  public:
@@ -58,8 +56,8 @@ class ReplyReader {
   absl::StatusOr<std::string> ReadLine();
   // Appends exactly `size` bytes.
   absl::Status Read(size_t size, std::string* out);
-  // The buffered bytes, after waiting for at least one. Valid until the next read. Consume drops a prefix of them.
-  absl::StatusOr<std::string_view> Peek();
+  // The buffered bytes, after waiting for at least `min_size`. Valid until the next read. Consume drops a prefix.
+  absl::StatusOr<std::string_view> Peek(size_t min_size = 1);
   void Consume(size_t size);
 
   size_t buffered() const { return end_ - begin_; }

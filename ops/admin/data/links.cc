@@ -1,6 +1,7 @@
 #include "ops/admin/data/links.h"
 
 #include "fmt/format.h"
+#include "node/resp/client.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -28,9 +29,7 @@ absl::Status ReceiveReplies(Connection& connection, Request* request) {
 
 absl::Status StatusOf(const Address& address, const Reply& reply) {
   if (!reply.is_error()) return absl::OkStatus();
-  // The error for an unknown command repeats its arguments.
-  const std::string message =
-      fmt::format("{}: {}", address.Text(), reply.text.substr(0, reply.text.find(", with args beginning with")));
+  const std::string message = fmt::format("{}: {}", address.Text(), node::WithoutEchoedArguments(reply.text));
   for (const std::string_view code : {"MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN",
                                       "NOMASTERLINK", "NOREPLICAS", "BUSY", "INDOUBT", "UNBLOCKED"}) {
     if (reply.IsError(code)) return absl::UnavailableError(message);

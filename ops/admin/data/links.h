@@ -15,6 +15,7 @@
 #include "ops/admin/base/connection.h"
 #include "ops/admin/data/key.h"
 #include "ops/admin/data/patience.h"
+#include "storage/base/resp_array.h"
 
 namespace skein::admin {
 
@@ -25,7 +26,7 @@ struct Request {
     Add(words);
   }
   void Add(const Words& words) {
-    AppendCommand(words, &bytes);
+    storage::AppendResp(words, &bytes);
     ++commands;
   }
 

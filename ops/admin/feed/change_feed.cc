@@ -1,6 +1,7 @@
 #include "ops/admin/feed/change_feed.h"
 
 #include "fmt/format.h"
+#include "node/resp/client.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/aof_tool/text.h"
 
@@ -107,8 +108,7 @@ absl::Status ChangeFeed::Malformed() const {
 absl::StatusOr<FeedMessage> ChangeFeed::Receive() {
   ASSIGN_OR_RETURN(Reply reply, connection_->Receive());
   if (reply.is_error()) {
-    const std::string text =
-        connection_->address().Text() + ": " + reply.text.substr(0, reply.text.find(", with args beginning with"));
+    const std::string text = connection_->address().Text() + ": " + node::WithoutEchoedArguments(reply.text);
     if (reply.IsError("NOHISTORY")) return absl::OutOfRangeError(text);
     if (!reply.IsError("ERR") && !reply.IsError("NOPERM") && !reply.IsError("NOAUTH")) {
       return absl::UnavailableError(text);
