@@ -5,7 +5,6 @@
 
 #include "fmt/format.h"
 #include "node/resp/client.h"
-#include "node/resp/resp.h"
 #include "storage/base/user_data.h"
 
 namespace skein::node {
@@ -17,12 +16,6 @@ constexpr int64_t kMaxOffset = int64_t{1} << 62;
 
 bool IsReplid(std::string_view text) {
   return text.size() == kReplidSize && std::ranges::all_of(text, [](unsigned char c) { return std::isxdigit(c) != 0; });
-}
-
-bool TakePrefix(std::string_view prefix, std::string_view* text) {
-  if (!text->starts_with(prefix)) return false;
-  text->remove_prefix(prefix.size());
-  return true;
 }
 
 }  // namespace
@@ -55,33 +48,23 @@ std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, ui
   return commands;
 }
 
-std::vector<std::string> PsyncCommand(const RedisPosition& position) {
-  if (position.replid.empty()) return {"PSYNC", "?", "-1"};
-  return {"PSYNC", position.replid, std::to_string(position.offset + 1)};
-}
-
 absl::StatusOr<PsyncReply> ParsePsyncReply(std::string_view line, const RedisPosition& asked) {
-  std::string_view rest = line;
-  if (TakePrefix("-", &rest)) {
+  if (line.starts_with('-')) {
+    const std::string_view rest = line.substr(1);
     const std::string why = "it refuses PSYNC: " + PrintableText(rest);
     const bool soon = rest.starts_with("LOADING") || rest.starts_with("NOMASTERLINK");
     return soon ? absl::UnavailableError(why) : absl::FailedPreconditionError(why);
   }
-  if (TakePrefix("+FULLRESYNC ", &rest)) {
-    const std::string_view replid = rest.substr(0, kReplidSize);
-    rest.remove_prefix(replid.size());
-    int64_t offset = 0;
-    if (IsReplid(replid) && TakePrefix(" ", &rest) && ParseInteger(rest, &offset) && offset >= 0 &&
-        offset < kMaxOffset) {
-      return PsyncReply{.full = true, .position = {std::string(replid), offset}};
-    }
-  } else if (!asked.replid.empty() && TakePrefix("+CONTINUE", &rest)) {
-    if (rest.empty()) return PsyncReply{.full = false, .position = asked};
-    if (TakePrefix(" ", &rest) && IsReplid(rest)) {
-      return PsyncReply{.full = false, .position = {std::string(rest), asked.offset}};
-    }
-  }
+  const std::optional<PsyncReply> reply = ParsePsyncHeader(line, asked);
+  if (reply.has_value() && IsReplid(reply->position.replid) && reply->position.offset < kMaxOffset) return *reply;
   return absl::InvalidArgumentError("unexpected reply to PSYNC: " + storage::UserDataOrRedacted(PrintableText(line)));
+}
+
+absl::StatusOr<RdbTransfer> BeginRdbTransfer(std::string_view line) {
+  const std::optional<RdbTransfer> transfer = RdbTransfer::Begin(line);
+  if (transfer.has_value() && !transfer->done()) return *transfer;
+  return absl::InvalidArgumentError("instead of its RDB file, it sends: " +
+                                    storage::UserDataOrRedacted(PrintableText(line)));
 }
 
 }  // namespace skein::node

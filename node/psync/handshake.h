@@ -10,7 +10,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "node/replication/replication.h"
+#include "node/resp/psync_header.h"
+#include "node/resp/rdb_transfer.h"
 
 namespace skein::node {
 
@@ -28,15 +29,11 @@ std::string PrintableText(std::string_view text);
 // Only Valkey accepts the last one. Without `compressed`, they ask for an RDB file that is larger but faster to write.
 std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, uint16_t port, bool compressed);
 
-// Asks for the stream after `position`, or for a full synchronization if that has no ID.
-std::vector<std::string> PsyncCommand(const RedisPosition& position);
-
-struct PsyncReply {
-  bool full = false;
-  RedisPosition position;  // from which the stream continues
-};
-// `asked` is what PsyncCommand was given. Unavailable if the primary may accept the request soon.
+// ParsePsyncHeader, with checks of the ID and the offset. Unavailable if the primary may accept the request soon.
 absl::StatusOr<PsyncReply> ParsePsyncReply(std::string_view line, const RedisPosition& asked);
+
+// RdbTransfer::Begin, but an empty file is an error too.
+absl::StatusOr<RdbTransfer> BeginRdbTransfer(std::string_view line);
 
 }  // namespace skein::node
 

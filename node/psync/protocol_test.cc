@@ -16,11 +16,6 @@ using testing::ElementsAre;
 
 std::string Id(char digit) { return std::string(40, digit); }
 
-TEST(PsyncHandshake, AsksForTheByteAfterThePosition) {
-  EXPECT_THAT(PsyncCommand({}), ElementsAre("PSYNC", "?", "-1"));
-  EXPECT_THAT(PsyncCommand({Id('a'), 0}), ElementsAre("PSYNC", Id('a'), "1"));
-}
-
 TEST(PsyncHandshake, ContinueKeepsTheOffsetAndMayChangeTheId) {
   const RedisPosition asked{Id('a'), 70};
   EXPECT_EQ(ParsePsyncReply("+CONTINUE", asked)->position.replid, Id('a'));
@@ -59,11 +54,11 @@ TEST(RdbTransfer, EndsAtTheLengthOrTheMarkHoweverTheBytesArrive) {
   const std::string mark = "0123456789abcdefghij0123456789ABCDEFGHIJ", file = "REDIS" + mark.substr(0, 39) + "!01";
   const std::string marked = file + mark + "*1";
   for (size_t piece = 1; piece <= marked.size(); ++piece) {
-    EXPECT_EQ(ReadTransfer(RdbTransfer::Begin("$EOF:" + mark).value(), marked, piece), file + "|*1") << piece;
-    EXPECT_EQ(ReadTransfer(RdbTransfer::Begin("$47").value(), file + "*1", piece), file + "|*1") << piece;
+    EXPECT_EQ(ReadTransfer(BeginRdbTransfer("$EOF:" + mark).value(), marked, piece), file + "|*1") << piece;
+    EXPECT_EQ(ReadTransfer(BeginRdbTransfer("$47").value(), file + "*1", piece), file + "|*1") << piece;
   }
   for (const char* line : {"$", "$0", "$-1", "$EOF:short", "-ERR no", "47"}) {
-    EXPECT_FALSE(RdbTransfer::Begin(line).ok()) << line;
+    EXPECT_FALSE(BeginRdbTransfer(line).ok()) << line;
   }
 }
 

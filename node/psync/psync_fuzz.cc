@@ -20,6 +20,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view text = line->value_or("");
   ParsePsyncReply(text, {std::string(40, 'a'), 1}).status().IgnoreError();
   const auto transfer = RdbTransfer::Begin(text);
-  if (transfer.ok() && ReadTransfer(*transfer, in, piece) != ReadTransfer(*transfer, in, size)) std::abort();
+  if (transfer.has_value() && ReadTransfer(*transfer, in, piece) != ReadTransfer(*transfer, in, size)) std::abort();
   return 0;
 }

@@ -197,7 +197,7 @@ void PsyncLink::OnPsyncReply(std::string_view line) {
 // ---- Full synchronization
 
 void PsyncLink::BeginFullSync(std::string_view head) {
-  absl::StatusOr<RdbTransfer> transfer = RdbTransfer::Begin(head);
+  absl::StatusOr<RdbTransfer> transfer = BeginRdbTransfer(head);
   if (!transfer.ok()) return Fail(transfer.status());
   transfer_ = *std::move(transfer);
   LocalCopy& copy = loop().copy();

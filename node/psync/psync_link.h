@@ -13,10 +13,10 @@
 #include "node/psync/command_applier.h"
 #include "node/psync/command_reader.h"
 #include "node/psync/primary_socket.h"
-#include "node/psync/rdb_transfer.h"
 #include "node/replication/host.h"
 #include "node/replication/receive/full_sync.h"
 #include "node/replication/receive/redis_link.h"
+#include "node/resp/rdb_transfer.h"
 #include "storage/base/mutex.h"
 
 namespace skein::node {

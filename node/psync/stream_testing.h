@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "node/psync/command_reader.h"
-#include "node/psync/rdb_transfer.h"
+#include "node/resp/rdb_transfer.h"
 
 namespace skein::node {
 

@@ -18,6 +18,7 @@
 #include "node/acl/user.h"
 #include "node/api/call.h"
 #include "node/replication/wire/upstream.h"
+#include "node/resp/psync_header.h"
 
 namespace skein::node {
 
@@ -39,12 +40,6 @@ struct FailoverRequest {
 };
 
 enum class FailoverState : uint8_t { kNone, kWaitingForSync, kInProgress };
-
-// A position in the replication stream of a Redis or Valkey primary.
-struct RedisPosition {
-  std::string replid;  // empty: there has been no synchronization
-  int64_t offset = 0;  // of the last byte that has been applied
-};
 
 // What a replica of Redis or Valkey reports in place of its own IDs and LSNs.
 struct RedisLinkInfo {

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "fmt/format.h"
+#include "node/resp/rdb_transfer.h"
 #include "ops/admin/base/connection.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
@@ -180,13 +181,13 @@ absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& acces
     ASSIGN_OR_RETURN(const Claim claim, ReadClaim(links, node, clustered));
     watch.Observe(claim, Clock::now());
   }
-  const auto size = ops::ParseNumber(std::string_view(line).substr(1));
-  if (line[0] != '$' || !size) return StatusOf(node, {Reply::Type::kError, line.substr(1), 0, {}});
+  const std::optional<node::RdbTransfer> header = node::RdbTransfer::Begin(line);
+  if (!header.has_value() || header->size() == 0) return StatusOf(node, {Reply::Type::kError, line.substr(1), 0, {}});
   if (watch.held().none()) return BackupFile();
 
   ASSIGN_OR_RETURN(const std::unique_ptr<FileWriter> file, writer.Create(name));
-  file->Expect(*size);
-  Transfer transfer(connection.get(), *size, &progress);
+  file->Expect(header->size());
+  Transfer transfer(connection.get(), header->size(), &progress);
   SlotFilter filter(&transfer, watch.held(), config.At(1).text == "short", file.get());
   RETURN_IF_ERROR(storage::ReadRdb(&transfer, "the snapshot of " + node.Text(), 0, {}, &filter).status());
   ASSIGN_OR_RETURN(BackupFile saved, filter.Finish());

@@ -1,8 +1,11 @@
 #include "ops/admin/data/write_feed.h"
 
-#include <algorithm>
+#include <optional>
 
 #include "fmt/format.h"
+#include "node/resp/client.h"
+#include "node/resp/psync_header.h"
+#include "node/resp/rdb_transfer.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/claim.h"
@@ -27,8 +30,7 @@ absl::Status WriteFeed::Request() {
   // If these are refused, the primary sends a whole snapshot, which is skipped as well.
   RETURN_IF_ERROR(connection->Try({"REPLCONF", "capa", "eof", "capa", "psync2"}).status());
   RETURN_IF_ERROR(connection->Try({"REPLCONF", "rdb-filter-only", ""}).status());
-  const bool first = replication_id_.empty();
-  connection->Queue({"PSYNC", first ? "?" : replication_id_, std::to_string(first ? -1 : offset_ + 1)});
+  connection->QueueRaw(node::EncodeCommand(node::PsyncCommand({replication_id_, offset_})));
   RETURN_IF_ERROR(connection->Flush());
   connection_ = std::move(connection);
   return absl::OkStatus();
@@ -51,50 +53,37 @@ absl::StatusOr<std::string> WriteFeed::ReadNonEmptyLine() {
 
 absl::StatusOr<bool> WriteFeed::ReadAnswer() {
   ASSIGN_OR_RETURN(const std::string line, ReadNonEmptyLine());
-  const std::vector<std::string_view> words = Fields(line, " ");
-  if (line.starts_with("+CONTINUE") && !replication_id_.empty()) {
+  const std::optional<node::PsyncReply> reply = node::ParsePsyncHeader(line, {replication_id_, offset_});
+  if (reply.has_value() && !reply->full) {
     // Under a new ID, the stream is that of a promoted replica or a restarted primary. Keys that were read ahead of
     // the stream may then hold writes that no longer exist.
-    if (words.size() < 2 || words[1] == replication_id_) return true;
-    replication_id_ = words[1];
+    if (reply->position.replid == replication_id_) return true;
+    replication_id_ = reply->position.replid;
     return false;
   }
-  const auto offset = words.size() == 3 ? ops::ParseNumber(words[2], INT64_MAX) : std::nullopt;
-  if (!offset || words[0] != "+FULLRESYNC") {
+  if (!reply.has_value()) {
     const absl::Status refusal = StatusOf(primary_, {Reply::Type::kError, line.substr(1), 0, {}});
     if (absl::IsUnavailable(refusal)) return refusal;
     return absl::FailedPreconditionError(Message(refusal) +
                                          "; allow PSYNC and REPLCONF on the source, or pass --method scan");
   }
   RETURN_IF_ERROR(SkipSnapshot());
-  replication_id_ = words[1];
-  offset_ = static_cast<int64_t>(*offset);
+  replication_id_ = reply->position.replid;
+  offset_ = reply->position.offset;
   db_ = 0;
   return false;
 }
 
 absl::Status WriteFeed::SkipSnapshot() {
-  constexpr std::string_view kMarked = "$EOF:";
   ASSIGN_OR_RETURN(const std::string line, ReadNonEmptyLine());
-  if (line.starts_with(kMarked) && line.size() > kMarked.size()) {
-    // Nothing follows the mark before the first acknowledgement.
-    const std::string mark = line.substr(kMarked.size());
-    for (std::string tail; !tail.ends_with(mark);) {
-      ASSIGN_OR_RETURN(const std::string_view bytes, connection_->Peek());
-      tail.erase(0, tail.size() - std::min(tail.size(), mark.size())).append(bytes);
-      connection_->Consume(bytes.size());
-    }
-    return absl::OkStatus();
-  }
-  const auto size = ops::ParseNumber(std::string_view(line).substr(1));
-  if (line[0] != '$' || !size) {
+  std::optional<node::RdbTransfer> transfer = node::RdbTransfer::Begin(line);
+  if (!transfer.has_value()) {
     return absl::UnavailableError(fmt::format("{} sent no snapshot, but {}", primary_.Text(), Quote(line)));
   }
-  for (uint64_t left = *size; left > 0;) {
-    ASSIGN_OR_RETURN(const std::string_view bytes, connection_->Peek());
-    const size_t skipped = std::min<uint64_t>(left, bytes.size());
-    connection_->Consume(skipped);
-    left -= skipped;
+  for (size_t undecided = 0; !transfer->done(); undecided = connection_->buffered()) {
+    ASSIGN_OR_RETURN(std::string_view rest, connection_->Peek(undecided + 1));
+    transfer->Take(&rest);
+    connection_->Consume(connection_->buffered() - rest.size());
   }
   return absl::OkStatus();
 }

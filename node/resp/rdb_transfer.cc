@@ -1,26 +1,24 @@
-#include "node/psync/rdb_transfer.h"
+#include "node/resp/rdb_transfer.h"
 
 #include <algorithm>
 #include <cstring>
 
-#include "node/psync/handshake.h"
 #include "node/resp/resp.h"
-#include "storage/base/user_data.h"
 
 namespace skein::node {
 
-absl::StatusOr<RdbTransfer> RdbTransfer::Begin(std::string_view line) {
+std::optional<RdbTransfer> RdbTransfer::Begin(std::string_view line) {
   constexpr std::string_view kMarked = "$EOF:";
   constexpr size_t kMarkSize = 40;
   RdbTransfer transfer;
   int64_t size = 0;
   if (line.starts_with(kMarked) && line.size() == kMarked.size() + kMarkSize) {
     transfer.mark_ = line.substr(kMarked.size());
-  } else if (line.starts_with('$') && ParseInteger(line.substr(1), &size) && size > 0) {
+  } else if (line.starts_with('$') && ParseInteger(line.substr(1), &size) && size >= 0) {
     transfer.size_ = static_cast<uint64_t>(size);
+    transfer.done_ = size == 0;
   } else {
-    return absl::InvalidArgumentError("instead of its RDB file, it sends: " +
-                                      storage::UserDataOrRedacted(PrintableText(line)));
+    return std::nullopt;
   }
   return transfer;
 }
