@@ -15,28 +15,35 @@ constexpr std::string_view kReplacement = "\xef\xbf\xbd";
 void Json::Quote(std::string_view text) {
   text_ += '"';
   while (!text.empty()) {
-    const size_t size = storage::Utf8Length(text);
     const char c = text[0];
+    const size_t size = static_cast<unsigned char>(c) < 0x80 ? 1 : storage::Utf8Length(text);
     if (size == 0) {
       text_ += kReplacement;
+    } else if (size > 1) {
+      text_ += text.substr(0, size);
     } else if (c == '"' || c == '\\') {
       (text_ += '\\') += c;
-    } else if (size == 1 && (c < ' ' || c == 0x7f || c == '<')) {
+    } else if (c < ' ' || c == 0x7f || (c == '<' && style_ == Style::kCompact)) {
       text_ += absl::StrFormat("\\u%04x", static_cast<unsigned>(c));
     } else {
-      text_ += text.substr(0, size);
+      text_ += c;
     }
     text.remove_prefix(size == 0 ? 1 : size);
   }
   text_ += '"';
 }
 
+void Json::Separate(char separator) {
+  text_ += separator;
+  if (style_ == Style::kReadable) text_ += ' ';
+}
+
 void Json::Key(std::string_view key) {
-  if (!text_.empty() && text_.back() != '{' && text_.back() != '[') text_ += ',';
+  if (!text_.empty() && text_.back() != '{' && text_.back() != '[') Separate(',');
   if (std::exchange(line_, false)) text_ += '\n';
-  if (key.empty()) return;
+  if (!open_.ends_with('}')) return;
   Quote(key);
-  text_ += ':';
+  Separate(':');
 }
 
 void Json::Begin(std::string_view key, char bracket) {

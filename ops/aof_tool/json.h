@@ -1,4 +1,4 @@
-// Writes JSON: values that know how to print themselves, members in the order in which they were added.
+// JSON as values that can be returned and nested, written by node::Json. Members keep the order of their addition.
 #ifndef SKEIN_OPS_AOF_TOOL_JSON_H_
 #define SKEIN_OPS_AOF_TOOL_JSON_H_
 
@@ -6,13 +6,15 @@
 #include <string>
 #include <string_view>
 
+#include "node/util/json.h"
+
 namespace skein::ops {
 
 class Json {
  public:
-  static Json Object() { return Json("{", '}'); }
-  static Json Array() { return Json("[", ']'); }
-  static Json Null() { return Json("null", '\0'); }
+  static Json Object();
+  static Json Array();
+  static Json Null();
   // Bytes that a client stored: a string if they are UTF-8, else {"hex": "00ff"}.
   static Json Bytes(std::string_view bytes);
 
@@ -20,25 +22,25 @@ class Json {
   Json(std::string_view text);
   Json(const std::string& text) : Json(std::string_view(text)) {}
   Json(const char* text) : Json(std::string_view(text)) {}
-  Json(bool value) : text_(value ? "true" : "false") {}
+  Json(bool value) { writer_.Flag({}, value); }
   template <std::integral T>
-  Json(T value) : text_(std::to_string(value)) {}
+  Json(T value) {
+    writer_.Number({}, value);
+  }
   // NOLINTEND(google-explicit-constructor)
   // With one digit behind the point.
   static Json Decimal(double value);
 
   // Members of an object, elements of an array.
   Json& Set(std::string_view name, const Json& value);
-  Json& Add(const Json& value);
+  Json& Add(const Json& value) { return Set({}, value); }
 
-  std::string Text() const { return close_ == '\0' ? text_ : text_ + close_; }
+  std::string Text() const { return writer_.Closed(); }
 
  private:
-  Json(std::string_view open, char close) : text_(open), close_(close) {}
-  void Separate();
+  Json() = default;
 
-  std::string text_;
-  char close_ = '\0';  // what ends an object or array
+  node::Json writer_{node::Json::Style::kReadable};
 };
 
 }  // namespace skein::ops
