@@ -10,17 +10,12 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "ops/aof_tool/options.h"
 #include "ops/aof_tool/tool.h"
 
 namespace skein::ops {
 
 class Arguments;
-
-struct Option {
-  std::string_view name;   // "--slot"
-  std::string_view value;  // what stands behind it, as the help calls it; empty: nothing does
-  std::string_view help;
-};
 
 struct Command {
   std::string_view name;
@@ -35,24 +30,16 @@ std::span<const Command> Commands();
 std::string Help();
 std::string HelpOf(const Command& command);
 
-class Arguments {
+class Arguments : public ParsedOptions {
  public:
   // `words` behind the command's name. InvalidArgument, in words for a person.
   static absl::StatusOr<Arguments> Parse(const Command& command, const std::vector<std::string>& words);
 
-  const std::string& dir() const { return dir_; }
-  bool Has(std::string_view name) const;
-  // The last value given, or `fallback`.
-  std::string Value(std::string_view name, std::string_view fallback = "") const;
-  std::vector<std::string> Values(std::string_view name) const;
-
+  // Present unless help() is set.
+  const std::string& dir() const { return operands().front(); }
   bool help() const { return Has("--help"); }
   bool json() const { return Has("--json"); }
   std::string append_dir() const { return Value("--appenddirname", "appendonlydir"); }
-
- private:
-  std::string dir_;
-  std::vector<std::pair<std::string, std::string>> given_;
 };
 
 }  // namespace skein::ops

@@ -11,17 +11,14 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "ops/aof_tool/options.h"
 
 namespace skein::admin {
 
 class Arguments;
 class Output;
 
-struct Option {
-  std::string name;   // "--batch"
-  std::string value;  // what the help calls its value; empty for a flag
-  std::string help;
-};
+using ops::Option;
 
 struct Command {
   static constexpr size_t kAnyNumber = ~size_t{0};
@@ -51,30 +48,12 @@ inline absl::Status AlreadyReported() { return absl::UnknownError(""); }
 // `invocation` is how the user has called it: "skein-admin status".
 std::string HelpOf(const Command& command, std::string_view invocation);
 
-// Options may precede or follow operands, as "--name VALUE" or "--name=VALUE". "--" ends the options. A word
-// with one dash that is no option, such as "-1" or "-@all", is an operand.
-class Arguments {
+class Arguments : public ops::ParsedOptions {
  public:
   // `words` follow the subcommand's name. All errors of this class are InvalidArgument.
   static absl::StatusOr<Arguments> Parse(const Command& command, const std::vector<std::string>& words);
 
-  const std::vector<std::string>& operands() const { return operands_; }
-  void set_operands(std::vector<std::string> operands) { operands_ = std::move(operands); }
-  void Remove(std::string_view name) {
-    std::erase_if(options_, [name](const auto& option) { return option.first == name; });
-  }
-  bool Has(std::string_view name) const;
-  // The last value given.
-  std::string Value(std::string_view name, std::string_view fallback = "") const;
-  std::vector<std::string> Values(std::string_view name) const;
-  absl::StatusOr<int64_t> Integer(std::string_view name, int64_t fallback, int64_t min, int64_t max) const;
-  absl::StatusOr<double> Decimal(std::string_view name, double fallback, double min, double max) const;
-
   bool dry_run() const { return Has("--dry-run"); }
-
- private:
-  std::vector<std::string> operands_;
-  std::vector<std::pair<std::string, std::string>> options_;
 };
 
 }  // namespace skein::admin
