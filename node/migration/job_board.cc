@@ -29,7 +29,7 @@ const bus::TopologyNode* FindMember(const bus::Topology& topology, std::string_v
 }
 
 absl::Status JobBoard::Add(const std::vector<Listing>& listings, size_t keep) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   bus::SlotSet exporting, importing, added;
   size_t running = 0;
   for (const TaskPtr& task : tasks_) {
@@ -67,19 +67,19 @@ absl::Status JobBoard::Add(const std::vector<Listing>& listings, size_t keep) {
 }
 
 std::vector<MigrationJob> JobBoard::Jobs() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   std::vector<MigrationJob> jobs;
   for (auto task = tasks_.rbegin(); task != tasks_.rend(); ++task) jobs.push_back((*task)->job_);
   return jobs;
 }
 
 MigrationJob JobBoard::JobOf(const Task& task) const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return task.job_;
 }
 
 JobSummary JobBoard::Summary() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   JobSummary summary = failures_;
   summary.running = static_cast<uint32_t>(running_.size());
   for (const TaskPtr& task : running_) {
@@ -117,40 +117,41 @@ bool JobBoard::Stop(Task& task, MigrationState state, std::string_view message) 
 }
 
 bool JobBoard::Cancel(std::string_view name) {
-  const std::lock_guard lock(mutex_);
-  return std::ranges::any_of(tasks_, [&](const TaskPtr& task) {
-    return task->job_.name == name && Stop(*task, MigrationState::kCancelled, "cancelled on request");
-  });
+  const storage::MutexLock lock(&mutex_);
+  for (const TaskPtr& task : tasks_) {
+    if (task->job_.name == name && Stop(*task, MigrationState::kCancelled, "cancelled on request")) return true;
+  }
+  return false;
 }
 
 bool JobBoard::SetState(Task& task, MigrationState state, std::string_view message) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return Change(task, state, message);
 }
 
 void JobBoard::Count(Task& task, uint64_t bytes) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   task.job_.bytes += bytes;
   task.job_.heard_ms = JobTime();
 }
 
 void JobBoard::SetUnsent(Task& task, uint64_t bytes) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   task.job_.unsent_bytes = bytes;
 }
 
 void JobBoard::SetPause(Task& task, int64_t ms) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   task.job_.write_pause_ms = ms;
 }
 
 void JobBoard::SetWaiting(Task& task, std::string_view why) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   task.waiting_ = why;
 }
 
 uint64_t JobBoard::Reserve(Task& task, uint64_t bytes) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   task.reserved_ = bytes;
   uint64_t others = 0;
   for (const TaskPtr& other : running_) others += other.get() == &task ? 0 : other->reserved_;
@@ -158,18 +159,18 @@ uint64_t JobBoard::Reserve(Task& task, uint64_t bytes) {
 }
 
 bool JobBoard::HasTurn(const Task& task) const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   const auto first = std::ranges::find_if(tasks_, [](const TaskPtr& one) { return one->wants_turn_; });
   return first != tasks_.end() && first->get() == &task;
 }
 
 void JobBoard::EndTurn(Task& task) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   task.wants_turn_ = false;
 }
 
 void JobBoard::OnTopology(bus::TopologyPtr topology) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   topology_ = std::move(topology);
   for (const TaskPtr& task : tasks_) {
     if (task->job_.ended()) continue;
@@ -178,7 +179,7 @@ void JobBoard::OnTopology(bus::TopologyPtr topology) {
 }
 
 bus::TopologyPtr JobBoard::topology() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return topology_;
 }
 

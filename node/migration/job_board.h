@@ -8,13 +8,13 @@
 #include <deque>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "node/migration/slot_migrations.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -35,6 +35,7 @@ class JobBoard {
    private:
     friend class JobBoard;
     std::atomic<bool> cancelled_{false};
+    // Guarded by the board's mutex_, which an annotation cannot name here.
     MigrationJob job_;
     bool wants_turn_ = false;
     uint64_t reserved_ = 0;
@@ -74,15 +75,16 @@ class JobBoard {
   bus::TopologyPtr topology() const;
 
  private:
-  bool Change(Task& task, MigrationState state, std::string_view message);
-  bool Stop(Task& task, MigrationState state, std::string_view message);
+  bool Change(Task& task, MigrationState state, std::string_view message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool Stop(Task& task, MigrationState state, std::string_view message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const std::function<void(const MigrationJob&)> ended_;
-  mutable std::mutex mutex_;
-  std::deque<TaskPtr> tasks_;  // the oldest first
-  bus::TopologyPtr topology_;
-  JobSummary failures_;
-  std::vector<TaskPtr> running_;  // of tasks_, so that frequent calls need not visit the ended ones
+  mutable storage::Mutex mutex_;
+  std::deque<TaskPtr> tasks_ ABSL_GUARDED_BY(mutex_);  // the oldest first
+  bus::TopologyPtr topology_ ABSL_GUARDED_BY(mutex_);
+  JobSummary failures_ ABSL_GUARDED_BY(mutex_);
+  std::vector<TaskPtr> running_
+      ABSL_GUARDED_BY(mutex_);  // of tasks_, so that frequent calls need not visit the ended ones
 };
 
 }  // namespace skein::node

@@ -31,21 +31,21 @@ MigrateWorker::MigrateWorker(std::function<void(Receipt)> done) : done_(std::mov
 
 MigrateWorker::~MigrateWorker() {
   {
-    const std::lock_guard lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     stopping_ = true;
   }
   Cancel();
-  changed_.notify_one();
+  changed_.Signal();
   thread_.join();
 }
 
 void MigrateWorker::Send(Parcel parcel) {
   cancel_.store(false);
   {
-    const std::lock_guard lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     next_ = std::move(parcel);
   }
-  changed_.notify_one();
+  changed_.Signal();
 }
 
 void MigrateWorker::Run() {
@@ -53,8 +53,11 @@ void MigrateWorker::Run() {
   while (true) {
     std::optional<Parcel> parcel;
     {
-      std::unique_lock lock(mutex_);
-      changed_.wait_for(lock, std::chrono::seconds(1), [this] { return stopping_ || next_.has_value(); });
+      const storage::MutexLock lock(&mutex_);
+      const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(1);
+      while (!stopping_ && !next_.has_value()) {
+        if (!changed_.WaitUntil(&mutex_, deadline)) break;
+      }
       if (stopping_) return;
       parcel.swap(next_);
     }

@@ -4,17 +4,16 @@
 #define SKEIN_NODE_MIGRATION_MIGRATE_WORKER_H_
 
 #include <atomic>
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <optional>
 #include <thread>
 #include <vector>
 
 #include "node/migration/delivery.h"
 #include "node/migration/target_link.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -50,10 +49,10 @@ class MigrateWorker {
   std::vector<Cached> cache_;  // the thread's own; the least recently used comes first
   std::atomic<size_t> cached_links_{0};
   std::atomic<bool> cancel_{false};
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::optional<Parcel> next_;
-  bool stopping_ = false;
+  storage::Mutex mutex_;
+  storage::CondVar changed_;
+  std::optional<Parcel> next_ ABSL_GUARDED_BY(mutex_);
+  bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 

@@ -287,7 +287,7 @@ void MigrationControl::TendLeftOvers() {
 }
 
 absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   if (stopped_) return absl::CancelledError("this node is shutting down");
   threads_.remove_if([](Thread& one) {
     if (!one.done.load()) return false;
@@ -311,7 +311,7 @@ absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(
 void MigrationControl::Stop() {
   std::list<Thread> threads;
   {
-    const std::lock_guard lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     stopped_ = true;
     threads.swap(threads_);
   }

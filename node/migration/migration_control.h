@@ -5,7 +5,6 @@
 #include <atomic>
 #include <functional>
 #include <list>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -14,6 +13,7 @@
 #include "node/migration/memory_guard.h"
 #include "node/migration/slot_migrations.h"
 #include "node/replication/host.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -69,9 +69,9 @@ class MigrationControl final : public SlotMigrations {
   JobBoard board_{[this](const MigrationJob& job) { AddToTimeline(job); }};
   MemoryGuard guard_;
   std::atomic<bool> sweeping_{false};
-  std::mutex mutex_;
-  std::list<Thread> threads_;
-  bool stopped_ = false;
+  storage::Mutex mutex_;
+  std::list<Thread> threads_ ABSL_GUARDED_BY(mutex_);
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace skein::node

@@ -20,7 +20,7 @@ absl::Status TooSlow() {
 }  // namespace
 
 void ChangeFeed::set_limit(const OutputLimit& limit) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   limit_ = limit;
   max_bytes_ = limit.hard != 0 ? limit.hard : kMaxBytes;
 }
@@ -31,18 +31,20 @@ void ChangeFeed::CheckRoom(uint64_t bytes) {
 
 void ChangeFeed::Push(ChangeText& record) {
   CheckRoom(record.size());
-  std::unique_lock lock(mutex_);
-  if (ended_) return;
-  const bool was_empty = pieces_.empty();
-  std::string& piece = PieceFor(record.size());
-  const size_t before = piece.size();
-  record.MoveTo(&piece, &selected_db_);
-  Count(piece.size() - before);
-  highest_db_ = std::max(highest_db_.load(), record.highest_db());
-  const bool too_much = PassesSoftLimit();
-  lock.unlock();
+  bool was_empty = false, too_much = false;
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (ended_) return;
+    was_empty = pieces_.empty();
+    std::string& piece = PieceFor(record.size());
+    const size_t before = piece.size();
+    record.MoveTo(&piece, &selected_db_);
+    Count(piece.size() - before);
+    highest_db_ = std::max(highest_db_.load(), record.highest_db());
+    too_much = PassesSoftLimit();
+  }
   if (too_much) return End(TooSlow());
-  if (was_empty) changed_.notify_one();
+  if (was_empty) changed_.Signal();
 }
 
 std::string& ChangeFeed::PieceFor(size_t size) {
@@ -66,20 +68,21 @@ bool ChangeFeed::PassesSoftLimit() {
 }
 
 size_t ChangeFeed::Seal(std::chrono::milliseconds wait) {
-  std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, wait, [this] { return ended_ || !pieces_.empty(); });
+  const storage::MutexLock lock(&mutex_);
+  const auto deadline = std::chrono::steady_clock::now() + wait;
+  while (!ended_ && pieces_.empty()) {
+    if (!changed_.WaitUntil(&mutex_, deadline)) break;
+  }
   sealed_ = true;
   return pieces_.size();
 }
 
 absl::StatusOr<std::string> ChangeFeed::Take() {
-  std::unique_lock lock(mutex_);
+  std::deque<std::string> dropped;  // freed after the lock is released, so that no loop waits
+  const storage::MutexLock lock(&mutex_);
   if (ended_) {
-    // The memory is freed here, where no loop waits for it.
-    const std::deque<std::string> dropped = std::exchange(pieces_, {});
-    absl::Status why = why_;
-    lock.unlock();
-    return why;
+    dropped.swap(pieces_);
+    return why_;
   }
   if (pieces_.empty()) return std::string();
   std::string piece = std::move(pieces_.front());
@@ -89,9 +92,9 @@ absl::StatusOr<std::string> ChangeFeed::Take() {
 }
 
 void ChangeFeed::End(absl::Status why) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   if (!ended_.exchange(true)) why_ = std::move(why);
-  changed_.notify_one();
+  changed_.Signal();
 }
 
 }  // namespace skein::node

@@ -4,16 +4,15 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
-#include <mutex>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/config/config.h"
 #include "node/sync/change_text.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -45,18 +44,18 @@ class ChangeFeed {
 
  private:
   // The piece to which `size` more bytes are to be appended.
-  std::string& PieceFor(size_t size);
+  std::string& PieceFor(size_t size) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Count(size_t added);
-  bool PassesSoftLimit();
+  bool PassesSoftLimit() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  std::mutex mutex_;  // guards all that is not atomic
-  std::condition_variable changed_;
-  std::deque<std::string> pieces_;
-  bool sealed_ = false;  // the last piece must not grow
-  int64_t selected_db_ = -1;
-  OutputLimit limit_;
-  int64_t over_soft_since_ms_ = 0;
-  absl::Status why_;
+  storage::Mutex mutex_;
+  storage::CondVar changed_;
+  std::deque<std::string> pieces_ ABSL_GUARDED_BY(mutex_);
+  bool sealed_ ABSL_GUARDED_BY(mutex_) = false;  // the last piece must not grow
+  int64_t selected_db_ ABSL_GUARDED_BY(mutex_) = -1;
+  OutputLimit limit_ ABSL_GUARDED_BY(mutex_);
+  int64_t over_soft_since_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  absl::Status why_ ABSL_GUARDED_BY(mutex_);
   std::atomic<uint64_t> bytes_{0}, pushed_{0}, max_bytes_{0};
   std::atomic<uint32_t> highest_db_{0};
   std::atomic<bool> ended_{false};

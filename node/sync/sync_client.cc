@@ -36,7 +36,7 @@ std::string NewReplicationId() {
 
 }  // namespace
 
-SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, std::mutex* saving,
+SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, storage::Mutex* saving,
                        ReplicaNotes* notes)
     : node_(node),
       connection_(std::move(connection)),

@@ -5,7 +5,6 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,6 +19,7 @@
 #include "node/sync/dialect.h"
 #include "node/sync/replica_notes.h"
 #include "node/sync/sync_rdb.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -38,7 +38,8 @@ struct SyncRequest {
 class SyncClient {
  public:
   // `saving` is held while the RDB is written. It and `notes` outlive this.
-  SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, std::mutex* saving, ReplicaNotes* notes);
+  SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, storage::Mutex* saving,
+             ReplicaNotes* notes);
   // Waits for the thread, which may need the loops until it has finished().
   ~SyncClient() { thread_.join(); }
   SyncClient(const SyncClient&) = delete;
@@ -73,7 +74,7 @@ class SyncClient {
   NewFlow connection_;
   const FlowClient described_;
   const SyncRequest request_;
-  std::mutex* const saving_;
+  storage::Mutex* const saving_;
   ReplicaNotes* const notes_;
   const std::shared_ptr<ChangeFeed> feed_;
   SyncRdb rdb_;

@@ -43,7 +43,7 @@ bool SyncClients::Begin(Call& call) {
     call.reply->Error(refusal);
     return false;
   }
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   std::erase_if(clients_, [](const auto& client) { return client->finished(); });
   auto& session = static_cast<ClientSession&>(*call.session);
   const std::string& address = session.st.addr;
@@ -68,7 +68,7 @@ bool SyncClients::Begin(Call& call) {
 
 void SyncClients::Describe(ReplicationInfo* info) const {
   info->sync_refusal = notes_.last_refusal();
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   for (const auto& client : clients_) {
     if (client->finished()) continue;
     if (auto replica = client->DescribeReplica()) info->sync_replicas.push_back(*std::move(replica));
@@ -77,7 +77,7 @@ void SyncClients::Describe(ReplicationInfo* info) const {
 
 void SyncClients::List(std::vector<FlowClient>* clients) const {
   feeds_.List(clients);
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   for (const auto& client : clients_) {
     if (!client->finished()) clients->push_back(client->Describe());
   }
@@ -85,7 +85,7 @@ void SyncClients::List(std::vector<FlowClient>* clients) const {
 
 void SyncClients::Kill(uint64_t client_id) {
   feeds_.Kill(client_id);
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   for (const auto& client : clients_) {
     if (client->Describe().id == client_id) client->End("CLIENT KILL");
   }
@@ -95,7 +95,7 @@ void SyncClients::EndAll(std::string_view why) {
   feeds_.EndAll();
   std::vector<std::unique_ptr<SyncClient>> clients;
   {
-    const std::lock_guard lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     clients.swap(clients_);
   }
   for (const auto& client : clients) client->End(why);

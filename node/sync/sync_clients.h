@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string_view>
 #include <vector>
 
@@ -13,6 +12,7 @@
 #include "node/replication/host.h"
 #include "node/replication/replication.h"
 #include "node/sync/replica_notes.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -36,11 +36,11 @@ class SyncClients final : public SyncService {
   const char* Refusal(const Call& call) const;
 
   ReplicationHost* const node_;
-  std::mutex saving_;
+  storage::Mutex saving_;  // guards no data: one client at a time writes its RDB
   ReplicaNotes notes_;
   FeedClients feeds_{node_};
-  mutable std::mutex mutex_;
-  std::vector<std::unique_ptr<SyncClient>> clients_;
+  mutable storage::Mutex mutex_;
+  std::vector<std::unique_ptr<SyncClient>> clients_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace skein::node

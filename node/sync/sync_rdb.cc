@@ -12,9 +12,9 @@
 
 namespace skein::node {
 
-absl::Status SyncRdb::Write(std::mutex* saving) {
+absl::Status SyncRdb::Write(storage::Mutex* saving) {
   constexpr std::chrono::milliseconds kPollInterval(50);
-  const std::lock_guard one_at_a_time(*saving);
+  const storage::MutexLock one_at_a_time(saving);
   // A snapshot that has begun on some shards, and waits behind another save on the rest, would hold up writers.
   while (node_->data().saver()->status().running != storage::SaveStatus::Kind::kNone) {
     if (!queue_->WaitUntil(storage::SavePace::Clock::now() + kPollInterval)) return absl::CancelledError("cancelled");

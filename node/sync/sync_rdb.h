@@ -7,7 +7,6 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 
@@ -15,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "node/sync/change_feed.h"
 #include "node/sync/dialect.h"
+#include "storage/base/mutex.h"
 #include "storage/save/save_run.h"
 
 namespace skein::node {
@@ -29,7 +29,7 @@ class SyncRdb {
       : node_(node), dialect_(dialect), without_keys_(without_keys), feed_(std::move(feed)) {}
 
   // Holds `saving` meanwhile. A key that the client cannot hold ends it, and sets refusal().
-  absl::Status Write(std::mutex* saving);
+  absl::Status Write(storage::Mutex* saving);
   void Interrupt() { queue_->Interrupt(); }
   const absl::Status& refusal() const { return refusal_; }
 

@@ -13,7 +13,7 @@ void FileKeeper::Request() {
 }
 
 void FileKeeper::KeepIfRequested(const storage::DataSetOptions& options) {
-  const std::lock_guard lock(keeping_);
+  const storage::MutexLock lock(&keeping_);
   State requested = State::kRequested;
   if (!state_.compare_exchange_strong(requested, State::kKept)) return;
   constexpr char kEvent[] = "a full synchronization replaces keys that the primary may not have; ";

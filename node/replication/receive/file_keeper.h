@@ -5,8 +5,8 @@
 
 #include <atomic>
 #include <cstdint>
-#include <mutex>
 
+#include "storage/base/mutex.h"
 #include "storage/folder/options.h"
 
 namespace skein::node {
@@ -25,7 +25,7 @@ class FileKeeper {
   enum class State : uint8_t { kIdle, kRequested, kKept };
 
   std::atomic<State> state_{State::kIdle};
-  std::mutex keeping_;  // other storage shards wait here; never taken by a loop
+  storage::Mutex keeping_;  // other storage shards wait here; never taken by a loop
 };
 
 }  // namespace skein::node

@@ -16,7 +16,7 @@ constexpr int64_t kFailoverAgainMs = 1000;
 void LostDataFailover::Tick() {
   if (!copy_->holds_last_copy()) {
     if (std::exchange(next_ms_, 0) == 0) return;
-    const std::lock_guard lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     return status_.clear();
   }
   const int64_t now = ReadMonoMs();
@@ -60,13 +60,13 @@ void LostDataFailover::Report(const std::string& obstacle) {
               "To discard this copy, run CLUSTER REPLICATE " +
               topology->nodes[primary].id();
   }
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   LOG_IF(WARNING, status != status_) << status;
   status_ = std::move(status);
 }
 
 std::string LostDataFailover::status() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return status_;
 }
 

@@ -3,8 +3,9 @@
 #define SKEIN_NODE_REPLICATION_RECOVERY_LOST_DATA_FAILOVER_H_
 
 #include <cstdint>
-#include <mutex>
 #include <string>
+
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -29,8 +30,8 @@ class LostDataFailover {
   ReplicationHost* const node_;
   LocalCopy* const copy_;
   int64_t next_ms_ = 0;  // CLOCK_MONOTONIC; 0 while no failover is needed
-  mutable std::mutex mutex_;
-  std::string status_;
+  mutable storage::Mutex mutex_;
+  std::string status_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace skein::node

@@ -9,23 +9,23 @@
 namespace skein::node {
 
 void OriginBoard::Reset(uint32_t shards) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   entries_.assign(shards, {});
 }
 
 void OriginBoard::Set(uint32_t shard, DataOrigin origin) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   entries_[shard].origin = std::move(origin);
   entries_[shard].shared.reset();
 }
 
 void OriginBoard::SetOutdated(uint32_t shard, storage::Lsn shared) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   entries_[shard].shared = std::min(shared, entries_[shard].shared.value_or(shared));
 }
 
 storage::Lsn OriginBoard::RankOf(uint32_t shard, storage::Lsn end) const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return std::min(end, entries_[shard].shared.value_or(end));
 }
 
@@ -33,30 +33,30 @@ void OriginBoard::NoteKeys(const storage::Shard& shard) {
   if (shard.loading()) return;
   bool any = false;
   for (uint32_t db = 0; db < shard.databases() && !any; ++db) any = shard.KeyCount(db) != 0;
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   entries_[shard.index()].has_keys = any;
 }
 
 void OriginBoard::SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   entries_[shard].refusing = refusing;
   entries_[shard].snapshot_ms = snapshot_ms;
 }
 
 void OriginBoard::SetLoadedSnapshot(storage::UnixMillis saved_ms) {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   loaded_snapshot_ms_ = saved_ms;
 }
 
 storage::UnixMillis OriginBoard::loaded_snapshot_ms() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return loaded_snapshot_ms_;
 }
 
 bool OriginBoard::PrimaryMayBeNewer() const {
   constexpr int64_t kSaveTimePrecisionMs = 1000;
   const int64_t unix_offset_ms = storage::WallClock() - ReadMonoMs();
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   storage::UnixMillis snapshot = 0, changed = 0;
   for (const Entry& entry : entries_) {
     const DataOrigin& origin = entry.origin;
@@ -74,7 +74,7 @@ void OriginBoard::OnTopology(const bus::Topology& topology) {
   const bool has_slots = std::ranges::any_of(topology.nodes, [&](const bus::TopologyNode& node) {
     return node.slot_count != 0 && node.shard_id() == primary.shard_id();
   });
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   my_id_ = me.id();
   shard_id_ = primary.shard_id();
   shard_has_slots_ = has_slots || !topology.primary_importing.empty();
@@ -82,7 +82,7 @@ void OriginBoard::OnTopology(const bus::Topology& topology) {
 }
 
 void OriginBoard::Forget() {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   for (Entry& entry : entries_) {
     entry.origin = {};
     entry.refusing = false;
@@ -90,12 +90,12 @@ void OriginBoard::Forget() {
 }
 
 DataOrigin OriginBoard::Of(uint32_t shard) const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return entries_[shard].origin;
 }
 
 std::vector<DataOrigin> OriginBoard::All() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   std::vector<DataOrigin> origins;
   origins.reserve(entries_.size());
   for (const Entry& entry : entries_) origins.push_back(entry.origin);
@@ -105,28 +105,28 @@ std::vector<DataOrigin> OriginBoard::All() const {
 bool OriginBoard::Any(bool Entry::*flag) const { return std::ranges::any_of(entries_, flag); }
 
 bool OriginBoard::has_keys() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return Any(&Entry::has_keys);
 }
 
 bool OriginBoard::shard_has_slots() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return shard_has_slots_;
 }
 
 bool OriginBoard::refusing() const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   return Any(&Entry::refusing);
 }
 
 bool OriginBoard::foreign(uint32_t shard) const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   const DataOrigin& origin = entries_[shard].origin;
   return origin.known() ? origin.shard_id != shard_id_ : loaded_snapshot_ms_ != 0;
 }
 
 std::optional<int64_t> OriginBoard::ElectableAsOf(uint32_t shard) const {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   const DataOrigin& origin = entries_[shard].origin;
   if (!origin.known() || origin.shard_id != shard_id_) return std::nullopt;
   // The log may end in records that the primary lacks, so its position can overstate what it has. It must not satisfy

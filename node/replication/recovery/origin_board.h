@@ -3,13 +3,13 @@
 #define SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_BOARD_H_
 
 #include <cstdint>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "bus/api/topology.h"
 #include "node/replication/recovery/data_origin.h"
+#include "storage/base/mutex.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {
@@ -56,13 +56,13 @@ class OriginBoard {
     storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
     std::optional<storage::Lsn> shared;   // see SetOutdated
   };
-  bool Any(bool Entry::*flag) const;  // under the mutex
+  bool Any(bool Entry::*flag) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  mutable std::mutex mutex_;
-  std::vector<Entry> entries_;  // by storage shard
-  std::string my_id_, shard_id_;
-  storage::UnixMillis loaded_snapshot_ms_ = 0;
-  bool shard_has_slots_ = true, primary_down_ = false;
+  mutable storage::Mutex mutex_;
+  std::vector<Entry> entries_ ABSL_GUARDED_BY(mutex_);  // by storage shard
+  std::string my_id_ ABSL_GUARDED_BY(mutex_), shard_id_ ABSL_GUARDED_BY(mutex_);
+  storage::UnixMillis loaded_snapshot_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool shard_has_slots_ ABSL_GUARDED_BY(mutex_) = true, primary_down_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace skein::node

@@ -81,10 +81,10 @@ void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
   }
   saved_ = std::move(origins);
   saved_ms_ = now;
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   if (stopped_) return;
   pending_ = EncodeOrigins(saved_, UnixOffsetMs());
-  changed_.notify_one();
+  changed_.Signal();
   if (thread_.joinable()) return;
   const bus::QuietSignals quiet;
   thread_ = std::thread([this] { Run(); });
@@ -92,27 +92,29 @@ void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
 
 void OriginFile::Stop() {
   {
-    const std::lock_guard lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     stopped_ = true;
   }
-  changed_.notify_one();
+  changed_.Signal();
   if (thread_.joinable()) thread_.join();
 }
 
 void OriginFile::Run() {
   pthread_setname_np(pthread_self(), "data-origin");
   bool failing = false;
-  std::unique_lock lock(mutex_);
   while (true) {
-    changed_.wait(lock, [this] { return pending_.has_value() || stopped_; });
-    const std::optional<std::string> text = std::exchange(pending_, std::nullopt);
-    if (!text.has_value()) return;
-    lock.unlock();
-    const absl::Status status = fs_->ReplaceFile(path_, *text);
+    std::string text;
+    {
+      const storage::MutexLock lock(&mutex_);
+      while (!pending_.has_value() && !stopped_) changed_.Wait(&mutex_);
+      if (!pending_.has_value()) return;
+      text = std::move(*pending_);
+      pending_.reset();
+    }
+    const absl::Status status = fs_->ReplaceFile(path_, text);
     LOG_IF(WARNING, !status.ok() && !failing)
         << status.message() << "; until this file can be written, a restart may leave this node unable to be elected";
     failing = !status.ok();
-    lock.lock();
   }
 }
 

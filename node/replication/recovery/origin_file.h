@@ -2,9 +2,7 @@
 #ifndef SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
 #define SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
 
-#include <condition_variable>
 #include <cstdint>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +11,7 @@
 
 #include "node/replication/recovery/data_origin.h"
 #include "storage/base/file.h"
+#include "storage/base/mutex.h"
 #include "storage/folder/options.h"
 
 namespace skein::node {
@@ -47,10 +46,10 @@ class OriginFile {
   std::vector<DataOrigin> saved_;
   int64_t saved_ms_ = 0;
 
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::optional<std::string> pending_;  // a newer text replaces it
-  bool stopped_ = false;
+  storage::Mutex mutex_;
+  storage::CondVar changed_;
+  std::optional<std::string> pending_ ABSL_GUARDED_BY(mutex_);  // a newer text replaces it
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   std::thread thread_;  // started by the first write
 };
 

@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "glog/logging.h"
@@ -25,15 +26,15 @@ FlowSpill::~FlowSpill() {
 }
 
 void FlowSpill::Cancel() {
-  const std::lock_guard lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   cancelled_ = true;
-  changed_.notify_all();
+  changed_.SignalAll();
 }
 
 void FlowSpill::Take(storage::Backlog::Cursor* cursor) {
   if (cursor->lag() < kSpillPiece) return;
   {
-    const std::lock_guard lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     if (exhausted_ || refused_ || queued_bytes_ >= kMostQueuedBytes) return;
   }
   // Not beyond the present end, which a script on another loop may move on.
@@ -43,53 +44,63 @@ void FlowSpill::Take(storage::Backlog::Cursor* cursor) {
     const char* const data = static_cast<const char*>(piece.iov_base);
     std::vector<char> bytes(data, data + piece.iov_len);
     {
-      const std::lock_guard lock(mutex_);
+      const storage::MutexLock lock(&mutex_);
       if (exhausted_) return;
       queued_bytes_ += bytes.size();
       queue_.push_back(std::move(bytes));
     }
     cursor->Skip(piece.iov_len);
   }
-  changed_.notify_all();
+  changed_.SignalAll();
 }
 
 absl::Status FlowSpill::Read(std::vector<char>* bytes) {
-  std::unique_lock lock(mutex_);
-  changed_.wait(lock, [this] { return cancelled_ || read_ < written_ || !writing_; });
-  if (cancelled_) return absl::CancelledError("cancelled");
-  if (read_ < written_) {
-    const uint64_t offset = read_, size = std::min<uint64_t>(written_ - read_, 2 * kSpillPiece);
+  uint64_t offset = 0, size = 0;
+  {
+    const storage::MutexLock lock(&mutex_);
+    while (!cancelled_ && read_ == written_ && writing_) changed_.Wait(&mutex_);
+    if (cancelled_) return absl::CancelledError("cancelled");
+    if (read_ == written_) {
+      ReadQueued(bytes);
+      return absl::OkStatus();
+    }
+    offset = read_;
+    size = std::min<uint64_t>(written_ - read_, 2 * kSpillPiece);
     read_ += size;
-    lock.unlock();
-    bytes->resize(size);
-    return file_.Read(offset, bytes);
   }
+  bytes->resize(size);
+  return file_.Read(offset, bytes);
+}
+
+void FlowSpill::ReadQueued(std::vector<char>* bytes) {
   if (queue_.empty()) {
     exhausted_ = true;
     bytes->clear();
-    return absl::OkStatus();
+    return;
   }
   *bytes = std::move(queue_.front());
   queue_.pop_front();
   queued_bytes_ -= bytes->size();
-  return absl::OkStatus();
 }
 
 void FlowSpill::Run() {
   pthread_setname_np(pthread_self(), "flow-spill");
-  std::unique_lock lock(mutex_);
   while (true) {
-    changed_.wait(lock, [this] { return cancelled_ || (!refused_ && !queue_.empty()); });
-    if (cancelled_) break;
-    writing_ = true;
-    const std::vector<char>& bytes = queue_.front();
-    const uint64_t offset = written_;
-    lock.unlock();
+    std::span<const char> bytes;  // Read leaves them in the queue while writing_ is set
+    uint64_t offset = 0;
+    {
+      const storage::MutexLock lock(&mutex_);
+      while (!cancelled_ && (refused_ || queue_.empty())) changed_.Wait(&mutex_);
+      if (cancelled_) break;
+      writing_ = true;
+      bytes = queue_.front();
+      offset = written_;
+    }
     const absl::Status status = file_.Write(offset, bytes);
     LOG_IF(WARNING, !status.ok()) << name_ << ": cannot use a temporary file in " << file_.dir() << ": "
                                   << status.message()
                                   << "; its records wait in memory, up to client-output-buffer-limit replica";
-    lock.lock();
+    const storage::MutexLock lock(&mutex_);
     writing_ = false;
     refused_ = !status.ok();
     if (status.ok()) {
@@ -97,9 +108,8 @@ void FlowSpill::Run() {
       queued_bytes_ -= bytes.size();
       queue_.pop_front();
     }
-    changed_.notify_all();
+    changed_.SignalAll();
   }
-  lock.unlock();
   file_.Discard();  // here, because the loop closes it
   ended_.store(true);
 }

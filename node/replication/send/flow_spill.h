@@ -6,16 +6,15 @@
 #define SKEIN_NODE_REPLICATION_SEND_FLOW_SPILL_H_
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "node/replication/send/spill_file.h"
+#include "storage/base/mutex.h"
 #include "storage/log/backlog.h"
 
 namespace skein::node {
@@ -43,18 +42,19 @@ class FlowSpill {
 
  private:
   void Run();
+  void ReadQueued(std::vector<char>* bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const std::string name_;
   SpillFile file_;
   std::atomic<bool> exhausted_{false}, ended_{false};
 
-  std::mutex mutex_;  // guards the following, and changes of exhausted_
-  std::condition_variable changed_;
-  uint64_t read_ = 0, written_ = 0;      // offsets in the file
-  std::deque<std::vector<char>> queue_;  // follows what is in the file
-  uint64_t queued_bytes_ = 0;
-  bool writing_ = false;  // the front of the queue
-  bool refused_ = false, cancelled_ = false;
+  storage::Mutex mutex_;  // also held to change exhausted_
+  storage::CondVar changed_;
+  uint64_t read_ ABSL_GUARDED_BY(mutex_) = 0, written_ ABSL_GUARDED_BY(mutex_) = 0;  // offsets in the file
+  std::deque<std::vector<char>> queue_ ABSL_GUARDED_BY(mutex_);                      // follows what is in the file
+  uint64_t queued_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool writing_ ABSL_GUARDED_BY(mutex_) = false;  // the front of the queue is being written
+  bool refused_ ABSL_GUARDED_BY(mutex_) = false, cancelled_ ABSL_GUARDED_BY(mutex_) = false;
 
   std::thread thread_;
 };
