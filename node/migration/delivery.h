@@ -1,4 +1,4 @@
-// What one MIGRATE says to its target: AUTH, SELECT, a RESTORE for each key, and WAIT. Runs on a worker's thread.
+// The commands that one MIGRATE sends: AUTH, SELECT, a RESTORE for each key, and WAIT. Runs on a worker's thread.
 #ifndef SKEIN_NODE_MIGRATION_DELIVERY_H_
 #define SKEIN_NODE_MIGRATION_DELIVERY_H_
 
@@ -17,22 +17,22 @@
 
 namespace skein::node {
 
-// Keys with their values, and where they go.
+// The keys and values of one MIGRATE, with its target and options.
 struct Parcel {
   MigrateTarget target;
-  std::vector<std::string> credentials;  // the arguments of AUTH; empty: it is not said
+  std::vector<std::string> credentials;  // the arguments of AUTH; empty: no AUTH
   int64_t db = 0;
   int64_t timeout_ms = 0;
   bool replace = false;
   bool asking = false;  // RESTORE-ASKING instead of RESTORE
   storage::RdbEncoderOptions encoding;
   std::unique_ptr<storage::SnapshotChunk> values;
-  // How many replicas of the target must have a key before it counts as taken, as of the call. Null: none.
+  // Returns how many replicas of the target must currently have a key before it counts as migrated. Null: none.
   std::function<int64_t()> count_replicas;
 };
 
 struct Receipt {
-  // Whether the target has taken a key, in the parcel's order. It ends where the target's replies end.
+  // For each key, in the parcel's order, whether the target has stored it. Keys without a reply have no entry.
   std::vector<bool> taken;
   std::string error;  // the reply for the client; empty: OK
 };
@@ -43,26 +43,26 @@ inline constexpr char kMigrateReadError[] = "IOERR error or timeout reading to t
 
 class Delivery {
  public:
-  // All of them outlive this.
+  // The arguments must outlive this.
   Delivery(const Parcel& parcel, TargetLink* link, Patience patience, Receipt* receipt)
       : parcel_(parcel), link_(link), patience_(patience), receipt_(receipt) {}
 
-  // Once. `select`: the link may be in another database. An error means that the link is of no further use; what the
-  // target refuses stands in the receipt only.
+  // Call once. `select`: send SELECT first. An error means that the link is unusable; the target's error replies appear
+  // only in the receipt.
   absl::Status Run(bool select);
 
  private:
-  // Sends one command and tells whether the target has agreed.
+  // Sends one command and returns whether the reply is OK.
   bool Ask(const std::vector<std::string_view>& words);
   void Restore(const storage::RdbItem& item);
-  // A long word is sent from where it is, without a copy.
+  // Appends an argument. A large one is written directly, without a copy.
   void AddWord(std::string_view word);
   void Flush();
   bool ReadOk();
   void ReadOutstanding();
   // Returns whether the target's replicas have the keys.
   bool AwaitReplicas();
-  // The client is told of the first error.
+  // Records the error for the client, unless there is one already.
   void Note(std::string_view error);
 
   const Parcel& parcel_;

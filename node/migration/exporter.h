@@ -14,22 +14,22 @@ namespace skein::node {
 
 class Exporter {
  public:
-  // Both outlive this. The flow is dialled unless it is open.
+  // `worker` and `flow` must outlive this. Run connects the flow if it is not open.
   Exporter(MigrationWorker* worker, SlotFlow* flow, uint64_t bytes_per_second);
 
-  // Once. OK: the slots are the target's.
+  // Call once. On success, the target owns the slots.
   absl::Status Run();
 
  private:
   absl::Status Transfer();
   absl::Status AnnounceSize();
-  // `level`: the highest record level that the target takes.
+  // `level`: the highest record level that the target supports.
   absl::Status BeginScans(uint8_t level);
   absl::Status SendKeys();
   absl::Status CatchUp();
   absl::Status HandOver();
   absl::Status AwaitOutcome();
-  // Adds what the shard has gathered, and about so many keys more, to the next frame.
+  // Adds the storage shard's buffered changes, and about `keys` more scanned keys, to the next frame.
   absl::Status Collect(uint32_t shard, size_t keys, bool* scanned = nullptr);
   absl::Status SendChanges();
   absl::Status Flush();
@@ -43,11 +43,11 @@ class Exporter {
   const MigrationJob job_;
   const std::shared_ptr<const storage::SlotSet> slots_;
   std::string body_;     // of the next frame
-  bool urgent_ = false;  // likewise
+  bool urgent_ = false;  // send it as kUrgentEffects
   bool sends_hints_ = false;
-  std::string hints_;       // follow that frame
-  uint64_t key_bytes_ = 0;  // that the scans have found
-  int64_t frozen_ms_ = 0;   // since when; 0: never
+  std::string hints_;       // LRU and LFU data, sent after that frame
+  uint64_t key_bytes_ = 0;  // total found by the scans
+  int64_t frozen_ms_ = 0;   // when writes were paused; 0: never
 };
 
 }  // namespace skein::node

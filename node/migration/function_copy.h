@@ -1,4 +1,4 @@
-// Function libraries go ahead of the slots whose clients call them.
+// Copies function libraries to the target before slots move, because the slots' clients may call them.
 #ifndef SKEIN_NODE_MIGRATION_FUNCTION_COPY_H_
 #define SKEIN_NODE_MIGRATION_FUNCTION_COPY_H_
 
@@ -10,9 +10,9 @@
 
 namespace skein::node {
 
-// Those of this node, as FUNCTION DUMP gives them.
+// This node's libraries, in the format of FUNCTION DUMP.
 std::string FunctionsPayload(MigrationWorker& worker);
-// Adds those that this node lacks, all or none. An error if one of them conflicts with one that it has.
+// Loads the libraries that this node lacks, all or none. Fails if one conflicts with an existing library.
 absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload);
 // With cluster-shared-state: makes this primary's libraries those of the catalog. TakeFunctions then does the same.
 absl::Status TakeSharedFunctions(MigrationWorker& worker);

@@ -14,19 +14,19 @@ namespace skein::node {
 
 class Importer {
  public:
-  // All outlive this. The flow is dialled unless it is open.
+  // The arguments must outlive this. Run connects the flow if it is not open.
   Importer(MigrationWorker* worker, SlotFlow* flow, MemoryGuard* guard);
 
-  // Once. OK: the slots are this node's.
+  // Call once. On success, this node owns the slots.
   absl::Status Run();
 
  private:
   absl::Status Begin();
-  // Until the last frame has been acknowledged.
+  // Processes the source's frames until the last has been acknowledged.
   absl::Status Follow();
   // Refuses the job unless the keys that the source has announced fit beside those of the other imports.
   absl::Status Admit(std::string_view size);
-  // On a loop. Whether there is room for what has arrived, and for `bytes` more.
+  // On a loop. Checks that the keys received so far, plus `bytes`, fit in memory.
   absl::Status CheckRoom(const MigrationParts& parts, uint64_t bytes);
   // The same from the job's thread.
   absl::Status CheckRoom(uint64_t bytes);
@@ -34,7 +34,7 @@ class Importer {
   absl::Status ApplyHints(std::string_view hints);
   absl::Status Apply(std::string_view body, bool urgent);
   absl::Status Prepare(std::string_view functions);
-  // Until all that has arrived is safe in this group.
+  // Waits until the received data is safely stored on this node and its replicas.
   absl::Status Secure(int64_t timeout_ms);
   int64_t ReplicaTimeoutMs() const;
   absl::Status Expect();
@@ -47,9 +47,9 @@ class Importer {
   const storage::SlotSet slots_;
   const uint32_t slot_count_;
   storage::SlotImport effects_;
-  uint64_t flushes_ = 0;   // of all shards, before the first key
+  uint64_t flushes_ = 0;   // flush count of all storage shards before the first key
   uint64_t expected_ = 0;  // bytes of memory that the announced keys will still take
-  bool has_keys_ = false;  // some have been announced or sent; empty slots need no room
+  bool has_keys_ = false;  // keys were announced or sent; empty slots need no memory
 };
 
 }  // namespace skein::node

@@ -1,4 +1,4 @@
-// The list of a node's atomic migrations, and the topology that they go by. Any thread.
+// Tracks a node's atomic migrations, and the latest topology for them to use. Thread-safe.
 #ifndef SKEIN_NODE_MIGRATION_JOB_BOARD_H_
 #define SKEIN_NODE_MIGRATION_JOB_BOARD_H_
 
@@ -18,17 +18,17 @@
 
 namespace skein::node {
 
-// Null: there is none.
+// Returns null if the node is unknown or still in its handshake.
 const bus::TopologyNode* FindMember(const bus::Topology& topology, std::string_view id);
 
 class JobBoard {
  public:
   static constexpr size_t kMaxRunning = 256;
 
-  // What a thread works on. Those that are no migration, or none yet, are not listed.
+  // The state of one worker thread. It appears in Jobs() only after it has been added as a migration.
   class Task {
    public:
-    // Ends its thread's waits.
+    // Once this is set, the thread's blocking calls return early.
     const std::atomic<bool>& cancelled() const { return cancelled_; }
     void Interrupt() { cancelled_.store(true); }
 
@@ -50,19 +50,19 @@ class JobBoard {
   // `ended` is called for each job that ends, with the board locked.
   explicit JobBoard(std::function<void(const MigrationJob&)> ended) : ended_(std::move(ended)) {}
 
-  // All or none; of those that have ended `keep` stay. The error is a client's reply.
+  // Adds all jobs or none, and drops all but `keep` finished ones. An error's message is the reply for the client.
   absl::Status Add(const std::vector<Listing>& listings, size_t keep);
   std::vector<MigrationJob> Jobs() const;
   MigrationJob JobOf(const Task& task) const;
   JobSummary Summary() const;
   bool Cancel(std::string_view name);
-  // False: it has ended before. From kHandingOver on only its own thread can end it.
+  // Returns false if the job has already ended. From kHandingOver on, only its own thread can end it.
   bool SetState(Task& task, MigrationState state, std::string_view message = {});
-  // The peer has sent or taken something.
+  // Counts bytes sent or received, and updates the time of the last activity.
   void Count(Task& task, uint64_t bytes);
   void SetUnsent(Task& task, uint64_t bytes);
   void SetPause(Task& task, int64_t ms);
-  // Empty: it makes progress.
+  // Records why the job is stalled; empty if it is not.
   void SetWaiting(Task& task, std::string_view why);
   // Notes the memory that an import still needs, and returns what the other imports need.
   uint64_t Reserve(Task& task, uint64_t bytes);
@@ -70,7 +70,7 @@ class JobBoard {
   bool HasTurn(const Task& task) const;
   void EndTurn(Task& task);
 
-  // Once it is in the loops' mailboxes. Ends the jobs that it makes impossible.
+  // Call after the topology has been posted to the loops. Fails the jobs that can no longer succeed.
   void OnTopology(bus::TopologyPtr topology);
   bus::TopologyPtr topology() const;
 

@@ -1,5 +1,5 @@
-// Whether a migration makes sense by a topology. Errors are replies, in Valkey's words at the source and in Redis's at
-// the target. Pure.
+// Validates a migration against a topology, without I/O. Errors are client replies, worded as in Valkey at the source
+// and as in Redis at the target.
 #ifndef SKEIN_NODE_MIGRATION_JOB_CHECKS_H_
 #define SKEIN_NODE_MIGRATION_JOB_CHECKS_H_
 
@@ -12,7 +12,7 @@
 namespace skein::node {
 
 absl::Status CheckExport(const bus::Topology& topology, const ExportOrder& order);
-// The id of the source.
+// Returns the node ID of the source.
 absl::StatusOr<std::string> CheckImport(const bus::Topology& topology, const std::vector<bus::SlotRange>& slots);
 
 }  // namespace skein::node

@@ -27,7 +27,7 @@ class LoopMigration {
     if (!parts_.home->gate().is_primary()) migrator_.Abandon();
     if (before != parts_.home->topology()) sweeper_.OnTopology(before);
   }
-  // The loop has other shards.
+  // Call when the loop's storage shards have been replaced.
   void Reset() { sweeper_.Reset(); }
 
  private:

@@ -17,10 +17,10 @@
 
 namespace skein::node {
 
-// Of the replicas of a primary. The pointers are into the topology.
+// The memory limits of a primary's replicas. The pointers are into the topology.
 struct ReplicaLimits {
   uint64_t maxmemory = 0;                       // the lowest; 0: no limit
-  const bus::TopologyNode* smallest = nullptr;  // which has it
+  const bus::TopologyNode* smallest = nullptr;  // the replica with that limit
   const bus::TopologyNode* unknown = nullptr;   // a reachable one that has no current report
   bool current = true;                          // no answer is awaited
 };

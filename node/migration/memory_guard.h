@@ -1,4 +1,4 @@
-// Decides whether this node has room for the keys of a migration (node/util/group_memory.h).
+// Decides whether this node has enough memory for the keys of a migration (node/util/group_memory.h).
 #ifndef SKEIN_NODE_MIGRATION_MEMORY_GUARD_H_
 #define SKEIN_NODE_MIGRATION_MEMORY_GUARD_H_
 
@@ -32,10 +32,10 @@ class MemoryGuard {
   MemberMemory& members() { return members_; }
 
   // ---- On any loop
-  // As the storage shards have published it, without the replicas.
+  // This node's memory, from the stats that its storage shards publish. Ignores the limits of replicas.
   GroupMemory Own(const Config& config) const;
-  // ResourceExhausted if there is no room. Unavailable, with the same message, if a report that is on its way may
-  // change that.
+  // ResourceExhausted if the keys do not fit. Unavailable, with the same message, if a pending memory report may change
+  // that.
   absl::Status Check(const bus::Topology& topology, const Config& config, const Import& import);
 
  private:

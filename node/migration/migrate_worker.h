@@ -1,5 +1,4 @@
-// The thread that encodes and sends what a loop's MIGRATE commands move, and the connections that it keeps for the
-// next.
+// The thread that serializes and sends keys for a loop's MIGRATE commands. It caches connections to their targets.
 #ifndef SKEIN_NODE_MIGRATION_MIGRATE_WORKER_H_
 #define SKEIN_NODE_MIGRATION_MIGRATE_WORKER_H_
 
@@ -21,14 +20,14 @@ class MigrateWorker {
  public:
   // `done` is called on the worker's thread, once for each parcel.
   explicit MigrateWorker(std::function<void(Receipt)> done);
-  // Cancels what is under way, and waits for the thread.
+  // Cancels the current transfer and joins the thread.
   ~MigrateWorker();
   MigrateWorker(const MigrateWorker&) = delete;
   MigrateWorker& operator=(const MigrateWorker&) = delete;
 
   // The next parcel may be sent once `done` has been called for this one.
   void Send(Parcel parcel);
-  // The parcel under way ends soon, with an error.
+  // Makes the current transfer fail soon.
   void Cancel() { cancel_.store(true); }
   size_t cached_links() const { return cached_links_.load(); }
 
@@ -36,7 +35,7 @@ class MigrateWorker {
   struct Cached {
     MigrateTarget target;
     TargetLink link;
-    std::optional<int64_t> db = {};  // that it is known to have selected
+    std::optional<int64_t> db = {};  // the selected database, if known
     int64_t used_ms = 0;
   };
 

@@ -1,4 +1,4 @@
-// Starts and ends the threads of atomic migration: one for each job, and one while keys are left over. Any thread.
+// Manages the threads of atomic migration: one for each job, and one that deletes leftover keys. Thread-safe.
 #ifndef SKEIN_NODE_MIGRATION_MIGRATION_CONTROL_H_
 #define SKEIN_NODE_MIGRATION_MIGRATION_CONTROL_H_
 
@@ -44,7 +44,7 @@ class MigrationControl final : public SlotMigrations {
 
   // Runs TakeSharedFunctions. `done` is called once, on any thread.
   void WriteSharedFunctions(std::function<void(const absl::Status&)> done);
-  // Once it is in the loops' mailboxes.
+  // Call after the topology has been posted to the loops.
   void OnTopology(const bus::TopologyPtr& topology);
   // Waits for the threads, which need the loops and the bus until then. Not on a loop's thread.
   void Stop();
@@ -56,7 +56,7 @@ class MigrationControl final : public SlotMigrations {
     std::atomic<bool> done{false};
   };
 
-  // The name of the last one.
+  // Returns the name of the last job.
   absl::StatusOr<std::string> BeginExports(const std::vector<ExportOrder>& orders);
   absl::Status List(const std::vector<JobBoard::Listing>& listings);
   void StartJob(const JobBoard::TaskPtr& task, uint64_t bytes_per_second);

@@ -1,4 +1,4 @@
-// MIGRATE on a loop: it holds the keys, lets the worker deliver them, and deletes those that the target has taken.
+// MIGRATE on a loop: blocks writes to the keys, has the worker send them, and deletes those that the target stored.
 //
 // One command is in flight at a time; the others wait in order. The loop's thread.
 #ifndef SKEIN_NODE_MIGRATION_MIGRATOR_H_
@@ -25,14 +25,14 @@ class Migrator {
   Migrator(const Migrator&) = delete;
   Migrator& operator=(const Migrator&) = delete;
 
-  // On the client's loop: checks the words, and hands the command to the loop of its keys.
+  // On the client's loop: validates the arguments, and passes the command to the home loop of its keys.
   void Begin(Call& call);
 
-  // At the end of a batch, when the writes that waited for the last flight have had their turn.
+  // Call at the end of a batch, after the writes that the previous MIGRATE blocked have run.
   void Advance() {
     if (!jobs_.empty()) AdvanceJobs();
   }
-  // The node follows another from now on. The flight ends, and deletes nothing.
+  // The node has become a replica. Cancels the running MIGRATE without deleting any key.
   void Abandon();
   void Stop();
   size_t cached_links() const;
@@ -45,9 +45,9 @@ class Migrator {
   // Both return whether the job has been answered.
   bool Start(Job& job, ShardHost& host);
   bool Land(Job& job, ShardHost& host);
-  // Sends the values once they are committed, or gives up with a receipt.
+  // Sends the values once they are committed, or ends the job with an error in its receipt.
   void SendIfCommitted(Job& job, const ShardHost& host);
-  // Takes the values of the first job, in the executor's bracket.
+  // Captures the values of the first job. The executor runs it like a command.
   static void Pack(Call& call);
   ShardDone DeleteTaken(const Job& job, ShardHost& host);
   void Answer(const Job& job, std::string_view bytes, const ShardDone& done);

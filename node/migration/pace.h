@@ -1,4 +1,4 @@
-// How much a migration asks of a loop at once, so that the loop's clients hardly notice. Pure.
+// Sizes the slices of work that a migration posts to a loop, to limit the latency for the loop's clients. No I/O.
 #ifndef SKEIN_NODE_MIGRATION_PACE_H_
 #define SKEIN_NODE_MIGRATION_PACE_H_
 
@@ -12,16 +12,16 @@ class MigrationPace {
  public:
   static constexpr size_t kLeastKeys = 64, kMostKeys = 1024;
 
-  // A slice has waited so long for a loop that had run no command for `idle_ms`.
+  // Records how long a slice was queued, and for how long the loop had run no command.
   void Note(int64_t waited_nanos, int64_t idle_ms) {
     beside_clients_ = idle_ms < kIdleAfterMs;
-    // One long wait is an accident.
+    // A moving average that limits the effect of one outlier.
     waited_nanos_ += (std::min(waited_nanos, 2 * waited_nanos_ + kLeastRise) - waited_nanos_) / 16;
   }
 
-  // Whether to leave the core to others after a slice: the loop may have to share it.
+  // Whether to yield the CPU after a slice, because the loop may run on the same core.
   bool rests() const { return beside_clients_; }
-  // For the next slice. Clients wait for a busy loop as long as slices do, and a slice adds about a quarter to that.
+  // The number of keys in the next slice. Clients are queued as long as slices are; a slice adds about 25% to that.
   size_t keys() const {
     if (!beside_clients_) return kMostKeys / 2;
     return std::clamp(static_cast<size_t>(waited_nanos_ / (4 * kNanosPerKey)), kLeastKeys, kMostKeys);

@@ -1,5 +1,5 @@
-// The connection between the two primaries of an atomic migration: its handshake and frames (PROTOCOL.md). Its calls
-// wait with the worker's patience.
+// The connection between the two primaries of an atomic migration: its handshake and frames (PROTOCOL.md). Calls block,
+// subject to the worker's timeout and cancellation.
 #ifndef SKEIN_NODE_MIGRATION_SLOT_FLOW_H_
 #define SKEIN_NODE_MIGRATION_SLOT_FLOW_H_
 
@@ -40,7 +40,7 @@ class SlotFlow {
   // `worker` outlives this.
   explicit SlotFlow(MigrationWorker* worker) : worker_(worker) {}
 
-  // One of the two comes first.
+  // Call one of these first.
   absl::Status Dial(const SlotFlowRequest& request);
   absl::Status Accept(std::unique_ptr<FlowChannel> channel, const SlotFlowRequest& request);
   bool open() const { return open_; }
@@ -55,7 +55,7 @@ class SlotFlow {
   static std::string EncodeSize(uint64_t bytes) { return std::to_string(bytes); }
   static absl::StatusOr<uint64_t> DecodeSize(std::string_view payload);
 
-  // Tells the peer why, unless that would take long, and closes.
+  // Sends the reason to the peer, with a short timeout, and closes the connection.
   void Abort(std::string_view why);
 
  private:
@@ -64,7 +64,7 @@ class SlotFlow {
 
   MigrationWorker* const worker_;
   TargetLink link_;
-  bool open_ = false;  // the peer has proven itself, and no frame is half sent
+  bool open_ = false;  // the peer is authenticated, and no frame is partly sent
 };
 
 }  // namespace skein::node

@@ -31,7 +31,7 @@ enum class MigrationState : uint8_t {
   kSnapshot,
   kStreaming,
   kHandingOver,
-  // The final ones.
+  // Terminal states.
   kSuccess,
   kFailed,
   kCancelled,
@@ -47,7 +47,7 @@ struct MigrationJob {
   // Unix times; 0: not yet.
   int64_t created_ms = 0, started_ms = 0, updated_ms = 0, heard_ms = 0;
   uint64_t bytes = 0;         // sent or received so far
-  uint64_t unsent_bytes = 0;  // changes that had gathered at the source when it last looked
+  uint64_t unsent_bytes = 0;  // changes buffered at the source, as of its last check
   int64_t write_pause_ms = 0;
   bool automatic = false;  // as in ExportOrder
 
@@ -63,14 +63,14 @@ struct JobSummary {
   std::string last_error = "", last_target_id = "";
 };
 
-// What a primary and its replicas have said about their memory.
+// The memory usage and limits that a primary and its replicas have reported.
 struct MemoryReport {
   std::optional<GroupMemory> memory = {};  // nothing if the primary has never answered
   uint64_t data = 0;                       // bytes that its keys take
   bool current = true;                     // false: a newer report is on its way
 };
 
-// What CLUSTER SLOTFLOW asks of the node that it is said to (PROTOCOL.md).
+// The arguments of CLUSTER SLOTFLOW (PROTOCOL.md).
 struct SlotFlowRequest {
   enum class Kind : uint8_t { kImport, kExport, kFunctions, kDatabases, kSize };
   static constexpr std::string_view kVersion = "1";
@@ -87,11 +87,11 @@ class SlotMigrations {
 
   // Queues a job and returns its name. An error's message is the reply for a client.
   virtual absl::StatusOr<std::string> Export(const ExportOrder& order) = 0;
-  // All or none.
+  // Queues all jobs or none.
   virtual absl::Status ExportAll(const std::vector<ExportOrder>& orders) = 0;
-  // The same job, begun by its target.
+  // Like Export, but called on the target.
   virtual absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>& slots) = 0;
-  // Those that run and the latest that have ended, the newest first.
+  // Running and recently finished jobs, newest first.
   virtual std::vector<MigrationJob> Jobs() const = 0;
   virtual JobSummary Summary() const = 0;
   // Does not wait. Asks the group again if its report is not recent.
@@ -100,13 +100,13 @@ class SlotMigrations {
   virtual bool Cancel(std::string_view name) = 0;
   // Takes the connection of the running command, or writes an error.
   virtual void Accept(Call& call, SlotFlowRequest request) = 0;
-  // Takes the function libraries of another primary that this one lacks. `done` is called once, on any thread. A peer
-  // that cannot be asked is no error, so that its slots can be taken over when it is gone.
+  // Copies missing function libraries from another primary. `done` is called once, on any thread. An unreachable peer
+  // is not an error, so that the slots of a lost node can be taken over.
   virtual void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) = 0;
-  // For CLUSTER SETSLOT IMPORTING: fails if this node has no room for the slot's keys. Otherwise as CopyFunctions.
+  // For CLUSTER SETSLOT IMPORTING: fails if the slot's keys do not fit in memory. Otherwise as CopyFunctions.
   virtual void PrepareImport(const std::string& peer_id, uint16_t slot,
                              std::function<void(const absl::Status&)> done) = 0;
-  // On a loop. Fails if the slot is being imported key by key, and this node has no room for so many bytes.
+  // On a loop. Fails if the slot is being imported key by key, and `bytes` more do not fit in memory.
   virtual absl::Status AdmitKey(const bus::Topology& topology, const Config& config, uint16_t slot, uint64_t bytes) = 0;
   // Fails if that primary still has keys of the slot outside database 0. Otherwise as CopyFunctions.
   virtual void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,

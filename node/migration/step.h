@@ -1,4 +1,4 @@
-// For code that is a row of steps, each of which may fail.
+// SKEIN_STEP returns from the enclosing function if a status is not OK.
 #ifndef SKEIN_NODE_MIGRATION_STEP_H_
 #define SKEIN_NODE_MIGRATION_STEP_H_
 

@@ -1,4 +1,4 @@
-// Keeps automatic migrations from giving keys to a node that protects them less well.
+// Prevents automatic migrations to a node with weaker access control.
 #ifndef SKEIN_NODE_MIGRATION_TARGET_ACCESS_H_
 #define SKEIN_NODE_MIGRATION_TARGET_ACCESS_H_
 

@@ -1,4 +1,4 @@
-// A connection to the other end of MIGRATE or of a slot flow. Its calls wait, so it never belongs to a loop.
+// A blocking connection to the other end of MIGRATE or of a slot flow. Never use it on an event loop.
 #ifndef SKEIN_NODE_MIGRATION_TARGET_LINK_H_
 #define SKEIN_NODE_MIGRATION_TARGET_LINK_H_
 
@@ -37,10 +37,10 @@ class TargetLink {
 
   // These give Unavailable when the connection has broken.
   absl::Status Write(std::string_view bytes, Patience patience);
-  // A status or an error reply with its sign, without the line end. DataLoss: the target has sent something else.
-  // With the `sign` ':', an integer is expected instead of a status.
+  // Reads an error, or a reply of type `sign` ('+' or ':'). The result includes the type byte but not the CRLF.
+  // DataLoss if the target has sent anything else.
   absl::StatusOr<std::string> ReadReply(Patience patience, char sign = '+');
-  // Exactly so many bytes. Memory is taken as they arrive.
+  // Reads exactly `size` bytes. Resident memory grows only as they arrive.
   absl::Status Read(size_t size, Patience patience, std::string* bytes);
 
  private:

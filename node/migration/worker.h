@@ -1,5 +1,4 @@
-// What a thread of atomic migration asks of its node. Every call waits for its result, so a job reads as a row of
-// steps.
+// A migration thread's interface to its node. Every call blocks, so a job is sequential code.
 #ifndef SKEIN_NODE_MIGRATION_WORKER_H_
 #define SKEIN_NODE_MIGRATION_WORKER_H_
 
@@ -26,13 +25,13 @@ class MigrationWorker {
  public:
   using ShardStep = std::function<absl::Status(const MigrationParts&, ShardHost&)>;
   static constexpr int64_t kForEver = INT64_MAX;
-  // Where records have to be. Each includes the one before.
+  // Durability levels for AwaitLogs. Each includes the previous one.
   enum class Safety : uint8_t {
     kCommitted,   // as for a reply, by write-commit
     kReplicated,  // on the replicas
     kDurable,     // on the disks of this node and of the replicas that have an AOF
   };
-  // Which replicas that means.
+  // The replicas that AwaitLogs waits for.
   enum class Replicas : uint8_t {
     kReachable,
     kElectable,  // also those that are suspected or have failed, since they may return
@@ -45,7 +44,7 @@ class MigrationWorker {
   JobBoard& board() { return *board_; }
   const JobBoard::TaskPtr& task() const { return task_; }
   uint32_t shards() const { return shards_; }
-  // For how long a wait may last: repl-timeout, until it is set.
+  // The timeout and cancellation flag of blocking calls. The timeout is repl-timeout until ExchangeTimeout changes it.
   Patience patience() const { return {timeout_ms_, &task_->cancelled()}; }
   int64_t ExchangeTimeout(int64_t ms) { return std::exchange(timeout_ms_, ms); }
   // Cancelled if the job has ended.
@@ -60,25 +59,25 @@ class MigrationWorker {
   absl::Status Until(const std::function<bool()>& done, std::string_view otherwise,
                      std::optional<int64_t> timeout_ms = {});
 
-  // Runs between the attempts of a long wait, which it ends with any error but Unavailable. Null: nothing does.
+  // `check` runs between the attempts of a long wait. Any error except Unavailable ends the wait. May be null.
   void set_wait_check(std::function<absl::Status()> check) { wait_check_ = std::move(check); }
 
   // On the shard's home loop, with its lock.
   absl::Status OnShard(uint32_t shard, const ShardStep& step);
-  // The same inside a bracket, once the shard takes writes.
+  // Like OnShard, but waits until the storage shard accepts writes, and logs the changes like those of a command.
   absl::Status Write(uint32_t shard, const ShardStep& step);
-  // Work in bulk takes so many keys at once, and calls Rest in between.
+  // Bulk work processes slice() keys at a time, and calls Rest in between.
   size_t slice() const { return pace_.keys(); }
   void Rest() const;
-  // Until all that the shards have logged so far is that safe. The error names a replica that is missing.
+  // Waits until all records logged so far have reached `safety`. The error names a lagging replica.
   absl::Status AwaitLogs(Safety safety, Replicas replicas = Replicas::kReachable,
                          std::optional<int64_t> timeout_ms = {});
-  // Deletes the keys of those of the slots that are hidden.
+  // Deletes the keys of these slots, skipping slots that are not hidden from clients.
   absl::Status Empty(const std::vector<bus::SlotRange>& slots);
 
-  // TRYAGAIN comes as Unavailable.
+  // Submits the command to the bus. A TRYAGAIN reply becomes Unavailable.
   absl::Status Tell(bus::TransferCommand command);
-  // Nothing: this primary has no such transfer.
+  // Returns nullopt if this primary has no such transfer.
   std::optional<bus::TransferStage> StageOf(std::string_view name) const;
 
  private:
@@ -92,7 +91,7 @@ class MigrationWorker {
   int64_t timeout_ms_;
   MigrationPace pace_;
   std::function<absl::Status()> wait_check_;
-  std::optional<uint64_t> term_;  // 0: the group is not governed
+  std::optional<uint64_t> term_;  // 0: write-commit quorum is not in force
 };
 
 }  // namespace skein::node

@@ -29,9 +29,9 @@ class PrimarySocket {
   // Whether `on_input` may come some milliseconds late, and so less often.
   void set_batching(bool yes);
 
-  // Adds a bounded number of bytes to the input, and returns it. An error: the connection has ended.
+  // Reads a bounded number of bytes into the input, and returns that number. An error: the connection has ended.
   absl::StatusOr<size_t> Read();
-  // Whether there is input that `on_input` will not announce.
+  // Whether TLS has buffered input, for which `on_input` will not be called.
   bool has_pending() const { return channel_->has_pending(); }
   // Valid until the next Read.
   std::string_view input() const { return in_.view().substr(consumed_); }

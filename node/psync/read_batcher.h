@@ -13,7 +13,7 @@ namespace skein::node {
 
 class ReadBatcher {
  public:
-  // The socket outlives it. `read` may destroy it. If the system has no timer for it, it does nothing.
+  // The socket must outlive this. `read` may destroy this. If no timer can be created, reads are not batched.
   ReadBatcher(uv_loop_t* loop, int socket, std::function<void()> read);
   ~ReadBatcher();
   ReadBatcher(const ReadBatcher&) = delete;

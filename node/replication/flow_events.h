@@ -14,11 +14,11 @@ class FlowEvents {
   // A replica has acknowledged records.
   virtual void OnAck() = 0;
   virtual void OnAnswer(const role::Answered& answer) = 0;
-  // That node has another number of storage shards or databases.
+  // The peer has a different number of storage shards or databases.
   virtual void OnOtherShape(const Upstream& peer, DataShape shape) = 0;
-  // Loop 0. Snapshots of another shape have arrived. Returns whether the data set is being exchanged for them.
+  // Loop 0. The snapshots of such a peer have arrived. Returns whether the data set is being replaced to fit them.
   virtual bool OnOtherShapeStaged(DataShape shape) = 0;
-  // Loop 0. Its flows are closing for good.
+  // Loop 0. The loop is closing its flows for shutdown.
   virtual void OnStopping() = 0;
 
  protected:

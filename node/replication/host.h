@@ -1,4 +1,4 @@
-// What replication, SYNC and slot migration need of their node, beyond what commands do. Any thread.
+// The node's interface for replication, SYNC and slot migration, in addition to that for commands. Any thread.
 #ifndef SKEIN_NODE_REPLICATION_HOST_H_
 #define SKEIN_NODE_REPLICATION_HOST_H_
 
@@ -34,7 +34,7 @@ class SyncService {
   // For CLIENT LIST and CLIENT KILL.
   virtual void List(std::vector<FlowClient>* clients) const = 0;
   virtual void Kill(uint64_t client_id) = 0;
-  // None uses the data set when this returns. While the loops run, and not on one of them.
+  // Disconnects all clients, and waits until none uses the data set. Call while the loops run, from another thread.
   virtual void EndAll(std::string_view why) = 0;
 
  protected:
@@ -56,9 +56,9 @@ class ReplicationHost : public Node {
   // cluster-secret; null if there is none.
   virtual bus::SecretsPtr secrets() const = 0;
   virtual storage::Libraries libraries() = 0;
-  // Its data set is being read.
+  // Whether the node is still loading its data at startup.
   virtual bool starting() const = 0;
-  // A stop has been asked for.
+  // Whether shutdown has been requested.
   virtual bool stopping() const = 0;
   // Sets `replicaof` in the configuration, which CONFIG REWRITE writes; empty: none.
   virtual void NoteReplicaOf(std::vector<std::string> words) = 0;
@@ -72,15 +72,15 @@ class ReplicationHost : public Node {
   // ---- Exchanging the data set (shape_change.h)
   // Held while the data set is being exchanged, or must not be.
   virtual std::mutex& layout_mutex() = 0;
-  // What the configuration says, with this node's callbacks.
+  // The storage options for `config`, with this node's callbacks.
   virtual storage::DataSetOptions DataOptions(const Config& config) = 0;
-  // All loops stand still and, if nothing that they have begun needs the old shards, take those of *data, which is the
-  // old data set then. False: not yet. Not on a loop's thread.
+  // Pauses all loops and swaps the node's data set with *data. Returns false, to be retried, if work in progress still
+  // needs the old storage shards. Not on a loop's thread.
   virtual bool ExchangeData(std::unique_ptr<storage::DataSet>* data) = 0;
   // Updates the configuration with the data set's numbers of shards and databases.
   virtual void NoteShape() = 0;
 
-  // What this node calls itself in flows.
+  // The ID by which this node identifies itself on replication connections.
   const std::string& replication_id() const { return run_id(); }
   uint32_t LoopOf(uint32_t shard) { return shards().HomeOf(shard); }
   storage::Lsn ShardEnd(uint32_t shard) { return shards().at(shard).end(); }

@@ -1,4 +1,4 @@
-// The commands for the changes of all storage shards since their snapshots, on their way to one client of SYNC.
+// The output queue of one SYNC client: commands for the changes of all storage shards since their snapshots.
 #ifndef SKEIN_NODE_SYNC_CHANGE_FEED_H_
 #define SKEIN_NODE_SYNC_CHANGE_FEED_H_
 
@@ -30,16 +30,16 @@ class ChangeFeed {
   void CountBypass(size_t bytes) { pushed_ += bytes; }
   // Waits for records, and returns how many calls of Take get exactly those that have been pushed so far.
   size_t Seal(std::chrono::milliseconds wait);
-  // Complete records, or nothing. The reason, once the feed has ended.
+  // Returns complete records, or an empty string. Once the feed has ended, returns the reason.
   absl::StatusOr<std::string> Take();
-  // The first reason counts. It is not OK.
+  // Ends the feed. `why` must be an error; only the first is kept.
   void End(absl::Status why);
 
   const std::atomic<bool>& ended() const { return ended_; }
-  // Bytes that wait to be taken, and that were ever pushed.
+  // Bytes currently queued, and bytes pushed in total.
   uint64_t bytes() const { return bytes_.load(); }
   uint64_t pushed() const { return pushed_.load(); }
-  // Of all records so far.
+  // The highest database that any record has used.
   uint32_t highest_db() const { return highest_db_.load(); }
 
  private:

@@ -12,14 +12,15 @@
 namespace skein::node {
 
 struct Dialect {
-  // What the handshake shows. All releases of Redis 8 look alike, so they get the newest version first.
+  // Infers the dialect from REPLCONF. Releases of Redis 8 cannot be told apart, so they get the newest version first.
   static Dialect Of(const ReplconfOptions& options);
 
   // FailedPrecondition, naming the key and the feature, if `needed` is above `version`.
   absl::Status Require(int needed, std::string_view key) const;
   // The same for the features that a value uses.
   absl::Status Require(const storage::RdbItem& item) const;
-  // The code of an error that puts the client off. After ERR, a replica retries with SYNC, and then without a pause.
+  // The error code that makes the client retry later. After ERR, a replica falls back to SYNC and retries without
+  // delay.
   std::string RetryCode() const { return replica ? "NOMASTERLINK " : "ERR "; }
   // The first bytes of the RDB. A server that loads a file with them knows every feature up to `version`.
   std::string RdbHead() const;

@@ -17,7 +17,7 @@ struct KeyEffect {
   uint32_t db;
   storage::Verb verb;
   std::string_view key;
-  ChangeText::Words words;       // behind the key
+  ChangeText::Words words;       // the arguments after the key
   const storage::Entry* before;  // null if the key does not exist
   storage::UnixMillis now;
 };
@@ -26,9 +26,9 @@ struct KeyEffect {
 int VersionNeededBy(storage::Verb verb);
 bool IsStreamEffect(storage::Verb verb);
 
-// False, with nothing added: no command has this result, so the key must be sent whole afterwards.
+// Returns false, and adds nothing, if no command has this result. The entire key must then be sent afterwards.
 bool AddCommands(const KeyEffect& effect, const Dialect& dialect, ChangeText* out);
-// The part of that for IsStreamEffect.
+// AddCommands for the effects that IsStreamEffect accepts.
 bool AddStreamCommands(const KeyEffect& effect, const Dialect& dialect, ChangeText* out);
 
 // An argument that the shard has written as a number.

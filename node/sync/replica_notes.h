@@ -1,4 +1,4 @@
-// What the last attempt of a replica means for its next one. Any thread.
+// Remembers why a replica's last synchronization failed, to reject or adjust its next attempt. Thread-safe.
 //
 // A replica reconnects every second, and each attempt costs an RDB. Replicas are named by address and listening port.
 #ifndef SKEIN_NODE_SYNC_REPLICA_NOTES_H_
@@ -20,7 +20,7 @@ class ReplicaNotes {
   void Refuse(const std::string& replica, const absl::Status& why, int64_t until_ms);
   // It has left without loading the RDB. If it is a Redis 8, its next attempt gets the previous RDB version.
   void NoteNotLoaded(const std::string& replica, const Dialect& dialect);
-  // Begins an attempt: the standing refusal, or OK and `*dialect` as the last attempt suggests it.
+  // Begins an attempt. Returns the refusal if one is still in force; otherwise adjusts `*dialect`.
   absl::Status Admit(const std::string& replica, int64_t now_ms, Dialect* dialect);
   // The latest refusal of any replica; empty if there was none.
   std::string last_refusal() const;

@@ -49,7 +49,7 @@ class SyncClient {
   void End(std::string_view why);
   bool finished() const { return finished_.load(); }
   FlowClient Describe() const;
-  // Nothing if it is a tool.
+  // Returns nullopt for a client that is not a replica, such as redis-cli.
   std::optional<ReplicationInfo::SyncReplica> DescribeReplica() const;
 
  private:
@@ -66,7 +66,7 @@ class SyncClient {
   // Passes the traffic so far to the statistics of a loop.
   void CountTraffic();
   absl::Status Send(std::string_view bytes);
-  // Takes what the client has sent. An error: it has gone, or a replica has been silent for too long.
+  // Reads the client's input. Fails if it has disconnected, or if a replica has timed out.
   absl::Status ReadInput();
   void TakeAcknowledgements();
 

@@ -1,4 +1,4 @@
-// The clients of SYNC, PSYNC and CHANGEFEED of a node: who is let in, and how they end.
+// Admits, lists and disconnects a node's clients of SYNC, PSYNC and CHANGEFEED.
 #ifndef SKEIN_NODE_SYNC_SYNC_CLIENTS_H_
 #define SKEIN_NODE_SYNC_SYNC_CLIENTS_H_
 

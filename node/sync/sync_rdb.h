@@ -24,11 +24,11 @@ class ReplicationHost;
 // One thread at a time, except for Interrupt.
 class SyncRdb {
  public:
-  // `feed` gets the changes that follow each storage shard's snapshot; null: nobody does.
+  // `feed`, which may be null, gets the changes that follow each storage shard's snapshot.
   SyncRdb(ReplicationHost* node, const Dialect& dialect, bool without_keys, std::shared_ptr<ChangeFeed> feed)
       : node_(node), dialect_(dialect), without_keys_(without_keys), feed_(std::move(feed)) {}
 
-  // Holds `saving` meanwhile. A key that the client cannot hold ends it, and sets refusal().
+  // Writes the file with `saving` locked. Fails, and sets refusal(), at a key that the client could not load.
   absl::Status Write(storage::Mutex* saving);
   void Interrupt() { queue_->Interrupt(); }
   const absl::Status& refusal() const { return refusal_; }

@@ -11,7 +11,7 @@ namespace skein::node {
 // All sizes are in bytes.
 struct GroupMemory {
   static constexpr uint64_t kUnlimited = UINT64_MAX;
-  // Of the limit. The rest is left for the writes of clients.
+  // The percentage of the limit that migrations may fill. The rest is left for the writes of clients.
   static constexpr uint64_t kUsablePercent = 95;
 
   // Of the primary.

@@ -1,4 +1,4 @@
-// How long the calls of one command took: counts by time, in steps of a sixteenth.
+// The latency histogram of one command, with 16 buckets for each power of two.
 #ifndef SKEIN_NODE_UTIL_LATENCIES_H_
 #define SKEIN_NODE_UTIL_LATENCIES_H_
 
@@ -19,7 +19,7 @@ class Latencies {
     ++(*counts_)[PlaceOf(cycles)];
   }
   void Clear() { counts_.reset(); }
-  // Shows the longest time that belongs to a step, and how many calls do, from the shortest on.
+  // Calls `fn` with the upper bound and the count of each non-empty bucket, in ascending order.
   template <typename F>
   void ForEach(F&& fn) const {
     if (counts_ == nullptr) return;
@@ -29,8 +29,8 @@ class Latencies {
   }
 
  private:
-  static constexpr size_t kSteps = 16, kBits = 4;  // of each doubling
-  static constexpr size_t kPlaces = 40 * kSteps;   // what takes longer than some hundred seconds counts as that long
+  static constexpr size_t kSteps = 16, kBits = 4;  // buckets for each power of two
+  static constexpr size_t kPlaces = 40 * kSteps;   // the last bucket also counts longer calls (many minutes)
   using Counts = std::array<uint64_t, kPlaces>;
 
   static size_t PlaceOf(uint64_t cycles) {

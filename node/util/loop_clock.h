@@ -1,4 +1,4 @@
-// The clocks that a loop reads once for each batch of commands, and the length of a cycle.
+// The clocks that a loop reads once for each batch of commands, and the rate of the CPU's cycle counter.
 #ifndef SKEIN_NODE_UTIL_LOOP_CLOCK_H_
 #define SKEIN_NODE_UTIL_LOOP_CLOCK_H_
 
@@ -40,7 +40,7 @@ class LoopClock {
   uint64_t latest_cycles_ = 0;
   CycleRate rate_;
   uint64_t clock_read_ = 0;    // ReadCycles at the last RefreshClock
-  uint64_t fresh_cycles_ = 0;  // a clock that was read so long ago is stale
+  uint64_t fresh_cycles_ = 0;  // the age at which FreshenClock reads the clocks again
 };
 
 }  // namespace skein::node

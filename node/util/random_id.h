@@ -1,4 +1,4 @@
-// Names that no other process will choose: of a run, of a migration.
+// Unique IDs, such as run IDs and the names of migrations.
 #ifndef SKEIN_NODE_UTIL_RANDOM_ID_H_
 #define SKEIN_NODE_UTIL_RANDOM_ID_H_
 

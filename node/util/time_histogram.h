@@ -1,5 +1,4 @@
-// How often something took how long, in steps that are the same everywhere: loops add theirs up, and /metrics shows
-// them as a histogram.
+// A histogram of durations with fixed buckets, so that those of all loops can be summed for /metrics.
 #ifndef SKEIN_NODE_UTIL_TIME_HISTOGRAM_H_
 #define SKEIN_NODE_UTIL_TIME_HISTOGRAM_H_
 
@@ -13,11 +12,11 @@ namespace skein::node {
 
 class TimeHistogram {
  public:
-  // Where steps end, in microseconds; what takes longer than the last one is in none.
+  // The upper bounds of the buckets, in microseconds. Longer durations count only toward the totals.
   static constexpr std::array<uint32_t, 12> kEnds = {5,     10,     50,     100,     500,     1'000,
                                                      5'000, 10'000, 50'000, 100'000, 500'000, 1'000'000};
 
-  // `count` of them took so long each.
+  // Records `count` events that took `nanos` each.
   void Add(uint64_t nanos, uint64_t count) {
     const auto* const end = std::lower_bound(kEnds.begin(), kEnds.end(), (nanos + 999) / 1000);
     if (end != kEnds.end()) counts_[static_cast<size_t>(end - kEnds.begin())] += count;
@@ -31,7 +30,7 @@ class TimeHistogram {
   }
   uint64_t count() const { return count_; }
 
-  // As INFO has histograms: "count=3,usec=120,50=2,100=3", how many took no longer than each end that adds some.
+  // The format of INFO: "count=3,usec=120,50=2,100=3", with a cumulative count for each non-empty bucket.
   std::string Text() const {
     std::string text = "count=" + std::to_string(count_) + ",usec=" + std::to_string(nanos_ / 1000);
     uint64_t within = 0;

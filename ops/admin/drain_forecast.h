@@ -13,13 +13,13 @@
 
 namespace skein::admin {
 
-// A drain moves each source's slots from the highest down, to any target that has room. Returns a slot for which none
-// may have room by then. `sources` has the slots of each.
+// A drain moves each source's slots from the highest down, to any target with enough memory. Returns a slot that may
+// not fit on any target when its turn comes. `sources` has the slots of each source.
 std::optional<int> FindSlotAtRisk(const std::vector<Slots>& sources, const Weights& bytes,
                                   const std::vector<double>& rooms);
 
-// FailedPrecondition if a drain of `primary` may not end. Says if it will evict keys. `drain_status` is the reply to
-// CLUSTER DRAIN STATUS.
+// FailedPrecondition if a drain of `primary` may never finish. Prints a notice if it will evict keys. `drain_status` is
+// the reply to CLUSTER DRAIN STATUS.
 absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_view drain_status, Output& output);
 
 }  // namespace skein::admin

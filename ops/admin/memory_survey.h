@@ -22,7 +22,7 @@ absl::Status ReadSlotStatistic(Cluster& cluster, const Node& primary, std::strin
 absl::Status ReadSlotBytes(Cluster& cluster, const Node& primary, Weights* bytes);
 
 std::string BytesText(double bytes);
-// The refusal of a plan whose keys do not fit, with the ways out.
+// The error message for a plan whose keys do not fit, with possible remedies.
 std::string NoRoomText(const Cluster& cluster, double bytes, double room, bool eviction_allowed);
 
 }  // namespace skein::admin

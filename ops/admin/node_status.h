@@ -43,8 +43,8 @@ struct NodeStatus {
   int64_t epoch = 0;
   std::string cluster_state;
   std::string quorum_state;  // of write-commit quorum; empty if it is off
-  bool out_of_sync = false;  // that mode governs its shard, and it is not an in-sync copy
-  std::string stopped;       // why that mode keeps it from serving
+  bool out_of_sync = false;  // its shard uses write-commit quorum, and it is not an in-sync copy
+  std::string stopped;       // why write-commit quorum keeps it from serving
 
   bool up() const { return state == State::kUp; }
 };

@@ -1,4 +1,4 @@
-// A plan in the making: who owns each slot, and the bounds that every move must respect. Pure.
+// The working state of a rebalancing plan: each slot's owner, and the bounds that every move must respect. No I/O.
 #ifndef SKEIN_OPS_ADMIN_SLOT_ASSIGNMENT_H_
 #define SKEIN_OPS_ADMIN_SLOT_ASSIGNMENT_H_
 
@@ -17,7 +17,7 @@ using Weights = std::vector<double>;
 // The total weight of each primary.
 std::vector<double> LoadsOf(const Owners& owners, const Weights& weights, size_t primaries);
 
-// The bytes that a plan may send to a group: its room, less a margin for errors of estimation. May be infinite.
+// The bytes that a plan may send to a group: its free memory, less a margin for estimation errors. May be infinite.
 double PlannedRoom(const node::GroupMemory& memory);
 
 struct PlanInput {
@@ -72,14 +72,14 @@ class SlotAssignment {
   double Peak() const { return Level(Highest()); }
   // Whether a slot has so much of a primary's load that it is placed by itself, not as part of a range.
   bool IsHeavy(int slot) const { return input_->weights[slot] > heavy_weight_; }
-  // Its weight or its bytes, whichever is more, as a multiple of where a slot begins to be heavy.
+  // The slot's weight or bytes relative to the threshold for a heavy slot, whichever ratio is higher.
   double Bulk(int slot) const;
 
   Run RunOf(std::span<const int> slots) const;
   // Whether the target would accept it. What the target gives away does not count, so moves can run in any order.
   bool HasRoom(const Run& run, size_t target) const;
   bool WithinShares(const Run& run, size_t target) const;
-  // To the original owner, this takes an earlier move back. Otherwise a slot moves once at most.
+  // A slot moves at most once, except that a move to its original owner undoes the earlier move.
   void Move(const Run& run, size_t target);
 
  private:

@@ -1,4 +1,4 @@
-// The effects that make a key as a base holds it.
+// The effects that recreate a key of a base file.
 #ifndef SKEIN_OPS_AOF_TOOL_ITEM_EFFECTS_H_
 #define SKEIN_OPS_AOF_TOOL_ITEM_EFFECTS_H_
 
@@ -8,7 +8,7 @@
 
 namespace skein::ops {
 
-// What `fn` is shown lives until it returns.
+// The effect passed to `fn` is valid only during that call.
 void ForEachEffect(const storage::RdbItem& item, absl::FunctionRef<void(const Effect&)> fn);
 
 }  // namespace skein::ops

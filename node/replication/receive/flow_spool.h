@@ -20,8 +20,8 @@ namespace skein::node {
 
 class FlowSpool {
  public:
-  // All but the last piece waits in a SpillFile in `dir`. If that cannot be written, this one of `flows` takes its
-  // share of kMemoryBytes, and the rest stays with the primary.
+  // All but the last piece is stored in a SpillFile in `dir`. If that cannot be written, the spool buffers up to
+  // kMemoryBytes / `flows` in memory and then stops reading from the primary.
   FlowSpool(std::string dir, uint32_t flows)
       : file_(std::move(dir)), tail_limit_(std::max(kPieceBytes, kMemoryBytes / flows)) {}
 

@@ -51,7 +51,7 @@ class FullSync {
     bool plain = false;                             // an RDB file of Redis or Valkey
   };
 
-  // A flow's handle on its snapshot. LoopReplication::OnProgress runs when there is room again, or an outcome.
+  // A flow's handle on its snapshot. LoopReplication::OnProgress runs when it is no longer full, or has an outcome.
   class Transfer {
    public:
     Transfer(FullSync* sync, std::shared_ptr<Part> part);
@@ -63,7 +63,7 @@ class FullSync {
     void Feed(std::string_view bytes);
     bool full() const;
     void Finish();
-    // OK once the snapshot is the storage shard's data. Nothing until it is, or has been dropped.
+    // OK once the snapshot is installed, an error if it was dropped, and nullopt until then.
     std::optional<absl::Status> outcome() const;
     // See StagedLoad.
     uint32_t stream_db() const;
@@ -82,19 +82,19 @@ class FullSync {
   Staging StagingOf(uint32_t shard, const std::optional<role::Source>& source, std::string_view run_id);
   // On `loop`, which is the storage shard's home unless the offer has another shape.
   absl::StatusOr<std::unique_ptr<Transfer>> Begin(LoopReplication& loop, const Offer& offer);
-  // The storage shard needs no snapshot from the process `run_id`. Nothing: that is no longer known.
+  // Records that the storage shard resynchronizes partially with the process `run_id`. nullopt withdraws that.
   void SetContinuing(uint32_t shard, const std::optional<std::string>& run_id);
   // Whether the storage shard has a flow that can bring records.
   void SetStreaming(uint32_t shard, bool streaming);
   // The start of the last record of this log that the verified snapshots wait for.
   std::optional<storage::Lsn> AwaitedRecord(uint32_t shard) const;
-  // The flow can apply its records before `end` without the primary, once the other flows have `dependencies`.
+  // The flow has buffered its records up to `end`. They can be applied once the other flows have `dependencies`.
   void NoteBuffered(uint32_t shard, storage::Lsn end, const storage::UnitParts& dependencies);
   // Drops all snapshots, unless they are being installed. That begins only on loop 0.
   void Cancel();
-  // Loop 0. The data set has been exchanged for an empty one of another shape, or could not be.
+  // Loop 0. The outcome of replacing the data set with an empty one that has the primary's layout.
   void OnReshaped(const absl::Status& status);
-  // Waits for its threads. While the loops run, and not on one of them.
+  // Joins its threads. Call while the loops run, from another thread.
   void Stop();
 
   FullSyncPhase phase() const { return phase_.load(); }
@@ -114,14 +114,14 @@ class FullSync {
   bool AllStaged() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void End(Part& part, const absl::Status& outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void EndAll(const absl::Status& outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // Drops the snapshots that do not fit together with data of this process.
+  // Drops the snapshots that cannot be combined with data from the primary process `run_id`.
   void DropOthers(const std::string& run_id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Await(const storage::UnitParts& dependencies) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   // ---- Loop 0
-  // Whether the snapshots wait for no record. Drops them if one can no longer arrive.
+  // Whether all records that the snapshots depend on have arrived. Drops the snapshots if one no longer can.
   bool CheckDependencies() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // As it will be after the installation.
+  // The state that the part will have once the snapshots are installed.
   storage::PartState StateOf(const storage::UnitPart& part) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Commit();
   void Install();

@@ -24,7 +24,7 @@ class LocalCopy final : public role::CopyView {
  public:
   // All of them must outlive this.
   LocalCopy(ReplicationHost* node, const RoleStatus* role, FlowEvents* events);
-  // The node has another data set. While all loops are paused.
+  // Call after the data set has been replaced, while all loops are paused.
   void Reset();
 
   // On a loop, where Reset cannot run meanwhile.
@@ -49,7 +49,7 @@ class LocalCopy final : public role::CopyView {
   bool linked() const;
   // Whether this process has heard from its present primary for every storage shard.
   bool was_linked() const;
-  // Whether another node has asked what this replica has, and may fetch it, since a primary last accepted a flow.
+  // Whether another node has queried this replica's logs, and so may fetch them, since a primary last accepted a flow.
   bool inquired() const { return inquired_.load(); }
   void set_inquired(bool inquired) { inquired_.store(inquired); }
 

@@ -1,5 +1,5 @@
-// The operator's way out when a replica has only some parts of a unit (storage/log/unit.h), and nobody sends the rest.
-// On any loop.
+// Lets the operator accept a replica that has only part of a write across storage shards (a unit, storage/log/unit.h)
+// when no node can send the rest. On any loop.
 #ifndef SKEIN_NODE_REPLICATION_RECEIVE_PARTIAL_UNITS_H_
 #define SKEIN_NODE_REPLICATION_RECEIVE_PARTIAL_UNITS_H_
 

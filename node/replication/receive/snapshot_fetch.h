@@ -1,5 +1,5 @@
-// Receives one snapshot of a primary whose storage shards are not this node's, so that the node need not give up its
-// data set first. The connection ends with the snapshot; a normal flow continues after the installation. One loop.
+// Receives one snapshot from a primary with a different layout of storage shards, while this node keeps its data set.
+// The connection ends with the snapshot; a normal flow continues after the installation. Runs on one loop.
 #ifndef SKEIN_NODE_REPLICATION_RECEIVE_SNAPSHOT_FETCH_H_
 #define SKEIN_NODE_REPLICATION_RECEIVE_SNAPSHOT_FETCH_H_
 
@@ -16,7 +16,7 @@ namespace skein::node {
 
 class SnapshotFetch {
  public:
-  // Connects at once. The offer has a shape.
+  // Connects at once. `offer.shape` must be set.
   SnapshotFetch(LoopReplication* loop, const Upstream& upstream, FullSync::Offer offer);
   SnapshotFetch(const SnapshotFetch&) = delete;
   SnapshotFetch& operator=(const SnapshotFetch&) = delete;

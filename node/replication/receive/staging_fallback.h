@@ -1,5 +1,5 @@
-// Finds another place for the snapshots of a full synchronization when the disk cannot take them. An attempt fails,
-// and ChooseStaging learns here what it lacked.
+// Records which resource a failed full synchronization lacked, so that ChooseStaging puts the next attempt's snapshots
+// elsewhere if they do not fit on disk.
 #ifndef SKEIN_NODE_REPLICATION_RECEIVE_STAGING_FALLBACK_H_
 #define SKEIN_NODE_REPLICATION_RECEIVE_STAGING_FALLBACK_H_
 
@@ -18,13 +18,13 @@ namespace skein::node {
 class StagingFallback {
  public:
   Shortage shortage() const { return shortage_.load(); }
-  // Before each attempt. What was found with another primary process no longer counts.
+  // Call before each attempt. Forgets the shortage if the primary's run ID has changed.
   void OnOffer(std::string_view run_id);
   // Whether this attempt makes a second copy in memory that the operator has not asked for.
   bool WatchesMemory(Staging staging, const Config& config) const;
   // Returns the error of StagedLoad::Read with what happens next, or what the operator can do.
   absl::Status OnFailure(const absl::Status& error, Staging staging, const Config& config);
-  // A kVerifyOnly attempt has succeeded. Returns why it ends.
+  // A kVerifyOnly attempt has succeeded. Returns the status with which to end it.
   absl::Status OnVerified();
   // The next synchronization tries the disk again.
   void Reset() { shortage_.store(Shortage::kNone); }

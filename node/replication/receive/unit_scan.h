@@ -1,5 +1,5 @@
-// Reads ahead in what a waiting flow has received, to find the parts that its records name in other logs. It consumes
-// nothing, and is valid until the flow resumes. The flow's loop.
+// Scans the buffered input of a paused flow for dependencies on other logs (storage/log/unit.h). It consumes nothing,
+// and is valid until the flow resumes. Runs on the flow's loop.
 #ifndef SKEIN_NODE_REPLICATION_RECEIVE_UNIT_SCAN_H_
 #define SKEIN_NODE_REPLICATION_RECEIVE_UNIT_SCAN_H_
 

@@ -34,7 +34,7 @@ enum class Replacement : uint8_t {
   kLastCopy,    // the primary has lost this data
 };
 
-// Judges a full synchronization from process `run_id` of `primary`. Nothing if that depends on its history.
+// Classifies a full synchronization from process `run_id` of `primary`. Returns nullopt if JudgeByHistory must decide.
 std::optional<Replacement> JudgeByIdentity(const DataOrigin& origin, const Upstream& primary,
                                            const std::string& run_id);
 // Judges the remaining cases. `history` is the primary's.

@@ -39,14 +39,14 @@ enum class Staging : uint8_t {
   kFile,
   kMemory,
   kFlushFirst,  // in memory, after the old keys have been dropped
-  kVerifyOnly,  // nowhere: it shows whether the primary can replace keys that are about to be dropped
+  kVerifyOnly,  // discarded: a trial run that checks the primary's snapshot before the old keys are dropped
 };
 // What the previous attempts with this primary process have found, in this order.
 enum class Shortage : uint8_t {
   kNone,
   kDisk,
   kMemory,
-  kVerified,  // both are short, but its snapshots have arrived intact
+  kVerified,  // disk and memory are both insufficient, and a kVerifyOnly attempt has succeeded
 };
 struct StagingFacts {
   std::string_view diskless_load;  // the value of repl-diskless-load; empty: not set

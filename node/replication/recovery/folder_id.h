@@ -1,4 +1,4 @@
-// Keeps the ID of the AOF directory (storage/folder/copy_id.h) at hand for the bus, without blocking a loop.
+// Caches the ID of the AOF directory (storage/folder/copy_id.h) for the bus, without blocking a loop.
 #ifndef SKEIN_NODE_REPLICATION_RECOVERY_FOLDER_ID_H_
 #define SKEIN_NODE_REPLICATION_RECOVERY_FOLDER_ID_H_
 

@@ -31,7 +31,7 @@ class LogRecovery {
   LogRecovery(Occasion occasion, std::string predecessor, uint64_t* turn, const Step& step);
 
   bool HasPeers(const bus::Topology& topology, const Step& step) const { return !PeersIn(topology, step).empty(); }
-  // There are no flows, and the logs are ready for them. Again after the data set has been exchanged.
+  // Call once the old flows are closed and the logs can accept records, and again if the data set is replaced.
   void Start(const bus::Topology& topology, Step& step);
   void OnAnswer(Answered answer, const bus::Topology& topology, const Step& step);
   // After every event from Start on. Returns whether the node should now become a primary.

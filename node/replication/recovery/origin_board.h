@@ -23,13 +23,13 @@ class OriginBoard {
   void NoteKeys(const storage::Shard& shard);
   // `snapshot_ms`: when the RDB file was saved from which the primary restarted; 0: there was none.
   void SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms = 0);
-  // The primary has answered, and cannot continue this log. At most its first `shared` bytes are also the primary's.
-  // This holds until the next Set.
+  // The primary has refused a partial resynchronization. The two logs have at most the first `shared` bytes in common.
+  // Applies until the next Set.
   void SetOutdated(uint32_t shard, storage::Lsn shared);
   // This node has started from an RDB file saved at that time.
   void SetLoadedSnapshot(storage::UnixMillis saved_ms);
   void OnTopology(const bus::Topology& topology);
-  // The operator gives the data up, so its origin no longer protects it.
+  // Clears the origins when the operator discards the data, so that a full synchronization may replace it.
   void Forget();
 
   DataOrigin Of(uint32_t shard) const;

@@ -30,8 +30,8 @@ class SyncedOffsets {
   void OnDurable(uint32_t shard, storage::Lsn lsn);
   // Any thread. Whether a log was shorter than its entry at the start, and still is.
   bool shortened() const { return shortened_.load(); }
-  // Loop 0. Follows logs that were truncated or replaced. `folder`: 0 if no file is needed. `forgive`: the records that
-  // were missing at the start are not needed.
+  // Loop 0. Updates the entries of truncated or replaced logs. `folder`: 0 if no file is needed. `forgive`: the records
+  // that were missing at startup are no longer needed.
   void Tend(uint64_t folder, const std::vector<storage::Lsn>& durable, const std::vector<storage::Lsn>& ends,
             bool forgive);
 
@@ -51,7 +51,7 @@ class SyncedOffsets {
   std::array<std::atomic<storage::Lsn>, kMaxLogs> offsets_{};
   std::atomic<bool> shortened_{false};
 
-  // Loop 0's own.
+  // Used only by loop 0.
   std::vector<storage::Lsn> missing_;   // by storage shard: the entry that its log has yet to reach, or 0
   std::vector<storage::Lsn> previous_;  // `offsets_` at the last Tend
   std::future<void> rewriting_;         // its destructor waits for the thread

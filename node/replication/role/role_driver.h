@@ -38,11 +38,11 @@ class RoleDriver {
   void Handle(const role::Event& event);
   // See Replication.
   void Promote(uint64_t epoch, Done done);
-  // Tells the loops what the role and the configuration allow their clients.
+  // Sends the loops the restrictions on clients that follow from the role and the configuration.
   void UpdateGuard();
   // See FlowEvents.
   void OnOtherShape(const Upstream& peer, DataShape shape);
-  // Exchanges the data set for an empty one of this shape. False: not now.
+  // Replaces the data set with an empty one of this layout. Returns false if that cannot start now.
   bool Reshape(DataShape shape);
 
  private:

@@ -21,7 +21,7 @@ enum class Phase : uint8_t {
   kReplica,     // follows a primary, or waits to be told its role
   kRepairing,   // under write-commit quorum, fetches the records that it needs to stand for election
   kRecovering,  // see LogRecovery
-  kPromoting,   // waits until its reigns are durable
+  kPromoting,   // waits until the new replication IDs (reigns) are on disk
 };
 
 struct Role {
@@ -36,14 +36,14 @@ struct Role {
   bool operator==(const Role&) const = default;
   bool following() const { return phase != Phase::kPrimary; }
   bool accepts_snapshots() const { return following() && phase != Phase::kPromoting && !reshaping; }
-  // What it tells a node that asks whom it follows: a node ID, or "" for nobody. Nothing: that is not known yet.
-  // `governed`: by write-commit quorum.
+  // The primary that it reports to peers: a node ID, "" for none, or nullopt if that is not known yet. `governed`:
+  // write-commit quorum is in force.
   std::optional<std::string> FollowedId(bool governed) const;
 };
 
 class RoleMachine {
  public:
-  // `following`: the logs were opened without beginning a reign.
+  // `following`: the logs were opened as a replica's, without a new replication ID.
   RoleMachine(bool following, bool restarted);
   RoleMachine(const RoleMachine&) = delete;
   RoleMachine& operator=(const RoleMachine&) = delete;
@@ -81,7 +81,7 @@ class RoleMachine {
 
   Role role_;
   bus::TopologyPtr topology_;  // null outside a cluster, and before the first
-  uint64_t turn_ = 0;          // of the newest effect that is answered
+  uint64_t turn_ = 0;          // number of the latest effect that expects a reply
   bool detached_ = false;      // the flows of the previous phase are closed
   uint64_t epoch_ = 0;         // of the last successful promotion
   bool had_live_source_ = false;

@@ -1,4 +1,4 @@
-// What RoleMachine reads, is told and asks for. Its drivers are RoleDriver and the simulator.
+// The inputs, events and effects of RoleMachine. RoleDriver and the simulator drive it.
 #ifndef SKEIN_NODE_REPLICATION_ROLE_ROLE_MESSAGES_H_
 #define SKEIN_NODE_REPLICATION_ROLE_ROLE_MESSAGES_H_
 
@@ -95,7 +95,7 @@ using Event = std::variant<Tick, TopologyChanged, Follow, Promote, Detached, Ans
 struct Detach {
   uint64_t turn;
   bool drain = false;        // first apply the records that have arrived
-  bool new_primary = false;  // what was heard from the previous one no longer counts
+  bool new_primary = false;  // reset the time of the last contact with the primary
 };
 struct Connect {
   Upstream primary;
@@ -107,7 +107,7 @@ struct Ask {
 };
 struct Source {
   Upstream peer;
-  bool may_truncate = false;  // divergent local records give way
+  bool may_truncate = false;  // divergent local records may be discarded
   bool abandonable = false;   // the local data must stay usable throughout
   uint64_t end = 0;           // later records have not been compared, and may be the flush of a CLUSTER RESET
 
@@ -125,7 +125,7 @@ struct BeginReigns {
   uint64_t first_epoch;  // for a log without a history; see LogVersion
   bool unconfirmed;      // the node has restarted, and no running replica has completed the data from its files
 };
-// The outcome of Promote. After a success, the loops accept writes before anybody is told.
+// The outcome of Promote. After a success, the loops accept writes before the outcome is reported.
 struct PromotionEnded {
   Promote promotion;
   absl::Status status;

@@ -1,5 +1,5 @@
-// Only committed changes leave the cluster. This tells how far that is, for the home shards of one loop, whether the
-// node is a primary or a replica. The loop's thread; it needs no lock.
+// Only committed changes may be sent to clients outside the cluster. This gives the commit point of a loop's home
+// shards, on a primary or a replica. Runs on the loop's thread, without a lock.
 #ifndef SKEIN_NODE_REPLICATION_SEND_EXPORT_GATE_H_
 #define SKEIN_NODE_REPLICATION_SEND_EXPORT_GATE_H_
 
@@ -22,7 +22,7 @@ class ExportGate {
   ExportGate(const EventLoop* loop, const HomeShards* home, CommitQueue* commits)
       : loop_(loop), home_(home), commits_(commits) {}
 
-  // The LSN up to which changes may leave. If that is below `wanted`, a primary's loop wakes when it has advanced.
+  // The LSN up to which changes may be sent. If that is below `wanted`, a primary's loop wakes when it advances.
   storage::Lsn Limit(const ShardHost& host, storage::Lsn wanted = 0);
   // The commit point that this node reports to its replicas.
   storage::Lsn Reported(const ShardHost& host);

@@ -28,7 +28,7 @@ class FlowSpill {
   FlowSpill(const FlowSpill&) = delete;
   FlowSpill& operator=(const FlowSpill&) = delete;
 
-  // Takes bytes from the cursor and advances it, or leaves them. Never waits for the disk. The cursor's thread.
+  // Queues the cursor's bytes and advances it, if it can. Never waits for the disk. Call on the cursor's thread.
   void Take(storage::Backlog::Cursor* cursor);
   // The oldest bytes that have not been read. Empty if there are none: it is then exhausted, and takes no more.
   // Cancelled after Cancel. One thread, which may wait for the disk.

@@ -1,5 +1,5 @@
-// The use hints that wait for one replica. A frame is due once the records before it have been sent, because those may
-// create its keys. If the replica lags, the oldest frames are dropped. Thread: the storage shard's home loop.
+// The LRU and LFU updates queued for one replica. A frame is due once the records before it have been sent, because
+// those may create its keys. If the replica lags, the oldest frames are dropped. Thread: the storage shard's home loop.
 #ifndef SKEIN_NODE_REPLICATION_SEND_HINT_QUEUE_H_
 #define SKEIN_NODE_REPLICATION_SEND_HINT_QUEUE_H_
 

@@ -1,4 +1,4 @@
-// The primary's end of a flow whose replica has named a term: it records the replica's confirmations and sends probes.
+// The primary's end of a flow under write-commit quorum: it records the replica's confirmations and sends probes.
 #ifndef SKEIN_NODE_REPLICATION_SEND_QUORUM_FLOW_H_
 #define SKEIN_NODE_REPLICATION_SEND_QUORUM_FLOW_H_
 
@@ -31,10 +31,10 @@ class QuorumFlow {
   std::string TakeProbe();
 
  private:
-  // Something that the replica has to reach.
+  // The replica's progress toward an LSN or a probe number.
   struct Debt {
     uint64_t reached = 0;
-    int64_t since_ms = -1;  // since when it has neither reached the goal nor come closer; -1: it has reached it
+    int64_t since_ms = -1;  // start of the current period without progress; -1: it has caught up
     void Update(uint64_t now_reached, uint64_t goal, int64_t now_ms);
   };
 

@@ -15,7 +15,7 @@ class ReplicaSet {
  public:
   // `node` must outlive this, and gets the positions of the replicas as shards().acks().
   explicit ReplicaSet(ReplicationHost* node) : node_(node) { Reset(); }
-  // The node has another data set. While all loops are paused.
+  // Call after the data set has been replaced, while all loops are paused.
   void Reset();
   // Any thread. The replicas that count for min-replicas-to-write.
   int64_t CountGood(const Config& config) const;

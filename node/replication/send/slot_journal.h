@@ -1,5 +1,5 @@
-// When this primary has gained and lost slots, and where its logs ended then. The logs do not say so themselves: both
-// sides of a migration have the keys for a while. The loop's thread, for its home shards.
+// Records when this primary gained and lost slots, and the LSNs at those times. The logs do not show ownership, because
+// both sides of a migration have the keys for a while. Runs on a loop's thread, for its home shards.
 #ifndef SKEIN_NODE_REPLICATION_SEND_SLOT_JOURNAL_H_
 #define SKEIN_NODE_REPLICATION_SEND_SLOT_JOURNAL_H_
 

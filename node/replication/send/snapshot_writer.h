@@ -42,12 +42,12 @@ class SnapshotWriter {
 
  private:
   absl::Status Send(bool all);
-  // False: the disk refuses it.
+  // Returns false if the file cannot be written.
   bool Spill(std::string_view frame);
 
   const Env env_;
   std::vector<char> buffer_;
-  std::string_view unsent_;  // the rest of buffer_; it precedes the file, and is empty only if that is
+  std::string_view unsent_;  // the rest of buffer_, sent before the file; not empty while the file has data
   SpillFile file_;
   uint64_t read_ = 0, written_ = 0;  // offsets in the file
   bool refused_ = false;

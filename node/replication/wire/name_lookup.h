@@ -1,5 +1,5 @@
-// Addresses for the dials of one loop. The system's resolver may take as long as it likes: it runs on a thread of its
-// own, and neither the loop nor its end waits for it. The loop's thread.
+// DNS lookups for one loop's outgoing flows. The resolver can block indefinitely, so it has its own thread, which the
+// loop never waits for, even at shutdown. Call on the loop's thread.
 #ifndef SKEIN_NODE_REPLICATION_WIRE_NAME_LOOKUP_H_
 #define SKEIN_NODE_REPLICATION_WIRE_NAME_LOOKUP_H_
 
@@ -22,8 +22,7 @@ class NameLookup {
   NameLookup(const NameLookup&) = delete;
   NameLookup& operator=(const NameLookup&) = delete;
 
-  // Calls the dial's OnResolved later, unless what is shared says by then that it has gone. A name is looked up once
-  // for all who wait for it.
+  // Calls the dial's OnResolved later, unless `*dial` is null by then. Concurrent requests for a name share one lookup.
   void Find(const std::string& host, std::shared_ptr<FlowDial*> dial);
   void Stop() { resolver_.Stop(); }
 

@@ -27,7 +27,7 @@ class ScratchFile {
   uint64_t size() const { return size_; }
   storage::File* file() const { return file_.get(); }
   int fd() const { return fd_; }
-  // By which this process can open it again.
+  // A path by which this process can reopen the file.
   std::string path() const { return "/proc/self/fd/" + std::to_string(fd_); }
 
  private:

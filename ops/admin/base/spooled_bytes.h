@@ -23,12 +23,12 @@ class SpooledBytes {
 
   SpooledBytes() = default;
   explicit SpooledBytes(std::string bytes) : held_(std::move(bytes)) {}
-  // One that Append fills with exactly `size` bytes before it is read.
+  // Creates an empty string, to which exactly `size` bytes must be appended before it is read.
   static SpooledBytes Expecting(uint64_t size);
   absl::Status Append(std::string_view bytes);
 
   std::string_view view() const { return mapping_ ? std::string_view(mapping_.get(), size_) : held_; }
-  // Views remain valid.
+  // Drops the resident pages. Views remain valid.
   void Release() const;
   // Passes `part` to `on_piece` in pieces, with a Release after each.
   absl::Status Stream(std::string_view part, absl::FunctionRef<absl::Status(std::string_view)> on_piece) const;

@@ -43,9 +43,9 @@ struct RolloutStep {
   std::string reason;  // of kWait
 };
 
-// Afterwards, every StatefulSet that is up to date has partition 0. With any other, Kubernetes would ignore later
-// changes, such as that of `kubectl rollout restart`, and still report success. Several zones are held nevertheless,
-// because Kubernetes would stop a pod of each at once, and those can be all copies of a shard.
+// At the end, every up-to-date StatefulSet has partition 0. Otherwise Kubernetes would ignore later changes, such as
+// that of `kubectl rollout restart`, and still report success. With several zones the partitions stay raised, because
+// Kubernetes would stop a pod in each zone at once, and those can be all copies of a shard.
 RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets);
 
 // The name of a pod other than `except` that is not ready; empty if there is none.
