@@ -223,7 +223,8 @@ std::string ClusterJson(const ClusterView& view) {
     json.Line();
     Describe(view, node, cached, &json);
     if (cached == nullptr) continue;
-    for (const proto::SlowCommand& one : cached->status.slow()) slow.emplace_back(&one, &node.id());
+    // Newest first, because the sort below cannot order the commands of one second.
+    for (int i = cached->status.slow_size(); i-- > 0;) slow.emplace_back(&cached->status.slow(i), &node.id());
   }
   json.End();
   std::stable_sort(slow.begin(), slow.end(),

@@ -63,21 +63,20 @@ export function morph(old, fresh) {
  * @param {Node[]} wanted
  */
 export function morphChildren(parent, wanted) {
-  /** @type {Map<string, ChildNode>} */
+  /** @type {Map<string | null, {count: number, kept: ChildNode[]}>} Children with the same key are matched in order. */
   const keyed = new Map();
-  const wantedKeys = new Set(wanted.map(keyOf));
+  for (const key of wanted.map(keyOf)) keyed.set(key, { count: (keyed.get(key)?.count ?? 0) + 1, kept: [] });
   for (const child of [...parent.childNodes]) {
-    const key = keyOf(child);
+    const key = keyOf(child), entry = keyed.get(key);
     if (key === null) continue;
     // Removed first, or its siblings would be moved past it and lose the focus.
-    if (!wantedKeys.has(key) || keyed.has(key)) child.remove();
-    else keyed.set(key, child);
+    if (!entry || entry.kept.length === entry.count) child.remove();
+    else entry.kept.push(child);
   }
   let next = parent.firstChild;
   for (const want of wanted) {
     const key = keyOf(want);
-    const found = key === null ? next : (keyed.get(key) ?? null);
-    if (key !== null) keyed.delete(key);
+    const found = key === null ? next : (keyed.get(key)?.kept.shift() ?? null);
     if (found === null || !alike(found, want)) {
       parent.insertBefore(want, next);
       continue;

@@ -1,5 +1,5 @@
 // @ts-check
-// Asks the node that served this page, again and again while somebody looks, and shows what it says.
+// Polls the node that served this page while the page is visible, and shows the result.
 
 import { watchChoices } from "./choices.js";
 import { h, morph, morphChildren } from "./dom.js";
@@ -32,8 +32,15 @@ async function ask(path) {
   const url = new URL(path, location.origin + location.pathname);
   const response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(5 * SECOND) });
   if (response.status === 401) throw new Error("authentication is required");
+  if (response.status === 403) throw new Error((await response.text()).trim());  // it says what to do
   if (!response.ok) throw new Error(`HTTP status ${response.status}`);
   return response.json();
+}
+
+/** @param {unknown} error thrown by `ask` */
+function explain(error) {
+  if (error instanceof DOMException) return "the request timed out";
+  return error instanceof TypeError || !(error instanceof Error) ? "the node is unreachable" : error.message;
 }
 
 // ---- What is shown -------------------------------------------------------------------------------------------------
@@ -43,7 +50,8 @@ function bar(cluster) {
   const self = cluster.nodes.find((node) => node.id === cluster.self);
   const silent = performance.now() - state.heard;
   const wrong = (cluster.groups ?? []).filter((finding) => finding.severity !== "note").length;
-  const [look, words] = !cluster.ok ? ["bad", "Some keys are unavailable"]
+  const [look, words] = state.failed ? ["", "The cluster's state is unknown"]
+    : !cluster.ok ? ["bad", "Some keys are unavailable"]
     : wrong > 0 ? ["warn", `The cluster is available, with ${plural(wrong, "problem")}`] : ["ok", "The cluster is healthy"];
   return h("header", { id: "top", class: state.failed ? "lost" : "" },
     h("a", { class: "brand", href: "#/" }, h("img", { src: "icon.svg", alt: "", width: 22, height: 22 }), "Skein"),
@@ -56,14 +64,14 @@ function bar(cluster) {
 function show() {
   const { cluster } = state;
   const main = document.querySelector("main"), top = document.querySelector("#top");
-  if (!main || !top) return;
+  if (!main || !top || (!cluster && !state.failed)) return;
   if (!cluster) return main.replaceChildren(h("p", { class: "quiet" }, `Cannot load the cluster status: ${state.failed}.`));
   morph(top, bar(cluster));
   const id = chosen();
   main.className = state.failed ? "lost" : "";
   const view = id === "" ? overview(cluster) : nodeView(cluster, id, state.details);
   morphChildren(main, view.filter((part) => part !== null));
-  document.title = `${cluster.ok ? "" : "✕ "}Skein`;
+  document.title = `${state.failed ? "? " : cluster.ok ? "" : "✕ "}Skein`;
 }
 
 // ---- The rounds ----------------------------------------------------------------------------------------------------
@@ -104,7 +112,7 @@ async function look() {
     Object.assign(state, { cluster, details, heard: performance.now(), failed: "" });
   } catch (error) {
     if (mine !== round) return;
-    state.failed = error instanceof TypeError || !(error instanceof Error) ? "the node is unreachable" : error.message;
+    state.failed = explain(error);
   }
   show();
   if (!document.hidden) timer = setTimeout(look, interval());

@@ -22,7 +22,9 @@ export function nodeView(cluster, id, details) {
     figures(cluster, node),
     cluster.sharded && node.slot_count > 0 ? section("Slots", slots(cluster, node)) : null,
     // A node that does not answer cannot tell its own events.
-    node.says ? timeline("Events on this node", details?.events ?? [], cluster) : timeline("Timeline", cluster.events, cluster),
+    !node.says ? timeline("Timeline", cluster.events, cluster)
+      : details ? timeline("Events on this node", details.events, cluster)
+        : section("Events on this node", h("p", { class: "quiet" }, "Loading…")),
     node.says && details ? section("Slow commands", slowCommands(details, cluster, false)) : null,
     h("p", { class: "quiet id", "data-key": "id" }, "Node ", h("code", {}, node.id)),
   ];

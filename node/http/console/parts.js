@@ -50,9 +50,9 @@ export const behind = (says) =>
 export const slowCommands = (told, cluster, everywhere) =>
   told.slow.length === 0
     ? h("p", { class: "quiet" }, "No slow commands.")
-    : h("ol", { class: "log slow" }, told.slow.map((slow, index) => {
+    : h("ol", { class: "log slow" }, told.slow.map((slow) => {
       const node = everywhere && cluster.nodes.find((one) => one.id === slow.node);
-      return h("li", { "data-key": `${slow.node} ${slow.unix_ms} ${slow.text} ${index}` },
+      return h("li", { "data-key": `${slow.node} ${slow.unix_ms} ${slow.text}` },
         h("time", {}, dateAndTime(slow.unix_ms)),
         h("b", {}, took(slow.micros)),
         h("span", { class: "text" }, h("code", {}, slow.text),

@@ -10,6 +10,7 @@ import pytest
 from conftest import skein_only
 from support import clusters, doctor, harness
 from support.browser import PATIENCE, Page, get
+from support.replicas import frozen
 from support.stateful_set import Pods
 from support.waits import poll_until
 
@@ -213,3 +214,53 @@ def test_the_timeline_shows_a_failover_and_is_filtered(make_node: Callable[..., 
     page.await_that(lambda: page.texts(".problems") == [])
     page.driver.switch_to.active_element.send_keys("x")  # the filter has kept the focus
     assert "No event matches the filter." in page.text() and page.complaints() == []
+
+
+def test_a_silent_node_is_not_shown_as_healthy(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    node = make_node(cluster_enabled="no").start()
+    page = Page(chromium, node)
+    page.await_that(lambda: page.texts(".health") == ["The cluster is healthy"])
+    with frozen(node):
+        page.await_that(lambda: "No response" in page.text())
+        assert page.texts(".health") == ["The cluster's state is unknown"] and page.driver.title == "? Skein"
+        assert page.texts(".from")[0].endswith(": the request timed out")
+        page.find(".is-node a").click()
+        page.await_that(lambda: "Hit rate" in page.text())
+        assert "No events." not in page.text()
+    page.await_that(lambda: page.texts(".health") == ["The cluster is healthy"])
+
+
+def test_an_open_page_says_why_it_is_refused(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    node = make_node(cluster_enabled="no", http_plain_logins="no").start()
+    page = Page(chromium, node)
+    page.await_that(lambda: page.row(node))
+    node.call("ACL", "SETUSER", "default", "-slowlog")
+    page.await_that(lambda: "No response" in page.text())
+    assert page.texts(".from")[0].endswith("set https-port to use the console")
+
+
+def test_a_selection_survives_new_slow_commands(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    node = make_node(cluster_enabled="no", slowlog_log_slower_than=0).start()
+    node.call("EVAL", "for i = 1, 3 do redis.call('GET', 'same') end", 0)
+    page = Page(chromium, node)
+    page.await_that(lambda: page.row(node))
+    page.find(".is-node a").click()
+    page.await_that(lambda: page.texts("h1") and page.texts(".slow code").count("GET same") == 3)
+    page.driver.execute_script("""
+        const same = [...document.querySelectorAll(".slow code")].filter((code) => code.textContent === "GET same");
+        getSelection().setBaseAndExtent(same[0], 0, same[2], 1);
+    """)
+    node.call("GET", "later")
+    page.await_that(lambda: "GET later" in page.texts(".slow code"))
+    assert page.driver.execute_script("return String(getSelection())").count("GET same") == 3
+
+
+def test_slow_commands_of_one_second_are_newest_first(make_node: Callable[..., harness.Node]) -> None:
+    node = make_node(cluster_enabled="no", slowlog_log_slower_than=0).start()
+    node.call("EVAL", "for i = 1, 2 do redis.call('GET', i) end", 0)
+
+    def shown() -> list[str]:
+        return [one["text"] for one in json.loads(get(node, "/cluster.json")[2])["slow"] if one["text"][:3] == "GET"]
+
+    assert process.wait_until(lambda: len(shown()) == 2, PATIENCE)
+    assert shown() == ["GET 2", "GET 1"]
