@@ -1,6 +1,7 @@
 """Linters. Files that the first release already had, under any name, are not linted.
 
-C++: clang-format and clang-tidy. Python: flake8, and mypy for everything but tests. All Markdown pages: links.
+C++: clang-format, clang-tidy and annotated locks. Python: flake8, and mypy for everything but tests.
+All Markdown pages: links.
 """
 
 import pathlib
@@ -14,6 +15,7 @@ from toolchain import bazel
 
 # The version of Debian 12 and CI. Others format the same code differently.
 FORMATTER = "clang-format-14"
+TEST_SUPPORT = re.compile(r"/tests/|[/_](bench|fuzz|testing)\.(cc|h)$")
 
 
 def files_since(commit: str, changes: str) -> set[str]:
@@ -91,6 +93,21 @@ def prefetches() -> bazel.Counts:
     return counts
 
 
+def locks() -> bazel.Counts:
+    """Clang cannot check what a standard mutex guards, so new product code uses the annotated one."""
+    header = "storage/base/mutex.h"
+    counts = bazel.Counts()
+    for name in sorted(files_since(releases.FIRST, "A") - moved_since(releases.FIRST) - {header}):
+        if not name.endswith((".cc", ".h")) or is_test(name) or TEST_SUPPORT.search(name):
+            continue
+        for number, line in enumerate((bazel.ROOT / name).read_text("utf-8").splitlines(), 1):
+            if found := re.search(r"\bstd::\w*mutex\b", line.partition("//")[0]):
+                counts.fail("lint %s:%d: use storage::Mutex (%s) and ABSL_GUARDED_BY instead of %s"
+                            % (name, number, header, found[0]))
+    counts.passed = int(not counts.failed)
+    return counts
+
+
 def test_imports() -> bazel.Counts:
     """No file imports a test file."""
     counts = bazel.Counts()
@@ -114,6 +131,7 @@ def run(full: bool) -> bazel.Counts:
     counts.add(check([name for name in python if not is_test(name)], "mypy"))
     counts.add(analysis(sources, full))
     counts.add(prefetches())
+    counts.add(locks())
     counts.add(test_imports())
     for page in links.pages():
         broken = links.broken(page)
