@@ -1,0 +1,269 @@
+#include "node/server/program.h"
+
+#include <glog/logging.h>
+#include <malloc.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <memory>
+#include <string>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "bus/tls/validity.h"
+#include "node/commands/import_command.h"
+#include "node/commands/table.h"
+#include "node/config/alone.h"
+#include "node/config/check.h"
+#include "node/config/command_line.h"
+#include "node/config/load.h"
+#include "node/config/start.h"
+#include "node/log/crash_report.h"
+#include "node/log/logging.h"
+#include "node/server/node_impl.h"
+#include "node/service/background.h"
+#include "node/service/certificate_watch.h"
+#include "node/service/huge_pages.h"
+#include "node/service/oom_score.h"
+#include "node/service/original_stderr.h"
+#include "node/service/pid_file.h"
+#include "node/service/supervisor.h"
+#include "storage/base/kill_point.h"
+#include "storage/base/runbook.h"
+
+namespace skein::node {
+namespace {
+
+constexpr int kExitStartRefused = 2;
+constexpr char kBackgroundPidFile[] = "/var/run/skein-node.pid";
+// Descriptors that are not clients': logs, listeners, the bus, shared libraries.
+constexpr rlim_t kOtherDescriptors = 512;
+
+int RefuseStart(const absl::Status& status) {
+  const std::string why(status.message());
+  std::fprintf(stderr, "skein-node: %s\n", why.c_str());
+  return kExitStartRefused;
+}
+
+// Any file that a start writes can be the first to find the disk full, so the runbook is added here.
+absl::Status WithDiskFullRunbook(const absl::Status& status) {
+  std::string message(status.message());
+  for (const int error : {ENOSPC, EDQUOT}) {
+    if (message.ends_with(std::generic_category().message(error))) message += storage::SeeRunbook("disk-full");
+  }
+  return {status.code(), message};
+}
+
+// Room for maxclients descriptors; where the system does not allow that, maxclients gives way, aloud.
+void FitDescriptors(Config* config) {
+  rlimit limit;
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  const rlim_t want = config->maxclients + kOtherDescriptors;
+  if (limit.rlim_cur >= want) return;
+  rlimit raised = limit;
+  raised.rlim_cur = want;
+  raised.rlim_max = std::max(limit.rlim_max, want);
+  if (setrlimit(RLIMIT_NOFILE, &raised) == 0) return;
+  raised.rlim_cur = raised.rlim_max = limit.rlim_max;
+  if (setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
+  if (limit.rlim_cur >= want) return;
+  const rlim_t room = limit.rlim_cur > 2 * kOtherDescriptors ? limit.rlim_cur - kOtherDescriptors : limit.rlim_cur / 2;
+  LOG(WARNING) << "maxclients is lowered from " << config->maxclients << " to " << room
+               << ": the system allows this process " << limit.rlim_cur << " open files (ulimit -n)";
+  config->maxclients = static_cast<uint32_t>(room);
+}
+
+std::string PidPath(const Config& config, bool background) {
+  if (config.pidfile.empty()) return background ? kBackgroundPidFile : "";
+  return PathOf(config, config.pidfile);
+}
+
+// What is no reason not to start, but why others may wonder.
+std::vector<std::string> StartupWarnings(const Config& config) {
+  std::vector<std::string> warnings;
+  if (TlsInUse(config)) warnings = bus::CertificatesOutOfTime(TlsOptionsOf(config));
+  if (AloneWithoutSlots(config)) warnings.push_back(kAlone);
+  return warnings;
+}
+
+// What ended a wait: a signal, a SHUTDOWN command, or neither.
+struct StopCause {
+  int signal = 0;
+  bool command = false;
+  explicit operator bool() const { return signal != 0 || command; }
+};
+
+// Until SIGTERM, SIGINT or a SHUTDOWN command; or, if `other` is a descriptor, until that is readable. Calls `tick`
+// every second meanwhile.
+StopCause AwaitShutdown(NodeImpl& node, int signals, int other, absl::FunctionRef<void()> tick) {
+  pollfd fds[3] = {{signals, POLLIN, 0}, {node.shutdown_fd(), POLLIN, 0}, {other, POLLIN, 0}};
+  constexpr int kTickMs = 1000;
+  do {
+    LogRepetitions(/*all=*/false);
+    tick();
+  } while (poll(fds, 3, kTickMs) <= 0);
+  StopCause cause{.command = fds[1].revents != 0};
+  signalfd_siginfo info;
+  if (fds[0].revents != 0 && read(signals, &info, sizeof(info)) == sizeof(info)) {
+    cause.signal = static_cast<int>(info.ssi_signo);
+    LOG(INFO) << "received " << (cause.signal == SIGTERM ? "SIGTERM" : "SIGINT") << ", stopping";
+  }
+  return cause;
+}
+
+// Returns when a shutdown has been accepted. `cause`: one that was asked for during the start.
+void ServeUntilShutdown(NodeImpl& node, int signals, StopCause cause, absl::FunctionRef<void()> tick) {
+  sigset_t interrupt;
+  sigemptyset(&interrupt);
+  sigaddset(&interrupt, SIGINT);
+  for (;; cause = {}) {
+    if (!cause) cause = AwaitShutdown(node, signals, -1, tick);
+    pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
+    const ConfigPtr config = node.config();
+    if (node.PrepareStop(cause.signal == SIGINT ? config->shutdown_on_sigint : config->shutdown_on_sigterm).ok())
+      return;
+    pthread_sigmask(SIG_BLOCK, &interrupt, nullptr);
+  }
+}
+
+// There is nothing to save, and to take apart what was read would only take time. The files are as after a crash at
+// this moment, of which every start makes the same.
+[[noreturn]] void EndWhileLoading() {
+  LogRepetitions(/*all=*/true);
+  LOG(INFO) << "stopped while the data set was being loaded; nothing was saved";
+  std::quick_exit(0);
+}
+
+}  // namespace
+
+int RunNodeProgram(int argc, char** argv) {
+  signal(SIGPIPE, SIG_IGN);
+  signal(SIGHUP, SIG_IGN);
+  LoadMode mode;
+  std::vector<std::string> warnings;
+  absl::StatusOr<Config> loaded = LoadConfig(argc, argv, &mode, &warnings);
+  RedactCommandLine(argc, argv);
+  if (mode == LoadMode::kHelp || mode == LoadMode::kVersion) {
+    std::fputs((mode == LoadMode::kHelp ? HelpText() : VersionText()).c_str(), stdout);
+    return 0;
+  }
+  if (loaded.ok() && !storage::ArmKillPointFromEnvironment()) {
+    loaded = absl::InvalidArgumentError("SKEIN_KILL_AT names no kill point; it is for tests, unset it");
+  }
+  if (!loaded.ok()) {
+    // The value of `supervised` is unknown, so $NOTIFY_SOCKET alone decides.
+    if (mode != LoadMode::kCheckConfig) Supervisor("systemd").Refused(std::string(loaded.status().message()));
+    return RefuseStart(loaded.status());
+  }
+  Config config = *std::move(loaded);
+  if (mode == LoadMode::kCheckConfig) {
+    ConfigureLog(config);
+    AccessControl acl(AllCommands(), FindCommand, /*describe_client=*/nullptr);
+    if (absl::Status status = acl.Start(config); !status.ok()) return RefuseStart(status);
+    if (absl::Status status = CheckAll(config, RunImportedCommand, &warnings); !status.ok()) return RefuseStart(status);
+    for (const std::string& warning : warnings) std::fprintf(stderr, "skein-node: warning: %s\n", warning.c_str());
+    std::puts("the configuration is valid");
+    for (const std::string& warning : StartupWarnings(config)) std::puts(warning.c_str());
+    return 0;
+  }
+  Supervisor supervisor(config.supervised);
+  Background background;
+  const bool in_background = config.daemonize && !supervisor.present();
+  if (in_background) {
+    absl::StatusOr<Background> entered = Background::Enter(config.dir);
+    if (!entered.ok()) return RefuseStart(entered.status());
+    background = *std::move(entered);
+  }
+  // SIGTERM and SIGINT are read from a descriptor; a second SIGINT is not waited for: it ends the process.
+  sigset_t stop;
+  sigemptyset(&stop);
+  sigaddset(&stop, SIGTERM);
+  sigaddset(&stop, SIGINT);
+  pthread_sigmask(SIG_BLOCK, &stop, nullptr);
+  const int signals = signalfd(-1, &stop, SFD_CLOEXEC);
+
+  OriginalStderr original_stderr;
+  const auto refuse = [&](const absl::Status& cause) {
+    const absl::Status status = WithDiskFullRunbook(cause);
+    const std::string why(status.message());
+    LogRepetitions(/*all=*/true);
+    original_stderr.Refuse(why);
+    supervisor.Refused(why);
+    background.Refuse(why);
+    return RefuseStart(status);
+  };
+  if (absl::Status status = StartLogging(argv[0], config); !status.ok()) return refuse(status);
+  InstallCrashReport(argv[0], VersionText(), config.logfile.empty() ? "" : PathOf(config, config.logfile));
+  if (!supervisor.complaint().empty()) LOG(WARNING) << supervisor.complaint();
+  for (const std::string& warning : warnings) LOG(WARNING) << "configuration: " << warning;
+  if (absl::Status status = CheckBeforeOpening(config); !status.ok()) {
+    LOG(ERROR) << status.message();
+    return refuse(status);
+  }
+  supervisor.Loading();
+  FitDescriptors(&config);
+  HugePages huge_pages;
+  huge_pages.Update(config);
+  CertificateWatch certificates(config);
+  NodeOptions options;
+  options.config = std::make_shared<const Config>(config);
+  absl::StatusOr<std::unique_ptr<NodeImpl>> node = NodeImpl::Begin(std::move(options));
+  if (!node.ok()) {
+    LOG(ERROR) << node.status().message();
+    return refuse(node.status());
+  }
+  PidFile pid_file(PidPath(config, in_background));
+  // A loop may end the process in the middle of a script (node/scripting/long_script.h).
+  static PidFile* const to_remove = &pid_file;
+  static NodeImpl* const to_close = node->get();
+  std::at_quick_exit([] {
+    to_remove->Remove();
+    to_close->CloseEndpoints();
+  });
+  OomScore oom_score;
+  const auto update_oom_score = [&] {
+    const Replication& replication = *(*node)->replication();
+    oom_score.Update(*(*node)->config(), /*primary=*/!replication.following() || replication.catching_up());
+  };
+  // Clients may have been served before this thread looks: then it is a stop like any other.
+  const StopCause early_stop = AwaitShutdown(**node, signals, (*node)->start_ended_fd(), update_oom_score);
+  if (early_stop && (*node)->AbandonStart()) EndWhileLoading();
+  if (absl::Status status = (*node)->AwaitServing(); !status.ok()) {
+    LOG(ERROR) << status.message();
+    return refuse(status);
+  }
+  LogBanner(config, (*node)->loop_count(), (*node)->shard_count());
+  for (const std::string& warning : StartupWarnings(config)) LOG(WARNING) << warning;
+  if ((*node)->port() != 0) LOG(INFO) << "ready to accept connections on port " << (*node)->port();
+  if ((*node)->tls_port() != 0) LOG(INFO) << "ready to accept TLS connections on port " << (*node)->tls_port();
+  if (!config.unixsocket.empty()) LOG(INFO) << "ready to accept connections at " << PathOf(config, config.unixsocket);
+  supervisor.Ready("Ready to accept connections");
+  background.Ready();
+  original_stderr.Close();
+
+  ServeUntilShutdown(**node, signals, early_stop, [&] {
+    update_oom_score();
+    huge_pages.Update(*(*node)->config());
+    certificates.Check(*(*node)->config(), [&] { return (*node)->ReloadCertificates(); });
+  });
+  supervisor.Stopping();
+  const absl::Status status = (*node)->Stop();
+  node->reset();
+  LogRepetitions(/*all=*/true);
+  if (!status.ok()) {
+    LOG(ERROR) << "stopped, but not all data could be saved: " << status.message();
+    return 1;
+  }
+  LOG(INFO) << "stopped";
+  return 0;
+}
+
+}  // namespace skein::node
