@@ -7,7 +7,7 @@
 namespace skein::node {
 
 void LoopThreads::Begin() {
-  const std::lock_guard<std::mutex> lock(mutex_);
+  const storage::MutexLock lock(&mutex_);
   // A thread keeps its stack until it is joined, and a slow disk may replace thousands.
   threads_.remove_if([](Thread& former) {
     if (!former.finished.load(std::memory_order_acquire)) return false;
@@ -26,7 +26,7 @@ void LoopThreads::Join() {
   while (true) {
     std::list<Thread> threads;
     {
-      const std::lock_guard<std::mutex> lock(mutex_);
+      const storage::MutexLock lock(&mutex_);
       threads.swap(threads_);
     }
     for (Thread& each : threads) each.thread.join();

@@ -7,8 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <list>
-#include <mutex>
 #include <thread>
+
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -42,8 +43,8 @@ class LoopThreads {
   };
 
   const std::function<bool()> run_;
-  std::mutex mutex_;
-  std::list<Thread> threads_;  // the last one runs the loop
+  storage::Mutex mutex_;
+  std::list<Thread> threads_ ABSL_GUARDED_BY(mutex_);  // the last one runs the loop
   std::atomic<bool> ended_{false};
   std::atomic<uint64_t> writes_{0};  // begun and ended ones: odd during one
   uint64_t seen_writes_ = 0;         // by Relieve

@@ -1,28 +1,26 @@
 #include "node/runtime/loops.h"
 
-#include <condition_variable>
 #include <memory>
-#include <mutex>
 
 namespace skein::node {
 
 void Loops::RunOnAll(const std::function<void(uint32_t)>& fn) const {
   struct Round {
-    std::mutex mutex;
-    std::condition_variable done;
-    uint32_t left = 0;
+    explicit Round(uint32_t loops) : left(loops) {}
+    storage::Mutex mutex;
+    storage::CondVar done;
+    uint32_t left ABSL_GUARDED_BY(mutex);
   };
-  const auto round = std::make_shared<Round>();
-  round->left = count();
+  const auto round = std::make_shared<Round>(count());
   for (uint32_t i = 0; i < count(); ++i) {
     Post(i, [&fn, round, i] {
       fn(i);
-      const std::lock_guard lock(round->mutex);
-      if (--round->left == 0) round->done.notify_all();
+      const storage::MutexLock lock(&round->mutex);
+      if (--round->left == 0) round->done.SignalAll();
     });
   }
-  std::unique_lock lock(round->mutex);
-  round->done.wait(lock, [&] { return round->left == 0; });
+  const storage::MutexLock lock(&round->mutex);
+  while (round->left != 0) round->done.Wait(&round->mutex);
 }
 
 void Loops::Wake(LoopSet loops) const {

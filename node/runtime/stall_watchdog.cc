@@ -12,24 +12,28 @@ constexpr std::chrono::milliseconds kPeriod(100), kPeriodWithoutAof(1000);
 
 }  // namespace
 
-StallWatchdog::StallWatchdog(std::function<bool()> look) : look_(std::move(look)) {
+StallWatchdog::StallWatchdog(std::function<bool()> check) : check_(std::move(check)) {
   thread_ = std::thread([this] { Run(); });
 }
 
 StallWatchdog::~StallWatchdog() {
   {
-    const std::lock_guard<std::mutex> lock(mutex_);
+    const storage::MutexLock lock(&mutex_);
     stop_ = true;
   }
-  changed_.notify_all();
+  changed_.SignalAll();
   thread_.join();
 }
 
 void StallWatchdog::Run() {
   pthread_setname_np(pthread_self(), "watchdog");
-  std::unique_lock<std::mutex> lock(mutex_);
-  bool has_aof = true;
-  while (!changed_.wait_for(lock, has_aof ? kPeriod : kPeriodWithoutAof, [this] { return stop_; })) has_aof = look_();
+  const storage::MutexLock lock(&mutex_);
+  auto deadline = std::chrono::steady_clock::now() + kPeriod;
+  while (!stop_) {
+    if (changed_.WaitUntil(&mutex_, deadline) || stop_) continue;
+    const bool has_aof = check_();
+    deadline = std::chrono::steady_clock::now() + (has_aof ? kPeriod : kPeriodWithoutAof);
+  }
 }
 
 }  // namespace skein::node

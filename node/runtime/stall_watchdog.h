@@ -3,27 +3,27 @@
 #ifndef SKEIN_NODE_RUNTIME_STALL_WATCHDOG_H_
 #define SKEIN_NODE_RUNTIME_STALL_WATCHDOG_H_
 
-#include <condition_variable>
 #include <functional>
-#include <mutex>
 #include <thread>
+
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
 class StallWatchdog {
  public:
-  // Calls `look` ten times a second, on a thread of its own, until it is destroyed. While it returns false, because
+  // Calls `check` ten times a second, on a thread of its own, until it is destroyed. While it returns false, because
   // there is no AOF, it is called once a second.
-  explicit StallWatchdog(std::function<bool()> look);
+  explicit StallWatchdog(std::function<bool()> check);
   ~StallWatchdog();
 
  private:
   void Run();
 
-  const std::function<bool()> look_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  bool stop_ = false;
+  const std::function<bool()> check_;
+  storage::Mutex mutex_;
+  storage::CondVar changed_;
+  bool stop_ ABSL_GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 
