@@ -1,7 +1,7 @@
 // One command being executed, as its implementation sees it.
 //
 // A command's `scope` (CommandSpec) says which fields are set:
-//   kSession    `session` is set, unless a script runs it. May answer later (Node::Defer).
+//   kSession    `session` is set, unless a script runs it. May answer later (Loop::Defer).
 //   kShard      `shard` is the shard of its keys (or the one that its `route` names): locked, and inside a Begin/End
 //               bracket. `caller` holds what is needed of the client.
 //   kAllShards  with all shards locked, `run` once on each, writing a partial of its own form into `reply`; then

@@ -1,5 +1,5 @@
 // What a loop remembers about the commands it ran: INFO commandstats and errorstats.
-// One loop owns one of each; read them there, or gather them with Node::GatherLoops.
+// One loop owns one of each; read them there, or gather them with Loop::GatherLoops.
 #ifndef SKEIN_NODE_API_DIAGNOSTICS_H_
 #define SKEIN_NODE_API_DIAGNOSTICS_H_
 

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -96,6 +97,14 @@ class Loop {
   // Answers the running command (kSession), now or once what the session has written is where `what` says, or its time
   // is over: how many have it. The session's later commands wait behind it.
   virtual void Wait(Call& call, const WaitFor& what) = 0;
+  // Makes the running command (kSession) answer later; nothing may be written to its reply now. Later replies of the
+  // session wait for it.
+  virtual DeferredReply Defer(Call& call) = 0;
+  // `part` on every loop (on that loop's thread), then `whole` on the caller's loop with the parts in loop order.
+  // `part` may run in the middle of a script: it must neither change data nor show any. Inside a transaction or a
+  // script, this waits for the other loops.
+  virtual void GatherLoops(Call& call, const std::function<std::string(Loop&)>& part,
+                           const std::function<void(ReplyWriter&, const std::vector<std::string>&)>& whole) = 0;
   // Ends the wait of one of this loop's sessions, as its time-out would, or with the error of CLIENT UNBLOCK. False if
   // it has no such session that waits.
   virtual bool Unblock(uint64_t client_id, bool with_error) = 0;

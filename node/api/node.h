@@ -103,7 +103,7 @@ struct LoopStats {
 
 struct ShutdownRequest {
   ShutdownOptions options;
-  // One of both is called once, on any thread, if RequestShutdown returned OK: the data has been saved as asked and the
+  // One of both is called once, on any thread, if the request was admitted: the data has been saved as asked and the
   // clients are about to be closed; or it could not be, and the node goes on. Both or neither may be null.
   std::function<void()> accepted, refused;
 };
@@ -131,6 +131,47 @@ struct DiskStatus {
   int64_t log_wait_ms = 0;            // the age of the oldest running write or sync of a log
 };
 
+// Any thread.
+class ShutdownControl {
+ public:
+  // Begins a clean shutdown. Fails with FailedPrecondition if the AOF cannot be written, or because of SAFE.
+  virtual absl::Status Request(ShutdownRequest request) = 0;
+  // SHUTDOWN ABORT. False unless a shutdown is waiting for replicas.
+  virtual bool Abort() = 0;
+
+ protected:
+  ~ShutdownControl() = default;
+};
+
+// Changes the configuration. Any thread.
+class ConfigControl {
+ public:
+  // Sets all of the directives or none. An error's message is the complete reply, as in Redis.
+  virtual absl::Status Set(const std::vector<std::pair<std::string, std::string>>& pairs) = 0;
+  // Like Set, for directives that include a change of appendonly. `done` runs on any thread, once the AOF has begun to
+  // be written or has been closed.
+  virtual void SetAndSwitchAof(const std::vector<std::pair<std::string, std::string>>& pairs,
+                               const std::function<void(const absl::Status&)>& done) = 0;
+  // Records `replicaof` for CONFIG GET and CONFIG REWRITE, without changing the role. Empty: none.
+  virtual void SetReplicaOf(std::vector<std::string> arguments) = 0;
+  // Records the numbers of storage shards and databases that a replica has taken from its primary.
+  virtual void SetInheritedLayout(DataShape layout) = 0;
+
+ protected:
+  ~ConfigControl() = default;
+};
+
+class BalanceStatus {
+ public:
+  // The reply to CLUSTER DRAIN STATUS. Loop 0.
+  virtual std::string DrainStatus() const = 0;
+  // The fields of CLUSTER INFO about slot migration. Any loop.
+  virtual std::string MigrationInfo() const = 0;
+
+ protected:
+  ~BalanceStatus() = default;
+};
+
 class Node {
  public:
   virtual ~Node() = default;
@@ -152,46 +193,16 @@ class Node {
   virtual uint64_t connected_clients() const = 0;  // the exact count of admission tokens
   // Whether one command can safely allocate this much. For commands that need a multiple of their input.
   virtual bool HasWorkingMemory(size_t /*bytes*/) { return true; }
-  // Begins the clean stop (SHUTDOWN, SIGTERM). Refused (FailedPrecondition) if the log cannot be written, or by `safe`.
-  virtual absl::Status RequestShutdown(ShutdownRequest request) = 0;
-  // SHUTDOWN ABORT. False unless a shutdown is waiting for replicas.
-  virtual bool AbortShutdown() { return false; }
-  // Sets directives all or none: the reply is an error text as Redis gives it, or OK. Asynchronous: `done` on the
-  // calling session's loop.
-  virtual absl::Status SetConfig(const std::vector<std::pair<std::string, std::string>>& pairs) = 0;
-  // The same where appendonly is among them and changes: the log is switched first, `done` comes when that has begun
-  // (on) or ended (off), on any thread.
-  virtual void SwitchLog(const std::vector<std::pair<std::string, std::string>>& pairs,
-                         const std::function<void(const absl::Status&)>& done) {
-    done(SetConfig(pairs));
-  }
+  virtual ShutdownControl& shutdown() = 0;
+  virtual ConfigControl& settings() = 0;
+  virtual const BalanceStatus& balance() const = 0;
   // Replaces the data with what the node's files hold. `done` on any thread; after an error the data is unchanged.
   virtual void Reload(const ReloadRequest& /*request*/, const std::function<void(const absl::Status&)>& done) {
     done(absl::UnimplementedError("this node has no files"));
   }
-  // After CLUSTER RESET of a replica: a primary of its own, without a key, as Redis does. `done` on any thread.
-  virtual void BecomeEmptyPrimary(const std::function<void(const absl::Status&)>& done) { done(absl::OkStatus()); }
   virtual ConfigPtr config() const = 0;           // newest; loops use their own snapshot
   virtual bus::TopologyPtr topology() const = 0;  // newest; loops use their own snapshot
   virtual void ResetStats() = 0;
-
-  // ---- Loop 0
-  // The reply to CLUSTER DRAIN STATUS.
-  virtual std::string DrainStatus() const { return ""; }
-
-  // ---- Any loop
-  // The fields of CLUSTER INFO about slot migration.
-  virtual std::string MigrationInfo() const { return ""; }
-
-  // ---- A session's loop
-  // Makes the running command (kSession) answer later; nothing may be written to its reply now. Later replies of the
-  // session wait for it.
-  virtual DeferredReply Defer(Call& call) = 0;
-  // `part` on every loop (on that loop's thread), then `whole` on the caller's loop with the parts in loop order.
-  // `part` may run in the middle of a script: it must neither change data nor show any. Inside a transaction or a
-  // script, this waits for the other loops.
-  virtual void GatherLoops(Call& call, std::function<std::string(Loop&)> part,
-                           std::function<void(ReplyWriter&, const std::vector<std::string>&)> whole) = 0;
 };
 
 }  // namespace skein::node

@@ -128,9 +128,9 @@ ConfigPairs CatalogApplier::SettingsToApply(const CatalogEntries& entries, const
 
 void CatalogApplier::ApplySettings(const ConfigPairs& pairs) {
   if (pairs.empty()) return;
-  const bool together = parts_.node->SetConfig(pairs).ok();
+  const bool together = parts_.node->settings().Set(pairs).ok();
   for (const auto& pair : pairs) {
-    NoteResult(Cat(kSettingPrefix, pair.first), together ? absl::OkStatus() : parts_.node->SetConfig({pair}));
+    NoteResult(Cat(kSettingPrefix, pair.first), together ? absl::OkStatus() : parts_.node->settings().Set({pair}));
   }
 }
 

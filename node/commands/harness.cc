@@ -74,16 +74,12 @@ class Harness::FakeNode : public Node {
   int64_t start_time_ms() const override { return 0; }
   const std::string& run_id() const override { return run_id_; }
   uint64_t connected_clients() const override { return 1; }
-  absl::Status RequestShutdown(ShutdownRequest) override { std::abort(); }
-  absl::Status SetConfig(const std::vector<std::pair<std::string, std::string>>&) override { std::abort(); }
+  ShutdownControl& shutdown() override { std::abort(); }
+  ConfigControl& settings() override { std::abort(); }
+  const BalanceStatus& balance() const override { std::abort(); }
   ConfigPtr config() const override { std::abort(); }
   bus::TopologyPtr topology() const override { return nullptr; }
   void ResetStats() override {}
-  DeferredReply Defer(Call&) override { std::abort(); }
-  void GatherLoops(Call&, std::function<std::string(Loop&)>,
-                   std::function<void(ReplyWriter&, const std::vector<std::string>&)>) override {
-    std::abort();
-  }
 
  private:
   uint32_t shards_;

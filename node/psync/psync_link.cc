@@ -260,8 +260,8 @@ void PsyncLink::ApplyCommands() {
   if (socket_->input().empty()) return;
   const ShardGuard guard(loop().locks(), &host());
   if (guard && !applier_)
-    applier_.emplace(&host(), &loop().replicated_writes(), node_->DataOptions(loop().config()), check_, db_, valkey_,
-                     &skipped_);
+    applier_.emplace(&host(), &loop().replicated_writes(), node_->data_control().Options(loop().config()), check_, db_,
+                     valkey_, &skipped_);
   size_t prefetched = 0;  // bytes at the start of the input
   while (true) {
     // The primary's output buffer takes what this node has no room for.

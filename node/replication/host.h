@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,6 +16,7 @@
 #include "node/replication/replication.h"
 #include "node/runtime/loops.h"
 #include "node/shards/shard_set.h"
+#include "storage/base/mutex.h"
 #include "storage/data_set.h"
 
 namespace skein::node {
@@ -41,6 +41,35 @@ class SyncService {
   ~SyncService() = default;
 };
 
+// Notifies the loops whose replies wait for a commit point.
+class CommitSignals {
+ public:
+  // Every loop decides again whether replies wait for the logs.
+  virtual void ReviewCommitPoint() = 0;
+  // Every loop answers the clients that replicas' acknowledgements have satisfied; then `done` runs on loop 0.
+  virtual void CheckAcks(std::function<void()> done) = 0;
+  // A replica has acknowledged. Called on the thread of `on_loop`.
+  virtual void OnAcks(uint32_t on_loop) = 0;
+
+ protected:
+  ~CommitSignals() = default;
+};
+
+// Replaces the node's data set (receive/shape_change.h).
+class DataSetControl {
+ public:
+  // Held by a thread that is replacing the data set, or that needs it to stay.
+  virtual storage::Mutex& layout_mutex() = 0;
+  // The options for opening a data set, with this node's callbacks.
+  virtual storage::DataSetOptions Options(const Config& config) = 0;
+  // Pauses all loops and swaps *data with the current data set. Returns false if work in progress still needs the old
+  // storage shards; try again later. Not on a loop's thread.
+  virtual bool Exchange(std::unique_ptr<storage::DataSet>* data) = 0;
+
+ protected:
+  ~DataSetControl() = default;
+};
+
 class ReplicationHost : public Node {
  public:
   virtual Loops& loops() = 0;
@@ -60,25 +89,8 @@ class ReplicationHost : public Node {
   virtual bool starting() const = 0;
   // Whether shutdown has been requested.
   virtual bool stopping() const = 0;
-  // Sets `replicaof` in the configuration, which CONFIG REWRITE writes; empty: none.
-  virtual void NoteReplicaOf(std::vector<std::string> words) = 0;
-  // Every loop decides again whether replies wait for the logs.
-  virtual void ReviewCommitPoint() = 0;
-  // Every loop answers the clients that replicas' acknowledgements have satisfied; then `done` runs on loop 0.
-  virtual void CheckAcks(std::function<void()> done) = 0;
-  // A replica has acknowledged. Called on the thread of `on_loop`.
-  virtual void OnAcks(uint32_t on_loop) = 0;
-
-  // ---- Exchanging the data set (shape_change.h)
-  // Held while the data set is being exchanged, or must not be.
-  virtual std::mutex& layout_mutex() = 0;
-  // The storage options for `config`, with this node's callbacks.
-  virtual storage::DataSetOptions DataOptions(const Config& config) = 0;
-  // Pauses all loops and swaps the node's data set with *data. Returns false, to be retried, if work in progress still
-  // needs the old storage shards. Not on a loop's thread.
-  virtual bool ExchangeData(std::unique_ptr<storage::DataSet>* data) = 0;
-  // Updates the configuration with the data set's numbers of shards and databases.
-  virtual void NoteShape() = 0;
+  virtual CommitSignals& commit_signals() = 0;
+  virtual DataSetControl& data_control() = 0;
 
   // The ID by which this node identifies itself on replication connections.
   const std::string& replication_id() const { return run_id(); }

@@ -144,9 +144,9 @@ void ReplicationService::ReplicaOf(Call& call) {
   if (SameName(call.argv[1], "no") && SameName(call.argv[2], "one")) {
     if (const absl::Status whole = CheckWhole(); following() && !whole.ok())
       return call.reply->Error("ERR " + std::string(whole.message()));
-    node_->NoteReplicaOf({});
+    node_->settings().SetReplicaOf({});
     if (!following()) return call.reply->Ok();
-    auto owed = std::make_shared<DeferredReply>(node_->Defer(call));
+    auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
     return Promote(0, [owed](const absl::Status& status) {
       owed->Complete([status](ReplyWriter& reply) {
         status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
@@ -161,9 +161,9 @@ void ReplicationService::ReplicaOf(Call& call) {
   if (role_.get()->primary == upstream && !follow.restart) {
     return call.reply->Status("OK Already connected to specified master");
   }
-  node_->NoteReplicaOf({upstream.host, std::to_string(upstream.port)});
+  node_->settings().SetReplicaOf({upstream.host, std::to_string(upstream.port)});
   // The client's next INFO or ROLE must show the new role.
-  auto owed = std::make_shared<DeferredReply>(node_->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   node_->Post(0, [this, follow, owed](LoopReplication&) {
     driver_.Handle(follow);
     owed->Complete([](ReplyWriter& reply) { reply.Ok(); });

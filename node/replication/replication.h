@@ -124,6 +124,8 @@ class Replication {
   // there is a log on disk, and listed: from then on writes are taken. An error: some shard could not; it follows
   // nobody and takes no writes. Asked again with the same epoch it does not begin another reign.
   virtual void Promote(uint64_t epoch, std::function<void(const absl::Status&)> done) = 0;
+  // After CLUSTER RESET of a replica: promotes it and deletes its data, as Redis does. `done` runs on any thread.
+  virtual void BecomeEmptyPrimary(const std::function<void(const absl::Status&)>& done) = 0;
   // No shard takes a write from now on, until `until_mono_ms` (CLOCK_MONOTONIC) or Unfreeze; writers wait. `done` (any
   // thread) with the ends of the logs by shard, once they can no longer move.
   virtual void Freeze(int64_t until_mono_ms, std::function<void(std::vector<uint64_t> positions)> done) = 0;

@@ -12,6 +12,29 @@ void ReplicationService::Promote(uint64_t epoch, std::function<void(const absl::
   node_->Post(0, [this, epoch, done = std::move(done)](LoopReplication&) { driver_.Promote(epoch, done); });
 }
 
+void ReplicationService::BecomeEmptyPrimary(const std::function<void(const absl::Status&)>& done) {
+  Promote(node_->topology()->current_epoch, [this, done](const absl::Status& status) {
+    if (!status.ok()) return done(status);
+    const auto flush = [](LoopReplication& loop) {
+      for (ShardHost* host : loop.home().hosts()) {
+        storage::Shard& shard = *host->shard();
+        shard.Begin(loop.now_unix_ms());
+        shard.FlushAll(/*lazy=*/true);
+        shard.library_store().Reset({});
+        shard.End();
+        if (host->log() != nullptr) host->state().whole = host->log()->end();
+      }
+    };
+    node_->PostToAll(flush, [this, done] {
+      for (const ShardHost* host : node_->shards().hosts()) {
+        const storage::Log* const log = host->current_log();
+        if (log != nullptr && absl::IsFailedPrecondition(log->MayWrite())) return done(log->MayWrite());
+      }
+      done(absl::OkStatus());
+    });
+  });
+}
+
 void ReplicationService::Freeze(int64_t until_mono_ms, std::function<void(std::vector<uint64_t>)> done) {
   auto ends = std::make_shared<std::vector<uint64_t>>(node_->shard_count());
   node_->PostToAll(

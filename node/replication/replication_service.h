@@ -30,6 +30,7 @@ class ReplicationService final : public Replication, public FlowEvents {
   // ---- Replication
   void Follow(const Upstream& upstream) override { driver_.Post(role::Follow{upstream}); }
   void Promote(uint64_t epoch, std::function<void(const absl::Status&)> done) override;
+  void BecomeEmptyPrimary(const std::function<void(const absl::Status&)>& done) override;
   void Freeze(int64_t until_mono_ms, std::function<void(std::vector<uint64_t>)> done) override;
   void Unfreeze() override;
   int64_t data_age_ms() const override { return copy_.data_age_ms(); }

@@ -1,4 +1,4 @@
-// Collects data from all loops, for commands such as INFO and CLIENT LIST. See Node::GatherLoops.
+// Collects data from all loops, for commands such as INFO and CLIENT LIST. See Loop::GatherLoops.
 #ifndef SKEIN_NODE_REPLIES_LOOP_SURVEY_H_
 #define SKEIN_NODE_REPLIES_LOOP_SURVEY_H_
 

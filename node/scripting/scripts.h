@@ -39,7 +39,7 @@ class Scripts {
   virtual ScriptCache& scripts() = 0;
   virtual FunctionCache& functions() = 0;
 
-  // ---- These may be called while a script runs, because Node::GatherLoops is served during a long script
+  // ---- These may be called while a script runs, because Loop::GatherLoops is served during a long script
   virtual ScriptFigures Figures() = 0;
   virtual std::optional<RunningScript> running() const = 0;
   // Kills the running script, which must not have written.

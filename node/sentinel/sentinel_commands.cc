@@ -140,7 +140,7 @@ void StartFailover(Call& call, const SentinelView& view) {
     return call.reply->Error("INPROG The primary is down. If no replica is elected, see CLUSTER DOCTOR");
   bus::OperatorCommand command = bus::RequestFailoverCommand{view.candidate->id()};
   if (view.candidate->myself) command = bus::FailoverCommand{bus::FailoverKind::kAgreed};
-  const auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  const auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   call.node->bus()->Submit(std::move(command), [owed](bus::OperatorReply result) {
     owed->Complete([result = std::move(result)](ReplyWriter& reply) {
       result.kind == bus::OperatorReply::Kind::kError ? reply.Error(result.text) : reply.Ok();

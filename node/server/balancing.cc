@@ -1,4 +1,5 @@
-// Joins the balancer (balance/) to the configuration, the bus and the migrations of this node.
+#include "node/server/balancing.h"
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -6,8 +7,6 @@
 #include "fmt/format.h"
 #include "node/config/check.h"
 #include "node/migration/migration_control.h"
-#include "node/replication/replication_service.h"
-#include "node/server/node_impl.h"
 #include "proto/bus.pb.h"
 
 namespace skein::node {
@@ -24,26 +23,27 @@ BalanceSettings BalanceSettingsOf(const Config& config) {
 
 }  // namespace
 
-void NodeImpl::TendBalance() {
-  const bus::TopologyPtr cluster = topology();
-  if (bus() == nullptr || cluster == nullptr || stopping()) return;
-  const Balancer::View view{*cluster, BalanceSettingsOf(*config()), ReadMonoMs(), replication_->data_age_ms() >= 0,
-                            replication_->copy().linked()};
-  for (bus::OperatorCommand& command : balancer_.Tick(view, *migrations())) {
-    // The balancer sees in the topology what has come of it, and says it again if need be.
-    bus()->Submit(std::move(command), [](const bus::OperatorReply&) {});
+void Balancing::Tick(bool has_data, bool linked) {
+  const bus::TopologyPtr cluster = bus_->topology();
+  if (bus_->get() == nullptr || cluster == nullptr) return;
+  const Balancer::View view{*cluster, BalanceSettingsOf(*loops_->config()), ReadMonoMs(), has_data, linked};
+  for (bus::OperatorCommand& command : balancer_.Tick(view, *migrations_)) {
+    // The balancer sees in the topology whether the command took effect, and repeats it if necessary.
+    bus_->get()->Submit(std::move(command), [](const bus::OperatorReply&) {});
   }
 }
 
-std::string NodeImpl::DrainStatus() const { return balancer_.Status(*topology(), BalanceSettingsOf(*config())); }
+std::string Balancing::DrainStatus() const {
+  return balancer_.Status(*bus_->topology(), BalanceSettingsOf(*loops_->config()));
+}
 
-std::string NodeImpl::MigrationInfo() const {
+std::string Balancing::MigrationInfo() const {
   const JobSummary jobs = migrations_->Summary();
   MigrationWait wait = balancer_.wait();
   // Client libraries split each line of CLUSTER INFO at every colon.
   std::ranges::replace_if(
       wait.text, [](char c) { return c == ':' || static_cast<unsigned char>(c) < ' '; }, ' ');
-  const GroupMemory memory = starting() ? GroupMemory() : migrations_->guard().Own(*config());
+  const GroupMemory memory = startup_->starting() ? GroupMemory() : migrations_->guard().Own(*loops_->config());
   return fmt::format(
       "cluster_slot_migration_active_tasks:{}\r\ncluster_slot_migration_failures:{}\r\n"
       "cluster_slot_migration_waiting_for:{}\r\ncluster_slot_migration_needs:{}\r\n"
@@ -52,14 +52,14 @@ std::string NodeImpl::MigrationInfo() const {
       memory.used, memory.allows_eviction ? "yes" : "no");
 }
 
-void NodeImpl::AddMigrationStatus(proto::NodeStatus* account) const {
-  if (starting()) return;
-  const GroupMemory memory = migrations_->guard().Own(*config());
-  account->set_migration_memory(memory.used);
-  account->set_migration_allows_eviction(memory.allows_eviction);
+void Balancing::AddMigrationStatus(proto::NodeStatus* status) const {
+  if (startup_->starting()) return;
+  const GroupMemory memory = migrations_->guard().Own(*loops_->config());
+  status->set_migration_memory(memory.used);
+  status->set_migration_allows_eviction(memory.allows_eviction);
   const MigrationWait wait = balancer_.wait();
   if (!wait.stalled) return;
-  proto::NodeStatus::MigrationStall* const stall = account->mutable_migration_stall();
+  proto::NodeStatus::MigrationStall* const stall = status->mutable_migration_stall();
   stall->set_text(wait.text);
   stall->set_peer_id(wait.peer_id);
   stall->set_needs_memory(wait.need == MigrationNeed::kMemory);

@@ -6,7 +6,8 @@
 #include <thread>
 
 #include "glog/logging.h"
-#include "node/server/node_impl.h"
+#include "node/forward/forwarder.h"
+#include "node/server/shutdown_coordinator.h"
 
 namespace skein::node {
 
@@ -54,9 +55,9 @@ void BusyLoop::SendReplies() {
   parts_.forwarder->Flush();
 }
 
-bool BusyLoop::stopping() const { return parts_.node->stopping(); }
+bool BusyLoop::stopping() const { return parts_.shutdown->stopping(); }
 
-bool BusyLoop::abandons_scripts() const { return parts_.node->abandons_scripts(); }
+bool BusyLoop::abandons_scripts() const { return parts_.shutdown->abandons_scripts(); }
 
 // Half of a script is in memory, and cannot be taken back. Its record stays open, so it is in no file and on no
 // replica.

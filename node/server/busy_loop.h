@@ -15,12 +15,12 @@
 namespace skein::node {
 
 class Forwarder;
-class NodeImpl;
+class ShutdownCoordinator;
 
 class BusyLoop final : public BusyService {
  public:
   struct Parts {
-    NodeImpl* node;
+    const ShutdownCoordinator* shutdown;
     EventLoop* loop;
     ShardLocks* locks;
     Connections* connections;

@@ -3,17 +3,19 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/api/refusals.h"
 #include "node/commands/table.h"
 #include "node/log/logging.h"
 #include "node/migration/migration_control.h"
 #include "node/replication/replication_service.h"
-#include "node/server/node_impl.h"
+#include "node/server/loop_group.h"
 #include "node/server/shared_parts.h"
 
 namespace skein::node {
 
-LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
+LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& services, uint32_t index)
     : node_(node),
+      services_(services),
       loop_(&shared->loops, index, this),
       outbox_(&loop_, &shared->broker),
       locks_(&loop_, &shared->shards, &outbox_),
@@ -29,8 +31,8 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       executor_(&loop_, this, node, &locks_, &home_, &memory_, &meter_),
       connections_(&loop_, &shared->placement, &shared->client_memory, &dispatcher_),
       publisher_(&loop_, &outbox_, &home_, &connections_),
-      replication_(node, &loop_, &locks_, &home_, &commits_, &meter_, &node->replication_service().role(),
-                   &node->replication_service().copy(), &node->replication_service()),
+      replication_(node, &loop_, &locks_, &home_, &commits_, &meter_, &services.replication->role(),
+                   &services.replication->copy(), services.replication),
       commits_(&loop_, node, &locks_, &home_, &connections_, &replication_,
                [this](ClientSession& s, std::string_view error) { waits_.OnQueueEntry(s, error); }),
       deferred_(&loop_, &connections_, &commits_, &publisher_, &meter_),
@@ -40,17 +42,17 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       role_({node, &loop_, &home_, &connections_, &commits_, &waits_, &blocking_}),
       sentinel_(node, this, &connections_, &role_, FindCommand),
       forwarder_({node, this, &loop_, &connections_, &meter_, &shared->broker, &shared->scripts, &shared->libraries}),
-      busy_({node, &loop_, &locks_, &connections_, &publisher_, &replication_, &commits_, &waits_, &blocking_,
-             &dispatcher_, &forwarder_, &listener_}),
+      busy_({services.shutdown, &loop_, &locks_, &connections_, &publisher_, &replication_, &commits_, &waits_,
+             &blocking_, &dispatcher_, &forwarder_, &listener_}),
       scripts_({&loop_, &outbox_, &locks_, &home_, &meter_, &executor_, &connections_, &deferred_, &busy_},
                &shared->scripts, &shared->libraries),
       dispatcher_({&loop_, &outbox_, &locks_, &home_, &memory_, &meter_, &executor_, &connections_, &publisher_,
                    &commits_, &waits_, &blocking_, &scripts_, &sentinel_, &forwarder_}),
       migration_({node, &loop_, &locks_, &home_, &memory_, &executor_, &commits_, &deferred_, &scripts_},
-                 &node->migration_control().loops()),
+                 &services.migrations->loops()),
       tick_(&loop_, [this] { Tick(); }) {
   shared->apis.Register(index, this);
-  node->migration_control().loops().Register(index, &migration_);
+  services.migrations->loops().Register(index, &migration_);
   executor_.Reset();
 }
 
@@ -127,8 +129,32 @@ bool LoopImpl::Unblock(uint64_t client_id, bool with_error) {
 }
 
 void LoopImpl::CountToGiveAway(uint16_t slot, SlotCounted counted) {
-  node_->OnLoop(locks_.shards().OfSlot(slot).home,
-                [slot, counted = std::move(counted)](LoopImpl& loop) { loop.home().CountAndHold(slot, counted); });
+  services_.loops->Post(locks_.shards().OfSlot(slot).home, [slot, counted = std::move(counted)](LoopImpl& loop) {
+    loop.home().CountAndHold(slot, counted);
+  });
+}
+
+bool LoopImpl::LeaveShards() {
+  commits_.ReleaseHeld();
+  commits_.ReleaseDurable();
+  // The log has been closed: what is not durable now will not be.
+  commits_.FailAllShards(kReshaping);
+  waits_.FinishAll();
+  blocking_.GiveUpAll();
+  return !connections_.io().has_touched();
+}
+
+void LoopImpl::TakeShards() {
+  locks_.Reset();
+  home_.Reset();
+  executor_.Reset();
+  commits_.Reset();
+  migration_.Reset();
+  OnConfig();
+  home_.WithLocks([this] {
+    for (ShardHost* host : home_.hosts()) MemoryLimit::Publish(*host);
+  });
+  loop_.NotifyProgress();
 }
 
 void LoopImpl::BeginDrain() {

@@ -39,12 +39,25 @@
 
 namespace skein::node {
 
-class NodeImpl;
+class Balancing;
+class LoopGroup;
+class MigrationControl;
+class ReplicationService;
+class ShutdownCoordinator;
 struct SharedParts;
 
 class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShards::Observer {
  public:
-  LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index);
+  // The parts of the node that a loop calls.
+  struct Services {
+    const LoopGroup* loops;
+    ReplicationService* replication;
+    MigrationControl* migrations;
+    Balancing* balancing;
+    const ShutdownCoordinator* shutdown;
+  };
+
+  LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& services, uint32_t index);
   ~LoopImpl() override;
 
   EventLoop& events() { return loop_; }
@@ -52,9 +65,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   Connections& connections() { return connections_; }
   CommitQueue& commits() { return commits_; }
   AckWaits& waits() { return waits_; }
-  DeferredReplies& deferred() { return deferred_; }
   const PrimaryRole& role() const { return role_; }
-  LoopSurvey& survey() { return survey_; }
   LoopReplication& replication() { return replication_; }
 
   // Accepts clients from these sockets, instead of any previous ones. Also before the loop starts.
@@ -63,7 +74,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   void OnConfig() override;
   void ResetStats();
 
-  // ---- Another data set (rehost.cc)
+  // ---- Another data set (data_host.h)
   // In a control message: ends what waits for the present shards. False: not all has ended.
   bool LeaveShards();
   // While all loops stand still.
@@ -107,6 +118,13 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   size_t migrate_cached_sockets() const override { return migration_.migrator().cached_links(); }
   void ForEachSession(const std::function<void(Session&)>& fn) override;
   Session* FindSession(uint64_t client_id) override;
+  DeferredReply Defer(Call& call) override {
+    return deferred_.DeferAnywhere(static_cast<ClientSession&>(*call.session));
+  }
+  void GatherLoops(Call& call, const std::function<std::string(Loop&)>& part,
+                   const std::function<void(ReplyWriter&, const std::vector<std::string>&)>& whole) override {
+    survey_.Ask(call, part, whole);
+  }
   void Wait(Call& call, const WaitFor& what) override { waits_.Wait(call, what); }
   bool Unblock(uint64_t client_id, bool with_error) override;
   void DiscardTransaction(Session& s) override { dispatcher_.transactions().Discard(static_cast<ClientSession&>(s)); }
@@ -157,7 +175,8 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   }
   void OnGateChanged(const bus::Topology* before) override;
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
+  const Services services_;
   EventLoop loop_;
   MessageOutbox outbox_;
   ShardLocks locks_;

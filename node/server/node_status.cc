@@ -1,4 +1,5 @@
-// What this node says of itself to consoles, here and on other nodes: each loop adds its part on its own thread.
+#include "node/server/node_status.h"
+
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -20,7 +21,7 @@
 #include "node/server/compared_status.h"
 #include "node/server/console_access.h"
 #include "node/server/copy_status.h"
-#include "node/server/node_impl.h"
+#include "node/server/health.h"
 #include "node/util/allocator.h"
 #include "node/util/version.h"
 #include "proto/bus.pb.h"
@@ -61,24 +62,24 @@ void Shorten(std::string* text, size_t bytes) {
   text->append("…");
 }
 
-void Add(const Part& part, proto::NodeStatus* account) {
-  account->set_keys(account->keys() + part.keys);
-  account->set_data(account->data() + part.data);
-  account->set_expired(account->expired() + part.expired);
-  account->set_evicted(account->evicted() + part.evicted);
-  account->set_commands(account->commands() + part.stats.commands);
-  account->set_hits(account->hits() + part.stats.keyspace_hits);
-  account->set_misses(account->misses() + part.stats.keyspace_misses);
-  account->set_bytes_in(account->bytes_in() + part.stats.net_in);
-  account->set_bytes_out(account->bytes_out() + part.stats.net_out);
+void Add(const Part& part, proto::NodeStatus* status) {
+  status->set_keys(status->keys() + part.keys);
+  status->set_data(status->data() + part.data);
+  status->set_expired(status->expired() + part.expired);
+  status->set_evicted(status->evicted() + part.evicted);
+  status->set_commands(status->commands() + part.stats.commands);
+  status->set_hits(status->hits() + part.stats.keyspace_hits);
+  status->set_misses(status->misses() + part.stats.keyspace_misses);
+  status->set_bytes_in(status->bytes_in() + part.stats.net_in);
+  status->set_bytes_out(status->bytes_out() + part.stats.net_out);
 }
 
 // Only if every storage shard has been described.
-void AddCopy(const std::vector<Part>& parts, proto::NodeStatus* account) {
+void AddCopy(const std::vector<Part>& parts, proto::NodeStatus* status) {
   LogSummaries logs;
   for (const Part& part : parts) logs.insert(part.logs.begin(), part.logs.end());
-  if (logs.size() != account->storage_shards()) return;
-  for (auto& entry : logs) *account->mutable_copy()->add_log() = std::move(entry.second);
+  if (logs.size() != status->storage_shards()) return;
+  for (auto& entry : logs) *status->mutable_copy()->add_log() = std::move(entry.second);
 }
 
 bool IsAuthRefusal(const ReplicationInfo::Flow& flow) {
@@ -86,11 +87,11 @@ bool IsAuthRefusal(const ReplicationInfo::Flow& flow) {
   return flow.state != FlowState::kConnected && (mentions("NOAUTH") || mentions("NOPERM") || mentions("masterauth"));
 }
 
-void AddSlow(const CommandLogs& logs, SlowLimits limits, proto::NodeStatus* account) {
+void AddSlow(const CommandLogs& logs, SlowLimits limits, proto::NodeStatus* status) {
   std::vector<CommandLogEntry> entries = logs.Newest(CommandLogType::kSlow, limits.entries);
   std::ranges::reverse(entries);
   for (const CommandLogEntry& entry : entries) {
-    proto::SlowCommand* const slow = account->add_slow();
+    proto::SlowCommand* const slow = status->add_slow();
     slow->set_unix_seconds(entry.unix_seconds);
     slow->set_micros(entry.value);
     std::string text, client = entry.client_addr;
@@ -103,16 +104,16 @@ void AddSlow(const CommandLogs& logs, SlowLimits limits, proto::NodeStatus* acco
   }
 }
 
-void AddReplication(const ReplicationInfo& info, int64_t data_age_ms, proto::NodeStatus* account) {
+void AddReplication(const ReplicationInfo& info, int64_t data_age_ms, proto::NodeStatus* status) {
   if (!info.upstream) return;
-  account->set_follows(absl::StrCat(info.upstream->host, ":", info.upstream->port));
-  account->set_data_age_ms(data_age_ms);
-  account->set_holds_last_copy(!info.last_copy.empty());
-  account->set_auth_refused(std::ranges::any_of(info.flows, IsAuthRefusal));
+  status->set_follows(absl::StrCat(info.upstream->host, ":", info.upstream->port));
+  status->set_data_age_ms(data_age_ms);
+  status->set_holds_last_copy(!info.last_copy.empty());
+  status->set_auth_refused(std::ranges::any_of(info.flows, IsAuthRefusal));
   uint64_t behind = 0;
   for (const ReplicationInfo::Flow& flow : info.flows)
     behind += flow.upstream_end - std::min(flow.upstream_end, flow.received);
-  account->set_behind(behind);
+  status->set_behind(behind);
 }
 
 uint64_t Millis(const timeval& t) {
@@ -121,54 +122,53 @@ uint64_t Millis(const timeval& t) {
 
 }  // namespace
 
-void NodeImpl::Describe(bool details, std::function<void(std::string)> done) {
+void StatusReporter::Describe(bool details, Done done) const {
   struct Gather {
-    explicit Gather(NodeImpl* node)
-        : survey(node->shared_.placement.BeginSurvey()), parts(node->loop_count()), left(node->loop_count()) {}
+    Gather(ClientPlacement* placement, uint32_t loops) : survey(placement->BeginSurvey()), parts(loops), left(loops) {}
     std::shared_ptr<void> survey;
     std::vector<Part> parts;
     std::atomic<uint32_t> left;
-    std::function<void(std::string)> done;
+    Done done;
   };
   const SlowLimits limits = details ? kInDetail : kBrief;
-  auto gather = std::make_shared<Gather>(this);
+  auto gather = std::make_shared<Gather>(&shared_->placement, node_->loop_count());
   gather->done = std::move(done);
-  for (uint32_t i = 0; i < loop_count(); ++i) {
-    loops().Post(
+  for (uint32_t i = 0; i < node_->loop_count(); ++i) {
+    shared_->loops.Post(
         i,
         [this, gather, limits, i] {
-          gather->parts[i] = PartOf(loop(i));
-          if (!starting()) gather->parts[i].logs = SummarizeLogs(loop(i).home(), shard_count());
+          gather->parts[i] = PartOf(loops_->at(i));
+          if (!node_->starting()) gather->parts[i].logs = SummarizeLogs(loops_->at(i).home(), node_->shard_count());
           // The last one has seen what all have written.
           if (gather->left.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-          proto::NodeStatus account = OwnStatus();
-          for (const Part& part : gather->parts) Add(part, &account);
-          AddCopy(gather->parts, &account);
-          AddSlow(shared_.command_logs, limits, &account);
-          gather->done(account.SerializeAsString());
+          proto::NodeStatus status = OwnStatus();
+          for (const Part& part : gather->parts) Add(part, &status);
+          AddCopy(gather->parts, &status);
+          AddSlow(shared_->command_logs, limits, &status);
+          gather->done(status.SerializeAsString());
         },
         MessageKind::kImmediate);
   }
 }
 
-void NodeImpl::Inquire(const std::string& id, bool details, std::function<void(std::string)> done) {
-  bus::Bus* const bus = this->bus();
-  // Nobody else is there to be asked, or not yet.
+void StatusReporter::Inquire(const std::string& id, bool details, Done done) const {
+  bus::Bus* const bus = node_->bus();
+  // Without a bus, no other node can be reached.
   if (bus == nullptr) return id == ShownCluster()->me().id() ? Describe(details, std::move(done)) : done("");
   bus->Submit(bus::InquireCommand{id, details}, [done = std::move(done)](const bus::OperatorReply& reply) {
     done(reply.kind == bus::OperatorReply::Kind::kStatus ? reply.text : std::string());
   });
 }
 
-bus::TopologyPtr NodeImpl::ShownCluster() const {
-  if (bus::TopologyPtr cluster = topology(); cluster != nullptr) return cluster;
+bus::TopologyPtr StatusReporter::ShownCluster() const {
+  if (bus::TopologyPtr cluster = node_->topology(); cluster != nullptr) return cluster;
   auto alone = std::make_shared<bus::Topology>();
   bus::TopologyNode& me = alone->nodes.emplace_back();
-  me.SetIdentity({run_id_, run_id_, "", ""});
-  me.port = port();
-  me.tls_port = tls_port();
+  me.SetIdentity({node_->run_id(), node_->run_id(), "", ""});
+  me.port = node_->port();
+  me.tls_port = node_->tls_port();
   me.myself = true;
-  alone->ok = !config()->cluster_enabled;
+  alone->ok = !node_->config()->cluster_enabled;
   if (alone->ok) {
     me.slots = {{0, bus::kSlots - 1}};
     me.slot_count = alone->slots_assigned = alone->slots_ok = bus::kSlots;
@@ -178,53 +178,71 @@ bus::TopologyPtr NodeImpl::ShownCluster() const {
   return alone;
 }
 
-// What no loop has to be asked for.
-proto::NodeStatus NodeImpl::OwnStatus() const {
-  proto::NodeStatus account;
-  const ConfigPtr now = config();
-  account.set_name(now->cluster_announce_human_nodename);
-  account.set_version(kSkeinVersion);
-  account.set_availability_zone(now->availability_zone);
-  account.set_uptime_ms(static_cast<uint64_t>(std::max<int64_t>(0, storage::WallClock() - start_time_ms_)));
+absl::Status StatusReporter::CheckReady() const {
+  const ConfigPtr config = node_->config();
+  ReadinessInput input;
+  input.stopping = node_->stopping();
+  if (!input.stopping) input.loading = node_->loading();
+  // The replication state is not read while the data set is being replaced or closed.
+  if (input.stopping || input.loading.loading) return CheckReadiness(input, *config);
+  input.catching_up = replication_->catching_up();
+  input.lacks_primary_data = replication_->following() && replication_->data_age_ms() < 0;
+  input.cluster = node_->topology();
+  if (config->cluster_enabled) {
+    const LocalCopy& copy = replication_->copy();
+    input.lacks_shared_state = node_->catalog()->report().joining;
+    input.loaded_keys = startup_->loaded_keys();
+    input.replication = {replication_->following() && !copy.loading(), copy.linked(), copy.was_linked(), std::nullopt};
+  }
+  return CheckReadiness(input, *config);
+}
+
+proto::NodeStatus StatusReporter::OwnStatus() const {
+  proto::NodeStatus status;
+  const ConfigPtr now = node_->config();
+  status.set_name(now->cluster_announce_human_nodename);
+  status.set_version(kSkeinVersion);
+  status.set_availability_zone(now->availability_zone);
+  status.set_uptime_ms(static_cast<uint64_t>(std::max<int64_t>(0, storage::WallClock() - node_->start_time_ms())));
   const std::optional<AllocatorFigures> allocator = ReadAllocator();
-  account.set_memory(allocator ? allocator->allocated : ResidentBytes());
-  account.set_max_memory(now->maxmemory);
-  account.set_clients(connected_clients());
-  account.set_max_clients(now->maxclients);
+  status.set_memory(allocator ? allocator->allocated : ResidentBytes());
+  status.set_max_memory(now->maxmemory);
+  status.set_clients(node_->connected_clients());
+  status.set_max_clients(now->maxclients);
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
-  account.set_cpu_ms(Millis(usage.ru_utime) + Millis(usage.ru_stime));
-  account.set_loops(loop_count());
-  account.set_storage_shards(shard_count());
-  if (const absl::Status ready = Ready(); !ready.ok()) account.set_not_ready(std::string(ready.message()));
-  AddReplication(replication_->Info(), replication_->data_age_ms(), &account);
-  if (!starting()) AddDiskErrors(data(), disk_status(), &account);
-  AddMigrationStatus(&account);
-  account.set_requires_password(!shared_.acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
-  account.set_lacks_masterauth(now->masterauth.empty() && !UsesMemberLogin(*now));
-  AddComparedStatus(shared_.acl, shared_.libraries, *now, &account);
-  if (now->cluster_shared_state) AddSharedStateStatus(*catalog_, &account);
+  status.set_cpu_ms(Millis(usage.ru_utime) + Millis(usage.ru_stime));
+  status.set_loops(node_->loop_count());
+  status.set_storage_shards(node_->shard_count());
+  if (const absl::Status ready = CheckReady(); !ready.ok()) status.set_not_ready(std::string(ready.message()));
+  AddReplication(replication_->Info(), replication_->data_age_ms(), &status);
+  if (!node_->starting()) AddDiskErrors(node_->data(), node_->disk_status(), &status);
+  balancing_->AddMigrationStatus(&status);
+  status.set_requires_password(!shared_->acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
+  status.set_lacks_masterauth(now->masterauth.empty() && !UsesMemberLogin(*now));
+  AddComparedStatus(shared_->acl, shared_->libraries, *now, &status);
+  if (now->cluster_shared_state) AddSharedStateStatus(*node_->catalog(), &status);
   for (const bus::SharedSetting& shared : bus::kSharedSettings) {
-    proto::NodeStatus::Setting* const setting = account.add_setting();
+    proto::NodeStatus::Setting* const setting = status.add_setting();
     setting->set_name(shared.name);
     setting->set_value(DirectiveValue(*FindDirective(shared.name), *now));
   }
   if (Unsharded(*now)) {
-    proto::NodeStatus::Setting* const setting = account.add_setting();
+    proto::NodeStatus::Setting* const setting = status.add_setting();
     setting->set_name("databases");
     setting->set_value(std::to_string(ConfiguredShape(*now).databases));
   }
-  if (ExposesPasswords(shared_.acl, *now)) {
-    proto::NodeStatus::Setting* const setting = account.add_setting();
+  if (ExposesPasswords(shared_->acl, *now)) {
+    proto::NodeStatus::Setting* const setting = status.add_setting();
     setting->set_name("http-plain-logins");
     setting->set_value("yes");
   }
-  if (const bus::TlsContextPtr tls = tls_context(); tls != nullptr) {
+  if (const bus::TlsContextPtr tls = node_->tls_context(); tls != nullptr) {
     const bus::CertificateExpiry expiry = bus::FirstExpiry(*tls);
-    account.set_certificate_directive(expiry.directive);
-    account.set_certificate_expiry_unix_seconds(expiry.unix_seconds);
+    status.set_certificate_directive(expiry.directive);
+    status.set_certificate_expiry_unix_seconds(expiry.unix_seconds);
   }
-  return account;
+  return status;
 }
 
 }  // namespace skein::node

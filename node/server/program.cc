@@ -104,7 +104,7 @@ struct StopCause {
 // Until SIGTERM, SIGINT or a SHUTDOWN command; or, if `other` is a descriptor, until that is readable. Calls `tick`
 // every second meanwhile.
 StopCause AwaitShutdown(NodeImpl& node, int signals, int other, absl::FunctionRef<void()> tick) {
-  pollfd fds[3] = {{signals, POLLIN, 0}, {node.shutdown_fd(), POLLIN, 0}, {other, POLLIN, 0}};
+  pollfd fds[3] = {{signals, POLLIN, 0}, {node.shutdown().fd(), POLLIN, 0}, {other, POLLIN, 0}};
   constexpr int kTickMs = 1000;
   do {
     LogRepetitions(/*all=*/false);
@@ -234,9 +234,9 @@ int RunNodeProgram(int argc, char** argv) {
     oom_score.Update(*(*node)->config(), /*primary=*/!replication.following() || replication.catching_up());
   };
   // Clients may have been served before this thread looks: then it is a stop like any other.
-  const StopCause early_stop = AwaitShutdown(**node, signals, (*node)->start_ended_fd(), update_oom_score);
-  if (early_stop && (*node)->AbandonStart()) EndWhileLoading();
-  if (absl::Status status = (*node)->AwaitServing(); !status.ok()) {
+  const StopCause early_stop = AwaitShutdown(**node, signals, (*node)->startup().fd(), update_oom_score);
+  if (early_stop && (*node)->startup().Abandon()) EndWhileLoading();
+  if (absl::Status status = (*node)->startup().Await(); !status.ok()) {
     LOG(ERROR) << status.message();
     return refuse(status);
   }
@@ -252,7 +252,7 @@ int RunNodeProgram(int argc, char** argv) {
   ServeUntilShutdown(**node, signals, early_stop, [&] {
     update_oom_score();
     huge_pages.Update(*(*node)->config());
-    certificates.Check(*(*node)->config(), [&] { return (*node)->ReloadCertificates(); });
+    certificates.Check(*(*node)->config(), [&] { return (*node)->settings().ReloadCertificates(); });
   });
   supervisor.Stopping();
   const absl::Status status = (*node)->Stop();

@@ -5,11 +5,10 @@
 
 #include <chrono>
 #include <memory>
-#include <mutex>
 #include <utility>
 #include <vector>
 
-#include "node/server/node_impl.h"
+#include "node/server/loop_group.h"
 #include "storage/reload.h"
 #include "storage/shard/digest.h"
 
@@ -17,7 +16,7 @@ namespace skein::node {
 namespace {
 
 constexpr std::chrono::milliseconds kReloadRetry(20);
-constexpr int64_t kReloadPatienceMs = 60'000;
+constexpr int64_t kReloadTimeoutMs = 60'000;
 
 // What the files hold.
 struct Reloaded {
@@ -93,7 +92,7 @@ void Reloader::Stop() {
 }
 
 absl::Status Reloader::Run(const ReloadRequest& request) {
-  const int64_t deadline = ReadMonoMs() + kReloadPatienceMs;
+  const int64_t deadline = ReadMonoMs() + kReloadTimeoutMs;
   while (!node_->stopping()) {
     absl::Status status = TryOnce(request);
     if (!absl::IsUnavailable(status) || ReadMonoMs() > deadline) return status;
@@ -103,23 +102,23 @@ absl::Status Reloader::Run(const ReloadRequest& request) {
 }
 
 absl::Status Reloader::TryOnce(const ReloadRequest& request) {
-  const std::lock_guard same_data(node_->layout_mutex());
+  const storage::MutexLock same_data(&node_->data_control().layout_mutex());
   absl::StatusOr<Reloaded> read;
-  node_->Together([](LoopImpl&) { return true; },
-                  [&] {
-                    read = ReadFiles(*node_, request);
-                    return read.ok();
-                  },
-                  [&](LoopImpl& loop) {
-                    loop.events().FreshenClock();
-                    CHECK(loop.home().WithLocks([&] {
-                      for (ShardHost* host : loop.home().hosts()) {
-                        Install(*read, request, loop.now_unix_ms(), host->shard());
-                        host->InvalidateAll();
-                        MemoryLimit::Publish(*host);
-                      }
-                    }));
-                  });
+  loops_->WhilePaused([](LoopImpl&) { return true; },
+                      [&] {
+                        read = ReadFiles(*node_, request);
+                        return read.ok();
+                      },
+                      [&](LoopImpl& loop) {
+                        loop.events().FreshenClock();
+                        CHECK(loop.home().WithLocks([&] {
+                          for (ShardHost* host : loop.home().hosts()) {
+                            Install(*read, request, loop.now_unix_ms(), host->shard());
+                            host->InvalidateAll();
+                            MemoryLimit::Publish(*host);
+                          }
+                        }));
+                      });
   return read.status();
 }
 

@@ -1,4 +1,4 @@
-// DEBUG RELOAD and DEBUG LOADAOF, on a thread of their own while all loops stand still.
+// DEBUG RELOAD and DEBUG LOADAOF, on a thread of their own while all loops are paused.
 //
 // The files are read into separate shards first, so an error leaves the data as it was. Loading bypasses the log, so it
 // may change the content only of a standalone node that has neither an AOF nor replicas. Elsewhere the files must have
@@ -15,11 +15,12 @@
 
 namespace skein::node {
 
-class NodeImpl;
+class LoopGroup;
+class ReplicationHost;
 
 class Reloader {
  public:
-  explicit Reloader(NodeImpl* node) : node_(node) {}
+  Reloader(ReplicationHost* node, LoopGroup* loops) : node_(node), loops_(loops) {}
 
   // Any thread. One at a time. Waits for running saves and synchronizations, with a limit.
   void Start(const ReloadRequest& request, std::function<void(const absl::Status&)> done);
@@ -30,7 +31,8 @@ class Reloader {
   absl::Status Run(const ReloadRequest& request);
   absl::Status TryOnce(const ReloadRequest& request);
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
+  LoopGroup* const loops_;
   storage::Mutex mutex_;
   std::thread thread_ ABSL_GUARDED_BY(mutex_);
   bool running_ ABSL_GUARDED_BY(mutex_) = false;

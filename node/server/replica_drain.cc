@@ -103,7 +103,7 @@ void ReplicaDrain::Survey() {
   for (auto& [id, replica] : replicas_) replica.connected = false;
   // A node that is replacing its data set has no replicas.
   if (node_->flows_of(0).role()->reshaping) return;
-  const std::lock_guard same_data(node_->layout_mutex());
+  const storage::MutexLock same_data(&node_->data_control().layout_mutex());
   // The log of a replica keeps growing.
   const bool fixed_goal = node_->replication()->following() && goal_.size() == node_->shard_count();
   goal_.resize(node_->shard_count());

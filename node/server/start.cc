@@ -5,12 +5,8 @@
 // and a replica takes over, and it asks for no lease on writing before it has its data.
 #include "node/config/start.h"
 
-#include <glog/logging.h>
-#include <pthread.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
-
-#include <chrono>
+#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -21,15 +17,14 @@
 #include "node/config/saved_role.h"
 #include "node/replication/recovery/damaged_copy.h"
 #include "node/replication/replication_service.h"
+#include "node/server/bus_callbacks.h"
+#include "node/server/http_endpoints.h"
 #include "node/server/node_impl.h"
 #include "storage/import/import.h"
 #include "storage/rdb/libraries.h"
 
 namespace skein::node {
 namespace {
-
-// Between two tries to exchange the data set, while answers to INFO are still on their way between loops.
-constexpr std::chrono::milliseconds kExchangeAgain(1);
 
 bool HasKeys(storage::DataSet& data) {
   for (uint32_t i = 0; i < data.shard_count(); ++i) {
@@ -46,7 +41,7 @@ bool HasKeys(storage::DataSet& data) {
 absl::StatusOr<std::unique_ptr<NodeImpl>> NodeImpl::Start(NodeOptions options) {
   absl::StatusOr<std::unique_ptr<NodeImpl>> node = Begin(std::move(options));
   if (!node.ok()) return node;
-  if (absl::Status status = (*node)->AwaitServing(); !status.ok()) return status;
+  if (absl::Status status = (*node)->startup().Await(); !status.ok()) return status;
   return node;
 }
 
@@ -57,24 +52,13 @@ absl::StatusOr<std::unique_ptr<NodeImpl>> NodeImpl::Begin(NodeOptions options) {
   return node;
 }
 
-absl::Status NodeImpl::AwaitServing() {
-  std::unique_lock<std::mutex> lock(mutex_);
-  started_.wait(lock, [this] { return start_ended_.has_value(); });
-  return start_ended_.value_or(absl::OkStatus());
-}
-
 absl::Status NodeImpl::Open() {
   const ConfigPtr configured = this->config();
   const Config& config = *configured;
   if (absl::Status status = CheckCombinations(config); !status.ok()) return status;
   if (absl::Status status = shared_.acl.Start(config); !status.ok()) return status;
-  absl::StatusOr<bus::TlsContextPtr> tls = TlsContextOf(config);
-  if (!tls.ok()) return tls.status();
-  tls_context_ = *std::move(tls);
+  if (absl::Status status = settings_.LoadCredentials(); !status.ok()) return status;
   const bus::BusOptions bus_options = BusOptionsOf(config);
-  absl::StatusOr<bus::SecretsPtr> secrets = bus::LoadSecrets(bus_options);
-  if (!secrets.ok()) return secrets.status();
-  secrets_ = *std::move(secrets);
   if (absl::Status status = endpoints_.Open(config, options_.any_port); !status.ok()) return status;
   if (absl::Status status = catalog_->Open(); !status.ok()) return status;
 
@@ -83,55 +67,37 @@ absl::Status NodeImpl::Open() {
   const Begins begins = config.cluster_enabled     ? bus::Bus::BeginsAs(bus_options)
                         : config.replicaof.empty() ? Begins::kPrimary
                                                    : Begins::kReplica;
-  storage::DataSetOptions data_options = DataOptions(config);
+  storage::DataSetOptions data_options = data_.Options(config);
   data_options.follow = begins != Begins::kPrimary;
-  data_options.progress = &progress_;
-
-  storage::DataSetOptions nothing;
-  nothing.databases = data_options.databases;
-  nothing.shards_inherited = true;
-  absl::StatusOr<std::unique_ptr<storage::DataSet>> empty = storage::DataSet::OpenInherited(nothing, nullptr);
-  if (!empty.ok()) return empty.status();
-  data_ = *std::move(empty);
-  shards().Reset(data_.get());
+  data_options.progress = startup_.mutable_progress();
+  if (absl::Status status = data_.OpenPlaceholder(data_options.databases); !status.ok()) return status;
 
   replication_ =
       std::make_unique<ReplicationService>(this, data_options.follow, begins == Begins::kPrimaryWithReplicas);
-  for (uint32_t i = 0; i < loop_count(); ++i) loops_.push_back(std::make_unique<LoopImpl>(this, &shared_, i));
-  loops_[0]->Listen(endpoints_.sockets(), &limiter_);
+  status_.emplace(this, &shared_, &loops_, &startup_, replication_.get(), &balancing_);
+  const LoopImpl::Services services{&loops_, replication_.get(), migrations_.get(), &balancing_, &shutdown_};
+  for (uint32_t i = 0; i < loop_count(); ++i) loops_.Add(std::make_unique<LoopImpl>(this, &shared_, services, i));
+  loops_.at(0).Listen(endpoints_.sockets(), &limiter_);
   if (const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr) {
     bus::Exchange& pubsub = shared_.broker.exchange();
     if (known->nodes.size() > 1) pubsub.interest().AssumeLeases(pubsub.created_ms());
     bus::Topology shown = *known;
     shown.nodes[0].loading = true;
     const auto topology = std::make_shared<const bus::Topology>(std::move(shown));
-    for (auto& loop : loops_) loop->home().WithLocks([&] { loop->home().ApplyTopology(topology); });
-  }
-  running_.store(true, std::memory_order_release);
-  for (auto& loop : loops_) loop->events().Start();
-  watchdog_ = std::make_unique<StallWatchdog>([this] {
-    for (auto& loop : loops_) {
-      if (!loop->events().threads().Relieve()) continue;
-      LOG(WARNING) << "loop " << loop->index() << ": an AOF write is blocked; another thread serves the "
-                   << "clients meanwhile. Is the disk busy?";
+    for (uint32_t i = 0; i < loop_count(); ++i) {
+      HomeShards& home = loops_.at(i).home();
+      home.WithLocks([&] { home.ApplyTopology(topology); });
     }
-    return this->config()->appendonly;
-  });
+  }
+  loops_.Start();
 
-  if (absl::Status status = StartHttp(config); !status.ok()) return status;
+  absl::StatusOr<std::unique_ptr<HttpServer>> http =
+      StartHttpServer(config, options_.any_port, MakeHttpSources(this, &loops_, &*status_));
+  if (!http.ok()) return http.status();
+  http_ = *std::move(http);
 
   NoteStartupMemory();
-  starter_ = std::thread([this, data_options = std::move(data_options)] {
-    pthread_setname_np(pthread_self(), "start");
-    const absl::Status status = Load(data_options);
-    {
-      const std::lock_guard<std::mutex> lock(mutex_);
-      start_ended_ = status;
-    }
-    started_.notify_all();
-    const uint64_t one = 1;
-    [[maybe_unused]] const ssize_t n = write(start_ended_fd_, &one, sizeof(one));
-  });
+  startup_.Run([this, data_options = std::move(data_options)] { return Load(data_options); });
   return absl::OkStatus();
 }
 
@@ -149,35 +115,25 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
     data = options_.open_data(options);
   }
   if (!data.ok()) return data.status();
-  has_keys_ = HasKeys(**data) || (Unsharded(*config()) && !(*data)->shard(storage::kLibraryShard).libraries().empty());
-  if (config()->cluster_witness && (has_keys_ || !(*data)->shard(storage::kLibraryShard).libraries().empty())) {
-    return NotAWitness(*config(), HasKeys(**data) ? "keys" : "function libraries");
+  const bool has_keys = HasKeys(**data);
+  const bool has_libraries = !(*data)->shard(storage::kLibraryShard).libraries().empty();
+  startup_.set_loaded_keys(has_keys || (Unsharded(*config()) && has_libraries));
+  if (config()->cluster_witness && (has_keys || has_libraries)) {
+    return NotAWitness(*config(), has_keys ? "keys" : "function libraries");
   }
-  while (!ExchangeData(&*data)) std::this_thread::sleep_for(kExchangeAgain);
-  has_data_.store(true, std::memory_order_release);
-  data->reset();
+  data_.InstallLoaded(*std::move(data));
   replication_->files().Load(options, dump.has_value() ? dump->saved : 0, quorum.takes_part);
-  {
-    const std::lock_guard<std::mutex> one_at_a_time(config_change_);
-    // What clients have changed meanwhile counts for the data set as well.
-    const ConfigPtr now = config();
-    const bool differs = shard_count() != ShardCount(*now) || data_->databases() != now->databases;
-    Spread(differs ? WithShape(*now, *data_) : now);
-  }
+  settings_.SetLoadedLayout({.shards = shard_count(), .databases = data_.get()->databases()});
   if (config()->cluster_enabled) {
     if (absl::Status status = JoinCluster(restored); !status.ok()) return status;
     catalog_->Start();
   }
 
-  const bool serves = Together([](LoopImpl&) { return true; },
-                               [this] {
-                                 const std::lock_guard<std::mutex> lock(mutex_);
-                                 if (!abandoned_) starting_.store(false, std::memory_order_release);
-                                 return !abandoned_;
-                               },
-                               [](LoopImpl& loop) { loop.home().WithLocks([&] { loop.home().BeginServing(); }); });
+  const bool serves =
+      loops_.WhilePaused([](LoopImpl&) { return true; }, [this] { return startup_.BeginServing(); },
+                         [](LoopImpl& loop) { loop.home().WithLocks([&] { loop.home().BeginServing(); }); });
   if (!serves) return absl::CancelledError("stopped while the data set was being loaded");
-  OnLoop(0, [this](LoopImpl& loop) {
+  loops_.Post(0, [this](LoopImpl& loop) {
     if (loop.topology() != nullptr) replication_->OnTopology(loop.home().routing().topology_ptr());
   });
   const ConfigPtr now = config();
@@ -189,52 +145,17 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
 }
 
 absl::Status NodeImpl::JoinCluster(bool restored) {
-  bus::BusCallbacks callbacks;
-  callbacks.publish = [this](bus::TopologyPtr t) { FromBus([this, t = std::move(t)] { Publish(t); }); };
-  callbacks.pubsub = &shared_.broker.exchange();
-  callbacks.promote = [this](uint64_t epoch, bool in_sync) {
-    FromBus([=, this] { replication_->OnElected(epoch, in_sync); });
-  };
-  callbacks.freeze = [this](int64_t until_mono_ms) { FromBus([this, until_mono_ms] { OnFreeze(until_mono_ms); }); };
-  callbacks.describe = [this](bool details, std::function<void(std::string)> done) {
-    Describe(details, std::move(done));
-  };
-  callbacks.catalog = [this](std::string from, std::string message) {
-    catalog_->Receive(std::move(from), std::move(message));
-  };
-  callbacks.data_plane = [this](bus::DataPlane* now) { DataPlane(now); };
-  callbacks.probe_answered = [this](uint64_t term, uint64_t copy, uint64_t probe) {
-    const std::lock_guard lock(swap_mutex_);
-    shards().copies().OnProbeAnswer(term, copy, probe);
-    OnAcks(/*on_loop=*/UINT32_MAX);
-  };
+  bus::BusCallbacks callbacks = MakeBusCallbacks(
+      {&bus_, &startup_, &shared_, &loops_, &data_, replication_.get(), migrations_.get(), catalog_.get(), &*status_});
   bus::BusOptions bus_options = BusOptionsOf(*config());
   bus_options.restored = restored;
-  // Who becomes a replica unasked loses what it has.
-  bus_options.brings_data = has_keys_ && bus_options.unsharded;
-  if (has_keys_ && !bus_options.unsharded) bus_options.form_primaries = 0;
+  // A node that automatically became a replica would lose its keys.
+  bus_options.brings_data = startup_.loaded_keys() && bus_options.unsharded;
+  if (startup_.loaded_keys() && !bus_options.unsharded) bus_options.form_primaries = 0;
   absl::StatusOr<std::unique_ptr<bus::Bus>> bus = options_.start_bus(bus_options, std::move(callbacks));
   if (!bus.ok()) return bus.status();
-  owned_bus_ = *std::move(bus);
-  const std::lock_guard<std::mutex> lock(early_mutex_);
-  bus_.store(owned_bus_.get(), std::memory_order_release);
-  for (const std::function<void()>& fn : std::exchange(early_, {})) fn();
+  bus_.Attach(*std::move(bus));
   return absl::OkStatus();
-}
-
-void NodeImpl::FromBus(std::function<void()> fn) {
-  const std::lock_guard<std::mutex> lock(early_mutex_);
-  if (bus() == nullptr) {
-    early_.push_back(std::move(fn));
-  } else {
-    fn();
-  }
-}
-
-bool NodeImpl::AbandonStart() {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  abandoned_ = starting();
-  return abandoned_;
 }
 
 LoadingFigures NodeImpl::loading() const {
@@ -242,9 +163,9 @@ LoadingFigures NodeImpl::loading() const {
   LoadingFigures figures;
   figures.loading = true;
   figures.since_ms = start_time_ms_;
-  figures.total_bytes = progress_.total();
-  figures.loaded_bytes = progress_.loaded();
-  figures.used_memory = progress_.used_memory();
+  figures.total_bytes = startup_.progress().total();
+  figures.loaded_bytes = startup_.progress().loaded();
+  figures.used_memory = startup_.progress().used_memory();
   return figures;
 }
 

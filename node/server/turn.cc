@@ -1,8 +1,9 @@
 // The order of what a loop does in each turn, and at each tick.
 #include "node/commands/server/memory_peak.h"
 #include "node/replication/replication_service.h"
+#include "node/server/balancing.h"
+#include "node/server/loop_group.h"
 #include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 
@@ -90,7 +91,9 @@ void LoopImpl::Tick() {
   memory_.Tick();
   home_.Tick();
   const bool leads = index() == 0 && !home_.gate().starting;
-  if (leads && !loop_.draining()) node_->TendBalance();
+  if (leads && !loop_.draining() && node_->bus() != nullptr && !node_->stopping()) {
+    services_.balancing->Tick(services_.replication->data_age_ms() >= 0, services_.replication->copy().linked());
+  }
   if (leads && !loop_.draining() && node_->bus() != nullptr) sampler_.SampleLinks(*node_->bus());
   // A log that has failed or recovered is noticed even if its writer does not say so.
   OnProgress();
@@ -100,7 +103,7 @@ void LoopImpl::Tick() {
   forwarder_.Tick();
   sentinel_.PublishEvents();
   replication_.Tick();
-  if (leads) node_->replication_service().Tick();
+  if (leads) services_.replication->Tick();
   upkeep_.Tick();
 }
 
@@ -114,7 +117,7 @@ void LoopImpl::CheckDrained() {
   }
   if (!replication_.Drain()) return;
   drain_.store(Drain::kDone, std::memory_order_release);
-  node_->OnDrained();
+  services_.loops->OnDrained();
 }
 
 }  // namespace skein::node

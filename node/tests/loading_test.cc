@@ -106,7 +106,7 @@ TEST(Loading, CommandsThatNeedTheDataAreToldToWait) {
     EXPECT_FALSE(loading.joined) << "it takes part in the cluster without its data";
 
     loading.End();
-    ASSERT_TRUE(loading.node->AwaitServing().ok());
+    ASSERT_TRUE(loading.node->startup().Await().ok());
     EXPECT_EQ(loading.joined, cluster);
     for (TestClient* client : {&first, &second}) {
       EXPECT_EQ(client->Ask({"PING"}), "+PONG\r\n");
@@ -133,7 +133,7 @@ TEST(Loading, AllLoopsServeFromOneMomentOn) {
     EXPECT_EQ(client.Ask({"SET", "b", "1"}), "+OK\r\n");
   }
   end.join();
-  EXPECT_TRUE(loading.node->AwaitServing().ok());
+  EXPECT_TRUE(loading.node->startup().Await().ok());
 }
 
 TEST(Loading, ChangesOfTheConfigurationOutliveIt) {
@@ -141,7 +141,7 @@ TEST(Loading, ChangesOfTheConfigurationOutliveIt) {
   TestClient client(loading.node->port());
   EXPECT_EQ(client.Ask({"CONFIG", "SET", "save", "77 7"}), "+OK\r\n");
   loading.End();
-  ASSERT_TRUE(loading.node->AwaitServing().ok());
+  ASSERT_TRUE(loading.node->startup().Await().ok());
   EXPECT_EQ(client.Ask({"CONFIG", "GET", "save"}), "*2\r\n$4\r\nsave\r\n$4\r\n77 7\r\n");
 }
 
@@ -150,7 +150,7 @@ TEST(Loading, ARefusalIsToldAndEndsTheNode) {
   TestClient client(loading.node->port());
   EXPECT_EQ(client.Ask({"PING"}), kLoading);
   loading.End(absl::DataLossError("the file is damaged"));
-  EXPECT_EQ(loading.node->AwaitServing(), absl::DataLossError("the file is damaged"));
+  EXPECT_EQ(loading.node->startup().Await(), absl::DataLossError("the file is damaged"));
   EXPECT_EQ(client.Ask({"PING"}), kLoading) << "it does not serve what it does not have";
   loading.node.reset();
   EXPECT_EQ(client.ReadToEnd(), "");
@@ -161,11 +161,11 @@ TEST(Loading, ShutdownIsHeard) {
   Loading loading(/*cluster=*/false);
   TestClient client(loading.node->port());
   client.Send(TestClient::Encode({"SHUTDOWN", "NOSAVE"}));
-  pollfd asked{loading.node->shutdown_fd(), POLLIN, 0}, ended{loading.node->start_ended_fd(), POLLIN, 0};
+  pollfd asked{loading.node->shutdown().fd(), POLLIN, 0}, ended{loading.node->startup().fd(), POLLIN, 0};
   EXPECT_EQ(poll(&asked, 1, 10'000), 1);
   EXPECT_EQ(poll(&ended, 1, 0), 0);
   loading.End();
-  EXPECT_TRUE(loading.node->AwaitServing().ok());
+  EXPECT_TRUE(loading.node->startup().Await().ok());
   EXPECT_TRUE(loading.node->PrepareStop().ok());
   EXPECT_TRUE(loading.node->Stop().ok());
 }

@@ -63,7 +63,8 @@ TEST(Rehost, TheBusWaitsUntilTheLoopsHaveTheNewShards) {
   std::unique_ptr<storage::DataSet> data = std::make_unique<HeldDataSet>();
   auto* const held = static_cast<HeldDataSet*>(data.get());
   (*node)->data().EndServing();
-  auto exchanged = std::async(std::launch::async, [&] { return Await([&] { return (*node)->ExchangeData(&data); }); });
+  auto exchanged =
+      std::async(std::launch::async, [&] { return Await([&] { return (*node)->data_control().Exchange(&data); }); });
   held->reached.get_future().wait();
   bus::DataPlane plane;
   auto read = std::async(std::launch::async, [&] { read_positions(&plane); });

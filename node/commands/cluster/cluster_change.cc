@@ -50,7 +50,7 @@ void Ask(Node& node, OperatorCommand command, DeferredReply deferred, std::share
   });
 }
 
-void Ask(Call& call, OperatorCommand command) { Ask(*call.node, std::move(command), call.node->Defer(call)); }
+void Ask(Call& call, OperatorCommand command) { Ask(*call.node, std::move(command), call.loop->Defer(call)); }
 
 // Counts keys of all shards and databases first, then asks with the number.
 void AskWithKeyCount(Call& call, const std::function<OperatorCommand(uint64_t keys)>& make) {
@@ -76,7 +76,7 @@ void ChangeSlots(Call& call, bool ranges) {
 
 // Defers the reply. The result takes the outcome of a preparatory step, and asks the engine if that has succeeded.
 std::function<void(const absl::Status&)> AskAfterwards(Call& call, const bus::SetSlotCommand& command) {
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   return [owed, node = call.node, command](const absl::Status& status) {
     if (status.ok()) return Ask(*node, command, std::move(*owed));
     owed->Complete([status](ReplyWriter& reply) { reply.Error("ERR " + std::string(status.message())); });
@@ -105,7 +105,7 @@ bool RefusesPart(Call& call) {
 }
 
 void FailOverWithPartialUnits(Call& call, const bus::FailoverCommand& command) {
-  const auto complete = [owed = std::make_shared<DeferredReply>(call.node->Defer(call))](OperatorReply reply) {
+  const auto complete = [owed = std::make_shared<DeferredReply>(call.loop->Defer(call))](OperatorReply reply) {
     owed->Complete([reply = std::move(reply)](ReplyWriter& writer) { WriteOperatorReply(writer, reply); });
   };
   AcceptPartialUnits(*call.node, [command, complete, node = call.node] {
@@ -121,13 +121,13 @@ void DetachReplica(Call& call, OperatorCommand command) {
   const Replication* const replication = call.node->replication();
   const DiscardVerdict verdict = JudgeReset(replication != nullptr && !replication->Info().last_copy.empty());
   if (!verdict.allowed()) return call.reply->Error("ERR " + std::string(verdict.refusal));
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   const auto complete = [owed](OperatorReply reply) {
     owed->Complete([reply = std::move(reply)](ReplyWriter& writer) { WriteOperatorReply(writer, reply); });
   };
   call.node->bus()->Submit(std::move(command), [complete, node = call.node](OperatorReply answer) {
     if (answer.kind == OperatorReply::Kind::kError) return complete(std::move(answer));
-    node->BecomeEmptyPrimary([complete, answer](const absl::Status& status) {
+    node->replication()->BecomeEmptyPrimary([complete, answer](const absl::Status& status) {
       if (status.ok()) return complete(answer);
       complete(
           {OperatorReply::Kind::kError,
@@ -295,7 +295,7 @@ void ClusterSetSlot(Call& call) {
       const auto import = std::ranges::find(topology.importing, *slot, &bus::SlotMove::slot);
       if (command.id == topology.me().id() && import != topology.importing.end() && !topology.Owns(*slot))
         return call.node->migrations()->CheckOtherDatabases(import->peer_id, *slot, AskAfterwards(call, command));
-      auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+      auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
       return call.loop->CountToGiveAway(*slot, [command, owed, node = call.node](uint64_t keys, auto hold) mutable {
         command.keys_in_slot = keys;
         Ask(*node, command, std::move(*owed), std::move(hold));

@@ -66,11 +66,11 @@ void ClusterInfo(Call& call) {
   Node* const node = call.node;
   const bool serves = node->replication() == nullptr || !node->replication()->catching_up();
   const bus::TopologyPtr topology = node->topology();
-  call.reply->Verbatim("txt", InfoText(*topology, node->bus()->stats(), serves) + node->MigrationInfo());
+  call.reply->Verbatim("txt", InfoText(*topology, node->bus()->stats(), serves) + node->balance().MigrationInfo());
 }
 
 void ClusterLinks(Call& call) {
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   call.node->bus()->GetLinks([owed](std::vector<bus::LinkInfo> links) {
     owed->Complete([links = std::move(links)](ReplyWriter& reply) {
       reply.Array(links.size());
@@ -99,7 +99,7 @@ void ClusterEvents(Call& call) {
       return call.reply->SyntaxError();
     }
   }
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   call.node->bus()->GetEvents([owed, count, kind](std::vector<bus::ClusterEvent> events) {
     if (kind.has_value()) std::erase_if(events, [kind](const bus::ClusterEvent& e) { return e.kind != *kind; });
     owed->Complete([events = std::move(events), count](ReplyWriter& reply) {

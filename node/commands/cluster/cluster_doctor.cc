@@ -109,7 +109,8 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
  public:
   using Report = std::function<void(const bus::Topology&, MemberStatuses, ReplyWriter&)>;
 
-  StatusSurvey(Call& call, Report report) : node_(call.node), report_(std::move(report)), reply_(node_->Defer(call)) {
+  StatusSurvey(Call& call, Report report)
+      : node_(call.node), report_(std::move(report)), reply_(call.loop->Defer(call)) {
     const bus::TopologyPtr topology = node_->topology();
     for (const bus::TopologyNode& member : topology->nodes) {
       if (!member.handshake && bus::MayAnswer(member)) answers_.try_emplace(member.id());

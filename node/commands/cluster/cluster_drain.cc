@@ -16,7 +16,7 @@ namespace skein::node {
 namespace {
 
 void SetDrainMark(Call& call, bus::MarkCommand mark) {
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   call.node->bus()->Submit(mark, [owed](bus::OperatorReply answer) {
     owed->Complete([answer = std::move(answer)](ReplyWriter& reply) {
       answer.kind == bus::OperatorReply::Kind::kError ? reply.Error(answer.text) : reply.Ok();
@@ -34,8 +34,9 @@ void ClusterDrain(Call& call) {
   if (IsWord(what, "NODE")) return SetDrainMark(call, bus::MarkCommand::kDrainNode);
   if (IsWord(what, "CANCEL")) return SetDrainMark(call, bus::MarkCommand::kCancelDrain);
   if (!IsWord(what, "STATUS")) return call.reply->Error("ERR CLUSTER DRAIN takes SLOTS, NODE, CANCEL or STATUS");
-  call.node->GatherLoops(
-      call, [node = call.node](Loop& loop) { return loop.index() == 0 ? node->DrainStatus() : std::string(); },
+  call.loop->GatherLoops(
+      call,
+      [node = call.node](Loop& loop) { return loop.index() == 0 ? node->balance().DrainStatus() : std::string(); },
       [](ReplyWriter& reply, const std::vector<std::string>& parts) { reply.Verbatim("txt", parts.front()); });
 }
 

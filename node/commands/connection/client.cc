@@ -108,7 +108,7 @@ void ClientQuorumReads(Call& call) {
 // ---- PAUSE, UNPAUSE, UNBLOCK ---------------------------------------------------------------------------------------
 
 void OnAllLoops(Call& call, std::function<void(Loop&)> change) {
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [change = std::move(change)](Loop& loop) {
         change(loop);
@@ -154,7 +154,7 @@ void ClientUnblock(Call& call) {
   int64_t id;
   if (!ParseInt64(call.argv[2], &id)) return call.reply->NotAnInteger();
   const bool with_error = call.argv.size() == 4 && IsWord(call.argv[3], "ERROR");
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [id, with_error](Loop& loop) {
         return std::string(loop.Unblock(static_cast<uint64_t>(id), with_error) ? "1" : "");

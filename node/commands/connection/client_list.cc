@@ -130,7 +130,7 @@ std::string DescribeClient(Session& session) { return Line(Listed(session, ReadM
 void ClientList(Call& call) {
   const std::optional<ClientFilter> filter = ClientFilter::Parse(call, ClientFilter::Use::kList);
   if (!filter.has_value()) return;
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [filter = *filter, node = call.node](Loop& loop) {
         std::string lines;
@@ -163,7 +163,7 @@ void ClientKill(Call& call) {
   const std::optional<ClientFilter> filter =
       old_form ? ClientFilter::OfAddress(call.argv[2]) : ClientFilter::Parse(call, ClientFilter::Use::kKill);
   if (!filter.has_value()) return;
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [filter = *filter, me = call.caller.client_id, node = call.node](Loop& loop) {
         int64_t killed = 0;

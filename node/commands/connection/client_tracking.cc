@@ -94,7 +94,7 @@ void StartRedirectedTracking(Call& call, const TrackingRequest& request) {
       return reply.Error("ERR The client ID you want redirect to does not exist");
     StartTracking(request, *trackers, session->state(), loop, reply);
   };
-  call.node->GatherLoops(call, pin, start);
+  call.loop->GatherLoops(call, pin, start);
 }
 
 }  // namespace

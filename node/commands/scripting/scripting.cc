@@ -104,7 +104,7 @@ bool HasFlushMode(Args argv) {
 
 void KillRunning(Call& call, bool functions) {
   static constexpr char kKilled[] = "OK";
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [functions](Loop& loop) -> std::string {
         const std::optional<RunningScript> script = loop.scripts().running();

@@ -167,7 +167,7 @@ std::string RunningFunction(Loop& loop, int resp) {
 }
 
 void Stats(Call& call) {
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call, [resp = call.caller.resp](Loop& loop) { return RunningFunction(loop, resp); },
       [figures = call.loop->scripts().Figures()](ReplyWriter& reply, const std::vector<std::string>& parts) {
         reply.Map(2);

@@ -52,7 +52,7 @@ void FinishChange(Call& call, const ReplicaLockoutCheck& lockout, std::function<
     ReviewClients(*node, loop, {&self, 1});
     return std::string();
   };
-  call.node->GatherLoops(call, review, [write = std::move(write)](ReplyWriter& reply, const auto&) { write(reply); });
+  call.loop->GatherLoops(call, review, [write = std::move(write)](ReplyWriter& reply, const auto&) { write(reply); });
 }
 
 void AclSetUser(Call& call) {

@@ -65,7 +65,7 @@ void Bgsave(Call& call) {
     const absl::Status status = saver->StartRdb(/*schedule=*/true, &scheduled, {});
     return status.ok() ? call.reply->Status("Background saving scheduled") : call.reply->Error(TextOf(status));
   }
-  auto owed = std::make_shared<OwedReply>(call.node->Defer(call));
+  auto owed = std::make_shared<OwedReply>(call.loop->Defer(call));
   const absl::Status started = saver->StartRdb(
       schedule, &scheduled,
       {.begun =
@@ -82,7 +82,7 @@ void Bgsave(Call& call) {
 void Save(Call& call) {
   storage::Saver* const saver = SaverOf(call);
   if (saver == nullptr) return;
-  auto owed = std::make_shared<OwedReply>(call.node->Defer(call));
+  auto owed = std::make_shared<OwedReply>(call.loop->Defer(call));
   bool scheduled = false;
   const absl::Status started =
       saver->StartRdb(/*schedule=*/true, &scheduled, {.begun = nullptr, .ended = [owed](const absl::Status& status) {
@@ -107,7 +107,7 @@ void Bgrewriteaof(Call& call) {
     const absl::Status status = saver->StartRewrite(&scheduled, {});
     return status.ok() ? call.reply->Status(kScheduled) : call.reply->Error(TextOf(status));
   }
-  auto owed = std::make_shared<OwedReply>(call.node->Defer(call));
+  auto owed = std::make_shared<OwedReply>(call.loop->Defer(call));
   const absl::Status started = saver->StartRewrite(
       &scheduled, {.begun =
                        [owed](const absl::Status& status) {

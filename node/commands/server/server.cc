@@ -68,22 +68,23 @@ void Shutdown(Call& call) {
     }
   }
   if ((abort && options != ShutdownOptions()) || (options.save && options.nosave)) return call.reply->SyntaxError();
-  if (abort) return call.node->AbortShutdown() ? call.reply->Ok() : call.reply->Error("ERR No shutdown in progress.");
+  if (abort)
+    return call.node->shutdown().Abort() ? call.reply->Ok() : call.reply->Error("ERR No shutdown in progress.");
   if (options.failover && !call.config->cluster_enabled) {
     return call.reply->Error("ERR SHUTDOWN FAILOVER is only supported in cluster mode.");
   }
   if (call.loop->busy() != nullptr && !options.nosave) return call.reply->Error(call.loop->busy());
   static constexpr char kRefused[] = "ERR Errors trying to SHUTDOWN. Check logs.";
   if (call.loop->busy() != nullptr) {
-    if (!call.node->RequestShutdown(std::move(request)).ok()) call.reply->Error(kRefused);
+    if (!call.node->shutdown().Request(std::move(request)).ok()) call.reply->Error(kRefused);
     return;
   }
   // Whether it stops is known once the replicas have caught up and the data has been saved.
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   const auto refuse = [owed] { owed->Complete([](ReplyWriter& reply) { reply.Error(kRefused); }); };
   request.refused = refuse;
   request.accepted = [owed] { owed->Complete([](ReplyWriter&) {}); };
-  if (!call.node->RequestShutdown(std::move(request)).ok()) refuse();
+  if (!call.node->shutdown().Request(std::move(request)).ok()) refuse();
 }
 
 void ModuleList(Call& call) { ReplyModuleList(*call.reply); }

@@ -51,7 +51,7 @@ bool ChangesTopology(const ConfigPairs& pairs) {
 // Returns the function that replies to CONFIG SET. With `bus`, it first waits until the topology shows the change.
 auto DeferConfigReply(Call& call, bus::Bus* bus, const ReplicaLockoutCheck& lockout, const ChangeNote& note) {
   return
-      [bus, lockout, note, owed = std::make_shared<DeferredReply>(call.node->Defer(call))](const absl::Status& status) {
+      [bus, lockout, note, owed = std::make_shared<DeferredReply>(call.loop->Defer(call))](const absl::Status& status) {
         if (status.ok()) note();
         const auto complete = [owed, status, lockout](const bus::OperatorReply&) {
           owed->Complete([status, lockout](ReplyWriter& reply) {
@@ -73,7 +73,7 @@ void SetWithSharedPassword(Call& call, const ConfigPairs& pairs, const Config& c
       call, SetSettingsEdit({{"requirepass", changed.requirepass}}, config, call.node->acl()->environment()),
       [node = call.node, pairs,
        note = NoteSettings(call, ChangeScope::kNode, call.argv.subspan(2))](ReplyWriter& reply) {
-        const absl::Status status = node->SetConfig(pairs);
+        const absl::Status status = node->settings().Set(pairs);
         if (status.ok()) note();
         status.ok() ? reply.Ok() : reply.Error(std::string(status.message()));
       },
@@ -94,9 +94,9 @@ void ConfigSetCommand(Call& call) {
   const ChangeNote note = NoteSettings(call, ChangeScope::kNode, call.argv.subspan(2));
   bus::Bus* const bus = ChangesTopology(pairs) ? call.node->bus() : nullptr;
   if (changed.ok() && changed->appendonly != config->appendonly) {
-    return call.node->SwitchLog(pairs, DeferConfigReply(call, bus, lockout, note));
+    return call.node->settings().SetAndSwitchAof(pairs, DeferConfigReply(call, bus, lockout, note));
   }
-  const absl::Status status = call.node->SetConfig(pairs);
+  const absl::Status status = call.node->settings().Set(pairs);
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
   if (bus != nullptr) return DeferConfigReply(call, bus, lockout, note)(status);
   note();
@@ -121,7 +121,7 @@ void ConfigRewriteCommand(Call& call) {
 void ConfigResetstat(Call& call) {
   call.node->ResetStats();
   // The other loops reset their counters before they answer.
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call, [](Loop&) { return std::string(); }, [](ReplyWriter& reply, const auto&) { reply.Ok(); });
 }
 

@@ -66,7 +66,7 @@ void DebugHelp(Call& call) {
 void DebugSleep(Call& call) {
   const double asked = std::strtod(std::string(call.argv[2]).c_str(), nullptr);
   const double seconds = std::isfinite(asked) ? std::clamp(asked, 0.0, 3600.0) : 0.0;
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [seconds](Loop&) {
         timespec left{};
@@ -167,7 +167,7 @@ void DebugObject(Call& call) {
 
 void DebugSetActiveExpire(Call& call) {
   const bool on = std::strtol(std::string(call.argv[2]).c_str(), nullptr, 10) != 0;
-  const absl::Status status = call.node->SetConfig({{"debug-active-expire", on ? "yes" : "no"}});
+  const absl::Status status = call.node->settings().Set({{"debug-active-expire", on ? "yes" : "no"}});
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
   call.reply->Ok();
 }
@@ -230,7 +230,7 @@ void DebugProtocol(Call& call) {
 }
 
 void RequestReload(Call& call, const ReloadRequest& request) {
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   call.node->Reload(request, [owed, source = request.from_aof ? "AOF" : "RDB dump"](const absl::Status& status) {
     owed->Complete([status, source](ReplyWriter& reply) {
       if (status.ok()) return reply.Ok();

@@ -243,7 +243,7 @@ void GatherFigures(Call& call, std::function<void(ReplyWriter&, const Figures&)>
     std::sort(hashes.begin(), hashes.end());
     figures->subscribed_names[kind] = static_cast<size_t>(std::unique(hashes.begin(), hashes.end()) - hashes.begin());
   }
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [figures](Loop& loop) {
         figures->loops[loop.index()] = OfLoop(loop);

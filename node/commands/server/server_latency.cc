@@ -23,7 +23,7 @@ namespace {
 void GatherHistories(Call& call, std::function<void(ReplyWriter&, const LatencyHistories&)> whole) {
   // Each loop fills the element of its own.
   auto parts = std::make_shared<std::vector<LatencyHistories>>(call.node->loop_count());
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [parts](Loop& loop) {
         (*parts)[loop.index()] = loop.latency_monitor().histories();
@@ -79,7 +79,7 @@ void LatencyReset(Call& call) {
     const auto named = [event](std::string_view name) { return SameName(name, kLatencyEventNames[event]); };
     if (names.empty() || std::any_of(names.begin(), names.end(), named)) events.push_back(event);
   }
-  call.node->GatherLoops(
+  call.loop->GatherLoops(
       call,
       [events](Loop& loop) {
         std::string had(kLatencyEventNames.size(), '0');

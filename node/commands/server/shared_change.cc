@@ -38,7 +38,7 @@ bool SharesUser(const Call& call, std::string_view name) {
 }
 
 void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write, ChangeNote note) {
-  const auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  const auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   const auto done = [owed, write = std::move(write), note = std::move(note)](const absl::Status& status) {
     if (status.ok() && note) note();
     if (status.ok()) return owed->Complete(write);

@@ -60,7 +60,7 @@ void UnshardedFailover(Call& call, const FailoverRequest& request) {
     if (target == topology.nodes.end()) return call.reply->Error("ERR FAILOVER target HOST and PORT is not a replica.");
     command.successor = target->id();
   }
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   call.node->bus()->Submit(std::move(command), [owed](bus::OperatorReply answer) {
     if (answer.text.starts_with("ERR no replica has taken over"))
       answer.text += "; a slow one still may, so check ROLE";

@@ -92,7 +92,7 @@ Staging FullSync::StagingOf(uint32_t shard, const std::optional<role::Source>& s
 
 absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplication& loop, const Offer& offer) {
   storage::StagedLoad::Options options{
-      .data = node_->DataOptions(loop.config()),
+      .data = node_->data_control().Options(loop.config()),
       .shard = offer.shard,
       .plain = offer.plain,
       .in_memory = offer.staging == Staging::kMemory || offer.staging == Staging::kFlushFirst,
@@ -341,7 +341,7 @@ void FullSync::Install() {
     }
   }
   storage::Flows::InstallCallbacks callbacks;
-  callbacks.before = [this] { copy_->file_keeper().KeepIfRequested(node_->DataOptions(*node_->config())); };
+  callbacks.before = [this] { copy_->file_keeper().KeepIfRequested(node_->data_control().Options(*node_->config())); };
   callbacks.changed = [this, origins = std::move(origins)](storage::Shard& shard, bool replaced) {
     if (replaced) {
       copy_->origins().Set(shard.index(), origins.at(shard.index()));

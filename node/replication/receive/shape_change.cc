@@ -48,7 +48,7 @@ bool ShapeChange::Pause(int64_t ms) {
 absl::StatusOr<std::unique_ptr<storage::DataSet>> ShapeChange::Open(DataShape shape,
                                                                     std::shared_ptr<storage::FileLock> lock,
                                                                     bool append_only) {
-  storage::DataSetOptions options = node_->DataOptions(*node_->config());
+  storage::DataSetOptions options = node_->data_control().Options(*node_->config());
   options.append_only = append_only;
   options.shards = shape.shards;
   options.databases = shape.databases;
@@ -67,12 +67,12 @@ absl::StatusOr<std::unique_ptr<storage::DataSet>> ShapeChange::Open(DataShape sh
 }
 
 absl::Status ShapeChange::Change(DataShape shape) {
-  const std::lock_guard one_at_a_time(node_->layout_mutex());
+  const storage::MutexLock one_at_a_time(&node_->data_control().layout_mutex());
   storage::DataSet* const before = &node_->data();
   // Twice: what loops had sent each other before they knew has come, and what answers it.
   for (int i = 0; i < 2; ++i) node_->OnAllLoops([](LoopReplication&) {});
 
-  files_->KeepIfRequested(node_->DataOptions(*node_->config()));
+  files_->KeepIfRequested(node_->data_control().Options(*node_->config()));
   const std::shared_ptr<storage::FileLock> lock = before->lock();
   absl::StatusOr<std::unique_ptr<storage::DataSet>> next = absl::UnavailableError("");
   bool append_only = node_->config()->appendonly;
@@ -104,12 +104,12 @@ absl::Status ShapeChange::Change(DataShape shape) {
   // What could not be written is told to all loops now.
   node_->OnAllLoops([](LoopReplication& loop) { loop.commits().CheckLogs(); });
   node_->OnAllLoops([](LoopReplication&) {});
-  for (int left = kSwapsWhileStopping; !node_->ExchangeData(&*next);) {
+  for (int left = kSwapsWhileStopping; !node_->data_control().Exchange(&*next);) {
     if (!Pause(kSwapAgainMs) && --left == 0) return absl::AbortedError("the node is stopping");
   }
   live_->store(true, std::memory_order_release);
   storage::KillPoint("inherit.swapped");
-  node_->NoteShape();
+  node_->settings().SetInheritedLayout({.shards = node_->shard_count(), .databases = node_->data().databases()});
   LOG(INFO) << "the data set has " << shape.shards << " shards and " << shape.databases
             << " databases now, like the primary's; a full synchronization follows";
   return absl::OkStatus();

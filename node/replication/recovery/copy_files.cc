@@ -69,7 +69,7 @@ void CopyFiles::UpdateFolderId(const bus::QuorumStatus& quorum) {
   const bool wanted =
       config->write_commit == WriteCommit::kQuorum || quorum.governed || quorum.state == bus::QuorumState::kOn;
   if (wanted && node_->data().logged() && !node_->data().aside() && folder_id_.needs_load()) {
-    folder_id_.LoadInBackground(node_->DataOptions(*config));
+    folder_id_.LoadInBackground(node_->data_control().Options(*config));
   }
 }
 

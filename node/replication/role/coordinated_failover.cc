@@ -23,7 +23,7 @@ bool IsOnline(const AckBoard::View& replica) { return replica.shards.front().sta
 // ---- The primary's side
 
 void CoordinatedFailover::Command(Call& call, const FailoverRequest& request) {
-  const Done done = [owed = std::make_shared<DeferredReply>(node_->Defer(call))](const absl::Status& status) {
+  const Done done = [owed = std::make_shared<DeferredReply>(call.loop->Defer(call))](const absl::Status& status) {
     owed->Complete([status](ReplyWriter& reply) { status.ok() ? reply.Ok() : reply.Error(TextOf(status)); });
   };
   node_->Post(0, [this, request, done](LoopReplication&) {
@@ -140,7 +140,7 @@ void CoordinatedFailover::Tick() {
 void CoordinatedFailover::FollowTarget() {
   const Upstream target = std::exchange(attempt_, nullptr)->target;
   LOG(INFO) << "FAILOVER: " << target.host << ":" << target.port << " has taken over";
-  node_->NoteReplicaOf({target.host, std::to_string(target.port)});
+  node_->settings().SetReplicaOf({target.host, std::to_string(target.port)});
   node_->replication()->Follow(target);
   // Queued behind Follow, so that every loop rejects writes before the paused clients continue.
   node_->Post(0, [this](LoopReplication&) { ResumeWrites(); });
@@ -170,7 +170,7 @@ void CoordinatedFailover::AnswerPrimary(Call& call, const LogsyncRequest& reques
   answer.kind = LogsyncAnswer::Kind::kKnows;
   answer.version = std::min(request.version, kFlowVersion);
   answer.primary_id = node_->replication_id();
-  const Done done = [owed = std::make_shared<DeferredReply>(node_->Defer(call)),
+  const Done done = [owed = std::make_shared<DeferredReply>(call.loop->Defer(call)),
                      line = EncodeAnswer(answer) + (proof.empty() ? "" : " " + proof)](const absl::Status& status) {
     owed->Complete([status, line](ReplyWriter& reply) {
       status.ok() ? reply.Status(line) : reply.Error("ERR " + std::string(status.message()));
@@ -196,7 +196,7 @@ void CoordinatedFailover::TakeOver(const LogsyncRequest& request, const Done& do
   predecessor_ = request.replica_id;
   replication.Promote(0, [this, done, primary = *info.upstream](const absl::Status& status) {
     if (status.ok()) {
-      node_->NoteReplicaOf({});
+      node_->settings().SetReplicaOf({});
     } else if (!absl::IsAborted(status)) {
       node_->replication()->Follow(primary);
     }

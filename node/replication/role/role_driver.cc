@@ -71,7 +71,7 @@ void RoleDriver::UpdateGuard() {
   if (guard.few_replicas) lacks_replicas_.store(true);
   node_->PostToAll([guard](LoopReplication& loop) { loop.home().ApplyGuard(guard); },
                    [this, guard] { lacks_replicas_.store(guard.few_replicas || guard_.few_replicas); });
-  if (loaded) node_->ReviewCommitPoint();  // an inherited data set's log counts from now on
+  if (loaded) node_->commit_signals().ReviewCommitPoint();  // an inherited data set's log counts from now on
 }
 
 // ---- Effects

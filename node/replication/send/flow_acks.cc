@@ -70,7 +70,7 @@ bool FlowSender::OnFrame(const Frame& frame) {
   if (uint64_t probe = 0; frame.type == FrameType::kProbeAnswer && quorum_.has_value() &&
                           DecodeProbe(frame.payload, &probe) && quorum_->OnProbeAnswer(probe)) {
     quorum_->Watch(host_->end(), heard_ms_);
-    loop_->node().OnAcks(loop_->index());
+    loop_->node().commit_signals().OnAcks(loop_->index());
     return true;
   }
   AckPayload ack;
@@ -98,7 +98,7 @@ bool FlowSender::OnFrame(const Frame& frame) {
   }
   if ((received_ == 0 && received != 0) || in_step_ != was_in_step) loop_->events().OnFlowChanged();
   received_ = std::max(received_, received);
-  loop_->node().OnAcks(loop_->index());
+  loop_->node().commit_signals().OnAcks(loop_->index());
   loop_->events().OnAck();
   return true;
 }

@@ -442,7 +442,7 @@ void FlowSender::Tick() {
 void FlowSender::OnEnd(std::string_view why) {
   last_seat_ = std::move(seat_);
   Close(why);
-  loop_->node().CheckAcks([id = id_, node = &loop_->node(), home = loop_->index()] {
+  loop_->node().commit_signals().CheckAcks([id = id_, node = &loop_->node(), home = loop_->index()] {
     node->Post(home, [id](LoopReplication& loop) {
       if (FlowSender* const sender = loop.FindSender(id)) sender->GiveUpSeat();
     });
