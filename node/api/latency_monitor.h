@@ -1,7 +1,7 @@
-// What took long, and when: the events of LATENCY (latency-monitor-threshold).
+// The events of the LATENCY command (latency-monitor-threshold).
 //
-// A loop has a monitor of its own, and an answer joins those of all loops. Who tells it of an event has a reason to
-// look at the clock anyway, or looks at it only while the monitor is on.
+// Each loop has its own monitor, and a reply merges those of all loops. Callers either need the clock anyway, or read
+// it only while the monitor is enabled.
 #ifndef SKEIN_NODE_API_LATENCY_MONITOR_H_
 #define SKEIN_NODE_API_LATENCY_MONITOR_H_
 
@@ -15,18 +15,18 @@ namespace skein::node {
 
 enum class LatencyEvent : uint8_t {
   kCommand,
-  kFastCommand,    // of one that is flagged fast
-  kExpireCycle,    // a slice of the search for keys whose time has come
-  kEvictionCycle,  // making room for one write, or between writes
+  kFastCommand,    // a command with the `fast` flag
+  kExpireCycle,    // one slice of active expiration
+  kEvictionCycle,  // eviction for one write, or between writes
   kEvictionDelete,
-  kLogWrite,     // by a loop, whose clients wait meanwhile
-  kSyncWait,     // of a reply, for the disk (appendfsync always, write-commit disk)
-  kReplicaWait,  // of a reply, for replicas (write-commit replica)
+  kLogWrite,     // an AOF write by a loop, which delays its clients
+  kSyncWait,     // a reply waiting for fsync (appendfsync always, write-commit disk)
+  kReplicaWait,  // a reply waiting for replicas (write-commit replica)
   kSnapshotStep,
-  kLoopTurn,  // from waking up to the next sleep: other clients of the loop wait so long
+  kLoopTurn,  // one event loop iteration, which the loop's other clients wait for
   kActiveDefragCycle,
 };
-// As clients name them; those that Redis has too have its names.
+// The names that clients see. Events that also exist in Redis have the same names.
 inline constexpr std::array<std::string_view, 11> kLatencyEventNames = {
     "command",          "fast-command", "expire-cycle",  "eviction-cycle", "eviction-del",       "aof-write",
     "aof-fsync-always", "replica-wait", "snapshot-step", "loop-turn",      "active-defrag-cycle"};
@@ -37,16 +37,16 @@ struct LatencySample {
   friend bool operator==(const LatencySample&, const LatencySample&) = default;
 };
 
-// Of one event: the longest of each second that had one, for the last 160 such seconds.
+// The history of one event: its highest latency per second, for the last 160 seconds in which it occurred.
 class LatencyHistory {
  public:
   static constexpr size_t kSamples = 160;
 
   void Add(LatencySample sample);
-  // Adds what another loop has seen.
+  // Merges the history of another loop.
   void Join(const LatencyHistory& other);
   bool empty() const { return samples_.empty(); }
-  // From the oldest on.
+  // Oldest first.
   const std::vector<LatencySample>& samples() const { return samples_; }
   // In milliseconds, since the last reset.
   int64_t longest() const { return longest_; }
@@ -61,7 +61,7 @@ using LatencyHistories = std::array<LatencyHistory, kLatencyEventNames.size()>;
 // One loop's thread.
 class LatencyMonitor {
  public:
-  // In milliseconds; 0: off. What has been seen stays.
+  // In milliseconds; 0 disables the monitor. Existing samples are kept.
   void set_threshold(int64_t millis) { threshold_ = millis == 0 ? INT64_MAX : millis; }
   bool on() const { return threshold_ != INT64_MAX; }
   // Remembers an event that has just ended, if it took long enough.

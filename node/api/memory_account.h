@@ -19,7 +19,7 @@ struct MemoryAccount {
   MemoryAccount& operator+=(const MemoryAccount& other);
   // Only this causes eviction and OOM errors.
   uint64_t counted() const { return data + backlog; }
-  // This is freed without any command.
+  // Memory that is freed in the background, without any command.
   uint64_t transient() const { return replica_lag + aof_buffer + snapshot_buffer + snapshot_retained + lazy_free; }
 
   uint64_t data = 0;

@@ -1,4 +1,4 @@
-// The options of MIGRATE, and where its keys and passwords stand. Pure.
+// Parses the options of MIGRATE, and finds the positions of its keys and passwords. Pure.
 #ifndef SKEIN_NODE_API_MIGRATE_WORDS_H_
 #define SKEIN_NODE_API_MIGRATE_WORDS_H_
 
@@ -13,7 +13,7 @@ namespace skein::node {
 struct MigrateWords {
   static constexpr size_t kHost = 1, kPort = 2, kKey = 3, kDb = 4, kTimeout = 5, kOptions = 6;
 
-  // Reads on behind an error, so that keys and passwords of a refused command are found too.
+  // Continues after an error, so that the keys and passwords of an invalid command are found too.
   explicit MigrateWords(Args argv) {
     for (size_t i = kOptions; i < argv.size(); ++i) {
       const size_t secrets = IsWord(argv[i], "auth") ? 1 : IsWord(argv[i], "auth2") ? 2 : 0;
@@ -41,7 +41,7 @@ struct MigrateWords {
   bool copy = false, replace = false;
   size_t first_key = kKey, keys = 1;
   size_t first_credential = 0, credentials = 0;  // the arguments of AUTH at the target
-  const char* error = nullptr;                   // the reply to words that make no sense
+  const char* error = nullptr;                   // the reply if the arguments are invalid
 };
 
 }  // namespace skein::node

@@ -17,7 +17,7 @@ inline constexpr char kReadOnly[] = "READONLY You can't write against a read onl
 inline constexpr char kCrossSlot[] = "CROSSSLOT Keys in request don't hash to the same slot";
 inline constexpr char kFrozen[] = "TRYAGAIN writes are paused during a failover";
 
-// (Debian's absl has a string_view of its own.)
+// Converts the message, because Debian's Abseil has its own string_view type.
 inline std::string_view TextOf(const absl::Status& status) {
   return {status.message().data(), status.message().size()};
 }
@@ -36,7 +36,8 @@ inline constexpr std::string_view kInDoubt = "INDOUBT The write may or may not h
 inline std::string InDoubt(std::string_view error, std::string_view prefix = kInDoubt) {
   return std::string(prefix).append(error.substr(std::min(error.find(' '), error.size())));
 }
-// For a read or a refusal beside writes, because some clients repeat the whole pipeline after CLUSTERDOWN.
+// For a read or a refused command in a pipeline with writes, because some clients repeat the entire pipeline after
+// CLUSTERDOWN.
 inline constexpr std::string_view kPipelineInDoubt =
     "INDOUBT The command had no effect, but writes in the same pipeline may have taken effect:";
 inline constexpr std::string_view kDeposed = "CLUSTERDOWN this node is no longer the elected primary of its shard";

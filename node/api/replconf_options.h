@@ -15,7 +15,7 @@ struct ReplconfOptions {
 
   bool rdb_only = false;         // no changes follow the RDB
   bool without_keys = false;     // rdb-filter-only
-  std::optional<uint16_t> port;  // on which it listens, so it means to be a replica
+  std::optional<uint16_t> port;  // listening-port; marks the client as a replica
   bool rdb_channel = false;      // a capability that only Redis 8 announces
   int valkey_major = 0;          // only Valkey 8 and later tell their version
   int valkey_minor = 0;

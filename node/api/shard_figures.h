@@ -14,7 +14,7 @@ namespace skein::node {
 struct DatabaseFigures {
   uint64_t keys = 0, expires = 0, partly_expires = 0;
   uint64_t ttl_weight = 0;  // average TTL in milliseconds times `expires`
-  double stale = 0;         // keys that are past their time and not yet deleted, estimated from a sample
+  double stale = 0;         // expired keys that are not yet deleted, estimated from a sample
   uint64_t table_bytes = 0, expiry_index_bytes = 0;
   uint64_t AverageTtl() const { return expires == 0 ? 0 : ttl_weight / expires; }
 };
@@ -29,7 +29,7 @@ struct ShardFigures {
   uint64_t changes = 0;                          // since the start, as save points count them
   uint64_t snapshot_kept_bytes = 0;              // held only for a snapshot
   uint64_t watched_keys = 0, awaited_keys = 0;   // by WATCH, and by blocked clients
-  uint64_t awaited_for_any_change = 0;           // of the latter, by XREADGROUP
+  uint64_t awaited_for_any_change = 0;           // the awaited keys on which XREADGROUP blocks
   uint64_t lazyfree_pending = 0, lazyfreed = 0;  // values
   uint64_t tracked_keys = 0, tracked_items = 0;  // for CLIENT TRACKING
   storage::Lsn end = 0, durable = 0;

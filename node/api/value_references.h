@@ -24,7 +24,7 @@ class ValueReferences {
   bool empty() const { return references_.empty(); }
   // Appends a gap for the entry's string to `out`, which has the capacity. With the lock of the entry's shard.
   void Append(const storage::Entry& entry, Buffer* out);
-  // Describes the bytes [begin, end) of `out`, or as many of the first as fit. Returns how many of `parts` it has used.
+  // Fills `parts` with the bytes [begin, end) of `out`, or with the longest prefix that fits. Returns the number used.
   size_t Gather(const Buffer& out, size_t begin, size_t end, std::span<iovec> parts) const;
   // The first `sent` bytes of the buffer are no longer needed.
   void Release(size_t sent);

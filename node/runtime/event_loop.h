@@ -35,11 +35,12 @@ class EventLoop : public LoopClock {
     virtual void BeforeWait() = 0;
     // Something that clients or flows wait for may have happened: see NotifyProgress.
     virtual void OnProgress() = 0;
-    // Runs a kControl message. False: not now, and OnProgress will follow.
+    // Runs a kControl message. Returns false if it must be retried; OnProgress is then called later.
     virtual bool RunControl(const std::function<void()>& fn) = 0;
     // After the events, and after each timer.
     virtual void AfterEvents() = 0;
-    // Outside of libuv, so it may write logs (see Write). False: this thread has lost the loop.
+    // Runs outside libuv, so it may write logs. Returns false if another thread has taken over the loop (see
+    // LoopThreads::Write).
     virtual bool EndOfTurn() = 0;
 
     virtual void OnThreadStart() = 0;
@@ -64,11 +65,11 @@ class EventLoop : public LoopClock {
   }
   // Makes the loop take another turn.
   void Wake() { mailbox_.Wake(); }
-  // A log has room or has failed, a lock is free, or writes are no longer held.
+  // Makes the loop retry waiting work: a log has buffer space or has failed, a lock is free, or writes may resume.
   void NotifyProgress();
-  // CLOCK_MONOTONIC, of its last tick.
+  // The time of the loop's last tick (CLOCK_MONOTONIC).
   int64_t alive_ms() const { return alive_ms_.load(std::memory_order_relaxed); }
-  // CLOCK_MONOTONIC: it has handled the input that had arrived by then. INT64_MAX while it waits for more.
+  // The loop has handled all input that arrived before this time (CLOCK_MONOTONIC). INT64_MAX while it is idle.
   int64_t polled_ms() const { return polled_ms_.load(std::memory_order_relaxed); }
   // The loop is in the middle of a long script, and serves other clients only between the script's steps.
   bool in_script() const { return in_script_.load(std::memory_order_relaxed); }
@@ -126,7 +127,7 @@ class EventLoop : public LoopClock {
     if (wakes_ != 0) WakeOthers();
   }
 
-  // For a command that keeps the loop from turning: runs the kImmediate messages, and leaves the others.
+  // For a command that blocks the event loop: runs the kImmediate messages, and leaves the others queued.
   void RunImmediateMessages();
   // Likewise. Returns whether NotifyProgress has been called since the last time.
   bool TakeProgress() { return progress_.exchange(false, std::memory_order_acq_rel); }
@@ -137,7 +138,7 @@ class EventLoop : public LoopClock {
   bool Run();
   void NotePolled() { polled_ms_.store(static_cast<int64_t>(turn_began_ms_), std::memory_order_relaxed); }
   void OnMailbox();
-  // False: it has to wait.
+  // Returns false if a message still has to wait.
   bool RunHeldMessages();
   void WakeOthers();
 

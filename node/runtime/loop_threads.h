@@ -1,5 +1,5 @@
-// The threads of a loop. One runs it. Where the disk does not let go of a write to a log, another one goes on with the
-// loop, and the first ends with its write.
+// The threads of a loop, of which one runs it at a time. If that thread blocks in an AOF write, a new thread takes over
+// the loop, and the old one exits when its write returns.
 #ifndef SKEIN_NODE_RUNTIME_LOOP_THREADS_H_
 #define SKEIN_NODE_RUNTIME_LOOP_THREADS_H_
 
@@ -15,16 +15,16 @@ namespace skein::node {
 
 class LoopThreads {
  public:
-  // `run` runs the loop on the calling thread. False: the thread has been relieved, see Write; true: the loop has
-  // ended.
+  // `run` runs the loop on the calling thread. It returns true when the loop has stopped, and false if another thread
+  // has taken over (see Write).
   explicit LoopThreads(std::function<bool()> run) : run_(std::move(run)) {}
 
   void Begin();
   // Waits for the end of the loop, and of all threads.
   void Join();
 
-  // On the loop's thread: `write`, which may hang. False: this thread has been relieved meanwhile, and nothing of the
-  // loop may be touched any more.
+  // Calls `write`, which may block, on the loop's thread. Returns false if another thread has taken over meanwhile; the
+  // caller must then not access the loop again.
   template <typename F>
   bool Write(F&& write) {
     uint64_t begun = writes_.load(std::memory_order_relaxed) + 1;
@@ -32,8 +32,8 @@ class LoopThreads {
     write();
     return writes_.compare_exchange_strong(begun, begun + 1, std::memory_order_acq_rel);
   }
-  // One thread, about ten times a second. True: the loop's thread has been in the same write since the last call, and
-  // another one goes on.
+  // Called by the watchdog about ten times a second. If the loop has been in the same write since the previous call,
+  // starts a new thread for it and returns true.
   bool Relieve();
 
  private:
@@ -46,8 +46,8 @@ class LoopThreads {
   storage::Mutex mutex_;
   std::list<Thread> threads_ ABSL_GUARDED_BY(mutex_);  // the last one runs the loop
   std::atomic<bool> ended_{false};
-  std::atomic<uint64_t> writes_{0};  // begun and ended ones: odd during one
-  uint64_t seen_writes_ = 0;         // by Relieve
+  std::atomic<uint64_t> writes_{0};  // incremented before and after each write, so odd during one
+  uint64_t seen_writes_ = 0;         // writes_ at the last call of Relieve
 };
 
 }  // namespace skein::node

@@ -1,4 +1,4 @@
-// The client loops of a node, as any thread can reach them.
+// Gives any thread access to the client loops of a node.
 #ifndef SKEIN_NODE_RUNTIME_LOOPS_H_
 #define SKEIN_NODE_RUNTIME_LOOPS_H_
 
@@ -51,7 +51,7 @@ class Loops {
   std::atomic<uint64_t> next_client_id_{1};
 };
 
-// One part of every loop, so that a part can reach its counterpart on the loop that a message is for.
+// Each loop's instance of T, so that one instance can post work to another.
 template <typename T>
 class PerLoop {
  public:

@@ -42,8 +42,8 @@ class MessageOutbox {
   void Commit(Broker::Inbox* earlier = nullptr);
   // The same, but keeps the lines for monitors, which follow at the end of the transaction.
   void CommitPublished();
-  // For a script that starts again. Keyspace events and invalidations stay, because keys that have expired meanwhile
-  // are gone.
+  // Drops the messages of a script that restarts. Keyspace events and invalidations are kept, because keys that expired
+  // during the first attempt stay deleted.
   void Retract();
   // Exchanges the messages of the two.
   void Swap(MessageOutbox* other);
@@ -52,7 +52,7 @@ class MessageOutbox {
 
  private:
   void Add(const ListedMessage& message);
-  // For recipients_.
+  // Queues an invalidation for the clients in recipients_.
   void AddInvalidation(ListedMessage::Kind kind, std::string_view key);
 
   EventLoop* const loop_;

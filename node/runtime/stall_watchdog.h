@@ -1,5 +1,5 @@
-// Sees to it that no loop stands still for the disk: loops write their logs themselves (storage/log/aof_writer.h), and
-// a write may hang.
+// The thread that detects loops blocked on the disk. Loops write the AOF themselves (storage/log/aof_writer.h), and a
+// write may hang.
 #ifndef SKEIN_NODE_RUNTIME_STALL_WATCHDOG_H_
 #define SKEIN_NODE_RUNTIME_STALL_WATCHDOG_H_
 

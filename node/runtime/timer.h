@@ -23,7 +23,7 @@ class Timer {
     uv_timer_start(
         &handle_, [](uv_timer_t* handle) { static_cast<Timer*>(handle->data)->OnTime(); }, after_ms, repeat_ms);
   }
-  // Repeats with this period. If it does so already, its next time stays.
+  // Repeats with this period. If the period is unchanged, the next expiration is not moved.
   void Repeat(uint64_t period_ms) {
     if (!active() || uv_timer_get_repeat(&handle_) != period_ms) Start(period_ms, period_ms);
   }

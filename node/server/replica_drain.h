@@ -38,7 +38,7 @@ class ReplicaDrain {
     bool lags() const { return !online || missing_bytes != 0; }
   };
 
-  // Stays while a new primary may need writes that only this node has, or this node is that primary.
+  // Delays the shutdown while a new primary may need writes that only this node has, or this node is being promoted.
   void AwaitNewPrimary();
   bool FailoverRuns() const;
   bool HasTimeLeft(const ShutdownOptions& options) const;
@@ -51,7 +51,7 @@ class ReplicaDrain {
   bool ExpectsSuccessor() const;
   void TryFailover();
   bool FailOverTo(const std::string& id);
-  // Stays until the clients have left and the successor needs no vote from this node, within a limit.
+  // Waits, with a timeout, until the clients have left and the new primary needs no vote from this node.
   void RedirectClients() const;
   void Report() const;
 

@@ -31,7 +31,7 @@ class ShutdownRequests {
   // ---- The thread that stops the node
   // From a request until Commit or EndIfAborted.
   bool pending() const;
-  // Nothing after Abort.
+  // Empty after Abort.
   std::optional<ShutdownOptions> options() const;
   // The clients that wait for the outcome.
   size_t clients() const;

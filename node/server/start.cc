@@ -1,8 +1,8 @@
-// The start: first the port answers, then the data is read, then the node serves.
+// Startup: the node opens its ports, loads the data, and then serves.
 //
-// While the data is read the loops run on an empty data set of one shard, whose commands get LOADING, and no bus runs:
-// to the others this node is still away, as a primary of Valkey that loads is. So it is failed after the node timeout
-// and a replica takes over, and it asks for no lease on writing before it has its data.
+// During the load, the loops use an empty data set with one storage shard, and commands return LOADING. The bus is not
+// running, so other nodes see this one as down, like a loading Valkey primary. A replica therefore takes over after the
+// node timeout, and this node requests no write lease before it has its data.
 #include "node/config/start.h"
 
 #include <memory>

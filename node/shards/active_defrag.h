@@ -41,7 +41,7 @@ class ActiveDefrag {
  private:
   struct ShardPass {
     storage::Defragmenter defragmenter;
-    std::optional<uint64_t> allocated_bytes;  // by writes, when it was last looked at
+    std::optional<uint64_t> allocated_bytes;  // by writes, as of the last check
     bool done = false, held = false;
   };
   struct Pass {
@@ -56,7 +56,7 @@ class ActiveDefrag {
   void Work();
   void BeginPass();
   void EndPass();
-  // Returns when the slice has ended.
+  // Returns the time at which the slice ended.
   int64_t RunSlice(int64_t deadline_nanos);
   void Step(ShardPass& pass, storage::Shard& shard, int64_t deadline_nanos);
   // Charges recent writes to the credit, and holds or releases further ones. Returns whether any are held.
@@ -70,7 +70,7 @@ class ActiveDefrag {
   MemoryMonitor* const monitor_;
   Timer timer_;
   std::optional<Pass> pass_;
-  uint64_t next_measurement_ = 1;  // the first that may begin a pass
+  uint64_t next_measurement_ = 1;  // the first measurement that may start a pass
   uint64_t immovable_ = 0;         // fragmentation that the last pass could not reduce
   uint64_t checked_at_ = 0;        // AllocatedByThread, at the last MemoryMonitor::Check
 };

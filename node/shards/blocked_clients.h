@@ -49,7 +49,7 @@ class ConnectionProbe {
   std::atomic<bool> closed_{false};
 };
 
-// A client's command that will be run again, and whom its reply is owed to.
+// A blocked command, which runs again when the client wakes, and the destination of its reply.
 struct BlockedClient {
   BlockedClient(const ShardWork& from, uint32_t home, uint64_t ticket, std::shared_ptr<ConnectionProbe> probe)
       : kept(from), home(home), ticket(ticket), probe(std::move(probe)) {}
@@ -60,11 +60,11 @@ struct BlockedClient {
 
   const KeptWork kept;
   const uint32_t home;    // the loop of its session
-  const uint64_t ticket;  // of the reply there
+  const uint64_t ticket;  // identifies the deferred reply on that loop
 
   const std::shared_ptr<ConnectionProbe> probe;
   UserPtr user;  // its permissions are checked again when the client wakes
-  // BlockedClients' own.
+  // Maintained by BlockedClients.
   Awaited awaited{};
   uint64_t arrival = 0;
   int64_t retry_at_ms = 0;
@@ -72,7 +72,7 @@ struct BlockedClient {
 
 class BlockedClients {
  public:
-  // What a client waits for that is there now, as far as is known.
+  // A key that may now satisfy a blocked client.
   struct Key {
     uint32_t db;
     std::string name;
@@ -85,12 +85,12 @@ class BlockedClients {
   size_t KeysAwaitedForAnyChange() const;
 
   void Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited);
-  // It waits no more. Null: it did not.
+  // Removes and returns the client; null if it is not blocked.
   std::unique_ptr<BlockedClient> Take(uint64_t client);
-  // The one that has waited longest for a value of this type in this key, or for any change to it, of those whose
-  // arrival is later than `after`; null: nobody does. No type: the key does not exist.
+  // The longest-waiting client that arrived later than `after` and waits for a value of this type in the key, or for
+  // any change to it; null if there is none. An empty `type` means that the key does not exist.
   BlockedClient* First(const Key& key, std::optional<storage::ValueType> type, uint64_t after) const;
-  // Null: it does not wait.
+  // Null if the client is not blocked.
   const BlockedClient* Get(uint64_t client) const {
     const auto found = clients_.find(client);
     return found == clients_.end() ? nullptr : found->second.get();
@@ -100,15 +100,15 @@ class BlockedClients {
   void OnChange(const storage::Change& change);
   bool any_ready() const { return !ready_.empty(); }
   size_t ready_count() const { return ready_.size(); }
-  // A key that has changed since it was last asked for; nothing: there is none.
+  // Removes and returns an awaited key that has changed, if there is one.
   std::optional<Key> TakeReady();
-  // It is to be looked at again.
+  // Marks the key as ready again.
   void PutBack(const Key& key) { MarkReady(NameOf(key.db, key.name)); }
 
   // Clients that also wait for a time (Awaited::retry_ms). Times are of CLOCK_MONOTONIC; 0 means never.
   void SetRetry(uint64_t client, int64_t at_ms);
   int64_t next_retry_ms() const { return retries_.empty() ? 0 : retries_.begin()->first; }
-  // Makes a key of each client ready whose time has come.
+  // For each client whose retry time has passed, marks one of its keys as ready.
   void MarkRetriesReady(int64_t now_ms);
 
  private:
@@ -116,7 +116,7 @@ class BlockedClients {
     std::map<std::pair<std::optional<storage::ValueType>, uint64_t>, BlockedClient*> clients;  // by arrival
     bool ready = false;
   };
-  // Tells of most keys that nobody waits for them, without hashing them again: a counting filter.
+  // A counting filter that rules out most keys without blocked clients, without hashing them again.
   class Filter {
    public:
     void Count(std::string_view key, int change);
@@ -127,15 +127,15 @@ class BlockedClients {
     static size_t PlaceOf(uint16_t slot, std::string_view key) {
       return slot * kPlacesASlot + (key.empty() ? 0 : key.size() + static_cast<uint8_t>(key.back())) % kPlacesASlot;
     }
-    std::vector<uint8_t> counts_ = std::vector<uint8_t>(storage::kSlots * kPlacesASlot);  // one that gets full stays so
+    std::vector<uint8_t> counts_ = std::vector<uint8_t>(storage::kSlots * kPlacesASlot);  // saturation is permanent
   };
-  // In a string of this, until the next call: every change of a key asks for one.
+  // The result is valid until the next call. The buffer is reused, because this runs for every change of a key.
   const std::string& NameOf(uint32_t db, std::string_view key) const;
   void MarkReady(const std::string& name);
 
   std::unordered_map<uint64_t, std::unique_ptr<BlockedClient>> clients_;
   std::unordered_map<std::string, Queue> queues_;  // by database and name
-  Filter awaited_;                                 // the keys of those
+  Filter awaited_;                                 // the keys of queues_
   std::deque<std::string> ready_;
   std::set<std::pair<int64_t, uint64_t>> retries_;  // time and client
   uint64_t arrivals_ = 0;

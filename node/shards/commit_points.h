@@ -44,7 +44,7 @@ class CommitPoints {
 
   CommitFailure OnTick(CommitPolicy::HasWaited waited) { return policy_->OnTick(inputs_(), waited); }
   CommitFailure OnDemotion() const { return policy_->OnDemotion(); }
-  // `end`: of the log, when the node begins to take writes.
+  // `end` is the end of the log when the node starts to accept writes.
   void OnPromotion(uint32_t shard, storage::Lsn end) { replica_.Begin(shard, end); }
 
  private:

@@ -35,7 +35,7 @@ class CommitPolicy {
   using HasWaited = absl::FunctionRef<bool(int64_t)>;
 
   virtual ~CommitPolicy() = default;
-  // The LSN, at most `local`, up to which no other node has to confirm the log any more.
+  // The LSN, at most `local`, up to which the log has all the confirmations that it needs from other nodes.
   virtual storage::Lsn Confirmed(const CommitInputs&, uint32_t /*shard*/, storage::Lsn local) { return local; }
   // Whether a confirmed write may still have reached fewer than `min_replicas` replicas, and then fails.
   virtual bool CountsReplicas(const CommitInputs&) const { return false; }

@@ -19,7 +19,7 @@ struct CopyProgress {
   struct alignas(64) Shard {
     std::atomic<storage::Lsn> durable{0};
     std::atomic<bool> connected{false};
-    std::atomic<int64_t> owes_since_ms{-1};  // an answer, without making progress; -1: it owes none
+    std::atomic<int64_t> owes_since_ms{-1};  // since when an answer is due and there is no progress; -1: none is due
   };
 
   CopyProgress(uint64_t term, uint64_t copy, uint32_t shards) : term(term), copy(copy), shards(shards) {}

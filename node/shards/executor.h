@@ -1,4 +1,4 @@
-// The one way to run commands on the data of storage shards: what is checked, in which order, and what the reply must
+// Runs all commands that access storage shards: makes the admission checks in order, and determines what the reply must
 // wait for. The caller holds the shards' locks. The loop's thread.
 //
 // A single command uses Run. A unit (a transaction, a script, or a command on all shards) is admitted once, and then
@@ -32,12 +32,12 @@ class Executor {
   // `api` is what commands get as Call::loop.
   Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
            CommandMeter* meter);
-  // The node has another data set.
+  // Call it after the data set has been replaced.
   void Reset() { saver_ = node_->data().saver(); }
   // Whether replies wait for their commit point.
   void set_gating(bool yes) { gating_ = yes; }
 
-  // Without shard or session.
+  // Builds a Call whose shard and session are not set.
   Call CallOf(const CommandSpec& spec, Args argv, ReplyWriter* reply, const Caller& caller) const {
     return {.spec = &spec,
             .argv = argv,
@@ -48,20 +48,20 @@ class Executor {
             .config = &loop_->config()};
   }
 
-  // `waiting` null: it may not wait.
+  // If `waiting` is null, the command may not block.
   ShardDone Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting = nullptr,
                 ValueReferences* references = nullptr);
 
   // ---- Runs (node/dispatch/command_run.h)
-  // Whether the locked shards take any read for a slot that is open in the loop's own gate, and nobody observes
-  // single commands.
+  // Whether pipelined reads can skip the per-command checks: the locked shards serve every slot that is open in the
+  // loop's own gate, and nothing observes individual commands.
   bool AdmitsRun();
   // Whether such a shard also takes a write now, if there is memory for it.
   bool TakesWrite(ShardHost& host) {
     return !locks_->shards().any_held_long() && HasLease() && (saver_ == nullptr || !saver_->refuses_writes()) &&
            host.shard()->MayWrite().ok();
   }
-  // `call` has its first key.
+  // The first key of `call` must be set.
   void RunAdmitted(Call& call, ShardHost& host, bool multiple_keys, bool write, LogPoint* point) {
     const uint16_t slot = call.first_key->slot;
     call.shard = host.shard();
@@ -75,9 +75,9 @@ class Executor {
     std::vector<ShardHost*> hosts;
     int64_t now_ms = 0;
     bool may_write = false;
-    bool over_memory = false;     // when it began: room cannot be made inside a record
-    bool beyond_slot = false;     // it has looked at another slot than that of its keys
-    bool uses_libraries = false;  // it has looked for a function
+    bool over_memory = false;     // at its start; keys cannot be evicted while a record is open
+    bool beyond_slot = false;     // it has accessed a slot other than that of its keys
+    bool uses_libraries = false;  // it has looked up a function
     // For slot statistics.
     struct Timed {
       uint64_t began;
@@ -98,7 +98,7 @@ class Executor {
   void RunOnAllShards(Call& call);
   // See Loop::ForEachShard.
   void ForEachShard(absl::FunctionRef<void(storage::Shard&, const SlotStats*)> fn);
-  // What the reply of a command that has called it outside of a unit must wait for.
+  // The log positions that a reply must wait for, if its command called ForEachShard outside a unit.
   LogPoints TakeObserved() { return observed_.empty() ? LogPoints() : std::exchange(observed_, {}); }
 
   // ---- Checks
@@ -114,7 +114,8 @@ class Executor {
   bool HasLease() { return !cluster_ || lease_checked_ms_ == loop_->now_mono_ms() || CheckLease(); }
   // Whether the node has lost its role or the slot, and a long script has kept the shard from learning that.
   bool Outdated(ShardHost& host, uint16_t slot) const;
-  // What a reply waits for that has looked at the slot (kNoSlot: at the shard), and appended up to `end` (0: nothing).
+  // What a reply must wait for if its command accessed `slot` (kNoSlot: the entire shard) and appended records up to
+  // `end` (0: none).
   LogPoint PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write) {
     LogPoint point;
     FindPoint(host, slot, end, write, &point);
@@ -129,7 +130,7 @@ class Executor {
   bool SpansSlots(const CommandSpec& spec, bool multiple_keys) const {
     return !sharded_ && (multiple_keys || (spec.flags & kFlagMovableKeys) != 0);
   }
-  // Notes that the shard is in use. False: its state calls for AdmitWithChecks.
+  // Marks the shard as in use. Returns false if its state requires AdmitWithChecks.
   bool EnterShard(ShardHost& host);
   ShardDone Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
   // As MayWrite, but regardless of defragmentation.

@@ -21,7 +21,7 @@ namespace skein::node {
 
 class HomeShards {
  public:
-  // What else on the loop depends on the role.
+  // Notifies the other parts of the loop of role changes.
   class Observer {
    public:
     // Called before the gate changes. `primary`: the node begins to take writes; else it ceases to.
@@ -34,7 +34,7 @@ class HomeShards {
   };
 
   HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard);
-  // The node has other shards.
+  // Call it after the data set has been replaced.
   void Reset();
 
   const std::vector<ShardHost*>& hosts() const { return hosts_; }
@@ -52,25 +52,25 @@ class HomeShards {
 
   void ApplyTopology(bus::TopologyPtr topology);
   void ApplyGuard(const RoleGuard& guard);
-  // The part of a guard that follows from directives, ahead of the rest. Needs no lock.
+  // Applies only the `stale` and `few_replicas` flags, which depend on directives, ahead of the rest. Needs no lock.
   void ApplyPolicy(const RoleGuard& guard);
-  // The node has its data and its place in the cluster.
+  // Called when the node has loaded its data and joined the cluster.
   void BeginServing();
-  // Nothing is appended until then (CLOCK_MONOTONIC), whatever clients ask; 0: no longer.
+  // Blocks all appends to the logs until that time (CLOCK_MONOTONIC). 0 ends the freeze.
   void Freeze(int64_t until_mono_ms);
   // For a cutover: commands on these slots wait, and their keys are not expired or evicted. Null ends it.
   void FreezeSlots(const std::shared_ptr<const storage::SlotSet>& slots);
   // Ends a freeze whose time is over. Needs no lock.
   void Tick();
 
-  // The logs take records from others, or no longer.
+  // Sets whether the logs receive their records from another node.
   void FollowLogs(bool yes);
   void KeepBacklogs(bool yes);
   // Begins a reign in each log, and returns where each record ends. `epoch` 0: the one after the log's last, or
   // `first_epoch` for a log without any. `error` is set if a shard cannot. `restored`: see storage::IsRestored.
   std::vector<std::pair<uint32_t, storage::Lsn>> BeginReigns(uint64_t epoch, uint64_t first_epoch, bool restored,
                                                              std::string* error);
-  // Its content is being replaced, or has been.
+  // Called before and after the shard's content is replaced.
   void OnShardReplaced(ShardHost& host);
 
   // See Loop::CountToGiveAway.

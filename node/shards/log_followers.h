@@ -7,12 +7,13 @@
 
 namespace skein::node {
 
-// Replication, as the replies that wait for it see it. One for each loop.
+// The interface through which waiting replies reach replication. One for each loop.
 class LogFollowers {
  public:
-  // Replicas are to acknowledge as soon as they have the log of any shard up to these points; 0: no matter.
+  // Asks the replicas to acknowledge once they have received or synced the log up to these LSNs (0: no request). The
+  // shard need not be a home shard.
   virtual void AskReplicas(uint32_t shard, storage::Lsn received, storage::Lsn durable) = 0;
-  // The log of a home shard is as durable as its receiver has asked for.
+  // The log of a home shard has been synced up to the LSN that its replication receiver was waiting for.
   virtual void OnDurable(uint32_t shard) = 0;
 
  protected:

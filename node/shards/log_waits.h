@@ -1,11 +1,11 @@
-// What waits for the logs of the shards to come so far: replies, for their commit point, and whoever waits for the disk
-// itself (WAITAOF, and what a replica tells its primary). A queue each a shard, ordered by LSN.
+// One loop's waits for log positions. Replies wait for their commit point; WAITAOF and a replica's acknowledgements
+// wait for fsync. Each shard has one queue of each kind, ordered by LSN.
 //
-// Who wakes whom. Most replies wait for no more than the write that their own loop does at the end of its turn. The
-// others stand here, and the loop looks at its logs before it sleeps. For what has not been reached then, it announces
-// the lowest LSNs of each shard and looks once more; who has written or synced stores how far, and then looks at the
-// announcement. Both are sequentially consistent, so at least one of the two sees the other. A writer wakes a loop only
-// for an announcement, and takes it away: a loop that is awake, or waits for something else, is not disturbed.
+// Most replies need only the write at the end of their own loop's iteration. The others are queued here, and the loop
+// checks the logs before it sleeps. It then announces the lowest awaited LSNs of each shard, and checks again. A thread
+// that has written or synced a log stores the new position, and then reads the announcement. Both use sequentially
+// consistent operations, so at least one sees the other. A writer wakes a loop only for an announced LSN, which it
+// clears, so a loop that is awake or waits for something else is not woken.
 #ifndef SKEIN_NODE_SHARDS_LOG_WAITS_H_
 #define SKEIN_NODE_SHARDS_LOG_WAITS_H_
 
@@ -25,7 +25,7 @@ class LogWaits {
  public:
   struct Waiter {
     storage::Lsn lsn;
-    uint64_t session_id;  // 0, of the disk's: the flow that follows with this shard
+    uint64_t session_id;  // 0 in the disk queue: the shard's replication receiver
     bool wait;            // WAITAOF: not a reply
     bool operator>(const Waiter& o) const { return lsn > o.lsn; }
   };
@@ -35,13 +35,13 @@ class LogWaits {
     Queue disk;
     bool empty() const { return replies.empty() && disk.empty(); }
   };
-  // How far a shard's log has come, for the one and for the other.
+  // The positions of a shard's log that release the two queues.
   struct Reached {
     storage::Lsn committed, durable;
   };
 
   // ---- The loop
-  // All are empty; there are so many shards now. No other thread is at work.
+  // Sets the number of shards. All queues must be empty, and no other thread may be using this object.
   void Reset(uint32_t shards);
   void AddReply(uint32_t shard, storage::Lsn lsn, uint64_t session_id) {
     queues_[shard].replies.push({lsn, session_id, /*wait=*/false});
@@ -53,10 +53,11 @@ class LogWaits {
   }
   bool empty() const;
   bool empty(uint32_t shard) const { return queues_[shard].empty(); }
-  // Something may have come, or what it waits for may have changed, since nothing was left the last time.
+  // Whether a waiter may have been added, or its condition changed, since the queues were last found empty.
   bool worth_a_look() const { return worth_a_look_; }
   void LookAgain() { worth_a_look_ = true; }
-  // Takes out what a log has reached, and gives it to `go(shard, waiter)`, which may add. False: nothing.
+  // Removes each waiter whose LSN has been reached and calls `go(shard, waiter)`, which may add waiters. Returns
+  // whether any was removed.
   template <typename ReachedOf, typename F>
   bool Release(ReachedOf&& reached_of, F&& go) {
     bool released = false;
@@ -68,13 +69,14 @@ class LogWaits {
     }
     return released;
   }
-  // Replies that wait for the shard, and everything that does.
+  // These remove and return the shard's waiting replies, or all its waiters.
   Queue TakeReplies(uint32_t shard) { return std::exchange(queues_[shard].replies, {}); }
   Queues Take(uint32_t shard) { return std::exchange(queues_[shard], {}); }
 
-  // Before it sleeps. `for_disk`: the commit point is on the disk. False: nothing waits.
+  // Announces the awaited LSNs before the loop sleeps. `for_disk`: commits require fsync. Returns false if nothing
+  // waits.
   bool Announce(bool for_disk);
-  // Whether a log has reached something after all.
+  // Whether any awaited LSN has been reached. This is the check that follows Announce.
   template <typename ReachedOf>
   bool AnyReached(ReachedOf&& reached_of) const {
     for (uint32_t shard = 0; shard < queues_.size(); ++shard) {
@@ -86,7 +88,7 @@ class LogWaits {
     }
     return false;
   }
-  // Awake. Only a hint to the writers: it announces again before it sleeps.
+  // Clears the announcement when the loop wakes. This only saves wake-ups: the loop announces again before it sleeps.
   void Withdraw() {
     if (announced_) WithdrawAll();
   }
@@ -97,8 +99,7 @@ class LogWaits {
 
  private:
   static constexpr storage::Lsn kNothing = ~storage::Lsn{0};
-  // The lowest LSNs that something waits to see written, and durable. Stored by the loop, and taken by whoever wakes
-  // it.
+  // The lowest awaited LSNs. The loop sets them, and the thread that wakes it clears them.
   struct alignas(64) Awaited {
     std::atomic<storage::Lsn> written{kNothing}, durable{kNothing};
   };
@@ -120,7 +121,7 @@ class LogWaits {
   std::vector<Queues> queues_;  // by shard
   bool worth_a_look_ = false;
   std::unique_ptr<Awaited[]> awaited_;
-  bool announced_ = false;  // one of them may hold something
+  bool announced_ = false;  // an element of awaited_ may be set
 };
 
 }  // namespace skein::node

@@ -1,7 +1,7 @@
-// Room for what is written, where maxmemory is set. One for each loop; what they share is in the shards.
+// Enforces maxmemory. Each loop has one instance; their shared state is in the shards.
 //
-// The limit is the node's. Each shard's use is published, and whoever looks at the sum lets the shard that it holds
-// grow by a part of what is free: until then nobody looks again. Near the limit every write looks before it runs, and
+// The limit is for the entire node. Each shard publishes its usage. A loop that checks the sum allows its locked shard
+// to grow by a part of the free memory before the next check. Near the limit, every write checks before it runs, and
 // publishes afterwards.
 //
 // Past the limit, eviction runs in rounds. A round divides the excess among the shards (node/shards/eviction_plan.h).
@@ -40,9 +40,9 @@ class MemoryLimit {
 
   // ---- With the shard's lock
   static void Publish(ShardHost& host);
-  // Whether a command may run that needs memory. Outside of a bracket.
+  // Whether a command that needs memory may run. May evict, so do not call it between Shard::Begin and End.
   bool HasRoom(ShardHost& host) { return HasSpareRoom(host) || MakeRoom(host); }
-  // Whether that is so without a look at the other shards.
+  // Whether the shard is within its allowance, so that the other shards need not be checked.
   bool HasSpareRoom(ShardHost& host) const {
     if (loop_->config().maxmemory == 0) return true;
     const ShardHost::State& state = host.state();
@@ -55,13 +55,13 @@ class MemoryLimit {
   bool AwaitsFreeing(ShardHost& host) { return FindOverflow(host) != Overflow::kNone; }
   // Whether a write has to wait for that, for eviction or for defragmentation. EventLoop::NotifyProgress follows.
   bool HoldsWrite(const ShardWork& work, ShardHost& host);
-  // After each write, outside of its bracket.
+  // Call it after each write, following Shard::End.
   void AfterWrite(ShardHost& host) {
     if (loop_->config().maxmemory != 0) AccountForWrite(host);
   }
 
-  // Takes the place of those calls for a run of small writes. A full cache then looks at the limit once for several
-  // writes, as long as they fit into what the last eviction has freed. The loop keeps its locks while this lives.
+  // Replaces the calls above for a run of small writes. A full cache then checks the limit once for several writes, as
+  // long as they fit into the memory that the last eviction freed. The loop must keep its locks while this exists.
   class RunAllowance {
    public:
     explicit RunAllowance(MemoryLimit* limit) : limit_(limit->loop_->config().maxmemory != 0 ? limit : nullptr) {}
@@ -81,12 +81,12 @@ class MemoryLimit {
     // Publishes the writes that `left_` has admitted.
     void Settle();
 
-    MemoryLimit* const limit_;  // null: there is none
-    uint64_t left_ = 0;         // bytes by which the data may change before the next look
+    MemoryLimit* const limit_;  // null if maxmemory is not set
+    uint64_t left_ = 0;         // bytes by which the data may change before the next check
     uint64_t before_ = 0;       // the shard's entry bytes
   };
 
-  // ---- Without it
+  // ---- Without the shard's lock
   // Whether the node is above its limit with nothing to evict, as far as it has been published.
   bool Exhausted() const;
   void Tick();
@@ -104,7 +104,7 @@ class MemoryLimit {
 
   Overflow FindOverflow(ShardHost& host);
   Overflow PublishedOverflow() const;
-  // Transient memory shrinks without a write that would publish it.
+  // Publishes the shards' usage again, because transient memory shrinks without any write.
   void RefreshAll();
   // Whether counted and transient memory together are near the limit.
   bool NearLimit() const;
@@ -123,7 +123,7 @@ class MemoryLimit {
   uint64_t UsedByAll() const;
   // Samples the shard's keys, and evicts none.
   void Survey(ShardHost& host);
-  // A shard that has no quota must still tell the others when its keys have become worse.
+  // Samples again: even a shard without a quota must report when its keys become better candidates for eviction.
   void RenewSurvey(ShardHost& host);
   void PublishSurvey(ShardHost& host, bool may_evict);
   // Evicts for what the shard has grown while the rounds are behind by `excess`.
@@ -136,7 +136,7 @@ class MemoryLimit {
   void EvictAhead();
   // Continues the shard's part of the round. Returns whether that has ended.
   bool EvictQuota(ShardHost& host);
-  // Sees to it that a loop evicts the quota.
+  // Ensures that a loop evicts the shard's quota.
   void WakeFor(ShardHost& host);
   void LeaveRound(ShardHost& host);
   // Evicts about `bytes`, for one time slice at most.
@@ -150,7 +150,7 @@ class MemoryLimit {
   SmallWriteBudget small_writes_;
   EvictionPlan plan_;
   std::vector<storage::EvictionSurvey> surveys_;
-  bool helps_all_shards_ = false;  // in its next turn it evicts for them, whoever their home loop is
+  bool helps_all_shards_ = false;  // the next iteration also evicts for the home shards of other loops
   bool refresh_due_ = false;       // see RefreshAll
   int64_t spent_nanos_ = 0;        // on eviction in this turn
   int64_t ahead_until_ms_ = 0;     // the cache counts as overflowing until then

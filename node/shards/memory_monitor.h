@@ -20,7 +20,7 @@ class MemoryMonitor {
   void set_maxmemory(uint64_t bytes) { maxmemory_ = bytes; }
   // Measures soon if resident memory has changed. It measures once per second in any case.
   void Check();
-  // Measures soon. Returns the count that measurements() reaches with a result that is later than this call.
+  // Requests a measurement. Returns the value that measurements() has once a result newer than this call is available.
   uint64_t Measure();
 
   // Records a measurement. Tests call this to simulate fragmentation.

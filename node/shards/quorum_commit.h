@@ -39,7 +39,7 @@ class TermFence {
     probe_wanted_ = true;
     return board_->last_probe() + 1;
   }
-  // Whether one must be sent.
+  // Whether a probe must be sent. Clears the request.
   bool TakeProbeRequest() { return std::exchange(probe_wanted_, false); }
   // The highest probe that every awaited copy has answered.
   uint64_t AnsweredProbe() const;
@@ -53,7 +53,7 @@ class TermFence {
   bool governed_ = false, active_ = false, probe_wanted_ = false;
 };
 
-// A primary that loses its slots is still elected, so only the fence ends its replies.
+// A primary that loses its slots is still elected, so its waiting replies fail only through the TermFence.
 class QuorumCommit final : public CommitPolicy {
  public:
   // `fallback` applies as well until min-replicas-to-write copies are in sync. Both must outlive this.

@@ -1,4 +1,4 @@
-// The policy of `write-commit replica`: every replica that is in step has received the record.
+// The policy of `write-commit replica`: every replica that is keeping up has received the record.
 #ifndef SKEIN_NODE_SHARDS_REPLICA_COMMIT_H_
 #define SKEIN_NODE_SHARDS_REPLICA_COMMIT_H_
 
@@ -17,7 +17,7 @@ class ReplicaCommit final : public CommitPolicy {
  public:
   // The node has a new data set.
   void Reset(uint32_t shards) { shards_.assign(shards, {}); }
-  // The node has become a primary, so its log up to `end` is the shard's data.
+  // Called on promotion. The log up to `end` counts as confirmed.
   void Begin(uint32_t shard, storage::Lsn end) { shards_[shard] = {.confirmed = end}; }
 
   storage::Lsn Confirmed(const CommitInputs& in, uint32_t shard, storage::Lsn local) override;

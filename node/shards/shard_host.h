@@ -37,7 +37,7 @@ class ShardHost final : public storage::MutationObserver {
   using LibraryListener = std::function<void(const storage::Libraries&)>;
 
   struct State {
-    MessageOutbox* outbox = nullptr;  // of the holder
+    MessageOutbox* outbox = nullptr;  // of the loop that holds the lock
     uint64_t config_version = 0;
     uint32_t keyspace_events = 0;
     WriteGate gate;
@@ -66,7 +66,7 @@ class ShardHost final : public storage::MutationObserver {
     std::atomic<uint64_t> aof_buffer{0}, snapshot_retained{0}, lazy_free{0};
     std::atomic<uint64_t> unpaid{0};    // growth that eviction has yet to make up for
     std::atomic<uint64_t> pinned{0};    // by replicas that lag; not part of `used`
-    std::atomic<bool> may_evict{true};  // false: at the last try there was nothing
+    std::atomic<bool> may_evict{true};  // false if the last attempt found no key to evict
     std::atomic<uint64_t> quota{0};     // bytes to evict in this round
     // For slot migration: by how much the backlog will still raise `used`, and whether evicted_keys is above 0.
     std::atomic<uint64_t> backlog_growth{0};
@@ -97,19 +97,19 @@ class ShardHost final : public storage::MutationObserver {
   // Makes what the holder has done visible to threads without the lock. Returns whether the log has grown.
   bool Publish();
   void PublishFigures();
-  // Updates libraries_end. Outside of a bracket.
+  // Updates libraries_end. Do not call it between Shard::Begin and End.
   void PublishLibraries();
-  // The bracket of active expiration and eviction. Under write-commit quorum, later replies about the slots that it
-  // has changed wait for its record.
+  // These replace Shard::Begin and End for active expiration and eviction. Under write-commit quorum, later replies
+  // about the changed slots wait for the resulting record.
   void BeginBackground(int64_t now_ms);
   void EndBackground();
   // A tracking client has read the key.
   void TrackKey(std::string_view key, uint64_t client);
-  // Keys have changed or moved away without being announced one by one.
+  // Invalidates all client caches, after keys have changed or moved without individual notifications.
   void InvalidateAll();
   // Does a bounded amount of eviction and freeing in the tracking table.
   void MaintainTracking();
-  // The shard's content is gone, and with it its place in the log.
+  // Resets the published log position after the shard's content has been discarded.
   void ClearEnd() { end_.store(0, std::memory_order_relaxed); }
 
   // ---- With the lock, or on the home loop
@@ -128,7 +128,7 @@ class ShardHost final : public storage::MutationObserver {
   }
   MemoryUse& memory() { return memory_; }
   uint8_t needed_level() const { return shard_->NeededLevel(); }
-  // These are as of the last Publish. The last log is the newest that the shard has or had: where its LSNs are.
+  // These are as of the last Publish. last_log() is the log that the shard's LSNs refer to, even if it is now disabled.
   storage::Log* current_log() const { return has_log_.load(std::memory_order_acquire) ? last_log() : nullptr; }
   storage::Log* last_log() const { return last_log_.load(std::memory_order_acquire); }
   storage::Lsn end() const { return end_.load(std::memory_order_relaxed); }

@@ -63,8 +63,8 @@ class ABSL_LOCKABLE alignas(64) ShardLock {
   uint32_t batch_size() const { return batch_size_.load(std::memory_order_relaxed); }
   void set_batch_size(uint32_t commands) { batch_size_.store(commands, std::memory_order_relaxed); }
 
-  // The holder is a script or a transaction that keeps it for long, or waits for another loop: nobody may wait in
-  // place.
+  // The holder is a script or transaction that runs for a long time or waits for another loop, so other loops must not
+  // block on the lock.
   bool held_long() const { return held_long_.load(std::memory_order_acquire); }
   void set_held_long(bool yes) { held_long_.store(yes, std::memory_order_release); }
   // The BUSY error once that script has passed busy-reply-threshold; else null.

@@ -28,7 +28,7 @@ namespace skein::node {
 class ShardLocks {
  public:
   ShardLocks(EventLoop* loop, ShardSet* shards, MessageOutbox* outbox);
-  // The node has other shards.
+  // Call it after the data set has been replaced.
   void Reset();
 
   ShardSet& shards() const { return *shards_; }
@@ -51,12 +51,12 @@ class ShardLocks {
     UnlockAll();
     return SpinFor(host);
   }
-  // Exactly these, which are in ascending order, and with `cross_shard` that lock too. Returns null, or a lock that is
-  // missing: then none is held.
+  // Locks exactly `hosts`, which are in ascending order, and the cross-shard lock if requested. Returns null on
+  // success. Otherwise returns an unavailable lock, and holds none.
   const ShardLock* TryLockAll(std::span<ShardHost* const> hosts, bool cross_shard = false);
-  // As many of these as it can get, from the first on. They are in ascending order. Other locks may be released.
+  // Locks the longest possible prefix of `hosts`, which are in ascending order. Other locks may be released.
   void TryLockSome(std::span<ShardHost* const> hosts);
-  // Any one. Null: none is to be had.
+  // Locks any one shard. Returns null if none is available.
   ShardHost* TryLockAny();
   // Waits, unless the lock is held_long. For rare work that cannot easily be put aside.
   bool Lock(ShardHost& host);
@@ -72,17 +72,17 @@ class ShardLocks {
   void KeepPlace(std::span<ShardHost* const> hosts, bool cross_shard) {
     NoteFailure(hosts, cross_shard, /*after_script=*/true);
   }
-  // Cancels the loop's reservations, before it stands still.
+  // Cancels the loop's reservations before it is paused.
   void StopWaiting() { loop_->NotifyProgressLater(waits_.Clear()); }
 
-  // ---- Scripts, which find out late what they need
+  // ---- Scripts, which discover the locks that they need while they run
   // After a failure, the script starts again with TryLockAll.
   bool TryLockCrossShard();
   // Waits for a lock while holding others, calling `meanwhile` until that returns false. Only the holder of the
   // cross-shard lock may do that, so there is no deadlock. A script that did not take that lock before its first write
   // fails here if the holder is waiting for it.
   bool LockInPlace(ShardHost& host, absl::FunctionRef<bool()> meanwhile);
-  // The locks that are held now will stay so for long. `busy`: see ShardLock::busy.
+  // Marks the locks that the loop holds as held_long. `busy`: see ShardLock::busy.
   void MarkLong(const char* busy = nullptr);
   // The script that holds them is about to end.
   void ClearBusy();
@@ -124,7 +124,7 @@ class ShardLocks {
     if (!std::exchange(marks_[shard].unwritten, true)) unwritten_.push_back(shard);
   }
   bool has_unwritten() const { return !unwritten_.empty(); }
-  // False: this thread has lost the loop (LoopThreads::Write), which cannot happen in the middle of a script.
+  // Returns false if another thread has taken over the loop (LoopThreads::Write), which cannot happen during a script.
   bool WriteLogs();
 
  private:
@@ -168,7 +168,7 @@ class ShardLocks {
   uint64_t period_since_ = 0;  // 0: the present one is not timed
 };
 
-// Holds a shard's lock for a scope, if it is to be had. A lock that was held before stays so.
+// Holds a shard's lock for a scope, if it is available. A lock that was already held is not released.
 class ShardGuard {
  public:
   enum class Mode : uint8_t { kTry, kWait };

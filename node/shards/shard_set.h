@@ -1,4 +1,4 @@
-// The storage shards of a node, as its loops share them. Any thread; the set changes only while all loops stand still.
+// The storage shards of a node, shared by its loops. Any thread; the set changes only while all loops are paused.
 #ifndef SKEIN_NODE_SHARDS_SHARD_SET_H_
 #define SKEIN_NODE_SHARDS_SHARD_SET_H_
 
@@ -22,7 +22,7 @@ namespace skein::node {
 
 class ShardSet {
  public:
-  // `other_bytes` tells what counts for maxmemory beside the shards.
+  // `other_bytes` returns the memory outside the shards that counts toward maxmemory.
   ShardSet(uint32_t loops, ShardHost::LibraryListener on_libraries, std::function<uint64_t()> other_bytes)
       : on_libraries_(std::move(on_libraries)), other_bytes_(std::move(other_bytes)), wanted_(loops) {}
 
@@ -39,13 +39,13 @@ class ShardSet {
   AckBoard& acks() const { return *acks_; }
   void set_acks(AckBoard* acks) { acks_ = acks; }
   CopyBoard& copies() { return copies_; }
-  // What a replica has received of writes to several storage shards.
+  // On a replica, assembles the parts of writes that span several storage shards.
   storage::UnitAssembler& units() const { return *units_; }
 
   // ---- Locks
   // Only the holder of this lock may wait for a shard while it holds another one. See ShardLocks::LockInPlace.
   ShardLock& cross_shard_lock() { return cross_shard_lock_; }
-  // The shard that it waits for; null: none.
+  // The shard that the holder of the cross-shard lock waits for, or null.
   std::atomic<ShardHost*>& awaited() { return awaited_; }
   // Set while another loop wants a lock that this loop holds.
   std::atomic<bool>& wanted_from(uint32_t loop) { return wanted_[loop].flag; }
@@ -59,7 +59,7 @@ class ShardSet {
   // ---- maxmemory
   MemoryMonitor& memory_monitor() { return memory_monitor_; }
   uint64_t other_bytes() const { return other_bytes_(); }
-  // Whether the last look found that nearly all of it is used.
+  // Whether usage was close to maxmemory at the last check.
   bool short_of_memory() const { return short_of_memory_.load(std::memory_order_relaxed); }
   void set_short_of_memory(bool yes) {
     if (short_of_memory() != yes) short_of_memory_.store(yes, std::memory_order_relaxed);

@@ -1,5 +1,5 @@
 // The background work on a loop's home shards: active expiry, freeing and defragmenting memory, time records and
-// snapshots. A shard whose lock is not to be had is skipped. The loop's thread.
+// snapshots. A shard whose lock is unavailable is skipped. The loop's thread.
 #ifndef SKEIN_NODE_SHARDS_SHARD_UPKEEP_H_
 #define SKEIN_NODE_SHARDS_SHARD_UPKEEP_H_
 
@@ -28,7 +28,7 @@ class ShardUpkeep {
     slicer_.Work(home_->hosts(), executed);
     defrag_.EndOfTurn();
   }
-  // The loop will come back without waiting for events.
+  // Whether work is pending, so that the loop will not sleep.
   bool busy() const { return slicer_.busy(); }
   void Stop() { slicer_.Close(); }
 
@@ -45,7 +45,7 @@ class ShardUpkeep {
   Timer timer_;
   std::vector<bool> expiry_due_;  // for each home shard: active expiry has not finished since the last tick
   uint32_t expire_next_ = 0;
-  int64_t timed_ms_ = 0;  // when the logs were last told the time
+  int64_t timed_ms_ = 0;  // when time records were last written
 };
 
 }  // namespace skein::node

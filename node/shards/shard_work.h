@@ -1,4 +1,4 @@
-// What the executor is asked to do with the data of storage shards, and what comes of it.
+// The requests and results of the Executor.
 #ifndef SKEIN_NODE_SHARDS_SHARD_WORK_H_
 #define SKEIN_NODE_SHARDS_SHARD_WORK_H_
 
@@ -31,14 +31,14 @@ bool UsesOtherDatabase(const QueuedCall& call, uint32_t db, const Config& config
 
 struct ShardWork {
   const CommandSpec* spec;
-  // The flags by which it is admitted: the spec's, those of all that a transaction holds, or what a script declares.
+  // Supplies the flags for admission: the command's own, the union for a transaction, or those that a script declares.
   const CommandSpec* judged_as;
   Caller caller;
   Args argv;
   const storage::Key* first_key;  // hashed; null: it has none, or none that is known
   uint16_t slot;                  // of its keys; kNoSlot: it has none
   bool multiple_keys;
-  bool whole = false;                               // beside its keys it looks at, or changes, the whole shard
+  bool whole = false;                               // it reads or changes the entire shard, not only its keys
   std::span<const QueuedCall> queued = {};          // of a transaction
   std::span<const storage::Key> further_keys = {};  // see Call
   bool disposable_argv = false;                     // see EffectLog::AddDisposable
@@ -58,10 +58,10 @@ struct ShardWork {
   }
 };
 
-// A row that has those of the flags by which work is admitted. kFlagMayReplicate: it may turn out to write.
+// A placeholder spec with those of `flags` that affect admission. kFlagMayReplicate: the work may turn out to write.
 const CommandSpec& JudgedAs(uint32_t flags);
 
-// Words for what outlives the call that they came with.
+// A copy of a command's arguments that outlives the call.
 class KeptWords {
  public:
   explicit KeptWords(Args words) : strings_(words.begin(), words.end()), views_(strings_.begin(), strings_.end()) {}
@@ -74,7 +74,7 @@ class KeptWords {
   const std::vector<std::string_view> views_;
 };
 
-// A single command for another time.
+// A single command, copied so that it can run later.
 struct KeptWork {
   explicit KeptWork(const ShardWork& from) : words(from.argv), work(from) {
     work.argv = words.args();
@@ -85,7 +85,7 @@ struct KeptWork {
   ShardWork work;
 };
 
-// What a reply has to do with one shard's log.
+// How a reply depends on one shard's log.
 struct LogPoint {
   uint32_t shard = 0;
   bool write = false;      // the reply confirms a write; a read that deletes an expired key does not
@@ -98,10 +98,10 @@ struct LogPoint {
 using LogPoints = absl::InlinedVector<LogPoint, 2>;
 
 enum class WorkResult : uint8_t {
-  kRan,      // or, of the admission alone: it may run
+  kRan,      // or, from an admission check: it may run
   kRefused,  // the reply says why
   kNoRoom,   // nothing has happened: try again after EventLoop::NotifyProgress
-  kWaits,    // nothing has happened: try again when there is what it awaits
+  kWaits,    // nothing has happened: the command blocks, and runs again when it is woken
 };
 
 struct ShardDone {

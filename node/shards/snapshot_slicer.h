@@ -19,11 +19,11 @@ class SnapshotSlicer {
  public:
   SnapshotSlicer(EventLoop* loop, ShardLocks* locks);
 
-  // After each turn of the loop, which has executed commands in it, or not.
+  // Call it after each loop iteration. `executed`: the iteration ran commands.
   void Work(const std::vector<ShardHost*>& hosts, bool executed);
-  // The loop will come back without waiting for events.
+  // Whether work is pending, so that the loop will not sleep.
   bool busy() const { return uv_is_active(reinterpret_cast<const uv_handle_t*>(&idle_)) != 0; }
-  // Before the event loop ends, which it outlives.
+  // Call it before the event loop stops. This object must outlive the loop.
   void Close();
 
  private:
@@ -37,8 +37,8 @@ class SnapshotSlicer {
   uv_idle_t idle_;
   uv_timer_t timer_;
   SlicePace pace_;
-  uint32_t next_ = 0;   // of the shards
-  bool armed_ = false;  // one of the handles may be
+  uint32_t next_ = 0;   // the shard whose turn is next
+  bool armed_ = false;  // one of the libuv handles may be active
 };
 
 }  // namespace skein::node

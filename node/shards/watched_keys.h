@@ -22,16 +22,16 @@ class WatchedKeys {
   bool empty() const { return clients_.empty(); }
   size_t keys() const { return by_key_.size(); }
 
-  // From now on a change of the key is remembered for the client. Inside a bracket of the shard. Returns about how many
-  // bytes that takes: none if the client watches the key already.
+  // Starts to watch the key. Call it between Shard::Begin and End. Returns the approximate memory used, which is 0 if
+  // the client already watches the key.
   size_t Watch(uint64_t client, storage::Shard* shard, uint32_t db, std::string_view key);
-  // The client watches nothing any more.
+  // Unwatches all keys of the client.
   void Forget(uint64_t client) { Drop(client); }
-  // Whether one of its keys has changed, or has expired since. Inside a bracket of the shard.
+  // Whether one of the client's keys has changed or expired since WATCH. Call it between Shard::Begin and End.
   bool Changed(uint64_t client);
 
   void OnChange(const storage::Change& change);
-  // Keys of slots that this is not true of any more are not this node's to answer for: they count as changed.
+  // Marks the keys of slots that this node no longer serves as changed.
   void KeepSlots(const std::function<bool(uint16_t slot)>& is_ours);
 
  private:
@@ -45,7 +45,7 @@ class WatchedKeys {
     std::vector<Key> keys;
     bool changed = false;
   };
-  // In a string of this, until the next call: every change of a key asks for one.
+  // The result is valid until the next call. The buffer is reused, because this runs for every change of a key.
   const std::string& NameOf(uint32_t db, std::string_view key);
   void Drop(uint64_t client);
 

@@ -29,10 +29,10 @@ struct WriteGate {
   bool Open() const { return !starting && !guard.any(); }
   bool is_primary() const { return routing->is_primary() && !guard.replica; }
 
-  // Where a command runs, as far as the guard cares.
+  // The kind of shard that a command runs on, for the checks of the RoleGuard.
   enum class Target : uint8_t { kNoShard, kShard, kLoadingShard };
   RefusalKind CheckGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const;
-  // Without a look at the keys, so a slot that is moving passes.
+  // Does not check which keys exist, so a migrating slot passes.
   RefusalKind CheckRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
                            ReplyWriter* reply) const;
   // `verdict` is not kServe.

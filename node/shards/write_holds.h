@@ -1,6 +1,6 @@
-// The writes that must wait on one storage shard: those that could change a key in flight, or put a key into a slot
-// that is being given away. They wait as writes do that find no room in the log, so whoever releases a hold calls
-// Loops::NotifyProgress. Guarded by the shard's lock.
+// The writes that must wait on one storage shard: those that could change a key that is being migrated, or add a key to
+// a slot that is being reassigned. They wait as they do for a full log buffer, so call Loops::NotifyProgress after
+// releasing a hold. Guarded by the shard's lock.
 #ifndef SKEIN_NODE_SHARDS_WRITE_HOLDS_H_
 #define SKEIN_NODE_SHARDS_WRITE_HOLDS_H_
 
@@ -23,7 +23,7 @@ class WriteHolds {
   bool any() const { return any_; }
   bool Holds(const ShardWork& work) const { return any_ && Concerns(work); }
 
-  // Holds these names, in all databases; none releases them. The views live until then.
+  // Holds writes to these keys in all databases. An empty set releases them; the views must stay valid until then.
   void SetKeys(std::unordered_set<std::string_view> names);
   // For the end of an atomic migration: holds reads of these slots too, and flushes. Null releases them.
   void Freeze(std::shared_ptr<const storage::SlotSet> slots);
