@@ -24,7 +24,7 @@ namespace skein::node {
 class FeedClient {
  public:
   FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request);
-  // Waits for the thread, which may need the loops until it has finished().
+  // Joins the thread. Until finished(), that thread may wait for the event loops, so they must be running.
   ~FeedClient() { thread_.join(); }
   FeedClient(const FeedClient&) = delete;
   FeedClient& operator=(const FeedClient&) = delete;
@@ -35,7 +35,7 @@ class FeedClient {
   FlowClient Describe() const;
 
  private:
-  // The goals that the taps have been given, until they are sent.
+  // A pending checkpoint. It is sent once all logs are committed up to where they ended at `time`.
   struct Round {
     storage::UnixMillis time;
     uint64_t requests;
@@ -52,7 +52,7 @@ class FeedClient {
   absl::Status Send(const std::vector<std::string_view>& words);
   // Returns early if the client asks for a checkpoint.
   absl::Status AwaitInput(int milliseconds);
-  // False, and the feed ends, if it keeps too much of the log in memory or on the disk.
+  // Ends the feed and returns false if the unsent log takes too much memory or disk space.
   bool WithinLimit();
 
   ReplicationHost* const node_;

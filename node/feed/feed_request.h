@@ -13,7 +13,7 @@
 
 namespace skein::node {
 
-// A record boundary, with the reign of the record before it.
+// A record boundary, with the reign (replication ID and epoch) of the preceding record.
 struct FeedPosition {
   storage::Reign reign;
   storage::Lsn lsn = 0;
@@ -25,7 +25,7 @@ struct FeedRequest {
   bool snapshot = false;
   std::vector<FeedPosition> from;  // by storage shard; empty: the present ends of the logs
 
-  // `argv` has at least three words. The message of an error is the reply.
+  // `argv` has at least three arguments. The message of an error is the reply.
   static absl::StatusOr<FeedRequest> Parse(std::span<const std::string_view> argv);
 };
 

@@ -113,7 +113,7 @@ void LogTap::CollectSlotEvents(const SlotJournal& journal) {
 absl::StatusOr<std::string_view> LogTap::Read() {
   if (files_ != nullptr) {
     files_->HoldNewFiles();
-    absl::StatusOr<std::string_view> bytes = files_->Next(goal_.lsn, kTapReadBytes);
+    absl::StatusOr<std::string_view> bytes = files_->NextUnverified(goal_.lsn, kTapReadBytes);
     lsn_ = files_->lsn();
     if (bytes.ok()) return bytes;
     // Another attempt would meet the same damage.

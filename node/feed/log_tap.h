@@ -1,5 +1,6 @@
 // Reads the committed records of one storage shard for a change feed: from the AOF if there is one, or else from the
-// backlog. The feed's thread; its methods wait for the home loop. An error's message is the reply to the client.
+// backlog. Used by the feed's thread, which may wait for the shard's home loop. An error's message is the reply to
+// the client.
 #ifndef SKEIN_NODE_FEED_LOG_TAP_H_
 #define SKEIN_NODE_FEED_LOG_TAP_H_
 
@@ -21,15 +22,15 @@ namespace skein::node {
 
 class LogTap {
  public:
-  // From `from` on, or from the end of the log.
+  // Starts at `from`, or without it at the end of the log.
   static absl::StatusOr<std::unique_ptr<LogTap>> Open(ReplicationHost* node, uint32_t shard,
                                                       const std::optional<FeedPosition>& from);
   ~LogTap();
   LogTap(const LogTap&) = delete;
   LogTap& operator=(const LogTap&) = delete;
 
-  // On the home loop, with the lock. With `advance`, the end of the log becomes the goal. Fails if the log is no
-  // longer that of this primary.
+  // Notes how far the log is committed. With `advance`, its end becomes the goal: the position up to which Read goes.
+  // Call it on the home loop, with the shard's lock. Fails if the node has been demoted or its log replaced.
   absl::Status Observe(LoopReplication& loop, bool advance);
   // As of the last Observe.
   bool goal_committed() const { return committed_ >= goal_.lsn; }
@@ -45,7 +46,7 @@ class LogTap {
     bool exact;  // the slots changed at this point, and not at some earlier one
     std::string owned, open;
   };
-  // Those up to the goal that have not been taken yet.
+  // The changes of slot ownership up to the goal, each returned once.
   std::vector<SlotEvent> TakeSlotEvents() { return std::exchange(slot_events_, {}); }
 
   // The bytes that stay in memory only for this reader.

@@ -1,6 +1,7 @@
 #include "storage/folder/aof_reader.h"
 
 #include <algorithm>
+#include <cstring>
 #include <optional>
 #include <utility>
 
@@ -118,6 +119,31 @@ absl::StatusOr<AofReader::Found> AofReader::NextBatch(size_t limit, std::vector<
     items->push_back({record_, body_, offset_ - (record_.end() - record_.lsn)});
   } while (items->size() < limit && NextIsInWindow());
   return Found::kRecord;
+}
+
+absl::StatusOr<std::string_view> AofReader::NextUnverified(Lsn to, size_t max_bytes, std::string* buffer) {
+  // The window is not used: it may hold a record that was read while it was being written.
+  const size_t wanted = std::min<uint64_t>(to - lsn_, max_bytes) + kMarkSize;
+  if (buffer->size() < wanted) buffer->resize(wanted);
+  char* const bytes = buffer->data();
+  const absl::StatusOr<size_t> got = file_->ReadAt(offset_, bytes, wanted);
+  if (!got.ok()) return got.status();
+  size_t at = 0, kept = 0;
+  while (true) {
+    const size_t run = SummedRecordsSize({bytes + at, std::min<uint64_t>(*got - at, to - lsn_)}, lsn_);
+    if (kept != at) std::memmove(bytes + kept, bytes + at, run);
+    kept += run;
+    at += run;
+    lsn_ += run;
+    if (lsn_ == to) break;
+    const std::optional<Mark> mark = DecodeMark({bytes + at, *got - at}, header_.salt);
+    if (!mark.has_value() || mark->position != lsn_) break;
+    marked_ = std::max(marked_, mark->durable);
+    at += kMarkSize;
+  }
+  offset_ += at;
+  size_ = std::max(size_, offset_);
+  return std::string_view(bytes, kept);
 }
 
 absl::Status AofReader::Grow() {

@@ -49,6 +49,11 @@ class AofReader {
   // there is at least one in `*items`. What comes after them (end, damage, an error) is told by the next call.
   absl::StatusOr<Found> NextBatch(size_t limit, std::vector<Item>* items);
 
+  // The next records as they are stored, without marks and without verifying their checksums. The log must have been
+  // written up to `to`, where they end at the latest. The view is into `*buffer`. It is empty if the next record
+  // exceeds `max_bytes`, or there is none with the expected LSN and with checksums; Next then tells why.
+  absl::StatusOr<std::string_view> NextUnverified(Lsn to, size_t max_bytes, std::string* buffer);
+
   // The file is being written to: looks again how large it is. After kEnd or kDamage Next may be called once more.
   absl::Status Grow();
 

@@ -39,6 +39,36 @@ TEST(Feed, OutlivesRewritesThatRemoveItsFiles) {
   EXPECT_EQ(a.data().flows()->OpenFeed(0, from).status().code(), absl::StatusCode::kNotFound);
 }
 
+TEST(Feed, UnverifiedRecordsAreTheSameAcrossMarksAndFiles) {
+  for (const size_t max_bytes : {150, 1 << 20}) {
+    FaultFileSystem disk;
+    ServedData a(Primary(&disk));
+    a.Set(0, "skipped", "1");
+    const auto verified = a.data().flows()->OpenFeed(0, PlaceOf(a).end);
+    const auto unverified = a.data().flows()->OpenFeed(0, PlaceOf(a).end);
+    ASSERT_TRUE(verified.ok() && unverified.ok());
+    for (int round = 0; round < 3; ++round) {
+      for (int i = 0; i < 20; ++i) {
+        a.Set(0, Name(i), std::string(static_cast<size_t>(i) * 10, 'v'));
+        if (i % 3 == 0) a.AwaitDurable();
+      }
+      const Lsn end = PlaceOf(a).end;
+      a.Set(0, "beyond the end", "1");
+      a.AwaitDurable();
+      ASSERT_TRUE(round != 1 || a.Rewrite().ok());
+      std::string bytes;
+      int calls = 0;
+      for (; (*unverified)->lsn() < end; ++calls) {
+        const absl::StatusOr<std::string_view> more = (*unverified)->NextUnverified(end, max_bytes);
+        ASSERT_TRUE(more.ok()) << more.status();
+        bytes += *more;
+      }
+      EXPECT_EQ(bytes, *(*verified)->Next(end, 1 << 20));
+      EXPECT_EQ(calls < 12, max_bytes > bytes.size()) << calls;
+    }
+  }
+}
+
 TEST(Feed, StartsAtRecordsOnly) {
   FaultFileSystem disk;
   ServedData a(Primary(&disk));

@@ -117,4 +117,17 @@ absl::StatusOr<std::string_view> LogFeed::Next(Lsn to, size_t max_bytes) {
   return std::string_view(bytes_);
 }
 
+absl::StatusOr<std::string_view> LogFeed::NextUnverified(Lsn to, size_t max_bytes) {
+  if (lsn_ < to && reader_->lsn() == lsn_ && !cancelled_.load(std::memory_order_acquire)) {
+    AofWriter& writer = logs_->log(shard_).writer();
+    if (absl::Status status = writer.WaitWritten(to, life_, &cancelled_); !status.ok()) return status;
+    HoldNewFiles();
+    absl::StatusOr<std::string_view> records = reader_->NextUnverified(to, max_bytes, &bytes_);
+    lsn_ = reader_->lsn();
+    if (!records.ok() || !records->empty()) return records;
+  }
+  // One record: the first, a large one, one in the next file, or a damaged one.
+  return Next(to, 1);
+}
+
 }  // namespace skein::storage

@@ -1,7 +1,7 @@
 // The records of one shard's log, read from its incr files while the log goes on.
 //
 // A thread that may wait for the disk. Holds the files it will read, so that a rewrite leaves them until it is done;
-// every byte is checked as recovery checks it.
+// Next checks every byte as recovery does.
 #ifndef SKEIN_STORAGE_FOLLOW_LOG_FEED_H_
 #define SKEIN_STORAGE_FOLLOW_LOG_FEED_H_
 
@@ -34,6 +34,8 @@ class LogFeed {
   // NotFound if rewrites have overtaken it, FailedPrecondition if the disk fails while it waits, Cancelled if the log
   // ends or its shard is replaced, and after Cancel.
   absl::StatusOr<std::string_view> Next(Lsn to, size_t max_bytes);
+  // As Next, but much cheaper for small records, because verifying their checksums is left to the receiver.
+  absl::StatusOr<std::string_view> NextUnverified(Lsn to, size_t max_bytes);
   // Holds the files that rewrites have begun since, as Next does.
   void HoldNewFiles() { HoldFrom(logs_->Readable(shard_)); }
   // Next returns Cancelled from now on, and wakes for it. Any thread.

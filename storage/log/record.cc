@@ -87,6 +87,20 @@ uint16_t RawSlot(const char* header) { return Get<uint16_t>({header, kRecordHead
 
 uint64_t RawBodySize(const char* header) { return Get<uint64_t>({header, kRecordHeaderSize}, kBodySizeAt); }
 
+bool HasChecksums(const char* header) { return Get<uint64_t>({header, kRecordHeaderSize}, kBodyCrcAt) != 0; }
+
+size_t SummedRecordsSize(std::string_view bytes, Lsn lsn) {
+  size_t size = 0;
+  while (bytes.size() - size >= kRecordHeaderSize) {
+    const std::string_view rest = bytes.substr(size);
+    const uint64_t body_size = RawBodySize(rest.data());
+    if (rest.front() == kMarkMagic.front() || Get<uint64_t>(rest, kLsnAt) != lsn + size) break;
+    if (!HasChecksums(rest.data()) || body_size > rest.size() - kRecordHeaderSize) break;
+    size += kRecordHeaderSize + body_size;
+  }
+  return size;
+}
+
 absl::StatusOr<RecordHeader> DecodeRecordHeader(std::string_view bytes) {
   if (bytes.size() < kRecordHeaderSize) return absl::DataLossError("incomplete record header");
   if (Get<uint32_t>(bytes, kHeaderCrcAt) != Crc32c(bytes.substr(0, kHeaderCrcAt))) {

@@ -55,6 +55,11 @@ void SumRecordHeader(char* header, uint32_t body_crc);
 uint64_t RawBodySize(const char* header);
 // Likewise its slot.
 uint16_t RawSlot(const char* header);
+// Whether the checksums of an encoded header have been filled in.
+bool HasChecksums(const char* header);
+// The size of the complete records at the start of `bytes` that are consecutive from `lsn` on and have checksums, which
+// are not verified.
+size_t SummedRecordsSize(std::string_view bytes, Lsn lsn);
 
 // A mark: put down before a group of records, outside the LSN space.
 struct Mark {

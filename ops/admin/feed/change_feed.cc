@@ -93,6 +93,7 @@ absl::StatusOr<ChangeFeed> ChangeFeed::Open(const Address& primary, const Access
   ASSIGN_OR_RETURN(const FeedMessage begin, feed.Receive());
   feed.databases_ = static_cast<uint32_t>(begin.number);
   feed.ends_.resize(begin.shard);
+  feed.verifiers_.resize(begin.shard);
   for (uint32_t shard = 0; shard < begin.shard; ++shard) {
     ASSIGN_OR_RETURN(const FeedMessage start, feed.Receive());
     if (start.kind != FeedMessage::Kind::kStart || start.shard != shard) return feed.Malformed();
@@ -126,6 +127,10 @@ absl::StatusOr<std::optional<FeedMessage>> ChangeFeed::Next(std::chrono::millise
   ASSIGN_OR_RETURN(FeedMessage message, Receive());
   if (message.kind == FeedMessage::Kind::kRecords) {
     if (message.lsn != ends_[message.shard]) return Malformed();
+    if (!verifiers_[message.shard].Add(message.bytes)) {
+      return absl::OutOfRangeError(fmt::format("{}: the AOF of storage shard {} has a wrong checksum near LSN {}",
+                                               connection_->address().Text(), message.shard, message.lsn));
+    }
     ends_[message.shard] += message.bytes.size();
   }
   for (size_t shard = 0; shard < message.positions.size(); ++shard) {

@@ -13,6 +13,7 @@
 
 #include "ops/admin/base/cluster_map.h"
 #include "ops/admin/base/connection.h"
+#include "ops/admin/feed/record_verifier.h"
 #include "storage/base/types.h"
 
 namespace skein::admin {
@@ -21,11 +22,11 @@ namespace skein::admin {
 struct FeedMessage {
   enum class Kind : uint8_t { kBegin, kStart, kSnapshot, kSnapshotEnd, kRecords, kSlotChange, kCheckpoint };
 
-  // Nothing if it is malformed, or names a storage shard from `shards` on.
+  // Returns nothing if it is malformed, or its storage shard is not below `shards`. With 0, only kBegin is valid.
   static std::optional<FeedMessage> Parse(Reply reply, uint32_t shards);
 
   Kind kind = Kind::kBegin;
-  uint32_t shard = 0;  // kBegin: how many there are
+  uint32_t shard = 0;  // the storage shard; kBegin: their number
   storage::Lsn lsn = 0;
   storage::UnixMillis time = 0;
   uint64_t number = 0;  // kBegin: databases; kSnapshotEnd: bytes of memory; kCheckpoint: requests that it answers
@@ -41,7 +42,7 @@ std::string SlotRangesText(const std::vector<SlotRange>& ranges);
 std::optional<storage::Lsn> LsnOfPosition(std::string_view position);
 
 // Used by one thread, and not again after an error. OutOfRange means that the primary cannot continue from the given
-// positions, and Unavailable that another attempt may succeed.
+// positions or its AOF is damaged, and Unavailable that another attempt may succeed.
 class ChangeFeed {
  public:
   // Continues after a checkpoint's `positions`. If there are none, it starts now, with or without a snapshot.
@@ -66,6 +67,7 @@ class ChangeFeed {
   std::unique_ptr<Connection> connection_;
   uint32_t databases_ = 0;
   std::vector<storage::Lsn> ends_;
+  std::vector<RecordVerifier> verifiers_;
   uint64_t requests_ = 0;
 };
 

@@ -14,5 +14,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto ignore = [](const skein::storage::RecordHeader&, std::string_view) { return absl::OkStatus(); };
   admin::RecordSplitter splitter(0, /*skip_single_slot=*/size % 2 == 0);
   if (splitter.Add(text.substr(0, size / 2), ignore).ok()) splitter.Add(text.substr(size / 2), ignore).IgnoreError();
+  if (admin::RecordVerifier verifier; verifier.Add(text.substr(0, size / 2))) verifier.Add(text.substr(size / 2));
   return 0;
 }
