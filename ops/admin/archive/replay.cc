@@ -5,6 +5,7 @@
 #include "ops/admin/archive/chain_records.h"
 #include "ops/admin/archive/key_partition.h"
 #include "ops/admin/archive/replay_shard.h"
+#include "ops/admin/base/spilling_heap.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/payload_reader.h"
 #include "ops/admin/store/split_file.h"
@@ -48,7 +49,6 @@ class LogReplay final : private storage::RdbVisitor {
                .databases = plan->chain->databases},
         records_(records),
         bins_(std::move(scratch), 1 + (plan->chain->logs[shard].memory + records->bytes(shard)) / kBinBytes),
-        entries_(bins_.bins()),
         values_(values),
         partition_(bins_.bins()),
         libraries_(shape_, nullptr) {}
@@ -60,7 +60,7 @@ class LogReplay final : private storage::RdbVisitor {
     for (const auto& [name, source] : libraries_.libraries()) RETURN_IF_ERROR(visitor->OnLibrary(*source));
     for (size_t bin = 0; bin < bins_.bins(); ++bin) {
       output.Progress("replaying changes", bin, bins_.bins());
-      ReplayShard shard(shape_, values_, entries_[bin]);
+      ReplayShard shard(shape_, values_);
       RETURN_IF_ERROR(bins_.Read(bin, [&](std::string_view chunk) { return ApplyChunk(chunk, shard); }));
       RETURN_IF_ERROR(shard.Visit(visitor));
     }
@@ -197,7 +197,6 @@ class LogReplay final : private storage::RdbVisitor {
   }
 
   absl::Status Put(size_t bin, const BinEntry& entry, std::string_view key, std::string_view value) {
-    ++entries_[bin];
     return bins_.Append(bin, {BytesOf(entry), key, value});
   }
 
@@ -226,14 +225,14 @@ class LogReplay final : private storage::RdbVisitor {
     item.db = entry.db;
     item.key = key;
     item.expire_at = entry.time;
-    return shard.Load(item);
+    shard.Load(item);
+    return absl::OkStatus();
   }
 
   const ChainPlan* const plan_;
   const storage::ShardOptions shape_;
   ChainRecords* const records_;
   BinSpool bins_;
-  std::vector<uint64_t> entries_;  // by bin
   ScratchFile* const values_;
   absl::Status copied_;  // of the snapshot's large values
   KeyPartition partition_;
@@ -246,6 +245,7 @@ class LogReplay final : private storage::RdbVisitor {
 
 absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, UnixMillis time,
                          storage::RdbVisitor* visitor, Output& output) {
+  const SpillingHeap heap;
   ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, open_archive());
   const std::unique_ptr<Store> folder = archive->Child(plan.chain->name);
   ASSIGN_OR_RETURN(ChainRecords records, ChainRecords::Fetch(open_archive, plan, time, output));

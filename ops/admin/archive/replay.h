@@ -1,4 +1,5 @@
-// Computes the data of a chain at a time. Its memory does not depend on the number of keys: README.md explains how.
+// Computes the data of a chain at a time. Its memory does not depend on the number or size of the values: README.md
+// explains how.
 #ifndef SKEIN_OPS_ADMIN_ARCHIVE_REPLAY_H_
 #define SKEIN_OPS_ADMIN_ARCHIVE_REPLAY_H_
 

@@ -1,26 +1,39 @@
-// Applies effects like a storage shard, but keeps large values, and whatever exceeds its budget, on disk.
+// Applies effects like a storage shard, but decodes a large value only when an effect needs its contents.
 #ifndef SKEIN_OPS_ADMIN_ARCHIVE_REPLAY_SHARD_H_
 #define SKEIN_OPS_ADMIN_ARCHIVE_REPLAY_SHARD_H_
 
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
-#include "ops/admin/archive/stored_keys.h"
+#include "ops/admin/base/scratch_file.h"
 #include "storage/rdb/decoder.h"
 #include "storage/shard/parsed_effects.h"
 #include "storage/shard/shard.h"
 
 namespace skein::admin {
 
-// A key is either in memory or stored. A stored one is loaded only for an effect that needs its value.
+// A value in RDB format, without its type, in a temporary file. Several keys can share it.
+struct StoredValue {
+  uint64_t offset = 0, size = 0;
+  uint64_t memory = 0;  // an estimate of what it takes when decoded
+  storage::UnixMillis expire_at = storage::kNoExpiry;
+  uint8_t type = 0;
+};
+
+// A key is either in memory or stored, never both.
 class ReplayShard {
  public:
-  // `values` has the stored values, and outlives this object. `calls` bounds those of Load, Put and Apply.
-  ReplayShard(const storage::ShardOptions& shape, ScratchFile* values, uint64_t calls);
+  // `values` has the stored values, and outlives this object.
+  ReplayShard(const storage::ShardOptions& shape, ScratchFile* values);
 
   // Adds a key that does not exist.
-  absl::Status Load(const storage::RdbItem& item);
+  void Load(const storage::RdbItem& item) { memory_->LoadItem(item); }
   // Adds or replaces a key.
   absl::Status Put(uint32_t db, std::string_view key, StoredValue value, bool keep_expiry = false);
   // `effect` is one RESP array.
@@ -31,27 +44,23 @@ class ReplayShard {
  private:
   using EffectWords = storage::LoggedEffect::Words;
 
-  void ClearMemory();
+  // Removes a stored key, and returns its value.
+  std::optional<StoredValue> Take(uint32_t db, std::string_view key);
   const storage::Entry* InMemory(uint32_t db, std::string_view key);
   absl::Status ForEachInMemory(absl::FunctionRef<absl::Status(const storage::RdbItem&)> visit);
   // Does the effect's work on the stored keys. Returns whether it must also be applied in memory.
   absl::StatusOr<bool> ApplyToStored(const storage::ParsedEffect& effect, EffectWords words);
   // The same for RENAME, MOVE and COPY.
   absl::StatusOr<bool> Transfer(const storage::ParsedEffect& effect, uint32_t to_db, std::string_view to);
-  absl::Status FetchOperands(const storage::ParsedEffect& effect, EffectWords words);
+  // Moves the key into memory, if it is stored.
   absl::Status Fetch(uint32_t db, std::string_view key);
-  // Stores all keys, unless `incoming` more bytes fit in memory.
-  absl::Status MakeRoom(uint64_t incoming);
-  absl::Status Evict(const storage::RdbItem& item);
 
   const storage::ShardOptions shape_;
   ScratchFile* const values_;
-  StoredKeys stored_;
+  std::vector<std::map<std::string, StoredValue, std::less<>>> stored_;  // by database
+  bool any_stored_ = false;
   std::unique_ptr<storage::Shard> memory_;
   storage::ParsedEffects parsed_;
-  uint64_t budget_ = uint64_t{16} << 20;  // besides the largest value
-  uint64_t largest_ = 0;
-  uint64_t input_bytes_ = 0, fetched_bytes_ = 0;
 };
 
 }  // namespace skein::admin

@@ -1,21 +1,49 @@
 #include "ops/admin/base/scratch_file.h"
 
+#include <sys/mman.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
+#include <map>
 #include <utility>
 
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
+#include "storage/base/mutex.h"
 
 namespace skein::admin {
 namespace {
 
 absl::Status ScratchError(const absl::Status& status) {
   return absl::InternalError("cannot write a temporary file: " + Message(status) +
-                             "; set TMPDIR to a writable folder with more room");
+                             "; set TMPDIR to a writable folder with more free space");
+}
+
+class ScratchMappings {
+ public:
+  void Add(void* start, size_t size) {
+    const storage::MutexLock lock(&mutex_);
+    sizes_[start] = size;
+  }
+  void Remove(void* start) {
+    const storage::MutexLock lock(&mutex_);
+    sizes_.erase(start);
+  }
+  // A failure only leaves the pages resident.
+  void ReleasePages() {
+    const storage::MutexLock lock(&mutex_);
+    for (const auto& [start, size] : sizes_) madvise(start, size, MADV_DONTNEED);
+  }
+
+ private:
+  storage::Mutex mutex_;
+  std::map<void*, size_t> sizes_ ABSL_GUARDED_BY(mutex_);
+};
+
+ScratchMappings& AllScratchMappings() {
+  static ScratchMappings mappings;
+  return mappings;
 }
 
 }  // namespace
@@ -36,17 +64,27 @@ absl::StatusOr<std::unique_ptr<ScratchFile>> ScratchFile::Create() {
 
 ScratchFile::~ScratchFile() { close(fd_); }
 
-absl::Status ScratchFile::Write(uint64_t offset, std::string_view bytes) {
-  size_ = std::max<uint64_t>(size_, offset + bytes.size());
-  const absl::Status status = file_->WriteAt(offset, bytes);
-  return status.ok() ? status : ScratchError(status);
+absl::Status ScratchFile::Append(std::string_view bytes) {
+  if (const absl::Status status = file_->WriteAt(size_, bytes); !status.ok()) return ScratchError(status);
+  size_ += bytes.size();
+  return absl::OkStatus();
 }
 
 absl::Status ScratchFile::Read(uint64_t offset, void* to, size_t size) {
-  char* const bytes = static_cast<char*>(to);
-  ASSIGN_OR_RETURN(const size_t read, file_->ReadAt(offset, bytes, size));
-  std::fill(bytes + read, bytes + size, '\0');
-  return absl::OkStatus();
+  ASSIGN_OR_RETURN(const size_t read, file_->ReadAt(offset, static_cast<char*>(to), size));
+  return read == size ? absl::OkStatus() : absl::InternalError("a temporary file in TMPDIR has been truncated");
 }
+
+absl::StatusOr<std::shared_ptr<char>> ScratchFile::Map(size_t size) const {
+  void* const address = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd_, 0);
+  if (address == MAP_FAILED) return storage::ErrnoStatus(errno, "cannot map a temporary file in TMPDIR");
+  AllScratchMappings().Add(address, size);
+  return std::shared_ptr<char>(static_cast<char*>(address), [size](char* start) {
+    AllScratchMappings().Remove(start);
+    munmap(start, size);
+  });
+}
+
+void ScratchFile::ReleaseMappedPages() { AllScratchMappings().ReleasePages(); }
 
 }  // namespace skein::admin

@@ -20,10 +20,14 @@ class ScratchFile {
   ScratchFile(const ScratchFile&) = delete;
   ScratchFile& operator=(const ScratchFile&) = delete;
 
-  absl::Status Append(std::string_view bytes) { return Write(size_, bytes); }
-  absl::Status Write(uint64_t offset, std::string_view bytes);
-  // What has never been written reads as zeros.
+  absl::Status Append(std::string_view bytes);
+  // Fails unless all these bytes have been appended.
   absl::Status Read(uint64_t offset, void* to, size_t size);
+  // Maps the first `size` bytes, which need not exist yet. The mapping may outlive this object.
+  absl::StatusOr<std::shared_ptr<char>> Map(size_t size) const;
+  // Removes the pages of all such mappings from the process. They keep their contents, and return when they are
+  // accessed. Any thread.
+  static void ReleaseMappedPages();
   uint64_t size() const { return size_; }
   storage::File* file() const { return file_.get(); }
   int fd() const { return fd_; }

@@ -2,8 +2,6 @@
 
 #include <sys/mman.h>
 
-#include <cerrno>
-
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -20,15 +18,16 @@ SpooledBytes SpooledBytes::Expecting(uint64_t size) {
 }
 
 absl::Status SpooledBytes::Append(std::string_view bytes) {
+  if (file_ != nullptr && !file_->Append(bytes).ok()) {
+    held_.resize(file_->size());
+    RETURN_IF_ERROR(std::exchange(file_, nullptr)->Read(0, held_.data(), held_.size()));
+  }
   if (file_ == nullptr) {
     held_ += bytes;
     return absl::OkStatus();
   }
-  RETURN_IF_ERROR(file_->Append(bytes));
   if (file_->size() < size_) return absl::OkStatus();
-  void* const address = mmap(nullptr, size_, PROT_READ, MAP_SHARED, file_->fd(), 0);
-  if (address == MAP_FAILED) return storage::ErrnoStatus(errno, "cannot map a temporary file in TMPDIR");
-  mapping_.reset(static_cast<char*>(address), [size = size_](char* start) { munmap(start, size); });
+  ASSIGN_OR_RETURN(mapping_, file_->Map(size_));
   file_.reset();
   return absl::OkStatus();
 }

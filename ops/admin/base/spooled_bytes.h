@@ -15,7 +15,8 @@
 
 namespace skein::admin {
 
-// Only the pages that have been read are resident, until Release. If TMPDIR is not writable, the bytes stay in memory.
+// Only the pages that have been read are resident, until Release. If TMPDIR is full or not writable, the bytes stay in
+// memory.
 class SpooledBytes {
  public:
   static constexpr size_t kMaxInMemory = size_t{4} << 20;

@@ -149,7 +149,6 @@ absl::Status KeyCopier::CopyAndTrack(std::span<const Key> keys) {
   RETURN_IF_ERROR(CheckTransaction(request, 2 * keys.size() + 1));
   std::vector<Reply>& replies = request.reply.elements;
   std::vector<KeyValue> values;
-  std::vector<bool> exact;
   for (size_t i = 0; i < keys.size(); ++i) {
     int64_t time = replies[2 * i + 1].integer;
     if (source_->before_7() && time >= 0) {
@@ -157,7 +156,6 @@ absl::Status KeyCopier::CopyAndTrack(std::span<const Key> keys) {
       time = times[0];
     }
     values.push_back(KeyValue::Of(replies[2 * i], time));
-    exact.push_back(replies[2 * i].is_null() != values[i].exists() && !values[i].unsupported());
   }
   RETURN_IF_ERROR(Write(keys, values));
   const std::string id = InfoField(replies.back().text, "master_replid");
@@ -165,7 +163,8 @@ absl::Status KeyCopier::CopyAndTrack(std::span<const Key> keys) {
   for (size_t i = 0; i < keys.size(); ++i) {
     changed_.erase(keys[i]);
     deferred_.erase(keys[i]);
-    if (exact[i]) large_.Track(keys[i], values[i], id, offset);
+    // A value that has been skipped, or has expired since the DUMP, is not what the source had at this offset.
+    if (replies[2 * i].is_null() != values[i].exists()) large_.Track(keys[i], values[i], id, offset);
   }
   return absl::OkStatus();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "ops/admin/base/spilling_heap.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/payload_reader.h"
 #include "storage/rdb/decoder.h"
@@ -73,6 +74,7 @@ std::string KeyValue::DocumentProblem() const {
   if (payload.view().size() <= storage::rdb::kFooterSize || type() != storage::rdb::kTypeModule) return "";
   const PayloadReader value(payload.view(), &payload);
   if (storage::rdb::ModuleName(value.module_id()) != "ReJSON-RL") return "";
+  const SpillingHeap heap(payload.view().size() > SpillingHeap::kSmallPayloadBytes);
   storage::PayloadStorage decoded;
   const absl::Status status = storage::DecodeDumpPayload(payload.view(), &decoded).status();
   return absl::IsUnimplemented(status) ? std::string(status.message()) : "";

@@ -9,6 +9,7 @@
 
 #include "fmt/format.h"
 #include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/spilling_heap.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
 #include "ops/admin/store/series.h"
@@ -273,6 +274,8 @@ absl::Status RdbFiles::ReadOne(const Input& input, std::string_view label, stora
   storage::RdbDecoderOptions options;
   options.skip_unsupported = skip_unsupported_ || !selection_.everything();  // Census then decides
   options.decode_module_values = !input.listed && !from_skein_;
+  // Files from elsewhere have large values decoded. After a replay, this reuses the memory that it has freed.
+  const SpillingHeap heap(!input.listed);
   options.progress = [&](uint64_t offset) {
     if (Clock::now() < next_progress) return;
     next_progress = Clock::now() + std::chrono::milliseconds(100);

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "ops/admin/base/spilling_heap.h"
 #include "ops/admin/data/payload_reader.h"
 #include "storage/keyspace/digest_chain.h"
 #include "storage/keyspace/stream.h"
@@ -78,7 +79,9 @@ class ValueDigester {
       case rdb::kTypeHashTimed:
         return Fields(value.type(), in);
       default:
-        return value.type() == rdb::kTypeValkeyHashTimed && value.valkey() ? Fields(value.type(), in) : Decode(value);
+        if (value.type() == rdb::kTypeValkeyHashTimed && value.valkey()) return Fields(value.type(), in);
+        const SpillingHeap heap(payload.view().size() > SpillingHeap::kSmallPayloadBytes);
+        return Decode(value);
     }
   }
 
