@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "ops/admin/archive/missing_files.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/manifest.h"
@@ -35,6 +36,8 @@ bool ParseChainLine(std::string_view line, Chain* chain) {
   } else if (is("times", 3)) {
     chain->from = time(1);
     chain->until = time(2);
+  } else if (is("data-files", 2)) {
+    chain->data_files = number(1);
   } else if (is("log", 4) && LsnOfPosition(words[3])) {
     chain->logs.push_back({number(1), number(2), std::string(words[3])});
   } else if (is("files", 3) && words[2].find('/') == std::string_view::npos) {
@@ -86,20 +89,6 @@ absl::StatusOr<Chain> ReadChain(Store& folder, Output& output) {
   return absl::NotFoundError(folder.Text() + " has no intact manifest");
 }
 
-// A chain that lacks a part of its snapshot covers no slot. It stays listed, so that retention deletes it.
-absl::Status DisableIfSnapshotMissing(Store& archive, Chain* chain, Output& output) {
-  const std::unique_ptr<Store> first = archive.Child(chain->name)->Child(SegmentName(0));
-  ASSIGN_OR_RETURN(const std::vector<std::string> files, first->List());
-  for (uint32_t shard = 0; shard < chain->logs.size(); ++shard) {
-    if (std::ranges::binary_search(files, SnapshotName(shard))) continue;
-    output.Warn(fmt::format("warning: ignoring damaged changes: {}/{} is missing", first->Text(), SnapshotName(shard)));
-    chain->damaged = true;
-    chain->roles.clear();
-    break;
-  }
-  return absl::OkStatus();
-}
-
 }  // namespace
 
 absl::StatusOr<Chain> Chain::Parse(std::string_view text) {
@@ -120,6 +109,7 @@ absl::StatusOr<Chain> Chain::Parse(std::string_view text) {
 std::string Chain::Text() const {
   std::string text =
       fmt::format("{}source {} {} {}\ntimes {} {}\n", kChainHead, cluster, shard_id, databases, from, until);
+  if (data_files != 0) text += fmt::format("data-files {}\n", data_files);
   for (const Log& log : logs) text += fmt::format("log {} {} {}\n", log.start, log.memory, log.position);
   for (const LogName& names : log_names) text += fmt::format("files {} {}\n", names.segment, names.file);
   for (const RoleChange& change : roles) {
@@ -128,6 +118,11 @@ std::string Chain::Text() const {
   }
   for (const Flush& flush : flushes) text += fmt::format("flush {} {}\n", flush.time, flush.command);
   return text + "sha256 " + Sha256().Add(text).Finish() + "\n";
+}
+
+std::string Chain::LogNameIn(const std::string& segment) const {
+  const auto later = std::ranges::upper_bound(log_names, segment, {}, &LogName::segment);
+  return later == log_names.begin() ? "" : later[-1].file;
 }
 
 std::vector<SlotRole> Chain::LastRoles() const {
@@ -216,7 +211,7 @@ absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optiona
     RETURN_IF_ERROR(chain.status());
     chain->name = name;
     chains.push_back(*std::move(chain));
-    RETURN_IF_ERROR(DisableIfSnapshotMissing(archive, &chains.back(), output));
+    RETURN_IF_ERROR(TruncateAtMissingFile(archive, &chains.back(), output));
   }
   return chains;
 }

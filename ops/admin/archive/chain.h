@@ -51,11 +51,12 @@ struct Chain {
   };
 
   std::string name;      // of its folder; not in the manifest
-  bool damaged = false;  // likewise: a later manifest is damaged, so the chain cannot be continued
+  bool damaged = false;  // not in the manifest: a file is missing or damaged, so the chain cannot be continued
   std::string cluster, shard_id;
   uint32_t databases = 0;
   UnixMillis from = 0, until = 0;  // it can restore these times and those between; 0: none yet
   std::vector<Log> logs;           // by storage shard
+  uint64_t data_files = 0;         // the number of .rdb and .log files in all its segments
   std::vector<LogName> log_names;
   std::vector<RoleChange> roles;
   std::vector<Flush> flushes;
@@ -68,6 +69,8 @@ struct Chain {
   void NoteSlots(const FeedMessage& message);
   // The same flush of several storage shards counts once.
   void NoteFlush(const Flush& flush);
+  // The name of the segment's .log file, if it has one.
+  std::string LogNameIn(const std::string& segment) const;
   // By slot, as of the last change.
   std::vector<SlotRole> LastRoles() const;
   template <typename F>
@@ -97,7 +100,8 @@ std::string RandomToken();
 // NotFound if the folder has none.
 absl::StatusOr<std::string> ReadManifestText(Store& folder);
 absl::StatusOr<Chain> ReadSegmentManifest(Store& segment);
-// The complete chains of one cluster, or of all. A damaged manifest gets a warning, and its chain ends before it.
+// The complete chains of one cluster, or of all. A chain ends, with a warning, before a damaged manifest or a missing
+// file.
 absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster,
                                               Output& output);
 absl::Status DeleteChain(Store& archive, const std::string& name);

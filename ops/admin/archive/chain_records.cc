@@ -70,9 +70,9 @@ absl::Status ChainRecords::DownloadSegments(const StoreOpener& open_archive, con
     Lane& lane = lanes[index % kLanes];
     const std::string* const segment = &segments[index];
     lane.next = std::async(std::launch::async, [chain = chain_, archive = lane.archive.get(), segment] {
-      const auto later = std::ranges::upper_bound(chain->log_names, *segment, {}, &Chain::LogName::segment);
-      if (later == chain->log_names.begin()) return absl::StatusOr<SegmentLogReader>(absl::NotFoundError(""));
-      return SegmentLogReader::Open(*archive->Child(chain->name)->Child(*segment), later[-1].file);
+      const std::string name = chain->LogNameIn(*segment);
+      if (name.empty()) return absl::StatusOr<SegmentLogReader>(absl::NotFoundError(""));
+      return SegmentLogReader::Open(*archive->Child(chain->name)->Child(*segment), name);
     });
   };
   const auto add_piece = [this](uint32_t shard, Lsn lsn, std::string_view bytes) {

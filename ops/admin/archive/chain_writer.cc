@@ -100,6 +100,7 @@ absl::Status ChainWriter::Commit() {
     segment_->Discard(files_);
     return absl::AbortedError("another backup --follow is writing to " + archive_->Text());
   }
+  chain_.data_files += files_.size();
   RETURN_IF_ERROR(segment_->Commit(files_, chain_.Text()));
   if (segment_name_ == SegmentName(0)) RETURN_IF_ERROR(SyncArchive());
   // Each manifest describes the whole chain, so an idle cluster leaves nothing behind.

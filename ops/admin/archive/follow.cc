@@ -7,6 +7,7 @@
 #include "fmt/format.h"
 #include "ops/admin/archive/commands.h"
 #include "ops/admin/archive/follower.h"
+#include "ops/admin/archive/missing_files.h"
 #include "ops/admin/archive/timeline.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
@@ -26,7 +27,9 @@ class PrimaryFinder {
  public:
   explicit PrimaryFinder(const Cluster& opened)
       : cluster_(opened.access(), opened.entry(), opened.map()),
-        single_(Cluster(opened.access(), opened.entry(), opened.map())) {}
+        single_(Cluster(opened.access(), opened.entry(), opened.map())) {
+    single_.set_read_only();
+  }
 
   // After a failure, the primaries that were known stay.
   absl::Status Refresh(const Follower& follower) {
@@ -117,6 +120,43 @@ class Pruner {
   std::future<void> job_;
 };
 
+// Looks for missing files in the background, because listing a long chain would delay its next segment.
+class ChainAuditor {
+ public:
+  ChainAuditor(std::unique_ptr<Store> archive, Output* output) : archive_(std::move(archive)), output_(output) {}
+
+  void Step(Follower& follower) {
+    constexpr std::chrono::milliseconds kMinInterval(4000), kIntervalPerFile(30);
+    if (job_.valid() && job_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
+      for (Chain& chain : job_.get()) follower.NoteDamage(std::move(chain));
+    }
+    if (job_.valid() || Clock::now() < next_) return;
+    std::vector<Chain> chains = follower.OpenChains();
+    if (chains.empty()) return;
+    const auto files = static_cast<int64_t>(std::ranges::max_element(chains, {}, &Chain::data_files)->data_files);
+    next_ = Clock::now() + kMinInterval + files * kIntervalPerFile;
+    job_ = std::async(std::launch::async, &ChainAuditor::FindDamaged, this, std::move(chains));
+  }
+
+ private:
+  std::vector<Chain> FindDamaged(std::vector<Chain> chains) {
+    for (Chain& chain : chains) {
+      const absl::Status status = TruncateAtMissingFile(*archive_, &chain, *output_);
+      if (Interrupted()) break;
+      if (status.ok()) continue;
+      output_->Warn("warning: cannot check the archive for missing files: " + Message(status));
+      break;
+    }
+    std::erase_if(chains, [](const Chain& chain) { return !chain.damaged; });
+    return chains;
+  }
+
+  const std::unique_ptr<Store> archive_;
+  Output* const output_;
+  Clock::time_point next_;
+  std::future<std::vector<Chain>> job_;
+};
+
 absl::StatusOr<Cluster> OpenFollowed(const Arguments& arguments) {
   ASSIGN_OR_RETURN(const Address entry, Address::Parse(arguments.operands()[0]));
   ASSIGN_OR_RETURN(Access access, ReadAccess(arguments));
@@ -140,8 +180,8 @@ absl::StatusOr<std::string> FollowedName(Cluster& cluster, const Arguments& argu
 }
 
 // Until a signal or a lasting failure.
-absl::Status KeepFollowing(Follower& follower, PrimaryFinder& finder, Pruner& pruner, Patience& patience,
-                           Output& output) {
+absl::Status KeepFollowing(Follower& follower, PrimaryFinder& finder, Pruner& pruner, ChainAuditor& auditor,
+                           Patience& patience, Output& output) {
   const UnixMillis before = follower.ArchivedUntil();
   UnixMillis reported = before;
   for (Clock::time_point next_refresh;;) {
@@ -154,6 +194,7 @@ absl::Status KeepFollowing(Follower& follower, PrimaryFinder& finder, Pruner& pr
         pruner.Step(follower);
       }
     }
+    auditor.Step(follower);
     RETURN_IF_ERROR(follower.Step(finder.primaries()));
     RETURN_IF_ERROR(Sleep(std::chrono::milliseconds(100)));
   }
@@ -191,8 +232,10 @@ absl::Status RunFollow(const Arguments& arguments, Output& output) {
                     std::move(chains), &output);
   PrimaryFinder finder(cluster);
   Pruner pruner(std::move(archive), name, static_cast<int64_t>(keep_hours * kMillisPerHour), &output);
+  ASSIGN_OR_RETURN(std::unique_ptr<Store> audited, open_archive());
+  ChainAuditor auditor(std::move(audited), &output);
   Patience patience(retry_limit, &output);
-  const absl::Status ended = KeepFollowing(follower, finder, pruner, patience, output);
+  const absl::Status ended = KeepFollowing(follower, finder, pruner, auditor, patience, output);
   const absl::Status finished = follower.Finish();
   if (const UnixMillis archived = follower.ArchivedUntil(); archived != 0) {
     output.Say(fmt::format("Archived up to {}.", ops::TimeText(archived)));

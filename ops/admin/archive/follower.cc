@@ -75,6 +75,7 @@ absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track
     NoteProgress(*std::move(chain), track->primary());
     shard.last_warning.clear();
   }
+  if (const Chain* const chain = Named(track->chain_name()); chain != nullptr && chain->damaged) track->Stop();
   if (!outcome) return absl::OkStatus();
   const std::string name = track->chain_name();
   if (track->connected() && Named(name) == nullptr) shard.next_snapshot = Clock::now() + kSnapshotPause;
@@ -97,7 +98,7 @@ absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track
 
 void Follower::NoteProgress(Chain chain, const Address& primary) {
   if (const auto known = std::ranges::find(chains_, chain.name, &Chain::name); known != chains_.end()) {
-    *known = std::move(chain);
+    if (!known->damaged) *known = std::move(chain);
     return;
   }
   output_->Say(fmt::format("Archived a snapshot of {} as of {}.", primary.Text(), ops::TimeText(chain.from)));
@@ -119,10 +120,10 @@ absl::Status Follower::Advance(const std::string& shard_id, const Address& prima
     return absl::OkStatus();
   }
   const Chain* const current = Named(shard.current->chain_name());
-  if (current == nullptr) return absl::OkStatus();
+  if (current == nullptr || current->damaged) return absl::OkStatus();
   if (shard.successor != nullptr) {
     const Chain* const next = Named(shard.successor->chain_name());
-    if (next != nullptr && current->until >= next->from) shard.current->Stop();
+    if (next != nullptr && !next->damaged && current->until >= next->from) shard.current->Stop();
     return absl::OkStatus();
   }
   // A restart or a lost connection can interrupt the previous chain before it has reached this one's snapshot.
@@ -175,6 +176,20 @@ UnixMillis Follower::ArchivedUntil() const {
     if (covered.all()) return chain->until;
   }
   return 0;
+}
+
+std::vector<Chain> Follower::OpenChains() const {
+  std::vector<Chain> open;
+  for (const auto& [id, shard] : shards_) {
+    const Chain* const chain = shard.current != nullptr ? Named(shard.current->chain_name()) : nullptr;
+    if (chain != nullptr && !chain->damaged) open.push_back(*chain);
+  }
+  return open;
+}
+
+void Follower::NoteDamage(Chain truncated) {
+  const auto known = std::ranges::find(chains_, truncated.name, &Chain::name);
+  if (known != chains_.end()) *known = std::move(truncated);
 }
 
 std::vector<std::string> Follower::TakeChainsBefore(UnixMillis cutoff) {

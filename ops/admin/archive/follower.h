@@ -39,6 +39,10 @@ class Follower {
   // The latest time at which every slot is archived; 0: none.
   UnixMillis ArchivedUntil() const;
   const std::vector<Chain>& chains() const { return chains_; }
+  // The intact chains that are being extended.
+  std::vector<Chain> OpenChains() const;
+  // Replaces a chain by what TruncateAtMissingFile has left of it. Its shard then gets a new snapshot.
+  void NoteDamage(Chain truncated);
   // Forgets the chains that end before `cutoff` and are not being written, and returns their names.
   std::vector<std::string> TakeChainsBefore(UnixMillis cutoff);
 

@@ -1,6 +1,5 @@
 #include "ops/admin/archive/track.h"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -10,19 +9,7 @@
 namespace skein::admin {
 namespace {
 
-constexpr std::chrono::seconds kSegmentInterval(4), kFeedSilence(30), kStopPatience(1);
-
-// A lifecycle rule or cleanup job deletes the oldest files first. OutOfRange makes the follower begin a new chain.
-absl::Status CheckSnapshotRemains(Store& archive, const Chain& chain) {
-  const std::unique_ptr<Store> first = archive.Child(chain.name)->Child(SegmentName(0));
-  ASSIGN_OR_RETURN(const std::vector<std::string> files, first->List());
-  bool complete = std::ranges::binary_search(files, std::string(kManifestName));
-  for (uint32_t shard = 0; complete && shard < chain.logs.size(); ++shard) {
-    complete = std::ranges::binary_search(files, SnapshotName(shard));
-  }
-  if (complete) return absl::OkStatus();
-  return absl::OutOfRangeError("a file of the snapshot " + first->Text() + " is missing");
-}
+constexpr std::chrono::seconds kSegmentInterval(4), kFeedSilence(30), kStopTimeout(1);
 
 }  // namespace
 
@@ -70,7 +57,7 @@ absl::Status Track::Follow(ChangeFeed& feed, ChainWriter& writer, absl::Status* 
   while (Clock::now() < stop_by) {
     if (stopping_ && last_request == 0) {
       last_request = feed.RequestCheckpoint().value_or(1);
-      stop_by = Clock::now() + kStopPatience;
+      stop_by = Clock::now() + kStopTimeout;
     }
     const absl::StatusOr<std::optional<FeedMessage>> next = feed.Next(std::chrono::milliseconds(100));
     *feed_error = next.status();
@@ -86,7 +73,6 @@ absl::Status Track::Follow(ChangeFeed& feed, ChainWriter& writer, absl::Status* 
     }
     if (writer.has_progress() && writer.at_checkpoint() && Clock::now() >= next_commit) {
       RETURN_IF_ERROR(Commit(writer));
-      RETURN_IF_ERROR(CheckSnapshotRemains(*archive_, writer.chain()));
       heard = Clock::now();
       next_commit = heard + kSegmentInterval;
     }

@@ -49,10 +49,11 @@ bool HasRestarted(const Primary& before, const Primary& now) {
   return InfoField(before.info, "run_id") != InfoField(now.info, "run_id");
 }
 
-// A single server has no ID that outlasts a restart. A Skein node is written to, so it must have no keys to lose.
-absl::Status CheckRestarted(const Primary& before, const Primary& now) {
-  bool same = InfoField(now.info, "skein_version").empty() || now.Keys() == 0;
-  for (const std::string_view field : {"tcp_port", "config_file", "redis_mode", "server_mode", "skein_version"}) {
+// A single server has no ID that outlasts a restart. A Skein node that is written to must have no keys to lose.
+absl::Status CheckRestarted(const Primary& before, const Primary& now, bool read_only) {
+  const std::string version = InfoField(now.info, "skein_version");
+  bool same = read_only || (version == InfoField(before.info, "skein_version") && (version.empty() || now.Keys() == 0));
+  for (const std::string_view field : {"tcp_port", "config_file", "redis_mode", "server_mode"}) {
     same = same && InfoField(before.info, field) == InfoField(now.info, field);
   }
   if (same) return absl::OkStatus();
@@ -215,7 +216,7 @@ absl::StatusOr<Primary> Primaries::FindNextPrimary(Links& probes) {
     }
   }
   if (restarted) {
-    RETURN_IF_ERROR(CheckRestarted(last, *restarted));
+    RETURN_IF_ERROR(CheckRestarted(last, *restarted, read_only_));
     return *std::move(restarted);
   }
   if (!failure.ok()) return failure;

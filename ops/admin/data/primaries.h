@@ -52,6 +52,8 @@ class Primaries {
   std::optional<uint32_t> SelectedDb(uint32_t db) const;
   // Key::Text, with the number of the key's database on these servers.
   std::string Describe(const Key& key) const;
+  // Nothing will be written to these servers, so a single Skein node may restart with its keys, or in a new version.
+  void set_read_only() { read_only_ = true; }
   // From now on, `locate` decides which single server is the primary.
   void set_locator(std::function<absl::StatusOr<Address>()> locate) { locate_ = std::move(locate); }
 
@@ -105,6 +107,7 @@ class Primaries {
   Cluster cluster_;
   Links links_;
   bool before_7_;
+  bool read_only_ = false;
   bool refuses_memory_usage_ = false;
   KeySelection selection_;
   Side side_ = Side::kTarget;

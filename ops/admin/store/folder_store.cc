@@ -94,6 +94,18 @@ class FolderStore final : public Store {
     return names;
   }
 
+  absl::StatusOr<std::vector<std::string>> ListNested() override {
+    ASSIGN_OR_RETURN(const std::vector<std::string> names, List());
+    std::vector<std::string> paths;
+    for (const std::string& name : names) {
+      if (std::error_code ignored; std::filesystem::is_regular_file(Path(name), ignored)) continue;
+      ASSIGN_OR_RETURN(const std::vector<std::string> files, Child(name)->List());
+      for (const std::string& file : files) paths.push_back(storage::JoinPath(name, file));
+    }
+    std::ranges::sort(paths);
+    return paths;
+  }
+
   std::unique_ptr<Store> Child(const std::string& name) const override { return OpenFolder(Path(name)); }
 
   absl::StatusOr<uint64_t> FileSize(const std::string& name) override {

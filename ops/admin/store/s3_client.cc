@@ -187,9 +187,9 @@ absl::StatusOr<HttpResponse> S3Client::Call(const S3Request& request) {
   }
 }
 
-absl::StatusOr<std::vector<S3Object>> S3Client::List(const std::string& prefix) {
-  S3Request request{.query = {{"list-type", "2"}, {"delimiter", "/"}, {"prefix", prefix}},
-                    .result = "ListBucketResult"};
+absl::StatusOr<std::vector<S3Object>> S3Client::List(const std::string& prefix, bool recursive) {
+  S3Request request{.query = {{"list-type", "2"}, {"prefix", prefix}}, .result = "ListBucketResult"};
+  if (!recursive) request.query["delimiter"] = "/";
   std::vector<S3Object> objects;
   for (int pages = 0; pages < kMaxListPages; ++pages) {
     ASSIGN_OR_RETURN(const HttpResponse response, Call(request));

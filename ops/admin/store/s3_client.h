@@ -41,8 +41,8 @@ class S3Client {
   S3Client Clone() const { return {settings_, credentials_, retry_limit_, output_}; }
 
   absl::StatusOr<HttpResponse> Call(const S3Request& request);
-  // The keys that start with `prefix`, each up to its next slash.
-  absl::StatusOr<std::vector<S3Object>> List(const std::string& prefix);
+  // The keys that start with `prefix`, each up to its next slash unless `recursive`.
+  absl::StatusOr<std::vector<S3Object>> List(const std::string& prefix, bool recursive = false);
   absl::StatusOr<S3Object> Find(const std::string& key);
 
   std::string Url(const std::string& key) const { return "s3://" + settings_.bucket + "/" + key; }

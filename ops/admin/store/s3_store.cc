@@ -247,6 +247,17 @@ class S3Store final : public Store {
     return std::vector<std::string>(names.begin(), names.end());
   }
 
+  absl::StatusOr<std::vector<std::string>> ListNested() override {
+    ASSIGN_OR_RETURN(const std::vector<S3Object> objects, client_->List(prefix_, /*recursive=*/true));
+    std::vector<std::string> paths;
+    for (const S3Object& object : objects) {
+      std::string path = object.key.substr(prefix_.size());
+      if (std::ranges::count(path, '/') == 1 && !path.ends_with('/')) paths.push_back(std::move(path));
+    }
+    std::ranges::sort(paths);
+    return paths;
+  }
+
   std::unique_ptr<Store> Child(const std::string& name) const override {
     return std::make_unique<S3Store>(client_, prefix_ + name + "/");
   }

@@ -70,6 +70,8 @@ class Store : public BackupWriter, public BackupReader {
   std::string Text() const override = 0;
   // The names of its files and subfolders, sorted. None if it does not exist.
   virtual absl::StatusOr<std::vector<std::string>> List() = 0;
+  // The files in its subfolders, as "SUBFOLDER/FILE", sorted. Object storage takes one request for a thousand.
+  virtual absl::StatusOr<std::vector<std::string>> ListNested() = 0;
   virtual std::unique_ptr<Store> Child(const std::string& name) const = 0;
   // Needs no permission to read the file.
   virtual absl::StatusOr<uint64_t> FileSize(const std::string& name) = 0;
