@@ -18,10 +18,10 @@ namespace skein::admin {
 using storage::Lsn;
 using storage::UnixMillis;
 
-// A store serves one thread, so those who have several open it several times.
+// Opens the archive. Each thread needs its own Store.
 using StoreOpener = std::function<absl::StatusOr<std::unique_ptr<Store>>()>;
 
-// What a shard has of a slot. Only a migration that goes key by key has the last two.
+// A shard's relation to a slot. The last two occur only in key-by-key migrations.
 enum class SlotRole : char { kNone = 'n', kOwner = 'o', kMigrating = 'm', kImporting = 'i' };
 
 struct RoleChange {
@@ -29,7 +29,7 @@ struct RoleChange {
   Lsn lsn = 0;
   UnixMillis time = 0;
   SlotRole role = SlotRole::kNone;
-  bool exact = false;  // false: this is only where knowledge begins or ends
+  bool exact = false;  // false: the time of the change is unknown, as after a promotion
   std::vector<SlotRange> ranges;
 };
 
@@ -54,7 +54,7 @@ struct Chain {
   bool damaged = false;  // not in the manifest: a file is missing or damaged, so the chain cannot be continued
   std::string cluster, shard_id;
   uint32_t databases = 0;
-  UnixMillis from = 0, until = 0;  // it can restore these times and those between; 0: none yet
+  UnixMillis from = 0, until = 0;  // the first and last restorable time; 0 before the first checkpoint
   std::vector<Log> logs;           // by storage shard
   uint64_t data_files = 0;         // the number of .rdb and .log files in all its segments
   std::vector<LogName> log_names;
@@ -65,13 +65,13 @@ struct Chain {
   static absl::StatusOr<Chain> Parse(std::string_view text);
   std::string Text() const;
 
-  // Adds what a message of the kind kSlotChange says that is new. Call it before `until` and the positions advance.
+  // Records the role changes in a kSlotChange message. Call it before `until` and the positions advance.
   void NoteSlots(const FeedMessage& message);
   // The same flush of several storage shards counts once.
   void NoteFlush(const Flush& flush);
   // The name of the segment's .log file, if it has one.
   std::string LogNameIn(const std::string& segment) const;
-  // By slot, as of the last change.
+  // The latest role for each slot.
   std::vector<SlotRole> LastRoles() const;
   template <typename F>
   void ForEachSlot(const RoleChange& change, F&& fn) const {

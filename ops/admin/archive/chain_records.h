@@ -20,7 +20,7 @@ class ChainRecords {
 
   // The data records of one storage shard, in order.
   absl::Status Read(uint32_t shard, RecordSplitter::OnRecord on_record);
-  // See RecordSplitter.
+  // During Read, the storage of the current record if it is large.
   const SpooledBytes& spooled() const { return splitter_.spooled(); }
   uint64_t bytes(uint32_t shard) const { return cuts_[shard] - chain_->logs[shard].start; }
 
@@ -33,7 +33,7 @@ class ChainRecords {
 
   const Chain* chain_;
   BinSpool spool_;         // by storage shard
-  std::vector<Lsn> cuts_;  // likewise: where the records that count end
+  std::vector<Lsn> cuts_;  // by storage shard: the end of the records to restore
   RecordSplitter splitter_{0};
 };
 

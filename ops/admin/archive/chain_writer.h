@@ -23,7 +23,7 @@ class ChainWriter {
   bool has_progress() const { return has_progress_; }
   // Whether no record has arrived since the last checkpoint.
   bool at_checkpoint() const { return !log_ || log_->at_checkpoint(); }
-  // Completes a segment that ends at the last checkpoint. Unless that is where the feed is, nothing may be added after.
+  // Completes a segment that ends at the last checkpoint. Unless at_checkpoint(), Add must not be called again.
   absl::Status Commit();
   // Instead of Commit: removes a snapshot that has not been committed, as far as it can.
   void Abandon();

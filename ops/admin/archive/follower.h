@@ -25,7 +25,7 @@ class Follower {
   };
   using PrimaryByShard = std::map<std::string, Address>;
 
-  // `chains` are those that the archive has of this cluster. `output` outlives this object.
+  // `chains` are the cluster's existing chains. `output` outlives this object.
   Follower(Options options, std::vector<Chain> chains, Output* output)
       : options_(std::move(options)), chains_(std::move(chains)), output_(output) {}
 
@@ -57,7 +57,7 @@ class Follower {
   absl::Status Collect(ShardTracks& shard, std::unique_ptr<Track>& track);
   void NoteProgress(Chain chain, const Address& primary);
   absl::Status Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard);
-  // Null `chain`: a new one.
+  // Continues `chain`, or starts a new one if it is null.
   absl::StatusOr<std::unique_ptr<Track>> Start(const std::string& shard_id, const Address& primary, const Chain* chain);
   const Chain* Named(const std::string& name) const;
   const Chain* Newest(const std::string& shard_id) const;

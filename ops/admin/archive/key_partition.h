@@ -10,7 +10,7 @@
 
 namespace skein::admin {
 
-// The keys among the words that follow an effect's own key (storage/FORMAT.md).
+// The keys among the arguments that follow an effect's own key (storage/FORMAT.md).
 storage::LoggedEffect::Words OtherKeys(const storage::EffectRow& row, storage::LoggedEffect::Words words);
 
 class KeyPartition {

@@ -9,7 +9,7 @@
 namespace skein::admin {
 
 // Gives `visitor` the function libraries, and the keys of the plan's slots, including those that have expired.
-// Any key may come through OnLargeValue, without the calls that otherwise precede that.
+// Any key may come through OnLargeValue, without preceding calls of OnLargeValueBytes.
 absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, UnixMillis time,
                          storage::RdbVisitor* visitor, Output& output);
 

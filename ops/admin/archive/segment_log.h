@@ -35,7 +35,7 @@ class SegmentLogReader {
   static absl::StatusOr<SegmentLogReader> Open(Store& segment, const std::string& name);
 
   using OnPiece = absl::FunctionRef<absl::Status(uint32_t shard, storage::Lsn lsn, std::string_view bytes)>;
-  // DataLoss, with the name of the file, if it is damaged or `on_piece` says so.
+  // DataLoss, with the name of the file, if it is damaged or `on_piece` returns DataLoss.
   absl::Status Read(OnPiece on_piece);
 
  private:

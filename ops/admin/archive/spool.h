@@ -22,7 +22,7 @@ class BinSpool {
   BinSpool(std::unique_ptr<ScratchFile> file, size_t bins) : file_(std::move(file)), bins_(bins) {}
 
   absl::Status Append(size_t bin, std::initializer_list<std::string_view> pieces);
-  // Gives a bin from its start, in chunks that never divide what one Append has added.
+  // Reads a bin from its start, in chunks. The bytes of one Append are always in one chunk.
   absl::Status Read(size_t bin, absl::FunctionRef<absl::Status(std::string_view chunk)> on_chunk);
   size_t bins() const { return bins_.size(); }
 

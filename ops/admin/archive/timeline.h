@@ -20,9 +20,9 @@ struct Period {
 // What to take from one chain.
 struct ChainPlan {
   const Chain* chain = nullptr;
-  // By slot: its effects count up to this LSN, at which the shard has lost it. 0: the slot is not taken.
+  // By slot: effects are replayed up to this LSN, at which the slot left the shard. 0: another chain has the slot.
   std::vector<Lsn> limits;
-  // By storage shard: the records before this LSN count whatever their time, because they bring slots to the shard.
+  // By storage shard: the records before this LSN are replayed regardless of time, because they import slots.
   std::vector<Lsn> floors;
 };
 

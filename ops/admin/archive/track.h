@@ -25,14 +25,14 @@ class Track {
 
   const Address& primary() const { return primary_; }
   const std::string& chain_name() const { return chain_name_; }
-  // It archives what the primary has acknowledged by now, if that takes no more than a second, and ends.
+  // Asks the thread to end. It first spends up to a second reading what the primary has acknowledged so far.
   void Stop() { stopping_ = true; }
 
   // Whether the primary has accepted the request.
   bool connected() const { return connected_; }
   // The chain, if it has grown since the last call.
   std::optional<Chain> TakeProgress();
-  // Nothing while it runs. The errors are those of ChangeFeed, or of the store.
+  // The thread's result, once it has ended. Errors come from ChangeFeed or the store.
   std::optional<absl::Status> outcome() const;
 
  private:

@@ -14,7 +14,7 @@ struct Claim {
   Slots open;   // being imported or migrated key by key
   uint64_t epoch = 0;
 
-  // From the text of CLUSTER NODES, which `asked` gave.
+  // Parses the reply of the node at `asked` to CLUSTER NODES.
   static absl::StatusOr<Claim> Parse(std::string_view nodes, const Address& asked);
   // The slots of which the node has every key.
   Slots whole() const { return owned & ~open; }

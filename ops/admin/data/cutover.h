@@ -26,7 +26,7 @@ struct Cutover {
 };
 
 // Requires mirror.complete(). On success the target and its replicas have every write that the source has acknowledged,
-// and the result is for how long it has had to take no writes. After a failure, which is temporary if it is
+// and the result is how long writes have been unavailable. After a failure, which is temporary if it is
 // Unavailable, the source accepts writes again.
 absl::StatusOr<Clock::duration> CutOver(const Cutover& cutover);
 

@@ -27,7 +27,7 @@ class KeyCopier {
         large_(source, &target->primaries()) {}
 
   void MarkChanged(Key key);
-  // The same for the selected keys that a command changes, which the feed has just read.
+  // Marks the selected keys of the command that the feed has just read.
   void MarkChanged(std::vector<Key> keys, const std::string& name, const Words& words, const WriteFeed& feed);
   // Whether Flush is due, to keep memory bounded.
   bool full() const;
@@ -35,7 +35,7 @@ class KeyCopier {
   absl::Status Flush(bool everything);
   // Copies keys that a scan has found.
   absl::Status Copy(std::span<const Key> keys);
-  // The target's copy of these slots cannot be relied on. Returns them, with any others that this affects.
+  // Call when the target's copy of these slots may be wrong. Returns all slots that must be copied again.
   Slots Distrust(const Slots& slots) { return large_.Distrust(slots); }
   void OnOutage() { large_.Abandon(&changed_); }
 

@@ -13,7 +13,7 @@ namespace skein::admin {
 // The bytes of each key, from MEMORY USAGE or, if the servers refuse that, from its length. 0 for a missing key.
 absl::StatusOr<std::vector<uint64_t>> EstimateSizes(Primaries& servers, std::span<const Key> keys);
 
-// The same for ForEachRun. A short collection may have large elements, so few that were not measured share a run.
+// The same for ForEachRun. A short collection may have large elements, so estimates from lengths are raised.
 absl::StatusOr<std::vector<uint64_t>> SizesForRuns(Primaries& servers, std::span<const Key> keys);
 
 }  // namespace skein::admin

@@ -23,13 +23,13 @@ class LargeKeys {
   // The pointers outlive this object.
   LargeKeys(Primaries* source, Primaries* target) : source_(source), target_(target) {}
 
-  // The target has this value, which the source had at this place. The key may be absent.
+  // Starts tracking: the target has the value that the source had at this replication offset. The key may be absent.
   void Track(const Key& key, const KeyValue& value, std::string replication_id, int64_t offset);
   bool Tracks(const Key& key) const { return tracked_.contains(key); }
   void Forget(const Key& key) { tracked_.erase(key); }
   // Forgets the keys of these slots, and of those that may have got wrong elements from them. Returns all of them.
   Slots Distrust(Slots slots);
-  // The key, and the lists between which and it elements move, directly or not. The stream does not name a moved
+  // The key, and all lists that LMOVE connects to it, even indirectly. The stream does not name a moved
   // element, so it is taken from the target's copy of the first list. Both must be tracked from the same offset.
   std::vector<Key> WithPartners(const Key& key);
   bool HasPartners(const Key& key) const { return partners_.contains(key); }
@@ -39,16 +39,16 @@ class LargeKeys {
   bool Follow(const Key& key, const std::string& name, const Words& words, const WriteFeed& feed);
   std::vector<Key> FollowMove(const Key& from, const Key& to, const ListMove& move, const Words& words,
                               const WriteFeed& feed);
-  // False if `to` must be copied. `from` must be in either case.
+  // False if `to` must be copied. `from` must always be copied.
   bool FollowRename(const Key& from, const Key& to, const WriteFeed& feed);
-  // Sends the commands taken. Adds the keys that must be copied to *changed.
+  // Sends the queued commands. Adds the keys that must be copied to *changed.
   absl::Status Flush(KeySet* changed);
   // The same without sending, so that no command waits through an outage.
   void Abandon(KeySet* changed);
 
   size_t queued_bytes() const { return batch_.bytes; }
   uint64_t commands_sent() const { return commands_sent_; }
-  // At least the write commands sent since the last call.
+  // An upper bound on the write commands sent since the last call.
   CallCounts TakeCalls() { return std::exchange(calls_, {}); }
 
  private:
@@ -72,7 +72,7 @@ class LargeKeys {
   void Enlist(const Key& key, const Copy& copy, const Words& words);
   absl::Status Send(KeySet* failed);
   absl::Status CopyExpiries(KeySet* failed);
-  // A command may have found such a key missing, although the source still had it.
+  // Finds keys that may have expired on the target before a command that still found them on the source.
   absl::Status FindExpired(KeySet* failed);
 
   Primaries* const source_;

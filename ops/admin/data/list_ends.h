@@ -1,4 +1,4 @@
-// What is known of a list from a look at both its ends, and from the commands since.
+// Predicts the elements that a list will pop, from a sample of both ends and the commands since.
 #ifndef SKEIN_OPS_ADMIN_DATA_LIST_ENDS_H_
 #define SKEIN_OPS_ADMIN_DATA_LIST_ENDS_H_
 
@@ -16,7 +16,7 @@ class ListEnds {
   // From the replies to LRANGE 0 2*depth and LRANGE -depth -1.
   ListEnds(const Reply& head, const Reply& tail, size_t depth);
 
-  // Takes any command on this list alone. Returns the element that LPOP or RPOP removes last, if that is known.
+  // Applies a single-key command. Returns the element that LPOP or RPOP removes last, if that is known.
   std::optional<std::string> Apply(const Words& words);
   void Push(bool left, std::optional<std::string> element);
 

@@ -28,7 +28,7 @@ class Mirror {
   absl::Status CatchUp(bool everything);
   // Looks for failovers and slot migrations on both sides.
   absl::Status Survey();
-  // Right after Survey. If other clients have written to the target, the copy starts over and this is Unavailable.
+  // Call after Survey. If other clients have written to the target, the copy starts over and this is Unavailable.
   absl::Status CheckTargetUnused();
   // Closes the replication streams, so that the source does not buffer them during an outage.
   void Disconnect();

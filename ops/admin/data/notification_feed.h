@@ -21,7 +21,7 @@ class NotificationFeed {
   // Subscribes. Aborted if the server refuses that.
   static absl::StatusOr<NotificationFeed> Open(const Address& primary, const Access& access);
 
-  // The next changed key. Nothing once all have been returned that had changed before the first call of this series.
+  // The next changed key. Call it until it returns nothing, to get all keys that changed before the first call.
   // After a failure, the feed must be replaced.
   absl::StatusOr<std::optional<Key>> Next();
 

@@ -45,10 +45,10 @@ class Primaries {
   explicit Primaries(Cluster cluster, bool before_7 = false)
       : cluster_(std::move(cluster)), links_(cluster_.access()), before_7_(before_7) {}
 
-  // From now on, scans list only these keys, and databases go by their numbers on the target, also on the source.
+  // From now on, scans list only these keys, and callers use the target's database numbers on both sides.
   void Select(const KeySelection& selection, Side side);
   const KeySelection& selection() const { return selection_; }
-  // The number by which a database of these servers goes. Nothing if it is not selected.
+  // The target's number for a database of these servers. Nothing if it is not selected.
   std::optional<uint32_t> SelectedDb(uint32_t db) const;
   // Key::Text, with the number of the key's database on these servers.
   std::string Describe(const Key& key) const;
@@ -71,7 +71,7 @@ class Primaries {
   // Sends a command to every primary at once. The replies are in the order of all(); an error reply fails the call.
   absl::StatusOr<std::vector<Reply>> CallAll(const Words& words);
 
-  // Those that own slots.
+  // The primaries that own slots.
   const std::vector<Primary>& all() const { return primaries_; }
   // Slots that are being migrated key by key, or that not exactly one primary claims.
   const Slots& unsettled() const { return unsettled_; }

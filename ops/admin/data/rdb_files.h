@@ -39,17 +39,17 @@ class RdbFiles {
   static absl::StatusOr<RdbFiles> Open(std::span<const std::string> operands, const Arguments& arguments,
                                        Output* output);
 
-  // An unsupported key outside the selection is no obstacle.
+  // Unsupported keys outside the selection are ignored.
   void Select(const KeySelection& selection) { selection_ = selection; }
   const KeySelection& selection() const { return selection_; }
-  // Skein has held all values, as it has those of a backup, so large ones need not be decoded to check them.
+  // Declares that all values come from Skein, so that large ones need not be decoded to see if they are supported.
   void set_from_skein(bool from_skein) { from_skein_ = from_skein; }
 
   // Checks every byte. Lists skipped keys and other doubts as warnings. Counts only the selected keys.
   absl::StatusOr<RdbContents> Verify() const;
-  // Refuses files that are only some of those that a manifest in their folder lists.
+  // Fails if the files are an incomplete subset of a backup, according to the manifest in their folder.
   absl::Status CheckNoPartMissing() const;
-  // Shows all files to the visitor, in order, under a progress bar. A failure of the visitor keeps its code.
+  // Passes all files to the visitor, in order, under a progress bar. A failure of the visitor keeps its code.
   absl::Status Read(std::string_view label, storage::RdbVisitor* visitor) const;
 
   size_t size() const { return inputs_.size(); }

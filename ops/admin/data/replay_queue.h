@@ -21,7 +21,7 @@ class ReplayQueue {
  public:
   // `needs_result`: an empty reply means that the command has not had its effect.
   void Add(const Key& key, const Words& words, bool needs_result = false);
-  // Pushes the element that the command added last pops from another list, which may be on another node.
+  // Pushes the element that the previously added command pops from another list, which may be on another node.
   void AddPushOfPopped(const Key& key, std::string_view push);
   // The target must accept both keys in one command.
   void AddRename(const Key& from, const Key& to);
@@ -50,7 +50,7 @@ class ReplayQueue {
   // Divides the steps into pipelines. A push that lacks its element comes a round after the pop, and holds up only the
   // commands of its own key.
   std::vector<std::vector<size_t>> Rounds() const;
-  // Supplies the elements that the ends of the lists show. Otherwise, moves back and forth would each take a round.
+  // Fills in popped elements in advance, using ListEnds, so that moves between lists need no round trip each.
   absl::Status PredictElements(Primaries& target);
 
   std::vector<Step> steps_;

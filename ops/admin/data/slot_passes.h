@@ -11,8 +11,8 @@
 
 namespace skein::admin {
 
-// A pass scans the target for keys that the source lacks, and then the source. Keys that change meanwhile are the
-// copier's business.
+// A pass scans the target for keys that the source lacks, and then the source. Keys that change meanwhile are left
+// to KeyCopier.
 class SlotPasses {
  public:
   enum class Phase : uint8_t { kCopying, kVerifying, kWaiting, kDone };
@@ -23,12 +23,12 @@ class SlotPasses {
 
   // These slots must be copied again.
   void Invalidate(const Slots& slots);
-  // True starts the verification of all slots anew. False ends it, and leaves it out after later copies.
+  // True restarts the verification of all slots. False stops it, also for slots that are copied later.
   void SetVerifying(bool verifying);
   // Handles one batch of keys. Call it only when the copier has caught up. After a failure, it can be called again.
   absl::Status Step();
 
-  // kWaiting: the remaining slots are unsettled.
+  // kWaiting: the remaining slots are being migrated, or have no single owner.
   Phase phase() const;
   const Slots& uncopied() const { return uncopied_; }
   // Of the current pass.

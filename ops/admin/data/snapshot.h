@@ -29,7 +29,7 @@ class SlotWatch {
 };
 
 // Writes the file `name`, unless the result has no slots. Its slots are those of `wanted` that did not move while the
-// node took the snapshot. `progress` is told of each further number of bytes received.
+// node took the snapshot. `progress` is called with the size of each piece received.
 absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& access, bool clustered, const Slots& wanted,
                                         BackupWriter& writer, const std::string& name,
                                         const std::function<void(uint64_t)>& progress);

@@ -22,7 +22,7 @@ class TargetLock {
   // For every new connection, before it is used. FailedPrecondition if another tool has the node. If the user may not
   // set or list names, it warns and succeeds.
   absl::Status Acquire(Connection& connection);
-  // Call once all primaries are locked. After a reconnect, Acquire then outlasts a tool that is only starting.
+  // Call once all primaries are locked. After a reconnect, Acquire then waits for a tool that is starting to give up.
   void set_established() { established_ = true; }
 
  private:

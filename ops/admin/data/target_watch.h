@@ -19,7 +19,7 @@ class TargetWatch {
 
   // Starts counting on primaries that are new, or have restarted.
   void NotePrimaries();
-  // The write commands that have run more often than `own` explains. Both cover the time from the previous call to the
+  // The write commands that have run more often than `own` counts. Both cover the time from the previous call to the
   // target's last Refresh.
   std::vector<std::string> TakeForeign(CallCounts own);
 

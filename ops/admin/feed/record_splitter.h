@@ -17,13 +17,13 @@ class RecordSplitter {
  public:
   using OnRecord = absl::FunctionRef<absl::Status(const storage::RecordHeader& header, std::string_view body)>;
 
-  // With `skip_single_slot`, records about one slot are passed over without being held in memory.
+  // With `skip_single_slot`, records that affect only one slot are skipped without being held in memory.
   explicit RecordSplitter(storage::Lsn start, bool skip_single_slot = false)
       : next_(start), skip_single_slot_(skip_single_slot) {}
 
   // DataLoss if the bytes are not consecutive records, and Unimplemented for those of a newer release.
   absl::Status Add(std::string_view bytes, OnRecord on_record);
-  // During `on_record`, what holds a large body.
+  // During `on_record`, the storage of the body if it is large.
   const SpooledBytes& spooled() const { return partial_; }
 
  private:

@@ -53,7 +53,7 @@ class CredentialCache {
   // Renews temporary keys before they expire. If that fails, it returns them for as long as they are valid. Unavailable
   // if another attempt may succeed.
   absl::StatusOr<Credentials> Get();
-  // Forgets keys that the store has called expired. False if there can be no others.
+  // Forgets keys that the store has rejected as expired. False if they cannot be renewed.
   bool Reject(const Credentials& expired);
 
  private:

@@ -14,7 +14,7 @@
 
 namespace skein::admin {
 
-// What is unknown is not compared.
+// For comparing backups. Unknown fields are ignored.
 struct BackupSize {
   std::optional<uint64_t> keys = {};
   std::optional<uint64_t> bytes = {};

@@ -31,7 +31,7 @@ class FileWriter {
   virtual absl::Status Finish() = 0;
 };
 
-// Errors are never Unavailable: what can be retried has been.
+// Errors are never Unavailable: temporary failures have already been retried.
 class BackupWriter {
  public:
   virtual ~BackupWriter() = default;
@@ -48,7 +48,7 @@ class BackupWriter {
 
   // Makes these finished files a complete backup. It may have done so even if it fails.
   virtual absl::Status Commit(const std::vector<std::string>& names, std::string_view manifest) = 0;
-  // Instead of Commit. What it cannot delete is harmless without a manifest.
+  // Deletes the files instead of committing them. Any that remain are harmless without a manifest.
   virtual void Discard(const std::vector<std::string>& names) = 0;
 };
 
