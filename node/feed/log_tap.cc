@@ -77,6 +77,8 @@ absl::Status LogTap::Attach(LoopReplication& loop, const std::optional<FeedPosit
   if (!loop.config().appendonly || !node_->data().logged()) log.KeepBacklog(BacklogOfShard(loop.config()));
   log.Kick();
   if (log.backlog() != nullptr) cursor_ = log.backlog()->Pin(lsn_);
+  // The first checkpoint can only be restored if the slots are known from before its time.
+  loop.slot_journal().Note(loop.home());
   goal_ = {log.history().back(), lsn_};
   replacements_ = loop.exports().replacements();
   data_bytes_ = host.shard()->memory().live;
