@@ -7,6 +7,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <fstream>
@@ -143,15 +144,16 @@ SpillingHeap::~SpillingHeap() {
 }
 
 void SpillingHeap::LimitMappedPages() {
-  constexpr int64_t kMaxMappedBytes = int64_t{8} << 20;
+  constexpr int64_t kMaxMappedBytes = int64_t{8} << 20, kMaxRise = int64_t{256} << 10;
   constexpr std::chrono::milliseconds kInterval(1);
   std::ifstream statm("/proc/self/statm");
-  int64_t limit = 0;
+  int64_t limit = ResidentFileBytes(statm) + kMaxMappedBytes;
   const storage::MutexLock lock(&mutex_);
   while (!stopping_) {
     if (ResidentFileBytes(statm) > limit) {
       ScratchFile::ReleaseMappedPages();
-      limit = ResidentFileBytes(statm) + kMaxMappedBytes;
+      // What remains is code, which grows slowly, and pages that the other thread has already mapped again.
+      limit = std::min(ResidentFileBytes(statm) + kMaxMappedBytes, limit + kMaxRise);
     }
     wake_.WaitUntil(&mutex_, std::chrono::steady_clock::now() + kInterval);
   }
