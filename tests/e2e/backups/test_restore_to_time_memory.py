@@ -1,7 +1,9 @@
 """backup --follow and restore --to-time keep on disk what would make their memory grow."""
 
+import os
 import pathlib
 import random
+import subprocess
 from typing import Any
 
 import pytest
@@ -10,10 +12,11 @@ from benchmarks.mixed_data import FAR_FUTURE_MS
 from conftest import skein_only
 from support import harness, random_writes
 from support.admin_tool import Factory, at
-from support.buckets import peak_megabytes, peak_so_far
+from support.buckets import peak_so_far
 from support.followers import Follower, restore, standalone
 from support.imports import call_all
 from support.retention import moment
+from support.spilling import staying_small
 
 pytestmark = skein_only
 
@@ -23,18 +26,19 @@ def source(make_node: Factory) -> harness.Node:
     return standalone(make_node, appendonly="yes", enable_debug_command="yes")
 
 
-def restore_in_place(node: harness.Node, follower: Follower) -> tuple[int, int]:
-    """Checks that restoring the present changes nothing. Returns the peak MiB of following and of restoring."""
+def restore_in_place(node: harness.Node, follower: Follower) -> int:
+    """Checks that restoring the present changes nothing, and takes little memory. Returns the follower's peak MiB."""
     end, digest = moment(), node.call("DEBUG", "DIGEST")
     follower.await_archived(end)
     following = peak_so_far(follower.process.pid)
     follower.stop()
     node.call("FLUSHALL")
-    restoring = peak_megabytes("restore", follower.place, at(node), "--to-time", str(end))
+    command = [harness.admin_binary(), "restore", follower.place, at(node), "--to-time", str(end)]
+    with subprocess.Popen(command) as tool, staying_small(tool.pid):
+        assert tool.wait() == 0
     assert node.call("DEBUG", "DIGEST") == digest
     node.call("FLUSHALL")
-    print("peak MiB:", following, restoring)
-    return following, restoring
+    return following
 
 
 @pytest.mark.unsanitized
@@ -51,7 +55,7 @@ def test_memory_stays_level_at_ten_times_the_data(source: harness.Node, follow: 
                 if renamed:  # which puts all these keys into one bin
                     client.call("RENAME", "draft", index)
         peaks.append(restore_in_place(source, follower))
-    assert all(large < small + 25 for small, large in zip(*peaks)), peaks
+    assert peaks[1] < peaks[0] + 25
 
 
 @pytest.mark.unsanitized
@@ -62,15 +66,50 @@ def test_whole_values_are_not_held(source: harness.Node, follow: Factory, tmp_pa
     source.call("MSET", "string", megabyte * 90, "of another slot", 1)
     source.call("RESTORE", "restored", 0, source.call("DUMP", "list"))
     call_all(source, "RENAME list renamed", "EXPIRE string 5000", "MOVE restored 1")
-    assert max(restore_in_place(source, follower)) < 70
+    assert restore_in_place(source, follower) < 70
 
 
 @pytest.mark.unsanitized
-def test_edited_values_are_held_one_at_a_time(source: harness.Node, follow: Factory, tmp_path: pathlib.Path) -> None:
-    source.call("RPUSH", "first", *[random.randbytes(100_000)] * 900)
-    follower = follow(source, tmp_path / "archive")
-    call_all(source, "COPY first second", "RPUSH first a", "LPOP second")
-    assert max(restore_in_place(source, follower)) < 90 + 70
+@pytest.mark.parametrize("commands", [
+    ["RPUSH k @", "COPY k copy", "LINSERT k BEFORE @ a", "LPOP copy"],
+    ["APPEND k @", "SETRANGE k 5 x", "BITOP NOT inverse k"],
+    ["HSET k # @", "HPEXPIREAT k %d FIELDS 1 7" % FAR_FUTURE_MS, "RENAME k renamed"],
+    ["XADD k * f @", "XGROUP CREATE k g 0", "XREADGROUP GROUP g c COUNT 2 STREAMS k >"],
+    ['JSON.SET doc $.f# "@"', "JSON.DEL doc $.f7"],
+], ids=["list", "string", "hash", "stream", "document"])
+def test_edited_values_are_not_held(source: harness.Node, follow: Factory, tmp_path: pathlib.Path,
+                                    commands: list[str]) -> None:
+    """The first command builds a value of 90 MB, half of it after the snapshot."""
+    piece = random.randbytes(50_000).hex()
+    with source.client() as client:
+        client.call("JSON.SET", "doc", "$", "{}")
+        for index, command in enumerate(commands[:1] * 900 + commands[1:]):
+            if index == 450:
+                follower = follow(source, tmp_path / "archive")
+            client.call(*(word.replace("#", str(index)).replace("@", piece) for word in command.split()))
+    assert restore_in_place(source, follower) < 70
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
+def test_a_full_temporary_folder_stops_only_a_restore(source: harness.Node, follow: Factory, tmp_path: pathlib.Path,
+                                                      monkeypatch: pytest.MonkeyPatch) -> None:
+    scratch, value = tmp_path / "scratch", random.randbytes(5 << 20)
+    scratch.mkdir()
+    harness.run(["mount", "-t", "tmpfs", "-o", "size=2m", "skein-test", scratch])
+    try:
+        monkeypatch.setenv("TMPDIR", str(scratch))
+        follower = follow(source, tmp_path / "archive")
+        source.call("MSET", "large", value, "k", "old")
+        end = moment()
+        follower.await_archived(end)
+        follower.stop()
+        source.call("MSET", "large", "", "k", "new")
+        assert "set TMPDIR" in restore(follower.place, end, source, code=1)
+        assert source.call("GET", "k") == b"new" and not list(scratch.iterdir())
+    finally:
+        harness.run(["umount", "--lazy", scratch])
+    restore(follower.place, end, source)
+    assert source.call("MGET", "large", "k") == [value, b"old"]
 
 
 def test_key_commands_apply_to_values_on_disk(source: harness.Node, make_node: Factory, follow: Factory,
@@ -109,9 +148,11 @@ def test_every_type_survives_a_bin_that_overflows(source: harness.Node, make_nod
         for _ in range(3):
             writer.write(1500)
             # Keys of the same name share a bin, whatever their database.
-            names = {key[1] for key in random_writes.picture(source) if key != "libraries"} | set(range(400))
+            names = {key[1] for key in random_writes.picture(source) if key != "libraries"} | set(range(800))
             client.call("SET", "ballast", random.randbytes(60_000))
-            client.pipeline([*(["COPY", "ballast", name] for name in names), ["FLUSHDB"]])
+            client.pipeline([["COPY", "ballast", name] for name in names])
+            client.pipeline([["SETRANGE", name, 0, "unshared"] for name in names])
+        client.call("FLUSHDB")
     writer.close()
     end = moment()
     follower.stop()

@@ -13,6 +13,7 @@ from support.buckets import peak_so_far
 from support.import_sources import single
 from support.imports import call_all, empty_target, every_peer
 from support.module_source import ModuleSource
+from support.spilling import staying_small
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -219,6 +220,27 @@ def test_memory_does_not_depend_on_the_size_of_a_value(make_node: Factory, start
     assert tool.cut_over()["keys_verified"] >= 2 and peak < 70
     same = content([source]) == content([target])
     assert same
+
+
+@pytest.mark.unsanitized
+@pytest.mark.parametrize("kind", [pytest.param("stream", marks=pytest.mark.extras), "document", "filter"])
+def test_values_are_not_held_while_they_are_checked(make_node: Factory, start_import: Factory, kind: str) -> None:
+    # The two sides serialize the value differently, so that it must be decoded.
+    source = single(make_node, "redis") if kind == "stream" else empty_target(make_node)
+    source.call("CONFIG", "SET", "rdbcompression", "no")
+    target, piece = empty_target(make_node), "x" * 100_000
+    with source.client() as client:
+        if kind == "stream":
+            client.pipeline([["XADD", "k", "*", "f", piece]] * 900)
+        elif kind == "document":
+            client.pipeline([["JSON.SET", "k", "$", "[]"], *[["JSON.ARRAPPEND", "k", "$", '"%s"' % piece]] * 900])
+        else:
+            client.call("BF.RESERVE", "k", 0.001, 45_000_000)
+            client.call("BF.MADD", "k", *range(20_000))
+    tool = start_import(source, target)
+    with staying_small(tool.process.pid):
+        tool.await_line("In sync")
+    assert tool.cut_over()["keys_verified"] == 1
 
 
 @pytest.mark.extras
