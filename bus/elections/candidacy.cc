@@ -51,7 +51,7 @@ Candidacy::Candidacy(const NodeTable* table, const Electorate* electorate, Promi
       out_(out) {}
 
 std::string Candidacy::WhyNotStand(const Node& primary) const {
-  if (own_->record.no_failover()) return "cluster-replica-no-failover is set, or replica-priority is 0";
+  if (own_->record().no_failover()) return "cluster-replica-no-failover is set, or replica-priority is 0";
   if (primary.owner() && electorate_->Voters(&primary) - 1 < electorate_->Quorum(&primary)) {
     return absl::StrCat("without its primary ", electorate_->Voters(&primary) - 1, " of ",
                         electorate_->Voters(&primary), " voters are left, which is no majority");
@@ -185,7 +185,8 @@ void Candidacy::Stand(Node* primary) {
     e.primary_lease_ms = promises_->ReliedOnUntil(*primary);
   }
   ask_epoch_ = e.epoch;
-  own_->dirty = dirty_->publish = true;
+  own_->ScheduleWrite();
+  dirty_->publish = true;
 }
 
 void Candidacy::AskForVotes(uint64_t epoch) {

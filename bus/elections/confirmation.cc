@@ -99,7 +99,7 @@ void Confirmer::AskBack(Node* from, proto::Heartbeat* pong) {
 
 void Confirmer::Answered(Node* from, const proto::Heartbeat& pong) {
   // It counts only of those who know that we are a primary.
-  if (!pong.withheld() && self()->record().primary() && pong.your_version() >= own_.primary_since) {
+  if (!pong.withheld() && self()->record().primary() && pong.your_version() >= own_.primary_since()) {
     table_.agreed_ms(*from) = from->ping_sent_ms;
     from->received_version = pong.your_version();
     if (!pong.no_mandate()) table_.confirmed_ms(*from) = from->ping_sent_ms;
@@ -138,7 +138,8 @@ void Confirmer::Answer(Node* from, LinkId link, uint64_t seq, proto::Heartbeat* 
   const bool writes = from->owner() || from->record().imports();
   pong->set_lasting(writes && pong->durable() && !promises_.VotedForRival(*from));
   // It could not be given when this node stood down.
-  own_.dirty |= right_.ToBeYielded(self()->id()) && self()->record().primary_id == from->id() && MayYieldTo(*from);
+  if (right_.ToBeYielded(self()->id()) && self()->record().primary_id == from->id() && MayYieldTo(*from))
+    own_.ScheduleWrite();
   // Owners that do not know this node as a voter would not wait for the end of its promise.
   const bool unknown = electorate_.Joins() && !from->record().own_electorate;
   pong->set_no_mandate(unknown || !rules_.MayVoteAbout(*from));
@@ -180,14 +181,13 @@ void Confirmer::UpdateLease() {
     // A target without slots now needs a lease. Answers from before its import promised nothing.
     for (const auto& node : table_.all()) {
       const bool by_vote = table_.confirmed_ms(*node) > table_.agreed_ms(*node);
-      if (!by_vote && node->received_version < own_.primary_since) table_.confirmed_ms(*node) = 0;
+      if (!by_vote && node->received_version < own_.primary_since()) table_.confirmed_ms(*node) = 0;
     }
   }
   bool changed = lease_.Update(rules_.LeaseTerms());
   // A lower timeout applies here before any voter is told.
-  if (timeout() < own_.record.lease_ms() && own_.closing.none() && lease_.MayShorten(timeout())) {
-    own_.record.set_lease_ms(static_cast<uint32_t>(timeout()));
-    own_.Changed();
+  if (timeout() < own_.record().lease_ms() && own_.slots().closing().none() && lease_.MayShorten(timeout())) {
+    own_.SetLeaseDuration(static_cast<uint32_t>(timeout()));
     lease_.SetDuration(std::min(timeout(), lease_.duration_ms()));
     changed |= lease_.Update(rules_.LeaseTerms());
   }

@@ -26,7 +26,7 @@ void DiskFailover::OnDataPlane(const DataPlaneEvent& event) {
     offset_at_fault_ = copies::OffsetOf(data_.positions);
     next_offer_ms_ = now() + timeout();
     offers_ = 0;
-    own_.dirty |= self()->serves_keys();  // shows whether this node could still save a vote
+    if (self()->serves_keys()) own_.ScheduleWrite();  // shows whether this node could still save a vote
   }
 }
 

@@ -32,7 +32,7 @@ void Elections::Tend(Phase phase) {
 bool Elections::Calm() const {
   return voter_.waiting() == 0 && !candidacy_.active() && !failover_.requested() && !failover_.freezing() &&
          !failover_.handing_over() && electorate_.past().empty() && electorate_.owners() > kFewOwners &&
-         right_.established() && own_.transfers.empty() && !commit_.any_transferring();
+         right_.established() && own_.transfers().empty() && !commit_.any_transferring();
 }
 
 bool Elections::OnMessage(Node* from, const proto::BusMessage& message) {
@@ -75,14 +75,13 @@ bool Elections::OnOperator(const OperatorEvent& event) {
 bool Elections::AddSlots(uint64_t request, const SlotSet& slots) {
   for (uint32_t s = 0; s < kSlots; ++s) {
     if (!slots[s]) continue;
-    own_.importing.erase(static_cast<uint16_t>(s));
+    own_.StopImporting(static_cast<uint16_t>(s));
     if (slots_.overrides.contains(static_cast<uint16_t>(s))) {
       ownership_.SetOverride(static_cast<uint16_t>(s), self()->id(), kUnassignMs);
     }
   }
-  own_.claims |= slots;
-  for (Closing& closing : own_.closings) closing.slots &= ~slots;  // taken back before they were gone
-  own_.closing &= ~slots;
+  own_.CancelRelease(slots);
+  own_.Claim(slots);
   dirty_.owners = true;
   own_.WaitDurable(request);
   return true;
@@ -142,7 +141,8 @@ bool Elections::Synced() const {
 // A replica stays with its group: it follows whoever took its primary's place, and never another replica.
 // So does a primary without slots: its successor may have none either, before or after a migration.
 void Elections::TendRole() {
-  if (own_.started() && self()->record().primary() && own_.record.primary_id().empty() && own_.claims.none()) {
+  if (own_.started() && self()->record().primary() && own_.record().primary_id().empty() &&
+      own_.slots().claimed().none()) {
     if (Node* successor = rules_.SuccessorOf(*self())) {
       right_.Replaced(self()->id());
       roles_.Follow(successor, "it was elected in the place of this node");
@@ -150,7 +150,7 @@ void Elections::TendRole() {
     return;
   }
   Node* primary = own_.PrimaryIn(table_);
-  if (primary == nullptr || promotion_.pending() || own_.record.primary_id() != primary->id().bytes()) return;
+  if (primary == nullptr || promotion_.pending() || own_.record().primary_id() != primary->id().bytes()) return;
   if (!primary->record().primary()) {
     Node* next = table_.PrimaryOf(*primary);
     if (next != nullptr && !next->self && next->record().primary()) {
@@ -167,9 +167,9 @@ void Elections::TendRole() {
     if (Node* next = rules_.SuccessorOf(*primary))
       return roles_.Follow(next, absl::StrCat("it has taken over from ", Name(*primary)));
   }
-  if (own_.record.shard_id() != primary->record().shard_id.bytes()) {
-    own_.record.set_shard_id(primary->record().shard_id.Bytes());
-    own_.Changed();
+  if (own_.record().shard_id() != primary->record().shard_id.bytes()) {
+    own_.MoveToShard(primary->record().shard_id);
+    own_.ScheduleWrite();
   }
 }
 
@@ -177,8 +177,8 @@ void Elections::TendRole() {
 // each by its rank, so that all who see the same collision choose different epochs at once.
 void Elections::ResolveCollision() {
   uint64_t epoch = self()->record().config_epoch;
-  if (!self()->record().primary() || own_.claims.none() || own_.closing.any() || !own_.started() ||
-      own_.record.config_epoch() != epoch) {
+  if (!self()->record().primary() || own_.slots().claimed().none() || own_.slots().closing().any() || !own_.started() ||
+      own_.record().config_epoch() != epoch) {
     return;
   }
   uint64_t above = 0;

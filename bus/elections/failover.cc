@@ -56,13 +56,13 @@ std::string ManualFailover::WhyRefused(FailoverKind kind, const Node& primary) c
 }
 
 void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
-  if (own_->record.primary_id().empty())
+  if (own_->record().primary_id().empty())
     return out_->Fail(request, "ERR You should send CLUSTER FAILOVER to a replica");
   Node* primary = own_->PrimaryIn(*table_);
   if (primary == nullptr) return out_->Fail(request, "ERR I'm a replica but my master is unknown to me");
   const bool lost_data = c.kind == FailoverKind::kPrimaryLostData;
   if (lost_data && (by_hand_.until_ms != 0 || candidacy_->open())) return out_->Reply(request);
-  if (lost_data && own_->record.no_failover())
+  if (lost_data && own_->record().no_failover())
     return out_->Fail(request, "ERR cluster-replica-no-failover is set, or replica-priority is 0");
   if (lost_data && candidacy_->DefersToSibling(*primary)) return out_->Reply(request);
   const bool agreed = c.kind == FailoverKind::kAgreed || lost_data;
@@ -286,8 +286,8 @@ void ManualFailover::Tend() {
     if (replica != nullptr && clock_.now() < freeze_.until_ms && MustAbstain(*replica)) SendFrozen(*replica);
   }
   // The freeze of imported slots lasts until the new role is durable.
-  bool primary =
-      (own_->record.primary_id().empty() && own_->claims.any()) || !table_->self()->record().importing.empty();
+  bool primary = (own_->record().primary_id().empty() && own_->slots().claimed().any()) ||
+                 !table_->self()->record().importing.empty();
   if (freeze_.until_ms != 0 && (!primary || FreezeIsOver())) {
     // Without slots there is nothing to be frozen; and it must not outlive a way back.
     out_->Add(FreezeWritesEffect{0});
@@ -304,7 +304,7 @@ void ManualFailover::Tend() {
         out_->Reply(hand_over_.request);
         hand_over_ = {};
       }
-    } else if (!own_->record.primary_id().empty() && !over) {
+    } else if (!own_->record().primary_id().empty() && !over) {
       // Not yet durable.
     } else if (to == nullptr || to->link() == 0) {
       // It is stopping as well, say: when all are, nobody waits for anybody.

@@ -24,14 +24,14 @@ OwnElectorate::OwnElectorate(NodeTable* table, Electorate* electorate, const Lea
       out_(out) {}
 
 void OwnElectorate::Tend() {
-  if (electorate_->DropPast(own_->durable == nullptr ? 0 : own_->durable->version())) {
+  if (electorate_->DropPast(own_->durable() == nullptr ? 0 : own_->durable()->version())) {
     dirty_->lease = dirty_->state = true;
     commit_->SayRecordsKept();
   }
-  if (!table_->self()->owner() || promotion_->pending() || !own_->record.primary_id().empty()) return;
+  if (!table_->self()->owner() || promotion_->pending() || !own_->record().primary_id().empty()) return;
   // A new owner does not count as a voter yet.
   const auto joins = [](const Node* node) { return node->owner() && Joining(node->record()); };
-  if (own_->record.own_electorate() && std::ranges::any_of(commit_->Transferring(), joins)) return;
+  if (own_->record().own_electorate() && std::ranges::any_of(commit_->Transferring(), joins)) return;
   // A predecessor is about to become a replica, and then remains a voter.
   const auto steps_down = [&](const NodeId& id) {
     const Node* const node = table_->Find(id);
@@ -41,38 +41,34 @@ void OwnElectorate::Tend() {
   if (std::ranges::any_of(table_->self()->record().witnesses, steps_down)) return;
   Electorate::Choice choice = electorate_->Choose();
   if (choice.own) {
-    if (choice.lonely && !lonely_ && !own_->record.wants_quorum()) {
+    if (choice.lonely && !lonely_ && !own_->record().wants_quorum()) {
       out_->Note(EventKind::kElection,
                  "a single replica cannot distinguish a failed primary from a network partition: no failover without a "
                  "third node");
     }
     lonely_ = choice.lonely;
   }
-  std::vector<NodeId> said;
-  for (const std::string& bytes : own_->record.witnesses()) said.push_back(*NodeId::FromBytes(bytes));
-  if (choice.own == own_->record.own_electorate() && said == choice.witnesses) return;
+  std::vector<NodeId> said = own_->Witnesses();
+  if (choice.own == own_->record().own_electorate() && said == choice.witnesses) return;
   // Who is not confirmed by those of now may have been replaced, and does not know who decides.
   if (electorate_->past().size() >= kMaxPastElectorates || lease_->Count(rules_->LeaseTerms()) <= clock_.now() ||
       !Confirmed(choice))
     return;
   // Candidates may count the voters of this record or of the one before, and their majorities must intersect.
-  if (choice.own && own_->record.own_electorate()) {
+  if (choice.own && own_->record().own_electorate()) {
     if (table_->self()->record().witnesses != said || electorate_->Dismisses()) return;
     // An electorate of two tolerates no failure, so it is skipped in both directions.
     if (!said.empty() && !choice.witnesses.empty()) choice.witnesses = NextStep(said, choice.witnesses);
     if (!said.empty() && (!Confirmed(choice) || !commit_->CommitRecord())) return;
   }
   // Before the first of them, any two primaries may have thought that they decide.
-  if (!own_->record.own_electorate()) {
+  if (!own_->record().own_electorate()) {
     for (const auto& node : table_->all()) {
       if (!node->self && node->record().primary() && !node->record().claims.empty()) said.push_back(node->id());
     }
   }
-  if (said.size() >= kFewOwners) electorate_->AddPast({std::move(said), own_->record.version() + 1});
-  own_->record.set_own_electorate(choice.own);
-  own_->record.clear_witnesses();
-  for (const NodeId& id : choice.witnesses) own_->record.add_witnesses(id.Bytes());
-  own_->Changed();
+  if (said.size() >= kFewOwners) electorate_->AddPast({std::move(said), own_->record().version() + 1});
+  own_->SetElectorate(choice.own, choice.witnesses);
 }
 
 // Adds or removes one voter. Adding first keeps a failover possible in between.
@@ -100,11 +96,10 @@ void OwnElectorate::Count() {
   const std::vector<uint16_t>& voters = electorate_->own_voters();
   const auto left = [&](uint16_t place) { return !table_->At(place)->owner(); };
   if (gaps && electorate_->past().size() < kMaxPastElectorates && std::ranges::any_of(voters, left)) {
-    own_->record.set_version(own_->record.version() + 1);  // what they have agreed to before does not count
-    PastElectorate past{{}, own_->record.version()};
+    own_->SkipVersions(1);  // what they have agreed to before does not count
+    PastElectorate past{{}, own_->record().version()};
     for (uint16_t place : voters) past.others.push_back(table_->At(place)->id());
     electorate_->AddPast(std::move(past));
-    own_->Changed();
   }
   electorate_->Count();
 }
@@ -114,12 +109,12 @@ void OwnElectorate::Count() {
 // That is unnecessary if no electorate depends on who the owners are.
 bool OwnElectorate::KeepPresentOwners(const SlotSet& taken) {
   const auto counts_owners = [](const auto& node) { return node->owner() && !node->record().own_electorate; };
-  if (own_->record.own_electorate()) {
+  if (own_->record().own_electorate()) {
     if (!Joining(table_->self()->record())) return true;
     const bool few = slots_->unassigned == 0 && electorate_->OwnersAfterTaking(taken) <= kFewOwners;
     if (few && std::ranges::none_of(table_->all(), counts_owners)) return true;
   }
-  PastElectorate past{{}, own_->record.version() + 1};
+  PastElectorate past{{}, own_->record().version() + 1};
   for (const auto& node : table_->all()) {
     if (!node->self && node->owner() && !Joining(node->record())) past.others.push_back(node->id());
   }
@@ -131,25 +126,24 @@ bool OwnElectorate::KeepPresentOwners(const SlotSet& taken) {
 // One or two owners are no majority without each other, so a node that will be one of them names its witnesses in
 // advance. It can then be replaced, and outlive the source, at every step of the transfer.
 void OwnElectorate::NameWitnessesFor(const SlotSet& incoming) {
-  if (own_->record.own_electorate() || slots_->unassigned != 0 || electorate_->OwnersAfterTaking(incoming) > kFewOwners)
+  if (own_->record().own_electorate() || slots_->unassigned != 0 ||
+      electorate_->OwnersAfterTaking(incoming) > kFewOwners)
     return;
-  for (const NodeId& id : electorate_->WitnessesForTransfer()) own_->record.add_witnesses(id.Bytes());
-  own_->record.set_own_electorate(own_->record.witnesses_size() != 0);
+  std::vector<NodeId> witnesses = own_->Witnesses();
+  std::ranges::copy(electorate_->WitnessesForTransfer(), std::back_inserter(witnesses));
+  own_->SetElectorate(!witnesses.empty(), witnesses);
 }
 
 bool OwnElectorate::BeginFirstImport(const SlotSet& incoming) {
   // From now on the owners may replace this node. What they have answered so far has promised nothing.
-  if (own_->record.witnesses_size() >= static_cast<int>(kFewOwners)) {
+  if (own_->record().witnesses_size() >= static_cast<int>(kFewOwners)) {
     // Its last witnesses may have elected a successor that no owner knows of.
     if (electorate_->past().size() >= kMaxPastElectorates) return false;
-    PastElectorate past{{}, own_->record.version() + 1};
-    for (const std::string& bytes : own_->record.witnesses()) past.others.push_back(*NodeId::FromBytes(bytes));
-    electorate_->AddPast(std::move(past));
+    electorate_->AddPast({own_->Witnesses(), own_->record().version() + 1});
   }
-  own_->record.set_own_electorate(false);
-  own_->record.clear_witnesses();
+  own_->SetElectorate(/*own=*/false, {});
   NameWitnessesFor(incoming);
-  own_->primary_since = own_->record.version() + 1;
+  own_->RequireConfirmationOf(own_->record().version() + 1);
   for (const auto& node : table_->all()) table_->confirmed_ms(*node) = table_->agreed_ms(*node) = 0;
   return true;
 }
@@ -160,7 +154,7 @@ bool OwnElectorate::AnotherJoins(const Node& target) const {
   return std::ranges::any_of(commit_->Transferring(), [&](const Node* node) {
     if (node == &target || !Joining(node->record())) return false;
     return std::ranges::any_of(node->record().transfers, [&](const Transfer& theirs) {
-      const Transfer* const ours = FindTransfer(own_->transfers, theirs.id);
+      const Transfer* const ours = FindTransfer(own_->transfers(), theirs.id);
       if (ours != nullptr && ours->stage == TransferStage::kGiven) return true;
       return node->owner() && theirs.stage == TransferStage::kTaken;
     });
@@ -171,10 +165,8 @@ bool OwnElectorate::AnotherJoins(const Node& target) const {
 // many votes as before or one less, and never fewer than a majority of itself.
 void OwnElectorate::Remove(const NodeId& gone) {
   dirty_->state |= electorate_->LeavePast(gone);
-  std::vector<std::string> witnesses(own_->record.witnesses().begin(), own_->record.witnesses().end());
-  if (std::erase(witnesses, gone.Bytes()) == 0) return;
-  own_->record.mutable_witnesses()->Assign(witnesses.begin(), witnesses.end());
-  own_->Changed();
+  std::vector<NodeId> witnesses = own_->Witnesses();
+  if (std::erase(witnesses, gone) != 0) own_->SetElectorate(own_->record().own_electorate(), witnesses);
 }
 
 // Whether those who are to decide confirm this node already, so that it need not stop in between. Asks those who do

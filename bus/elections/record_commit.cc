@@ -24,7 +24,7 @@ RecordCommit::RecordCommit(const NodeTable* table, const Electorate* electorate,
 
 bool RecordCommit::CommitRecord() {
   const Record& said = table_->self()->record();
-  if (said.transfers != own_->transfers || said.reserved_epoch != own_->record.reserved_epoch()) return false;
+  if (said.transfers != own_->transfers() || said.reserved_epoch != own_->record().reserved_epoch()) return false;
   return CommitVersion(said.version);
 }
 
@@ -157,7 +157,7 @@ void RecordCommit::FindTransferring() {
 }
 
 void RecordCommit::ForgetEndedTransfers() {
-  std::erase_if(given_since_, [&](const auto& g) { return FindTransfer(own_->transfers, g.first) == nullptr; });
+  std::erase_if(given_since_, [&](const auto& g) { return FindTransfer(own_->transfers(), g.first) == nullptr; });
 }
 
 }  // namespace skein::bus

@@ -33,14 +33,14 @@ void SlotTransfers::On(uint64_t request, const TransferCommand& c) {
   const auto id = NodeId::FromHex(c.id);
   if (!id) return out_->Fail(request, "ERR invalid migration name");
   if (c.step == TransferStep::kDoubt || c.step == TransferStep::kSwept) {
-    Transfer* const t = FindTransfer(own_->transfers, *id);
+    const Transfer* const t = FindTransfer(own_->transfers(), *id);
     const bool doubt = c.step == TransferStep::kDoubt;
     if (t == nullptr || t->stage != (doubt ? TransferStage::kExpected : TransferStage::kLeftOver))
       return out_->Reply(request);
     if (doubt) {
-      t->stage = TransferStage::kInDoubt;
+      own_->AdvanceTransfer(t->id, TransferStage::kInDoubt);
     } else {
-      own_->transfers.erase(own_->transfers.begin() + (t - own_->transfers.data()));
+      own_->EndTransfer(*id);
     }
     TransfersChanged();
     return out_->Reply(request);
@@ -48,7 +48,7 @@ void SlotTransfers::On(uint64_t request, const TransferCommand& c) {
   const auto bad = [](SlotRange r) { return r.first > r.last || r.last >= kSlots; };
   if (c.slots.empty() || std::ranges::any_of(c.slots, bad))
     return out_->Fail(request, "ERR Invalid or out of range slot");
-  if (!own_->started() || !table_->self()->record().primary() || !own_->record.primary_id().empty()) {
+  if (!own_->started() || !table_->self()->record().primary() || !own_->record().primary_id().empty()) {
     return out_->Fail(request, "ERR Slot migration can only be used on primary nodes.");
   }
   const Node* const peer = table_->FindHex(c.peer_id);
@@ -70,10 +70,10 @@ std::string SlotTransfers::WhyNoTransfer(const Transfer& transfer, const Node& o
       return absl::StrCat("ERR ", Name(*node), " runs a release without atomic migration: upgrade or forget it first");
     }
   }
-  const SlotSet busy = SlotsIn(own_->transfers) | own_->closing;
+  const SlotSet busy = SlotsIn(own_->transfers()) | own_->slots().closing();
   for (const SlotRange range : transfer.slots) {
     for (uint16_t slot = range.first; slot <= range.last; ++slot) {
-      if (own_->migrating.contains(slot) || own_->importing.contains(slot)) {
+      if (own_->migrating().contains(slot) || own_->importing().contains(slot)) {
         return absl::StrCat("ERR slot ", slot, " is being moved key by key: finish that first");
       }
       if (slots_->owner[slot] != owner.index)
@@ -81,25 +81,25 @@ std::string SlotTransfers::WhyNoTransfer(const Transfer& transfer, const Node& o
       if (busy[slot]) return absl::StrCat("TRYAGAIN slot ", slot, " is still part of another migration");
     }
   }
-  if (FindTransfer(own_->transfers, transfer.id) != nullptr) return "ERR another migration has this name";
-  Transfers all = own_->transfers;
+  if (FindTransfer(own_->transfers(), transfer.id) != nullptr) return "ERR another migration has this name";
+  Transfers all = own_->transfers();
   all.push_back(transfer);
   return FitInRecord(all) ? "" : "TRYAGAIN too many migrations are in progress";
 }
 
 std::string SlotTransfers::Expect(Transfer transfer, const Node& source) {
-  if (const Transfer* known = FindTransfer(own_->transfers, transfer.id)) {
+  if (const Transfer* known = FindTransfer(own_->transfers(), transfer.id)) {
     if (*known != transfer) return "ERR the migration has ended";
-    if (own_->record.config_epoch() <= std::max(source.record().config_epoch, source.record().reserved_epoch))
+    if (own_->record().config_epoch() <= std::max(source.record().config_epoch, source.record().reserved_epoch))
       epochs_->Reserve();
     return "";
   }
   if (std::string why = WhyNoTransfer(transfer, source); !why.empty()) return why;
-  if (own_->claims.none() && IncomingSlots(own_->transfers).none() &&
+  if (own_->slots().claimed().none() && IncomingSlots(own_->transfers()).none() &&
       !own_electorate_->BeginFirstImport(ToSet(transfer.slots))) {
     return "TRYAGAIN former voters have not answered yet";
   }
-  own_->transfers.push_back(std::move(transfer));
+  own_->AddTransfer(std::move(transfer));
   epochs_->Reserve();
   TransfersChanged();
   return "";
@@ -122,77 +122,77 @@ std::string SlotTransfers::Give(Transfer transfer, const Node& target, bool only
     return !target.owner() && own_electorate_->AnotherJoins(target) ? "TRYAGAIN another primary takes its first slots"
                                                                     : "";
   transfer.stage = TransferStage::kGiven;
-  transfer.epoch = own_->record.config_epoch();
+  transfer.epoch = own_->record().config_epoch();
   out_->Note(EventKind::kSlots, absl::StrCat(CountSlots(transfer.slots), " slots are given to ", Name(target)));
-  own_->transfers.push_back(std::move(transfer));
+  own_->AddTransfer(std::move(transfer));
   TransfersChanged();
   return "";
 }
 
 void SlotTransfers::OnVerdict(const proto::TransferVerdict& verdict) {
   const auto id = NodeId::FromBytes(verdict.id());
-  Transfer* const t = id ? FindTransfer(own_->transfers, *id) : nullptr;
+  const Transfer* const t = id ? FindTransfer(own_->transfers(), *id) : nullptr;
   if (t == nullptr || !t->awaits_verdict() || promotion_->pending() || !epochs_->Plausible(verdict.epoch())) return;
-  if (verdict.given()) return Take(t, verdict.epoch());
-  t->stage = TransferStage::kLeftOver;
+  if (verdict.given()) return Take(*t, verdict.epoch());
+  own_->AdvanceTransfer(t->id, TransferStage::kLeftOver);
   out_->Note(EventKind::kSlots,
              absl::StrCat("migration ", t->id.Hex(), " was aborted: its slots stay with their owner"));
   TransfersChanged();
 }
 
 // If it cannot yet, it is called again: the verdict is repeated until the slots are claimed.
-void SlotTransfers::Take(Transfer* transfer, uint64_t above_epoch) {
-  if (rules_->Superseded(*table_->self()) || own_->stand_down) return;
+void SlotTransfers::Take(const Transfer& transfer, uint64_t above_epoch) {
+  if (rules_->Superseded(*table_->self()) || own_->standing_down()) return;
   epochs_->Observe(above_epoch);
-  if (own_->record.config_epoch() <= above_epoch) return epochs_->Reserve();
-  const SlotSet slots = ToSet(transfer->slots);
+  if (own_->record().config_epoch() <= above_epoch) return epochs_->Reserve();
+  const SlotSet slots = ToSet(transfer.slots);
   if (!own_electorate_->KeepPresentOwners(slots)) return;
   own_electorate_->NameWitnessesFor(slots);
-  transfer->stage = TransferStage::kTaken;
-  own_->claims |= slots;
+  own_->AdvanceTransfer(transfer.id, TransferStage::kTaken);
+  own_->Claim(slots);
   std::erase_if(slots_->overrides, [&](const auto& o) { return slots[o.first]; });
   out_->Note(EventKind::kSlots,
-             absl::StrCat(slots.count(), " slots are taken over with epoch ", own_->record.config_epoch()));
+             absl::StrCat(slots.count(), " slots are taken over with epoch ", own_->record().config_epoch()));
   TransfersChanged();
 }
 
 void SlotTransfers::Tend() {
   if (!own_->started() || promotion_->pending() || !table_->self()->record().primary() ||
-      !own_->record.primary_id().empty())
+      !own_->record().primary_id().empty())
     return;
-  const bool reserved = own_->record.reserved_epoch() > own_->record.config_epoch();
-  const bool committed = (reserved || !own_->transfers.empty()) && commit_->CommitRecord();
+  const bool reserved = own_->record().reserved_epoch() > own_->record().config_epoch();
+  const bool committed = (reserved || !own_->transfers().empty()) && commit_->CommitRecord();
   // After a partition it first learns which of its slots others have taken.
-  if (reserved && committed && own_->closing.none() && !status_->must_sync) {
-    epochs_->Set(own_->record.reserved_epoch(), "a majority has committed its reservation");
+  if (reserved && committed && own_->slots().closing().none() && !status_->must_sync) {
+    epochs_->Set(own_->record().reserved_epoch(), "a majority has committed its reservation");
     host_->RunHeld();
   }
-  for (size_t i = own_->transfers.size(); i-- > 0;) {
-    if (Advance(&own_->transfers[i], committed)) continue;
-    own_->transfers.erase(own_->transfers.begin() + static_cast<std::ptrdiff_t>(i));
+  for (size_t i = own_->transfers().size(); i-- > 0;) {
+    if (Advance(own_->transfers()[i], committed)) continue;
+    own_->EndTransfer(own_->transfers()[i].id);
     TransfersChanged();
   }
   if (dirty_->owners) host_->RebuildOwners();
   commit_->ForgetEndedTransfers();
   if (commit_->any_transferring()) SendVerdicts();
   const bool shown =
-      committed && !own_->dirty && table_->self()->record().config_epoch >= own_->record.reserved_epoch();
+      committed && !own_->dirty() && table_->self()->record().config_epoch >= own_->record().reserved_epoch();
   if (std::exchange(committed_, shown) != shown) dirty_->publish = dirty_->urgent = true;
 }
 
-bool SlotTransfers::Advance(Transfer* transfer, bool committed) {
-  const SlotSet claimed = ToSet(transfer->slots) & own_->claims;
-  if (transfer->stage == TransferStage::kTaken) return !committed;
-  if (transfer->stage == TransferStage::kLeftOver) return true;
+bool SlotTransfers::Advance(const Transfer& transfer, bool committed) {
+  const SlotSet claimed = ToSet(transfer.slots) & own_->slots().claimed();
+  if (transfer.stage == TransferStage::kTaken) return !committed;
+  if (transfer.stage == TransferStage::kLeftOver) return true;
   // The giver has lost them; or an operator has assigned slots here whose verdict nobody is left to give.
-  if (transfer->stage == TransferStage::kGiven ? claimed.none() : claimed == ToSet(transfer->slots)) {
-    transfer->stage = TransferStage::kLeftOver;
+  if (transfer.stage == TransferStage::kGiven ? claimed.none() : claimed == ToSet(transfer.slots)) {
+    own_->AdvanceTransfer(transfer.id, TransferStage::kLeftOver);
     TransfersChanged();
   }
   for (const Node* node : commit_->Transferring()) {
     // A predecessor has had the verdict.
-    const Transfer* const theirs = FindTransfer(node->record().transfers, transfer->id);
-    if (transfer->awaits_verdict() && theirs != nullptr && theirs->stage == TransferStage::kTaken) {
+    const Transfer* const theirs = FindTransfer(node->record().transfers, transfer.id);
+    if (transfer.awaits_verdict() && theirs != nullptr && theirs->stage == TransferStage::kTaken) {
       Take(transfer, node->record().config_epoch);
     }
   }
@@ -206,10 +206,10 @@ void SlotTransfers::SendVerdicts() {
     if (node->self || node->link() == 0) continue;
     for (const Transfer& theirs : node->record().transfers) {
       if (!theirs.awaits_verdict() || slots_->owner[theirs.slots.front().first] != table_->self()->index) continue;
-      const Transfer* const ours = FindTransfer(own_->transfers, theirs.id);
+      const Transfer* const ours = FindTransfer(own_->transfers(), theirs.id);
       if (ours != nullptr ? ours->stage != TransferStage::kGiven : theirs.stage != TransferStage::kInDoubt) continue;
       // Slots that were given to another may be that one's by now, and given on.
-      if (ours == nullptr && AnyGiven(own_->transfers, theirs.slots)) continue;
+      if (ours == nullptr && AnyGiven(own_->transfers(), theirs.slots)) continue;
       if (!(ours != nullptr ? commit_->CommitGiven(ours->id) : commit_->CommitRecord())) continue;
       if (ours == nullptr) refused_transfers_.Add(theirs.id, INT64_MAX);
       auto message = std::make_shared<proto::BusMessage>();
@@ -228,20 +228,19 @@ void SlotTransfers::SendVerdicts() {
 void SlotTransfers::RevokeTo(const Node& forgotten) {
   const NodeId& group = forgotten.record().shard_id;
   const auto remains = [&](const auto& node) { return node.get() != &forgotten && node->record().shard_id == group; };
-  if (own_->transfers.empty() || std::ranges::any_of(table_->all(), remains)) return;
-  std::erase_if(own_->transfers,
+  if (own_->transfers().empty() || std::ranges::any_of(table_->all(), remains)) return;
+  Transfers remaining = own_->transfers();
+  std::erase_if(remaining,
                 [&](const Transfer& t) { return t.stage == TransferStage::kGiven && t.peer_group == group; });
+  own_->ReplaceTransfers(std::move(remaining));
   TransfersChanged();
 }
 
 void SlotTransfers::Drop() {
-  own_->transfers.clear();
-  own_->record.clear_transfers();
-  own_->record.clear_reserved_epoch();
   committed_ = false;
   commit_->ForgetEndedTransfers();
 }
 
-void SlotTransfers::TransfersChanged() { own_->dirty = dirty_->owners = dirty_->publish = dirty_->urgent = true; }
+void SlotTransfers::TransfersChanged() { dirty_->owners = dirty_->publish = dirty_->urgent = true; }
 
 }  // namespace skein::bus

@@ -43,7 +43,7 @@ class SlotTransfers {
   void RepeatVerdictsNow() { next_verdicts_ms_ = 0; }
   // Before `forgotten` leaves the table.
   void RevokeTo(const Node& forgotten);
-  // This node becomes a replica or is reset: drops its transfers and its reserved epoch.
+  // Call after OwnState has dropped all transfers, because this node became a replica or was reset.
   void Drop();
 
   // Topology::transfers_committed.
@@ -55,8 +55,8 @@ class SlotTransfers {
   std::string Expect(Transfer transfer, const Node& source);
   std::string Give(Transfer transfer, const Node& target, bool only_ask);
 
-  void Take(Transfer* transfer, uint64_t above_epoch);
-  bool Advance(Transfer* transfer, bool committed);  // false: it is over
+  void Take(const Transfer& transfer, uint64_t above_epoch);
+  bool Advance(const Transfer& transfer, bool committed);  // false: it is over
   void SendVerdicts();
   void TransfersChanged();
 

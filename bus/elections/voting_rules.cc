@@ -33,7 +33,7 @@ bool VotingRules::Superseded(const Node& primary) const {
   const Record& r = primary.record();
   if (!r.imports()) return false;
   const bool may_win = candidacy_->open() || promotion_->pending();
-  if (!primary.self && may_win && own_->record.shard_id() == r.shard_id.bytes()) return true;
+  if (!primary.self && may_win && own_->record().shard_id() == r.shard_id.bytes()) return true;
   const Node* const successor = SuccessorOf(primary);
   return successor != nullptr && (r.claims.empty() || Overlap(successor->record().stake(), r.stake()));
 }
@@ -61,8 +61,8 @@ bool VotingRules::TooEarly(const Node& primary, const Node& candidate) const {
 }
 
 bool VotingRules::BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but) const {
-  if (!node.self && !(but != nullptr && but->self) && own_->record.shard_id() == node.record().shard_id.bytes()) {
-    SlotSet ours = candidacy_->open() ? own_->claims | candidacy_->claims() : own_->claims;
+  if (!node.self && !(but != nullptr && but->self) && own_->record().shard_id() == node.record().shard_id.bytes()) {
+    SlotSet ours = candidacy_->open() ? own_->slots().claimed() | candidacy_->claims() : own_->slots().claimed();
     if (ours.any() && (ours & ToSet(slots)).any()) return true;
   }
   return promises_->BoundToAnother(node, slots, but);
@@ -82,7 +82,7 @@ bool VotingRules::Withheld(const Node& primary) const {
 }
 
 Lease::Terms VotingRules::LeaseTerms() const {
-  return {table_->self()->serves_keys() && Withheld(*table_->self()), !own_->closings.empty()};
+  return {table_->self()->serves_keys() && Withheld(*table_->self()), own_->slots().releasing()};
 }
 
 }  // namespace skein::bus

@@ -20,13 +20,13 @@ EngineCore::EngineCore(const EngineOptions& options, StatePtr state)
   if (state != nullptr) {
     persistence_.LoadState(*state);
   } else {
-    persistence_.NewIdentity();
+    own_.NewIdentity(&random_);
     if (options_.bootstrap) {
-      own_.claims.set();
+      own_.Claim(SlotSet().set());
       bootstrap_.Arm();
     }
   }
-  persistence_.AdoptOptions();
+  own_.AdoptOptions(options_);
   persistence_.RefreshSelf();
 }
 
@@ -38,8 +38,7 @@ EngineSizes EngineCore::sizes() const {
   for (const auto& node : table_.all()) s.reports += node->trouble().reports.size();
   s.overrides = slots_.overrides.size();
   s.waiting = persistence_.waiting();
-  for (const auto& c : own_.closings) s.waiting += 1 + c.waiting.size();
-  s.waiting += own_.waiting.size() + ownership_.held() + failover_.handing_over() + quorum_.waiting() +
+  s.waiting += own_.waiting() + ownership_.held() + failover_.handing_over() + quorum_.waiting() +
                lost_shards_.waiting() + set_slot_replies_.size();
   s.votes = promises_.votes() + voter_.waiting();
   s.news = records_.news();
@@ -63,7 +62,7 @@ void EngineCore::Begin() {
   confirmer_.StartSyncAt(random_.Below(kMaxNodes));  // nodes that start together ask different ones first
   elections_.Begin();
   // A restart whose own record did not change need not write before it speaks.
-  if (!own_.started()) own_.dirty = true;
+  if (!own_.started()) own_.ScheduleWrite();
 }
 
 void EngineCore::Step(const Event& event, Now now, Effects* effects) {
@@ -172,7 +171,7 @@ void EngineCore::Finish() {
     failover_.Tend();
     candidacy_.Tend();
     migration_.TendMigration();
-    if (electorate_.owners() <= kFewOwners || own_.record.own_electorate() || !electorate_.past().empty())
+    if (electorate_.owners() <= kFewOwners || own_.record().own_electorate() || !electorate_.past().empty())
       own_electorate_.Tend();
   }
   voter_.Tend();
@@ -200,9 +199,9 @@ int64_t EngineCore::CalmUntil() const {
   const bool busy = !pace_.Many() || !own_.started() || status_.must_sync || data_.stalled_since_ms >= 0 ||
                     !failures_.Calm() || !status_.suspects.empty() || !links_.handshakes().empty() ||
                     records_.news() != 0 || !persistence_.Calm() || builder_.pending() || !slots_.overrides.empty() ||
-                    !own_.closings.empty() || formation_.spreading() || places_.waiting() || inquiries_.size() != 0 ||
+                    own_.slots().releasing() || formation_.spreading() || places_.waiting() || inquiries_.size() != 0 ||
                     ownership_.held() != 0 || promotion_.pending() || migration_.any_orphans() || dirty_.owners ||
-                    set_slot_replies_.size() != 0 || own_.stand_down || !status_.ok || !protocol_.Calm() ||
+                    set_slot_replies_.size() != 0 || own_.standing_down() || !status_.ok || !protocol_.Calm() ||
                     !disk_failover_.Calm() || !slots_.in_transit.empty();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
@@ -295,7 +294,7 @@ uint64_t EngineCore::StalledMs() const {
 }
 
 void EngineCore::FillOwnStatus(proto::View* view) const {
-  view->set_version(promotion_.pending() ? own_.record.version() : table_.self()->record().version);
+  view->set_version(promotion_.pending() ? own_.record().version() : table_.self()->record().version);
   view->set_decided_epoch(persistence_.DecidedEpoch());
 }
 

@@ -93,13 +93,11 @@ void OperatorCommands::On(uint64_t request, const ResetCommand& c) {
   }
   if (c.has_keys && promotion_.pending()) return out_.Fail(request, "ERR This node has just been elected as a primary");
   // First the data plane lets go of what it has.
-  if (SlotSet open = own_.claims & ~own_.closing; open.any()) ownership_.GiveUp(open, {});
+  if (SlotSet open = own_.slots().kept(); open.any()) ownership_.GiveUp(open, {});
   if (ownership_.HoldForClosing(request, c)) return;
   links_.DropHandshakes("reset");
   identity_.LeaveCluster("reset");
-  own_.migrating.clear();
-  own_.importing.clear();
-  WriteMigrations({}, {}, &own_.record);
+  own_.Reset(&random_);
   transfers_.Drop();
   slots_.overrides.clear();
   records_.ForgetNews();
@@ -107,25 +105,8 @@ void OperatorCommands::On(uint64_t request, const ResetCommand& c) {
   heartbeats_.ForgetRound();
   status_.must_sync = false;
   identity_.Detach();
-  for (Closing& closing : own_.closings) {
-    for (Waiting& w : closing.waiting) own_.waiting.push_back(std::move(w));
-  }
-  own_.closings.clear();
-  own_.claims.reset();
-  own_.durable_claims.reset();
-  own_.closing.reset();
-  // A group of its own from now on.
-  if (!own_.record.primary_id().empty()) own_.record.set_shard_id(NodeId::Make(&random_).Bytes());
-  own_.record.clear_primary_id();
-  own_.record.set_own_electorate(false);
-  own_.record.clear_witnesses();
-  own_.record.clear_group_stage();
-  own_.record.clear_leaving();
-  own_.record.clear_predecessors();
-  own_.record.clear_replaced_shard();
   candidacy_.Cancel();
   promotion_.Cancel();
-  own_.stand_down = false;
   voter_.ForgetRequests();
   failover_.Reset();
   electorate_.ClearPast();
@@ -134,19 +115,15 @@ void OperatorCommands::On(uint64_t request, const ResetCommand& c) {
     epochs_.Reset();
     persistence_.ForgetEpoch();
     promises_.ForgetVotes();
-    persistence_.NewIdentity();
-    own_.record.set_version(0);
-    own_.primary_since = 0;
-    persistence_.AdoptOptions();
-    if (!self()->record().ip_fixed) own_.record.set_ip(self()->record().ip);
+    own_.NewIdentity(&random_);
+    own_.AdoptOptions(options_);
+    if (!self()->record().ip_fixed) own_.SetIp(self()->record().ip);
     table_.Remove(self());
     Note(EventKind::kConfig, "reset: this node has a new id");
   } else {
     Note(EventKind::kConfig, "reset: all other nodes and slots forgotten");
   }
-  // Nothing is said in the meantime, and no older record that is still being written may come back as ours.
   quorum_.NoteGroup();
-  own_.durable = nullptr;
   persistence_.IgnorePendingWrites();
   persistence_.RefreshSelf();
   own_.WaitDurable(request);
@@ -154,7 +131,7 @@ void OperatorCommands::On(uint64_t request, const ResetCommand& c) {
 }
 
 bool OperatorCommands::SlotBusy(uint16_t slot) const {
-  if (own_.claims[slot] && !own_.closing[slot]) return true;
+  if (own_.slots().Keeps(slot)) return true;
   uint16_t owner = slots_.owner[slot];
   return owner != kNobody && owner != self()->index;
 }
@@ -194,12 +171,12 @@ void OperatorCommands::On(uint64_t request, const AddSlotsCommand& c) {
 void OperatorCommands::On(uint64_t request, const DelSlotsCommand& c) {
   SlotSet slots;
   if (!ReadRanges(request, c.ranges, true, &slots)) return;
-  SlotSet mine = slots & own_.claims & ~own_.closing;
+  SlotSet mine = slots & own_.slots().kept();
   for (uint32_t s = 0; s < kSlots; ++s) {
     if (!slots[s]) continue;
     uint16_t slot = static_cast<uint16_t>(s);
-    own_.importing.erase(slot);
-    own_.migrating.erase(slot);
+    own_.StopImporting(slot);
+    own_.StopMigrating(slot);
     slots_.overrides.erase(slot);
     if (slots_.owner[s] != kNobody && slots_.owner[s] != self()->index)
       ownership_.SetOverride(slot, NodeId(), kUnassignMs);
@@ -211,9 +188,9 @@ void OperatorCommands::On(uint64_t request, const DelSlotsCommand& c) {
 
 void OperatorCommands::On(uint64_t request, const FlushSlotsCommand& c) {
   if (c.has_keys) return out_.Fail(request, "ERR DB must be empty to perform CLUSTER FLUSHSLOTS.");
-  SlotSet mine = own_.claims & ~own_.closing;
+  SlotSet mine = own_.slots().kept();
   if (mine.none()) return out_.Reply(request);
-  own_.migrating.clear();
+  own_.StopMigratingAll();
   for (uint32_t s = 0; s < kSlots; ++s) {
     if (mine[s]) slots_.overrides.erase(static_cast<uint16_t>(s));
   }
@@ -225,7 +202,7 @@ void OperatorCommands::On(uint64_t request, const BumpEpochCommand& c) {
   // It needs no majority: this is how an operator assigns the slots of a majority that is gone.
   const bool bump = !epochs_.HasHighest();
   if (bump) epochs_.Set(epochs_.Max() + 1, "bumped by an operator");
-  own_.WaitDurable(request, absl::StrCat(bump ? "BUMPED " : "STILL ", own_.record.config_epoch()));
+  own_.WaitDurable(request, absl::StrCat(bump ? "BUMPED " : "STILL ", own_.record().config_epoch()));
 }
 
 void OperatorCommands::On(uint64_t request, const SetConfigEpochCommand& c) {
@@ -234,7 +211,7 @@ void OperatorCommands::On(uint64_t request, const SetConfigEpochCommand& c) {
     return out_.Fail(request,
                      "ERR The user can assign a config epoch only when the node does not know any other node.");
   }
-  if (own_.record.config_epoch() != 0) return out_.Fail(request, "ERR Node config epoch is already non-zero");
+  if (own_.record().config_epoch() != 0) return out_.Fail(request, "ERR Node config epoch is already non-zero");
   epochs_.Set(c.epoch, "CLUSTER SET-CONFIG-EPOCH");
   own_.WaitDurable(request);
 }
@@ -248,12 +225,12 @@ void OperatorCommands::On(uint64_t request, const CountFailureReportsCommand& c)
 }
 
 void OperatorCommands::On(uint64_t request, const SetSlotCommand& c) {
-  if (!self()->record().primary() || !own_.record.primary_id().empty()) {
+  if (!self()->record().primary() || !own_.record().primary_id().empty()) {
     return out_.Fail(request, "ERR Please use SETSLOT only with masters.");
   }
   if (c.slot >= kSlots) return out_.Fail(request, "ERR Invalid or out of range slot");
-  bool mine = own_.claims[c.slot] && !own_.closing[c.slot];
-  if (c.kind != SetSlotKind::kStable && SlotsIn(own_.transfers)[c.slot]) {
+  bool mine = own_.slots().Keeps(c.slot);
+  if (c.kind != SetSlotKind::kStable && SlotsIn(own_.transfers())[c.slot]) {
     return out_.Fail(request,
                      absl::StrCat("ERR Slot ", c.slot, " is part of an atomic migration: wait for it to finish"));
   }
@@ -262,8 +239,8 @@ void OperatorCommands::On(uint64_t request, const SetSlotCommand& c) {
   if (failover_.freezing() && !bystander) return out_.Fail(request, "TRYAGAIN A failover is in progress in this shard");
   if (c.kind == SetSlotKind::kNode) return SetSlotToNode(request, c);
   if (c.kind == SetSlotKind::kStable) {
-    own_.migrating.erase(c.slot);
-    own_.importing.erase(c.slot);
+    own_.StopMigrating(c.slot);
+    own_.StopImporting(c.slot);
   } else {
     bool out = c.kind == SetSlotKind::kMigrating;
     if (out && !mine) return out_.Fail(request, absl::StrCat("ERR I'm not the owner of hash slot ", c.slot));
@@ -271,9 +248,9 @@ void OperatorCommands::On(uint64_t request, const SetSlotCommand& c) {
     Node* node = table_.FindHex(c.id);
     if (node == nullptr) return out_.Fail(request, absl::StrCat("ERR I don't know about node ", c.id));
     if (!node->record().primary()) return out_.Fail(request, "ERR Target node is not a master");
-    (out ? own_.migrating : own_.importing)[c.slot] = node->id();
+    out ? own_.StartMigrating(c.slot, node->id()) : own_.StartImporting(c.slot, node->id());
     // A former owner that was its own electorate could not be replaced.
-    if (own_.claims.none() && own_.record.witnesses().empty()) own_.record.set_own_electorate(false);
+    if (own_.slots().claimed().none() && own_.record().witnesses().empty()) own_.SetElectorate(/*own=*/false, {});
   }
   dirty_.publish = true;
   own_.WaitReplicated(request, c);
@@ -283,19 +260,20 @@ void OperatorCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c) 
   Node* node = table_.FindHex(c.id);
   if (node == nullptr) return out_.Fail(request, absl::StrCat("ERR Unknown node ", c.id));
   if (!node->record().primary()) return out_.Fail(request, "ERR Target node is not a master");
-  bool mine = own_.claims[c.slot] && !own_.closing[c.slot];
+  bool mine = own_.slots().Keeps(c.slot);
   if (mine && !node->self && c.keys_in_slot != 0) {
     return out_.Fail(request, absl::StrCat("ERR Can't assign hashslot ", c.slot,
                                            " to a different node while I still hold keys for this hash slot."));
   }
-  const bool imported = node->self && own_.importing.contains(c.slot);
+  const bool imported = node->self && own_.importing().contains(c.slot);
   if (imported && (ownership_.HoldForClosing(request, c) || ownership_.HoldForEpoch(request, c))) return;
   // redis-cli also tells every other primary, which has nothing to save.
-  if (!node->self && !own_.claims[c.slot] && !own_.durable_claims[c.slot] && !own_.migrating.contains(c.slot)) {
+  if (!node->self && !own_.slots().claimed()[c.slot] && !own_.slots().durable()[c.slot] &&
+      !own_.migrating().contains(c.slot)) {
     if (slots_.owner[c.slot] != node->index) ownership_.SetOverride(c.slot, node->id(), kAssignMs);
     return out_.Reply(request);
   }
-  if (c.keys_in_slot == 0) own_.migrating.erase(c.slot);
+  if (c.keys_in_slot == 0) own_.StopMigrating(c.slot);
   dirty_.publish = true;
   if (node->self) {
     ownership_.Take(c.slot);
@@ -311,8 +289,8 @@ void OperatorCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c) 
 void OperatorCommands::On(uint64_t request, const AnnounceCommand& c) {
   if (absl::Status good = CheckAnnounced(c); !good.ok())
     return out_.Fail(request, absl::StrCat("ERR ", good.message()));
-  const bool freed = c.ip.empty() && own_.record.ip_fixed();
-  const std::string ip = own_.record.ip();
+  const bool freed = c.ip.empty() && own_.record().ip_fixed();
+  const std::string ip = own_.record().ip();
   options_.ip = c.ip;
   options_.hostname = c.hostname;
   options_.name = c.name;
@@ -323,8 +301,8 @@ void OperatorCommands::On(uint64_t request, const AnnounceCommand& c) {
   options_.port = c.port;
   options_.tls_port = c.tls_port;
   if (c.bus_port != 0) options_.bus_port = c.bus_port;
-  persistence_.SayOptions();
-  if (freed) own_.record.set_ip(ip);  // until others say how they see us
+  own_.Announce(options_);
+  if (freed) own_.SetIp(ip);  // until others say how they see us
   own_.WaitDurable(request);
 }
 
@@ -343,13 +321,12 @@ void OperatorCommands::On(uint64_t request, const SettingsCommand& c) {
   dirty_.confirm_now = true;
   lease_.LookSoon();
   for (const auto& node : table_.all()) pace_.Stir(*node);
-  if (options_.no_failover == c.no_failover && own_.record.wants_quorum() == c.quorum &&
-      own_.record.lease_ms() >= timeout())
+  if (options_.no_failover == c.no_failover && own_.record().wants_quorum() == c.quorum &&
+      own_.record().lease_ms() >= timeout())
     return out_.Reply(request);
-  own_.record.set_wants_quorum(c.quorum);
-  own_.record.set_no_failover(options_.no_failover = c.no_failover);
-  own_.record.set_lease_ms(
-      std::max(own_.record.lease_ms(), static_cast<uint32_t>(timeout())));  // UpdateLease lowers it
+  options_.no_failover = c.no_failover;
+  own_.SetFailoverPolicy(c.quorum, c.no_failover);
+  own_.SetLeaseDuration(std::max(own_.record().lease_ms(), static_cast<uint32_t>(timeout())));  // UpdateLease lowers it
   own_.WaitDurable(request);
 }
 

@@ -14,31 +14,17 @@ constexpr int64_t kGatherMembersMs = 1000, kGatherMigrationsMs = 100;
 constexpr int64_t kStateFileHangMs = 5000;
 }  // namespace
 
-void Persistence::NewIdentity() {
-  own_.record.Clear();
-  own_.record.set_id(NodeId::Make(&random_).Bytes());
-  own_.record.set_shard_id(NodeId::Make(&random_).Bytes());
-  own_.newcomer = true;
-}
-
 void Persistence::LoadState(const proto::NodeState& state) {
   DCHECK(CheckState(state).ok()) << CheckState(state);
   const absl::StatusOr<Record> own = ReadOwnRecord(state);
   CHECK(own.ok()) << own.status();
-  auto durable = std::make_shared<proto::NodeRecord>();
-  CHECK(durable->ParseFromString(state.own_record()));
-  for (const auto& [taken, kept] : {std::pair(&durable->hostname(), &own->hostname), {&durable->name(), &own->name}}) {
+  proto::NodeRecord saved;
+  CHECK(saved.ParseFromString(state.own_record()));
+  for (const auto& [taken, kept] : {std::pair(&saved.hostname(), &own->hostname), {&saved.name(), &own->name}}) {
     LOG_IF(WARNING, *taken != *kept) << "cluster: the name '" << absl::Utf8SafeCEscape(*taken)
                                      << "' is ignored: an older version accepted it, but no other node can read it";
   }
-  own_.record = *durable;
-  own_.durable = std::move(durable);
-  own_.primary_since = own_.record.version();
-  own_.claims = own_.durable_claims = ToSet(own->claims);
-  own_.cluster = own->cluster;
-  own_.transfers = Inherited(own->transfers);
-  own_.dirty = own_.transfers != own->transfers;
-  own_.newcomer = state.newcomer();
+  own_.Load(saved, *own, state.newcomer());
   formation_.Load(state);
   bootstrap_.Load(state);
   epochs_.Observe(std::max(state.current_epoch(), own->config_epoch));
@@ -54,8 +40,7 @@ void Persistence::LoadState(const proto::NodeState& state) {
   const bool governed = own->configuration != nullptr && !own->configuration->ended;
   if (!governed && state.promoting_epoch() != 0 && own->primary() && state.promoting_epoch() == own->elected_epoch) {
     promotion_.Resume(own->elected_epoch);
-    own_.durable = nullptr;
-    own_.durable_claims.reset();
+    own_.SuspendRecordAndSlots();
   }
   RefreshSelf();
   for (const proto::KnownNode& known : state.nodes()) {
@@ -66,63 +51,23 @@ void Persistence::LoadState(const proto::NodeState& state) {
     if (node != nullptr && PlausibleIp(known.ip(), true)) node->seen_ip = Text(known.ip(), node->shared_record());
   }
   quorum_.Load(state);
-  for (const auto& [moves, into] :
-       {std::pair{&state.migrating(), &own_.migrating}, {&state.importing(), &own_.importing}}) {
+  for (const auto& [moves, start] :
+       {std::pair{&state.migrating(), &OwnState::StartMigrating}, {&state.importing(), &OwnState::StartImporting}}) {
     for (const proto::SlotMoveState& move : *moves) {
       auto peer = NodeId::FromBytes(move.peer());
       if (move.slot() < kSlots && peer && table_.Find(*peer) != nullptr) {
-        (*into)[static_cast<uint16_t>(move.slot())] = *peer;
+        (own_.*start)(static_cast<uint16_t>(move.slot()), *peer);
       }
     }
   }
-  own_.dirty |= !own_.importing.empty() && own->importing.empty();  // 0.3.0 does not list them in its record
-}
-
-void Persistence::SayOptions() {
-  if (!options_.ip.empty()) {
-    own_.record.set_ip(options_.ip);
-  } else if (own_.record.ip_fixed()) {
-    own_.record.clear_ip();
-  }
-  own_.record.set_ip_fixed(!options_.ip.empty());
-  own_.record.set_hostname(options_.hostname);
-  own_.record.set_name(options_.name);
-  own_.record.set_availability_zone(options_.availability_zone);
-  own_.record.set_machine(options_.machine);
-  own_.record.set_may_form(options_.form_primaries != 0 && !options_.brings_data);
-  own_.record.set_brings_data(options_.brings_data);
-  own_.record.set_witness(options_.witness);
-  own_.record.set_preferred_endpoint(static_cast<proto::EndpointType>(options_.preferred_endpoint));
-  own_.record.set_port(options_.port);
-  own_.record.set_tls_port(options_.tls_port);
-  own_.record.set_bus_port(options_.bus_port);
-  own_.record.set_client_ipv4(options_.client.ipv4);
-  own_.record.set_client_ipv6(options_.client.ipv6);
-  own_.record.set_client_port(options_.client.port);
-  own_.record.set_client_tls_port(options_.client.tls_port);
-  own_.record.set_sentinel_port(options_.client.sentinel_port);
-  own_.record.set_databases(options_.databases > 1 ? options_.databases : 0);
-  own_.record.set_no_failover(options_.no_failover);
-  own_.record.set_software(kSoftware);
-  own_.record.set_knows_transfers(true);
-  own_.record.set_knows_quorum(true);
-  own_.record.set_wants_quorum(options_.quorum);
-}
-
-bool Persistence::AdoptOptions() {
-  std::string before = own_.record.SerializeAsString();
-  SayOptions();
-  own_.record.set_lease_ms(static_cast<uint32_t>(timeout()));
-  if (own_.record.SerializeAsString() == before) return false;
-  // The durable record has addresses that are no longer true: say nothing until the new one is durable.
-  own_.durable = nullptr;
-  return true;
+  // 0.3.0 does not list them in its record.
+  if (!own_.importing().empty() && own->importing.empty()) own_.ScheduleWrite();
 }
 
 // The self node's record is the durable one. Before there is one it shows the identity and addresses, and claims
 // nothing.
 void Persistence::RefreshSelf() {
-  const proto::NodeRecord& from = own_.durable != nullptr ? *own_.durable : own_.record;
+  const proto::NodeRecord& from = own_.durable() != nullptr ? *own_.durable() : own_.record();
   Record r;
   r.bytes = from.SerializeAsString();
   r.id = *NodeId::FromBytes(from.id());
@@ -150,7 +95,7 @@ void Persistence::RefreshSelf() {
   for (const std::string& bytes : from.witnesses()) {
     if (auto witness = NodeId::FromBytes(bytes)) r.witnesses.push_back(*witness);
   }
-  r.claims = ToRanges(own_.durable_claims);
+  r.claims = ToRanges(own_.slots().durable());
   r.knows_transfers = from.knows_transfers();
   r.reserved_epoch = from.reserved_epoch();
   r.lease_ms = from.lease_ms();
@@ -173,9 +118,9 @@ void Persistence::OnTick() {
   }
   if (disk_.retry_ms != 0 && now() >= disk_.retry_ms) {
     disk_.retry_ms = 0;
-    own_.dirty = true;
+    own_.ScheduleWrite();
   }
-  if (dirty_.state && persists_.empty() && now() - last_persist_ms_ >= 1000) own_.dirty = true;
+  if (dirty_.state && persists_.empty() && now() - last_persist_ms_ >= 1000) own_.ScheduleWrite();
 }
 
 void Persistence::PersistIfDue() {
@@ -185,11 +130,11 @@ void Persistence::PersistIfDue() {
   gathered &= dirty_.members;
   // Resharding changes them three times for each slot, and these writes would delay the primary's on a shared disk.
   gathered |= dirty_.migrations && now() - last_persist_ms_ >= kGatherMigrationsMs;
-  if (own_.dirty || (idle && (dirty_.vote || gathered))) PersistNow();
+  if (own_.dirty() || (idle && (dirty_.vote || gathered))) PersistNow();
 }
 
 bool Persistence::Calm() const {
-  return persists_.empty() && disk_.retry_ms == 0 && !dirty_.state && !dirty_.members && !own_.dirty;
+  return persists_.empty() && disk_.retry_ms == 0 && !dirty_.state && !dirty_.members && !own_.dirty();
 }
 
 size_t Persistence::waiting() const {
@@ -198,48 +143,32 @@ size_t Persistence::waiting() const {
   return count;
 }
 
-void Persistence::WriteClaims() {
-  std::vector<SlotRange> before;
-  CHECK(ReadSlots(own_.record, &before)) << "own record has bad slots";
-  const SlotSet released = ToSet(before) & ~own_.claims;
-  if (released.any() && (released & (slots_.Unassigned() | slots_.Of(*self()))).any()) {
-    own_.record.set_unassigned_version(own_.record.version() + 1);
-  }
-  WriteSlots(own_.claims, &own_.record);
-}
-
 void Persistence::PersistNow() {
   quorum_.NoteGroup();
-  own_.dirty = dirty_.members = dirty_.migrations = dirty_.state = dirty_.vote = false;
-  WriteClaims();
-  WriteTransfers(own_.transfers, &own_.record);
-  WriteMigrations(own_.migrating, own_.importing, &own_.record);
-  // A new version only if there is something new to say: relays and digests go by it.
+  dirty_.members = dirty_.migrations = dirty_.state = dirty_.vote = false;
+  const SlotSet released = own_.ReleasedSinceLastWrite();
+  const bool unassigns = released.any() && (released & (slots_.Unassigned() | slots_.Of(*self()))).any();
   const PendingPersist* newest = persists_.empty() ? nullptr : &persists_.back();
   const proto::NodeRecord* said = newest != nullptr                     ? newest->own.get()
                                   : promotion_.held_record() != nullptr ? promotion_.held_record()
-                                                                        : own_.durable.get();
-  if (said == nullptr || said->SerializeAsString() != own_.record.SerializeAsString()) {
-    own_.record.set_version(own_.record.version() + 1);
-    StampMigrations(&own_.record);
-  }
-  auto own = std::make_shared<proto::NodeRecord>(own_.record);
+                                                                        : own_.durable();
+  OwnState::Write write = own_.BeginWrite(said, unassigns);
   auto state = std::make_shared<proto::NodeState>();
   state->set_format(1);
   state->set_unsharded(options_.unsharded);
   state->set_names_checked(names_checked_);
-  state->set_own_record(own->SerializeAsString());
+  state->set_own_record(write.record->SerializeAsString());
   state->set_current_epoch(epochs_.current());
   state->set_promoting_epoch(promotion_.epoch());
   if (right_.ToBeYielded(self()->id())) {
-    auto primary = NodeId::FromBytes(own_.record.primary_id());
+    auto primary = NodeId::FromBytes(own_.record().primary_id());
     if (Node* node = primary ? table_.Find(*primary) : nullptr; node != nullptr && confirmer_.MayYieldTo(*node)) {
       right_.YieldTo(node->id());
     }
   }
   right_.Save(state.get());
   lease_.Save(state.get());
-  state->set_newcomer(own_.newcomer);
+  state->set_newcomer(own_.newcomer());
   formation_.Save(state.get());
   bootstrap_.Save(state.get());
   electorate_.Save(state.get());
@@ -250,21 +179,21 @@ void Persistence::PersistNow() {
     known->set_record(node->record().bytes);
     known->set_ip(node->seen_ip.str());
   }
-  for (const auto& [slot, peer] : own_.migrating) {
+  for (const auto& [slot, peer] : own_.migrating()) {
     auto* move = state->add_migrating();
     move->set_slot(slot);
     move->set_peer(peer.Bytes());
   }
-  for (const auto& [slot, peer] : own_.importing) {
+  for (const auto& [slot, peer] : own_.importing()) {
     auto* move = state->add_importing();
     move->set_slot(slot);
     move->set_peer(peer.Bytes());
   }
   uint64_t id = next_persist_++;
   quorum_.Save(id, state.get());
-  persists_.push_back({id, std::move(own), std::move(own_.waiting), voter_.TakeUnsent(), candidacy_.TakeEpochToSave(),
-                       promotion_.epoch(), epochs_.current(), disk_.ownership, right_.heir(), now()});
-  own_.waiting.clear();
+  persists_.push_back({id, std::move(write.record), std::move(write.waiting), voter_.TakeUnsent(),
+                       candidacy_.TakeEpochToSave(), promotion_.epoch(), epochs_.current(), disk_.ownership,
+                       right_.heir(), now()});
   disk_.writing_ownership = disk_.ownership;
   last_persist_ms_ = now();
   out_.Add(PersistEffect{id, std::move(state)});
@@ -292,7 +221,7 @@ void Persistence::OnPersisted(uint64_t id) {
   }
   if (persists_.empty()) disk_.writing_ownership.reset();
   if (newest != nullptr && !promotion_.HoldRecord(promote_epoch, newest) &&
-      (own_.durable == nullptr || newest->version() > own_.durable->version())) {
+      (own_.durable() == nullptr || newest->version() > own_.durable()->version())) {
     TakeDurable(std::move(newest));
   }
   for (const auto& [candidate, epoch] : votes) voter_.SendVote(candidate, epoch);
@@ -321,24 +250,22 @@ bool DiffersOnlyInMigrations(proto::NodeRecord before, const proto::NodeRecord& 
 }  // namespace
 
 void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
-  if (own->primary_id().empty() && !self()->record().primary()) own_.primary_since = own->version();
-  if (lease_.SetDuration(std::min(own->lease_ms(), own_.record.lease_ms()))) {
+  if (own->primary_id().empty() && !self()->record().primary()) own_.RequireConfirmationOf(own->version());
+  if (lease_.SetDuration(std::min(own->lease_ms(), own_.record().lease_ms()))) {
     // Only voters that know the longer duration can grant it.
-    own_.primary_since = own->version();
+    own_.RequireConfirmationOf(own->version());
     candidacy_.ForgetConfirmations();
     dirty_.push_to_all |= self()->serves_keys();
     confirmer_.RenewSoon();
   }
-  const bool for_replicas = own_.started() && own_.durable_claims.any() && DiffersOnlyInMigrations(*own_.durable, *own);
-  own_.durable = std::move(own);
-  std::vector<SlotRange> claims;
-  CHECK(ReadSlots(*own_.durable, &claims)) << "own record has bad slots";
-  own_.durable_claims = ToSet(claims);
+  const bool for_replicas =
+      own_.started() && own_.slots().durable().any() && DiffersOnlyInMigrations(*own_.durable(), *own);
+  own_.OnDurable(std::move(own));
   const bool was_empty = self()->record().stake().empty();
   RefreshSelf();
   if (was_empty && self()->record().imports() && self()->serves_keys()) {
     // Only voters that know of the import make a promise when they answer.
-    own_.primary_since = own_.durable->version();
+    own_.RequireConfirmationOf(own_.durable()->version());
     dirty_.push_to_all = dirty_.confirm_now = true;
   }
   dirty_.push_to_all |= self()->record().wants_commit();

@@ -66,10 +66,7 @@ class Persistence : private PersistenceParts {
   explicit Persistence(const PersistenceParts& parts) : PersistenceParts(parts) {}
 
   // ---- At start, and for CLUSTER RESET
-  void NewIdentity();
   void LoadState(const proto::NodeState& state);
-  void SayOptions();    // into the own record
-  bool AdoptOptions();  // true if they change the own record
   void RefreshSelf();
   void Begin() { last_persist_ms_ = now(); }
   void ForgetEpoch() { durable_epoch_ = 0; }
@@ -104,7 +101,6 @@ class Persistence : private PersistenceParts {
   };
 
   void PersistNow();
-  void WriteClaims();
 
   uint64_t next_persist_ = 1, persist_floor_ = 0;
   std::deque<PendingPersist> persists_;

@@ -66,7 +66,7 @@ void TopologyBuilder::UpdateState() {
   }
   if (ok != status_.ok || why != why_not_ok_) dirty_.publish = true;
   status_.ok = ok;
-  if (ok && own_.claims.any()) formation_.MarkServed();
+  if (ok && own_.slots().claimed().any()) formation_.MarkServed();
   why_not_ok_ = std::move(why);
 }
 
@@ -112,9 +112,7 @@ void TopologyBuilder::Publish() {
   last_publish_ms_ = now();
   auto t = std::make_shared<Topology>();
   t->version = ++version_;
-  for (Closing& c : own_.closings) {
-    if (c.version == 0) c.version = version_;
-  }
+  own_.OnPublished(version_);
   std::vector<NodeIndex> place(table_.places(), kNobody);
   auto add = [&](const Node& node) {
     place[node.index] = static_cast<NodeIndex>(t->nodes.size());
@@ -160,23 +158,23 @@ void TopologyBuilder::Publish() {
     n.slots.push_back({static_cast<uint16_t>(s), static_cast<uint16_t>(end - 1)});
   }
   if (self()->record().primary()) {  // not during its promotion
-    for (const auto& [slot, peer] : own_.migrating) t->migrating.push_back({slot, peer.Hex()});
-    for (const auto& [slot, peer] : own_.importing) t->importing.push_back({slot, peer.Hex()});
+    for (const auto& [slot, peer] : own_.migrating()) t->migrating.push_back({slot, peer.Hex()});
+    for (const auto& [slot, peer] : own_.importing()) t->importing.push_back({slot, peer.Hex()});
   }
   // A slot that has been assigned to this node is imported until the claim is durable. Otherwise its giver's ASK and
   // this node's MOVED would send clients back and forth.
   for (const auto& [slot, o] : slots_.overrides) {
     const uint16_t giver = owners[slot];
-    if (o.target != self()->id() || giver == kNobody || giver == self()->index || own_.importing.contains(slot))
+    if (o.target != self()->id() || giver == kNobody || giver == self()->index || own_.importing().contains(slot))
       continue;
-    if (own_.claims[slot] && !own_.closing[slot]) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
+    if (own_.slots().Keeps(slot)) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
   }
   const Node* const upstream = own_.PrimaryIn(table_);
   if (upstream != nullptr) {
     t->primary_migrating = ToSlotMoves(upstream->record().migrating);
     t->primary_importing = ToSlotMoves(upstream->record().importing);
   }
-  for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : own_.transfers) {
+  for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : own_.transfers()) {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
   }
   t->transfers_committed = transfers_.committed();
@@ -184,7 +182,7 @@ void TopologyBuilder::Publish() {
   t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
   t->state_file_error = disk_.error;
-  if (!own_.cluster.empty()) t->cluster_id = own_.cluster.id.Hex();
+  if (!own_.cluster().empty()) t->cluster_id = own_.cluster().id.Hex();
   t->bootstrap_conflict = bootstrap_.conflict();
   t->why_not_candidate = candidacy_.why_not_stand();
   quorum_.Publish(place, t.get());

@@ -38,10 +38,10 @@ void BootstrapGuard::Tend() {
 
 void BootstrapGuard::OnHello(const proto::Hello& hello, const std::string& remote_ip) {
   const auto expected = NodeId::FromBytes(hello.expected_id());
-  if (conflict_.has_value() || own_->cluster.empty() || !expected || *expected == table_->self()->id()) return;
+  if (conflict_.has_value() || own_->cluster().empty() || !expected || *expected == table_->self()->id()) return;
   if (until_unix_ms_ == 0 && clock_.now() < next_warning_ms_) return;
   const absl::StatusOr<Record> caller = ReadRecord(hello.record());
-  if (!caller.ok() || caller->cluster.empty() || caller->cluster == own_->cluster) return;
+  if (!caller.ok() || caller->cluster.empty() || caller->cluster == own_->cluster()) return;
   const std::string address = absl::StrCat(caller->ip.empty() && PlausibleIp(remote_ip, false) ? remote_ip : caller->ip,
                                            ":", caller->port != 0 ? caller->port : caller->tls_port);
   if (until_unix_ms_ != 0) {
@@ -74,7 +74,7 @@ std::string BootstrapGuard::Reason() const {
 }
 
 void BootstrapGuard::Changed() {
-  own_->Changed();
+  own_->ScheduleWrite();
   dirty_->check_state = dirty_->publish = dirty_->urgent = true;
 }
 

@@ -133,10 +133,9 @@ void RecordExchange::LearnRecord(std::string_view bytes, Node* from) {
 
 // Someone holds a newer record of us than we do, so our disk is behind (restored from a copy): speak over it.
 void RecordExchange::SawOwnRecord(const Record& record) {
-  if (record.version <= own_.record.version() || record.version - own_.record.version() > kMaxVersionJump) return;
-  own_.record.set_version(record.version);
+  if (record.version <= own_.record().version() || record.version - own_.record().version() > kMaxVersionJump) return;
+  own_.SkipVersions(record.version - own_.record().version());
   host_.OnRestored();
-  own_.Changed();
   if (epochs_.Plausible(record.config_epoch)) epochs_.Observe(record.config_epoch);
 }
 
@@ -179,7 +178,7 @@ void RecordExchange::PushOwnRecord() {
     const Node* taker = table_.Find(id);
     if (taker != nullptr && std::ranges::find(said, taker) == said.end()) said.insert(said.begin(), taker);
   };
-  for (const auto& [slot, peer] : own_.migrating) say_first(peer);
+  for (const auto& [slot, peer] : own_.migrating()) say_first(peer);
   const auto newest = std::ranges::max_element(slots_.overrides, {}, [](const auto& o) { return o.second.since_ms; });
   if (newest != slots_.overrides.end()) say_first(newest->second.target);
   for (Node* peer : PickPeers(n)) SendRecords(*peer, said);
@@ -187,7 +186,7 @@ void RecordExchange::PushOwnRecord() {
 
 std::vector<const Node*> RecordExchange::TakersAndSelf() const {
   std::vector<const Node*> nodes;
-  for (const Transfer& t : own_.transfers) {
+  for (const Transfer& t : own_.transfers()) {
     const uint16_t taker = slots_.owner[t.slots.front().first];
     if (!t.incoming() && taker != kNobody && taker != self()->index) nodes.push_back(table_.At(taker));
   }

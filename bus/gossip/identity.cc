@@ -25,20 +25,13 @@ bool Nobody(const Record& record) { return record.cluster.empty() && record.clai
 }  // namespace
 
 void ClusterIdentity::JoinCluster(const ClusterId& cluster) {
-  if (cluster == own_.cluster) return;
-  if (own_.cluster.empty() && own_.newcomer) {  // who was found before and has joined another one meanwhile
+  if (cluster == own_.cluster()) return;
+  if (own_.cluster().empty() && own_.newcomer()) {  // who was found before and has joined another one meanwhile
     for (const auto& node : table_.all()) {
       if (!node->self && !node->record().cluster.empty() && node->record().cluster != cluster) Stray(*node);
     }
   }
-  own_.cluster = cluster;
-  if (cluster.empty()) {
-    own_.record.clear_cluster_id();
-  } else {
-    own_.record.set_cluster_id(cluster.id.Bytes());
-  }
-  own_.record.set_cluster_epoch(cluster.epoch);
-  own_.Changed();
+  own_.JoinCluster(cluster);
 }
 
 // As a new node from now on, which knows nobody and may join any cluster.
@@ -49,7 +42,7 @@ void ClusterIdentity::LeaveCluster(const char* reason) {
   }
   for (Node* node : others) links_.DropNode(node, reason);
   bootstrap_.Clear();
-  own_.newcomer = true;
+  own_.set_newcomer(true);
   host_.OnLeaveCluster();
   JoinCluster(ClusterId());
 }
@@ -57,7 +50,7 @@ void ClusterIdentity::LeaveCluster(const char* reason) {
 // What members that have no slots say does not bind this node while it knows of no slots either: whom they have found
 // may be gone.
 void ClusterIdentity::FindCluster() {
-  if (!own_.cluster.empty() || (slots_.unassigned == kSlots && own_.claims.none())) return;
+  if (!own_.cluster().empty() || (slots_.unassigned == kSlots && own_.slots().claimed().none())) return;
   ClusterId least;
   for (const auto& node : table_.all()) {
     const ClusterId& its = node->record().cluster;
@@ -69,46 +62,46 @@ void ClusterIdentity::FindCluster() {
 void ClusterIdentity::TendCluster() {
   for (const NodeId& id : strays_) {
     Node* node = table_.Find(id);
-    if (node == nullptr || node->record().cluster == own_.cluster) continue;
+    if (node == nullptr || node->record().cluster == own_.cluster()) continue;
     Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: it has joined another cluster"));
     electorate_.LeavePast(id);
     links_.DropNode(node, "another cluster");
   }
   strays_.clear();
-  if (!own_.cluster.empty()) {
+  if (!own_.cluster().empty()) {
     // Nothing is left of it: an operator may make another one of this node.
-    if (table_.size() == 1 && slots_.unassigned == kSlots && own_.claims.none() && own_.started()) {
+    if (table_.size() == 1 && slots_.unassigned == kSlots && own_.slots().claimed().none() && own_.started()) {
       LeaveCluster("nothing left");
     }
     return;
   }
-  if (!own_.record.primary_id().empty() || !self()->record().primary()) return;
+  if (!own_.record().primary_id().empty() || !self()->record().primary()) return;
   // With all slots claimed by this node its record tells of both at once, so that nobody finds a whole cluster without
   // id.
   const bool whole = slots_.unassigned == 0 && slots_.owner[0] == self()->index && status_.ok;
-  if (!whole && !(own_.claims & ~own_.closing).all()) return;
+  if (!whole && !own_.slots().kept().all()) return;
   FindCluster();  // others may remember the one that has lost all its slots
-  if (own_.cluster.empty()) JoinCluster({epochs_.Max(), NodeId::Make(&random_)});
+  if (own_.cluster().empty()) JoinCluster({epochs_.Max(), NodeId::Make(&random_)});
 }
 
 void ClusterIdentity::TendNewcomer() {
-  if (!own_.newcomer) return;
-  bool known = own_.claims.any() || !own_.record.primary_id().empty();
+  if (!own_.newcomer()) return;
+  bool known = own_.slots().claimed().any() || !own_.record().primary_id().empty();
   for (const auto& node : table_.all()) known |= node->knows_version != 0 && !node->record().claims.empty();
   if (!known) return;
-  own_.newcomer = false;
+  own_.set_newcomer(false);
   dirty_.state = true;
 }
 
 Greeting ClusterIdentity::GreetingTo(const Node& node) const {
   if (node.introduce != Greeting::kNone) return node.introduce;
-  return own_.newcomer && !node.record().claims.empty() ? Greeting::kSeed : Greeting::kNone;
+  return own_.newcomer() && !node.record().claims.empty() ? Greeting::kSeed : Greeting::kNone;
 }
 
 bool ClusterIdentity::IsMembers(const Record& record, const Node* node, const Node* from) {
   if (record.cluster.empty()) return node != nullptr || !departed_.Has(record.id, now());
-  if (own_.cluster.empty() && (!record.claims.empty() || slots_.unassigned != kSlots)) JoinCluster(record.cluster);
-  if (own_.cluster.empty() || record.cluster == own_.cluster) return true;
+  if (own_.cluster().empty() && (!record.claims.empty() || slots_.unassigned != kSlots)) JoinCluster(record.cluster);
+  if (own_.cluster().empty() || record.cluster == own_.cluster()) return true;
   if (node == nullptr) return false;
   if (Nobody(node->record())) {
     Stray(*node);
@@ -117,9 +110,9 @@ bool ClusterIdentity::IsMembers(const Record& record, const Node* node, const No
   // One cluster that has two ids: its first owner of slot 0 was lost before its id had spread. Only what the member
   // says itself counts: it knows us, so it is still one.
   if (node != from) return false;
-  if (record.cluster < own_.cluster) {
+  if (record.cluster < own_.cluster()) {
     Note(EventKind::kConfig, absl::StrCat("the id of the cluster is now ", record.cluster.id.Hex(), ", older than ",
-                                          own_.cluster.id.Hex()));
+                                          own_.cluster().id.Hex()));
     JoinCluster(record.cluster);
   }
   return true;
@@ -135,7 +128,7 @@ bool ClusterIdentity::InAnotherCluster(const NodeId& id) const {
 }
 
 bool ClusterIdentity::HasLeft(const Node& node, std::string_view record) {
-  if (own_.cluster.empty() || records_.Known(record)) return false;
+  if (own_.cluster().empty() || records_.Known(record)) return false;
   absl::StatusOr<RecordPtr> read = records_.Read(record);
   if (!read.ok() || !Elsewhere(**read)) return false;
   if (Nobody(node.record())) Stray(node);
@@ -179,14 +172,15 @@ bool ClusterIdentity::MayAdopt(const Handshake& handshake, const Record& record,
 }
 
 void ClusterIdentity::OnAdopted(const Record& record, const proto::Welcome& welcome) {
-  if (own_.cluster.empty() && !record.claims.empty()) JoinCluster(record.cluster);
+  if (own_.cluster().empty() && !record.claims.empty()) JoinCluster(record.cluster);
   if (!welcome.fresh() && record.cluster.empty()) attached_until_ms_ = now() + kAttachedMs;
   forgotten_.Expire(record.id);  // an operator's MEET is stronger than an earlier FORGET
   departed_.Expire(record.id);
 }
 
 bool ClusterIdentity::Fresh() const {
-  return now() >= attached_until_ms_ && slots_.unassigned == kSlots && own_.claims.none() && self()->record().primary();
+  return now() >= attached_until_ms_ && slots_.unassigned == kSlots && own_.slots().claimed().none() &&
+         self()->record().primary();
 }
 
 void ClusterIdentity::PurgeStrangers() {

@@ -57,7 +57,7 @@ class ClusterIdentity : private ClusterIdentityParts {
   // ---- Admission
   Greeting GreetingTo(const Node& node) const;
   bool Elsewhere(const Record& record) const {
-    return !own_.cluster.empty() && !record.cluster.empty() && record.cluster != own_.cluster;
+    return !own_.cluster().empty() && !record.cluster.empty() && record.cluster != own_.cluster();
   }
   // Whether `record`, newer than that of `node` (null: of an unknown one), is a member's; `from` has sent it.
   bool IsMembers(const Record& record, const Node* node, const Node* from);

@@ -70,7 +70,7 @@ void PeerLinks::Greet(OutLink* out, const NodeId& expected, Greeting as) {
   hello->set_meet(as == Greeting::kMeet);
   if (as == Greeting::kSeed) {
     hello->set_introduce(true);
-    hello->set_fresh(identity_.Fresh() || (own_.newcomer && !expected.empty()));
+    hello->set_fresh(identity_.Fresh() || (own_.newcomer() && !expected.empty()));
   }
   hello->set_your_ip(out->ip.str());
   hello->set_record(self()->record().bytes);
@@ -167,7 +167,7 @@ void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
   if (node != nullptr && !knows_us && identity_.HasLeft(*node, hello.record())) node = nullptr;
   if (node == nullptr) bootstrap_.OnHello(hello, event.remote_ip);
   // A stranger may tell us our address if we have none; to move it takes a member.
-  if (hello.meet() && *id != self()->id() && (node != nullptr || own_.record.ip().empty())) {
+  if (hello.meet() && *id != self()->id() && (node != nullptr || own_.record().ip().empty())) {
     LearnOwnIp(hello.your_ip(), "CLUSTER MEET");
   }
   // A seed is no operator: it brings no forgotten node back, and joins only those of whom one is fresh.
@@ -210,7 +210,7 @@ void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
   proto::Welcome* welcome = m->mutable_welcome();
   welcome->set_id(self()->id().Bytes());
   welcome->set_known(node != nullptr);
-  welcome->set_fresh(identity_.Fresh() || (own_.newcomer && node != nullptr));
+  welcome->set_fresh(identity_.Fresh() || (own_.newcomer() && node != nullptr));
   if (PlausibleIp(event.remote_ip, false)) welcome->set_your_ip(event.remote_ip);
   welcome->set_record(self()->record().bytes);
   Send(event.link, std::move(m));
@@ -408,10 +408,9 @@ void PeerLinks::TendLink(Node* node) {
 }
 
 void PeerLinks::LearnOwnIp(const std::string& ip, const char* how) {
-  if (options_.ip.empty() && PlausibleIp(ip, false) && own_.record.ip() != ip) {
+  if (options_.ip.empty() && PlausibleIp(ip, false) && own_.record().ip() != ip) {
     Note(EventKind::kAddress, absl::StrCat("own address is ", ip, ", learnt from ", how));
-    own_.record.set_ip(ip);
-    own_.Changed();
+    own_.SetIp(ip);
   }
 }
 
@@ -419,11 +418,11 @@ void PeerLinks::LearnOwnIp(const std::string& ip, const char* how) {
 void PeerLinks::Observe(Node* from, const std::string& ip) {
   if (!PlausibleIp(ip, false)) return;
   from->observed_me = Text(ip, self()->shared_record());
-  if (own_.record.ip() == ip || !options_.ip.empty()) return;
+  if (own_.record().ip() == ip || !options_.ip.empty()) return;
   size_t news = 0, olds = 0;
   for (const auto& node : table_.all()) {
     news += node->observed_me.str() == ip;
-    olds += !own_.record.ip().empty() && node->observed_me.str() == own_.record.ip();
+    olds += !own_.record().ip().empty() && node->observed_me.str() == own_.record().ip();
   }
   if (news > olds) LearnOwnIp(ip, "how others see us");
 }
@@ -436,11 +435,7 @@ void PeerLinks::DropNode(Node* node, const char* reason) {
     ++it;
     if (its) Close(link, reason);
   }
-  for (auto* moves : {&own_.migrating, &own_.importing}) {
-    for (auto it = moves->begin(); it != moves->end();) {
-      it = it->second == node->id() ? moves->erase(it) : std::next(it);
-    }
-  }
+  own_.StopMigrationsWith(node->id());
   failures_.Remove(*node);
   electorate_.Remove(*node);
   table_.Remove(node);

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -10,8 +11,13 @@
 namespace skein::bus {
 
 void KeyMigrations::FollowFailovers() {
-  Retarget(&own_.migrating);
-  Retarget(&own_.importing);
+  std::map<NodeId, NodeId> successors = FindSuccessors(own_.migrating());
+  successors.merge(FindSuccessors(own_.importing()));
+  if (!successors.empty()) {
+    own_.RetargetMigrations(successors);
+    own_.ScheduleWrite();
+    dirty_.urgent = true;
+  }
   FinishImportsOfPredecessor();
 }
 
@@ -24,29 +30,27 @@ const Node& KeyMigrations::PrimaryFor(const Node& peer) const {
   return *latest;
 }
 
-void KeyMigrations::Retarget(PeersBySlot* peers) {
-  std::map<NodeId, NodeId> primaries;
-  for (auto& [slot, peer] : *peers) {
-    const auto [known, is_new] = primaries.try_emplace(peer, peer);
-    if (const Node* node = is_new ? table_.Find(peer) : nullptr) {
-      const Node& primary = PrimaryFor(*node);
-      if (&primary == node) continue;
-      known->second = primary.id();
-      Note(EventKind::kSlots,
-           absl::StrCat("key-by-key migration continues with ", Name(primary), ", which has replaced ", Name(*node)));
-      own_.Changed();
-      dirty_.urgent = true;
-    }
-    peer = known->second;
+std::map<NodeId, NodeId> KeyMigrations::FindSuccessors(const PeersBySlot& peers) {
+  std::map<NodeId, NodeId> successors;
+  std::set<NodeId> seen;
+  for (const auto& [slot, peer] : peers) {
+    const Node* const node = seen.insert(peer).second ? table_.Find(peer) : nullptr;
+    if (node == nullptr) continue;
+    const Node& primary = PrimaryFor(*node);
+    if (&primary == node) continue;
+    successors[peer] = primary.id();
+    Note(EventKind::kSlots,
+         absl::StrCat("key-by-key migration continues with ", Name(primary), ", which has replaced ", Name(*node)));
   }
+  return successors;
 }
 
 // The predecessor ran SETSLOT NODE, but this node was elected without that record. Left alone, the predecessor would
 // remain the primary of that slot, and lack what clients have written here since.
 void KeyMigrations::FinishImportsOfPredecessor() {
-  if (!self()->record().primary() || own_.closing.any()) return;
+  if (!self()->record().primary() || own_.slots().closing().any()) return;
   std::vector<uint16_t> finished;
-  for (const auto& [slot, peer] : own_.importing) {
+  for (const auto& [slot, peer] : own_.importing()) {
     const Node* const owner = table_.At(slots_.owner[slot]);
     if (owner != nullptr && owner->id() != peer && Succeeds(self()->record(), owner->record()))
       finished.push_back(slot);

@@ -2,6 +2,8 @@
 #ifndef SKEIN_BUS_OWNERSHIP_KEY_MIGRATIONS_H_
 #define SKEIN_BUS_OWNERSHIP_KEY_MIGRATIONS_H_
 
+#include <map>
+
 #include "bus/ownership/ownership.h"
 #include "bus/state/component.h"
 #include "bus/state/migrating_slots.h"
@@ -27,7 +29,8 @@ class KeyMigrations : private KeyMigrationsParts {
  private:
   // The primary that has replaced `peer`, or else `peer`.
   const Node& PrimaryFor(const Node& peer) const;
-  void Retarget(PeersBySlot* peers);
+  // Maps each replaced peer to its successor, and logs it.
+  std::map<NodeId, NodeId> FindSuccessors(const PeersBySlot& peers);
   void FinishImportsOfPredecessor();
 };
 

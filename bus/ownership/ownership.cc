@@ -27,12 +27,12 @@ void SlotOwnership::RebuildOwners() {
             [&](const Node* a, const Node* b) { return before_in_rank(a->record(), b->record()); });
   Record own;
   own.id = self()->id();
-  own.configuration = groups_.Newest(*NodeId::FromBytes(own_.record.shard_id()));
-  own.shard_id = *NodeId::FromBytes(own_.record.shard_id());
-  own.config_epoch = own_.record.config_epoch();
-  own.elected_epoch = own_.record.elected_epoch();
-  own.lease_ms = own_.record.lease_ms();
-  own.claims = ToRanges(own_.claims & ~own_.closing);
+  own.configuration = groups_.Newest(*NodeId::FromBytes(own_.record().shard_id()));
+  own.shard_id = *NodeId::FromBytes(own_.record().shard_id());
+  own.config_epoch = own_.record().config_epoch();
+  own.elected_epoch = own_.record().elected_epoch();
+  own.lease_ms = own_.record().lease_ms();
+  own.claims = ToRanges(own_.slots().kept());
   const VoidClaims voided(table_, own);
   slots_.intrusion = voided.intrusion();
   for (const Node* node : claimants) {
@@ -54,8 +54,8 @@ void SlotOwnership::RebuildOwners() {
   const SlotSet own_void = voided.Of(*self()) != nullptr ? *voided.Of(*self()) : SlotSet();
   SlotSet lost;
   // A claim of ours counts against others with the epoch that we are about to have.
-  const uint64_t own_epoch = own_.record.config_epoch();
-  contested(own_.claims & ~own_.closing, [&](uint32_t first, uint32_t end, const Node* other) {
+  const uint64_t own_epoch = own_.record().config_epoch();
+  contested(own_.slots().kept(), [&](uint32_t first, uint32_t end, const Node* other) {
     if (other == nullptr) return;
     const Record& r = other->record();
     if (r.config_epoch > own_epoch || (r.config_epoch == own_epoch && r.id < self()->id())) {
@@ -63,13 +63,13 @@ void SlotOwnership::RebuildOwners() {
     }
   });
   if (self()->record().primary()) {
-    contested(OpenClaims() & ~own_void, [&](uint32_t first, uint32_t end, const Node* other) {
+    contested(own_.slots().open() & ~own_void, [&](uint32_t first, uint32_t end, const Node* other) {
       if (other != nullptr && before_in_rank(self()->record(), other->record())) return;
       std::fill(slots_.owner.begin() + first, slots_.owner.begin() + end, self()->index);
     });
   }
   RankGivenSlots(voided, &lost);
-  lost |= own_.claims & ~own_.closing & own_void;
+  lost |= own_.slots().kept() & own_void;
   ApplyOverrides();
   for (const auto& [slot, o] : slots_.overrides) {
     if (o.target == self()->id()) lost.reset(slot);
@@ -87,7 +87,7 @@ void SlotOwnership::RebuildOwners() {
   dirty_.lease = dirty_.check_state = dirty_.groups = true;
   if (lost.any()) {
     Note(EventKind::kSlots, absl::StrCat(lost.count(), " slots go to nodes that claim them with a higher epoch"));
-    own_.stand_down |= (own_.claims & ~own_.closing & ~lost).none() && roles_.GroupOwner() != nullptr;
+    if ((own_.slots().kept() & ~lost).none() && roles_.GroupOwner() != nullptr) own_.set_standing_down(true);
     GiveUp(lost, {});
   }
 }
@@ -97,7 +97,7 @@ void SlotOwnership::RebuildOwners() {
 void SlotOwnership::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
   SlotSet given;
   for (const auto& node : table_.all()) {
-    for (const Transfer& t : node->self ? own_.transfers : node->record().transfers) {
+    for (const Transfer& t : node->self ? own_.transfers() : node->record().transfers) {
       if (t.stage == TransferStage::kGiven) given |= ToSet(t.slots);
     }
   }
@@ -112,7 +112,7 @@ void SlotOwnership::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
   const auto add = [&](const Node& node, SlotSet slots, uint64_t epoch, bool wanted) {
     slots &= given;
     if (const SlotSet* skipped = voided.Of(node)) slots &= ~*skipped;
-    for (const Transfer& t : node.self ? own_.transfers : node.record().transfers) {
+    for (const Transfer& t : node.self ? own_.transfers() : node.record().transfers) {
       if (t.stage != TransferStage::kGiven) continue;
       claims.push_back({std::min(t.epoch, epoch), epoch, &node, slots & ToSet(t.slots), wanted});
       slots &= ~claims.back().slots;
@@ -121,9 +121,9 @@ void SlotOwnership::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
   };
   for (const auto& node : table_.all()) {
     const Record& r = node->record();
-    if (!r.claims.empty()) add(*node, node->self ? OpenClaims() : ToSet(r.claims), r.config_epoch, false);
+    if (!r.claims.empty()) add(*node, node->self ? own_.slots().open() : ToSet(r.claims), r.config_epoch, false);
   }
-  add(*self(), own_.claims & ~own_.closing, own_.record.config_epoch(), true);
+  add(*self(), own_.slots().kept(), own_.record().config_epoch(), true);
   std::ranges::sort(claims, [](const Claim& a, const Claim& b) {  // the one that wins comes last
     return std::tie(a.epoch, a.config_epoch, b.node->id()) < std::tie(b.epoch, b.config_epoch, a.node->id());
   });
@@ -142,7 +142,7 @@ void SlotOwnership::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
 
 void SlotOwnership::ApplyOverrides() {
   if (slots_.overrides.empty()) return;
-  const SlotSet open = OpenClaims();
+  const SlotSet open = own_.slots().open();
   bool outdone = false;
   for (auto it = slots_.overrides.begin(); it != slots_.overrides.end();) {
     const auto& [slot, o] = *it;
@@ -151,10 +151,10 @@ void SlotOwnership::ApplyOverrides() {
     const uint64_t epoch = winner == nullptr ? 0 : winner->record().config_epoch;
     bool newer = winner != nullptr && winner != target && epoch > o.epoch;
     bool gone = !o.target.empty() && target == nullptr;
-    if (newer && target != nullptr && target->self && own_.claims[slot] && !own_.closing[slot] && now() < o.until_ms) {
+    if (newer && target != nullptr && target->self && own_.slots().Keeps(slot) && now() < o.until_ms) {
       // The giver's epoch rose, but its claim is the one that the operator's word ended (a new claim would have ended
       // that word). Giving way would leave the slot to nobody once the giver hears of the move.
-      outdone |= own_.record.config_epoch() <= epoch;
+      outdone |= own_.record().config_epoch() <= epoch;
       ++it;
       continue;
     }
@@ -169,7 +169,8 @@ void SlotOwnership::ApplyOverrides() {
     }  // else ours but not yet durable: until then whoever has it
     ++it;
   }
-  if (outdone && own_.closing.none()) epochs_.Raise(1, "the previous owner of a migrated slot has raised its epoch");
+  if (outdone && own_.slots().closing().none())
+    epochs_.Raise(1, "the previous owner of a migrated slot has raised its epoch");
 }
 
 void SlotOwnership::UpdateTransit() {
@@ -204,45 +205,34 @@ void SlotOwnership::OnRecord(const Node& node, const Record& record) {
 
 // Closes the slots here at once; they leave our record when the data plane has let go of them.
 void SlotOwnership::GiveUp(const SlotSet& slots, std::vector<Waiting> waiting) {
-  own_.closing |= slots;
-  own_.closings.push_back({slots, 0, std::move(waiting)});
+  own_.Release(slots, std::move(waiting));
   dirty_.owners = dirty_.publish = dirty_.urgent = true;
 }
 
 void SlotOwnership::Take(uint16_t slot) {
   // The new epoch is what makes the others believe it.
-  if (own_.importing.erase(slot) != 0 && !epochs_.HasHighest()) epochs_.Raise(1, "bumped by an operator");
-  own_.Changed();
-  if (own_.claims[slot] && !own_.closing[slot]) return;
-  own_.claims.set(slot);
+  if (own_.StopImporting(slot) && !epochs_.HasHighest()) epochs_.Raise(1, "bumped by an operator");
+  own_.ScheduleWrite();
+  if (own_.slots().Keeps(slot)) return;
+  const SlotSet taken = SlotSet().set(slot);
+  own_.CancelRelease(taken);
+  own_.Claim(taken);
   // Only the override that is replaced below may show its owner, and this claim is not durable yet.
   if (const Node* const owner = table_.At(slots_.owner[slot])) {
-    slots_.in_transit.Add(owner->id(), SlotSet().set(slot), now() + kAssignMs);
+    slots_.in_transit.Add(owner->id(), taken, now() + kAssignMs);
   }
-  for (Closing& closing : own_.closings) closing.slots.reset(slot);
-  own_.closing.reset(slot);
   SetOverride(slot, self()->id(), kAssignMs);
 }
 
 void SlotOwnership::OnFenced(uint64_t version) {
-  bool any = false;
-  while (!own_.closings.empty() && own_.closings.front().version != 0 && own_.closings.front().version <= version) {
-    own_.claims &= ~own_.closings.front().slots;
-    for (Waiting& w : own_.closings.front().waiting) own_.waiting.push_back(std::move(w));
-    own_.closings.pop_front();
-    any = true;
-  }
-  if (!any) return;
-  own_.closing.reset();
-  for (const Closing& c : own_.closings) own_.closing |= c.slots;
+  if (!own_.OnFenced(version)) return;
   dirty_.owners = true;
-  own_.Changed();
-  if (own_.stand_down && own_.claims.none()) roles_.StandDown();
+  if (own_.standing_down() && own_.slots().claimed().none()) roles_.StandDown();
   RunHeld();
 }
 
 bool SlotOwnership::HoldForClosing(uint64_t request, OperatorCommand command) {
-  if (own_.closing.none()) return false;
+  if (own_.slots().closing().none()) return false;
   held_.push_back({{request, std::move(command)}, INT64_MAX});
   return true;
 }
@@ -250,7 +240,7 @@ bool SlotOwnership::HoldForClosing(uint64_t request, OperatorCommand command) {
 // The last step of a key-by-key migration waits until this node's epoch is above that of the slot's owner.
 bool SlotOwnership::HoldForEpoch(uint64_t request, const SetSlotCommand& command) {
   const Node* const owner = slots_.owner[command.slot] == kNobody ? nullptr : table_.At(slots_.owner[command.slot]);
-  if (owner == nullptr || owner->self || owner->record().config_epoch < own_.record.config_epoch() ||
+  if (owner == nullptr || owner->self || owner->record().config_epoch < own_.record().config_epoch() ||
       !epochs_.MayHaveSuccessor()) {
     return false;
   }
@@ -270,7 +260,7 @@ void SlotOwnership::ExpireHeld() {
 }
 
 void SlotOwnership::RunHeld() {
-  if (own_.closing.any() || held_.empty()) return;
+  if (own_.slots().closing().any() || held_.empty()) return;
   for (const HeldCommand& held : std::exchange(held_, {})) host_.OnOperator(held.event);
 }
 

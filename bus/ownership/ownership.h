@@ -68,7 +68,6 @@ class SlotOwnership final : public TransferHost, private SlotOwnershipParts {
   void RankGivenSlots(const VoidClaims& voided, SlotSet* lost);
   void ApplyOverrides();
   void UpdateTransit();
-  SlotSet OpenClaims() const { return own_.durable_claims & own_.claims & ~own_.closing; }
 
   // Commands that raise our epoch wait until no slot is on its way out: the record still names such a slot, and a
   // higher epoch would claim it anew from whoever has it now.

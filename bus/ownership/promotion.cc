@@ -51,45 +51,23 @@ void Promotion::Win(const Victory& victory, const Node& primary, const std::stri
   const uint64_t epoch = victory.epoch;
   ++stats_->elections_won;
   if (!primary.self) right_->Won(primary.id());
-  own_->claims = victory.claims;
   won_ = {epoch, victory.asked_ms, victory.agreed, victory.in_sync};
   // Nobody else's: who voted for us in an election that we have lost may have promised to another since.
   for (const auto& node : table_->all()) table_->confirmed_ms(*node) = 0;
   for (const NodeId& id : victory.confirming) {
     if (const Node* voter = table_->Find(id); voter != nullptr && !voter->self) Confirm(*voter);
   }
-  own_->record.clear_primary_id();
-  if (!primary.self) InheritElectorate(primary);
+  own_->Promote(primary.record(), victory.claims, epoch);
   // With its own vote, half of the electorate that has elected it would be a majority.
-  const auto voters = static_cast<size_t>(own_->record.witnesses_size());
+  const auto voters = static_cast<size_t>(own_->record().witnesses_size());
   if (victory.asked_ms != 0 && voters > primary.record().witnesses.size() && voters % 2 == 0) right_->JoinElectorate();
-  own_->record.set_group_stage(static_cast<uint32_t>(primary.record().stage));
-  own_->transfers = Inherited(primary.record().transfers);
-  if (!primary.self) {
-    own_->migrating = PeersOf(primary.record().migrating, victory.claims);
-    own_->importing = PeersOf(primary.record().importing, ~victory.claims);
-  }
-  own_->record.set_config_epoch(std::max(own_->record.config_epoch(), epoch));  // an operator may have raised it
-  own_->record.set_elected_epoch(epoch);
   epochs_->Observe(epoch);
   epoch_ = epoch;
   asked_epoch_ = 0;
-  own_->Changed();
   dirty_->owners = dirty_->publish = true;
   out_->Add(ElectionFact(primary, clock_));
   out_->Note(EventKind::kElection,
              absl::StrCat("takes the place of ", Name(primary), " with epoch ", epoch, ": ", why));
-}
-
-// The winner's electorate is that of the primary whose place it takes, and itself.
-void Promotion::InheritElectorate(const Node& primary) {
-  own_->record.set_own_electorate(primary.record().own_electorate);
-  own_->record.clear_witnesses();
-  if (!primary.record().own_electorate) return;
-  own_->record.add_witnesses(primary.id().Bytes());
-  for (const NodeId& id : primary.record().witnesses) {
-    if (id != table_->self()->id()) own_->record.add_witnesses(id.Bytes());
-  }
 }
 
 // Who has voted for us promises nothing to another of the group for a timeout from then on, so it has confirmed us as
@@ -121,9 +99,10 @@ void Promotion::OnPromoted(uint64_t epoch, Announce announce) {
   right_->Promoted(clock_.now());
   if (won_.agreed) won_.hold_until_ms = clock_.now() + std::min(clock_.timeout(), kFirstLeaseMs);
   for (const auto& node : table_->all()) node->lasting = false;
-  if (!own_->record.own_electorate()) promises_->InheritFromPredecessor();
+  if (!own_->record().own_electorate()) promises_->InheritFromPredecessor();
   promises_->UnknownBefore(std::max(clock_.now(), lease_->held_until_ms()));
-  out_->Note(EventKind::kRole, absl::StrCat("primary since epoch ", epoch, ", ", own_->claims.count(), " slots"));
+  out_->Note(EventKind::kRole,
+             absl::StrCat("primary since epoch ", epoch, ", ", own_->slots().claimed().count(), " slots"));
 }
 
 void Promotion::Cancel() {

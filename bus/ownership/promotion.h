@@ -79,8 +79,6 @@ class Promotion {
     bool holds = false;         // they do
   };
 
-  void InheritElectorate(const Node& primary);
-
   NodeTable* table_;
   Promises* promises_;
   VotingRight* right_;

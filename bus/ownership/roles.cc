@@ -7,15 +7,14 @@ namespace skein::bus {
 
 void Roles::On(uint64_t request, const ReplicateCommand& c) {
   if (!c.id.has_value()) {
-    if (own_.record.primary_id().empty()) return out_.Fail(request, "ERR This node has just become a primary");
+    if (own_.record().primary_id().empty()) return out_.Fail(request, "ERR This node has just become a primary");
     // Its former group may still need its voting right (voting_right.h).
     const Node* const primary = own_.PrimaryIn(table_);
     const bool yielding = right_.ToBeYielded(self()->id()) && primary != nullptr && primary->owner();
     if (yielding || host_.FailoverInProgress()) {
       return out_.Fail(request, "ERR A failover is in progress in this shard: try again when it has ended");
     }
-    own_.record.clear_primary_id();
-    own_.record.set_shard_id(NodeId::Make(&random_).Bytes());
+    own_.StartShard(NodeId::Make(&random_));
     dirty_.publish = dirty_.urgent = true;
     Note(EventKind::kRole, "primary of a new shard: CLUSTER REPLICATE NO ONE");
     return own_.WaitDurable(request);
@@ -28,34 +27,26 @@ void Roles::On(uint64_t request, const ReplicateCommand& c) {
     return out_.Fail(request, absl::StrCat("ERR The primary has ", node->record().databases,
                                            " databases: set cluster-databases to at least that and restart this node"));
   }
-  if (own_.record.primary_id().empty() &&
-      (own_.claims.any() || self()->owned != 0 || c.has_keys || IncomingSlots(own_.transfers).any())) {
+  if (own_.record().primary_id().empty() &&
+      (own_.slots().claimed().any() || self()->owned != 0 || c.has_keys || IncomingSlots(own_.transfers()).any())) {
     return out_.Fail(request, "ERR To set a master the node must be empty and without assigned slots.");
   }
-  if (own_.record.primary_id() != node->id().bytes()) Follow(node, "CLUSTER REPLICATE");
+  if (own_.record().primary_id() != node->id().bytes()) Follow(node, "CLUSTER REPLICATE");
   own_.WaitDurable(request);
 }
 
 void Roles::Follow(Node* primary, const std::string& why) {
-  own_.record.set_primary_id(primary->id().Bytes());
-  own_.record.set_shard_id(primary->record().shard_id.Bytes());
-  own_.record.set_own_electorate(false);
-  own_.record.clear_witnesses();
-  own_.record.clear_group_stage();
-  own_.migrating.clear();
   // Imported slots stay under the old lease until the data plane has closed them.
-  if (!own_.importing.empty()) GiveUp({}, {});
-  own_.importing.clear();
+  if (!own_.importing().empty()) GiveUp({}, {});
+  own_.Follow(primary->record());
   host_.OnFollow();
   promotion_.ForgetVictory();
   promotion_.Cancel();
   electorate_.ClearPast();
-  own_.stand_down = false;
   // Until the data plane says otherwise.
   data_.age_ms = -1;
   self()->loading |= self()->record().primary();
   for (const auto& node : table_.all()) table_.confirmed_ms(*node) = table_.agreed_ms(*node) = 0;
-  own_.Changed();
   dirty_.publish = dirty_.urgent = true;
   Note(EventKind::kRole, absl::StrCat("replica of ", Name(*primary), ": ", why));
 }
@@ -63,7 +54,7 @@ void Roles::Follow(Node* primary, const std::string& why) {
 Node* Roles::GroupOwner() const {
   Node* best = nullptr;
   for (const auto& node : table_.all()) {
-    if (node->self || !node->owner() || node->record().shard_id.bytes() != own_.record.shard_id()) continue;
+    if (node->self || !node->owner() || node->record().shard_id.bytes() != own_.record().shard_id()) continue;
     if (best == nullptr || node->record().config_epoch > best->record().config_epoch) best = node.get();
   }
   return best;
@@ -71,7 +62,7 @@ Node* Roles::GroupOwner() const {
 
 // All slots are gone to others, one of them of our group: it has taken our place.
 void Roles::StandDown() {
-  own_.stand_down = false;
+  own_.set_standing_down(false);
   Node* owner = GroupOwner();
   if (owner == nullptr) return;
   right_.Replaced(self()->id());

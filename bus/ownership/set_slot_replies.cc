@@ -41,7 +41,7 @@ void SetSlotReplies::Poll() {
 
 std::vector<Node*> SetSlotReplies::Awaited(uint64_t version) const {
   std::vector<Node*> awaited =
-      AwaitedForLease(table_, electorate_, own_.primary_since, std::max<int64_t>(0, now() - timeout() / 2));
+      AwaitedForLease(table_, electorate_, own_.primary_since(), std::max<int64_t>(0, now() - timeout() / 2));
   std::vector<Node*> voters;
   bool replica_missing = false;
   uint32_t informed_voters = 0;
@@ -81,7 +81,7 @@ void SetSlotReplies::Ask(const std::vector<Node*>& nodes, Pending* pending) {
 }
 
 bool SetSlotReplies::Advance(Pending* pending) {
-  if (own_.stand_down || !own_.record.primary_id().empty()) {
+  if (own_.standing_down() || !own_.record().primary_id().empty()) {
     out_.Fail(pending->request, "UNBLOCKED this node is no longer a primary: repeat the command on its successor");
     return true;
   }

@@ -41,10 +41,9 @@ void AccessCheck::Tend() {
       self()->record().primary_id == source_) {
     return SetRefusal("");
   }
-  if (own_.record.may_form() && now() - refused_since_ms_ >= kWithdrawAfterMs) {
+  if (own_.record().may_form() && now() - refused_since_ms_ >= kWithdrawAfterMs) {
     withdrawn_ = true;
-    own_.record.set_may_form(false);
-    own_.Changed();
+    own_.SetMayForm(false);
   }
   Ask();
 }
@@ -84,8 +83,7 @@ void AccessCheck::SetRefusal(std::string why) {
          absl::StrCat("takes no data automatically while its own access rules are weaker: ", refusal_,
                       ". Give it the users and passwords of ", source != nullptr ? Name(*source) : source_.Hex()));
   } else if (std::exchange(withdrawn_, false)) {
-    own_.record.set_may_form(true);
-    own_.Changed();
+    own_.SetMayForm(true);
   }
 }
 

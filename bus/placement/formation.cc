@@ -145,7 +145,7 @@ FormationWait Formation::Waiting() const {
     if (slots_->owner[state_.decided.SlotsOf(at).first] == kNobody)
       return WaitForPrimary(*table_, state_.decided.members[at]);
   }
-  if (slots_->unassigned != kSlots || !own_->cluster.empty()) return {};
+  if (slots_->unassigned != kSlots || !own_->cluster().empty()) return {};
   if (const std::vector<const Node*> with_data = NodesWithData(); !with_data.empty()) return WaitForData(with_data);
   if (options_->form_primaries == 0) return WaitAsBystander(*table_, scaling_->wanted().primaries != 0);
   const std::vector<NodeId> here = Formable();
@@ -183,7 +183,7 @@ void Formation::Tend() {
   if (WasDecided(state_.agreed_to)) Decide(state_.agreed_to);
   if (!state_.decided.empty()) {
     SpreadDecision();
-  } else if (membership_->Fresh() && own_->cluster.empty()) {
+  } else if (membership_->Fresh() && own_->cluster().empty()) {
     Propose();
   }
   if (slots_->unassigned == 0) places_->Tend();
@@ -257,8 +257,8 @@ void Formation::OnMessage(Node* from, const proto::Formation& message) {
       return;
     case proto::FORMATION_DECIDED:
       // One who serves another cluster, or a part of this one, is not to be had.
-      if (own_->claims.none() && own_->record.primary_id().empty() &&
-          (own_->cluster.empty() || own_->cluster.id == plan.cluster)) {
+      if (own_->slots().claimed().none() && own_->record().primary_id().empty() &&
+          (own_->cluster().empty() || own_->cluster().id == plan.cluster)) {
         Decide(plan);
       }
       return;
@@ -280,7 +280,7 @@ bool Formation::MayAgree(const Node& from, const FormationPlan& plan) {
     }
     return false;
   }
-  if (!membership_->Fresh() || !own_->cluster.empty()) return false;
+  if (!membership_->Fresh() || !own_->cluster().empty()) return false;
   if (clock_.now() < state_.agreed_until_ms && state_.agreed_with != from.id()) return false;
   const std::vector<NodeId> here = Formable();
   // The first of those seen here proposes, and all whom it names are seen.
@@ -294,9 +294,9 @@ bool Formation::MayAgree(const Node& from, const FormationPlan& plan) {
 // Whether a plan that this node has agreed to was decided, though nobody has told it so: somebody belongs to its
 // cluster. Its part may have been given to another meanwhile.
 bool Formation::WasDecided(const FormationPlan& plan) const {
-  if (plan.empty() || own_->cluster.id != plan.cluster || !state_.decided.empty() || slots_->unassigned == 0)
+  if (plan.empty() || own_->cluster().id != plan.cluster || !state_.decided.empty() || slots_->unassigned == 0)
     return false;
-  if (own_->claims.any() || !own_->record.primary_id().empty()) return false;
+  if (own_->slots().claimed().any() || !own_->record().primary_id().empty()) return false;
   const auto place = static_cast<size_t>(std::find(plan.members.begin(), plan.members.end(), table_->self()->id()) -
                                          plan.members.begin());
   return place >= plan.primaries || slots_->owner[plan.SlotsOf(place).first] == kNobody;
@@ -309,17 +309,17 @@ void Formation::Decide(const FormationPlan& plan) {
   const auto place = std::find(first, last, table_->self()->id());
   Reset();
   state_.decided = decided;
-  if (own_->cluster.empty()) membership_->JoinCluster({decided.primaries, decided.cluster});
+  if (own_->cluster().empty()) membership_->JoinCluster({decided.primaries, decided.cluster});
   dirty_->state = true;
   if (place == last) return;
   const auto at = static_cast<size_t>(place - first);
   const SlotRange mine = decided.SlotsOf(at);
-  for (uint32_t slot = mine.first; slot <= mine.last; ++slot) own_->claims.set(slot);
+  own_->Claim(ToSet({mine}));
   dirty_->owners = true;
   out_->Note(EventKind::kSlots, absl::StrCat("a cluster of ", decided.members.size(), " nodes has formed: slots ",
                                              mine.first, " to ", mine.last, " are this node's"));
   // Never below what it had: that may be the epoch of an election that it once won.
-  epochs_->Set(std::max(decided.epoch + at + 1, own_->record.config_epoch()), "a cluster has formed");
+  epochs_->Set(std::max(decided.epoch + at + 1, own_->record().config_epoch()), "a cluster has formed");
 }
 
 void Formation::SpreadDecision() {
@@ -363,7 +363,7 @@ void Formation::Substitute(NodeId* missing) {
   for (const auto& node : table_->all()) {  // by id
     if (least == nullptr && node->owner() && !node->fail && !node->pfail) least = node.get();
     const bool chosen = std::find(plan.members.begin(), primaries_end, node->id()) != primaries_end;
-    const bool ours = node->record().cluster.empty() || node->record().cluster == own_->cluster;
+    const bool ours = node->record().cluster.empty() || node->record().cluster == own_->cluster();
     if (chosen || !ours || node->self || !IsIdle(*node, *own_, *promotion_) || !MayTakePart(*node)) continue;
     if (spare == nullptr || cost(*node) < cost(*spare)) spare = node.get();
   }
@@ -387,11 +387,11 @@ void Formation::Abandon() {
   const std::vector<NodeId>& members = state_.decided.members;
   const bool elsewhere = std::any_of(members.begin(), members.end(),
                                      [this](const NodeId& id) { return membership_->InAnotherCluster(id); });
-  if (!elsewhere || state_.served || own_->closing.any()) return;
-  if (own_->claims.any()) {  // first the data plane lets go of them
+  if (!elsewhere || state_.served || own_->slots().closing().any()) return;
+  if (own_->slots().claimed().any()) {  // first the data plane lets go of them
     out_->Note(EventKind::kSlots,
                "the others have formed a cluster without this node: it gives up its slots, to join them");
-    return membership_->GiveUp(own_->claims, {});
+    return membership_->GiveUp(own_->slots().claimed(), {});
   }
   membership_->LeaveCluster("another cluster");
 }

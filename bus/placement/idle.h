@@ -20,8 +20,8 @@ inline bool IsIdle(const Node& node, const OwnState& own, const Promotion& promo
   const Record& record = node.record();
   if (!record.primary() || !record.stake().empty() || node.owned != 0) return false;
   if (node.self) {
-    return own.claims.none() && own.record.primary_id().empty() && !promotion.pending() && own.closings.empty() &&
-           own.importing.empty() && own.transfers.empty();
+    return own.slots().claimed().none() && own.record().primary_id().empty() && !promotion.pending() &&
+           !own.slots().releasing() && own.importing().empty() && own.transfers().empty();
   }
   return !node.fail && !node.pfail && node.link() != 0;
 }

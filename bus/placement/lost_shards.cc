@@ -21,10 +21,9 @@ void LostShards::Tend() {
   OwnState& own = *parts_.own;
   if (!own.started() || parts_.clock.now() < next_look_ms_) return;
   next_look_ms_ = parts_.clock.now() + kLostLookMs;
-  if (!own.record.replaced_shard().empty() && parts_.clock.unix_ms() - kReportLossMs > own.record.replaced_unix_ms()) {
-    own.record.clear_replaced_shard();
-    own.record.clear_replaced_unix_ms();
-    own.Changed();
+  if (!own.record().replaced_shard().empty() &&
+      parts_.clock.unix_ms() - kReportLossMs > own.record().replaced_unix_ms()) {
+    own.ForgetLostShard();
   }
   CountReplacements();
   Assess();
@@ -114,12 +113,9 @@ std::string LostShards::Obstacle(const Node& owner) const {
 
 void LostShards::TakeOver(const Shard& shard) {
   OwnState& own = *parts_.own;
-  if (shard.heir != parts_.table->self()->id() || !shard.obstacle.empty() || own.claims.any()) return;
+  if (shard.heir != parts_.table->self()->id() || !shard.obstacle.empty() || own.slots().claimed().any()) return;
   const Node& owner = *parts_.table->Find(shard.primary);
-  own.claims = parts_.slots->Of(owner);
-  own.record.set_group_stage(static_cast<uint32_t>(owner.record().stage));
-  own.record.set_replaced_shard(shard.id.Bytes());
-  own.record.set_replaced_unix_ms(parts_.clock.unix_ms());
+  own.ReplaceLostShard(owner.record(), parts_.slots->Of(owner), parts_.clock.unix_ms());
   if (const quorum::ConfigurationPtr last = parts_.groups->Newest(shard.id)) parts_.epochs->Observe(last->epoch);
   parts_.epochs->Set(parts_.epochs->Max() + 1, absl::StrCat("replaces the lost shard of ", Name(owner)));
   parts_.dirty->push_to_all = true;

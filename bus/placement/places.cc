@@ -91,7 +91,7 @@ Node* Places::PlaceToFill(uint32_t* has) const {
         groups[group].copies.push_back(node->location());
       }
     } else if ((primary == nullptr ? IsIdle(*node, *own_, *promotion_) : Dissolved(*primary)) && MayTakePart(*node) &&
-               (node->self || (record.cluster == own_->cluster && record.knows_hosts))) {
+               (node->self || (record.cluster == own_->cluster() && record.knows_hosts))) {
       if (node->self) me = applicants.size();
       applicants.push_back({node->location()});
     }
@@ -120,11 +120,11 @@ bool Places::IsSurplus(const std::vector<Node*>& owners, const std::vector<std::
 void Places::Tend() {
   uint32_t has = 0;
   // A newcomer goes on introducing itself first: an owner that does not know it could not count with it.
-  const bool settled = status_->ok && !own_->cluster.empty() && !own_->newcomer && !table_->self()->owner() &&
+  const bool settled = status_->ok && !own_->cluster().empty() && !own_->newcomer() && !table_->self()->owner() &&
                        membership_->MayChangeGroup();
   // New groups come first: a replica cannot start one.
   const bool free =
-      settled && !IsJoining(ToGroupStage(own_->record.group_stage())) && scaling_->NextFounder() == nullptr;
+      settled && !IsJoining(ToGroupStage(own_->record().group_stage())) && scaling_->NextFounder() == nullptr;
   Node* const owner = free ? PlaceToFill(&has) : nullptr;
   // The empty replica of a dead primary would keep its shard from counting as lost.
   if (owner == nullptr || !owner->reachable()) {

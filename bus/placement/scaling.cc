@@ -29,14 +29,14 @@ void Scaling::On(uint64_t request, const ScaleCommand& c) {
 }
 
 void Scaling::On(uint64_t request, MarkCommand c) {
-  const GroupStage stage = ToGroupStage(own_->record.group_stage());
+  const GroupStage stage = ToGroupStage(own_->record().group_stage());
   const auto other_primary = [](const auto& node) {
     const Record& record = node->record();
     return !node->self && record.primary() && !record.witness && record.stage != GroupStage::kDraining;
   };
   switch (c) {
     case MarkCommand::kDrainSlots:
-      if (!own_->record.primary_id().empty()) {
+      if (!own_->record().primary_id().empty()) {
         return out_->Fail(request, "ERR A replica has no slots: drain its primary, or use CLUSTER DRAIN NODE");
       }
       if (std::none_of(table_->all().begin(), table_->all().end(), other_primary)) {
@@ -45,12 +45,12 @@ void Scaling::On(uint64_t request, MarkCommand c) {
       SetStage(GroupStage::kDraining, "gives its slots away: CLUSTER DRAIN");
       break;
     case MarkCommand::kDrainNode:
-      if (!own_->record.leaving()) out_->Note(EventKind::kRole, "leaves the cluster: CLUSTER DRAIN NODE");
-      own_->record.set_leaving(true);
+      if (!own_->record().leaving()) out_->Note(EventKind::kRole, "leaves the cluster: CLUSTER DRAIN NODE");
+      own_->SetLeaving(true);
       break;
     case MarkCommand::kCancelDrain:
-      if (own_->record.leaving()) out_->Note(EventKind::kRole, "stays in the cluster: CLUSTER DRAIN CANCEL");
-      own_->record.clear_leaving();
+      if (own_->record().leaving()) out_->Note(EventKind::kRole, "stays in the cluster: CLUSTER DRAIN CANCEL");
+      own_->SetLeaving(false);
       if (stage == GroupStage::kDraining) {
         const bool refill = scale_.has_value() && scale_->auto_balance && table_->self()->owner();
         SetStage(refill ? GroupStage::kFilling : GroupStage::kNone, "keeps its slots: CLUSTER DRAIN CANCEL");
@@ -65,23 +65,22 @@ void Scaling::On(uint64_t request, MarkCommand c) {
 }
 
 void Scaling::SetStage(GroupStage stage, const char* why) {
-  if (ToGroupStage(own_->record.group_stage()) == stage) return;
-  own_->record.set_group_stage(static_cast<uint32_t>(stage));
-  own_->Changed();
+  if (ToGroupStage(own_->record().group_stage()) == stage) return;
+  own_->SetStage(stage);
   if (why != nullptr) out_->Note(EventKind::kSlots, why);
 }
 
 void Scaling::Tend() {
   if (!scale_.has_value() || clock_.now() < next_scaling_look_ms_) return;
   next_scaling_look_ms_ = clock_.now() + kScalingLookMs;
-  if (!own_->started() || !status_->ok || own_->cluster.empty() || own_->newcomer || promotion_->pending()) return;
+  if (!own_->started() || !status_->ok || own_->cluster().empty() || own_->newcomer() || promotion_->pending()) return;
   if (options_->witness) return SetStage(GroupStage::kNone, nullptr);
   if (scale_->primaries != 0 && options_->form_primaries == 0) TakePartAgain();
-  if (!own_->record.primary_id().empty()) return;
-  const GroupStage stage = ToGroupStage(own_->record.group_stage());
-  if (!scale_->auto_balance || (own_->record.leaving() && own_->claims.none())) {
+  if (!own_->record().primary_id().empty()) return;
+  const GroupStage stage = ToGroupStage(own_->record().group_stage());
+  if (!scale_->auto_balance || (own_->record().leaving() && own_->slots().claimed().none())) {
     if (IsJoining(stage)) SetStage(GroupStage::kNone, "no longer waits for slots");
-  } else if (own_->claims.any()) {
+  } else if (own_->slots().claimed().any()) {
     if (stage == GroupStage::kNone || stage == GroupStage::kForming) SetStage(GroupStage::kSettled, nullptr);
   } else if (scale_->primaries == 0) {
     if (stage == GroupStage::kNone || stage == GroupStage::kForming) {
@@ -111,7 +110,7 @@ void Scaling::TendNewGroup() {
 // A node that has started with keys takes no place unasked, as they may be the only copy. Those of a replica or of a
 // drained primary are not, and a cluster that changes its size needs these nodes.
 void Scaling::TakePartAgain() {
-  const bool drained = table_->self()->record().stage == GroupStage::kDraining && own_->claims.none();
+  const bool drained = table_->self()->record().stage == GroupStage::kDraining && own_->slots().claimed().none();
   if (!drained && own_->PrimaryIn(*table_) == nullptr) return;
   const bool scaling = std::any_of(table_->all().begin(), table_->all().end(), [](const auto& node) {
     const Record& record = node->record();
@@ -119,8 +118,7 @@ void Scaling::TakePartAgain() {
   });
   if (!scaling) return;
   options_->form_primaries = scale_->primaries;
-  own_->record.set_may_form(true);
-  own_->Changed();
+  own_->SetMayForm(true);
 }
 
 // As when a cluster forms, nothing starts before all nodes are there: only then can the groups be spread well.

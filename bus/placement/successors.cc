@@ -27,9 +27,9 @@ bool SameHostAndPorts(const Record& a, const Record& b) {
 }  // namespace
 
 void Successors::Tend() {
-  if (own_->newcomer) new_until_ms_ = clock_.now() + kNewNodeMs;
+  if (own_->newcomer()) new_until_ms_ = clock_.now() + kNewNodeMs;
   if (!own_->started()) return;
-  const bool named = !own_->record.name().empty() || !own_->record.hostname().empty();
+  const bool named = !own_->record().name().empty() || !own_->record().hostname().empty();
   if (named && clock_.now() < new_until_ms_ && IsIdle(*table_->self(), *own_, *promotion_)) {
     ListNamesakes(SameNodeName);
     ListNamesakes(SameHostAndPorts);
@@ -57,21 +57,19 @@ void Successors::ListNamesakes(bool (*same_name)(const Record&, const Record&)) 
     namesakes.push_back(node.get());
   }
   for (const Node* node : namesakes) {
-    const auto& listed = own_->record.predecessors();
+    const auto& listed = own_->record().predecessors();
     if (std::cmp_greater_equal(listed.size(), kMaxPredecessors)) return;
     if (std::find(listed.begin(), listed.end(), node->id().bytes()) != listed.end()) continue;
-    own_->record.add_predecessors(node->id().Bytes());
-    own_->Changed();
+    own_->AddPredecessor(node->id());
     out_->Note(EventKind::kJoin, absl::StrCat("this node replaces ", Name(*node), ", which had its name"));
   }
 }
 
 void Successors::StrikeRunning() {
-  for (int i = own_->record.predecessors_size(); i-- > 0;) {
-    const Node* const node = table_->Find(NodeId::FromBytes(own_->record.predecessors(i)).value_or(NodeId()));
+  for (int i = own_->record().predecessors_size(); i-- > 0;) {
+    const Node* const node = table_->Find(NodeId::FromBytes(own_->record().predecessors(i)).value_or(NodeId()));
     if (node == nullptr || !node->reachable()) continue;
-    own_->record.mutable_predecessors()->DeleteSubrange(i, 1);
-    own_->Changed();
+    own_->RemovePredecessor(i);
     out_->Note(EventKind::kConfig, absl::StrCat("node ", Name(*node), " is running, and has the name of this node"));
   }
 }

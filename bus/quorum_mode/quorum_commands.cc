@@ -74,7 +74,7 @@ std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
   if (const auto* c = std::get_if<DelSlotsCommand>(&command)) {
     for (const SlotRange range : c->ranges) {
       for (uint32_t slot = range.first; slot <= range.last && slot < kSlots; ++slot) {
-        if (own_->claims[slot] || !GovernsOwnerOf(static_cast<uint16_t>(slot))) continue;
+        if (own_->slots().claimed()[slot] || !GovernsOwnerOf(static_cast<uint16_t>(slot))) continue;
         return absl::StrCat("ERR With write-commit quorum, only its owner can delete slot ", slot,
                             ". If that shard is lost, use CLUSTER FORGET on its nodes");
       }
@@ -85,7 +85,7 @@ std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
   const bool changes_slots = std::holds_alternative<AddSlotsCommand>(command) ||
                              std::holds_alternative<DelSlotsCommand>(command) ||
                              std::holds_alternative<FlushSlotsCommand>(command);
-  if (changes_slots && own_->record.primary_id().empty() &&
+  if (changes_slots && own_->record().primary_id().empty() &&
       (group_->leader() == nullptr || group_->leader()->ending())) {
     return "TRYAGAIN This node is not the elected primary of its shard at the moment";
   }
@@ -157,9 +157,9 @@ std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
     if (leader != nullptr) leader->slots().Abandon(*id);
     return "";
   }
-  if (!own_->record.primary_id().empty()) return "ERR Slot migration can only be used on primary nodes.";
+  if (!own_->record().primary_id().empty()) return "ERR Slot migration can only be used on primary nodes.";
   if (c.step == TransferStep::kExpect && (leader == nullptr || leader->ending())) {
-    if (FindTransfer(own_->transfers, *id) != nullptr) return kChanged;
+    if (FindTransfer(own_->transfers(), *id) != nullptr) return kChanged;
     found_until_ms_ = clock_.now() + kFoundWithinMs;
     return "TRYAGAIN write-commit quorum is not in force for the target";
   }
@@ -183,7 +183,7 @@ std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
   transfer.peer_group = peer->record().shard_id;
   transfer.slots = ToRanges(slots);
   if (c.step == TransferStep::kExpect) return leader->slots().Expect(leader->saved(), std::move(transfer));
-  if ((slots & ~(own_->claims & ~own_->closing)).any()) return "TRYAGAIN the slots do not belong to this node";
+  if ((slots & ~own_->slots().kept()).any()) return "TRYAGAIN the slots do not belong to this node";
   if (c.step == TransferStep::kMayGive) return leader->slots().MayGive(leader->saved(), transfer);
   dirty_->publish = true;
   return leader->slots().Give(leader->saved(), std::move(transfer));
@@ -230,7 +230,7 @@ void QuorumCommands::AbortUngovernedImports() {
     for (const Transfer& theirs : node->record().transfers) {
       if (theirs.stage != TransferStage::kInDoubt ||
           slots_->owner[theirs.slots.front().first] != table_->self()->index ||
-          AnyGiven(own_->transfers, theirs.slots) || Governed(*groups_, node->record().shard_id)) {
+          AnyGiven(own_->transfers(), theirs.slots) || Governed(*groups_, node->record().shard_id)) {
         continue;
       }
       auto message = std::make_shared<proto::BusMessage>();

@@ -25,7 +25,7 @@ constexpr int64_t kLingerMs = 1000;
 
 void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped) {
   const bool takeover = c.kind == FailoverKind::kTakeover;
-  if (own_->record.primary_id().empty() && !(takeover && stopped)) {
+  if (own_->record().primary_id().empty() && !(takeover && stopped)) {
     return out_->Fail(request, "ERR You should send CLUSTER FAILOVER to a replica");
   }
   if (takeover) return TakeOver(request);
@@ -61,7 +61,7 @@ void QuorumFailover::TendUnanswered() {
   const bool ready = !group_->governed() || group_->lost_copy() || group_->check().may_stand();
   if (!ready && clock_.now() < asked.until_ms) return;
   unanswered_.reset();
-  if (own_->record.primary_id().empty()) return out_->Reply(asked.request);
+  if (own_->record().primary_id().empty()) return out_->Reply(asked.request);
   if (ready) return On(asked.request, asked.command, /*stopped=*/false);
   out_->Fail(asked.request,
              "ERR This replica has not caught up with its primary, so its copy may lack acknowledged writes. Check "
@@ -108,7 +108,8 @@ void QuorumFailover::TakeOver(uint64_t request) {
 
 void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
   const quorum::Leader* const leader = group_->leader();
-  if (leader == nullptr || own_->claims.none()) return out_->Fail(request, "ERR this node has no slots to hand over");
+  if (leader == nullptr || own_->slots().claimed().none())
+    return out_->Fail(request, "ERR this node has no slots to hand over");
   if (handing_over()) return out_->Fail(request, "ERR a failover is already in progress");
   std::vector<NodeId> successors = leader->in_sync().good_replicas();
   std::ranges::stable_sort(successors, {}, [&](const NodeId& id) {
@@ -193,8 +194,8 @@ void QuorumFailover::TendFreeze() {
   const Node* const successor = table_->Find(freeze_.successor);
   const bool leads = leader != nullptr && leader->saved().term == freeze_.term;
   // Without a link it is stopping too, for example: when all nodes do, none waits for another.
-  if (own_->claims.none() || clock_.now() >= freeze_.until_ms || successor == nullptr || successor->link() == 0 ||
-      (leader != nullptr && !leads) || !group_->governed()) {
+  if (own_->slots().claimed().none() || clock_.now() >= freeze_.until_ms || successor == nullptr ||
+      successor->link() == 0 || (leader != nullptr && !leads) || !group_->governed()) {
     if (leads) out_->Note(EventKind::kRole, "commands resume: no replica has taken over");
     out_->Add(FreezeWritesEffect{0});
     freeze_ = {};
@@ -207,7 +208,7 @@ void QuorumFailover::TendFreeze() {
 
 void QuorumFailover::TendShutdown() {
   if (table_->self()->record().primary()) {
-    if (freezing() || (own_->claims.none() && clock_.now() < shutdown_.until_ms)) return;
+    if (freezing() || (own_->slots().claimed().none() && clock_.now() < shutdown_.until_ms)) return;
     return out_->Fail(std::exchange(shutdown_, {}).request, "ERR no replica has taken over");
   }
   shutdown_.until_ms = std::min(shutdown_.until_ms, clock_.now() + kLingerMs);

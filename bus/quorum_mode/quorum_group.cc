@@ -33,7 +33,7 @@ std::string Summary(const quorum::Configuration& configuration) {
 
 }  // namespace
 
-NodeId QuorumGroup::id() const { return NodeId::FromBytes(parts_.own->record.shard_id()).value_or(NodeId()); }
+NodeId QuorumGroup::id() const { return NodeId::FromBytes(parts_.own->record().shard_id()).value_or(NodeId()); }
 
 bool QuorumGroup::governed() const {
   const quorum::ConfigurationPtr configuration = newest();
@@ -124,7 +124,7 @@ void QuorumGroup::NoteGroup() {
   parts_.consensus->Withdraw();
   leader_.reset();
   recorded_ = nullptr;
-  parts_.own->record.clear_configuration();
+  parts_.own->DropConfiguration();
 }
 
 void QuorumGroup::Obey() {
@@ -134,7 +134,7 @@ void QuorumGroup::Obey() {
   if (configuration != recorded_) WriteRecord(*configuration);
   recorded_ = configuration;
 
-  const bool primary = parts_.own->record.primary_id().empty();
+  const bool primary = parts_.own->record().primary_id().empty();
   const bool promoted = promoted_term_ == configuration->term;
   if (candidate_.Won(*configuration) && ((promoted && !primary) || configuration->primary != self().node ||
                                          (!configuration->ended && !configuration->HasMember(self())))) {
@@ -162,9 +162,8 @@ void QuorumGroup::Obey() {
 void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
   proto::GroupConfiguration encoded;
   Encode(configuration, &encoded);
-  if (encoded.SerializeAsString() == parts_.own->record.configuration().SerializeAsString()) return;
-  *parts_.own->record.mutable_configuration() = std::move(encoded);
-  parts_.own->Changed();
+  if (encoded.SerializeAsString() == parts_.own->record().configuration().SerializeAsString()) return;
+  parts_.own->SetConfiguration(std::move(encoded));
   parts_.dirty->owners = true;  // see VoidClaims
   parts_.epochs->Observe(configuration.epoch);
   parts_.out->Note(EventKind::kQuorum,
@@ -178,11 +177,10 @@ void QuorumGroup::Promote(const quorum::Configuration& configuration) {
   check_.Verify(configuration.term);
   slots_ = ToSet(configuration.slots);
   OwnState& own = *parts_.own;
-  for (Closing& closing : own.closings) closing.slots &= ~slots_;
-  own.closing &= ~slots_;
-  own.stand_down = false;
+  own.CancelRelease(slots_);
+  own.set_standing_down(false);
   // A primary may hold slots that its group has given away since.
-  const SlotSet stale = own.claims & ~own.closing & ~slots_;
+  const SlotSet stale = own.slots().kept() & ~slots_;
   const Node* const predecessor = own.PrimaryIn(*parts_.table);
   parts_.promotion->Cancel();
   const bool elected = configuration.epoch != configuration.version.generation;  // a takeover starts a generation
@@ -194,16 +192,17 @@ void QuorumGroup::Promote(const quorum::Configuration& configuration) {
 
 void QuorumGroup::TakeSlots(const quorum::Configuration& configuration) {
   OwnState& own = *parts_.own;
-  if (Transfers transfers = ToRecordTransfers(configuration.transfers); transfers != own.transfers) {
-    own.transfers = std::move(transfers);
-    own.dirty = parts_.dirty->owners = parts_.dirty->push_to_all = true;
+  if (Transfers transfers = ToRecordTransfers(configuration.transfers); transfers != own.transfers()) {
+    own.ReplaceTransfers(std::move(transfers));
+    parts_.dirty->owners = parts_.dirty->push_to_all = true;
   }
-  if (configuration.epoch > own.record.config_epoch()) parts_.epochs->Set(configuration.epoch, "chosen by the voters");
+  if (configuration.epoch > own.record().config_epoch())
+    parts_.epochs->Set(configuration.epoch, "chosen by the voters");
   const SlotSet before = std::exchange(slots_, ToSet(configuration.slots));
   if (slots_ == before) return;
-  own.claims |= slots_ & ~before;
-  own.dirty = parts_.dirty->owners = parts_.dirty->push_to_all = true;
-  if (const SlotSet gone = own.claims & ~own.closing & ~slots_; gone.any()) parts_.membership->GiveUp(gone, {});
+  own.Claim(slots_ & ~before);
+  parts_.dirty->owners = parts_.dirty->push_to_all = true;
+  if (const SlotSet gone = own.slots().kept() & ~slots_; gone.any()) parts_.membership->GiveUp(gone, {});
 }
 
 // The role changes once the new primary serves, so that clients can be redirected to it. Until then the term alone
@@ -213,25 +212,25 @@ void QuorumGroup::FollowPrimary(const quorum::Configuration& configuration) {
   Node* const primary = parts_.table->Find(configuration.primary);
   // The primary of an empty group has joined another, and nobody else may be able to end this one.
   if (primary != nullptr && configuration.slots.empty() && configuration.transfers.empty() &&
-      own.record.primary_id() == primary->id().bytes() && primary->record().shard_id != configuration.group) {
+      own.record().primary_id() == primary->id().bytes() && primary->record().shard_id != configuration.group) {
     Node* const next = primary->record().primary() ? primary : parts_.table->PrimaryOf(*primary);
     if (next == nullptr || next->self || !next->record().primary()) return;
     return parts_.membership->Follow(next, absl::StrCat("its primary ", Name(*primary), " has left the empty shard"));
   }
-  if (primary == nullptr || primary->self || own.record.primary_id() == primary->id().bytes() ||
+  if (primary == nullptr || primary->self || own.record().primary_id() == primary->id().bytes() ||
       !parts_.view->Announced(configuration)) {
     return;
   }
-  if (const SlotSet open = own.claims & ~own.closing; open.any()) parts_.membership->GiveUp(open, {});
-  if (own.claims.any()) return;
-  if (own.record.primary_id().empty()) parts_.right->Replaced(parts_.table->self()->id());
+  if (const SlotSet open = own.slots().kept(); open.any()) parts_.membership->GiveUp(open, {});
+  if (own.slots().claimed().any()) return;
+  if (own.record().primary_id().empty()) parts_.right->Replaced(parts_.table->self()->id());
   parts_.membership->Follow(primary, absl::StrCat("it is the primary of configuration ", configuration.version.number));
 }
 
 // Owners keep distinct epochs by the same rule as Elections::ResolveCollision. Other nodes route by epochs, so this
 // one must also outrank a group that wrongly claims its slots.
 uint64_t QuorumGroup::MinEpoch() const {
-  const uint64_t epoch = parts_.own->record.config_epoch();
+  const uint64_t epoch = parts_.own->record().config_epoch();
   const auto above = std::ranges::count_if(parts_.table->all(), [&](const auto& node) {
     return node->owner() && node->record().config_epoch == epoch && self().node < node->id();
   });
@@ -250,7 +249,7 @@ void QuorumGroup::Propose(bool end) {
   }
   if (!leader_.has_value()) return;
   for (const quorum::InSyncSet::Removal& removal :
-       leader_->Tend({parts_.options->min_replicas, MinEpoch(), slots_ & ~parts_.own->claims, end})) {
+       leader_->Tend({parts_.options->min_replicas, MinEpoch(), slots_ & ~parts_.own->slots().claimed(), end})) {
     const Node* const node = parts_.table->Find(removal.member.node);
     parts_.out->Note(EventKind::kQuorum,
                      absl::StrCat("proposes to remove ", node != nullptr ? Name(*node) : removal.member.node.Hex(),

@@ -42,9 +42,8 @@ void QuorumMode::Load(const proto::NodeState& state) {
   if (state.restored()) OnRestored();
   if (!in_use() || !AnnounceToken()) return;
   // Peers ignore a record whose version they know, and the next versions may have been used since the backup.
-  OwnState& own = *parts_.own;
-  own.record.set_version(own.record.version() + parts_.random->Below(kRestoredVersionSpread));
-  own.durable = nullptr;
+  parts_.own->SkipVersions(parts_.random->Below(kRestoredVersionSpread));
+  parts_.own->SuspendRecord();
 }
 
 void QuorumMode::OnRestored() {
@@ -52,9 +51,8 @@ void QuorumMode::OnRestored() {
 }
 
 bool QuorumMode::AnnounceToken() {
-  if (parts_.own->record.voter_token() == groups().token()) return false;
-  parts_.own->record.set_voter_token(groups().token());
-  parts_.own->Changed();
+  if (parts_.own->record().voter_token() == groups().token()) return false;
+  parts_.own->SetVoterToken(groups().token());
   return true;
 }
 
@@ -62,7 +60,7 @@ void QuorumMode::Save(uint64_t write, proto::NodeState* state) {
   group_.Save(state);
   consensus_.Save(write, state);
   if (!in_use()) return;
-  bool needed = group_.governed() || parts_.own->record.founding();
+  bool needed = group_.governed() || parts_.own->record().founding();
   groups().ForEach([&](const quorum::Configuration& c) {
     needed = needed || (!c.ended && c.HasVoter(parts_.table->self()->id()) && view_.HasNodes(c.group));
   });
@@ -167,7 +165,7 @@ std::vector<Waiting> QuorumMode::DeleteSlots(uint64_t request, const SlotSet& sl
 }
 
 // Its group's configuration may still name this node.
-void QuorumMode::OnLeaveCluster() { parts_.own->record.set_shard_id(NodeId::Make(parts_.random).Bytes()); }
+void QuorumMode::OnLeaveCluster() { parts_.own->MoveToShard(NodeId::Make(parts_.random)); }
 
 bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
   // A node that is cut off may not know that its group is governed by now.
@@ -192,7 +190,7 @@ void QuorumMode::Tend(Phase phase) {
   liveness_.NoteStep();
   // All groups wait for the same voters, so these leave their own group to the next step.
   if (std::exchange(only_voted_, false)) return SendPaxos();
-  if (!in_use() && shown_.state == QuorumState::kOff && !parts_.own->record.founding()) return;
+  if (!in_use() && shown_.state == QuorumState::kOff && !parts_.own->record().founding()) return;
   group_.NoteGroup();
   AnnounceToken();
   const int64_t now = parts_.clock.now();
@@ -242,13 +240,13 @@ void QuorumMode::ProbeGroup() {
 
 bool QuorumMode::ReadyToFound() const {
   const OwnState& own = *parts_.own;
-  const bool primary = own.started() && own.record.primary_id().empty() && parts_.table->self()->record().primary() &&
+  const bool primary = own.started() && own.record().primary_id().empty() && parts_.table->self()->record().primary() &&
                        !parts_.promotion->pending();
-  const bool slots_settled = own.transfers.empty() && own.migrating.empty() && own.importing.empty() &&
-                             own.closing.none() && own.record.reserved_epoch() <= own.record.config_epoch() &&
-                             !parts_.formation->spreading();
+  const bool slots_settled =
+      own.transfers().empty() && own.migrating().empty() && own.importing().empty() && own.slots().closing().none() &&
+      own.record().reserved_epoch() <= own.record().config_epoch() && !parts_.formation->spreading();
   return parts_.options->quorum && !group_.governed() && census_.may_found() && primary && slots_settled &&
-         group_.has_copy() && !parts_.status->must_sync && (own.claims.any() || commands_.awaits_founding());
+         group_.has_copy() && !parts_.status->must_sync && (own.slots().claimed().any() || commands_.awaits_founding());
 }
 
 // No election under the other protocol may follow the first configuration, so that is committed beforehand.
@@ -256,13 +254,14 @@ void QuorumMode::TendFounding() {
   OwnState& own = *parts_.own;
   bool founding = ReadyToFound();
   const Record& said = parts_.table->self()->record();
-  if (founding && ToSet(said.claims) == own.claims &&
-      (own.claims.none() ? said.transfers.empty()
-                         : said.founding && said.version == own.record.version() && parts_.commit_record())) {
+  if (founding && ToSet(said.claims) == own.slots().claimed() &&
+      (own.slots().claimed().none()
+           ? said.transfers.empty()
+           : said.founding && said.version == own.record().version() && parts_.commit_record())) {
     quorum::Configuration first;
     first.group = group_.id();
-    first.slots = ToRanges(own.claims);
-    first.epoch = own.record.config_epoch();
+    first.slots = ToRanges(own.slots().claimed());
+    first.epoch = own.record().config_epoch();
     first.version = {first.epoch, parts_.random->Next(), 0};
     if (const quorum::ConfigurationPtr last = group_.newest()) {
       first.epoch = std::max(first.epoch, last->epoch);
@@ -273,9 +272,7 @@ void QuorumMode::TendFounding() {
     group_.Found(std::move(first), /*takeover=*/false);
     founding = false;
   }
-  if (own.record.founding() == founding) return;
-  own.record.set_founding(founding);
-  own.Changed();
+  if (own.record().founding() != founding) own.SetFounding(founding);
 }
 
 // ---- Status
@@ -301,7 +298,7 @@ std::string QuorumMode::WhyNotServing() {
 std::string QuorumMode::WhyStopped() const {
   const Record& said = parts_.table->self()->record();
   // One that is saving its new role as a replica already redirects clients.
-  const bool primary = said.primary() && parts_.own->record.primary_id().empty();
+  const bool primary = said.primary() && parts_.own->record().primary_id().empty();
   if (!shown_.governed || !primary || failover_.freezing()) return "";
   const quorum::Leader* const leader = group_.leader();
   if (leader != nullptr) {

@@ -24,34 +24,32 @@ bool Epochs::Plausible(uint64_t epoch) {
 }
 
 uint64_t Epochs::Max() const {
-  uint64_t max = std::max({current_, own_->record.config_epoch(), own_->record.reserved_epoch()});
+  uint64_t max = std::max({current_, own_->record().config_epoch(), own_->record().reserved_epoch()});
   for (const auto& node : table_->all())
     max = std::max({max, node->record().config_epoch, node->record().reserved_epoch});
   return max;
 }
 
-bool Epochs::HasHighest() const { return own_->record.config_epoch() != 0 && own_->record.config_epoch() == Max(); }
+bool Epochs::HasHighest() const { return own_->record().config_epoch() != 0 && own_->record().config_epoch() == Max(); }
 
 void Epochs::Set(uint64_t epoch, const std::string& why) {
-  CHECK_GE(epoch, own_->record.config_epoch()) << "the config epoch decreases: " << why;
-  own_->record.set_config_epoch(epoch);
+  CHECK_GE(epoch, own_->record().config_epoch()) << "the config epoch decreases: " << why;
+  own_->SetConfigEpoch(epoch);
   Observe(epoch);
-  own_->Changed();
   dirty_->owners = dirty_->publish = true;
   out_->Note(EventKind::kEpoch, absl::StrCat("config epoch set to ", epoch, ": ", why));
 }
 
 void Epochs::Reserve(uint64_t by) {
-  if (own_->record.reserved_epoch() > own_->record.config_epoch()) return;
-  own_->record.set_reserved_epoch(Max() + by);
-  own_->Changed();
+  if (own_->record().reserved_epoch() > own_->record().config_epoch()) return;
+  own_->ReserveEpoch(Max() + by);
 }
 
 bool Epochs::MayHaveSuccessor() const {
   const auto in_group = [&](const auto& node) {
-    return !node->self && node->record().shard_id.bytes() == own_->record.shard_id();
+    return !node->self && node->record().shard_id.bytes() == own_->record().shard_id();
   };
-  return own_->claims.any() && std::ranges::any_of(table_->all(), in_group);
+  return own_->slots().claimed().any() && std::ranges::any_of(table_->all(), in_group);
 }
 
 // A new epoch applies to all slots of this node. If it was replaced without knowing, it would win them back with old

@@ -1,77 +1,180 @@
-// What this node wants to say about itself.
+// This node's record, with the changes that are not on disk yet.
 //
-// A change becomes true in steps: it is made here and marked with Changed; it is persisted; once durable its bytes
-// become the record of the self node, and only that is ever sent or counted. A slot is open when it is in both the
-// durable record and `claims`, and not in `closing`. Giving one up goes the other way: it is put into `closing`, a
-// topology without it is published, the data plane answers Fenced, and then it leaves `claims`.
+// A change is made here, written to disk (BeginWrite), and only then shown to other nodes (OnDurable). Every operation
+// schedules a write for the end of the step, unless it is marked "lazy": those are saved with the next write.
 #ifndef SKEIN_BUS_STATE_OWN_STATE_H_
 #define SKEIN_BUS_STATE_OWN_STATE_H_
 
+#include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "bus/api/command.h"
+#include "bus/api/engine.h"
 #include "bus/state/ids.h"
 #include "bus/state/node.h"
-#include "bus/state/slots.h"
+#include "bus/state/slot_claims.h"
 #include "bus/state/table.h"
 #include "bus/state/transfer.h"
 #include "proto/bus.pb.h"
 
 namespace skein::bus {
 
-// An operator request and its reply, which is sent when something is done.
-struct Waiting {
-  uint64_t request;
-  std::string text;
-  std::optional<SetSlotCommand> set_slot = {};  // its reply also waits for the replicas
-};
+class OwnState {
+ public:
+  // Its slots, transfers and migrations are those of the last BeginWrite.
+  const proto::NodeRecord& record() const { return record_; }
+  const SlotClaims& slots() const { return slots_; }
 
-// Slots that the data plane has yet to let go of.
-struct Closing {
-  SlotSet slots;
-  uint64_t version = 0;  // of the topology that closes them; 0: not yet published
-  std::vector<Waiting> waiting;
-};
+  // ---- Identity and settings
 
-struct OwnState {
-  // The record is persisted at the end of this step.
-  void Changed() { dirty = true; }
-  // The same, and `request` is answered once it is durable.
-  void WaitDurable(uint64_t request, std::string text = "OK") {
-    waiting.push_back({request, std::move(text)});
-    dirty = true;
-  }
-  // The same, and once the replicas have it too.
-  void WaitReplicated(uint64_t request, const SetSlotCommand& command) {
-    waiting.push_back({request, "OK", command});
-    dirty = true;
-  }
-  // Nothing is sent before there is a durable record.
-  bool started() const { return durable != nullptr; }
+  // Starts an empty record with a new node ID and shard ID. Lazy.
+  void NewIdentity(Random* random);
+  // `parsed` is `saved` after validation. Schedules a write only if the restart changes a transfer.
+  void Load(const proto::NodeRecord& saved, const Record& parsed, bool newcomer);
+  // CLUSTER RESET: becomes a primary without slots, and suspends the durable record.
+  void Reset(Random* random);
+  // Copies the announced addresses and settings. Lazy.
+  void Announce(const EngineOptions& options);
+  // The same at startup, including the lease duration. Suspends the durable record if that has become outdated.
+  void AdoptOptions(const EngineOptions& options);
+  void SetIp(const std::string& ip) { Edit().set_ip(ip); }
+  void SetLeaseDuration(uint32_t ms) { Edit().set_lease_ms(ms); }
+  void SetFailoverPolicy(bool quorum, bool no_failover);
+  // An empty ID leaves the cluster.
+  void JoinCluster(const ClusterId& cluster);
+  const ClusterId& cluster() const { return cluster_; }
+  // See NodeState.newcomer. Lazy.
+  void set_newcomer(bool newcomer) { newcomer_ = newcomer; }
+  bool newcomer() const { return newcomer_; }
+
+  // ---- Role
+
+  // Becomes a replica, and drops the electorate, stage, migrations, transfers and reserved epoch.
+  void Follow(const Record& primary);
+  // Becomes the primary of exactly `slots`, and inherits the electorate, stage, migrations and transfers of
+  // `predecessor`. If that is this node, it keeps its electorate and migrations.
+  void Promote(const Record& predecessor, const SlotSet& slots, uint64_t epoch);
+  // Becomes the primary of a new, empty shard.
+  void StartShard(const NodeId& shard);
+  // Keeps the role. Lazy.
+  void MoveToShard(const NodeId& shard) { record_.set_shard_id(shard.Bytes()); }
+  // Whether this node is to follow the new owner once its last slot is released. Not saved.
+  void set_standing_down(bool standing_down) { standing_down_ = standing_down; }
+  bool standing_down() const { return standing_down_; }
   // The primary of this replica; null if it is unknown, or if this node is a primary.
   Node* PrimaryIn(const NodeTable& table) const { return started() ? table.PrimaryOf(*table.self()) : nullptr; }
 
-  proto::NodeRecord record;  // `claims` and `transfers` are copied into it when it is persisted
-  std::shared_ptr<const proto::NodeRecord> durable;
-  bool dirty = false;
-  std::vector<Waiting> waiting;  // for the next persist
+  // ---- Slots (slot_claims.h)
 
-  SlotSet claims, closing;
-  SlotSet durable_claims;
-  std::deque<Closing> closings;
-  Transfers transfers;
-  PeersBySlot migrating, importing;  // key by key
+  // Does not cancel a pending release of the same slots.
+  void Claim(const SlotSet& slots);
+  // Claims the slots of a shard whose data is lost, and records the loss until ForgetLostShard.
+  void ReplaceLostShard(const Record& owner, const SlotSet& slots, int64_t unix_ms);
+  void ForgetLostShard();
+  // The write is scheduled by OnFenced, and `waiting` is answered after it.
+  void Release(const SlotSet& slots, std::vector<Waiting> waiting) { slots_.Release(slots, std::move(waiting)); }
+  void CancelRelease(const SlotSet& slots) { slots_.CancelRelease(slots); }
+  void OnPublished(uint64_t topology) { slots_.OnPublished(topology); }
+  // Returns whether a release has completed.
+  bool OnFenced(uint64_t topology);
 
-  uint64_t primary_since = 0;  // a version of the record: confirmations of older ones do not count
-  bool stand_down = false;     // when the last closing slot is gone, this node follows its new owner
-  ClusterId cluster;
-  bool newcomer = false;  // see NodeState
+  // ---- Key-by-key migrations. All lazy.
+
+  const PeersBySlot& migrating() const { return migrating_; }
+  const PeersBySlot& importing() const { return importing_; }
+  void StartMigrating(uint16_t slot, const NodeId& target) { migrating_[slot] = target; }
+  void StartImporting(uint16_t slot, const NodeId& source) { importing_[slot] = source; }
+  void StopMigrating(uint16_t slot) { migrating_.erase(slot); }
+  // Returns whether the slot was being imported.
+  bool StopImporting(uint16_t slot) { return importing_.erase(slot) != 0; }
+  void StopMigratingAll() { migrating_.clear(); }
+  void StopMigrationsWith(const NodeId& peer);
+  // Maps former peers to their successors.
+  void RetargetMigrations(const std::map<NodeId, NodeId>& successors);
+
+  // ---- Atomic migrations. `id` must be that of a transfer.
+
+  const Transfers& transfers() const { return transfers_; }
+  void AddTransfer(Transfer transfer);
+  void AdvanceTransfer(NodeId id, TransferStage stage);
+  void EndTransfer(NodeId id);
+  void ReplaceTransfers(Transfers transfers);
+
+  // ---- Epochs and voters
+
+  void SetConfigEpoch(uint64_t epoch) { Edit().set_config_epoch(epoch); }
+  void ReserveEpoch(uint64_t epoch) { Edit().set_reserved_epoch(epoch); }
+  // `own`: this node and `witnesses` decide on its failover, instead of all slot owners.
+  void SetElectorate(bool own, const std::vector<NodeId>& witnesses);
+  std::vector<NodeId> Witnesses() const;
+  // Confirmations of older record versions no longer count toward the lease. Not saved.
+  void RequireConfirmationOf(uint64_t version) { primary_since_ = version; }
+  uint64_t primary_since() const { return primary_since_; }
+
+  // ---- Fields of placement and write-commit quorum; see NodeRecord.
+
+  void SetStage(GroupStage stage) { Edit().set_group_stage(static_cast<uint32_t>(stage)); }
+  void SetLeaving(bool leaving) { Edit().set_leaving(leaving); }
+  void SetMayForm(bool may_form) { Edit().set_may_form(may_form); }
+  void AddPredecessor(const NodeId& id) { Edit().add_predecessors(id.Bytes()); }
+  void RemovePredecessor(int index) { Edit().mutable_predecessors()->DeleteSubrange(index, 1); }
+  void SetFounding(bool founding) { Edit().set_founding(founding); }
+  void SetVoterToken(uint64_t token) { Edit().set_voter_token(token); }
+  void SetConfiguration(proto::GroupConfiguration encoded) { *Edit().mutable_configuration() = std::move(encoded); }
+  void DropConfiguration() { record_.clear_configuration(); }  // lazy
+
+  // ---- Saving
+
+  void ScheduleWrite() { dirty_ = true; }
+  bool dirty() const { return dirty_; }
+  // Answers `request` after the write.
+  void WaitDurable(uint64_t request, std::string text = "OK");
+  // The same, once the replicas have the record too.
+  void WaitReplicated(uint64_t request, const SetSlotCommand& command);
+  // The number of requests and releases that wait for BeginWrite or OnFenced.
+  size_t waiting() const { return waiting_.size() + slots_.waiting(); }
+  void SkipVersions(uint64_t count) { Edit().set_version(record_.version() + count); }
+  SlotSet ReleasedSinceLastWrite() const;
+
+  struct Write {
+    std::shared_ptr<const proto::NodeRecord> record;
+    std::vector<Waiting> waiting;
+  };
+  // The version increases unless the record equals `previous`, which may be null. `unassigns`: a released slot has no
+  // new owner.
+  Write BeginWrite(const proto::NodeRecord* previous, bool unassigns);
+  void OnDurable(std::shared_ptr<const proto::NodeRecord> record);
+  // Null before the first write and while it is suspended. The node then sends nothing.
+  const proto::NodeRecord* durable() const { return durable_.get(); }
+  bool started() const { return durable_ != nullptr; }
+  // Both last until OnDurable, and are lazy. The second also keeps the slots closed.
+  void SuspendRecord() { durable_ = nullptr; }
+  void SuspendRecordAndSlots();
+
+ private:
+  proto::NodeRecord& Edit() {
+    dirty_ = true;
+    return record_;
+  }
+  void DropPrimaryState();
+
+  proto::NodeRecord record_;
+  std::shared_ptr<const proto::NodeRecord> durable_;
+  bool dirty_ = false;
+  std::vector<Waiting> waiting_;  // for the next write
+
+  SlotClaims slots_;
+  Transfers transfers_;
+  PeersBySlot migrating_, importing_;
+  uint64_t primary_since_ = 0;
+  bool standing_down_ = false;
+  ClusterId cluster_;
+  bool newcomer_ = false;
 };
 
 }  // namespace skein::bus
