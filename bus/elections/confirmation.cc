@@ -22,8 +22,7 @@ void Confirmer::LeaseRound() {
       if (node->out.state != OutLink::kBound) continue;
       --left;
       if (node->synced_ms >= status_.must_sync_since_ms) continue;
-      if (node->ping_sent_ms == 0 || now() - node->ping_sent_ms > 1000)
-        heartbeats_.Ping(node, heartbeats_.TellIfSmall());
+      if (node->ping_sent_ms == 0 || now() - node->ping_sent_ms > 1000) pinger_.Ping(node, pinger_.TellIfSmall());
     }
     sync_cursor_ += 1 + electorate_.own_voters().size() / 8;
   }
@@ -31,7 +30,7 @@ void Confirmer::LeaseRound() {
       now() < next_lease_ms_)
     return;
   const bool many = electorate_.Many();
-  next_lease_ms_ = many ? heartbeats_.next_ping_ms() : now() + std::clamp<int64_t>(lease_.renewal_ms() / 32, 20, 500);
+  next_lease_ms_ = many ? pinger_.next_ping_ms() : now() + std::clamp<int64_t>(lease_.renewal_ms() / 32, 20, 500);
   // After the duration was raised, what is left of the old lease can be shorter than a round.
   if (!lease_.over() && lease_.until_ms() - now() < lease_.renewal_ms() / 8) next_lease_ms_ = now() + 20;
   // With many voters a few late answers do not matter.
@@ -64,12 +63,12 @@ void Confirmer::LeaseRound() {
                                             (node->ping_sent_ms != 0 && now() - node->ping_sent_ms >= late));
     if (useless) continue;
     --wanted;
-    if (node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
+    if (node->ping_sent_ms == 0) pinger_.Ping(node, Tell::kNothing);
   }
   for (const PastElectorate& past : electorate_.past()) {
     for (const NodeId& id : past.others) {
       Node* node = table_.Find(id);
-      if (node != nullptr && node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
+      if (node != nullptr && node->ping_sent_ms == 0) pinger_.Ping(node, Tell::kNothing);
     }
   }
   if (!self()->owner()) {
@@ -77,14 +76,14 @@ void Confirmer::LeaseRound() {
     for (const NodeId& id : self()->record().witnesses) {
       Node* node = table_.Find(id);
       if (node != nullptr && node->ping_sent_ms == 0 && now() - table_.confirmed_ms(*node) > fresh) {
-        heartbeats_.Ping(node, Tell::kNothing);
+        pinger_.Ping(node, Tell::kNothing);
       }
     }
     return;
   }
   if (Node* node = right_.established() ? nullptr : table_.Find(right_.predecessor());
       node != nullptr && node->ping_sent_ms == 0) {
-    heartbeats_.Ping(node, Tell::kNothing);
+    pinger_.Ping(node, Tell::kNothing);
   }
 }
 
@@ -94,7 +93,7 @@ void Confirmer::AskBack(Node* from, proto::Heartbeat* pong) {
   const int64_t aging = electorate_.Many() ? FreshOfMany() / 2 : lease_.renewal_ms() / 4;
   const bool wants = AsksOnlySome() && self()->owner() && from->voter && from->ping_sent_ms == 0 &&
                      now() - table_.confirmed_ms(*from) > aging;
-  if (wants) pong->set_ask(heartbeats_.Asks(from));
+  if (wants) pong->set_ask(pinger_.Asks(from));
 }
 
 void Confirmer::Answered(Node* from, const proto::Heartbeat& pong) {
@@ -124,7 +123,7 @@ void Confirmer::Answered(Node* from, const proto::Heartbeat& pong) {
 void Confirmer::Answer(Node* from, LinkId link, uint64_t seq, proto::Heartbeat* pong) {
   commit_.BriefTarget(*from, link);
   pong->set_seq(seq);
-  pong->set_stalled_ms(heartbeats_.StalledMs());
+  pong->set_stalled_ms(pinger_.StalledMs());
   pong->set_loading(self()->loading);
   pong->set_your_version(from->record().version);
   // Confirmed on, it could never be replaced: its bus lives while its data plane stands still.
@@ -161,7 +160,7 @@ void Confirmer::Establish() {
   dirty_.state = dirty_.lease = true;
 }
 
-void Confirmer::UpdateLease() {
+bool Confirmer::UpdateLease() {
   dirty_.lease = false;
   if (self()->owner() && !right_.established()) {
     const std::vector<uint16_t>& voters = electorate_.own_voters();
@@ -191,7 +190,7 @@ void Confirmer::UpdateLease() {
     lease_.SetDuration(std::min(timeout(), lease_.duration_ms()));
     changed |= lease_.Update(rules_.LeaseTerms());
   }
-  if (const auto until = protocol_.WritableUntil(changed)) out_.Add(WritableUntilEffect{*until});
+  return changed;
 }
 
 }  // namespace skein::bus

@@ -9,9 +9,8 @@
 #include "bus/elections/record_commit.h"
 #include "bus/elections/voting_rules.h"
 #include "bus/gossip/gossip_host.h"
-#include "bus/gossip/heartbeat.h"
+#include "bus/gossip/pinger.h"
 #include "bus/ownership/lease.h"
-#include "bus/ownership/ownership_protocol.h"
 #include "bus/ownership/promises.h"
 #include "bus/ownership/voting_right.h"
 #include "bus/state/component.h"
@@ -31,11 +30,10 @@ struct ConfirmerParts : Component {
   Promises& promises_;
   VotingRight& right_;
   Lease& lease_;
-  OwnershipProtocol& protocol_;
   const VotingRules& rules_;
   RecordCommit& commit_;
   ManualFailover& failover_;
-  Heartbeats& heartbeats_;
+  Pinger& pinger_;
 };
 
 class Confirmer final : public Confirmations, private ConfirmerParts {
@@ -53,8 +51,8 @@ class Confirmer final : public Confirmations, private ConfirmerParts {
   void LeaseRound();
   void RenewSoon() { next_lease_ms_ = 0; }
   int64_t next_round_ms() const { return next_lease_ms_; }
-  // Counts the answers, and tells the data plane until when it may write.
-  void UpdateLease();
+  // Counts the answers. Returns whether the end of the write lease has changed.
+  bool UpdateLease();
   // Whether this node may pass its voting right to `successor`.
   bool MayYieldTo(const Node& successor) const;
 

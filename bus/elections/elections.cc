@@ -9,11 +9,97 @@
 namespace skein::bus {
 
 void Elections::Begin() {
+  confirmer_.StartSyncAt(random_.Below(kMaxNodes));  // nodes that start together ask different ones first
   if (table_.size() > 1) {
     status_.must_sync = true;
     status_.must_sync_since_ms = now();
     sync_delay_ms_ = 2000;
   }
+}
+
+void Elections::OnTick() {
+  confirmer_.LeaseRound();
+  disk_failover_.OnTick();
+}
+
+void Elections::OnDataPlane(const DataPlaneEvent& event) {
+  if (event.frozen && !promotion_.TakeFrozen()) failover_.OnFrozen();
+  disk_failover_.OnDataPlane(event);
+}
+
+void Elections::Reset() {
+  transfers_.Drop();
+  candidacy_.Cancel();
+  voter_.ForgetRequests();
+  failover_.Reset();
+  promotion_.Cancel();
+  electorate_.ClearPast();
+  right_ = VotingRight();
+}
+
+void Elections::AdvanceFailovers() {
+  failover_.Tend();
+  candidacy_.Tend();
+}
+
+void Elections::ReviewElectorate() {
+  if (electorate_.owners() <= kFewOwners || own_.record().own_electorate() || !electorate_.past().empty()) {
+    own_electorate_.Tend();
+  }
+}
+
+void Elections::RequestConfirmations() {
+  confirmer_.RenewSoon();
+  confirmer_.LeaseRound();
+}
+
+Elections::Unsent Elections::BeginWrite() {
+  if (right_.ToBeYielded(self()->id())) {
+    auto primary = NodeId::FromBytes(own_.record().primary_id());
+    if (Node* node = primary ? table_.Find(*primary) : nullptr; node != nullptr && confirmer_.MayYieldTo(*node)) {
+      right_.YieldTo(node->id());
+    }
+  }
+  return {voter_.TakeUnsent(), candidacy_.TakeEpochToSave()};
+}
+
+void Elections::OnSaved(const Unsent& unsent) {
+  for (const auto& [candidate, epoch] : unsent.votes) voter_.SendVote(candidate, epoch);
+  commit_.SayRecordsKept();
+  if (unsent.election_epoch != 0) candidacy_.AskForVotes(unsent.election_epoch);
+}
+
+void Elections::OnSaveFailed(const Unsent& unsent) {
+  for (const auto& [candidate, epoch] : unsent.votes) {
+    voter_.RefuseVote(candidate, epoch, proto::VOTE_REFUSAL_NOT_DURABLE);
+  }
+  candidacy_.OnEpochNotSaved(unsent.election_epoch);
+}
+
+void Elections::OnLeaseLengthened() {
+  candidacy_.ForgetConfirmations();
+  confirmer_.RenewSoon();
+}
+
+void Elections::AddSizes(EngineSizes* sizes) const {
+  sizes->waiting += failover_.handing_over();
+  sizes->votes = promises_.votes() + voter_.waiting();
+}
+
+void Elections::Publish(Topology* topology) const {
+  topology->transfers_committed = transfers_.committed();
+  topology->why_not_candidate = candidacy_.why_not_stand();
+}
+
+void Elections::OnOwnersChanged() {
+  commit_.FindTransferring();
+  transfers_.RepeatVerdictsNow();
+  own_electorate_.Count();
+}
+
+void Elections::OnFollow() {
+  transfers_.Drop();
+  candidacy_.Cancel();
 }
 
 void Elections::Tend(Phase phase) {
@@ -22,8 +108,6 @@ void Elections::Tend(Phase phase) {
       return;
     case Phase::kAfterOwners:
       return ResolveCollision();
-    case Phase::kTransfers:
-      return transfers_.Tend();
     case Phase::kRole:
       return TendRole();
   }
@@ -32,7 +116,7 @@ void Elections::Tend(Phase phase) {
 bool Elections::Calm() const {
   return voter_.waiting() == 0 && !candidacy_.active() && !failover_.requested() && !failover_.freezing() &&
          !failover_.handing_over() && electorate_.past().empty() && electorate_.owners() > kFewOwners &&
-         right_.established() && own_.transfers().empty() && !commit_.any_transferring();
+         right_.established() && own_.transfers().empty() && !commit_.any_transferring() && disk_failover_.Calm();
 }
 
 bool Elections::OnMessage(Node* from, const proto::BusMessage& message) {

@@ -10,7 +10,7 @@ namespace skein::bus {
 SlotTransfers::SlotTransfers(const NodeTable* table, const Lease* lease, OwnState* own, SlotMap* slots,
                              const DiskState* disk, const ClusterStatus* status, Dirty* dirty, Epochs* epochs,
                              const Promotion* promotion, const VotingRules* rules, const ManualFailover* failover,
-                             RecordCommit* commit, OwnElectorate* own_electorate, TransferHost* host, Clock clock,
+                             RecordCommit* commit, OwnElectorate* own_electorate, SlotOwnership* ownership, Clock clock,
                              Outbox* out)
     : table_(table),
       lease_(lease),
@@ -25,7 +25,7 @@ SlotTransfers::SlotTransfers(const NodeTable* table, const Lease* lease, OwnStat
       failover_(failover),
       commit_(commit),
       own_electorate_(own_electorate),
-      host_(host),
+      ownership_(ownership),
       clock_(clock),
       out_(out) {}
 
@@ -156,23 +156,25 @@ void SlotTransfers::Take(const Transfer& transfer, uint64_t above_epoch) {
   TransfersChanged();
 }
 
-void SlotTransfers::Tend() {
+std::optional<SlotTransfers::CommitResult> SlotTransfers::Commit() {
   if (!own_->started() || promotion_->pending() || !table_->self()->record().primary() ||
       !own_->record().primary_id().empty())
-    return;
+    return std::nullopt;
   const bool reserved = own_->record().reserved_epoch() > own_->record().config_epoch();
   const bool committed = (reserved || !own_->transfers().empty()) && commit_->CommitRecord();
   // After a partition it first learns which of its slots others have taken.
-  if (reserved && committed && own_->slots().closing().none() && !status_->must_sync) {
-    epochs_->Set(own_->record().reserved_epoch(), "a majority has committed its reservation");
-    host_->RunHeld();
-  }
+  const bool raise_epoch = reserved && committed && own_->slots().closing().none() && !status_->must_sync;
+  if (raise_epoch) epochs_->Set(own_->record().reserved_epoch(), "a majority has committed its reservation");
+  return CommitResult{committed, raise_epoch};
+}
+
+void SlotTransfers::AdvanceAll(bool committed) {
   for (size_t i = own_->transfers().size(); i-- > 0;) {
     if (Advance(own_->transfers()[i], committed)) continue;
     own_->EndTransfer(own_->transfers()[i].id);
     TransfersChanged();
   }
-  if (dirty_->owners) host_->RebuildOwners();
+  if (dirty_->owners) ownership_->RebuildOwners();
   commit_->ForgetEndedTransfers();
   if (commit_->any_transferring()) SendVerdicts();
   const bool shown =

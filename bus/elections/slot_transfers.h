@@ -4,6 +4,7 @@
 #define SKEIN_BUS_ELECTIONS_SLOT_TRANSFERS_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "bus/elections/failover.h"
@@ -11,11 +12,11 @@
 #include "bus/elections/record_commit.h"
 #include "bus/elections/voting_rules.h"
 #include "bus/ownership/lease.h"
+#include "bus/ownership/ownership.h"
 #include "bus/ownership/promotion.h"
 #include "bus/state/clock.h"
 #include "bus/state/epochs.h"
 #include "bus/state/gone.h"
-#include "bus/state/hosts.h"
 #include "bus/state/limits.h"
 #include "bus/state/outbox.h"
 #include "bus/state/own_state.h"
@@ -32,13 +33,19 @@ class SlotTransfers {
   SlotTransfers(const NodeTable* table, const Lease* lease, OwnState* own, SlotMap* slots, const DiskState* disk,
                 const ClusterStatus* status, Dirty* dirty, Epochs* epochs, const Promotion* promotion,
                 const VotingRules* rules, const ManualFailover* failover, RecordCommit* commit,
-                OwnElectorate* own_electorate, TransferHost* host, Clock clock, Outbox* out);
+                OwnElectorate* own_electorate, SlotOwnership* ownership, Clock clock, Outbox* out);
 
   // Replies in the same step.
   void On(uint64_t request, const TransferCommand& c);
   void OnVerdict(const proto::TransferVerdict& verdict);
-  // At the end of every step: advances the transfers, sends verdicts, and takes a reserved epoch once it is committed.
-  void Tend();
+  struct CommitResult {
+    bool committed;     // every successor will know this node's record
+    bool epoch_raised;  // the reserved epoch has become the config epoch
+  };
+  // Call at the end of every step. Returns nothing unless this node is a primary; otherwise AdvanceAll must follow.
+  std::optional<CommitResult> Commit();
+  // Advances the transfers, and sends verdicts.
+  void AdvanceAll(bool committed);
   // The slot map has changed, so the next verdicts do not wait for their interval.
   void RepeatVerdictsNow() { next_verdicts_ms_ = 0; }
   // Before `forgotten` leaves the table.
@@ -73,7 +80,7 @@ class SlotTransfers {
   const ManualFailover* failover_;
   RecordCommit* commit_;
   OwnElectorate* own_electorate_;
-  TransferHost* host_;
+  SlotOwnership* ownership_;
   const Clock clock_;
   Outbox* out_;
   GoneMemory<NodeId> refused_transfers_{kMaxRefusedTransfers};

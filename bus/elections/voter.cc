@@ -11,7 +11,8 @@ namespace skein::bus {
 Voter::Voter(const NodeTable* table, const Electorate* electorate, Promises* promises, const OwnState* own,
              const SlotMap* slots, const DataState* data, const DiskState* disk, Dirty* dirty, Epochs* epochs,
              const VotingRules* rules, const Candidacy* candidacy, const ManualFailover* failover,
-             const RecordCommit* commit, Gossip* gossip, EngineStats* stats, Clock clock, Outbox* out)
+             const RecordCommit* commit, SlotOwnership* ownership, Gossip* gossip, EngineStats* stats, Clock clock,
+             Outbox* out)
     : table_(table),
       electorate_(electorate),
       promises_(promises),
@@ -25,6 +26,7 @@ Voter::Voter(const NodeTable* table, const Electorate* electorate, Promises* pro
       candidacy_(candidacy),
       failover_(failover),
       commit_(commit),
+      ownership_(ownership),
       gossip_(gossip),
       stats_(stats),
       clock_(clock),
@@ -52,6 +54,7 @@ void Voter::OnVoteRequest(Node* from, const proto::VoteRequest& request) {
   asked.valid_ms = static_cast<uint32_t>(std::clamp<int64_t>(request.valid_ms(), 0, 2 * clock_.LeaseOf(*from)));
   asked.until_ms = clock_.now() + asked.valid_ms;
   gossip_->LearnRecord(request.primary(), from);
+  if (dirty_->owners) ownership_->RebuildOwners();
   if (epochs_->Observe(asked.epoch)) dirty_->state = dirty_->publish = true;
   bool wait = false;
   proto::VoteRefusal why = Judge(asked, &wait);

@@ -12,6 +12,7 @@
 #include "bus/elections/failover.h"
 #include "bus/elections/record_commit.h"
 #include "bus/elections/voting_rules.h"
+#include "bus/ownership/ownership.h"
 #include "bus/ownership/promises.h"
 #include "bus/state/clock.h"
 #include "bus/state/electorate.h"
@@ -31,7 +32,8 @@ class Voter {
   Voter(const NodeTable* table, const Electorate* electorate, Promises* promises, const OwnState* own,
         const SlotMap* slots, const DataState* data, const DiskState* disk, Dirty* dirty, Epochs* epochs,
         const VotingRules* rules, const Candidacy* candidacy, const ManualFailover* failover,
-        const RecordCommit* commit, Gossip* gossip, EngineStats* stats, Clock clock, Outbox* out);
+        const RecordCommit* commit, SlotOwnership* ownership, Gossip* gossip, EngineStats* stats, Clock clock,
+        Outbox* out);
 
   // A request that is too early waits, and Tend judges it again at the end of every step.
   void OnVoteRequest(Node* from, const proto::VoteRequest& request);
@@ -71,6 +73,7 @@ class Voter {
   const Candidacy* candidacy_;
   const ManualFailover* failover_;
   const RecordCommit* commit_;
+  SlotOwnership* ownership_;
   Gossip* gossip_;
   EngineStats* stats_;
   const Clock clock_;

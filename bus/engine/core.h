@@ -3,23 +3,14 @@
 #define SKEIN_BUS_ENGINE_CORE_H_
 
 #include <cstdint>
-#include <string>
 
 #include "bus/api/engine.h"
-#include "bus/elections/candidacy.h"
-#include "bus/elections/confirmation.h"
-#include "bus/elections/disk_failover.h"
 #include "bus/elections/elections.h"
-#include "bus/elections/failover.h"
-#include "bus/elections/own_electorate.h"
-#include "bus/elections/record_commit.h"
-#include "bus/elections/slot_transfers.h"
-#include "bus/elections/voter.h"
-#include "bus/elections/voting_rules.h"
 #include "bus/engine/mode_switch.h"
-#include "bus/engine/operator.h"
 #include "bus/engine/persist.h"
 #include "bus/engine/publish.h"
+#include "bus/engine/reset.h"
+#include "bus/engine/settings.h"
 #include "bus/gossip/bootstrap_guard.h"
 #include "bus/gossip/failure_detector.h"
 #include "bus/gossip/gossip.h"
@@ -27,9 +18,12 @@
 #include "bus/gossip/identity.h"
 #include "bus/gossip/inquiries.h"
 #include "bus/gossip/links.h"
+#include "bus/gossip/pinger.h"
+#include "bus/gossip/relay.h"
 #include "bus/gossip/reports.h"
 #include "bus/gossip/seed_search.h"
 #include "bus/gossip/seeds.h"
+#include "bus/ownership/held_commands.h"
 #include "bus/ownership/key_migrations.h"
 #include "bus/ownership/lease.h"
 #include "bus/ownership/ownership.h"
@@ -37,6 +31,7 @@
 #include "bus/ownership/promotion.h"
 #include "bus/ownership/roles.h"
 #include "bus/ownership/set_slot_replies.h"
+#include "bus/ownership/slot_commands.h"
 #include "bus/ownership/voting_right.h"
 #include "bus/placement/access_check.h"
 #include "bus/placement/formation.h"
@@ -62,7 +57,7 @@
 
 namespace skein::bus {
 
-class EngineCore final : public Engine, private GossipHost, private OwnershipHost {
+class EngineCore final : public Engine, private MemberEvents, private OwnStatus {
  public:
   EngineCore(const EngineOptions& options, StatePtr state);
 
@@ -77,26 +72,20 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
   void Begin();
   void OnMessage(const MessageEvent& event);
   void OnTick();
+  void OnOperator(const OperatorEvent& event);
+  void RunHeldCommands();
   void Finish();
+  void AdvanceTransfers();
+  bool MayChangeShard() const { return !elections_.FailoverInProgress() && quorum_.MayLeaveGroup(); }
   int64_t CalmUntil() const;
 
-  // ---- GossipHost
+  // ---- MemberEvents and OwnStatus
   void OnRecord(const Record& record, const Node* known) override;
   void OnRestored() override { quorum_.OnRestored(); }
-  std::string WhyNotAdopt(const Record& record) const override { return quorum_.WhyNotAdopt(record); }
-  void RebuildOwners() override { ownership_.RebuildOwners(); }
   void OnForgotten(const Node& node) override;
   void OnLeaveCluster() override;
   uint64_t StalledMs() const override;
   void FillOwnStatus(proto::View* view) const override;
-
-  // ---- OwnershipHost
-  void OnOwnersChanged() override;
-  void OnFollow() override;
-  bool FailoverInProgress() const override;
-  bool MayLeaveGroup() const override { return quorum_.MayLeaveGroup(); }
-  bool MayCopyFrom(const Node& primary) override { return access_check_.MayCopyFrom(primary); }
-  void OnOperator(const OperatorEvent& event) override;
 
   EngineOptions options_;
   Random random_;
@@ -128,57 +117,45 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
   Epochs epochs_{&table_, &own_, &dirty_, &options_, &stats_, &out_};
   Promotion promotion_{&table_, &promises_, &right_, &lease_, &own_, &dirty_, &epochs_, &stats_, clock_, &out_};
 
+  // It comes first, because others refer to its parts.
+  QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_, &elections_,
+                      &formation_, &roles_, &links_, &options_, &stats_, &random_, clock_, &out_}};
+
   // Gossip.
   BootstrapGuard bootstrap_{&table_, &own_, &dirty_, clock_, &out_};
+  Pinger pinger_{{base_, random_, pace_, electorate_, data_, status_, dirty_, epochs_, *this}};
   PeerLinks links_{{base_, options_, random_, stats_, pace_, electorate_, own_, disk_, dirty_, epochs_, failures_,
-                    seeds_, bootstrap_, heartbeats_, records_, identity_, *this}};
-  Heartbeats heartbeats_{{base_, random_, pace_, electorate_, data_, status_, dirty_, epochs_, failures_, confirmer_,
-                          links_, reports_, records_, *this}};
-  FailureReports reports_{{base_, stats_, failures_, heartbeats_}};
+                    seeds_, bootstrap_, pinger_, records_, identity_, *this}};
+  FailureReports reports_{{base_, stats_, failures_, pinger_}};
   RecordExchange records_{{base_, options_, random_, stats_, pace_, own_, slots_, disk_, dirty_, epochs_, links_,
-                           heartbeats_, identity_, *this}};
-  ClusterIdentity identity_{
-      {base_, random_, electorate_, own_, slots_, status_, dirty_, epochs_, bootstrap_, links_, records_, *this}};
+                           pinger_, identity_, *this}};
+  ClusterIdentity identity_{{base_, random_, electorate_, own_, slots_, status_, dirty_, epochs_, bootstrap_, links_,
+                             records_, quorum_.admission(), *this}};
   Discovery discovery_{{base_, options_, stats_, own_, slots_, seeds_, links_, identity_}};
+  ServiceRelay relay_{base_};
 
   // Roles and slots.
-  Roles roles_{
-      {base_, options_, random_, electorate_, own_, data_, dirty_, right_, promotion_, identity_, ownership_, *this}};
-  QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_,
-                      [this] { return commit_.CommitRecord(); }, &formation_, &roles_, &heartbeats_, &options_, &stats_,
-                      &random_, clock_, &out_}};
-  SlotOwnership ownership_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), identity_, roles_, *this}};
+  Roles roles_{{base_, options_, random_, electorate_, own_, data_, dirty_, right_, promotion_, identity_, ownership_,
+                elections_}};
+  SlotOwnership ownership_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), identity_, roles_, elections_}};
   KeyMigrations key_migrations_{{base_, own_, slots_, dirty_, ownership_}};
   SetSlotReplies set_slot_replies_{{base_, electorate_, own_, records_}};
+  HeldCommands held_{{base_, own_, slots_, epochs_}};
 
   // Deciding who is a primary and who gets slots.
-  VotingRules rules_{&table_, &electorate_, &promises_,  &lease_,          &own_,
-                     &slots_, &promotion_,  &candidacy_, &quorum_.groups()};
-  RecordCommit commit_{&table_, &electorate_, &promises_, &lease_, &own_, &disk_,
-                       &dirty_, &rules_,      &records_,  clock_,  &out_};
-  OwnElectorate own_electorate_{&table_,     &electorate_, &lease_,  &own_,     &slots_, &dirty_,
-                                &promotion_, &rules_,      &commit_, &records_, clock_,  &out_};
-  Candidacy candidacy_{&table_,     &electorate_, &promises_, &lease_,   &own_,   &slots_,  &data_, &dirty_, &epochs_,
-                       &promotion_, &rules_,      &records_,  &options_, &stats_, &random_, clock_, &out_};
-  ManualFailover failover_{&table_,     &electorate_,     &right_, &lease_,  &own_,  &data_, &promotion_,
-                           &candidacy_, &own_electorate_, &stats_, &random_, clock_, &out_};
-  DiskFailover disk_failover_{{base_, own_, data_, disk_, quorum_.groups(), records_, failover_}};
-  Voter voter_{&table_, &electorate_, &promises_, &own_,    &slots_,   &data_,  &disk_, &dirty_, &epochs_,
-               &rules_, &candidacy_,  &failover_, &commit_, &records_, &stats_, clock_, &out_};
-  SlotTransfers transfers_{&table_,     &lease_, &own_,      &slots_,  &disk_,           &status_,    &dirty_, &epochs_,
-                           &promotion_, &rules_, &failover_, &commit_, &own_electorate_, &ownership_, clock_,  &out_};
-  Confirmer confirmer_{{base_, electorate_, own_, disk_, status_, dirty_, promises_, right_, lease_, protocol_, rules_,
-                        commit_, failover_, heartbeats_}};
-  Elections elections_{{base_, options_, electorate_, own_, slots_, status_, dirty_, epochs_, right_, lease_,
-                        promotion_, rules_, commit_, candidacy_, failover_, voter_, transfers_, ownership_, roles_}};
+  Elections elections_{{base_,  options_,   random_,          stats_,  electorate_, own_,       slots_,
+                        data_,  disk_,      status_,          dirty_,  epochs_,     promises_,  right_,
+                        lease_, promotion_, quorum_.groups(), pinger_, records_,    ownership_, roles_}};
+  Heartbeats heartbeats_{{base_, pace_, electorate_, status_, dirty_, epochs_, failures_, elections_.confirmations(),
+                          links_, reports_, records_, pinger_}};
 
   // Forming and resizing a cluster.
   AccessCheck access_check_{{base_, options_, own_, inquiries_}};
-  ReplicaMigration migration_{{base_, options_, pace_, own_, status_, dirty_, roles_}};
+  ReplicaMigration migration_{{base_, options_, pace_, own_, status_, dirty_, access_check_, roles_}};
   Scaling scaling_{&table_, &own_, &status_, &promotion_, &options_, clock_, &out_};
-  Places places_{&table_, &own_, &status_, &promotion_, &scaling_, &roles_, &options_, clock_};
-  Formation formation_{&table_, &own_,     &slots_, &dirty_,  &epochs_, &promotion_, &scaling_, &places_,
-                       &roles_, &options_, &stats_, &random_, clock_,   &out_};
+  Places places_{&table_, &own_, &status_, &promotion_, &scaling_, &access_check_, &roles_, &options_, clock_};
+  Formation formation_{&table_,  &own_,   &slots_,   &dirty_, &epochs_, &promotion_, &scaling_,
+                       &places_, &roles_, &options_, &stats_, &random_, clock_,      &out_};
 
   // Nodes that have lost their data directory.
   Successors successors_{&table_, &own_, &promotion_, &failures_, clock_, &out_};
@@ -188,18 +165,16 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
 
   // The engine's own parts.
   ModeSwitch protocol_{&elections_, &quorum_};
-  Persistence persistence_{{base_,  options_, random_,    pace_,      electorate_,      own_,
-                            slots_, disk_,    dirty_,     epochs_,    bootstrap_,       promises_,
-                            right_, lease_,   promotion_, formation_, commit_,          candidacy_,
-                            voter_, quorum_,  records_,   confirmer_, set_slot_replies_}};
-  TopologyBuilder builder_{{base_,      options_,    pace_,        electorate_, own_,       slots_,  data_,
-                            disk_,      status_,     dirty_,       epochs_,     bootstrap_, lease_,  protocol_,
-                            formation_, successors_, lost_shards_, candidacy_,  transfers_, quorum_, links_, seeds_}};
-  OperatorCommands commands_{{base_,     options_,   random_,    pace_,     electorate_, own_,         slots_,
-                              status_,   dirty_,     epochs_,    failures_, inquiries_,  bootstrap_,   promises_,
-                              right_,    lease_,     promotion_, protocol_, scaling_,    lost_shards_, candidacy_,
-                              failover_, voter_,     transfers_, quorum_,   links_,      heartbeats_,  records_,
-                              identity_, discovery_, ownership_, roles_,    persistence_}};
+  Persistence persistence_{{base_, options_, pace_, electorate_, own_, slots_, disk_, dirty_, epochs_, bootstrap_,
+                            promises_, right_, lease_, promotion_, formation_, elections_, quorum_, records_,
+                            set_slot_replies_}};
+  TopologyBuilder builder_{{base_,      options_,    pace_,        electorate_, own_,       slots_, data_,
+                            disk_,      status_,     dirty_,       epochs_,     bootstrap_, lease_, protocol_,
+                            formation_, successors_, lost_shards_, elections_,  quorum_,    links_, seeds_}};
+  SlotCommands slot_commands_{{base_, own_, slots_, dirty_, epochs_, ownership_, held_, protocol_}};
+  EngineSettings settings_{{base_, options_, pace_, own_, dirty_, lease_, pinger_, heartbeats_}};
+  NodeReset reset_{{base_, options_, random_, own_, slots_, status_, epochs_, failures_, promises_, promotion_, pinger_,
+                    links_, records_, identity_, ownership_, held_, elections_, quorum_, persistence_}};
 };
 
 }  // namespace skein::bus

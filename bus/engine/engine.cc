@@ -1,6 +1,7 @@
 #include "bus/api/engine.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "bus/engine/core.h"
 
@@ -38,9 +39,8 @@ EngineSizes EngineCore::sizes() const {
   for (const auto& node : table_.all()) s.reports += node->trouble().reports.size();
   s.overrides = slots_.overrides.size();
   s.waiting = persistence_.waiting();
-  s.waiting += own_.waiting() + ownership_.held() + failover_.handing_over() + quorum_.waiting() +
-               lost_shards_.waiting() + set_slot_replies_.size();
-  s.votes = promises_.votes() + voter_.waiting();
+  s.waiting += own_.waiting() + held_.size() + quorum_.waiting() + lost_shards_.waiting() + set_slot_replies_.size();
+  elections_.AddSizes(&s);
   s.news = records_.news();
   s.lookups = seeds_.lookups();
   s.inquiries = inquiries_.size();
@@ -59,7 +59,6 @@ void EngineCore::Begin() {
   lease_.Begin();
   promises_.Begin();
   promises_.UnknownBefore(std::max(now(), lease_.held_until_ms()));
-  confirmer_.StartSyncAt(random_.Below(kMaxNodes));  // nodes that start together ask different ones first
   elections_.Begin();
   // A restart whose own record did not change need not write before it speaks.
   if (!own_.started()) own_.ScheduleWrite();
@@ -86,7 +85,7 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const PersistedEvent& v) { e->persistence_.OnPersisted(v.id); }
     void operator()(const PersistFailedEvent& v) { e->persistence_.OnPersistFailed(v.id, v.why); }
     void operator()(const FencedEvent& v) {
-      e->ownership_.OnFenced(v.version);
+      if (e->ownership_.OnFenced(v.version)) e->RunHeldCommands();
       e->quorum_.OnFenced(v.version);
     }
     void operator()(const PromotedEvent& v) {
@@ -106,9 +105,8 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
       }
       if (e->table_.self()->loading != v.loading) e->dirty_.urgent = e->dirty_.publish = true;
       e->table_.self()->loading = v.loading;
-      e->heartbeats_.AnnounceTraits(v.traits, /*to_all=*/e->options_.unsharded);
-      if (v.frozen && !e->promotion_.TakeFrozen()) e->failover_.OnFrozen();
-      e->disk_failover_.OnDataPlane(v);
+      e->pinger_.AnnounceTraits(v.traits, /*to_all=*/e->options_.unsharded);
+      e->elections_.OnDataPlane(v);
       e->quorum_.OnDataPlane(v);
     }
   };
@@ -137,15 +135,14 @@ void EngineCore::OnTick() {
   heartbeats_.TendMembers();
   failures_.CheckWatched();
   failures_.SendFailed(true);
-  heartbeats_.PingRound();
-  confirmer_.LeaseRound();
-  disk_failover_.OnTick();
+  pinger_.PingRound();
+  elections_.OnTick();
   records_.RelayNews();
   scaling_.Tend();
-  formation_.Tend();
+  formation_.Tend(MayChangeShard());
   identity_.PurgeForgotten();
   promises_.Purge();
-  ownership_.ExpireHeld();
+  held_.Expire();
   ownership_.ExpireOverrides();
   dirty_.lease |= lease_.Due();
   persistence_.OnTick();
@@ -154,7 +151,7 @@ void EngineCore::OnTick() {
 
 // What follows from a step, in the order in which one causes the next.
 void EngineCore::Finish() {
-  disk_failover_.UpdateFaults();
+  elections_.UpdateDiskFaults();
   if (failures_.TakeChange()) dirty_.publish = dirty_.check_state = true;
   if (!heartbeat_only_) protocol_.Tend(Phase::kBeforeOwners);
   for (int i = 0; dirty_.owners && i < 4; ++i) {
@@ -164,34 +161,37 @@ void EngineCore::Finish() {
   if (dirty_.publish) key_migrations_.FollowFailovers();
   identity_.TendCluster();
   bootstrap_.Tend();
-  protocol_.Tend(Phase::kTransfers);
+  if (!quorum_.governed()) AdvanceTransfers();
   heartbeat_only_ &= !dirty_.publish && !dirty_.check_state;
   if (!heartbeat_only_) {
     protocol_.Tend(Phase::kRole);
-    failover_.Tend();
-    candidacy_.Tend();
-    migration_.TendMigration();
-    if (electorate_.owners() <= kFewOwners || own_.record().own_electorate() || !electorate_.past().empty())
-      own_electorate_.Tend();
+    elections_.AdvanceFailovers();
+    migration_.TendMigration(MayChangeShard());
+    elections_.ReviewElectorate();
   }
-  voter_.Tend();
+  elections_.ReviewVoteRequests();
   persistence_.PersistIfDue();
   if (dirty_.push_own) records_.PushOwnRecord();
   if (own_.started()) heartbeats_.AnnounceLoading();
-  commit_.AskForCommit();
+  elections_.RequestCommit();
   set_slot_replies_.Poll();
-  if (dirty_.confirm_now) {
-    dirty_.confirm_now = false;
-    confirmer_.RenewSoon();
-    confirmer_.LeaseRound();
-  }
+  if (std::exchange(dirty_.confirm_now, false)) elections_.RequestConfirmations();
   failures_.SendReports();
   failures_.SendFailed(false);
-  if (dirty_.lease) confirmer_.UpdateLease();
-  promotion_.HoldForLease(failover_.freezing());
+  if (dirty_.lease) {
+    if (const auto until = protocol_.WritableUntil(elections_.UpdateLease())) out_.Add(WritableUntilEffect{*until});
+  }
+  promotion_.HoldForLease(elections_.freezing());
   builder_.PublishIfDue();
   out_.SendReplies();
   if (options_.leaves_out_ticks && !heartbeat_only_) calm_until_ms_ = CalmUntil();
+}
+
+void EngineCore::AdvanceTransfers() {
+  const auto result = elections_.CommitTransfers();
+  if (!result.has_value()) return;
+  if (result->epoch_raised) RunHeldCommands();
+  elections_.AdvanceTransfers(result->committed);
 }
 
 // Anything that is under way makes it 0: then every tick is wanted.
@@ -200,13 +200,13 @@ int64_t EngineCore::CalmUntil() const {
                     !failures_.Calm() || !status_.suspects.empty() || !links_.handshakes().empty() ||
                     records_.news() != 0 || !persistence_.Calm() || builder_.pending() || !slots_.overrides.empty() ||
                     own_.slots().releasing() || formation_.spreading() || places_.waiting() || inquiries_.size() != 0 ||
-                    ownership_.held() != 0 || promotion_.pending() || migration_.any_orphans() || dirty_.owners ||
+                    held_.size() != 0 || promotion_.pending() || migration_.any_orphans() || dirty_.owners ||
                     set_slot_replies_.size() != 0 || own_.standing_down() || !status_.ok || !protocol_.Calm() ||
-                    !disk_failover_.Calm() || !slots_.in_transit.empty();
+                    !slots_.in_transit.empty();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
-  if (!table_.self()->serves_keys() || electorate_.Many()) return heartbeats_.next_ping_ms();
-  return std::min({heartbeats_.next_ping_ms(), confirmer_.next_round_ms(), lease_.next_look_ms()});
+  if (!table_.self()->serves_keys() || electorate_.Many()) return pinger_.next_ping_ms();
+  return std::min({pinger_.next_ping_ms(), elections_.next_renewal_ms(), lease_.next_look_ms()});
 }
 
 void EngineCore::OnMessage(const MessageEvent& event) {
@@ -228,7 +228,7 @@ void EngineCore::OnMessage(const MessageEvent& event) {
     ++stats_.messages_from_strangers;
     return;
   }
-  heartbeats_.Heard(from);
+  failures_.Heard(from);
   switch (m.body_case()) {
     case Body::kPing:
       heartbeat_only_ = pace_.Many();
@@ -267,7 +267,7 @@ void EngineCore::OnMessage(const MessageEvent& event) {
   }
 }
 
-// ---- GossipHost
+// ---- MemberEvents and OwnStatus
 
 void EngineCore::OnRecord(const Record& record, const Node* known) {
   quorum_.OnRecord(record);
@@ -278,7 +278,7 @@ void EngineCore::OnRecord(const Record& record, const Node* known) {
 }
 
 void EngineCore::OnForgotten(const Node& node) {
-  own_electorate_.Remove(node.id());
+  elections_.RemoveVoter(node.id());
   protocol_.OnForgotten(node);
 }
 
@@ -289,40 +289,13 @@ void EngineCore::OnLeaveCluster() {
 }
 
 uint64_t EngineCore::StalledMs() const {
-  const uint64_t data_plane = disk_failover_.StalledMs();
+  const uint64_t data_plane = elections_.StalledMs();
   return data_plane != 0 ? data_plane : quorum_.StalledMs();
 }
 
 void EngineCore::FillOwnStatus(proto::View* view) const {
   view->set_version(promotion_.pending() ? own_.record().version() : table_.self()->record().version);
   view->set_decided_epoch(persistence_.DecidedEpoch());
-}
-
-// ---- OwnershipHost
-
-void EngineCore::OnOwnersChanged() {
-  commit_.FindTransferring();
-  transfers_.RepeatVerdictsNow();
-  own_electorate_.Count();
-}
-
-void EngineCore::OnFollow() {
-  transfers_.Drop();
-  candidacy_.Cancel();
-}
-
-bool EngineCore::FailoverInProgress() const {
-  return promotion_.pending() || candidacy_.active() || failover_.requested();
-}
-
-void EngineCore::OnOperator(const OperatorEvent& event) {
-  // A console asks often, and has a limit of its own. A relayed message waits for nothing.
-  if (!std::holds_alternative<InquireCommand>(event.command) &&
-      !std::holds_alternative<CatalogCommand>(event.command) &&
-      !std::holds_alternative<TimelineCommand>(event.command) && sizes().waiting >= kMaxPending) {
-    return out_.Fail(event.request, "ERR too many cluster commands wait for the disk or the data plane");
-  }
-  commands_.OnOperator(event);
 }
 
 }  // namespace skein::bus

@@ -160,12 +160,7 @@ void Persistence::PersistNow() {
   state->set_own_record(write.record->SerializeAsString());
   state->set_current_epoch(epochs_.current());
   state->set_promoting_epoch(promotion_.epoch());
-  if (right_.ToBeYielded(self()->id())) {
-    auto primary = NodeId::FromBytes(own_.record().primary_id());
-    if (Node* node = primary ? table_.Find(*primary) : nullptr; node != nullptr && confirmer_.MayYieldTo(*node)) {
-      right_.YieldTo(node->id());
-    }
-  }
+  Elections::Unsent unsent = elections_.BeginWrite();
   right_.Save(state.get());
   lease_.Save(state.get());
   state->set_newcomer(own_.newcomer());
@@ -191,9 +186,8 @@ void Persistence::PersistNow() {
   }
   uint64_t id = next_persist_++;
   quorum_.Save(id, state.get());
-  persists_.push_back({id, std::move(write.record), std::move(write.waiting), voter_.TakeUnsent(),
-                       candidacy_.TakeEpochToSave(), promotion_.epoch(), epochs_.current(), disk_.ownership,
-                       right_.heir(), now()});
+  persists_.push_back({id, std::move(write.record), std::move(write.waiting), std::move(unsent), promotion_.epoch(),
+                       epochs_.current(), disk_.ownership, right_.heir(), now()});
   disk_.writing_ownership = disk_.ownership;
   last_persist_ms_ = now();
   out_.Add(PersistEffect{id, std::move(state)});
@@ -202,8 +196,8 @@ void Persistence::PersistNow() {
 void Persistence::OnPersisted(uint64_t id) {
   std::shared_ptr<const proto::NodeRecord> newest;
   std::vector<Waiting> done;
-  std::vector<std::pair<NodeId, uint64_t>> votes;
-  uint64_t ask_epoch = 0, promote_epoch = 0;
+  Elections::Unsent unsent;
+  uint64_t promote_epoch = 0;
   while (!persists_.empty() && persists_.front().id <= id) {
     PendingPersist& p = persists_.front();
     if (p.id >= persist_floor_) {
@@ -213,8 +207,8 @@ void Persistence::OnPersisted(uint64_t id) {
       disk_.durable_ownership = p.ownership;
       right_.HeirDurable(p.heir);
       promote_epoch = p.promote_epoch;
-      votes.insert(votes.end(), p.votes.begin(), p.votes.end());
-      ask_epoch = std::max(ask_epoch, p.ask_epoch);
+      unsent.votes.insert(unsent.votes.end(), p.unsent.votes.begin(), p.unsent.votes.end());
+      unsent.election_epoch = std::max(unsent.election_epoch, p.unsent.election_epoch);
     }
     for (Waiting& w : p.waiting) done.push_back(std::move(w));
     persists_.pop_front();
@@ -224,11 +218,9 @@ void Persistence::OnPersisted(uint64_t id) {
       (own_.durable() == nullptr || newest->version() > own_.durable()->version())) {
     TakeDurable(std::move(newest));
   }
-  for (const auto& [candidate, epoch] : votes) voter_.SendVote(candidate, epoch);
   dirty_.publish |= !std::exchange(disk_.error, {}).empty();
   quorum_.OnSaved(id);
-  commit_.SayRecordsKept();
-  if (ask_epoch != 0) candidacy_.AskForVotes(ask_epoch);
+  elections_.OnSaved(unsent);
   for (Waiting& w : done) {
     w.set_slot ? set_slot_replies_.Add(w.request, *w.set_slot) : out_.Reply(w.request, std::move(w.text));
   }
@@ -254,9 +246,8 @@ void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
   if (lease_.SetDuration(std::min(own->lease_ms(), own_.record().lease_ms()))) {
     // Only voters that know the longer duration can grant it.
     own_.RequireConfirmationOf(own->version());
-    candidacy_.ForgetConfirmations();
+    elections_.OnLeaseLengthened();
     dirty_.push_to_all |= self()->serves_keys();
-    confirmer_.RenewSoon();
   }
   const bool for_replicas =
       own_.started() && own_.slots().durable().any() && DiffersOnlyInMigrations(*own_.durable(), *own);
@@ -285,10 +276,7 @@ void Persistence::OnPersistFailed(uint64_t id, const std::string& why) {
     for (Waiting& w : persists_.front().waiting) {
       out_.Fail(w.request, absl::StrCat("ERR error saving the cluster node config: ", why));
     }
-    for (const auto& [candidate, epoch] : persists_.front().votes) {
-      voter_.RefuseVote(candidate, epoch, proto::VOTE_REFUSAL_NOT_DURABLE);
-    }
-    candidacy_.OnEpochNotSaved(persists_.front().ask_epoch);
+    elections_.OnSaveFailed(persists_.front().unsent);
     persists_.pop_front();
   }
   if (!any) return;
@@ -301,7 +289,7 @@ void Persistence::OnPersistFailed(uint64_t id, const std::string& why) {
 uint64_t Persistence::DecidedEpoch() const {
   uint64_t open = promotion_.pending() ? promotion_.epoch() : promoting_on_disk_;
   for (const PendingPersist& p : persists_) open = std::max(open, p.promote_epoch);
-  if (open == 0 && candidacy_.open()) open = candidacy_.epoch();
+  if (open == 0) open = elections_.open_epoch();
   return open == 0 ? durable_epoch_ : std::min(durable_epoch_, open - 1);
 }
 

@@ -11,10 +11,7 @@
 #include <vector>
 
 #include "bus/api/engine.h"
-#include "bus/elections/candidacy.h"
-#include "bus/elections/confirmation.h"
-#include "bus/elections/record_commit.h"
-#include "bus/elections/voter.h"
+#include "bus/elections/elections.h"
 #include "bus/gossip/bootstrap_guard.h"
 #include "bus/gossip/gossip.h"
 #include "bus/ownership/lease.h"
@@ -38,7 +35,6 @@ namespace skein::bus {
 
 struct PersistenceParts : Component {
   const EngineOptions& options_;
-  Random& random_;
   const Pace& pace_;
   Electorate& electorate_;
   OwnState& own_;
@@ -52,12 +48,9 @@ struct PersistenceParts : Component {
   Lease& lease_;
   Promotion& promotion_;
   Formation& formation_;
-  RecordCommit& commit_;
-  Candidacy& candidacy_;
-  Voter& voter_;
+  Elections& elections_;
   QuorumMode& quorum_;
   RecordExchange& records_;
-  Confirmer& confirmer_;
   SetSlotReplies& set_slot_replies_;
 };
 
@@ -91,12 +84,11 @@ class Persistence : private PersistenceParts {
     uint64_t id;
     std::shared_ptr<const proto::NodeRecord> own;
     std::vector<Waiting> waiting;
-    std::vector<std::pair<NodeId, uint64_t>> votes;  // to be sent when durable: candidate, epoch
-    uint64_t ask_epoch;                              // of our own election that begins then; 0: none
-    uint64_t promote_epoch;                          // of the election won that `own` tells of; 0: none
-    uint64_t epoch;                                  // the current one
-    uint64_t ownership;                              // see DiskState
-    NodeId heir;                                     // see VotingRight
+    Elections::Unsent unsent;
+    uint64_t promote_epoch;  // of the election won that `own` tells of; 0: none
+    uint64_t epoch;          // the current one
+    uint64_t ownership;      // see DiskState
+    NodeId heir;             // see VotingRight
     int64_t started_ms;
   };
 

@@ -177,14 +177,13 @@ void TopologyBuilder::Publish() {
   for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : own_.transfers()) {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
   }
-  t->transfers_committed = transfers_.committed();
   t->unsharded = options_.unsharded;
   t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
   t->state_file_error = disk_.error;
   if (!own_.cluster().empty()) t->cluster_id = own_.cluster().id.Hex();
   t->bootstrap_conflict = bootstrap_.conflict();
-  t->why_not_candidate = candidacy_.why_not_stand();
+  elections_.Publish(t.get());
   quorum_.Publish(place, t.get());
   formation_.Publish(&t->placement);
   t->placement.failing_seeds = seeds_.Failing(slots_.unassigned == kSlots);

@@ -6,8 +6,7 @@
 #include <string>
 
 #include "bus/api/engine.h"
-#include "bus/elections/candidacy.h"
-#include "bus/elections/slot_transfers.h"
+#include "bus/elections/elections.h"
 #include "bus/gossip/bootstrap_guard.h"
 #include "bus/gossip/links.h"
 #include "bus/gossip/seed_search.h"
@@ -43,8 +42,7 @@ struct TopologyBuilderParts : Component {
   Formation& formation_;
   const Successors& successors_;
   LostShards& lost_shards_;
-  const Candidacy& candidacy_;
-  const SlotTransfers& transfers_;
+  const Elections& elections_;
   QuorumMode& quorum_;
   const PeerLinks& links_;
   const SeedSearch& seeds_;

@@ -279,4 +279,16 @@ void FailureDetector::CheckOwnHealth(int64_t gap_ms, uint64_t stalled_ms) {
   }
 }
 
+void FailureDetector::Heard(Node* node) {
+  table_->heard_ms(*node) = node->direct_ms = clock_.now();
+  node->out.refused = false;
+  if (node->pfail || node->fail) Returned(node);
+}
+
+void FailureDetector::On(uint64_t request, const CountFailureReportsCommand& c) {
+  Node* node = table_->FindHex(c.id);
+  if (node == nullptr) return out_->Fail(request, absl::StrCat("ERR Unknown node ", c.id));
+  out_->ReplyInteger(request, CountReports(node));
+}
+
 }  // namespace skein::bus

@@ -34,8 +34,8 @@ class FailureDetector {
   void CheckWatched();
   // Of a member that is not suspected yet.
   void Suspect(Node* node, const std::string& why);
-  // A message from a member that is suspected or has failed.
-  void Returned(Node* node);
+  // Call for every message from the member itself.
+  void Heard(Node* node);
   // By every tick: `gap_ms` since the one before, `stalled_ms` for how long our own data plane has stood still.
   void CheckOwnHealth(int64_t gap_ms, uint64_t stalled_ms);
 
@@ -47,6 +47,7 @@ class FailureDetector {
   void TakeFailed(const Node& from, std::string_view bytes);
   // How many of those who decide about `node` have suspected it lately.
   uint32_t CountReports(Node* node);
+  void On(uint64_t request, const CountFailureReportsCommand& c);
   // A member that goes: what it has said goes with it.
   void Remove(const Node& node);
 
@@ -64,6 +65,7 @@ class FailureDetector {
   bool Silent(const Node& node) const;
   bool ServesOthers(const Node& node) const;
   void ReviewFailure(Node* node);
+  void Returned(Node* node);
   void Clear(Node* node);
   void TryFail(Node* node);
   void Fail(Node* node, const std::string& why);

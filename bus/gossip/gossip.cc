@@ -5,9 +5,9 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
-#include "bus/gossip/heartbeat.h"
 #include "bus/gossip/identity.h"
 #include "bus/gossip/links.h"
+#include "bus/gossip/pinger.h"
 #include "bus/state/invariants.h"
 
 namespace skein::bus {
@@ -64,7 +64,7 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
     return Taken::kRefused;
   }
   if (!identity_.IsMembers(record, node, from)) return Taken::kOld;
-  host_.OnRecord(record, node);
+  events_.OnRecord(record, node);
   epochs_.Observe(record.config_epoch);
   ++disk_.ownership;
   dirty_.vote |= record.wants_commit() && self()->voter;
@@ -126,16 +126,11 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
   return Taken::kNew;
 }
 
-void RecordExchange::LearnRecord(std::string_view bytes, Node* from) {
-  TakeRecord(bytes, from);
-  if (dirty_.owners) host_.RebuildOwners();
-}
-
 // Someone holds a newer record of us than we do, so our disk is behind (restored from a copy): speak over it.
 void RecordExchange::SawOwnRecord(const Record& record) {
   if (record.version <= own_.record().version() || record.version - own_.record().version() > kMaxVersionJump) return;
   own_.SkipVersions(record.version - own_.record().version());
-  host_.OnRestored();
+  events_.OnRestored();
   if (epochs_.Plausible(record.config_epoch)) epochs_.Observe(record.config_epoch);
 }
 
@@ -279,6 +274,6 @@ void RecordExchange::OnRecords(Node* from, const proto::Records& records) {
   for (const std::string& bytes : records.record()) TakeRecord(bytes, from);
 }
 
-void RecordExchange::Ping(Node* node, Tell tell) { heartbeats_.Ping(node, tell); }
+void RecordExchange::Ping(Node* node, Tell tell) { pinger_.Ping(node, tell); }
 
 }  // namespace skein::bus

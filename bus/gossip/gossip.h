@@ -23,7 +23,7 @@
 namespace skein::bus {
 
 class ClusterIdentity;
-class Heartbeats;
+class Pinger;
 class PeerLinks;
 
 struct RecordExchangeParts : Component {
@@ -37,9 +37,9 @@ struct RecordExchangeParts : Component {
   Dirty& dirty_;
   Epochs& epochs_;
   PeerLinks& links_;
-  Heartbeats& heartbeats_;
+  Pinger& pinger_;
   ClusterIdentity& identity_;
-  GossipHost& host_;
+  MemberEvents& events_;
 };
 
 class RecordExchange final : public Gossip, private RecordExchangeParts {
@@ -50,7 +50,7 @@ class RecordExchange final : public Gossip, private RecordExchangeParts {
   void Ping(Node* node, Tell tell) override;
   void SendRecords(const Node& peer, const std::vector<const Node*>& nodes) override;
   void SendOwnRecord(const Node& peer) override { SendRecords(peer, TakersAndSelf()); }
-  void LearnRecord(std::string_view bytes, Node* from) override;
+  void LearnRecord(std::string_view bytes, Node* from) override { TakeRecord(bytes, from); }
 
   // ---- Receiving
   // ReadRecord, through the record pool if there is one.

@@ -24,26 +24,40 @@ class Confirmations {
   ~Confirmations() = default;
 };
 
-class GossipHost {
+class AdmissionPolicy {
+ public:
+  // Why an unknown node that has made contact may not join, or "".
+  virtual std::string WhyNotAdopt(const Record& record) const = 0;
+
+ protected:
+  ~AdmissionPolicy() = default;
+};
+
+class MemberEvents {
  public:
   // A member's record has been accepted. `known` still has the previous one; null for a new member.
   virtual void OnRecord(const Record& record, const Node* known) = 0;
   // A peer has a newer record of this node than its own disk.
   virtual void OnRestored() = 0;
-  // Why an unknown node that has made contact may not join, or "".
-  virtual std::string WhyNotAdopt(const Record& record) const = 0;
-  virtual void RebuildOwners() = 0;
   // Before `node` leaves the table.
   virtual void OnForgotten(const Node& node) = 0;
   // After all other members have left the table.
   virtual void OnLeaveCluster() = 0;
+
+ protected:
+  ~MemberEvents() = default;
+};
+
+// What heartbeats report about this node.
+class OwnStatus {
+ public:
   // Heartbeat.stalled_ms.
   virtual uint64_t StalledMs() const = 0;
   // Sets View.version and View.decided_epoch.
   virtual void FillOwnStatus(proto::View* view) const = 0;
 
  protected:
-  ~GossipHost() = default;
+  ~OwnStatus() = default;
 };
 
 }  // namespace skein::bus

@@ -43,7 +43,7 @@ void ClusterIdentity::LeaveCluster(const char* reason) {
   for (Node* node : others) links_.DropNode(node, reason);
   bootstrap_.Clear();
   own_.set_newcomer(true);
-  host_.OnLeaveCluster();
+  events_.OnLeaveCluster();
   JoinCluster(ClusterId());
 }
 
@@ -138,7 +138,7 @@ bool ClusterIdentity::HasLeft(const Node& node, std::string_view record) {
 bool ClusterIdentity::MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome) {
   const bool elsewhere = Elsewhere(record);
   const std::string who = absl::StrCat(record.id.Hex(), " at ", handshake.ip, ":", handshake.bus_port);
-  if (const std::string why = elsewhere ? "" : host_.WhyNotAdopt(record); !why.empty()) {
+  if (const std::string why = elsewhere ? "" : admission_.WhyNotAdopt(record); !why.empty()) {
     if (!strangers_.Has(record.id, now())) Note(EventKind::kAddress, absl::StrCat("the node ", who, " ", why));
     strangers_.Add(record.id, now() + kStrangerMs);
     return false;
@@ -215,8 +215,22 @@ void ClusterIdentity::OnForgotten(Node* from, const proto::Forgotten& message) {
 void ClusterIdentity::ForgetNode(Node* node, int64_t ms, const char* reason) {
   Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: ", reason));
   forgotten_.Add(node->id(), now() + ms);
-  host_.OnForgotten(*node);
+  events_.OnForgotten(*node);
   links_.DropNode(node, "forgotten");
+}
+
+void ClusterIdentity::On(uint64_t request, const ForgetCommand& c) {
+  if (bootstrap_.Dismiss(c.id)) return own_.WaitDurable(request);
+  Node* node = table_.FindHex(c.id);
+  if (node == nullptr) {
+    auto id = NodeId::FromHex(c.id);
+    if (id && IsForgotten(*id)) return out_.Reply(request);
+    return out_.Fail(request, absl::StrCat("ERR Unknown node ", c.id));
+  }
+  if (node->self) return out_.Fail(request, "ERR I tried hard but I can't forget myself...");
+  if (self()->record().primary_id == node->id()) return out_.Fail(request, "ERR Can't forget my master!");
+  Forget(node, "CLUSTER FORGET");
+  own_.WaitDurable(request);
 }
 
 }  // namespace skein::bus

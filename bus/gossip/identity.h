@@ -37,7 +37,8 @@ struct ClusterIdentityParts : Component {
   BootstrapGuard& bootstrap_;
   PeerLinks& links_;
   RecordExchange& records_;
-  GossipHost& host_;
+  const AdmissionPolicy& admission_;
+  MemberEvents& events_;
 };
 
 class ClusterIdentity : private ClusterIdentityParts {
@@ -71,6 +72,7 @@ class ClusterIdentity : private ClusterIdentityParts {
   size_t strangers() const { return strangers_.size() + doubtful_.size() + departed_.size(); }
 
   // ---- CLUSTER FORGET
+  void On(uint64_t request, const ForgetCommand& c);
   // Tells all members to forget `node`, and forgets it.
   void Forget(Node* node, const std::string& why);
   void OnForgotten(Node* from, const proto::Forgotten& message);

@@ -7,8 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/gossip/gossip.h"
-#include "bus/gossip/heartbeat.h"
 #include "bus/gossip/identity.h"
+#include "bus/gossip/pinger.h"
 #include "bus/state/invariants.h"
 #include "storage/base/backoff.h"
 
@@ -181,7 +181,7 @@ void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
       node->in = event.link;
       inbound_[event.link] = node;
       // Its connection was lost unnoticed, as in a reboot. Ours may be dead too, which only sending reveals.
-      if (old != 0 && table_.size() > kShortRound && node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
+      if (old != 0 && table_.size() > kShortRound && node->ping_sent_ms == 0) pinger_.Ping(node, Tell::kNothing);
     }
     if (PlausibleIp(event.remote_ip, false) && node->seen_ip.str() != event.remote_ip) {
       node->seen_ip = Text(event.remote_ip, node->shared_record());
@@ -189,7 +189,7 @@ void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
       dirty_.members = dirty_.publish = true;
     }
     if (records_.TakeRecord(hello.record(), node) == RecordExchange::Taken::kRefused) ++stats_.messages_refused;
-    heartbeats_.Heard(node);
+    failures_.Heard(node);
     // It lives and knows us: no reason to wait with our own link.
     if (node->out.state == OutLink::kNone || node->out.state == OutLink::kGreeting) {
       node->out.next_try_ms = std::min(node->out.next_try_ms, now());
@@ -260,7 +260,7 @@ void PeerLinks::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, con
     // Also to one that has introduced itself here: our answer may be lost, and then it does not know us.
     node->introduce = handshake->seed ? Greeting::kSeed : Greeting::kMeet;
     records_.AddNews(id);
-    host_.OnRecord(node->record(), nullptr);
+    events_.OnRecord(node->record(), nullptr);
     ++disk_.ownership;  // its record is not on disk yet
     dirty_.owners = dirty_.members = dirty_.publish = dirty_.lease = true;
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: ", handshake->seed ? "found by a seed" : "met",
@@ -296,7 +296,7 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
   node->no_address = false;
   node->seen_ip = node->out.ip;
   if (records_.TakeRecord(welcome.record(), node) == RecordExchange::Taken::kRefused) ++stats_.messages_refused;
-  heartbeats_.Heard(node);
+  failures_.Heard(node);
   Observe(node, welcome.your_ip());
   if (!welcome.known()) {
     // It lives, but has not heard of us yet, or has forgotten us: say Hello again, ever more seldom.
@@ -326,7 +326,7 @@ void PeerLinks::Bound(Node* node) {
   node->unanswered_ms = 0;
   node->ping_sent_ms = 0;
   dirty_.publish = true;
-  heartbeats_.Ping(node, heartbeats_.TellIfSmall());
+  pinger_.Ping(node, pinger_.TellIfSmall());
 }
 
 // A stranger's address must be acceptable, and there must be room.
@@ -461,6 +461,25 @@ void PeerLinks::AddSizes(EngineSizes* sizes) const {
   sizes->inbound = inbound_.size();
   sizes->outbound = outbound_.size();
   sizes->gone_links = gone_links_.size();
+}
+
+void PeerLinks::Probe(Node* node) { node->out.state == OutLink::kBound ? pinger_.Probe(node) : TendLink(node); }
+
+void PeerLinks::On(uint64_t request, const MeetCommand& c) {
+  unsigned char address[sizeof(in6_addr)];
+  uint32_t bus_port = c.bus_port != 0 ? c.bus_port : c.port + 10000u;
+  bool valid = inet_pton(AF_INET, c.ip.c_str(), address) == 1 || inet_pton(AF_INET6, c.ip.c_str(), address) == 1;
+  if (!valid || c.port == 0 || bus_port > 65535) {
+    return out_.Fail(request, absl::StrCat("ERR Invalid node address specified: ", c.ip, ":", c.port));
+  }
+  if (!StartHandshake(c.ip, c.port, static_cast<uint16_t>(bus_port), NodeId(), Greeting::kMeet)) {
+    return out_.Fail(request, "ERR too many CLUSTER MEET handshakes in progress");
+  }
+  out_.Reply(request);
+}
+
+bool PeerLinks::Meeting() const {
+  return std::ranges::any_of(handshakes_, [](const auto& h) { return !h->seed; });
 }
 
 }  // namespace skein::bus

@@ -28,7 +28,7 @@
 namespace skein::bus {
 
 class ClusterIdentity;
-class Heartbeats;
+class Pinger;
 class RecordExchange;
 
 struct PeerLinksParts : Component {
@@ -44,10 +44,10 @@ struct PeerLinksParts : Component {
   FailureDetector& failures_;
   SeedSearch& seeds_;
   BootstrapGuard& bootstrap_;
-  Heartbeats& heartbeats_;
+  Pinger& pinger_;
   RecordExchange& records_;
   ClusterIdentity& identity_;
-  GossipHost& host_;
+  MemberEvents& events_;
 };
 
 class PeerLinks : private PeerLinksParts {
@@ -65,9 +65,12 @@ class PeerLinks : private PeerLinksParts {
   bool IsGone(LinkId link) const { return gone_links_.Has(link, now()); }
   void Close(LinkId link, const char* reason);
 
+  void On(uint64_t request, const MeetCommand& c);
   // False if the address is invalid or too many handshakes are in progress.
   bool StartHandshake(const std::string& ip, uint16_t port, uint16_t bus_port, const NodeId& id, Greeting as);
   void DropHandshakes(const char* reason);
+  // Whether a handshake is in progress that no seed has caused.
+  bool Meeting() const;
   const std::vector<std::unique_ptr<Handshake>>& handshakes() const { return handshakes_; }
 
   // Both in every tick.
@@ -75,6 +78,8 @@ class PeerLinks : private PeerLinksParts {
   void TendHandshakes();
 
   void TendLink(Node* node);
+  // Pinger::Probe. Without a link, this dials as soon as it may.
+  void Probe(Node* node);
   // Closes its links and removes it from the table.
   void DropNode(Node* node, const char* reason);
   void AddSizes(EngineSizes* sizes) const;

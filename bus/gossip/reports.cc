@@ -1,11 +1,11 @@
 #include "bus/gossip/reports.h"
 
-#include "bus/gossip/heartbeat.h"
+#include "bus/gossip/pinger.h"
 
 namespace skein::bus {
 
 void FailureReports::TakeReport(Node* from, std::string_view suspect) {
-  if (Node* node = failures_.TakeReport(*from, suspect); node != nullptr) heartbeats_.Ping(node, Tell::kNothing);
+  if (Node* node = failures_.TakeReport(*from, suspect); node != nullptr) pinger_.Ping(node, Tell::kNothing);
 }
 
 void FailureReports::OnSuspicions(Node* from, const proto::Suspicions& message) {

@@ -12,12 +12,12 @@
 
 namespace skein::bus {
 
-class Heartbeats;
+class Pinger;
 
 struct FailureReportsParts : Component {
   EngineStats& stats_;
   FailureDetector& failures_;
-  Heartbeats& heartbeats_;
+  Pinger& pinger_;
 };
 
 class FailureReports : private FailureReportsParts {

@@ -81,7 +81,7 @@ void SlotOwnership::RebuildOwners() {
     (slots_.owner[s] == kNobody ? slots_.unassigned : table_.At(slots_.owner[s])->owned) += end - s;
   }
   UpdateTransit();
-  host_.OnOwnersChanged();
+  events_.OnOwnersChanged();
   identity_.FindCluster();
   if (slots_.owner != before) dirty_.publish = true;
   dirty_.lease = dirty_.check_state = dirty_.groups = true;
@@ -224,44 +224,11 @@ void SlotOwnership::Take(uint16_t slot) {
   SetOverride(slot, self()->id(), kAssignMs);
 }
 
-void SlotOwnership::OnFenced(uint64_t version) {
-  if (!own_.OnFenced(version)) return;
+bool SlotOwnership::OnFenced(uint64_t version) {
+  if (!own_.OnFenced(version)) return false;
   dirty_.owners = true;
   if (own_.standing_down() && own_.slots().claimed().none()) roles_.StandDown();
-  RunHeld();
-}
-
-bool SlotOwnership::HoldForClosing(uint64_t request, OperatorCommand command) {
-  if (own_.slots().closing().none()) return false;
-  held_.push_back({{request, std::move(command)}, INT64_MAX});
   return true;
-}
-
-// The last step of a key-by-key migration waits until this node's epoch is above that of the slot's owner.
-bool SlotOwnership::HoldForEpoch(uint64_t request, const SetSlotCommand& command) {
-  const Node* const owner = slots_.owner[command.slot] == kNobody ? nullptr : table_.At(slots_.owner[command.slot]);
-  if (owner == nullptr || owner->self || owner->record().config_epoch < own_.record().config_epoch() ||
-      !epochs_.MayHaveSuccessor()) {
-    return false;
-  }
-  epochs_.Reserve();
-  held_.push_back({{request, command}, now() + std::clamp<int64_t>(timeout(), 1000, 5000)});
-  return true;
-}
-
-void SlotOwnership::ExpireHeld() {
-  std::erase_if(held_, [&](const HeldCommand& held) {
-    if (now() < held.until_ms) return false;
-    out_.Fail(held.event.request,
-              "TRYAGAIN no majority has confirmed that this node is still a primary, so the slot was not assigned: see "
-              "CLUSTER DOCTOR, then repeat the command");
-    return true;
-  });
-}
-
-void SlotOwnership::RunHeld() {
-  if (own_.slots().closing().any() || held_.empty()) return;
-  for (const HeldCommand& held : std::exchange(held_, {})) host_.OnOperator(held.event);
 }
 
 }  // namespace skein::bus

@@ -2,16 +2,14 @@
 #ifndef SKEIN_BUS_OWNERSHIP_OWNERSHIP_H_
 #define SKEIN_BUS_OWNERSHIP_OWNERSHIP_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <vector>
 
 #include "bus/gossip/identity.h"
-#include "bus/ownership/ownership_host.h"
+#include "bus/ownership/ownership_events.h"
 #include "bus/state/component.h"
 #include "bus/state/configurations.h"
 #include "bus/state/epochs.h"
-#include "bus/state/hosts.h"
 #include "bus/state/own_state.h"
 #include "bus/state/shared_state.h"
 #include "bus/state/void_claims.h"
@@ -32,19 +30,20 @@ struct SlotOwnershipParts : Component {
   const Configurations& groups_;
   ClusterIdentity& identity_;
   Roles& roles_;
-  OwnershipHost& host_;
+  OwnershipEvents& events_;
 };
 
-class SlotOwnership final : public TransferHost, private SlotOwnershipParts {
+class SlotOwnership : private SlotOwnershipParts {
  public:
   explicit SlotOwnership(const SlotOwnershipParts& parts) : SlotOwnershipParts(parts) {}
 
-  void RebuildOwners() override;
+  void RebuildOwners();
   // `waiting` is answered when the slots have left the durable record.
   void GiveUp(const SlotSet& slots, std::vector<Waiting> waiting);
   // Claims a slot as CLUSTER SETSLOT NODE does, and ends its import.
   void Take(uint16_t slot);
-  void OnFenced(uint64_t version);
+  // Returns whether a release of slots has completed.
+  bool OnFenced(uint64_t version);
   // Before `record` replaces that of `node`.
   void OnRecord(const Node& node, const Record& record);
 
@@ -52,26 +51,10 @@ class SlotOwnership final : public TransferHost, private SlotOwnershipParts {
   void SetOverride(uint16_t slot, const NodeId& target, int64_t ms);
   void ExpireOverrides();
 
-  // ---- Commands that must wait. The first two return whether the command was put aside for RunHeld.
-  bool HoldForClosing(uint64_t request, OperatorCommand command);
-  bool HoldForEpoch(uint64_t request, const SetSlotCommand& command);
-  void RunHeld() override;
-  void ExpireHeld();
-  size_t held() const { return held_.size(); }
-
  private:
-  struct HeldCommand {
-    OperatorEvent event;
-    int64_t until_ms;  // then it fails
-  };
-
   void RankGivenSlots(const VoidClaims& voided, SlotSet* lost);
   void ApplyOverrides();
   void UpdateTransit();
-
-  // Commands that raise our epoch wait until no slot is on its way out: the record still names such a slot, and a
-  // higher epoch would claim it anew from whoever has it now.
-  std::vector<HeldCommand> held_;
 };
 
 }  // namespace skein::bus

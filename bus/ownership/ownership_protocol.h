@@ -20,7 +20,6 @@ class OwnershipProtocol {
   enum class Phase : uint8_t {
     kBeforeOwners,  // before the slot map is rebuilt
     kAfterOwners,   // after each rebuild
-    kTransfers,     // the slot map and the cluster ID are settled
     kRole,          // before failovers advance and the state is persisted
   };
 
@@ -46,6 +45,16 @@ class OwnershipProtocol {
 
  protected:
   ~OwnershipProtocol() = default;
+};
+
+// What QuorumMode needs from Elections before it takes over a shard.
+class RecordCommitter {
+ public:
+  // Whether every elected successor will know this node's record. If not, the voters are asked.
+  virtual bool CommitRecord() = 0;
+
+ protected:
+  ~RecordCommitter() = default;
 };
 
 }  // namespace skein::bus

@@ -5,13 +5,13 @@
 
 namespace skein::bus {
 
-void Roles::On(uint64_t request, const ReplicateCommand& c) {
+void Roles::On(uint64_t request, const ReplicateCommand& c, bool failover_in_progress) {
   if (!c.id.has_value()) {
     if (own_.record().primary_id().empty()) return out_.Fail(request, "ERR This node has just become a primary");
     // Its former group may still need its voting right (voting_right.h).
     const Node* const primary = own_.PrimaryIn(table_);
     const bool yielding = right_.ToBeYielded(self()->id()) && primary != nullptr && primary->owner();
-    if (yielding || host_.FailoverInProgress()) {
+    if (yielding || failover_in_progress) {
       return out_.Fail(request, "ERR A failover is in progress in this shard: try again when it has ended");
     }
     own_.StartShard(NodeId::Make(&random_));
@@ -39,7 +39,7 @@ void Roles::Follow(Node* primary, const std::string& why) {
   // Imported slots stay under the old lease until the data plane has closed them.
   if (!own_.importing().empty()) GiveUp({}, {});
   own_.Follow(primary->record());
-  host_.OnFollow();
+  events_.OnFollow();
   promotion_.ForgetVictory();
   promotion_.Cancel();
   electorate_.ClearPast();

@@ -8,7 +8,7 @@
 
 #include "bus/api/engine.h"
 #include "bus/gossip/identity.h"
-#include "bus/ownership/ownership_host.h"
+#include "bus/ownership/ownership_events.h"
 #include "bus/ownership/promotion.h"
 #include "bus/ownership/voting_right.h"
 #include "bus/state/component.h"
@@ -33,14 +33,14 @@ struct RolesParts : Component {
   Promotion& promotion_;
   ClusterIdentity& identity_;
   SlotOwnership& ownership_;
-  OwnershipHost& host_;
+  OwnershipEvents& events_;
 };
 
 class Roles final : public Membership, private RolesParts {
  public:
   explicit Roles(const RolesParts& parts) : RolesParts(parts) {}
 
-  void On(uint64_t request, const ReplicateCommand& c);
+  void On(uint64_t request, const ReplicateCommand& c, bool failover_in_progress);
   void StandDown();
   // Another node of this group that owns slots, or null.
   Node* GroupOwner() const;
@@ -48,8 +48,6 @@ class Roles final : public Membership, private RolesParts {
   // ---- Membership
   bool Fresh() const override { return identity_.Fresh(); }
   bool InAnotherCluster(const NodeId& id) const override { return identity_.InAnotherCluster(id); }
-  bool MayChangeGroup() const override { return !host_.FailoverInProgress() && host_.MayLeaveGroup(); }
-  bool MayCopyFrom(const Node& primary) override { return host_.MayCopyFrom(primary); }
   void JoinCluster(const ClusterId& cluster) override { identity_.JoinCluster(cluster); }
   void LeaveCluster(const char* reason) override { identity_.LeaveCluster(reason); }
   void Forget(Node* node, const std::string& why) override { identity_.Forget(node, why); }

@@ -176,7 +176,7 @@ void Formation::ExplainWaiting() {
   out_->Note(EventKind::kConfig, absl::StrCat("no cluster has formed: ", wait.reason, ". ", wait.remedy));
 }
 
-void Formation::Tend() {
+void Formation::Tend(bool may_move) {
   ExplainWaiting();
   if (!MayForm() || clock_.now() < state_.next_look_ms) return;
   state_.next_look_ms = clock_.now() + kLookMs;
@@ -186,7 +186,7 @@ void Formation::Tend() {
   } else if (membership_->Fresh() && own_->cluster().empty()) {
     Propose();
   }
-  if (slots_->unassigned == 0) places_->Tend();
+  if (slots_->unassigned == 0) places_->Tend(may_move);
 }
 
 // ---- The plan ------------------------------------------------------------------------------------------------------

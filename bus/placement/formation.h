@@ -50,8 +50,8 @@ class Formation {
   // A decided plan is persisted until every slot has an owner.
   void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const;
-  // By every tick. Once every slot has an owner it drives Places.
-  void Tend();
+  // By every tick. Once every slot has an owner it calls Places::Tend(may_move).
+  void Tend(bool may_move);
   void OnMessage(Node* from, const proto::Formation& message);
   // This node serves slots. They may be written to, so it does not give them up for another cluster any more.
   void MarkServed() { state_.served = true; }

@@ -48,7 +48,7 @@ bool ReplicaMigration::Orphaned(const Node& primary) const {
 }
 
 // One replica moves at a time, from a primary that has the most working ones.
-void ReplicaMigration::TendMigration() {
+void ReplicaMigration::TendMigration(bool may_move) {
   if (now() < next_migration_look_ms_) return;
   next_migration_look_ms_ = now() + kOrphanLookMs;
   if (!dirty_.groups && !dirty_.check_state && !orphans_ && pace_.Many()) {
@@ -78,7 +78,7 @@ void ReplicaMigration::TendMigration() {
   }
   Node* primary = own_.PrimaryIn(table_);
   if (orphan == nullptr || primary == nullptr || !options_.allow_replica_migration || !status_.ok) return;
-  if (!orphan->reachable() || !membership_.MayChangeGroup()) return;
+  if (!orphan->reachable() || !may_move) return;
   uint32_t ours = working[primary->index];
   if (ours <= std::max<uint32_t>(options_.migration_barrier, 1) || ours != most) return;
   std::vector<const Node*> replicas;
@@ -86,7 +86,7 @@ void ReplicaMigration::TendMigration() {
     const Node* const its = table_.PrimaryOf(*node);
     if (its != nullptr && working[its->index] == most && !node->fail && !node->pfail) replicas.push_back(node.get());
   }
-  if (WhoMoves(table_, replicas, *orphan) != self() || !membership_.MayCopyFrom(*orphan)) return;
+  if (WhoMoves(table_, replicas, *orphan) != self() || !access_.MayCopyFrom(*orphan)) return;
   membership_.Follow(orphan, absl::StrCat("it has no working replica, and ", Name(*primary), " has ", ours));
 }
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "bus/api/engine.h"
+#include "bus/placement/access_check.h"
 #include "bus/state/component.h"
 #include "bus/state/hosts.h"
 #include "bus/state/own_state.h"
@@ -19,6 +20,7 @@ struct ReplicaMigrationParts : Component {
   const OwnState& own_;
   const ClusterStatus& status_;
   Dirty& dirty_;
+  AccessCheck& access_;
   Membership& membership_;
 };
 
@@ -26,8 +28,8 @@ class ReplicaMigration : private ReplicaMigrationParts {
  public:
   explicit ReplicaMigration(const ReplicaMigrationParts& parts) : ReplicaMigrationParts(parts) {}
 
-  // At the end of a step.
-  void TendMigration();
+  // At the end of a step. `may_move`: no failover is in progress, and the shard can spare this node.
+  void TendMigration(bool may_move);
   // Whether a primary had lost its replicas at the last check.
   bool any_orphans() const { return orphans_; }
 

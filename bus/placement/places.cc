@@ -51,12 +51,14 @@ bool Dissolved(const Node& primary) {
 }  // namespace
 
 Places::Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const Promotion* promotion,
-               const Scaling* scaling, Membership* membership, const EngineOptions* options, Clock clock)
+               const Scaling* scaling, AccessCheck* access, Membership* membership, const EngineOptions* options,
+               Clock clock)
     : table_(table),
       own_(own),
       status_(status),
       promotion_(promotion),
       scaling_(scaling),
+      access_(access),
       membership_(membership),
       options_(options),
       clock_(clock) {}
@@ -117,11 +119,11 @@ bool Places::IsSurplus(const std::vector<Node*>& owners, const std::vector<std::
   return false;
 }
 
-void Places::Tend() {
+void Places::Tend(bool may_move) {
   uint32_t has = 0;
   // A newcomer goes on introducing itself first: an owner that does not know it could not count with it.
-  const bool settled = status_->ok && !own_->cluster().empty() && !own_->newcomer() && !table_->self()->owner() &&
-                       membership_->MayChangeGroup();
+  const bool settled =
+      status_->ok && !own_->cluster().empty() && !own_->newcomer() && !table_->self()->owner() && may_move;
   // New groups come first: a replica cannot start one.
   const bool free =
       settled && !IsJoining(ToGroupStage(own_->record().group_stage())) && scaling_->NextFounder() == nullptr;
@@ -131,7 +133,7 @@ void Places::Tend() {
     idle_since_ms_ = 0;
   } else if (idle_since_ms_ == 0) {
     idle_since_ms_ = clock_.now();
-  } else if (membership_->MayCopyFrom(*owner) && clock_.now() - idle_since_ms_ >= kIdleMs) {
+  } else if (access_->MayCopyFrom(*owner) && clock_.now() - idle_since_ms_ >= kIdleMs) {
     idle_since_ms_ = 0;
     membership_->Follow(owner, absl::StrCat("it has ", has, " of ", options_->form_replicas, " replicas"));
   }

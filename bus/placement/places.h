@@ -7,6 +7,7 @@
 
 #include "bus/api/engine.h"
 #include "bus/ownership/promotion.h"
+#include "bus/placement/access_check.h"
 #include "bus/placement/scaling.h"
 #include "bus/state/clock.h"
 #include "bus/state/hosts.h"
@@ -20,10 +21,12 @@ class Places {
  public:
   // All of them must outlive this.
   Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const Promotion* promotion,
-         const Scaling* scaling, Membership* membership, const EngineOptions* options, Clock clock);
+         const Scaling* scaling, AccessCheck* access, Membership* membership, const EngineOptions* options,
+         Clock clock);
 
   // Periodically, while every slot has an owner. Follows a primary after the place has stayed free for a while.
-  void Tend();
+  // `may_move`: no failover is in progress, and the shard can spare this node.
+  void Tend(bool may_move);
   // This node has found a place, and waits whether another one fills it.
   bool waiting() const { return idle_since_ms_ != 0; }
   void Reset() { idle_since_ms_ = 0; }
@@ -39,6 +42,7 @@ class Places {
   const ClusterStatus* status_;
   const Promotion* promotion_;
   const Scaling* scaling_;
+  AccessCheck* access_;
   Membership* membership_;
   const EngineOptions* options_;
   const Clock clock_;

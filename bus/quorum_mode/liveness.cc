@@ -57,11 +57,11 @@ void Liveness::Probe(const NodeId& id) { ProbeEvery(id, 0); }
 void Liveness::ProbeEvery(const NodeId& id, int64_t interval_ms) {
   Node* const node = table_->Find(id);
   if (node == nullptr || node->self) return;
-  if (node->out.state != OutLink::kBound) return heartbeats_->Probe(node);
+  if (node->out.state != OutLink::kBound) return links_->Probe(node);
   // Another probe lets TCP notice a lost segment sooner.
   const bool due = node->out.asked_ms == 0 ? clock_.now() - node->out.answered_ms >= interval_ms
                                            : ResponseOf(*node) == quorum::Response::kLate;
-  if (due && probed_ms_.emplace(id, clock_.now()).second) heartbeats_->Probe(node);
+  if (due && probed_ms_.emplace(id, clock_.now()).second) links_->Probe(node);
 }
 
 void Liveness::CheckPort(const NodeId& id) {

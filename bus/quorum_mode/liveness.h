@@ -8,7 +8,7 @@
 #include <optional>
 
 #include "bus/api/engine.h"
-#include "bus/gossip/heartbeat.h"
+#include "bus/gossip/links.h"
 #include "bus/quorum/cluster_view.h"
 #include "bus/state/clock.h"
 #include "bus/state/outbox.h"
@@ -19,8 +19,8 @@ namespace skein::bus {
 class Liveness {
  public:
   // All of them must outlive this.
-  Liveness(const NodeTable* table, Heartbeats* heartbeats, const EngineOptions* options, Clock clock, Outbox* out)
-      : table_(table), heartbeats_(heartbeats), options_(options), clock_(clock), out_(out) {}
+  Liveness(const NodeTable* table, PeerLinks* links, const EngineOptions* options, Clock clock, Outbox* out)
+      : table_(table), links_(links), options_(options), clock_(clock), out_(out) {}
 
   // At least in every tick.
   void NoteStep();
@@ -48,7 +48,7 @@ class Liveness {
   void ProbeEvery(const NodeId& id, int64_t interval_ms);
 
   const NodeTable* table_;
-  Heartbeats* heartbeats_;
+  PeerLinks* links_;
   const EngineOptions* options_;
   const Clock clock_;
   Outbox* out_;

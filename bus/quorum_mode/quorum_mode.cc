@@ -22,7 +22,7 @@ constexpr uint64_t kRestoredVersionSpread = 1 << 20;
 
 QuorumMode::QuorumMode(const Parts& parts)
     : parts_(parts),
-      liveness_(parts.table, parts.heartbeats, parts.options, parts.clock, parts.out),
+      liveness_(parts.table, parts.links, parts.options, parts.clock, parts.out),
       view_(parts.table, parts.slots, parts.epochs, &liveness_, parts.clock),
       consensus_(&view_, parts.random),
       group_({parts.table, parts.own, parts.slots, parts.dirty, parts.epochs, parts.promotion, parts.right,
@@ -257,7 +257,7 @@ void QuorumMode::TendFounding() {
   if (founding && ToSet(said.claims) == own.slots().claimed() &&
       (own.slots().claimed().none()
            ? said.transfers.empty()
-           : said.founding && said.version == own.record().version() && parts_.commit_record())) {
+           : said.founding && said.version == own.record().version() && parts_.committer->CommitRecord())) {
     quorum::Configuration first;
     first.group = group_.id();
     first.slots = ToRanges(own.slots().claimed());
@@ -369,20 +369,6 @@ uint64_t QuorumMode::StalledMs() const {
   const int64_t ms = parts_.clock.now() - stalled_since_ms_;
   // One that waits to be elected gets a node timeout for that. Any other has already failed.
   return static_cast<uint64_t>(group_.lost_copy() || group_.leader() != nullptr ? ms + parts_.clock.timeout() : ms);
-}
-
-std::string QuorumMode::WhyNotAdopt(const Record& record) const {
-  if (!census_.any_governed()) return "";
-  if (!record.knows_quorum) return "runs a release without write-commit quorum: upgrade it, then it can join";
-  // With a higher epoch it would take the slots, without their keys. A real owner becomes known through gossip.
-  for (const auto& node : parts_.table->all()) {
-    const Record& owner = node->record();
-    if (node->owner() && owner.shard_id != record.shard_id && Governed(groups(), owner.shard_id) &&
-        Overlap(owner.claims, record.claims)) {
-      return absl::StrCat("claims slots of ", Name(*node), ": it can join after CLUSTER RESET");
-    }
-  }
-  return "";
 }
 
 bool QuorumMode::MayLeaveGroup() const {

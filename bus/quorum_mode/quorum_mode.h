@@ -4,7 +4,6 @@
 #define SKEIN_BUS_QUORUM_MODE_QUORUM_MODE_H_
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,6 +14,7 @@
 #include "bus/placement/formation.h"
 #include "bus/quorum/consensus.h"
 #include "bus/quorum_mode/liveness.h"
+#include "bus/quorum_mode/quorum_admission.h"
 #include "bus/quorum_mode/quorum_census.h"
 #include "bus/quorum_mode/quorum_commands.h"
 #include "bus/quorum_mode/quorum_failover.h"
@@ -37,10 +37,10 @@ class QuorumMode final : public OwnershipProtocol {
     const Lease* lease;
     Promotion* promotion;
     VotingRight* right;
-    std::function<bool()> commit_record;  // whether every elected successor will know this node's record
+    RecordCommitter* committer;
     const Formation* formation;
     Membership* membership;
-    Heartbeats* heartbeats;
+    PeerLinks* links;
     const EngineOptions* options;
     EngineStats* stats;
     Random* random;
@@ -81,8 +81,7 @@ class QuorumMode final : public OwnershipProtocol {
   const quorum::Acceptor& groups() const { return consensus_.groups(); }
   // The mode is configured here, or some group has used it.
   bool in_use() const { return parts_.options->quorum || !groups().empty(); }
-  // Why an unknown node that has made contact may not join, or "".
-  std::string WhyNotAdopt(const Record& record) const;
+  const AdmissionPolicy& admission() const { return admission_; }
   bool governed() const { return in_use() && group_.governed(); }
   // Whether the configuration alone decides if this primary serves, so that it needs no lease.
   bool replaces_lease() const;
@@ -118,6 +117,7 @@ class QuorumMode final : public OwnershipProtocol {
   const QuorumView view_;
   quorum::Consensus consensus_;
   QuorumCensus census_;
+  const QuorumAdmission admission_{parts_.table, &consensus_.groups(), &census_};
   QuorumGroup group_;
   QuorumFailover failover_;
   QuorumCommands commands_;

@@ -1,7 +1,7 @@
 // What most components of the engine need: the member table, the clock and the outbox.
 //
 // A component X with many collaborators lists them in a struct XParts, which extends this class and is X's private
-// base. EngineCore fills it in. X can reach nothing else, and must not use them in its constructor.
+// base. Its owner fills it in. X can reach nothing else, and must not use them in its constructor.
 #ifndef SKEIN_BUS_STATE_COMPONENT_H_
 #define SKEIN_BUS_STATE_COMPONENT_H_
 

@@ -53,7 +53,17 @@ bool Epochs::MayHaveSuccessor() const {
 }
 
 // A new epoch applies to all slots of this node. If it was replaced without knowing, it would win them back with old
-// keys, so it takes the epoch only after a majority has committed the reservation (SlotTransfers::Tend).
+// keys, so it takes the epoch only after a majority has committed the reservation (SlotTransfers::Commit).
 void Epochs::Raise(uint64_t by, const std::string& why) { MayHaveSuccessor() ? Reserve(by) : Set(Max() + by, why); }
+
+void Epochs::On(uint64_t request, const SetConfigEpochCommand& c, bool meeting) {
+  if (table_->size() > 1 || meeting) {
+    return out_->Fail(request,
+                      "ERR The user can assign a config epoch only when the node does not know any other node.");
+  }
+  if (own_->record().config_epoch() != 0) return out_->Fail(request, "ERR Node config epoch is already non-zero");
+  Set(c.epoch, "CLUSTER SET-CONFIG-EPOCH");
+  own_->WaitDurable(request);
+}
 
 }  // namespace skein::bus

@@ -29,9 +29,11 @@ class Epochs {
   uint64_t Max() const;
 
   // ---- The config epoch.
+  // `meeting`: a CLUSTER MEET handshake is in progress.
+  void On(uint64_t request, const SetConfigEpochCommand& c, bool meeting);
   bool HasHighest() const;
   void Set(uint64_t epoch, const std::string& why);
-  // Reserves Max() + `by`, unless one is reserved already. SlotTransfers::Tend sets it once it is committed.
+  // Reserves Max() + `by`, unless one is reserved already. SlotTransfers::Commit sets it once it is committed.
   void Reserve(uint64_t by = 1);
   // Reserves Max() + `by` if this node may have a successor, and else sets it.
   void Raise(uint64_t by, const std::string& why);

@@ -1,4 +1,4 @@
-// Narrow interfaces to RecordExchange, Roles and SlotOwnership. Each call takes effect before it returns.
+// Narrow interfaces to RecordExchange and Roles. Each call takes effect before it returns.
 #ifndef SKEIN_BUS_STATE_HOSTS_H_
 #define SKEIN_BUS_STATE_HOSTS_H_
 
@@ -24,7 +24,7 @@ class Gossip {
   virtual void SendRecords(const Node& peer, const std::vector<const Node*>& nodes) = 0;
   // Preceded by the records of those who have taken slots from this node.
   virtual void SendOwnRecord(const Node& peer) = 0;
-  // Takes an unchecked record that `from` has sent, and brings the slot map up to date.
+  // Takes an unchecked record that `from` has sent. The slot map is not rebuilt.
   virtual void LearnRecord(std::string_view bytes, Node* from) = 0;
 
  protected:
@@ -37,10 +37,6 @@ class Membership {
   // Whether this node knows of no slot that anybody owns, and has joined no cluster.
   virtual bool Fresh() const = 0;
   virtual bool InAnotherCluster(const NodeId& id) const = 0;
-  // Whether this node may move to another replica group unasked.
-  virtual bool MayChangeGroup() const = 0;
-  // Whether it may copy this primary's data unasked (placement/access_check.h).
-  virtual bool MayCopyFrom(const Node& primary) = 0;
   virtual void JoinCluster(const ClusterId& cluster) = 0;
   // Forgets all other members and resets the formation.
   virtual void LeaveCluster(const char* reason) = 0;
@@ -52,16 +48,6 @@ class Membership {
 
  protected:
   ~Membership() = default;
-};
-
-class TransferHost {
- public:
-  virtual void RebuildOwners() = 0;
-  // Repeats the operator commands that wait for a higher epoch.
-  virtual void RunHeld() = 0;
-
- protected:
-  ~TransferHost() = default;
 };
 
 }  // namespace skein::bus

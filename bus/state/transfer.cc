@@ -13,10 +13,6 @@ const Transfer* FindTransfer(const Transfers& transfers, const NodeId& id) {
   return found == transfers.end() ? nullptr : &*found;
 }
 
-Transfer* FindTransfer(Transfers& transfers, const NodeId& id) {
-  return const_cast<Transfer*>(FindTransfer(std::as_const(transfers), id));
-}
-
 SlotSet SlotsIn(const Transfers& transfers) {
   SlotSet slots;
   for (const Transfer& t : transfers) slots |= ToSet(t.slots);

@@ -26,7 +26,6 @@ using Transfers = std::vector<Transfer>;
 
 // Null: there is none.
 const Transfer* FindTransfer(const Transfers& transfers, const NodeId& id);
-Transfer* FindTransfer(Transfers& transfers, const NodeId& id);
 SlotSet SlotsIn(const Transfers& transfers);
 SlotSet IncomingSlots(const Transfers& transfers);
 bool AnyGiven(const Transfers& transfers, const std::vector<SlotRange>& slots);

@@ -1,0 +1,30 @@
+// Refuses new nodes that would endanger a shard under write-commit quorum.
+#ifndef SKEIN_BUS_QUORUM_MODE_QUORUM_ADMISSION_H_
+#define SKEIN_BUS_QUORUM_MODE_QUORUM_ADMISSION_H_
+
+#include <string>
+
+#include "bus/gossip/gossip_host.h"
+#include "bus/quorum_mode/quorum_census.h"
+#include "bus/state/configurations.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class QuorumAdmission final : public AdmissionPolicy {
+ public:
+  // The arguments must outlive this object.
+  QuorumAdmission(const NodeTable* table, const Configurations* groups, const QuorumCensus* census)
+      : table_(table), groups_(groups), census_(census) {}
+
+  std::string WhyNotAdopt(const Record& record) const override;
+
+ private:
+  const NodeTable* table_;
+  const Configurations* groups_;
+  const QuorumCensus* census_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_QUORUM_MODE_QUORUM_ADMISSION_H_
