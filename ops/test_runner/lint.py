@@ -10,7 +10,7 @@ import shutil
 import subprocess
 
 import terminal
-from test_runner import checkout, clang_tidy, links, releases
+from test_runner import bus_cycles, checkout, clang_tidy, links, releases
 from toolchain import bazel
 
 # The version of Debian 12 and CI. Others format the same code differently.
@@ -121,6 +121,14 @@ def test_imports() -> bazel.Counts:
     return counts
 
 
+def engine_cycles() -> bazel.Counts:
+    counts = bazel.Counts()
+    for violation in bus_cycles.violations(bus_cycles.headers(bazel.ROOT)):
+        counts.fail("lint bus: %s; see bus/engine/README.md" % violation)
+    counts.passed = int(not counts.failed)
+    return counts
+
+
 def run(full: bool) -> bazel.Counts:
     moved = moved_since(releases.FIRST, "bus", "node/replication", "ops", "tests")
     new = sorted(files_since(releases.FIRST, "A") - moved)
@@ -131,6 +139,7 @@ def run(full: bool) -> bazel.Counts:
     counts.add(check([name for name in python if not is_test(name)], "mypy"))
     counts.add(analysis(sources, full))
     counts.add(prefetches())
+    counts.add(engine_cycles())
     counts.add(locks())
     counts.add(test_imports())
     for page in links.pages():
