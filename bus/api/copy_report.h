@@ -16,10 +16,11 @@ struct ReplicaReport {
   bool left = false;              // it has said that it is shutting down
   int64_t silent_ms = 0;          // for how long it has owed an answer without making progress
   std::vector<uint64_t> durable;  // the LSN that it has synced, by storage shard
-  uint64_t probe = 0;             // the highest that it has answered
+  uint64_t probe = 0;             // the highest read probe that it has answered
 };
 
-// Where the log of a storage shard ends. Of two logs with the same last reign, one is a prefix of the other.
+// Where the log of a storage shard ends. Of two logs with the same last reign (replication ID), one is a prefix of the
+// other.
 struct LogTip {
   uint64_t epoch = 0;  // the highest in its history
   uint64_t reign = 0;  // part of the ID of its last reign
@@ -35,7 +36,7 @@ struct CopyReport {
   std::vector<uint64_t> durable = {};
   bool shortened = false;     // a log lacks records that it had synced before this process started
   bool replies_wait = false;  // for the confirmation of replicas
-  uint64_t probe = 0;         // the highest that replicas have to answer
+  uint64_t probe = 0;         // the highest read probe that replicas have to answer
   int64_t unread_ms = 0;      // answers of this age may not have been read yet, because a loop is busy
 };
 

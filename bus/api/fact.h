@@ -1,4 +1,4 @@
-// What the engine tells the timeline, because no topology shows it. The engine decides nothing by it.
+// Events that the engine reports to the timeline because no topology shows them. They affect no decision.
 #ifndef SKEIN_BUS_API_FACT_H_
 #define SKEIN_BUS_API_FACT_H_
 

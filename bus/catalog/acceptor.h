@@ -21,8 +21,8 @@ class Acceptor {
 
   // Does nothing unless the ballot is higher.
   void Promise(Ballot ballot);
-  // Takes any newer state, also one below the promise: that is no vote for it. The state takes effect even if it cannot
-  // be saved, so that a full disk does not keep a revoked password valid.
+  // Adopts any newer state. One below the promised ballot is adopted without counting as a vote. The state takes effect
+  // even if it cannot be saved, so that a full disk does not keep a revoked password valid.
   absl::Status Accept(const proto::CatalogUpdate& update);
   void RetrySave();
 

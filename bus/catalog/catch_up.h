@@ -14,7 +14,7 @@ namespace skein::bus::catalog {
 
 class CatchUp {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   CatchUp(Acceptor* acceptor, Peers* peers, Host* host, Random* random)
       : acceptor_(acceptor), peers_(peers), host_(host), random_(random) {}
 

@@ -13,7 +13,7 @@ namespace skein::bus::catalog {
 
 class Electorate {
  public:
-  // Both must outlive this.
+  // The pointers must outlive this object.
   Electorate(const Acceptor* acceptor, const Peers* peers) : acceptor_(acceptor), peers_(peers) {}
 
   // There is no state yet, or so many voters are no longer members that no majority can exist.

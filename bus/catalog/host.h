@@ -23,7 +23,7 @@ class Host {
   virtual int64_t NowMs() = 0;
   // A serialized CatalogMessage. It may be lost, repeated or overtaken.
   virtual void Send(const std::string& node_id, std::string message) = 0;
-  // Makes `saved` durable before it returns. `added`, unless null, is its only difference from the last one that was.
+  // Makes `saved` durable before it returns. `added`, unless null, is the only change since the last successful save.
   virtual absl::Status Save(const Saved& saved, const proto::CatalogRecord* added) = 0;
   // Puts a new state into effect. `first`: there was none before, so it replaces what the node had.
   virtual void Apply(const State& state, const Changes& changes, bool first) = 0;

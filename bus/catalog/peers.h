@@ -33,7 +33,7 @@ struct Peer {
 
 class Peers {
  public:
-  // Both must outlive this.
+  // The pointers must outlive this object.
   Peers(const Acceptor* acceptor, Host* host) : acceptor_(acceptor), host_(host) {}
 
   void SetTopology(const Topology& topology);

@@ -34,7 +34,7 @@ struct Request {
 
 class Proposer {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Proposer(Acceptor* acceptor, Peers* peers, const Electorate* electorate, Host* host, Random* random)
       : acceptor_(acceptor), peers_(peers), electorate_(electorate), host_(host), random_(random) {}
 

@@ -19,7 +19,7 @@ namespace skein::bus::catalog {
 
 enum class Stage : uint8_t {
   kStarting,  // the first state has yet to be created
-  kBlocked,   // it cannot be, because members differ or do not take part
+  kBlocked,   // the first state cannot be created, because members differ or do not take part
   kJoining,   // other members have a state, and this node is fetching it
   kActive,
 };
@@ -34,7 +34,7 @@ class Protocol {
   Protocol(const Protocol&) = delete;
   Protocol& operator=(const Protocol&) = delete;
 
-  // Of the same cluster and node.
+  // The cluster ID and node ID must not change.
   void SetTopology(const Topology& topology) { peers_.SetTopology(topology); }
   // Ignores a message that is invalid.
   void Receive(const std::string& from, std::string_view bytes);

@@ -35,7 +35,7 @@ struct Ballot {
     to->set_proposer(proposer);
   }
   bool empty() const { return round == 0; }
-  // Leaves room for all later rounds.
+  // Whether it is well formed, and low enough that later rounds cannot overflow.
   bool plausible() const { return round < uint64_t{1} << 62 && (round != 0 || proposer == 0); }
   auto operator<=>(const Ballot&) const = default;
 };

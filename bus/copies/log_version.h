@@ -56,7 +56,7 @@ bool BeganAfterLoss(const LogVersion& log, const LogVersion& other);
 // Another node's version of a log.
 struct Offer {
   LogVersion log = {};
-  bool may_supersede = false;  // it is worth the divergent records of the local log
+  bool may_supersede = false;  // the local log may discard divergent records to adopt it
 };
 // The index of the best offer, if any is better than `own`.
 std::optional<size_t> ChooseSource(const LogVersion& own, std::span<const Offer> offers);

@@ -28,7 +28,7 @@ namespace skein::bus {
 
 class Candidacy {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Candidacy(const NodeTable* table, const Electorate* electorate, Promises* promises, Lease* lease, OwnState* own,
             const SlotMap* slots, const DataState* data, Dirty* dirty, Epochs* epochs, Promotion* promotion,
             const VotingRules* rules, Gossip* gossip, const EngineOptions* options, EngineStats* stats, Random* random,
@@ -36,7 +36,7 @@ class Candidacy {
 
   // At the end of a step: begins, continues or ends the candidacy.
   void Tend();
-  // Stands at once, unless this node has voted for another. `agreed`: by `primary`; else it is forced.
+  // Starts an election at once, unless this node has voted for another. It is forced unless `primary` has `agreed`.
   void StandByHand(const Node& primary, bool agreed);
   // For each request to replace a primary that has lost its data: whether to leave that to a sibling with a better
   // replica-priority and no less data. Only for the first seconds, because the sibling may be unable to.
@@ -55,7 +55,7 @@ class Candidacy {
   void ForgetConfirmations() { election_.confirming.clear(); }
 
   bool active() const { return election_.phase != Election::kNone; }
-  // Whether an election may still be won; then in epoch(), for claims().
+  // Whether an election may still be won. If so, epoch() and claims() describe it.
   bool open() const { return election_.open(); }
   uint64_t epoch() const { return election_.epoch; }
   const SlotSet& claims() const { return election_.claims; }
@@ -71,8 +71,8 @@ class Candidacy {
     int64_t at_ms = 0;     // kWaiting: when to stand; kVoting: until when votes count
     int64_t asked_ms = 0;  // kVoting: since when
     uint64_t epoch = 0;
-    uint64_t primary_version = 0;  // of the record that says who decides
-    uint32_t quorum = 0;           // when it stood
+    uint64_t primary_version = 0;  // of the primary's record that defines the voters
+    uint32_t quorum = 0;           // the votes needed when the election started
     uint32_t rank = 0, attempts = 0;
     bool agreed = false, forced = false;
     SlotSet claims;

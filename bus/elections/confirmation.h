@@ -1,4 +1,4 @@
-// Confirmations: those that this node asks for, which are its lease, and those that it gives to other primaries.
+// Requests the confirmations that renew this node's lease, and grants those of other primaries.
 #ifndef SKEIN_BUS_ELECTIONS_CONFIRMATION_H_
 #define SKEIN_BUS_ELECTIONS_CONFIRMATION_H_
 
@@ -47,7 +47,7 @@ class Confirmer final : public Confirmations, private ConfirmerParts {
 
   // Which voter is asked first whether it agrees on the configuration.
   void StartSyncAt(size_t position) { sync_cursor_ = position; }
-  // In every tick.
+  // Call on every tick.
   void LeaseRound();
   void RenewSoon() { next_lease_ms_ = 0; }
   int64_t next_round_ms() const { return next_lease_ms_; }
@@ -59,8 +59,8 @@ class Confirmer final : public Confirmations, private ConfirmerParts {
  private:
   // There are too many voters to ask all of them in each round.
   bool AsksOnlySome() const { return !electorate_.Few() || electorate_.Many(); }
-  // With many voters: how old an answer may become before another is asked for. Together with the time in which
-  // others can be asked if that one does not come, less than the lease it gives.
+  // With many voters: the age at which a confirmation is renewed. It leaves time to ask other voters before the lease
+  // expires.
   int64_t FreshOfMany() const { return lease_.renewal_ms() * 3 / 4; }
   void Establish();
 

@@ -30,7 +30,7 @@ class ManualFailover {
   // The time limit of one attempt.
   static constexpr int64_t kHandOverMs = 5000;
 
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   ManualFailover(const NodeTable* table, const Electorate* electorate, VotingRight* right, const Lease* lease,
                  OwnState* own, const DataState* data, const Promotion* promotion, Candidacy* candidacy,
                  OwnElectorate* own_electorate, EngineStats* stats, Random* random, Clock clock, Outbox* out);
@@ -53,7 +53,8 @@ class ManualFailover {
 
   // As a replica: it has begun a failover.
   bool requested() const { return by_hand_.until_ms != 0; }
-  // As a primary: it has asked the data plane to freeze writes, and that has been done so that it can vote.
+  // On a primary: freezing() once it has asked the data plane to pause writes, and frozen() once they are paused and it
+  // can vote.
   bool freezing() const { return freeze_.until_ms != 0; }
   bool frozen() const { return freeze_.frozen && !freeze_.abstains; }
   bool FrozenFor(const NodeId& replica) const { return frozen() && freeze_.replica == replica; }
@@ -61,12 +62,12 @@ class ManualFailover {
   bool handing_over() const { return hand_over_.request != 0; }
 
  private:
-  // A failover by hand that this replica has begun.
+  // A manual failover that this replica has started.
   struct ByHand {
     NodeId primary;
     uint64_t token = 0;    // 0: without the primary's agreement
     int64_t until_ms = 0;  // 0: none
-    bool frozen = false;   // the primary's writes, at `target`
+    bool frozen = false;   // the primary has paused writes at `target`
     std::vector<uint64_t> target;
     bool primary_lost_data = false;  // so `target` is not waited for
     bool primary_abstains = false;
@@ -76,14 +77,14 @@ class ManualFailover {
     NodeId replica;
     uint64_t token = 0;
     int64_t until_ms = 0;  // 0: none
-    bool frozen = false;   // the data plane has done it
+    bool frozen = false;   // the data plane has paused writes
     bool abstains = false;
   };
   struct HandOver {
     uint64_t request = 0;  // 0: none
     int64_t until_ms = 0;
     NodeId to;
-    bool settled = false;  // it has our voting right
+    bool settled = false;  // `to` has received this node's voting right
   };
 
   std::string WhyRefused(FailoverKind kind, const Node& primary) const;

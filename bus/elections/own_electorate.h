@@ -1,5 +1,4 @@
-// How this node, as an owner of slots, changes who decides about it: only while those who do so now confirm it, and
-// those who are to do so confirm it already.
+// Changes the voters of this slot owner, which is allowed only while both the old and the new voters confirm it.
 #ifndef SKEIN_BUS_ELECTIONS_OWN_ELECTORATE_H_
 #define SKEIN_BUS_ELECTIONS_OWN_ELECTORATE_H_
 
@@ -19,7 +18,7 @@ namespace skein::bus {
 
 class OwnElectorate {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   OwnElectorate(NodeTable* table, Electorate* electorate, const Lease* lease, OwnState* own, const SlotMap* slots,
                 Dirty* dirty, const Promotion* promotion, const VotingRules* rules, RecordCommit* commit,
                 Gossip* gossip, Clock clock, Outbox* out);

@@ -21,7 +21,7 @@ namespace skein::bus {
 
 class RecordCommit {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   RecordCommit(const NodeTable* table, const Electorate* electorate, const Promises* promises, const Lease* lease,
                const OwnState* own, const DiskState* disk, Dirty* dirty, const VotingRules* rules, Gossip* gossip,
                Clock clock, Outbox* out);
@@ -30,7 +30,7 @@ class RecordCommit {
   // Whether every successor will know its transfers and reserved epoch. If need be, AskForCommit asks the voters at the
   // end of the step.
   bool CommitRecord();
-  bool CommitGiven(const NodeId& transfer);  // the same for this one, whatever else has changed since
+  bool CommitGiven(const NodeId& transfer);  // the same for one given transfer, ignoring later changes
   bool MayCommit() const;                    // false: a successor may have been elected already
   void AskForCommit();
   // After transfers have left OwnState::transfers.
@@ -44,7 +44,7 @@ class RecordCommit {
   // Before an answer on `link`: sends a node that imports slots the records it must know.
   void BriefTarget(const Node& target, LinkId link);
 
-  // The members whose records want to be committed, as of the last FindTransferring.
+  // The members whose records await a commit, as of the last FindTransferring.
   void FindTransferring();
   std::vector<const Node*> Transferring() const;
   bool any_transferring() const { return !transferring_.empty(); }
@@ -65,8 +65,8 @@ class RecordCommit {
   const Clock clock_;
   Outbox* out_;
   std::vector<NodeId> transferring_;
-  std::vector<NodeId> to_tell_;             // of them, who is to hear when our disk has its record
-  std::map<NodeId, uint64_t> given_since_;  // by transfer: a version of our record from which on all have it as given
+  std::vector<NodeId> to_tell_;             // the nodes to notify once their record is on our disk
+  std::map<NodeId, uint64_t> given_since_;  // by transfer: a record version since which it is kGiven
   int64_t next_ask_ms_ = 0;
   bool wanted_ = false;  // in this step: voters are to be asked
 };

@@ -29,7 +29,7 @@ namespace skein::bus {
 
 class SlotTransfers {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   SlotTransfers(const NodeTable* table, const Lease* lease, OwnState* own, SlotMap* slots, const DiskState* disk,
                 const ClusterStatus* status, Dirty* dirty, Epochs* epochs, const Promotion* promotion,
                 const VotingRules* rules, const ManualFailover* failover, RecordCommit* commit,

@@ -28,7 +28,7 @@ namespace skein::bus {
 
 class Voter {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Voter(const NodeTable* table, const Electorate* electorate, Promises* promises, const OwnState* own,
         const SlotMap* slots, const DataState* data, const DiskState* disk, Dirty* dirty, Epochs* epochs,
         const VotingRules* rules, const Candidacy* candidacy, const ManualFailover* failover,

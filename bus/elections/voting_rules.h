@@ -19,7 +19,7 @@ class Candidacy;
 
 class VotingRules {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   VotingRules(const NodeTable* table, const Electorate* electorate, const Promises* promises, const Lease* lease,
               const OwnState* own, const SlotMap* slots, const Promotion* promotion, const Candidacy* candidacy,
               const Configurations* groups);
@@ -29,12 +29,12 @@ class VotingRules {
   bool Replaceable(const Node& primary) const;   // by an election
   // False: another node may vote about it in this node's place by now.
   bool MayVoteAbout(const Node& about) const;
-  // Whether votes against `primary` must wait: it has not failed, or what was said before may still count.
+  // Whether votes against `primary` must wait, because it has not failed or an earlier promise may still be binding.
   bool TooEarly(const Node& primary, const Node& candidate) const;
-  // Whether another of its group, `but` aside, may write to `slots` because this node voted for it or confirmed it, or
-  // is this node.
+  // Whether another node in the shard of `node`, except `but`, may write to `slots`: this node itself, or one that it
+  // has voted for or confirmed.
   bool BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but = nullptr) const;
-  bool Withheld(const Node& primary) const;  // the confirmation of it
+  bool Withheld(const Node& primary) const;  // whether this node refuses to confirm it
   Lease::Terms LeaseTerms() const;
 
  private:

@@ -1,5 +1,5 @@
-// Whether a node can go on from what it has persisted. An engine takes only such a state: what it could not read it
-// would forget, and a node that has forgotten who it is, whom it knows or whom it has voted for harms its cluster.
+// Validates the saved state. The engine starts only from a fully readable one, because a node that has lost its ID, its
+// members or its votes endangers the cluster.
 #ifndef SKEIN_BUS_ENGINE_KEPT_STATE_H_
 #define SKEIN_BUS_ENGINE_KEPT_STATE_H_
 
@@ -17,8 +17,8 @@ struct Record;  // bus/state/node.h
 // InvalidArgument says which part cannot be read, and why.
 absl::Status CheckState(const proto::NodeState& state);
 
-// This node's own record, without a host name or a name that no peer could read: an older program took any. They are
-// not missed, since every start says them anew.
+// This node's record. An invalid hostname or node name, which older releases accepted, is removed. Both are set again
+// at every start.
 absl::StatusOr<Record> ReadOwnRecord(const proto::NodeState& state);
 
 }  // namespace skein::bus

@@ -16,7 +16,7 @@ namespace skein::bus {
 
 class ModeSwitch final : public OwnershipProtocol {
  public:
-  // Both must outlive this.
+  // The pointers must outlive this object.
   ModeSwitch(OwnershipProtocol* elections, QuorumMode* quorum) : elections_(elections), quorum_(quorum) {}
 
   void Tend(Phase phase) override;

@@ -63,7 +63,7 @@ class Persistence : private PersistenceParts {
   void RefreshSelf();
   void Begin() { last_persist_ms_ = now(); }
   void ForgetEpoch() { durable_epoch_ = 0; }
-  // The records that are being written will not become this node's.
+  // Records that are still being written will not be announced.
   void IgnorePendingWrites() { persist_floor_ = next_persist_; }
 
   // ---- Writing
@@ -85,8 +85,8 @@ class Persistence : private PersistenceParts {
     std::shared_ptr<const proto::NodeRecord> own;
     std::vector<Waiting> waiting;
     Elections::Unsent unsent;
-    uint64_t promote_epoch;  // of the election won that `own` tells of; 0: none
-    uint64_t epoch;          // the current one
+    uint64_t promote_epoch;  // of the won election that `own` announces; 0: none
+    uint64_t epoch;          // the current epoch
     uint64_t ownership;      // see DiskState
     NodeId heir;             // see VotingRight
     int64_t started_ms;
@@ -97,7 +97,7 @@ class Persistence : private PersistenceParts {
   uint64_t next_persist_ = 1, persist_floor_ = 0;
   std::deque<PendingPersist> persists_;
   int64_t last_persist_ms_ = 0;
-  uint64_t promoting_on_disk_ = 0, durable_epoch_ = 0;  // what a restart would find
+  uint64_t promoting_on_disk_ = 0, durable_epoch_ = 0;  // as saved on disk
   bool names_checked_ = true;                           // see NodeState
 };
 

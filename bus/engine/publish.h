@@ -61,7 +61,7 @@ class TopologyBuilder : private TopologyBuilderParts {
 
  private:
   void UpdateState();
-  std::string Coverage() const;  // what is wrong with it, or ""
+  std::string Coverage() const;  // why not all slots are served, or ""
   void Publish();
   TopologyNode Describe(const Node& node) const;
 
@@ -69,10 +69,10 @@ class TopologyBuilder : private TopologyBuilderParts {
   uint64_t version_ = 0;
   bool publish_pending_ = false;
   bool routing_pending_ = false;  // owners, roles or failures may have changed; new links and members can wait longer
-  bool times_old_ = false;        // nothing but times would change
+  bool times_old_ = false;        // only the ping and pong times are outdated
   int64_t last_publish_ms_ = 0;
   std::string why_not_ok_;
-  bool lapsed_ = false;  // the lease, when the state was last looked at
+  bool lapsed_ = false;  // the lease had expired at the last UpdateState
 };
 
 }  // namespace skein::bus

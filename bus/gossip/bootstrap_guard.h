@@ -23,7 +23,7 @@ namespace skein::bus {
 
 class BootstrapGuard {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   BootstrapGuard(const NodeTable* table, OwnState* own, Dirty* dirty, Clock clock, Outbox* out)
       : table_(table), own_(own), dirty_(dirty), clock_(clock), out_(out) {}
 

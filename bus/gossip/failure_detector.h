@@ -1,6 +1,6 @@
-// Which members have failed. A node suspects by its own probes whoever stays silent; when a majority of those who
-// decide about a member suspects it, it has failed (Node::pfail, Node::fail). A node that is late itself is slower to
-// suspect others. What there is to say about failures is gathered, so that a storm of them is few messages.
+// Failure detection. A member that does not answer this node is suspected (Node::pfail). It has failed (Node::fail)
+// when a majority of its voters suspect it. A node that is slow itself waits longer before it suspects others. Reports
+// are batched, so that many failures cause few messages.
 #ifndef SKEIN_BUS_GOSSIP_FAILURE_DETECTOR_H_
 #define SKEIN_BUS_GOSSIP_FAILURE_DETECTOR_H_
 
@@ -21,42 +21,43 @@ namespace skein::bus {
 
 class FailureDetector {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   FailureDetector(NodeTable* table, const Electorate* electorate, const Pace* pace, Clock clock, Outbox* out)
       : table_(table), electorate_(electorate), pace_(pace), clock_(clock), out_(out) {}
 
   // ---- What this node sees itself.
-  // Whether a member has been silent for too long, or its data plane has stood still for too long by its own account.
+  // Suspects a member that has been silent, or has reported a stalled data plane, for too long.
   void Check(Node* node);
-  // A silence that has lasted for a quarter of its time is checked by every tick from then on, so that its end is not
-  // found out late.
+  // After a quarter of the node timeout without an answer, a member is checked on every tick, so that it is suspected
+  // on time.
   void Watch(Node* node);
   void CheckWatched();
-  // Of a member that is not suspected yet.
+  // `node` must not be suspected yet.
   void Suspect(Node* node, const std::string& why);
   // Call for every message from the member itself.
   void Heard(Node* node);
-  // By every tick: `gap_ms` since the one before, `stalled_ms` for how long our own data plane has stood still.
+  // Call on every tick. `gap_ms`: the time since the previous one. `stalled_ms`: how long the local data plane has
+  // stalled.
   void CheckOwnHealth(int64_t gap_ms, uint64_t stalled_ms);
 
   // ---- What others say. `bytes`: the id of a member, unchecked.
-  // That they suspect it. Returns a member that this node should probe itself now, or null.
+  // `from` suspects the member. Returns it if this node should ping it now, or else null.
   Node* TakeReport(const Node& from, std::string_view bytes);
   void TakeCleared(const Node& from, std::string_view bytes);
-  // That a majority has agreed.
+  // `from` reports that a majority has declared the member failed.
   void TakeFailed(const Node& from, std::string_view bytes);
-  // How many of those who decide about `node` have suspected it lately.
+  // The number of voters of `node` that have recently reported it.
   uint32_t CountReports(Node* node);
   void On(uint64_t request, const CountFailureReportsCommand& c);
-  // A member that goes: what it has said goes with it.
+  // Discards the reports of a member that is being removed.
   void Remove(const Node& node);
 
-  // ---- What is said to others, at the end of a step. `tick`: it is one.
+  // ---- Sending, at the end of a step. `tick`: the step is a tick.
   void SendReports();
   void SendFailed(bool tick);
   void ForgetReports();
 
-  // Nobody is suspected or watched anew, and there is nothing to say.
+  // Whether this node is healthy, watches no member and has no report to send.
   bool Calm() const;
   // Whether a member has begun or ceased to be suspected or failed since this was last asked.
   bool TakeChange() { return std::exchange(changed_, false); }
@@ -79,10 +80,10 @@ class FailureDetector {
   const Clock clock_;
   Outbox* out_;
   bool changed_ = false;
-  std::vector<uint16_t> watched_;  // by Node::index: owe an answer for so long that every tick looks at them
+  std::vector<uint16_t> watched_;  // Node::index of the members that are checked on every tick
   std::vector<NodeId> say_suspect_, say_cleared_, say_failed_;
   int64_t last_report_ms_ = INT64_MIN / 2, last_failed_ms_ = INT64_MIN / 2;
-  // This node's own trouble, 0 (none) to kMaxHealth, as in Lifeguard (Dadgar et al. 2017).
+  // The local health score of Lifeguard (Dadgar et al. 2017), from 0 (healthy) to kMaxHealth.
   int32_t health_ = 0;
   int64_t next_health_ms_ = 0;
 };

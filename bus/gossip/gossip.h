@@ -57,7 +57,7 @@ class RecordExchange final : public Gossip, private RecordExchangeParts {
   absl::StatusOr<RecordPtr> Read(std::string_view bytes);
   enum class Taken : uint8_t { kRefused, kOld, kNew };
   Taken TakeRecord(std::string_view bytes, Node* from);
-  // Whether a member's record is known as new as `bytes`, told by their beginning alone; false: perhaps not.
+  // Whether this version of the record, or a later one, is known. It reads only a prefix, and returns false if unsure.
   bool Known(std::string_view bytes) const;
   void OnSync(Node* from, const proto::Sync& sync);
   void OnRecords(Node* from, const proto::Records& records);

@@ -13,11 +13,12 @@ namespace skein::bus {
 // The part of a heartbeat that renews leases.
 class Confirmations {
  public:
-  // Fills in the answer to question `seq`, which has just arrived on `link`. May send records on that link first.
+  // Fills in the answer to confirmation request `seq`, which has just arrived on `link`. May send records on that link
+  // first.
   virtual void Answer(Node* from, LinkId link, uint64_t seq, proto::Heartbeat* pong) = 0;
-  // May add a question of this node to an answer.
+  // May add this node's own confirmation request to an answer.
   virtual void AskBack(Node* from, proto::Heartbeat* pong) = 0;
-  // `pong` answers the newest question to `from`.
+  // `pong` answers the latest request to `from`.
   virtual void Answered(Node* from, const proto::Heartbeat& pong) = 0;
 
  protected:

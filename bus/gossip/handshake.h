@@ -1,4 +1,4 @@
-// An address that an operator or a stranger gave, until the node behind it has proven itself.
+// A connection attempt to an address from an operator, a seed or an unknown node, until the peer has identified itself.
 #ifndef SKEIN_BUS_GOSSIP_HANDSHAKE_H_
 #define SKEIN_BUS_GOSSIP_HANDSHAKE_H_
 
@@ -12,12 +12,12 @@ namespace skein::bus {
 
 struct Handshake {
   NodeId shown_id;  // for CLUSTER NODES until the real one is known
-  NodeId id;        // as the stranger said; empty if an operator gave only the address
+  NodeId id;        // as announced by the peer; empty if only its address is known
   std::string ip;
   uint16_t port = 0, bus_port = 0;
   int64_t until_ms = 0;
-  bool meet = false;  // by an operator here
-  bool seed = false;  // by a seed: adopted only if one of us is fresh (see seeds.cc)
+  bool meet = false;  // started by CLUSTER MEET on this node
+  bool seed = false;  // started by a seed, so one of the two nodes must be new (seeds.cc)
   OutLink out;
 };
 

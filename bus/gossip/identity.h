@@ -60,9 +60,10 @@ class ClusterIdentity : private ClusterIdentityParts {
   bool Elsewhere(const Record& record) const {
     return !own_.cluster().empty() && !record.cluster.empty() && record.cluster != own_.cluster();
   }
-  // Whether `record`, newer than that of `node` (null: of an unknown one), is a member's; `from` has sent it.
+  // Whether `record`, sent by `from`, belongs to this cluster. `node` has its previous version, or is null if it is
+  // unknown.
   bool IsMembers(const Record& record, const Node* node, const Node* from);
-  // Whether `node`, which does not know us any more, says by its record that it is another cluster's.
+  // Whether the record of `node`, which no longer knows this node, names another cluster.
   bool HasLeft(const Node& node, std::string_view record);
   bool InAnotherCluster(const NodeId& id) const;
   // Whether the unknown node at the other end becomes a member.
@@ -86,10 +87,10 @@ class ClusterIdentity : private ClusterIdentityParts {
 
   GoneMemory<NodeId> forgotten_{kMaxForgotten};
   int64_t attached_until_ms_ = 0;  // has found a cluster without an id, and will soon be told of its slots
-  GoneMemory<NodeId> strangers_{kMaxStrangers};  // of other clusters, that seeds have led to
-  GoneMemory<NodeId> doubtful_{kMaxStrangers};   // perhaps of other clusters, since they were met
-  GoneMemory<NodeId> departed_{kMaxStrangers};   // were told to us as members, and have joined other clusters
-  std::vector<NodeId> strays_;                   // of them, those that this step has found out about
+  GoneMemory<NodeId> strangers_{kMaxStrangers};  // nodes of other clusters, found through seeds
+  GoneMemory<NodeId> doubtful_{kMaxStrangers};   // nodes that may belong to another cluster
+  GoneMemory<NodeId> departed_{kMaxStrangers};   // former members that have joined another cluster
+  std::vector<NodeId> strays_;                   // the departed nodes found in this step
 };
 
 }  // namespace skein::bus

@@ -1,7 +1,5 @@
-// What members say of themselves: questions of this node's console, and what this node answers to others.
-//
-// However many ask, this node gathers its answer once at a time, and one answer is good for half a second. A member of
-// an older version never answers: the question ends by its time limit.
+// Status queries between members, for the console. Concurrent queries share one collection of this node's status, which
+// is cached for half a second. Older releases never answer, so queries to them time out.
 #ifndef SKEIN_BUS_GOSSIP_INQUIRIES_H_
 #define SKEIN_BUS_GOSSIP_INQUIRIES_H_
 
@@ -24,23 +22,24 @@ namespace skein::bus {
 
 class Inquiries {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Inquiries(const NodeTable* table, Clock clock, Outbox* out) : table_(table), clock_(clock), out_(out) {}
 
-  // An operator's question about a member (InquireCommand), this node included; is replied to once.
+  // InquireCommand, for any member including this node. The request gets one reply.
   void Ask(uint64_t request, const std::string& id, bool details);
-  // The same for the engine itself. `done` is called once, perhaps at once, and must not ask. Nothing: no answer.
+  // The same for the engine itself. `done` is called once, possibly at once, with nullopt if there is no answer. It
+  // must not call Ask.
   using Done = std::function<void(std::optional<std::string> status)>;
   void Ask(const NodeId& id, Done done);
-  // What a member answers; counts only if it was asked.
+  // Ignores answers that were not requested.
   void OnAnswer(const Node& from, const proto::InquiryAnswer& answer);
 
   // A member asks, and awaits the answer on the same link.
   void OnInquiry(LinkId link, const proto::Inquiry& inquiry);
-  // This node's account, as DescribeEffect has asked for it.
+  // Delivers the status that DescribeEffect has requested.
   void OnDescribed(const DescribedEvent& event);
 
-  // Each tick: ends what has lasted too long.
+  // Call on every tick. Fails the queries that have timed out.
   void Tend();
 
   size_t size() const { return asked_.size() + own_[0].waiting.size() + own_[1].waiting.size(); }
@@ -56,7 +55,7 @@ class Inquiries {
     LinkId link;  // 0: this node's own console
     uint64_t number;
   };
-  // This node's account, with details or without.
+  // This node's cached status, with or without details.
   struct Own {
     std::string account;
     int64_t good_until_ms = -1;

@@ -60,7 +60,7 @@ class PeerLinks : private PeerLinksParts {
   void ReachedSelf(LinkId link);
   void OnHello(const MessageEvent& event, const proto::Hello& hello);
   void OnWelcome(const MessageEvent& event, const proto::Welcome& welcome);
-  // Null if no member has proven itself on this link.
+  // Null if no member has completed the handshake on this link.
   Node* Sender(LinkId link);
   bool IsGone(LinkId link) const { return gone_links_.Has(link, now()); }
   void Close(LinkId link, const char* reason);
@@ -73,7 +73,7 @@ class PeerLinks : private PeerLinksParts {
   bool Meeting() const;
   const std::vector<std::unique_ptr<Handshake>>& handshakes() const { return handshakes_; }
 
-  // Both in every tick.
+  // Call both on every tick.
   void RenewDialBudget();
   void TendHandshakes();
 
@@ -85,7 +85,7 @@ class PeerLinks : private PeerLinksParts {
   void AddSizes(EngineSizes* sizes) const;
 
  private:
-  // Whom an outbound link serves.
+  // The member or handshake that owns an outbound link.
   struct Outbound {
     Node* node = nullptr;
     Handshake* handshake = nullptr;
@@ -105,12 +105,12 @@ class PeerLinks : private PeerLinksParts {
   std::vector<std::unique_ptr<Handshake>> handshakes_;
   absl::flat_hash_map<LinkId, Outbound> outbound_;
   absl::flat_hash_map<LinkId, Node*> inbound_;
-  // What Sender has found in them, by the low bits of the link, whose member tells whether it is this one: one cache
-  // line, where a map takes several. Whoever is here has the link in a map.
+  // Sender's cache of both maps, indexed by the low bits of the link ID and validated against the member's links. A hit
+  // touches one cache line instead of several. Every entry is also in a map.
   std::vector<Node*> recent_ = std::vector<Node*>(64);
   LinkId next_link_ = 1;
   GoneMemory<LinkId> gone_links_{kMaxGoneLinks};
-  // In this tick: in all, and to members that have failed, which cost little however many they are.
+  // The connection attempts left in this tick: in total, and to failed members.
   uint32_t dials_left_ = 0, dead_dials_left_ = 0;
 };
 

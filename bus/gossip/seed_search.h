@@ -1,5 +1,5 @@
-// The search for members by seeds: names and addresses under which they may be found when no known address leads to
-// them (cluster-seeds). It says when which address is to be greeted; what may come of that stands in seeds.cc.
+// Decides when to resolve and contact cluster-seeds, which find members when no known address works. seeds.cc describes
+// which nodes are then admitted.
 #ifndef SKEIN_BUS_GOSSIP_SEED_SEARCH_H_
 #define SKEIN_BUS_GOSSIP_SEED_SEARCH_H_
 
@@ -25,21 +25,21 @@ class SeedSearch {
   // Called for each address at which a member may be.
   using Greet = absl::FunctionRef<void(const std::string& ip, uint16_t bus_port)>;
 
-  // All of them must outlive this. The seeds are those of `options`.
+  // The pointers must outlive this object. The seeds are those of `options`.
   SeedSearch(const NodeTable* table, const EngineOptions* options, Random* random, Clock clock, Outbox* out)
       : table_(table), options_(options), random_(random), clock_(clock), out_(out) {}
 
   // The seeds have changed.
   void Restart();
-  // Goes on with the present round: greets addresses, and has names resolved, a few at a time.
+  // Continues the current round: contacts addresses and resolves names, a few at a time.
   void Continue(Greet greet);
-  // Whether it is time to look whether seeds are needed, and then does so: a round of them begins if this node knows
-  // nobody, reaches nobody, or if nobody is known to own slots (`no_slots`); more seldom if only some are out of reach.
+  // Call Look when Due. It starts a round if this node knows or reaches no member, or knows no slot owner (`no_slots`).
+  // Rounds are less frequent if only some members are unreachable.
   bool Due() const { return clock_.now() >= next_ms_; }
   void Look(bool no_slots);
-  // The addresses of a name. False: they are not awaited any more.
+  // Delivers the result of a DNS lookup. Returns false if it is no longer awaited.
   bool Resolved(uint64_t id, const std::vector<std::string>& ips, Greet greet);
-  // This node itself has answered there: it is not greeted for a while.
+  // The address leads to this node, and is skipped for a while.
   void ReachedSelf(const std::string& ip, uint16_t bus_port);
 
   // The seeds that lead to no member, while this node has been looking for its cluster for a while; or "".
@@ -55,7 +55,7 @@ class SeedSearch {
   };
 
   size_t CountLinked() const;
-  // Whether neither this node nor a member with a good link is there.
+  // Whether the address belongs neither to this node nor to a connected member.
   bool Unknown(const std::string& ip, uint16_t bus_port) const;
 
   const NodeTable* table_;
@@ -64,7 +64,7 @@ class SeedSearch {
   const Clock clock_;
   Outbox* out_;
   int64_t next_ms_ = 0;
-  uint32_t rounds_ = 0;    // in a row in which they were needed
+  uint32_t rounds_ = 0;    // consecutive rounds in which seeds were needed
   std::deque<Seed> left_;  // of this round
   std::map<uint64_t, Lookup> lookups_;
   // By name, the addresses of its last lookup (at most kMaxSeedAddresses).

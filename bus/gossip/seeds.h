@@ -33,7 +33,7 @@ class Discovery : private DiscoveryParts {
   explicit Discovery(const DiscoveryParts& parts) : DiscoveryParts(parts) {}
 
   void On(uint64_t request, const SeedsCommand& c);
-  // In every tick.
+  // Call on every tick.
   void TendSeeds();
   void OnResolved(uint64_t id, const std::vector<std::string>& ips);
 

@@ -1,6 +1,5 @@
-// Which closed connections are worth a line in the log. A fault is said once where it is, and again only after a long
-// while or once it was over; what also happens between healthy nodes, as when one of them stops, is none before it has
-// happened several times in a row.
+// Decides which closed connections are logged. A fault is logged once per peer, and again only after a long interval or
+// after a recovery. Closes that also occur between healthy nodes, as in a shutdown, are logged only if they repeat.
 #ifndef SKEIN_BUS_LINK_ALARMS_H_
 #define SKEIN_BUS_LINK_ALARMS_H_
 
@@ -17,21 +16,21 @@ namespace skein::bus {
 class Alarms {
  public:
   static constexpr int64_t kAgainMs = 10 * 60'000;
-  static constexpr uint32_t kRow = 3;        // so many in a row are a fault
-  static constexpr int64_t kRowMs = 60'000;  // with no longer a pause between two
-  static constexpr size_t kMost = 1024;      // faults remembered; of more, those that are the longest ago go
+  static constexpr uint32_t kRow = 3;        // consecutive closes that count as a fault
+  static constexpr int64_t kRowMs = 60'000;  // the maximum interval between them
+  static constexpr size_t kMost = 1024;      // faults remembered; the oldest are evicted
 
-  // Notes that a connection of `place` was closed; whether that is to be said now. Then call Said, if it was.
+  // Records a closed connection to `place`, and returns whether to log it. Call Said after logging.
   bool Due(const std::string& place, CloseReason reason, AlarmKind kind, int64_t now_ms);
   void Said(const std::string& place, CloseReason reason, int64_t now_ms);
-  // A connection there is up, or nobody listens there any more.
+  // Clears the fault: a connection to `place` is up, or nothing listens there any more.
   void Over(const std::string& place);
   size_t size() const { return faults_.size(); }
 
  private:
   struct Fault {
     int64_t last_ms = 0;
-    int64_t again_ms = 0;  // until when it is not said again
+    int64_t again_ms = 0;  // it is not logged again before this time
     uint32_t row = 0;
   };
   std::map<std::pair<std::string, CloseReason>, Fault> faults_;

@@ -1,5 +1,5 @@
-// Until when this node may write as a primary, and until when it may vote about other primaries: as long as no majority
-// can have replaced it (bus/ELECTIONS.md). Both are counted from when the pings were sent that voters have answered
+// A primary's two leases: for writing, and for voting on other primaries. They last as long as no majority can have
+// replaced it (bus/ELECTIONS.md). Both start at the send time of the pings that voters have answered
 // (NodeTable::confirmed_ms, agreed_ms).
 #ifndef SKEIN_BUS_OWNERSHIP_LEASE_H_
 #define SKEIN_BUS_OWNERSHIP_LEASE_H_
@@ -19,7 +19,7 @@ namespace skein::bus {
 
 class Lease {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Lease(NodeTable* table, const Electorate* electorate, const VotingRight* right, Clock clock)
       : table_(table), electorate_(electorate), right_(right), clock_(clock) {}
 
@@ -29,43 +29,43 @@ class Lease {
   // In the first step.
   void Begin();
 
-  // The node timeout, but for the moments in which a change is taking effect (bus/ELECTIONS.md).
+  // The node timeout, except while a change of it is taking effect (bus/ELECTIONS.md).
   int64_t duration_ms() const { return recorded_ms_ == 0 ? clock_.timeout() : recorded_ms_; }
-  // The duration for which leases are renewed in time.
+  // The duration from which the renewal interval is derived.
   int64_t renewal_ms() const { return std::min(duration_ms(), clock_.timeout()); }
   // Whether the duration can be lowered to `ms` without interrupting writes.
   bool MayShorten(int64_t ms) const;
   // Returns whether it is longer than before. Then it must be in the durable record; earlier answers keep their expiry.
   bool SetDuration(int64_t ms);
 
-  // Of writing, as last told to the data plane; INT64_MAX: for ever.
+  // The end of the write lease, as last sent to the data plane; INT64_MAX: unlimited.
   int64_t until_ms() const { return until_ms_; }
   bool over() const { return until_ms_ <= clock_.now(); }
-  // Of an owner of slots: else another may vote in its place by now.
+  // Whether this slot owner's voting lease is valid. If not, a successor may be voting in its place.
   bool MayVote() const { return vote_until_ms_ > clock_.now(); }
 
   // What the leases depend on beside the answers.
   struct Terms {
     bool withheld;  // this node owns slots and withholds its confirmation from itself
-    bool closing;   // slots of this node are on their way out, and still open in the data plane
+    bool closing;   // the data plane may still serve slots that are being released
   };
-  // Counts both. Whether that of writing has changed.
+  // Recomputes both leases. Returns whether the write lease has changed.
   bool Update(Terms terms);
-  // What Update would make until_ms().
+  // The value that Update would give until_ms().
   int64_t Count(Terms terms) const { return Count(terms, table_->confirmed_ms()); }
   // The same if only these confirmations counted.
   int64_t Count(Terms terms, const NodeTable::Times& confirmed) const;
-  // Until when answers bind a majority of this node and `count` others, of whom `others` (Node::index) are known;
-  // `when` they were asked. 0: there is no such majority.
+  // Until when a majority is bound, in an electorate of this node and `count` others; 0 if none is. `others`:
+  // Node::index of the known ones. `when`: the send times of the pings that they have answered.
   int64_t MajorityUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const;
-  // The same, and they keep every other electorate that somebody may count from replacing this node.
+  // The same, but also blocking an election by any other electorate that some node may consider current.
   int64_t VotersUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const;
 
-  // To be asked by every tick: whether it is time to Update, though nothing has happened.
+  // Call on every tick. Returns whether the periodic Update is due.
   bool Due();
   int64_t next_look_ms() const { return next_look_ms_; }
   void LookSoon() { next_look_ms_ = 0; }
-  // A voter has answered: whether an Update may bring the lease of writing back.
+  // Call when a voter answers. Returns whether an Update may restore an expired write lease.
   bool Answered() {
     if (wanted_ > 0) --wanted_;
     return over() && wanted_ == 0;
@@ -80,14 +80,14 @@ class Lease {
   bool EndHold();
 
  private:
-  // Until when answers bind `need` of these.
+  // Until when at least `need` of `others` are bound by their answers.
   int64_t AnsweredUntil(const std::vector<uint16_t>& others, size_t need, const NodeTable::Times& when) const;
   // Until when they bind a majority of each past electorate.
   int64_t PastUntil(const NodeTable::Times& confirmed) const;
-  // For how long an answer binds the voter, by our clock: the whole duration by its own.
+  // How long this node relies on an answer: the duration, less a margin for clock drift.
   static int64_t Length(int64_t duration_ms) { return duration_ms - duration_ms / 16; }
   int64_t Length() const { return Length(duration_ms()); }
-  // Who decide about this node beside itself. While it is not established, as many of them must agree as would if there
+  // The number of this node's other voters. Until its voting right is established, the majority is computed as if there
   // were two more.
   size_t Others() const {
     const Node* self = table_->self();
@@ -101,10 +101,10 @@ class Lease {
   const Clock clock_;
   int64_t until_ms_ = -1, vote_until_ms_ = -1;
   int64_t next_look_ms_ = 0;
-  uint32_t wanted_ = 0;      // so many answers more, at least, before the lease of writing can be anything but over
+  uint32_t wanted_ = 0;      // the minimum number of further answers that can restore the write lease
   int64_t recorded_ms_ = 0;  // at most the duration in the durable record; 0: none
   NodeId replaced_;
-  int64_t held_until_ms_ = 0;  // before Begin: what was left of it
+  int64_t held_until_ms_ = 0;  // before Begin: the remaining time
 };
 
 }  // namespace skein::bus

@@ -1,6 +1,5 @@
-// What this node has promised as a voter: its votes, and its confirmations of primaries. A promise to one member of a
-// replica group binds this node towards the others of the group (bus/ELECTIONS.md). Votes are kept on disk; who sends
-// one must wait until it is there.
+// This node's promises as a voter: its votes, and its confirmations of primaries. A promise to one node of a shard
+// restricts those to the others (bus/ELECTIONS.md). A vote must be on disk before it is sent.
 #ifndef SKEIN_BUS_OWNERSHIP_PROMISES_H_
 #define SKEIN_BUS_OWNERSHIP_PROMISES_H_
 
@@ -26,11 +25,11 @@ struct CastVote {
   uint64_t epoch;
   NodeId candidate, primary;
   int64_t until_ms;               // the election may be won until then
-  std::vector<SlotRange> claims;  // wanted; empty after a restart: not known
+  std::vector<SlotRange> claims;  // the slots that the candidate wants; empty (unknown) after a restart
 };
 
-// A vote for `to`, or a confirmation of it as a primary. It counts for as long as a lease of `to`, unless `to` gives
-// way earlier.
+// A vote for `to`, or a confirmation that it is a primary. It lasts as long as a lease of `to`, unless `to` loses or
+// steps down earlier.
 struct Promise {
   NodeId to;
   int64_t at_ms = 0;
@@ -40,7 +39,7 @@ struct Promise {
 
 class Promises {
  public:
-  // Both must outlive this.
+  // The pointers must outlive this object.
   Promises(const NodeTable* table, const Electorate* electorate, Clock clock)
       : table_(table), electorate_(electorate), clock_(clock) {}
 
@@ -48,11 +47,11 @@ class Promises {
   void Save(proto::NodeState* state) const;
   // In the first step: elections that were under way may still be won.
   void Begin();
-  // Before all else of a step. `heartbeat`: it takes a ping or pong, which at most end elections and change no record.
+  // Call first in each step. `heartbeat`: the event is a ping or pong, which can end elections but changes no record.
   void BeginStep(bool heartbeat);
-  // Now and then: keeps the promises as few as the members.
+  // Call periodically. Drops expired promises once there are more than members.
   void Purge();
-  // This node gets another id, under which it has not voted.
+  // Call when this node gets a new ID.
   void ForgetVotes();
   size_t votes() const { return votes_.size(); }
 
@@ -60,27 +59,28 @@ class Promises {
   // Whether a vote in this epoch may have been forgotten.
   bool TooOld(uint64_t epoch) const { return epoch <= vote_floor_; }
   bool VotedIn(uint64_t epoch) const;
-  // Whether another than `candidate` may still win an election against `primary` that it got a vote in.
+  // Whether this node has voted for a different candidate that may still win against `primary`.
   bool VotedForAnother(const NodeId& primary, const NodeId& candidate) const;
-  // Whether a vote was for another of the group of `primary`, in a later election than its own that may have been won.
+  // Whether this node has voted for a rival: another node of the shard that may have won a later election than
+  // `primary`.
   bool VotedForRival(const Node& primary) const;
-  // The same, but for rivals whose time for votes is over and of whom a quorum says that they are dead.
+  // The same, ignoring rivals whose election has timed out and that a majority reports as failed.
   bool RivalMayLive(const Node& primary) const;
 
   // `to` is a member.
   void Add(const Node& to, Promise promise);
-  // What was promised to `node`, of the replica group `group` (a shard id), binds no more.
+  // Ends the promises to `node`, whose shard ID is `group`.
   void Release(const NodeId& group, const NodeId& node);
   // The promise that `to` may still rely on, or null.
   const Promise* Binding(const Node& to) const;
   // This node has replaced a voter, which may have just confirmed the owners of the other groups.
   void InheritFromPredecessor();
-  // Whether one of the group of `node`, but it and `but` (null: nobody), may write to `slots` because of a promise.
+  // Whether a promise may let another node in the shard of `node` write to `slots`. `but`, if not null, is ignored.
   bool BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but) const;
-  // Before this time there may be promises that are not known here, made before a restart or by the node whose voting
-  // right is now ours; they count like the known ones.
+  // Unknown promises may have been made until this time, before a restart or by this node's predecessor. They are
+  // binding too.
   void UnknownBefore(int64_t ms) { unknown_before_ms_ = ms; }
-  // Whether those to the group of `primary` have expired.
+  // Whether the unknown promises to the shard of `primary` have expired.
   bool Known(const Node& primary) const { return clock_.now() >= UnknownUntil(primary); }
   // Until when `primary` may rely on a promise of this node, known or not.
   int64_t ReliedOnUntil(const Node& primary) const;
@@ -100,8 +100,8 @@ class Promises {
   std::deque<CastVote> votes_;  // by time
   uint64_t vote_floor_ = 0, last_vote_epoch_ = 0;
   bool heartbeat_ = false;
-  // Grows whenever something that Rival looks at may have changed so that there is one: with every vote, and every step
-  // but heartbeats (which decide elections; that only ends rivalries).
+  // Invalidates Node::no_rival_version. It increases with every vote and every step except heartbeats, which cannot
+  // create a rival.
   uint64_t rivals_version_ = 1;
   absl::flat_hash_map<NodeId, OfGroup> promises_;  // by the shard id of the group
   std::vector<Promise> loaded_;                    // from Load until Begin

@@ -28,21 +28,21 @@ struct Victory {
   uint64_t epoch = 0;
   SlotSet claims;
   int64_t asked_ms = 0;            // when the votes were requested
-  bool agreed = false;             // by the primary, so clients are to see no error
+  bool agreed = false;             // the primary has agreed, so clients should see no error
   std::vector<NodeId> confirming;  // voters whose votes count as confirmations, given at `asked_ms`
   bool in_sync = false;            // see PromoteEffect
 };
 
 class Promotion {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Promotion(NodeTable* table, Promises* promises, VotingRight* right, const Lease* lease, OwnState* own, Dirty* dirty,
             Epochs* epochs, EngineStats* stats, Clock clock, Outbox* out);
 
   // Takes the claims of `victory`, and the electorate, stage and transfers of `primary`. Not while pending().
   // `primary` is this node if it is elected again, or does not know its predecessor.
   void Win(const Victory& victory, const Node& primary, const std::string& why);
-  // After a restart: the loaded record tells of a victory that the data plane may not have heard of.
+  // After a restart: the record shows a won election, but the data plane may not have been promoted.
   void Resume(uint64_t epoch) { epoch_ = epoch; }
   // `record` is durable, and was written while epoch() was `epoch`. True: it is held back until OnPromoted.
   bool HoldRecord(uint64_t epoch, std::shared_ptr<const proto::NodeRecord> record);
@@ -72,11 +72,11 @@ class Promotion {
   // The newest election that this node has won.
   struct Won {
     uint64_t epoch = 0;
-    int64_t asked_ms = 0;       // for the votes
-    bool agreed = false;        // so clients are to see no error
+    int64_t asked_ms = 0;       // when the votes were requested
+    bool agreed = false;        // see Victory
     bool in_sync = false;       // see PromoteEffect
     int64_t hold_until_ms = 0;  // writes may wait for the first lease; 0: not any more
-    bool holds = false;         // they do
+    bool holds = false;         // writes are waiting for it
   };
 
   NodeTable* table_;
@@ -93,7 +93,7 @@ class Promotion {
   uint64_t epoch_ = 0;
   uint64_t asked_epoch_ = 0;  // for which the data plane has been asked
   std::shared_ptr<const proto::NodeRecord> held_record_;
-  uint32_t holds_unanswered_ = 0;  // by the data plane
+  uint32_t holds_unanswered_ = 0;  // requests to pause writes that the data plane has not confirmed
 };
 
 }  // namespace skein::bus

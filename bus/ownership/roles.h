@@ -1,4 +1,4 @@
-// Whom this node follows: CLUSTER REPLICATE, a primary that was replaced, a primary that stands down.
+// Changes this node's primary: on CLUSTER REPLICATE, after a failover, or when it steps down itself.
 #ifndef SKEIN_BUS_OWNERSHIP_ROLES_H_
 #define SKEIN_BUS_OWNERSHIP_ROLES_H_
 

@@ -1,6 +1,5 @@
-// Where all owners of slots decide, each of them has the right to vote about the others. Whoever replaces one of them
-// needs that one's right, which nobody can promise it beforehand. This is what a node knows of it, once as a successor
-// and once as a predecessor; bus/ELECTIONS.md has the argument.
+// When all slot owners vote, a successor needs its predecessor's right to vote, which cannot be granted in advance.
+// This class tracks that right in both roles. bus/ELECTIONS.md explains why it is safe.
 #ifndef SKEIN_BUS_OWNERSHIP_VOTING_RIGHT_H_
 #define SKEIN_BUS_OWNERSHIP_VOTING_RIGHT_H_
 
@@ -40,7 +39,8 @@ class VotingRight {
   // It adds itself to a named electorate of even size. Its vote is a new one, which no predecessor can yield.
   void JoinElectorate() { joins_ = true; }
   bool joins_electorate() const { return joins_; }
-  // And is a primary now. Until it is established it needs as many others for its lease as for an election.
+  // This node has become the primary. Until its right is established, its lease needs as many other voters as an
+  // election.
   void Promoted(int64_t now_ms) {
     established_ = false;
     promoted_ms_ = now_ms;
@@ -51,19 +51,19 @@ class VotingRight {
     took_over_ = joins_ = false;
   }
   bool established() const { return established_; }
-  // While not established, and after, if this node was replaced before that; else nobody.
+  // Empty once the right is established. It stays set if this node is replaced before that.
   const NodeId& predecessor() const { return predecessor_; }
-  // Only what was asked for since then can establish it.
+  // Only answers to pings sent since this time can establish the right.
   int64_t promoted_ms() const { return promoted_ms_; }
 
   // ---- As a predecessor.
-  // This node, `self`, was replaced. A right that was not yet its own is not its to give.
+  // This node, `self`, was replaced. It can pass the right on only if it was established.
   void Replaced(const NodeId& self) {
     if (predecessor_.empty()) heir_ = self;
   }
   // Whether its right is still to be given to its successor.
   bool ToBeYielded(const NodeId& self) const { return heir_ == self; }
-  // Once and for all. It may be told when it is on disk.
+  // Irrevocable. The successor may be told once this is on disk.
   void YieldTo(const NodeId& successor) { heir_ = successor; }
   const NodeId& heir() const { return heir_; }
   void HeirDurable(const NodeId& heir) { durable_heir_ = heir; }
@@ -73,7 +73,7 @@ class VotingRight {
   bool established_ = true, took_over_ = false, joins_ = false;
   NodeId predecessor_;
   int64_t promoted_ms_ = 0;
-  NodeId heir_, durable_heir_;  // this node itself: it is to be yielded; see NodeState.seat_to
+  NodeId heir_, durable_heir_;  // this node's own ID: not yielded yet; see NodeState.seat_to
 };
 
 }  // namespace skein::bus

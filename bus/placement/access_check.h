@@ -27,7 +27,8 @@ class AccessCheck : private AccessCheckParts {
   bool MayCopyFrom(const Node& primary);
   // The same for slots without keys, by comparing with any reachable owner.
   bool MayTakeSlots();
-  // Each tick. A node that has been refused keeps comparing, and leaves the place to other spare nodes meanwhile.
+  // Call on every tick. A node that has been refused keeps comparing, and leaves the place to other spare nodes
+  // meanwhile.
   void Tend();
 
  private:

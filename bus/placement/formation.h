@@ -26,15 +26,15 @@
 
 namespace skein::bus {
 
-// Who shall own which slots.
+// The initial assignment of slots.
 struct FormationPlan {
   NodeId cluster;               // its id; empty: there is no plan
   std::vector<NodeId> members;  // all who must agree; first the primaries, in the order of their slots
   size_t primaries = 0;
-  uint64_t epoch = 0;  // below those that they take
+  uint64_t epoch = 0;  // the primaries take epochs above this one
 
   bool empty() const { return cluster.empty(); }
-  // The slots of the `at`th primary: as many for each, but for one.
+  // The slots of primary number `at`. Shares differ by at most one slot.
   SlotRange SlotsOf(size_t at) const {
     return {static_cast<uint16_t>(kSlots * at / primaries), static_cast<uint16_t>(kSlots * (at + 1) / primaries - 1)};
   }
@@ -42,7 +42,7 @@ struct FormationPlan {
 
 class Formation {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Formation(const NodeTable* table, OwnState* own, const SlotMap* slots, Dirty* dirty, Epochs* epochs,
             const Promotion* promotion, const Scaling* scaling, Places* places, Membership* membership,
             const EngineOptions* options, EngineStats* stats, Random* random, Clock clock, Outbox* out);
@@ -50,7 +50,7 @@ class Formation {
   // A decided plan is persisted until every slot has an owner.
   void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const;
-  // By every tick. Once every slot has an owner it calls Places::Tend(may_move).
+  // Call on every tick. Once every slot has an owner it calls Places::Tend(may_move).
   void Tend(bool may_move);
   void OnMessage(Node* from, const proto::Formation& message);
   // This node serves slots. They may be written to, so it does not give them up for another cluster any more.
@@ -66,20 +66,20 @@ class Formation {
 
  private:
   struct State {
-    // As the one who proposes: those who have agreed, itself included. Decided before `proposed_ms` is too long ago.
+    // On the proposer: its plan, and the nodes that have agreed, including itself. An undecided plan expires.
     FormationPlan proposed;
     int64_t proposed_ms = 0;
     absl::flat_hash_set<NodeId> agreed;
-    // As one who was asked: to what it has agreed, and with whom. Nobody else gets an agreement until then.
+    // On other nodes: the accepted plan and its proposer. Other proposers are refused until `agreed_until_ms`.
     FormationPlan agreed_to;
     NodeId agreed_with;
     int64_t agreed_until_ms = 0;
-    // All had agreed: this is how it is. Told to those who do not know it yet, until every slot has an owner.
+    // The plan that all have accepted. It is resent until every slot has an owner.
     FormationPlan decided;
     bool served = false;  // this node has served slots since then: they may have been written to
 
     int64_t next_look_ms = 0;
-    int64_t missing_since_ms = 0;  // that a primary of `decided` is away; 0: none is
+    int64_t missing_since_ms = 0;  // since when a primary of `decided` is unreachable; 0: none is
     int64_t explain_at_ms = 0;     // when to look next why no cluster forms; 0: not set
     std::string explained;         // the reason that was logged last
   };

@@ -12,7 +12,7 @@
 
 namespace skein::bus {
 
-// True unless the node says otherwise: it may hold keys, which it would lose.
+// False if the node has opted out, for example because it holds keys that it would lose.
 inline bool MayTakePart(const Node& node) { return node.record().may_form.value_or(true); }
 
 // Whether `node` is reachable and serves nothing. `own` and `promotion` matter only if it is this node.

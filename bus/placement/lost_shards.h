@@ -23,7 +23,7 @@ namespace skein::bus {
 
 class LostShards {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   struct Parts {
     const NodeTable* table;
     OwnState* own;
@@ -41,7 +41,7 @@ class LostShards {
 
   // cluster-replace-lost-shards.
   void set_automatic(bool automatic) { automatic_ = automatic; }
-  // By every tick.
+  // Call on every tick.
   void Tend();
   // Replies with the number of shards, once all of them have a new owner.
   void On(uint64_t request, const ReplaceLostShardsCommand& c);

@@ -19,7 +19,7 @@ namespace skein::bus {
 
 class Places {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const Promotion* promotion,
          const Scaling* scaling, AccessCheck* access, Membership* membership, const EngineOptions* options,
          Clock clock);
@@ -27,12 +27,12 @@ class Places {
   // Periodically, while every slot has an owner. Follows a primary after the place has stayed free for a while.
   // `may_move`: no failover is in progress, and the shard can spare this node.
   void Tend(bool may_move);
-  // This node has found a place, and waits whether another one fills it.
+  // This node has found a primary that lacks a replica, and waits to see whether another node joins it.
   bool waiting() const { return idle_since_ms_ != 0; }
   void Reset() { idle_since_ms_ = 0; }
 
  private:
-  // The primary that this node shall follow, if it is of no use where it is, and how many replicas that one has.
+  // The primary that this spare or surplus node should replicate, or null. `has` receives its number of replicas.
   Node* PlaceToFill(uint32_t* has) const;
   // Whether this node is the next to leave a primary that has too many replicas.
   bool IsSurplus(const std::vector<Node*>& owners, const std::vector<std::vector<const Node*>>& replicas) const;

@@ -16,7 +16,7 @@ namespace skein::bus {
 
 class PredecessorCleanup {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   PredecessorCleanup(const NodeTable* table, const SlotMap* slots, const ClusterStatus* status,
                      const Successors* successors, const Configurations* groups, Membership* membership, Clock clock)
       : table_(table),
@@ -27,7 +27,7 @@ class PredecessorCleanup {
         membership_(membership),
         clock_(clock) {}
 
-  // By every tick.
+  // Call on every tick.
   void Tend();
 
  private:

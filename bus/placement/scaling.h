@@ -17,7 +17,7 @@ namespace skein::bus {
 
 class Scaling {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Scaling(const NodeTable* table, OwnState* own, const ClusterStatus* status, const Promotion* promotion,
           EngineOptions* options, Clock clock, Outbox* out);
 
@@ -25,7 +25,7 @@ class Scaling {
   void On(uint64_t request, const ScaleCommand& c);
   // A changed mark is durable before the reply.
   void On(uint64_t request, MarkCommand c);
-  // By every tick.
+  // Call on every tick.
   void Tend();
   // The node that shall start a new group now, or null.
   const Node* NextFounder() const;

@@ -21,12 +21,12 @@ namespace skein::bus {
 
 class Successors {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Successors(const NodeTable* table, OwnState* own, const Promotion* promotion, FailureDetector* failures, Clock clock,
              Outbox* out)
       : table_(table), own_(own), promotion_(promotion), failures_(failures), clock_(clock), out_(out) {}
 
-  // By every tick. A replaced member without slots is suspected at once, which frees its place.
+  // Call on every tick. A replaced member without slots is suspected at once, which frees its place.
   void Tend();
   // The member that has replaced `node`, a reachable one if there are several. Null if `node` is reachable.
   Node* Of(const Node& node) const;

@@ -1,4 +1,4 @@
-// The parcels that wait for one node, and a summary of those that had to be dropped. The bus thread.
+// The batches queued for one node, and a summary of those that were dropped. Used on the bus thread.
 #ifndef SKEIN_BUS_PUBSUB_BACKLOG_H_
 #define SKEIN_BUS_PUBSUB_BACKLOG_H_
 
@@ -34,7 +34,7 @@ class Backlog {
   // Drops the oldest parcels until none is from before `oldest_ms` and at most `limit` bytes are left. Returns the
   // number of messages.
   size_t Trim(size_t limit, int64_t oldest_ms);
-  // Forgets what is from before `ms`, without a loss.
+  // Discards entries older than `ms`, without reporting a loss.
   void ForgetBefore(int64_t ms);
   // What was dropped is older than all entries, and must be reported first. That can take two parcels.
   bool has_loss() const { return lost_all_ || lost_shard_channels_ || !lost_channels_.empty(); }
@@ -46,8 +46,8 @@ class Backlog {
   std::deque<Entry> entries_;
   size_t bytes_ = 0;
   std::set<std::string, std::less<>> lost_channels_;  // as encoded messages without a text
-  size_t lost_bytes_ = 0;                             // of these
-  bool lost_all_ = false;                             // they would not fit in a batch
+  size_t lost_bytes_ = 0;                             // the size of lost_channels_
+  bool lost_all_ = false;                             // the lost channels would not fit in a batch
   bool lost_shard_channels_ = false;
   int64_t lost_at_ms_ = 0;
 };

@@ -1,5 +1,5 @@
-// Counts this node's subscribed channels by hash, so that the bus thread wakes no loop for messages that only a widened
-// interest has brought. Thread-safe.
+// Counts this node's subscribed channels by hash, so that the bus thread wakes no loop for a message that matches an
+// announced prefix but no subscription. Thread-safe.
 #ifndef SKEIN_BUS_PUBSUB_CHANNEL_COUNTS_H_
 #define SKEIN_BUS_PUBSUB_CHANNEL_COUNTS_H_
 

@@ -23,7 +23,7 @@ class Framer {
     MessagePtr message;  // null: a message was left out, because the legacy form cannot hold its channel
     size_t bytes;        // of the parcel
   };
-  // Not when done.
+  // Must not be called after the last frame.
   Frame Next(int64_t now_ms);
 
  private:

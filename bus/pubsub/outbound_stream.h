@@ -34,7 +34,7 @@ class DrainRate {
     bytes_ += bytes - repeated;
     if (bytes_ >= kLeastBytes) *this = {};
   }
-  // Sending them again is no progress: each new link takes some megabytes, even if nobody reads them.
+  // Resent bytes do not count as progress, because a new socket buffers some megabytes even if the peer does not read.
   void OnLinkLost(size_t unacknowledged) { to_repeat_ += unacknowledged; }
   void OnTick(bool waiting) {
     if (!waiting) *this = {};

@@ -20,8 +20,8 @@ namespace skein::bus {
 // How long a publisher may filter by the interest that it was sent.
 inline constexpr int64_t kInterestLeaseMs = 1000;
 
-// Limits the rate at which new topics are announced one by one. Each takes two frames for every publisher, which a
-// channel that is used only briefly does not earn back.
+// Limits the rate at which new topics are announced individually. Each costs two frames per publisher, which is more
+// than filtering saves on a short-lived channel.
 class TopicBudget {
  public:
   static constexpr int64_t kBurst = 64, kCostMs = 125, kBriefCostMs = 2000;
@@ -75,7 +75,7 @@ class OwnInterest {
   Entries recent_ ABSL_GUARDED_BY(mutex_);  // they include all that was announced since the last Shrink
   uint64_t prefix_lengths_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<uint32_t> order_ ABSL_GUARDED_BY(mutex_);  // the hashes; each version since shrunk_ has added one
-  uint64_t shrunk_ ABSL_GUARDED_BY(mutex_) = 1;          // the version
+  uint64_t shrunk_ ABSL_GUARDED_BY(mutex_) = 1;          // the version at the last Shrink
   uint64_t confirmed_ ABSL_GUARDED_BY(mutex_) = 1;
   bool awaited_ ABSL_GUARDED_BY(mutex_) = false;
   int64_t leased_until_ms_ ABSL_GUARDED_BY(mutex_) = 0, assumed_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;

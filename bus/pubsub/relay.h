@@ -86,8 +86,8 @@ class Relay {
   int64_t published_ms_ = 0, shard_published_ms_ = 0;  // the last PUBLISH, and SPUBLISH in this shard; 0: none
   uint64_t taken_ = 0;                                 // the number of the last departure
   uint64_t announced_version_ = 0;
-  bool full_ = false;       // the backlog of a node that publishers wait for
-  bool withholds_ = false;  // an acknowledgement
+  bool full_ = false;       // publishers must wait for some node's backlog
+  bool withholds_ = false;  // an acknowledgement is being delayed
   std::mt19937_64 random_{std::random_device{}()};
 };
 

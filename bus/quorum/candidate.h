@@ -1,5 +1,5 @@
-// When a node that is not the leader of its group proposes itself as primary (rules 3 and 8), and which configuration
-// it has been elected in.
+// Decides when a node proposes itself as the primary of its shard (rules 3 and 8), and tracks the configuration that
+// has elected it.
 #ifndef SKEIN_BUS_QUORUM_CANDIDATE_H_
 #define SKEIN_BUS_QUORUM_CANDIDATE_H_
 
@@ -22,7 +22,7 @@ class Candidate {
     bool whole = false;      // its data can be served
     bool automatic = false;  // it may replace a failed primary unasked
     bool verified = false;   // it has caught up with the present primary, so it may act on its own probes
-    bool cut_off = false;    // its flows are silent, although both nodes say that they are well
+    bool cut_off = false;    // replication is silent, although both nodes report being healthy
     bool stranded = false;   // see CopyCheck
   };
   // Starts, keeps or withdraws the candidacy. `newest` has not ended, and this node has not Won it.

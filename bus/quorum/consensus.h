@@ -18,7 +18,7 @@ namespace skein::bus::quorum {
 
 class Consensus {
  public:
-  // Both must outlive this.
+  // The pointers must outlive this object.
   Consensus(const ClusterView* cluster, Random* random) : cluster_(cluster), random_(random), accusations_(cluster) {}
 
   // Must be called before any other method. A node with a new ID has made no promises.

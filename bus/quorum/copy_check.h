@@ -32,7 +32,7 @@ std::optional<CopyState> Decode(const proto::CopyState& in);
 
 class CopyCheck {
  public:
-  // Both must outlive this.
+  // The pointers must outlive this object.
   CopyCheck(const ClusterView* cluster, const Acceptor* groups) : cluster_(cluster), groups_(groups) {}
 
   void OnReport(const CopyReport& report);
@@ -80,7 +80,7 @@ class CopyCheck {
   NodeId group_;
   NodeId verified_in_;  // the group in which this process has last been verified
 
-  uint64_t term_ = 0;    // that the rest refers to
+  uint64_t term_ = 0;    // the term to which the following members refer
   int64_t term_ms_ = 0;  // when it became known
   Verdict verdict_ = Verdict::kComparing;
   bool stranded_ = false;

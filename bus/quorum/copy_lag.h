@@ -15,7 +15,7 @@ using Progress = std::vector<uint64_t>;
 // False if the sizes differ.
 bool Reaches(const Progress& progress, const Progress& goal);
 
-// Times one goal after the other. Progress that stays short of the goal does not restart the clock.
+// Measures how long a copy takes to reach successive target positions. Partial progress does not restart the clock.
 class Lag {
  public:
   // `goal` is adopted if the previous one has been reached. Returns whether it was adopted.

@@ -54,7 +54,7 @@ class InSyncSet {
   std::vector<NodeId> slow() const;
   // The other members that respond.
   std::vector<NodeId> good_replicas() const;
-  // The number of awaited copies that do.
+  // The number of awaited copies that respond.
   uint32_t responsive() const;
   // For how long a member has been considered failed, at most; -1 if none is.
   int64_t FailedForMs() const;
@@ -80,7 +80,7 @@ class InSyncSet {
     uint64_t admitted_in = 0;
     std::vector<uint64_t> goal = {};
     ReplicaReport report = {};
-    int64_t connected_ms = 0;  // when it last was
+    int64_t connected_ms = 0;  // when it was last connected
     int64_t failed_ms = -1;    // since when it is considered failed
     bool left = false, stopped = false;
     Lag owed = {};             // behind the primary
@@ -113,7 +113,7 @@ class InSyncSet {
   Probation probation_;
   uint64_t version_ = 0;
   std::vector<uint64_t> ends_;  // of the last report
-  bool idle_ = false;           // it had the same ends as the one before, and nothing waited
+  bool idle_ = false;           // the logs have not grown between the last two reports, and nothing waited
   bool needed_ = false;
   Health health_ = Health::kWell;
   int64_t reported_ms_ = 0;

@@ -17,7 +17,7 @@ void MarkAssigned(const ClusterView& cluster, Configuration* configuration);
 
 class SlotChanges {
  public:
-  // Both must outlive this. `groups` has the configurations of the other groups.
+  // The pointers must outlive this object. `groups` has the configurations of the other groups.
   SlotChanges(const ClusterView* cluster, const Acceptor* groups) : cluster_(cluster), groups_(groups) {}
 
   // ---- From migration jobs. `saved` is the group's configuration on disk. These return an error reply, or "".

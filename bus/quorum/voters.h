@@ -16,8 +16,8 @@ namespace skein::bus::quorum {
 struct EligibleNode {
   NodeId id;
   Location location = {};
-  bool connected = false;  // a node becomes a voter only while it is
-  bool suspected = false;  // a voter is replaced once it is, unless the spread needs it
+  bool connected = false;  // required to become a voter
+  bool suspected = false;  // a suspected voter is replaced, unless the spread needs it
   bool owner = false;      // of slots
   bool witness = false;    // it exists only to vote
 };

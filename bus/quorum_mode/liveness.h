@@ -18,7 +18,7 @@ namespace skein::bus {
 
 class Liveness {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Liveness(const NodeTable* table, PeerLinks* links, const EngineOptions* options, Clock clock, Outbox* out)
       : table_(table), links_(links), options_(options), clock_(clock), out_(out) {}
 

@@ -20,7 +20,7 @@ namespace skein::bus {
 
 class QuorumCommands {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   QuorumCommands(const NodeTable* table, const OwnState* own, const SlotMap* slots, const quorum::Acceptor* groups,
                  const QuorumCensus* census, QuorumGroup* group, Dirty* dirty, Clock clock, Outbox* out)
       : table_(table),

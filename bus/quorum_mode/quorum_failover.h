@@ -20,7 +20,7 @@ namespace skein::bus {
 
 class QuorumFailover {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   QuorumFailover(const NodeTable* table, const OwnState* own, const SlotMap* slots, const Epochs* epochs,
                  QuorumGroup* group, Random* random, Clock clock, Outbox* out)
       : table_(table),

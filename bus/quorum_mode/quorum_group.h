@@ -27,7 +27,7 @@ namespace skein::bus {
 
 class QuorumGroup {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   struct Parts {
     const NodeTable* table;
     OwnState* own;
@@ -100,7 +100,7 @@ class QuorumGroup {
   quorum::CopyCheck check_;
   std::vector<NodeId> querying_;  // distinct nodes of this group
   std::optional<quorum::Leader> leader_;
-  NodeId group_;                       // that the rest refers to
+  NodeId group_;                       // the shard ID to which the other members refer
   quorum::ConfigurationPtr recorded_;  // in the node's record
   uint64_t promoted_term_ = 0;
   SlotSet slots_;  // of the newest configuration of `promoted_term_`

@@ -26,7 +26,7 @@ namespace skein::bus {
 
 class QuorumMode final : public OwnershipProtocol {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   struct Parts {
     const NodeTable* table;
     OwnState* own;

@@ -17,7 +17,7 @@ namespace skein::bus {
 
 class QuorumView final : public quorum::ClusterView {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   QuorumView(const NodeTable* table, const SlotMap* slots, const Epochs* epochs, const Liveness* liveness, Clock clock)
       : table_(table), slots_(slots), epochs_(epochs), liveness_(liveness), clock_(clock) {}
 

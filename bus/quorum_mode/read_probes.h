@@ -17,7 +17,7 @@ namespace skein::bus {
 
 class ReadProbes {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   ReadProbes(const NodeTable* table, const QuorumGroup* group, Clock clock, Outbox* out)
       : table_(table), group_(group), clock_(clock), out_(out) {}
 

@@ -1,5 +1,4 @@
-// What the bus adds to this node's account of itself (proto::NodeStatus): how it sees the cluster, and what has
-// happened.
+// The bus's part of proto::NodeStatus: this node's view of the cluster, and recent events.
 #ifndef SKEIN_BUS_RUNTIME_OWN_VIEW_H_
 #define SKEIN_BUS_RUNTIME_OWN_VIEW_H_
 
@@ -10,7 +9,7 @@
 
 namespace skein::bus {
 
-// Serialized. The last events only with `details`.
+// Returns it serialized. Events are included only with `details`.
 std::string OwnView(const Topology& topology, const ClusterEvents& events, bool details);
 
 }  // namespace skein::bus

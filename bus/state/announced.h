@@ -1,5 +1,5 @@
-// What a node says of itself in texts: its address, its host name, its name for people, its zone. One check for all who
-// handle them: the engine, of what comes from peers and from the state file, and whoever takes them from a person.
+// Validates the address, hostname, node name and zone that a node announces. The same checks apply to peers, the state
+// file and user input.
 #ifndef SKEIN_BUS_STATE_ANNOUNCED_H_
 #define SKEIN_BUS_STATE_ANNOUNCED_H_
 
@@ -15,15 +15,15 @@ namespace skein::bus {
 bool PlausibleIp(std::string_view ip, bool allow_empty);
 // 0.0.0.0 and ::, however they are written.
 bool MeansAnyAddress(const std::string& ip);
-// What is wrong with a host name, as the end of a sentence that names it; empty: nothing. "" is none, and fine.
+// Why a hostname is invalid, as the end of a sentence about it; empty if it is valid. An empty hostname is valid.
 std::string HostnameFault(std::string_view name);
-// The same of a name for people (cluster-announce-human-nodename): printable, without blanks and what CLUSTER NODES
-// separates by.
+// The same for cluster-announce-human-nodename, which must be printable and contain no space or separator of CLUSTER
+// NODES.
 std::string NodeNameFault(std::string_view name);
 // The same of a zone or machine: any printable ASCII text, because clouds and operators name them differently.
 std::string ZoneFault(std::string_view zone);
 
-// Whether peers would take all of it. InvalidArgument names the directive, its value and what is wrong.
+// Whether peers would accept every field. InvalidArgument names the directive, its value and the error.
 absl::Status CheckAnnounced(const AnnounceCommand& announced);
 
 }  // namespace skein::bus

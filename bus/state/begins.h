@@ -8,8 +8,8 @@
 
 namespace skein::bus {
 
-// Only kPrimary begins its reigns at once. kReplica includes a node that was taking over, and one that must be elected
-// again under write-commit quorum.
+// Only kPrimary generates new replication IDs at once. kReplica includes a node that was taking over, and one that must
+// be elected again under write-commit quorum.
 enum class Begins : uint8_t { kPrimary, kPrimaryWithReplicas, kReplica };
 Begins BeginsAs(const proto::NodeState& state);
 

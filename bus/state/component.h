@@ -17,7 +17,7 @@ namespace skein::bus {
 
 class Component {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Component(NodeTable* table, Clock clock, Outbox* out) : table_(*table), clock_(clock), out_(*out) {}
 
  protected:

@@ -15,7 +15,7 @@ namespace skein::bus {
 
 class Epochs {
  public:
-  // All of them must outlive this.
+  // The pointers must outlive this object.
   Epochs(const NodeTable* table, OwnState* own, Dirty* dirty, const EngineOptions* options, EngineStats* stats,
          Outbox* out);
 

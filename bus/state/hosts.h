@@ -14,7 +14,7 @@
 
 namespace skein::bus {
 
-// What a ping carries: nothing, what we believe, or also how fresh others are.
+// What a ping carries: no view, a digest of the cluster state, or also when each member was last heard from.
 enum class Tell : uint8_t { kNothing, kDigest, kAll };
 
 // Messages to a member without a link are dropped.
@@ -22,7 +22,7 @@ class Gossip {
  public:
   virtual void Ping(Node* node, Tell tell) = 0;
   virtual void SendRecords(const Node& peer, const std::vector<const Node*>& nodes) = 0;
-  // Preceded by the records of those who have taken slots from this node.
+  // The records of nodes that have taken slots from this node are sent first.
   virtual void SendOwnRecord(const Node& peer) = 0;
   // Takes an unchecked record that `from` has sent. The slot map is not rebuilt.
   virtual void LearnRecord(std::string_view bytes, Node* from) = 0;

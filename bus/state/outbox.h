@@ -14,7 +14,7 @@ namespace skein::bus {
 
 class Outbox {
  public:
-  // Between Open and Close is a step; only then there is room for effects.
+  // Effects may be added only between Open and Close, which enclose a step.
   void Open(Effects* effects) { effects_ = effects; }
   void Close() { effects_ = nullptr; }
 
@@ -26,7 +26,7 @@ class Outbox {
     if (const LinkId link = node.link(); link != 0) Send(link, std::move(message));
   }
 
-  // Replies to operator requests are kept until SendReplies, so that they follow the topology that they tell of.
+  // Replies are buffered until SendReplies, so that they follow the topology that shows their result.
   void Reply(uint64_t request, std::string text = "OK") {
     replies_.push_back({request, {OperatorReply::Kind::kStatus, std::move(text), 0}});
   }

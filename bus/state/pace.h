@@ -1,5 +1,5 @@
-// How often members are looked at and asked. Of few each is by every tick; of many only those that are due, many by the
-// same tick, so that the cost of a tick does not grow with the cluster.
+// How often members are checked and pinged. A small cluster checks every member on every tick. A large one checks only
+// those that are due, in batches, so that the cost of a tick does not grow with the cluster.
 #ifndef SKEIN_BUS_STATE_PACE_H_
 #define SKEIN_BUS_STATE_PACE_H_
 
@@ -18,16 +18,16 @@ class Pace {
   Pace(NodeTable* table, size_t small, Clock clock) : table_(table), small_(small), clock_(clock) {}
 
   bool Many() const { return table_->size() > small_; }
-  // After so long a silence a member is asked whether it lives. Of many, what others say may take a little longer.
+  // The silence after which a member is pinged. It is longer in a large cluster, where gossip takes longer.
   int64_t Unheard() const { return Many() ? clock_.timeout() * 9 / 16 : clock_.timeout() / 2; }
-  // Between two pings of the rounds over all members.
+  // The interval between the pings that cycle through all members.
   int64_t PingInterval() const { return std::clamp<int64_t>(clock_.timeout() / 20, 100, 1000); }
 
-  // When a member that needs attention is looked at again: of many none by every tick.
+  // When to recheck a member that needs attention. A large cluster does not do so on every tick.
   int64_t Soon() const { return Together(clock_.now() + Relook()); }
-  // Of many members those that are due at about the same time are looked at by the same tick.
+  // Rounds a time up, so that a large cluster checks members in batches.
   int64_t Together(int64_t at_ms) const { return (at_ms / Relook() + 1) * Relook(); }
-  // Something happened to `node` that must be looked at.
+  // Schedules an early check of `node`.
   void Stir(const Node& node) const { table_->dues().Hasten(node.index, Soon()); }
 
  private:

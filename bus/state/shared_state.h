@@ -19,14 +19,14 @@ namespace skein::bus {
 // Work that the present step leaves for its end (EngineCore::Finish).
 struct Dirty {
   bool owners = true;       // the slot map must be rebuilt
-  bool lease = true;        // the leases must be counted
+  bool lease = true;        // the leases must be recomputed
   bool check_state = true;  // cluster_state may have changed
   bool publish = true;      // the topology has changed
   bool urgent = true;       // and its publication may not wait
-  // To be persisted as soon as no write is under way: a vote or a record that somebody waits for; and the list of
-  // members, without which a restart would find nobody.
+  // Saved as soon as no write is in progress. `vote`: a vote or record that another node waits for. `members`: the
+  // member list, which a restart needs to find the cluster.
   bool vote = false, members = false;
-  bool migrations = false;   // of this node's primary: the same, but at most once in a tick
+  bool migrations = false;   // the primary's migrations have changed; saved likewise, at most once per tick
   bool state = false;        // anything else that is persisted: within a second
   bool groups = true;        // roles, owners or failures have changed since ReplicaMigration looked
   bool push_own = false;     // the own record is to be sent
@@ -36,7 +36,7 @@ struct Dirty {
 
 // The owner of each slot in this node's view. SlotOwnership computes it.
 struct SlotMap {
-  // What an operator has said about the owner of a slot, until records say so or time passes.
+  // An owner that an operator has assigned. It applies until the records show it, or until it expires.
   struct Override {
     NodeId target;  // empty: nobody
     uint64_t epoch;
@@ -73,7 +73,7 @@ struct DataState {
 // How many of the other members' records are on disk.
 struct DiskState {
   uint64_t ownership = 0;                     // grows with each new record
-  uint64_t durable_ownership = 0;             // what a restart would find
+  uint64_t durable_ownership = 0;             // the value of `ownership` in the last completed write
   std::optional<uint64_t> writing_ownership;  // of the newest write that is under way
   int64_t retry_ms = 0;                       // when a failed write is repeated; 0: none has failed
   std::string error;                          // why the last write has failed or hangs, or empty

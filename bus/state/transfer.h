@@ -16,7 +16,7 @@ struct Transfer {
   TransferStage stage;
   NodeId peer_group;
   std::vector<SlotRange> slots;
-  uint64_t epoch = 0;  // kGiven: the claim of the slots counts with this one
+  uint64_t epoch = 0;  // kGiven: the epoch by which the claim to these slots is ranked
 
   bool incoming() const { return stage <= TransferStage::kTaken; }
   bool awaits_verdict() const { return stage <= TransferStage::kInDoubt; }
@@ -29,7 +29,7 @@ const Transfer* FindTransfer(const Transfers& transfers, const NodeId& id);
 SlotSet SlotsIn(const Transfers& transfers);
 SlotSet IncomingSlots(const Transfers& transfers);
 bool AnyGiven(const Transfers& transfers, const std::vector<SlotRange>& slots);
-// What they are to a successor, or after a restart: their jobs have ended.
+// The transfers after a failover or restart. Their jobs have ended, so kExpected becomes kInDoubt.
 Transfers Inherited(Transfers transfers);
 
 // False: malformed, or too many.

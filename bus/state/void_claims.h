@@ -29,7 +29,7 @@ class VoidClaims {
   // `own` is the record that this node is about to have, and replaces the one in `table`.
   VoidClaims(const NodeTable& table, const Record& own);
 
-  // The void claims of `node` that its epoch alone would not lose; null if there are none.
+  // The void claims of `node` that would win by epoch alone; null if there are none.
   const SlotSet* Of(const Node& node) const;
   const Intrusion& intrusion() const { return intrusion_; }
 

@@ -1,4 +1,4 @@
-// One engine and a replica group that it belongs to, or decides about; the other nodes are played by the test.
+// One engine, and a shard that it belongs to or votes on. The test simulates the other nodes.
 #ifndef SKEIN_BUS_TESTS_GROUP_RIG_H_
 #define SKEIN_BUS_TESTS_GROUP_RIG_H_
 
@@ -14,7 +14,7 @@ using proto::BusMessage;
 
 inline constexpr int64_t kTimeout = 1000;
 
-// Answers whatever was asked of the peer: it confirms this node.
+// Answers the pending pings to `peer` with a confirmation of this node.
 inline void Confirm(Rig* rig, const Peer& peer, bool withheld = false, bool durable = true, uint64_t version = 99,
                     bool lasting = false) {
   BusMessage pong;
@@ -131,7 +131,7 @@ struct Group {
     rig.Receive(m, peer.in, peer.ip);
   }
   bool Won() { return rig.engine->stats().elections_won != 0; }
-  // So that this node has a voting lease; a says nothing.
+  // Runs with confirmations that keep this node's voting lease valid, while node a is silent.
   void RunConfirmed(int64_t ms, bool withheld = false) {
     for (; ms > 0; ms -= 100) {
       rig.Tick();

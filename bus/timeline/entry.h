@@ -1,4 +1,4 @@
-// The entries of the timeline, and the words that their texts share.
+// Timeline entries, and helpers that format their text.
 #ifndef SKEIN_BUS_TIMELINE_ENTRY_H_
 #define SKEIN_BUS_TIMELINE_ENTRY_H_
 

@@ -42,7 +42,8 @@ class Timeline {
   const std::string& cluster_id() const { return topology_->cluster_id; }
 
  private:
-  // That this node has started or joined. It is recorded once the peers' clocks and the own address are known.
+  // A pending entry for this node's start or join. It is recorded once the peers' clocks and this node's address are
+  // known.
   struct Arrival {
     enum How : uint8_t { kStarted, kRestarted, kJoined } how;
     int64_t mono_ms;

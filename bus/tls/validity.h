@@ -11,8 +11,8 @@
 
 namespace skein::bus {
 
-// A sentence for each file that has, of its own certificate or of all authorities, none that is valid now; files that
-// cannot be read are TlsContext::Create's to refuse.
+// Returns a warning for each file in which the node's certificate, or every CA certificate, is expired or not yet
+// valid. Unreadable files are left to TlsContext::Create.
 std::vector<std::string> CertificatesOutOfTime(const TlsOptions& options);
 
 // FailedPrecondition if a certificate, a chain or all authorities of `next` are not valid now, and those of `current`

@@ -10,7 +10,7 @@
 
 namespace skein::sim {
 
-// What keeps all nodes that are up from being one such cluster.
+// Why the running nodes are not one cluster of this size, or "".
 inline std::string NotFormed(const World& world, uint32_t primaries, uint32_t replicas) {
   if (std::string wrong = world.Disagreement(); !wrong.empty()) return wrong;
   std::set<std::string> ids;

@@ -1,4 +1,4 @@
-// Lives in which slots move by atomic migration. A seed chooses one of four kinds:
+// Runs in which slots move by atomic migration. A seed chooses one of four kinds:
 // * seed % 8 == 0: no faults, while the cluster grows and shrinks. Clients must see nothing but short pauses.
 // * seed % 8 == 1: one side of a migration dies for good. All slots must be served again without an operator.
 // * seed % 8 == 2: the network splits in two while several owners come or go at once.
@@ -13,7 +13,7 @@
 
 namespace skein::sim {
 
-// Seeds from here on are such lives.
+// Seeds from here on are such runs.
 inline constexpr uint64_t kMigrations = 3000000000;
 
 Outcome RunMigrations(uint64_t seed, JobPlant plant = JobPlant::kNone);

@@ -1,4 +1,4 @@
-// All orders, within bounds, in which the first words of a few new nodes can arrive.
+// Explores, within bounds, every order in which the first messages of a few new nodes can arrive.
 #ifndef SKEIN_TESTS_SIM_ORDERS_H_
 #define SKEIN_TESTS_SIM_ORDERS_H_
 
@@ -9,16 +9,16 @@ namespace skein::sim {
 
 struct Orders {
   int nodes = 3;
-  int clusters = 1;  // of the nodes so many, the last ones, begin with all slots
-  int late = 2;      // so many dials, messages or writes to disk, at most, come after all others of that time
+  int clusters = 1;  // how many nodes, counted from the last, start with all slots
+  int late = 2;      // the maximum number of delayed connections, messages and disk writes
   int64_t late_ms = 300;
-  uint64_t seed = 1;      // who speaks first
-  bool released = false;  // those with slots are of a version that knows of no cluster id
+  uint64_t seed = 1;      // selects which node sends first
+  bool released = false;  // the nodes with slots run a release without cluster IDs
 };
 
-// Tries every choice of what is late, from the start of the nodes until they would agree if nothing was. What is sent
-// later on the same link is late with it, so everybody else may have said all there was to say. Returns what went
-// wrong, with the choice and its trace, or "".
+// Tries every choice of delayed events, from startup until the nodes would agree without delays. A delay also holds
+// back later messages on its link, so the other nodes may finish first. Returns the failure with its choice and trace,
+// or "".
 std::string Explore(const Orders& orders, uint64_t* runs);
 
 }  // namespace skein::sim

@@ -1,6 +1,5 @@
-// Plays nodes of earlier releases, which relay records whole but do not know all that stands in them: from the engine
-// of such a node the fields of others are hidden under numbers that it does not know, and from others those that it
-// fills itself.
+// Simulates earlier releases, which relay records unchanged but do not know all their fields. Newer fields are moved to
+// unknown field numbers, both in what such a node receives and in its own record.
 #ifndef SKEIN_TESTS_SIM_RELEASED_H_
 #define SKEIN_TESTS_SIM_RELEASED_H_
 
@@ -14,10 +13,10 @@ enum class Release : uint8_t {
   kFirst,         // 4b1a1fa: knows of no cluster id either
 };
 
-// What such a node reads, and what it says; `knows_slots`: that anybody owns.
+// Convert the messages that such a node receives and sends. `knows_slots`: it knows of a slot owner.
 bus::MessagePtr ReadBy(Release release, const bus::MessagePtr& message);
 bus::MessagePtr SaidBy(Release release, const bus::MessagePtr& message, bool knows_slots);
-// What it leaves on its disk to the version after it.
+// The state file that it leaves for an upgrade.
 bus::StatePtr WrittenBy(Release release, const bus::StatePtr& state);
 
 }  // namespace skein::sim

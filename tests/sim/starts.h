@@ -16,7 +16,7 @@ inline constexpr uint64_t kStarts = 2000000000;
 // cluster, and two clusters are to stay two.
 Outcome RunStart(uint64_t seed);
 
-// What keeps the nodes from being so many clusters, each well and with all slots, or for 0 one without any; or "".
+// Why the nodes do not form this many healthy clusters with all slots, or "". 0 means one cluster without slots.
 std::string NotClusters(const World& world, int clusters);
 
 }  // namespace skein::sim
