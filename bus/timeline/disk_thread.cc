@@ -3,7 +3,6 @@
 #include <pthread.h>
 
 #include <chrono>
-#include <condition_variable>
 #include <utility>
 
 #include "bus/timeline/file.h"
@@ -37,12 +36,12 @@ struct DiskThread::Shared {
   // Returns nothing once the thread is to end.
   Content Next(std::chrono::seconds delay) {
     const storage::MutexLock lock(&mutex);
-    while (!stopping && unsaved.entries == nullptr) changed.wait(mutex);
+    while (!stopping && unsaved.entries == nullptr) changed.Wait(&mutex);
     const auto due = std::chrono::steady_clock::now() + delay;
-    while (!stopping && changed.wait_until(mutex, due) != std::cv_status::timeout) {
+    while (!stopping && changed.WaitUntil(&mutex, due)) {
     }
     ended = unsaved.entries == nullptr;
-    changed.notify_all();
+    changed.SignalAll();
     return std::exchange(unsaved, {});
   }
 
@@ -61,7 +60,7 @@ struct DiskThread::Shared {
   }
 
   storage::Mutex mutex;
-  std::condition_variable_any changed;
+  storage::CondVar changed;
   Content unsaved ABSL_GUARDED_BY(mutex);
   bool stopping ABSL_GUARDED_BY(mutex) = false;
   bool ended ABSL_GUARDED_BY(mutex) = false;
@@ -80,9 +79,9 @@ DiskThread::~DiskThread() {
   Shared& shared = *shared_;
   const storage::MutexLock lock(&shared.mutex);
   shared.stopping = true;
-  shared.changed.notify_all();
+  shared.changed.SignalAll();
   const auto limit = std::chrono::steady_clock::now() + kStopLimit;
-  while (!shared.ended && shared.changed.wait_until(shared.mutex, limit) != std::cv_status::timeout) {
+  while (!shared.ended && shared.changed.WaitUntil(&shared.mutex, limit)) {
   }
   shared.ended ? thread_.join() : thread_.detach();
 }
@@ -91,7 +90,7 @@ void DiskThread::Save(std::string cluster_id, std::shared_ptr<const Entries> ent
   Shared& shared = *shared_;
   const storage::MutexLock lock(&shared.mutex);
   shared.unsaved = {std::move(cluster_id), std::move(entries)};
-  shared.changed.notify_all();
+  shared.changed.SignalAll();
 }
 
 }  // namespace skein::bus::timeline

@@ -69,7 +69,7 @@ void Service::Stop() {
     const storage::MutexLock lock(&mutex_);
     stopping_ = true;
   }
-  wake_.notify_one();
+  wake_.Signal();
   if (thread_.joinable()) thread_.join();
 }
 
@@ -80,19 +80,19 @@ void Service::Post(Source source, Work work) {
     ++queued_[source];
     tasks_.push_back({std::move(work), clock_()});
   }
-  wake_.notify_one();
+  wake_.Signal();
 }
 
 TopologyPtr Service::AwaitFirstTopology() {
   const storage::MutexLock lock(&mutex_);
-  while (!stopping_ && !first_.has_value()) wake_.wait(mutex_);
+  while (!stopping_ && !first_.has_value()) wake_.Wait(&mutex_);
   return first_.has_value() ? std::exchange(*first_, nullptr) : nullptr;
 }
 
 bool Service::Take(int64_t due_ms, std::vector<Task>* tasks) {
   const std::chrono::milliseconds wait(std::clamp<int64_t>(due_ms - clock_().mono_ms, 0, kLongestWaitMs));
   const storage::MutexLock lock(&mutex_);
-  if (!stopping_ && tasks_.empty()) wake_.wait_for(mutex_, wait);
+  if (!stopping_ && tasks_.empty()) wake_.WaitUntil(&mutex_, std::chrono::steady_clock::now() + wait);
   tasks->swap(tasks_);
   queued_ = {};
   return !stopping_;

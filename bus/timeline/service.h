@@ -3,7 +3,6 @@
 #define SKEIN_BUS_TIMELINE_SERVICE_H_
 
 #include <array>
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -54,7 +53,7 @@ class Service {
 
   Now (*const clock_)();
   mutable storage::Mutex mutex_;
-  std::condition_variable_any wake_;
+  storage::CondVar wake_;
   std::optional<TopologyPtr> first_ ABSL_GUARDED_BY(mutex_);  // null once the thread has taken it
   std::vector<Task> tasks_ ABSL_GUARDED_BY(mutex_);
   std::array<size_t, kSources> queued_ ABSL_GUARDED_BY(mutex_) = {};
