@@ -24,7 +24,7 @@ bool LacksShutdown(const Entries& newest_first, const std::string& node_id) {
   for (const EntryPtr& entry : newest_first) {
     if (entry->node().id() != node_id) continue;
     if (entry->kind() == "join") return true;
-    if (static_cast<Section>(entry->section()) == Section::kRestarts) return !entry->text().ends_with(" shut down.");
+    if (static_cast<Section>(entry->section()) == Section::kRestarts) return !entry->clean_shutdown();
   }
   return false;
 }
@@ -112,7 +112,10 @@ void Timeline::OnShutdown(Now now) {
   std::vector<Draft> drafts;
   if (arrival_.has_value()) drafts.push_back(TakeArrival());
   imports_.Tick(*topology_, INT64_MAX, &drafts);
-  if (!cluster_id().empty()) drafts.push_back({AboutMe(Section::kRestarts, "state", "shut down"), now.mono_ms});
+  if (!cluster_id().empty()) {
+    drafts.push_back({AboutMe(Section::kRestarts, "state", "shut down"), now.mono_ms});
+    drafts.back().entry.set_clean_shutdown(true);
+  }
   for (Draft& draft : drafts) Record(std::move(draft), now);
 }
 
