@@ -50,7 +50,7 @@ std::string Frame(FrameType type, std::string_view payload) {
   return frame;
 }
 template <size_t kSize>
-std::string_view Text(const std::array<uint8_t, kSize>& bytes) {
+std::string_view BytesView(const std::array<uint8_t, kSize>& bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
@@ -131,7 +131,7 @@ std::string EncodeHello(const Hello& hello) {
   Put32(at + 4, (hello.has_nonce ? kHasNonce : 0) | (hello.link_class == LinkClass::kPublish ? kForPublishing : 0) |
                     (hello.unsharded ? kUnshardedFlag : 0));
   memcpy(at + 8, hello.node_id.data(), std::min(hello.node_id.size(), kIdBytes));
-  if (hello.has_nonce) payload += Text(hello.nonce);
+  if (hello.has_nonce) payload += BytesView(hello.nonce);
   return Frame(FrameType::kHello, payload);
 }
 
@@ -139,16 +139,16 @@ std::string EncodeChallenge(const Challenge& challenge) {
   std::string payload(4, '\0');
   Put16(reinterpret_cast<uint8_t*>(payload.data()), challenge.version);
   if (challenge.unsharded) payload[2] = kUnshardedFlag;
-  payload += Text(challenge.nonce);
+  payload += BytesView(challenge.nonce);
   return Frame(FrameType::kChallenge, payload);
 }
 
-std::string EncodeProof(const Proof& proof) { return Frame(FrameType::kProof, Text(proof)); }
+std::string EncodeProof(const Proof& proof) { return Frame(FrameType::kProof, BytesView(proof)); }
 
 std::string EncodeAccept(const Acceptance& accept) {
   std::string payload = accept.node_id;
   payload.resize(kIdBytes);
-  payload += Text(accept.proof);
+  payload += BytesView(accept.proof);
   return Frame(FrameType::kAccept, payload);
 }
 

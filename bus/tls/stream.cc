@@ -408,7 +408,7 @@ void StreamImpl::Shutdown() {
 
 // ---- The peer ------------------------------------------------------------------------------------------------------
 
-std::string Text(const ASN1_STRING* text) {
+std::string Asn1Text(const ASN1_STRING* text) {
   return std::string(reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
                      static_cast<size_t>(ASN1_STRING_length(text)));
 }
@@ -428,9 +428,9 @@ std::vector<std::string> AlternativeNames(X509* certificate) {
   for (int i = 0; names != nullptr && i < sk_GENERAL_NAME_num(names); ++i) {
     const GENERAL_NAME* name = sk_GENERAL_NAME_value(names, i);
     if (name->type == GEN_DNS) {
-      out.push_back("DNS:" + Text(name->d.dNSName));
+      out.push_back("DNS:" + Asn1Text(name->d.dNSName));
     } else if (name->type == GEN_URI) {
-      out.push_back("URI:" + Text(name->d.uniformResourceIdentifier));
+      out.push_back("URI:" + Asn1Text(name->d.uniformResourceIdentifier));
     } else if (name->type == GEN_IPADD) {
       char shown[INET6_ADDRSTRLEN];
       const int family = ASN1_STRING_length(name->d.iPAddress) == 4 ? AF_INET : AF_INET6;

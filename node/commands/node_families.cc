@@ -5,7 +5,8 @@
 
 namespace skein::node {
 
-std::vector<std::span<const CommandSpec>> NodeFamilies() {
+// Weak, so that tests can replace it with no_other_families.cc.
+[[gnu::weak]] std::vector<std::span<const CommandSpec>> NodeFamilies() {
   return {ConnectionCommands(),  ServerCommands(),  PersistenceCommands(), PubsubCommands(),
           ReplicationCommands(), ClusterCommands(), ScriptingCommands()};
 }

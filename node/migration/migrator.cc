@@ -32,7 +32,7 @@ bool IsTlsPort(const MigrateTarget& target, const bus::TopologyNode& node) {
 }
 
 // The node of this cluster that has the target's address, or null.
-const bus::TopologyNode* FindMember(const MigrateTarget& target, const bus::Topology* topology) {
+const bus::TopologyNode* FindTargetNode(const MigrateTarget& target, const bus::Topology* topology) {
   if (topology == nullptr) return nullptr;
   for (const bus::TopologyNode& node : topology->nodes) {
     if (target.host != node.ip() && target.host != node.hostname() &&
@@ -66,7 +66,7 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   if (parcel->timeout_ms <= 0) parcel->timeout_ms = kDefaultTimeoutMs;
   parcel->target.host = argv[MigrateWords::kHost];
   parcel->target.port = argv[MigrateWords::kPort];
-  const bus::TopologyNode* const member = FindMember(parcel->target, loop.topology());
+  const bus::TopologyNode* const member = FindTargetNode(parcel->target, loop.topology());
   if (member != nullptr && !words.copy) {
     parcel->count_replicas = [&node, target = member->identity] { return CountReplicas(*node.topology(), *target); };
   }

@@ -34,7 +34,7 @@ std::string ReadToEnd(int fd) {
 }
 
 // The process that was started: ends as the start of `child` goes. Without the handlers and buffers that both have.
-[[noreturn]] void Await(pid_t child, int verdict) {
+[[noreturn]] void AwaitChild(pid_t child, int verdict) {
   const std::string said = ReadToEnd(verdict);
   if (said == kServes) _exit(EXIT_SUCCESS);
   int status = 0;
@@ -73,7 +73,7 @@ absl::StatusOr<Background> Background::Enter(const std::string& folder) {
   }
   if (child != 0) {
     close(ends[1]);
-    Await(child, ends[0]);
+    AwaitChild(child, ends[0]);
   }
   close(ends[0]);
   Background background(ends[1]);

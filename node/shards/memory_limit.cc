@@ -34,7 +34,7 @@ bool MayEvict(ShardHost* host) { return host->memory().may_evict.load(std::memor
 bool IsNear(uint64_t used, uint64_t limit) { return limit != 0 && used > limit - limit / kNear; }
 
 // Identifies the scale of the scores. 0: nothing is evicted.
-uint32_t PolicyOf(const Config& config) {
+uint32_t PolicyCode(const Config& config) {
   const storage::EvictionRule rule = config.eviction_rule();
   if (config.maxmemory == 0 || rule.first == storage::EvictionRule::First::kNone) return 0;
   return static_cast<uint32_t>(rule.first) * 2 + (rule.only_expiring ? 1 : 0);
@@ -113,7 +113,7 @@ uint64_t MemoryLimit::UsedByAll() const {
 bool MemoryLimit::Exhausted() const {
   const Config& config = loop_->config();
   if (config.maxmemory == 0 || UsedByAll() <= config.maxmemory) return false;
-  if (PolicyOf(config) != 0 && std::ranges::any_of(shards_.hosts(), MayEvict)) return false;
+  if (PolicyCode(config) != 0 && std::ranges::any_of(shards_.hosts(), MayEvict)) return false;
   // A refusal needs current figures: a shard may just have evicted its last key.
   return UsedByAll() > config.maxmemory;
 }
@@ -124,7 +124,7 @@ void MemoryLimit::AccountForWrite(ShardHost& host) {
     small_writes_.Charge(allocated - std::min(*before, allocated));  // a new data set starts at 0
   }
   // The write may have added the shard's only evictable key. Other loops must see that before they see its size.
-  if (!MayEvict(&host) && PolicyOf(loop_->config()) != 0) Survey(host);
+  if (!MayEvict(&host) && PolicyCode(loop_->config()) != 0) Survey(host);
   if (HasSpareRoom(host)) return;
   // The next write, to whatever shard, sees what this one has added or deleted.
   Publish(host);
@@ -153,7 +153,7 @@ void MemoryLimit::RunAllowance::Settle() {
 
 uint64_t MemoryLimit::MakeHeadroom(ShardHost& host) {
   // The write that exceeds the limit must be the last one if nothing can be evicted for the next.
-  if (PolicyOf(loop_->config()) == 0 || !MayEvict(&host) || host.state().unpaid != 0) return 0;
+  if (PolicyCode(loop_->config()) == 0 || !MayEvict(&host) || host.state().unpaid != 0) return 0;
   if (AwaitsFreeing(host) || !MakeRoom(host)) return 0;
   for (ShardHost* other : locks_->held()) {
     if (InRound(other)) MakeRoom(*other);
@@ -227,7 +227,7 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   const uint64_t before = state.entry_bytes;
   GrantRoom(host);
   const bool fits = used <= limit || limit == 0;
-  const uint32_t policy = PolicyOf(loop_->config());
+  const uint32_t policy = PolicyCode(loop_->config());
   if (fits || policy == 0) {
     state.unpaid = 0;
     // A round that has begun early must be completed, or the shard that evicts first would evict for all.
@@ -271,7 +271,7 @@ uint64_t MemoryLimit::Lead() const {
 }
 
 void MemoryLimit::EvictAhead() {
-  if (loop_->now_mono_ms() >= ahead_until_ms_ || Lead() == 0 || PolicyOf(loop_->config()) == 0) return;
+  if (loop_->now_mono_ms() >= ahead_until_ms_ || Lead() == 0 || PolicyCode(loop_->config()) == 0) return;
   if (locks_->holds_any() || loop_->paused() || loop_->in_script()) return;
   BeginRound(Lead());
   for (ShardHost* host : home_->hosts()) {
@@ -349,7 +349,7 @@ void MemoryLimit::DivideExcess(uint64_t lead) {
   surveys_.assign(shards_.count(), {});
   for (ShardHost* host : shards_.hosts()) {
     const ShardHost::MemoryUse& use = host->memory();
-    if (use.surveyed_for.load(std::memory_order_acquire) != PolicyOf(loop_->config())) {
+    if (use.surveyed_for.load(std::memory_order_acquire) != PolicyCode(loop_->config())) {
       surveyed = false;
       assign(*host, kOnlySurvey);
     } else if (MayEvict(host)) {
@@ -380,7 +380,7 @@ void MemoryLimit::LeaveRound(ShardHost& host) {
 }
 
 void MemoryLimit::RenewSurvey(ShardHost& host) {
-  if (shards_.short_of_memory() && PolicyOf(loop_->config()) != 0) return Survey(host);
+  if (shards_.short_of_memory() && PolicyCode(loop_->config()) != 0) return Survey(host);
   // The keys may be others by the time that memory is short.
   host.memory().surveyed_for.store(0, std::memory_order_relaxed);
   host.memory().may_evict.store(true, std::memory_order_relaxed);
@@ -405,7 +405,7 @@ void MemoryLimit::PublishSurvey(ShardHost& host, bool may_evict) {
   use.keys.store(survey.keys, std::memory_order_relaxed);
   for (size_t i = 0; i < survey.scores.size(); ++i) use.scores[i].store(survey.scores[i], std::memory_order_relaxed);
   use.may_evict.store(may_evict, std::memory_order_release);
-  use.surveyed_for.store(PolicyOf(loop_->config()), std::memory_order_release);
+  use.surveyed_for.store(PolicyCode(loop_->config()), std::memory_order_release);
 }
 
 storage::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {

@@ -23,9 +23,9 @@ StreamId IdInEffect(std::string_view word) {
 }
 
 // The commands for one effect on a stream that exists. Methods that return bool do so as AddCommands.
-class StreamCommands {
+class StreamTranslator {
  public:
-  StreamCommands(const KeyEffect& effect, ChangeText* out)
+  StreamTranslator(const KeyEffect& effect, ChangeText* out)
       : db_(effect.db), key_(effect.key), words_(effect.words), stream_(*effect.before), out_(out) {}
 
   // XSETID cannot reset the highest deleted ID, nor move the last ID below it.
@@ -161,24 +161,24 @@ bool AddStreamCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* o
     case Verb::kGroupCreate:
       return AddGroupCreate(e, out);
     case Verb::kStreamSetCounters:
-      return StreamCommands(e, out).SetCounters();
+      return StreamTranslator(e, out).SetCounters();
     case Verb::kStreamTrimRuns:
-      return StreamCommands(e, out).TrimRuns(dialect);
+      return StreamTranslator(e, out).TrimRuns(dialect);
     case Verb::kGroupSetPosition:
-      return StreamCommands(e, out).SetPosition();
+      return StreamTranslator(e, out).SetPosition();
     case Verb::kGroupPutConsumer:
-      return StreamCommands(e, out).PutConsumer();
+      return StreamTranslator(e, out).PutConsumer();
     case Verb::kGroupRead:
-      return StreamCommands(e, out).Read();
+      return StreamTranslator(e, out).Read();
     case Verb::kGroupRelease:
-      return StreamCommands(e, out).Release();
+      return StreamTranslator(e, out).Release();
     case Verb::kGroupAcknowledgeOldest:
-      StreamCommands(e, out).AcknowledgeOldest();
+      StreamTranslator(e, out).AcknowledgeOldest();
       return true;
     case Verb::kProducersSet:
-      return StreamCommands(e, out).SetProducers();
+      return StreamTranslator(e, out).SetProducers();
     case Verb::kProducersRecord:
-      return StreamCommands(e, out).RecordMessage();
+      return StreamTranslator(e, out).RecordMessage();
     case Verb::kProducersExpire:  // Redis forgets messages by itself
       return true;
     default:

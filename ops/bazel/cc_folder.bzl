@@ -1,39 +1,10 @@
 """The targets of a folder of C++ sources and its subfolders, found by file name."""
 
 load("@rules_cc//cc:defs.bzl", "cc_binary", "cc_library", "cc_test")
-load("@sys//:detected.bzl", "LIBRARY_COPTS", "PYTHON")
+load("@sys//:detected.bzl", "LIBRARY_COPTS")
+load(":component.bzl", "component_package", "component_part", "if_components")
+load(":joined.bzl", "joined")
 load(":precompiled.bzl", "sanitizer_copts", "sanitizer_deps")
-
-# Fewer than join_sources.py puts into a unit, to leave room for sources that it must keep apart.
-_SOURCES_PER_OUTPUT = 16
-_SPARE_OUTPUTS = 4
-
-def _joined_sources_impl(ctx):
-    sources = ctx.files.srcs
-    count = min(len(sources), len(sources) // _SOURCES_PER_OUTPUT + _SPARE_OUTPUTS)
-    outputs = [ctx.actions.declare_file("%s_%d.cc" % (ctx.label.name, index)) for index in range(count)]
-    ctx.actions.run(
-        executable = PYTHON,
-        arguments = [ctx.actions.args().add(ctx.file._tool).add_all(sources).add_all("--to", outputs)],
-        inputs = sources + [ctx.file._tool],
-        outputs = outputs,
-        mnemonic = "JoinSources",
-    )
-    return [DefaultInfo(files = depset(outputs))]
-
-_joined_sources = rule(
-    implementation = _joined_sources_impl,
-    attrs = {
-        "srcs": attr.label_list(allow_files = [".cc"]),
-        "_tool": attr.label(default = "//ops/bazel:join_sources.py", allow_single_file = True),
-    },
-)
-
-def _joined(name, sources):
-    if len(sources) < 2:
-        return sources
-    _joined_sources(name = name + "_joined", srcs = sources)
-    return [name + "_joined"]
 
 def _filter(included, excluded):
     return ["--gtest_filter=%s-%s" % (":".join(included), ":".join(excluded))]
@@ -52,7 +23,7 @@ def joined_test(name, srcs, deps, slow = [], sanitized = ["*"], copts = [], **ot
     """
     cc_test(
         name = name,
-        srcs = _joined(name, srcs),
+        srcs = joined(name, srcs),
         args = select({
             "//:sanitizer_address": _filter(sanitized, slow),
             "//:sanitizer_thread": _filter(sanitized, slow),
@@ -63,12 +34,28 @@ def joined_test(name, srcs, deps, slow = [], sanitized = ["*"], copts = [], **ot
         **others
     )
 
+def _component_parts(component, library, files, tests, test_options):
+    visibility = [component + ":__pkg__"]
+    threaded = tests if "threads" in test_options.get("tags", []) else []
+    component_part(name = "library_part", srcs = files, library = library, visibility = visibility)
+    component_part(
+        name = "test_part",
+        testonly = True,
+        srcs = select({"//:sanitizer_thread": threaded, "//conditions:default": tests}),
+        data = test_options.get("data", []),
+        library = "testing" if tests else library,
+        slow = test_options.get("slow", []),
+        visibility = visibility,
+    )
+
 def cc_folder(
         name,
         deps = [],
         generated = [],
         exclude = [],
         hot = False,
+        separate = False,
+        separate_tests = False,
         test_support = [],
         test_deps = [],
         **test_options):
@@ -85,6 +72,8 @@ def cc_folder(
       generated: generated files that the library includes.
       exclude: files that belong to other targets.
       hot: tests spend their time in this code, so sanitizer builds optimise it. That doubles its compile time.
+      separate: the library is not compiled with its component (component.bzl). `hot` and `generated` imply it.
+      separate_tests: the tests cannot share a program with those of the component's other folders.
       test_support: further files that only tests use.
       test_deps: of tests, test support, fuzzers and benchmarks.
       **test_options: as for joined_test. Tests tagged "threads" also run under ThreadSanitizer.
@@ -95,10 +84,22 @@ def cc_folder(
     benchmarks = native.glob(["**/*_bench.cc"], exclude = exclude)
     others = exclude + support + tests + fuzzers + benchmarks
     headers = native.glob(["**/*.h"], exclude = others)
+    sources = native.glob(["**/*.cc"], exclude = others)
+    units = joined(name, sources) + generated
+
+    component = component_package()
+    if component:
+        separate = separate or hot or generated
+        _component_parts(component, name, headers + ([] if separate else sources), [] if separate_tests else tests, test_options)
+        if not separate:
+            units = if_components([], units)
+            test_deps = test_deps + [component + ":component"]
+        if not separate_tests:
+            test_options["tags"] = test_options.get("tags", []) + ["in_component"]
 
     cc_library(
         name = name,
-        srcs = _joined(name, native.glob(["**/*.cc"], exclude = others)) + generated,
+        srcs = units,
         hdrs = headers,
         copts = sanitizer_copts(hot) + LIBRARY_COPTS,
         deps = deps + sanitizer_deps(hot),
@@ -106,7 +107,7 @@ def cc_folder(
     cc_library(
         name = "testing",
         testonly = True,
-        srcs = _joined("testing", [file for file in support if file.endswith(".cc")]),
+        srcs = joined("testing", [file for file in support if file.endswith(".cc")]),
         hdrs = [file for file in support if file.endswith(".h")],
         copts = sanitizer_copts(),
         deps = [name, "//tests:sanitized", "@sys//:gmock"] + test_deps + sanitizer_deps(),

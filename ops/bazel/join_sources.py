@@ -1,6 +1,6 @@
 """Concatenates C++ sources into a few translation units (a unity build).
 
-    join_sources.py SOURCE... --to OUTPUT...
+    join_sources.py SOURCE... --limit N [--headers HEADER...] --to OUTPUT...
 
 Most of the time needed to compile a source goes into headers that it shares with its neighbours. Sources that define
 the same file-local name go to different units, so they need no renaming. Outputs that are not needed stay empty.
@@ -10,12 +10,13 @@ import argparse
 import dataclasses
 import pathlib
 import re
-
-SOURCES_PER_UNIT = 28
+import sys
+from collections.abc import Callable
 
 # These patterns rely on the layout that clang-format gives. A definition that they miss can cause a compiler error,
 # which is fixed by renaming it. Aliases are left out, because C++ allows an identical one to be repeated.
 UNNAMED_NAMESPACE = re.compile(r"^namespace \{\n.*?^\}  // namespace$", re.DOTALL | re.MULTILINE)
+NAMESPACE = re.compile(r"^namespace ([\w:]+) \{", re.MULTILINE)
 TYPE = re.compile(r"(?:class|struct|union|enum class|enum) (\w+)")
 FUNCTION_OR_VARIABLE = re.compile(r"(?!using |template |static_assert|namespace )[\w\[].*?[ *&](\w+)(?: =|[(\[{;])")
 
@@ -27,11 +28,28 @@ class Unit:
     text: str = ""
 
 
+def declared_names(text: str) -> set[str]:
+    matches = (TYPE.match(line) or FUNCTION_OR_VARIABLE.match(line) for line in text.splitlines())
+    return {match[1] for match in matches if match}
+
+
 def local_names(text: str) -> set[str]:
     """The names that a source defines in unnamed namespaces."""
-    lines = "\n".join(UNNAMED_NAMESPACE.findall(text)).splitlines()
-    matches = (TYPE.match(line) or FUNCTION_OR_VARIABLE.match(line) for line in lines)
-    return {match[1] for match in matches if match}
+    return declared_names("\n".join(UNNAMED_NAMESPACE.findall(text)))
+
+
+def qualified(find: Callable[[str], set[str]], text: str) -> list[str]:
+    """The names that `find` returns, each with the named namespace that was opened last."""
+    parts = NAMESPACE.split(text)
+    return sorted(namespace + "::" + name for namespace, body in zip(parts[1::2], parts[2::2]) for name in find(body))
+
+
+def conflicts(sources: list[str], headers: list[str]) -> list[str]:
+    """File-local names that a header also declares. In a joined unit, they could capture another source's calls."""
+    texts = {file: pathlib.Path(file).read_text(encoding="utf-8") for file in sources + headers}
+    public = {name: header for header in headers for name in qualified(declared_names, texts[header])}
+    return ["%s: rename the file-local %s, which %s also declares" % (source, name, public[name])
+            for source in sources for name in qualified(local_names, texts[source]) if name in public]
 
 
 def isolate(source: str, text: str) -> str:
@@ -40,7 +58,7 @@ def isolate(source: str, text: str) -> str:
     return UNNAMED_NAMESPACE.sub(lambda body: "namespace %s { %s}" % (name, body[0].removesuffix("// namespace")), text)
 
 
-def join(sources: list[str], limit: int = SOURCES_PER_UNIT, root: pathlib.Path = pathlib.Path()) -> list[Unit]:
+def join(sources: list[str], limit: int, root: pathlib.Path = pathlib.Path()) -> list[Unit]:
     units: list[Unit] = []
     for source in sorted(sources):
         text = (root / source).read_text(encoding="utf-8")
@@ -59,10 +77,14 @@ def join(sources: list[str], limit: int = SOURCES_PER_UNIT, root: pathlib.Path =
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("sources", nargs="+")
+    parser.add_argument("sources", nargs="*")
+    parser.add_argument("--limit", required=True, type=int, help="sources per unit")
+    parser.add_argument("--headers", nargs="*", default=[])
     parser.add_argument("--to", nargs="+", required=True, type=pathlib.Path)
     options = parser.parse_args()
-    units = join(options.sources)
+    if errors := conflicts(options.sources, options.headers):
+        sys.exit("\n".join(errors))
+    units = join(options.sources, options.limit)
     if len(units) > len(options.to):
         parser.error("too many sources define the same file-local names as %s: share or rename those definitions"
                      % units[-1].sources[0])

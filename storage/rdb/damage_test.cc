@@ -9,7 +9,7 @@
 namespace skein::storage {
 namespace {
 
-class Damage : public testing::TestWithParam<const char*> {
+class RdbDamage : public testing::TestWithParam<const char*> {
  protected:
   void SetUp() override {
     file_ = Fixture(GetParam());
@@ -28,7 +28,7 @@ class Damage : public testing::TestWithParam<const char*> {
   Remembered whole_;
 };
 
-TEST_P(Damage, TruncationAtEveryByteIsRefused) {
+TEST_P(RdbDamage, TruncationAtEveryByteIsRefused) {
   for (size_t size = 0; size < file_.size(); ++size) {
     Remembered seen;
     const auto info = ReadBytes(std::string_view(file_).substr(0, size), &seen);
@@ -37,7 +37,7 @@ TEST_P(Damage, TruncationAtEveryByteIsRefused) {
   }
 }
 
-TEST_P(Damage, EveryFlipIsRefusedWithTheChecksum) {
+TEST_P(RdbDamage, EveryFlipIsRefusedWithTheChecksum) {
   for (size_t at = 0; at < file_.size(); ++at) {
     for (const int flip : {0x01, 0x80, 0xff, 0x40, 0x3f}) {
       std::string damaged = file_;
@@ -50,7 +50,7 @@ TEST_P(Damage, EveryFlipIsRefusedWithTheChecksum) {
 }
 
 // Without it the format cannot see a flipped bit of a value; what is delivered is whole all the same.
-TEST_P(Damage, EveryFlipIsDefinedWithoutTheChecksum) {
+TEST_P(RdbDamage, EveryFlipIsDefinedWithoutTheChecksum) {
   for (size_t at = 0; at < file_.size(); ++at) {
     for (int flip = 1; flip < 256; flip <<= 1) {
       std::string damaged = file_;
@@ -68,7 +68,7 @@ TEST_P(Damage, EveryFlipIsDefinedWithoutTheChecksum) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Files, Damage,
+INSTANTIATE_TEST_SUITE_P(Files, RdbDamage,
                          testing::Values("strings-7.0.rdb", "lru-7.0.rdb", "lfu-7.0.rdb", "version-6.rdb",
                                          "version-7.rdb", "version-9.rdb", "version-12.rdb", "version-80.rdb",
                                          "stream-7.0.rdb", "stream-15.rdb", "group-15.rdb", "group-27.rdb"));

@@ -51,7 +51,7 @@ bool ParseConditions(Call& call, Conditions* c) {
 }
 
 // A key without an expiry lives for ever: later than any time.
-bool Allows(const Conditions& c, UnixMillis current, UnixMillis at) {
+bool ConditionsHold(const Conditions& c, UnixMillis current, UnixMillis at) {
   if (c.nx && current != kNoExpiry) return false;
   if (c.xx && current == kNoExpiry) return false;
   if (c.gt && (current == kNoExpiry || at <= current)) return false;
@@ -73,7 +73,7 @@ void Expire(Call& call, bool seconds, bool absolute) {
 
   const Key key = call.key(1);
   const Entry* entry = FindToWrite(call, key);
-  if (entry == nullptr || !Allows(conditions, entry->expire_at(), at)) return call.reply->Integer(0);
+  if (entry == nullptr || !ConditionsHold(conditions, entry->expire_at(), at)) return call.reply->Integer(0);
   if (at <= call.shard->now()) {
     call.shard->Delete(call.caller.db, key, "del", call.config->lazyfree_lazy_expire);
   } else {

@@ -8,7 +8,7 @@ namespace skein::node {
 namespace {
 
 // The timeout in milliseconds; 0: none. False if it is not one: the error has been written.
-bool ParseTimeout(Call& call, std::string_view word, int64_t* timeout) {
+bool ParseWaitTimeout(Call& call, std::string_view word, int64_t* timeout) {
   if (!ParseInt64(word, timeout)) {
     call.reply->Error("ERR timeout is not an integer or out of range");
     return false;
@@ -33,7 +33,7 @@ void RunWait(Call& call) {
   }
   WaitFor what;
   if (!ParseInt64(call.argv[1], &what.replicas)) return call.reply->NotAnInteger();
-  if (!ParseTimeout(call, call.argv[2], &what.timeout_ms)) return;
+  if (!ParseWaitTimeout(call, call.argv[2], &what.timeout_ms)) return;
   call.loop->Wait(call, what);
 }
 
@@ -47,7 +47,7 @@ void RunWaitaof(Call& call) {
   if (!ParseInt64(call.argv[2], &what.replicas) || what.replicas < 0) {
     return call.reply->Error("ERR value is out of range, must be positive");
   }
-  if (!ParseTimeout(call, call.argv[3], &what.timeout_ms)) return;
+  if (!ParseWaitTimeout(call, call.argv[3], &what.timeout_ms)) return;
   if (!call.loop->is_primary()) {
     return call.reply->Error(
         "ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just local "

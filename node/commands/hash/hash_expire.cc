@@ -17,7 +17,7 @@ using storage::UnixMillis;
 enum class Condition { kNone, kNx, kXx, kGt, kLt };
 
 // A field without a time lives for ever: later than any time.
-bool Allows(Condition condition, UnixMillis current, UnixMillis at) {
+bool ConditionHolds(Condition condition, UnixMillis current, UnixMillis at) {
   switch (condition) {
     case Condition::kNone:
       return true;
@@ -92,7 +92,7 @@ void Expire(Call& call, bool seconds, bool absolute) {
     const bool again = changed.Has(field);
     if (!hash || !hash->Find(field, &found) || (again && past)) {
       call.reply->Integer(kNoField);
-    } else if (!Allows(condition, again ? at : found.expire_at, at)) {
+    } else if (!ConditionHolds(condition, again ? at : found.expire_at, at)) {
       call.reply->Integer(kNotAllowed);
     } else {
       changed.Add(field);

@@ -39,7 +39,7 @@ storage::Saver* SaverOf(Call& call) {
   return saver;
 }
 
-std::string TextOf(const absl::Status& status) { return "ERR " + std::string(status.message()); }
+std::string SaveError(const absl::Status& status) { return "ERR " + std::string(status.message()); }
 
 void CancelBgsave(Call& call, storage::Saver* saver) {
   using Cancelled = storage::Saver::Cancelled;
@@ -63,7 +63,7 @@ void Bgsave(Call& call) {
   bool scheduled = false;
   if (call.caller.queued) {  // the snapshots begin when the transaction has released its locks
     const absl::Status status = saver->StartRdb(/*schedule=*/true, &scheduled, {});
-    return status.ok() ? call.reply->Status("Background saving scheduled") : call.reply->Error(TextOf(status));
+    return status.ok() ? call.reply->Status("Background saving scheduled") : call.reply->Error(SaveError(status));
   }
   auto owed = std::make_shared<OwedReply>(call.loop->Defer(call));
   const absl::Status started = saver->StartRdb(
@@ -74,7 +74,7 @@ void Bgsave(Call& call) {
                          : owed->Error("ERR Background saving could not start: " + std::string(status.message()));
            },
        .ended = nullptr});
-  if (!started.ok()) return owed->Error(TextOf(started));
+  if (!started.ok()) return owed->Error(SaveError(started));
   if (scheduled) owed->Status("Background saving scheduled");
 }
 
@@ -84,11 +84,11 @@ void Save(Call& call) {
   if (saver == nullptr) return;
   auto owed = std::make_shared<OwedReply>(call.loop->Defer(call));
   bool scheduled = false;
-  const absl::Status started =
-      saver->StartRdb(/*schedule=*/true, &scheduled, {.begun = nullptr, .ended = [owed](const absl::Status& status) {
-                                                        status.ok() ? owed->Status("OK") : owed->Error(TextOf(status));
-                                                      }});
-  if (!started.ok()) owed->Error(TextOf(started));
+  const absl::Status started = saver->StartRdb(/*schedule=*/true, &scheduled,
+                                               {.begun = nullptr, .ended = [owed](const absl::Status& status) {
+                                                  status.ok() ? owed->Status("OK") : owed->Error(SaveError(status));
+                                                }});
+  if (!started.ok()) owed->Error(SaveError(started));
 }
 
 void Lastsave(Call& call) {
@@ -105,7 +105,7 @@ void Bgrewriteaof(Call& call) {
   bool scheduled = false;
   if (call.caller.queued) {
     const absl::Status status = saver->StartRewrite(&scheduled, {});
-    return status.ok() ? call.reply->Status(kScheduled) : call.reply->Error(TextOf(status));
+    return status.ok() ? call.reply->Status(kScheduled) : call.reply->Error(SaveError(status));
   }
   auto owed = std::make_shared<OwedReply>(call.loop->Defer(call));
   const absl::Status started = saver->StartRewrite(
@@ -116,7 +116,7 @@ void Bgrewriteaof(Call& call) {
                                                    std::string(status.message()));
                        },
                    .ended = nullptr});
-  if (!started.ok()) return owed->Error(TextOf(started));
+  if (!started.ok()) return owed->Error(SaveError(started));
   if (scheduled) owed->Status(kScheduled);
 }
 

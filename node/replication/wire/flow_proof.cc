@@ -12,7 +12,7 @@ namespace skein::node {
 namespace {
 
 // Each word with its length before it, so that no two lists of words have the same digest.
-std::string DigestOf(Args words) {
+std::string ArgumentsDigest(Args words) {
   std::string text;
   for (const std::string_view word : words) text.append(std::to_string(word.size())).append(":").append(word);
   uint8_t digest[32];
@@ -43,7 +43,7 @@ bool FromHex(std::string_view hex, uint8_t* bytes, size_t count) {
 bus::Introduction AboutFlow(Args words, const std::string& dialler_id, const bus::Nonce& dialler_nonce,
                             const bus::Nonce& acceptor_nonce, const std::string& acceptor_id) {
   bus::Introduction about;
-  about.purpose = "replication " + DigestOf(words);
+  about.purpose = "replication " + ArgumentsDigest(words);
   about.min_version = about.max_version = about.version = kOldestFlowVersion;
   about.dialler_nonce = dialler_nonce;
   about.acceptor_nonce = acceptor_nonce;
