@@ -19,7 +19,7 @@ import join_sources  # noqa: E402
 PROGRAM = "clang-tidy-16"
 CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
-FILES_PER_UNIT = 64
+FILES_PER_UNIT = 160
 # The default tier analyzes the files changed since this commit. To shorten it, name a later commit that has passed.
 BASELINE = "52c17f90409315842dfa35f1168eaa2a544c9e20"
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
@@ -53,7 +53,7 @@ def analyze(names: list[str], flags: list[str]) -> dict[str, str]:
         done = subprocess.run([PROGRAM, "--quiet", "--config-file=%s" % SETTINGS,
                                "--checks=-clang-analyzer-*", "--warnings-as-errors=-*",
                                "--header-filter=(^|/)(%s)$" % "|".join(names), unit, "--", *flags,
-                               "-Wreserved-identifier"],
+                               "-Wreserved-identifier", "-Wthread-safety"],
                               cwd=bazel.ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, errors="replace", check=False)
     if done.returncode == 0:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 import terminal
 from test_runner import (affected_stages, checkout, fuzzers, lint, passed_stages, platform_tests, releases, spin_model,
-                         system_tests)
+                         system_tests, unit_tests)
 from toolchain import bazel
 
 DISK_CACHE = pathlib.Path.home() / ".cache" / "skein-bazel"
@@ -33,35 +33,26 @@ def build(_: argparse.Namespace) -> bazel.Counts:
     return bazel.Counts()
 
 
-def sanitized_units(config: str, *arguments: str) -> Callable[[argparse.Namespace], bazel.Counts]:
-    return lambda options: bazel.test(config, *bazel.sanitizer_options(config), *arguments,
-                                      *(["--config=slow", "--config=hot"] if options.full else []), "//...")
-
-
 def folder_stage(title: str, folder: str) -> Stage:
-    def run(options: argparse.Namespace) -> bazel.Counts:
-        markers = "not deploy and not upgrade and not legacy and not legacy_0_2 and not architectures"
-        markers += " and not core" if "core" in options.only else ""
-        return system_tests.run(folder.split("/")[1], [folder], markers)
-
-    return Stage(title, run, "full")
+    return Stage(title, lambda options: system_tests.remainder(folder, options.only), "full")
 
 
 DEFAULT_STAGES = {
     "lint": Stage("linters", lambda options: lint.run(options.full), static=True),
     "scripts": Stage("shellcheck and Python syntax", lambda _: lint.scripts(), static=True),
     "build": Stage("optimised build", build),
+    "unit": Stage("unit tests", lambda options: unit_tests.optimised(options.slow)),
+    "sim": Stage("cluster simulator", lambda options: unit_tests.simulator(options.slow)),
     "core": Stage("core system tests", lambda _: system_tests.core()),
-    "sim": Stage("cluster simulator, optimised", lambda _: bazel.test("sim", "-c", "opt", "//tests/sim:tests")),
-    "asan": Stage("unit tests under ASan and UBSan", sanitized_units("asan")),
-    "corpus": Stage("replay of the fuzz corpora", lambda _: fuzzers.replay()),
+    "quick": Stage("other quick system tests", lambda _: system_tests.quick()),
 }
 STAGES = DEFAULT_STAGES | {
+    "asan": Stage("unit tests under ASan and UBSan", lambda options: unit_tests.sanitized("asan", options.full)),
+    "corpus": Stage("replay of the fuzz corpora", lambda _: fuzzers.replay()),
     "core-asan": Stage("core system tests on the ASan node", lambda _: system_tests.sanitized_core("asan")),
-    "tsan": Stage("threaded unit tests under TSan", sanitized_units("tsan", "--test_tag_filters=threads")),
+    "tsan": Stage("threaded unit tests under TSan", lambda options: unit_tests.sanitized("tsan", options.full)),
     "core-tsan": Stage("core system tests on the TSan node", lambda _: system_tests.sanitized_core("tsan")),
     "fuzz": Stage("live fuzzing", lambda options: fuzzers.fuzz(options.fuzz_seconds)),
-    "unit": Stage("all unit tests, optimised", lambda _: bazel.test("unit", "-c", "opt", "--config=slow", "//...")),
     "model": Stage("Spin model of write-commit quorum", lambda _: spin_model.run(), "all"),
     "e2e": folder_stage("end-to-end tests", "tests/e2e"),
     "apps": folder_stage("applications built on Redis", "tests/apps"),
@@ -121,11 +112,11 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
                         help="the stages of --full that the changes since COMMIT need (default: uncommitted changes)")
     parser.add_argument("--resume", action="store_true", help="skip the stages that have passed on the same files")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
-    parser.add_argument("--optimised", action="store_true", help="add the stage `unit`")
+    parser.add_argument("--optimised", action="store_true", help="add the slow tests of the stages `unit` and `sim`")
     parser.add_argument("--fuzz-seconds", type=int, metavar="N",
                         help="add the stage `fuzz`, with this time for each target (5)")
     options = parser.parse_args(arguments)
-    added = {"unit": options.optimised, "fuzz": options.fuzz_seconds}
+    added = {"unit": options.optimised, "sim": options.optimised, "fuzz": options.fuzz_seconds}
     if options.changed:
         try:
             needed = affected_stages.choose(checkout.changed_files(bazel.ROOT, options.changed), list(STAGES))
@@ -138,6 +129,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     elif not options.only:
         options.only = [name for name in STAGES if options.full or name in DEFAULT_STAGES or added.get(name)]
     options.fuzz_seconds = options.fuzz_seconds or 5
+    options.slow = options.full or options.optimised
     return options
 
 
@@ -155,7 +147,8 @@ def run_stage(name: str, options: argparse.Namespace) -> bazel.Counts:
 def run(options: argparse.Namespace) -> int:
     """Runs the chosen stages, prints the summary, and returns the exit code."""
     tests, checks = bazel.Counts(), bazel.Counts()
-    results = passed_stages.PassedStages(bazel.ROOT, repr((options.full, options.fuzz_seconds, "core" in options.only)))
+    tier = (options.full, options.slow, options.fuzz_seconds, "core" in options.only, "quick" in options.only)
+    results = passed_stages.PassedStages(bazel.ROOT, repr(tier))
     summary = []
     for name in [name for name in ALL_STAGES if name in options.only]:
         start = time.monotonic()

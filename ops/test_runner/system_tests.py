@@ -13,6 +13,9 @@ PROGRAMS = {"SKEIN_NODE": "//node:skein-node", "SKEIN_AOF": "//ops:skein-aof",
             "SKEIN_ADMIN": "//ops/admin:skein-admin",
             "SKEIN_POWER_LOSS": "//tests/crash:power_loss", "SKEIN_FAULTY_DISK": "//tests/crash:libfaulty_disk.so"}
 SANITIZERS = {"asan": "address", "tsan": "thread"}
+# Marker expressions.
+WITH_OWN_STAGE = "deploy or upgrade or legacy or legacy_0_2 or architectures"
+DEFAULT_TIER = {"core": "core", "quick": "not (core or slow or extras or %s)" % WITH_OWN_STAGE}
 # The tests spend most of their time waiting.
 WORKERS = min(2 * len(os.sched_getaffinity(0)), 16)
 
@@ -49,6 +52,16 @@ def marked_files(marker: str) -> list[str]:
 
 def core() -> bazel.Counts:
     return run("core", marked_files("core"), "core")
+
+
+def quick() -> bazel.Counts:
+    return run("quick", FOLDERS, DEFAULT_TIER["quick"])
+
+
+def remainder(folder: str, stages: list[str]) -> bazel.Counts:
+    """The folder's tests, except those that another of `stages` runs."""
+    elsewhere = [WITH_OWN_STAGE, *(DEFAULT_TIER[name] for name in stages if name in DEFAULT_TIER)]
+    return run(folder.split("/")[1], [folder], "not (%s)" % " or ".join(elsewhere))
 
 
 def sanitized_core(config: str) -> bazel.Counts:
