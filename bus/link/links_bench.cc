@@ -10,7 +10,7 @@ namespace {
 void Message(benchmark::State& state, bool secret, bool tls) {
   Loop loop;
   const LinksOptions options = OptionsOf({"", 0, secret, tls});
-  Peer a(&loop, 'a', options), b(&loop, 'b', options);
+  LinkPeer a(&loop, 'a', options), b(&loop, 'b', options);
   uint16_t port = b.Listen();
   b.on_message = [&](LinkId link, const MessagePtr& message) { b.links->Send(link, message); };
   a.links->Dial(1, "127.0.0.1", port);
@@ -33,7 +33,7 @@ BENCHMARK_CAPTURE(Message, both, true, true)->Arg(1)->Arg(32)->MinTime(0.3);
 void Connection(benchmark::State& state, bool secret, bool tls) {
   Loop loop;
   const LinksOptions options = OptionsOf({"", 0, secret, tls});
-  Peer a(&loop, 'a', options), b(&loop, 'b', options);
+  LinkPeer a(&loop, 'a', options), b(&loop, 'b', options);
   uint16_t port = b.Listen();
   for (auto _ : state) {
     a.up.clear();

@@ -108,13 +108,13 @@ class Loop {
 };
 
 // One node's links, and what they told.
-class Peer : public LinkHandler {
+class LinkPeer : public LinkHandler {
  public:
-  Peer(Loop* loop, char id, LinksOptions options = {})
+  LinkPeer(Loop* loop, char id, LinksOptions options = {})
       : loop_(loop), node_id(40, id), links(std::make_unique<Links>(loop->get(), options, this)) {
     links->SetNodeId(node_id);
   }
-  ~Peer() override {
+  ~LinkPeer() override {
     // The test's own variables may be gone already.
     on_message = nullptr;
     on_up = on_down = nullptr;
@@ -129,7 +129,7 @@ class Peer : public LinkHandler {
     return port;
   }
   // Joins the two by a pair of sockets; the id of the dialling side's link.
-  LinkId Join(Peer* other) {
+  LinkId Join(LinkPeer* other) {
     int pair[2];
     CHECK_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair), 0);
     LinkId id = NextId();

@@ -19,7 +19,7 @@ TEST_P(HostileTest, L32_AnUnreadLinkIsClosedAtItsLimitAndCounted) {
   Loop loop;
   LinksOptions options = Options();
   options.buffer_limit = 1 << 20;
-  Peer a(&loop, 'a', options);
+  LinkPeer a(&loop, 'a', options);
   auto listening = std::vector<Fd>();
   uint16_t port = 0;
   listening = *Listen({"127.0.0.1"}, &port);
@@ -73,7 +73,7 @@ struct UnreadLink {
   LinkView View() const { return b.links->View().at(0); }
   void Send() { b.links->Send(View().id, MakePing(1, 20'000)); }
 
-  Peer b;
+  LinkPeer b;
   std::unique_ptr<RawPeer> raw;
 };
 
@@ -130,7 +130,7 @@ TEST_P(HostileTest, L32_WhatIsReceivedAndWhatIsToBeSentCountTogether) {
 // Counted as sent is what has been written, not what was queued.
 TEST_P(HostileTest, L28_WhatIsCountedAsSentIsWhatArrives) {
   Loop loop;
-  Peer a(&loop, 'a', Options());
+  LinkPeer a(&loop, 'a', Options());
   uint16_t port = 0;
   std::vector<Fd> listening = *Listen({"127.0.0.1"}, &port);
   a.links->Dial(1, "127.0.0.1", port);
@@ -169,7 +169,7 @@ TEST_P(HostileTest, L30_AFullSocketDoesNotHoldUpAnother) {
   Loop loop;
   LinksOptions options = Options();
   options.budget = {8, 256 << 10};
-  Peer b(&loop, 'b', options);
+  LinkPeer b(&loop, 'b', options);
   const uint16_t port = b.Listen();
   RawPeer flooder(port), quiet(port);
   flooder.Say(EncodeHello({1, 1, std::string(40, 'c')}));
@@ -223,7 +223,7 @@ std::vector<Attack> Attacks() {
 
 TEST_P(HostileTest, L29_HostilePeersAreClosedCountedAndToldNothing) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   for (const Attack& attack : Attacks()) {
     SCOPED_TRACE(attack.name);
@@ -243,7 +243,7 @@ TEST_P(HostileTest, L29_HostilePeersAreClosedCountedAndToldNothing) {
 
 TEST_P(HostileTest, ATruncatedFrameIsNoMessage) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   {
     RawPeer client(port);
@@ -261,7 +261,7 @@ TEST_P(HostileTest, L43_AThousandSilentConnects) {
   options.max_unproven = 100;
   options.max_unproven_per_address = 60;
   options.hello_timeout_ms = 50;
-  Peer b(&loop, 'b', options);
+  LinkPeer b(&loop, 'b', options);
   uint16_t port = b.Listen();
   std::vector<std::unique_ptr<RawPeer>> clients;
   for (int i = 0; i < 1000; ++i) {
@@ -286,7 +286,7 @@ TEST_P(HostileTest, L43_AThousandSilentConnects) {
   }
   EXPECT_TRUE(b.down.empty());  // the engine has never heard of them
   // And an honest one is served.
-  Peer a(&loop, 'a', Options());
+  LinkPeer a(&loop, 'a', Options());
   a.links->Dial(1, "127.0.0.1", port);
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 1; }));
 }
@@ -295,7 +295,7 @@ TEST_P(HostileTest, TheCeilingOfUnprovenOnesHoldsOverAll) {
   Loop loop;
   LinksOptions options = Options();
   options.max_unproven = 3;
-  Peer b(&loop, 'b', options);
+  LinkPeer b(&loop, 'b', options);
   uint16_t port = b.Listen();
   std::vector<std::unique_ptr<RawPeer>> clients;
   for (int i = 0; i < 5; ++i) clients.push_back(std::make_unique<RawPeer>(port));
@@ -308,7 +308,7 @@ TEST_P(HostileTest, ADialThatIsNotAnsweredEndsAtItsDeadline) {
   Loop loop;
   LinksOptions options = Options();
   options.connect_timeout_ms = 30;
-  Peer a(&loop, 'a', options);
+  LinkPeer a(&loop, 'a', options);
   uint16_t port = 0;
   auto silent = Listen({"127.0.0.1"}, &port);
   a.links->Dial(1, "127.0.0.1", port);
@@ -323,7 +323,7 @@ TEST_P(HostileTest, OnLoopbackOnlyOthersAreRefusedAndCounted) {
   Loop loop;
   LinksOptions options = Options();
   options.loopback_only = true;
-  Peer b(&loop, 'b', options);
+  LinkPeer b(&loop, 'b', options);
   int pair[2];
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair), 0);
   Fd stranger(pair[0]);
@@ -336,7 +336,7 @@ TEST_P(HostileTest, OnLoopbackOnlyOthersAreRefusedAndCounted) {
 
 TEST_P(HostileTest, AShortageOfDescriptorsPausesAcceptingUntilTheNextTick) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   RawPeer client(b.Listen());
   rlimit before{};
   ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &before), 0);

@@ -22,9 +22,9 @@ INSTANTIATE_TEST_SUITE_P(, SecretsTest, ::testing::ValuesIn(kPlainModes),
 // Three steps, the cluster talking all the time: add the new one last, make it the first, take the old one away.
 TEST_P(SecretsTest, SecretsRotateInThreeStepsWithoutLosingALink) {
   Loop loop;
-  std::vector<std::unique_ptr<Peer>> nodes;
+  std::vector<std::unique_ptr<LinkPeer>> nodes;
   for (char id : {'a', 'b', 'd'}) {
-    nodes.push_back(std::make_unique<Peer>(&loop, id, Options(50)));
+    nodes.push_back(std::make_unique<LinkPeer>(&loop, id, Options(50)));
   }
   std::vector<uint16_t> ports;
   ports.reserve(nodes.size());
@@ -91,11 +91,11 @@ TEST_P(SecretsTest, SecretsRotateInThreeStepsWithoutLosingALink) {
 
 TEST_P(SecretsTest, AWithdrawnSecretThatComesBackClosesNothing) {
   Loop loop;
-  Peer a(&loop, 'a', Options(200)), b(&loop, 'b', Options(200));
+  LinkPeer a(&loop, 'a', Options(200)), b(&loop, 'b', Options(200));
   LinkId link = a.Join(&b);
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 1; }));
-  for (Peer* peer : {&a, &b}) peer->links->SetSecrets(MakeSecrets({kOtherSecret}));
-  for (Peer* peer : {&a, &b}) peer->links->SetSecrets(MakeSecrets({kOtherSecret, kTestSecret}));
+  for (LinkPeer* peer : {&a, &b}) peer->links->SetSecrets(MakeSecrets({kOtherSecret}));
+  for (LinkPeer* peer : {&a, &b}) peer->links->SetSecrets(MakeSecrets({kOtherSecret, kTestSecret}));
   const int64_t end = MonotonicMs() + 250;
   loop.Until([&] {
     a.links->Tick();

@@ -38,7 +38,7 @@ TEST(LinkOptions, AnIdleLinkIsProbedWithinAFirewallTimeoutOfThirtySeconds) {
 
 TEST_P(LinksTest, L28_L33_DialMeetTalkAndEnd) {
   Loop loop;
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   b.on_message = [&](LinkId link, const MessagePtr& message) { b.links->Send(link, message); };
   uint64_t next = 0;
@@ -88,7 +88,7 @@ TEST_P(LinksTest, AFailedDialIsToldOnce) {
   Loop loop;
   LinksOptions options = Options();
   options.loopback_only = true;
-  Peer a(&loop, 'a', options);
+  LinkPeer a(&loop, 'a', options);
   uint16_t port = 0;
   { auto nobody = Listen({"127.0.0.1"}, &port); }
   a.links->Dial(1, "127.0.0.1", port);
@@ -104,7 +104,7 @@ TEST_P(LinksTest, AFailedDialIsToldOnce) {
 
 TEST_P(LinksTest, ANodeThatReachesItselfCloses) {
   Loop loop;
-  Peer a(&loop, 'a', Options());
+  LinkPeer a(&loop, 'a', Options());
   uint16_t port = a.Listen();
   // Names in cluster-seeds lead to the node itself as well: nothing that a person should hear of.
   for (size_t times = 1; times <= 5; ++times) {
@@ -117,7 +117,7 @@ TEST_P(LinksTest, ANodeThatReachesItselfCloses) {
   EXPECT_TRUE(a.up.empty());
   EXPECT_TRUE(a.remarks.empty()) << a.remarks[0];
   // Another node with this one's id: its folder was copied.
-  Peer twin(&loop, 'a', Options());
+  LinkPeer twin(&loop, 'a', Options());
   for (size_t times = 1; times <= 5; ++times) {
     twin.links->Dial(twin.NextId(), "127.0.0.1", port);
     ASSERT_TRUE(loop.Until([&] { return twin.down.size() == times; }));
@@ -128,7 +128,7 @@ TEST_P(LinksTest, ANodeThatReachesItselfCloses) {
 
 TEST_P(LinksTest, AMessageThatIsTooLongClosesTheLinkThatWouldSendIt) {
   Loop loop;
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
   LinkId link = a.Join(&b);
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 1; }));
   a.links->Send(link, MakePing(1, 300 << 10));
@@ -140,7 +140,7 @@ TEST_P(LinksTest, AMessageThatIsTooLongClosesTheLinkThatWouldSendIt) {
 TEST_P(LinksTest, L30_AFloodFromOnePeerDoesNotHoldUpAnother) {
   Loop loop;
   LinksOptions options = Options();
-  Peer hub(&loop, 'b', options), flooder(&loop, 'f', Options()), quiet(&loop, 'a', Options());
+  LinkPeer hub(&loop, 'b', options), flooder(&loop, 'f', Options()), quiet(&loop, 'a', Options());
   LinkId flood = flooder.Join(&hub), calm = quiet.Join(&hub);
   ASSERT_TRUE(loop.Until([&] { return flooder.up.size() == 1 && quiet.up.size() == 1; }));
   const uint64_t flood_size = GetParam().tls || GetParam().secret ? 20'000 : 50'000;
@@ -166,14 +166,14 @@ TEST_P(LinksTest, L25_L26_ClosesAtRandomInstants) {
   Loop loop;
   LinksOptions options = Options();
   options.budget = {4, 2048};  // many jobs
-  Peer a(&loop, 'a', options), b(&loop, 'b', options);
+  LinkPeer a(&loop, 'a', options), b(&loop, 'b', options);
   std::mt19937 random(7);
   size_t joined = 0;
   // The rule asks for 100,000: SKEIN_CLOSES=100000, under AddressSanitizer.
   const char* closes = getenv("SKEIN_CLOSES");
   const size_t total = closes != nullptr ? static_cast<size_t>(atoll(closes)) : GetParam().tls ? 60 : 500;
   std::vector<LinkId> mine;
-  auto mischief = [&](Peer* peer, LinkId link) {
+  auto mischief = [&](LinkPeer* peer, LinkId link) {
     switch (random() % 8) {
       case 0:
         peer->links->Close(link, "random");
@@ -220,7 +220,7 @@ TEST_P(LinksTest, L25_L26_ClosesAtRandomInstants) {
 // What one job has read is not delivered past the close that one of its messages brings about.
 TEST_P(LinksTest, L25_AClosedLinkDeliversNothingMore) {
   Loop loop;
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
   size_t after = 0, most = 0;
   std::vector<LinkId> closed;
   b.on_message = [&](LinkId link, const MessagePtr& message) {
@@ -248,7 +248,7 @@ TEST_P(LinksTest, L26_NothingThatCameMeanwhileIsForgotten) {
   LinksOptions options = Options();
   options.budget = {2, 600};     // nearly every job leaves something
   constexpr size_t kLinks = 40;  // more than have their turn at once, so that some are borrowed when it comes
-  Peer a(&loop, 'a', options), b(&loop, 'b', options);
+  LinkPeer a(&loop, 'a', options), b(&loop, 'b', options);
   std::vector<LinkId> ids;
   for (size_t i = 0; i < kLinks; ++i) {
     int pair[2];
@@ -274,7 +274,7 @@ TEST_P(LinksTest, L26_NothingThatCameMeanwhileIsForgotten) {
 
 TEST_P(LinksTest, L41_LateEventsForAFinishedLinkCreateNothing) {
   Loop loop;
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
   LinkId link = a.Join(&b);
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 1; }));
   a.links->Close(link, "test");
@@ -293,7 +293,7 @@ TEST_P(LinksTest, L39_L43_TheInboundCeilingHoldsAndIsGivenBack) {
   Loop loop;
   LinksOptions options = Options();
   options.max_inbound = 5;
-  Peer b(&loop, 'b', options), a(&loop, 'a', Options());
+  LinkPeer b(&loop, 'b', options), a(&loop, 'a', Options());
   uint16_t port = b.Listen();
   std::vector<LinkId> ids;
   for (int i = 0; i < 8; ++i) {
@@ -318,7 +318,7 @@ TEST_P(LinksTest, L43_TheOutboundCeilingHoldsAndIsGivenBack) {
   Loop loop;
   LinksOptions options = Options();
   options.max_outbound = 3;
-  Peer b(&loop, 'b', Options()), a(&loop, 'a', options);
+  LinkPeer b(&loop, 'b', Options()), a(&loop, 'a', options);
   const uint16_t port = b.Listen();
   for (int i = 0; i < 5; ++i) a.links->Dial(a.NextId(), "127.0.0.1", port);
   ASSERT_TRUE(loop.Until([&] { return a.up.size() + a.down.size() == 5; }));
@@ -334,7 +334,7 @@ TEST_P(LinksTest, L43_TheOutboundCeilingHoldsAndIsGivenBack) {
 
 TEST_P(LinksTest, L22_L36_WorkersComeAndGoWhileMessagesFlow) {
   Loop loop;
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
   std::vector<LinkId> ids;
   for (int i = 0; i < 8; ++i) ids.push_back(a.Join(&b));
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 8; }));
@@ -362,7 +362,7 @@ TEST_P(LinksTest, L23_L33_AQueueOfTwoJobsHoldsNobodyUp) {
   Loop loop;
   LinksOptions options = Options();
   options.max_jobs = 2;
-  Peer a(&loop, 'a', options), b(&loop, 'b', options);
+  LinkPeer a(&loop, 'a', options), b(&loop, 'b', options);
   std::vector<LinkId> ids;
   for (int i = 0; i < 16; ++i) ids.push_back(a.Join(&b));
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 16; }));
@@ -391,7 +391,7 @@ TEST_P(LinksTest, L23_L33_AQueueOfTwoJobsHoldsNobodyUp) {
 
 TEST_P(LinksTest, L44_ManyLinksComeAndGoAndLeaveNothing) {
   Loop loop;
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
   size_t first = 0;
   const int rounds = GetParam().tls ? 120 : 1000;
   for (int round = 0; round < rounds; ++round) {

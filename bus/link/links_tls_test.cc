@@ -35,7 +35,7 @@ INSTANTIATE_TEST_SUITE_P(, TlsTest, ::testing::ValuesIn(kTlsModes), [](const aut
 
 TEST_P(TlsTest, L34_L35_L37_HandshakesAreCountedOnceWhereTheyAreDone) {
   Loop loop;
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   const LinkCounters& at_b = b.links->counters();
   // A baseline of its own, after some churn.
@@ -66,10 +66,10 @@ TEST_P(TlsTest, WorkersComeForAStormAndGoAfterIt) {
   Loop loop;
   LinksOptions options = Options();
   options.connect_timeout_ms = options.hello_timeout_ms = 60'000;  // all are to come up, on a busy machine too
-  Peer a(&loop, 'a', options);
+  LinkPeer a(&loop, 'a', options);
   options.workers = kAutoWorkers;
   options.worker_patience_ms = 300;
-  Peer b(&loop, 'b', options);
+  LinkPeer b(&loop, 'b', options);
   const uint16_t port = b.Listen();
   const LinkCounters& at_b = b.links->counters();
   EXPECT_EQ(b.links->workers(), 0u);
@@ -110,7 +110,7 @@ TEST_P(TlsTest, WorkersComeForAStormAndGoAfterIt) {
 TEST_P(TlsTest, OnlyCertificatesOfTheAuthorityOpenALink) {
   Loop loop;
   Site site, other;
-  Peer b(&loop, 'b', Options(site.Issue({"b"})));
+  LinkPeer b(&loop, 'b', Options(site.Issue({"b"})));
   uint16_t port = b.Listen();
   TlsOptions no_certificate;
   no_certificate.ca_cert_file = site.folder.Write("ca", site.authority.cert());
@@ -129,7 +129,7 @@ TEST_P(TlsTest, OnlyCertificatesOfTheAuthorityOpenALink) {
   uint64_t refused = 0;
   for (const Case& one : cases) {
     SCOPED_TRACE(one.name);
-    Peer peer(&loop, id++, Options(one.context));
+    LinkPeer peer(&loop, id++, Options(one.context));
     peer.links->Dial(1, "127.0.0.1", port);
     ASSERT_TRUE(loop.Until([&] { return peer.up.size() + peer.down.size() == 1; }));
     EXPECT_EQ(peer.up.size() == 1, one.good);
@@ -146,7 +146,7 @@ TEST_P(TlsTest, PlainAndTlsPeersAreToldApartCountedAndClosed) {
   Loop loop;
   LinksOptions plain = Options();
   plain.tls = nullptr;
-  Peer with(&loop, 'a', Options()), without(&loop, 'b', plain);
+  LinkPeer with(&loop, 'a', Options()), without(&loop, 'b', plain);
   uint16_t tls_port = with.Listen(), plain_port = without.Listen();
   without.links->Dial(1, "127.0.0.1", tls_port);
   with.links->Dial(1, "127.0.0.1", plain_port);
@@ -166,10 +166,10 @@ TEST_P(TlsTest, PlainAndTlsPeersAreToldApartCountedAndClosed) {
 TEST_P(TlsTest, ANodeIdStaysWithTheNamesOfItsCertificate) {
   Loop loop;
   Site site;
-  Peer b(&loop, 'b', Options(site.Issue({"b", "DNS:b.example"})));
+  LinkPeer b(&loop, 'b', Options(site.Issue({"b", "DNS:b.example"})));
   uint16_t port = b.Listen();
   const auto dial = [&](char id, const TestSubject& subject) {
-    Peer peer(&loop, id, Options(site.Issue(subject)));
+    LinkPeer peer(&loop, id, Options(site.Issue(subject)));
     const size_t before = b.links->counters().of(CloseReason::kCertificateMismatch);
     peer.links->Dial(1, "127.0.0.1", port);
     // The dialler may be up for a moment, until it hears that it has been refused.
@@ -199,8 +199,8 @@ TEST_P(TlsTest, ANodeIdStaysWithTheNamesOfItsCertificate) {
   ASSERT_TRUE(left());
   EXPECT_EQ(b.links->pairings(), 3u);
   // The dialling side holds to it, too.
-  Peer a(&loop, 'a', Options(site.Issue({"a"})));
-  Peer impostor(&loop, 'b', Options(site.Issue({"node-2", "DNS:two.example"})));
+  LinkPeer a(&loop, 'a', Options(site.Issue({"a"})));
+  LinkPeer impostor(&loop, 'b', Options(site.Issue({"node-2", "DNS:two.example"})));
   uint16_t false_port = impostor.Listen();
   a.links->Dial(1, "127.0.0.1", port);
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 1; }));
@@ -214,9 +214,9 @@ TEST_P(TlsTest, NewCertificatesReachEveryLinkInBoundedTime) {
   Site site;
   LinksOptions options = Options(site.Issue({"b"}));
   options.renew_within_ms = 3000;  // longer than a handshake on a busy machine
-  Peer b(&loop, 'b', options);
+  LinkPeer b(&loop, 'b', options);
   options.tls = site.Issue({"a"});
-  Peer a(&loop, 'a', options);
+  LinkPeer a(&loop, 'a', options);
   uint16_t port = b.Listen();
   std::vector<LinkId> up;
   a.on_down = [&](LinkId) { a.links->Dial(a.NextId(), "127.0.0.1", port); };
@@ -241,7 +241,7 @@ TEST_P(TlsTest, NewCertificatesReachEveryLinkInBoundedTime) {
 
 TEST_P(TlsTest, LargeMessagesBothWaysAtOnce) {
   Loop loop;
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
   LinkId link = a.Join(&b);
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 1; }));
   // More than the sockets hold: writing waits for reading on both sides, records end in the middle of messages.
@@ -262,7 +262,7 @@ TEST_P(TlsTest, L43_HalfOpenHandshakesEndAtTheirDeadline) {
   LinksOptions options = Options();
   options.hello_timeout_ms = 60;
   options.max_unproven_per_address = 30;
-  Peer b(&loop, 'b', options);
+  LinkPeer b(&loop, 'b', options);
   uint16_t port = b.Listen();
   std::vector<std::unique_ptr<RawPeer>> clients;
   for (int i = 0; i < 40; ++i) {

@@ -107,12 +107,12 @@ class Trap {
 
 TEST_P(TrustTest, WhoProvesTheSecretIsServedAndNobodyElse) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   LinksOptions none;
   none.workers = GetParam().workers;
-  Peer good(&loop, 'a', Options()), wrong(&loop, 'd', Options({kOtherSecret})), bare(&loop, 'e', none);
-  for (Peer* peer : {&good, &wrong, &bare}) peer->links->Dial(1, "127.0.0.1", port);
+  LinkPeer good(&loop, 'a', Options()), wrong(&loop, 'd', Options({kOtherSecret})), bare(&loop, 'e', none);
+  for (LinkPeer* peer : {&good, &wrong, &bare}) peer->links->Dial(1, "127.0.0.1", port);
   ASSERT_TRUE(loop.Until([&] { return good.up.size() == 1 && wrong.down.size() == 1 && bare.down.size() == 1; }));
   EXPECT_EQ(b.closed(CloseReason::kBadProof), 1u);
   EXPECT_EQ(b.closed(CloseReason::kPeerHasNoSecret), 1u);
@@ -131,7 +131,7 @@ TEST_P(TrustTest, WhoProvesTheSecretIsServedAndNobodyElse) {
 
 TEST_P(TrustTest, L42_AnUnprovenPeerIsToldNothing) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   {
     Scripted bare(&loop, port);
@@ -160,7 +160,7 @@ TEST_P(TrustTest, L42_AnUnprovenPeerIsToldNothing) {
 
 TEST_P(TrustTest, ARecordedSessionIsWorthNothing) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   SecretsPtr secrets = MakeSecrets({kTestSecret});
   Scripted first(&loop, port);
@@ -187,7 +187,7 @@ TEST_P(TrustTest, ARecordedSessionIsWorthNothing) {
 
 TEST_P(TrustTest, FramesThatAreChangedRepeatedSwappedOrDroppedCloseTheLink) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   SecretsPtr secrets = MakeSecrets({kTestSecret});
   uint64_t bad = 0, received = 0;
@@ -250,7 +250,7 @@ TEST_P(TrustTest, FramesThatAreChangedRepeatedSwappedOrDroppedCloseTheLink) {
 
 TEST_P(TrustTest, AnImpostorThatIsDialledLearnsNothingItCouldUse) {
   Loop loop;
-  Peer a(&loop, 'a', Options());
+  LinkPeer a(&loop, 'a', Options());
   uint16_t own = a.Listen();
   Trap trap;
   SecretsPtr wrong = MakeSecrets({kOtherSecret});
@@ -337,7 +337,7 @@ TEST_P(TrustTest, AWrongSecretIsSaidOnceAndInWords) {
   Loop loop;
   LinksOptions other = Options();
   other.secrets = MakeSecrets({kOtherSecret});
-  Peer a(&loop, 'a', Options()), b(&loop, 'b', other);
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', other);
   const uint16_t port = b.Listen();
   for (size_t times = 1; times <= 8; ++times) {
     a.links->Dial(a.NextId(), "127.0.0.1", port);
@@ -347,9 +347,9 @@ TEST_P(TrustTest, AWrongSecretIsSaidOnceAndInWords) {
   EXPECT_NE(b.remarks[0].find("does not know this node's cluster-secret"), std::string::npos) << b.remarks[0];
   ASSERT_EQ(a.remarks.size(), 1u);
   EXPECT_NE(a.remarks[0].find("compare cluster-secret"), std::string::npos) << a.remarks[0];
-  Peer c(&loop, 'c', Options());
+  LinkPeer c(&loop, 'c', Options());
   {
-    Peer stops(&loop, 'd', Options());
+    LinkPeer stops(&loop, 'd', Options());
     const uint16_t there = stops.Listen();
     c.links->Dial(c.NextId(), "127.0.0.1", there);
     ASSERT_TRUE(loop.Until([&] { return stops.links->inbound() == 1 || !c.up.empty(); }));
@@ -360,7 +360,7 @@ TEST_P(TrustTest, AWrongSecretIsSaidOnceAndInWords) {
 
 TEST_P(TrustTest, WhatIsSaidInTheHandshakeCannotBeChanged) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   SecretsPtr secrets = MakeSecrets({kTestSecret});
   // Each field that a man in the middle could change, as seen by the side that then checks.
@@ -395,7 +395,7 @@ TEST_P(TrustTest, L43_LimitsOfTheUnprovenHoldUntilTheProof) {
   options.max_unproven = 6;
   options.max_unproven_per_address = 4;
   options.hello_timeout_ms = 150;
-  Peer b(&loop, 'b', options);
+  LinkPeer b(&loop, 'b', options);
   uint16_t port = b.Listen();
   std::vector<std::unique_ptr<Scripted>> half;
   for (int i = 0; i < 4; ++i) {
@@ -422,7 +422,7 @@ TEST_P(TrustTest, L43_LimitsOfTheUnprovenHoldUntilTheProof) {
 
 TEST_P(TrustTest, AHandshakeThatASecretChangeOvertakesDoesNotCount) {
   Loop loop;
-  Peer b(&loop, 'b', Options());
+  LinkPeer b(&loop, 'b', Options());
   uint16_t port = b.Listen();
   Scripted peer(&loop, port);
   peer.Introduce();
@@ -435,7 +435,7 @@ TEST_P(TrustTest, AHandshakeThatASecretChangeOvertakesDoesNotCount) {
   LinksOptions none;
   none.workers = GetParam().workers;
   none.renew_within_ms = 20;
-  Peer c(&loop, 'c', none), d(&loop, 'd', none);
+  LinkPeer c(&loop, 'c', none), d(&loop, 'd', none);
   c.Join(&d);
   ASSERT_TRUE(loop.Until([&] { return c.up.size() == 1; }));
   d.links->SetSecrets(MakeSecrets({kTestSecret}));

@@ -14,7 +14,7 @@
 namespace skein::bus::timeline {
 namespace {
 
-constexpr size_t kMaxFileBytes = 2 * kSections * kSectionEntries * kMaxEntryBytes;
+constexpr size_t kMaxTimelineFileBytes = 2 * kSections * kSectionEntries * kMaxEntryBytes;
 
 std::string FileHeader(std::string_view payload) {
   return fmt::format("SKEIN-TIMELINE-1 {:08x}\n", Crc32c(payload.data(), payload.size()));
@@ -46,7 +46,7 @@ std::string EncodeFile(const std::string& cluster_id, const Entries& entries) {
 absl::StatusOr<proto::TimelineFile> DecodeFile(std::string_view bytes) {
   const std::string_view payload = bytes.substr(bytes.find('\n') + 1);
   proto::TimelineFile file;
-  if (bytes.size() > kMaxFileBytes || !bytes.starts_with(FileHeader(payload)) ||
+  if (bytes.size() > kMaxTimelineFileBytes || !bytes.starts_with(FileHeader(payload)) ||
       !file.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {
     return absl::DataLossError("it is damaged, or has an unknown format");
   }
@@ -59,7 +59,7 @@ absl::StatusOr<proto::TimelineFile> LoadFile(const std::string& path) {
   if (file.get() < 0) return LastError();
   std::string bytes;
   char buffer[16384];
-  while (bytes.size() <= kMaxFileBytes) {
+  while (bytes.size() <= kMaxTimelineFileBytes) {
     const ssize_t size = read(file.get(), buffer, sizeof buffer);
     if (size == 0) break;
     if (size < 0 && errno != EINTR) return LastError();

@@ -15,7 +15,7 @@
 namespace skein::bus {
 namespace {
 
-struct BioFree {
+struct BioDeleter {
   void operator()(BIO* bio) const { BIO_free(bio); }
 };
 struct CertificateFree {
@@ -23,7 +23,7 @@ struct CertificateFree {
 };
 
 std::string Date(const ASN1_TIME* time) {
-  const std::unique_ptr<BIO, BioFree> text(BIO_new(BIO_s_mem()));
+  const std::unique_ptr<BIO, BioDeleter> text(BIO_new(BIO_s_mem()));
   char* data = nullptr;
   if (text == nullptr || ASN1_TIME_print(text.get(), time) != 1) return "an unreadable date";
   const long size = BIO_get_mem_data(text.get(), &data);
@@ -44,7 +44,7 @@ std::string Complaint(const X509* certificate) {
 // A file of a node begins with its certificate, and others of the chain follow; of authorities any will do.
 void Look(const char* directive, const std::string& file, bool any, std::vector<std::string>* out) {
   if (file.empty()) return;
-  const std::unique_ptr<BIO, BioFree> bio(BIO_new_file(file.c_str(), "r"));
+  const std::unique_ptr<BIO, BioDeleter> bio(BIO_new_file(file.c_str(), "r"));
   std::string complaint;
   while (bio != nullptr) {
     const std::unique_ptr<X509, CertificateFree> one(PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr));

@@ -338,7 +338,7 @@ void Histograms(const InfoFields& info, MetricFamilies* out) {
             waits, waits.Number("usec") / 1e6, {}, out);
 }
 
-void Latencies(const InfoFields& info, MetricFamilies* out) {
+void CommandLatencies(const InfoFields& info, MetricFamilies* out) {
   constexpr std::string_view kName = "redis_latency_percentiles_usec", kLatency = "latency_percentiles_usec_";
   constexpr std::string_view kHelp = "How long a command takes, in microseconds.";
   for (const auto& [field, value] : info.all()) {
@@ -382,7 +382,7 @@ std::string MetricsOf(std::string_view info_text, std::string_view cluster_info)
   Replicas(info, &out);
   Databases(info, &out);
   Commands(info, &out);
-  Latencies(info, &out);
+  CommandLatencies(info, &out);
   Histograms(info, &out);
   AddClusterMetrics(InfoFields(cluster_info), &out);
   return out.Text();

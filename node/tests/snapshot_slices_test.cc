@@ -46,9 +46,7 @@ class SnapshotSlicesTest : public testing::TestWithParam<Shape> {
     running_.resize(GetParam().shards);
     for (uint32_t shard = 0; shard < GetParam().shards; ++shard) {
       Running& r = running_[shard];
-      r.budget = std::make_shared<storage::SnapshotBudget>(limit, [this] {
-        node_.node().loops().NotifyProgress();
-      });
+      r.budget = std::make_shared<storage::SnapshotBudget>(limit, [this] { node_.node().loops().NotifyProgress(); });
       OnShard(shard, [&r](storage::Shard& s) { EXPECT_TRUE(s.snapshots().Begin({r.budget, r.sink}).ok()); });
     }
   }
@@ -75,7 +73,7 @@ class SnapshotSlicesTest : public testing::TestWithParam<Shape> {
   }
   // The snapshots together are what the node held at first.
   void Check() {
-    storage::Contents got;
+    storage::ShardContents got;
     for (Running& r : running_) {
       ASSERT_EQ(r.sink->ends(), 1);
       ASSERT_TRUE(r.sink->end().ok());
@@ -94,7 +92,7 @@ class SnapshotSlicesTest : public testing::TestWithParam<Shape> {
   }
 
   TestNode node_{{.loops = GetParam().loops, .shards = GetParam().shards, .logs = GetParam().logs, .configure = {}}};
-  storage::Contents want_;
+  storage::ShardContents want_;
   std::vector<Running> running_;
 };
 

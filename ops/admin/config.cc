@@ -5,6 +5,7 @@
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
+#include "ops/admin/data/command_table.h"
 #include "ops/admin/node_set.h"
 #include "ops/admin/redaction.h"
 

@@ -1,7 +1,6 @@
 #include "ops/admin/node_set.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cstdio>
 #include <optional>
 #include <set>
@@ -10,6 +9,7 @@
 #include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/command_table.h"
 #include "ops/admin/replica_login.h"
 
 namespace skein::admin {
@@ -269,11 +269,6 @@ void NodeSet::WarnOfReplicaLockout(const Settings& assumed, Output& output) {
                     "masteruser and masterauth, on every node",
                     fmt::join(nodes, ", "), obstacle));
   }
-}
-
-std::string Lowercase(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
 }
 
 std::string ActionOf(const Arguments& arguments) {

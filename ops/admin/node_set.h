@@ -66,7 +66,6 @@ inline bool SelectsNodes(const Arguments& arguments) { return arguments.Has("--o
 absl::StatusOr<std::vector<std::string>> ActionOperands(const Arguments& arguments);
 // The second operand in lower case, or "diff".
 std::string ActionOf(const Arguments& arguments);
-std::string Lowercase(std::string text);
 
 // For --save: Aborted if the node has no configuration file.
 absl::Status CheckHasConfigFile(Connection& connection);

@@ -23,8 +23,8 @@ _FOLDERS = {
 }
 
 # Larger units save little more time, and the compiler needs more memory.
-_SOURCES_PER_UNIT = 80
-_TESTS_PER_UNIT = 64
+_SOURCES_PER_UNIT = 90
+_TESTS_PER_UNIT = 110
 
 _PartInfo = provider(fields = {"slow": "patterns of the test cases that run only with --config=slow"})
 

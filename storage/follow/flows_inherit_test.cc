@@ -23,7 +23,7 @@ DataSetOptions Inherited(FileSystem* fs) {
 struct Pair {
   Pair() : primary(Primary(&primary_disk, kTheirs)) {
     for (int i = 0; i < 60; ++i) primary.Set(0, Name(i), "new");
-    for (uint32_t i = 0; i < kTheirs; ++i) bases.push_back(*Snapshot(primary, i));
+    for (uint32_t i = 0; i < kTheirs; ++i) bases.push_back(*SnapshotBytes(primary, i));
     wanted = primary.Read();
     ServedData own(Primary(&disk, kOwn));
     for (int i = 0; i < 20; ++i) own.Set(0, Name(i), "old");

@@ -13,7 +13,7 @@ namespace {
 struct Pair {
   Pair() : primary(Primary(&primary_disk)) {
     for (int i = 0; i < 40; ++i) primary.Set(0, Name(i), "new");
-    base = *Snapshot(primary);
+    base = *SnapshotBytes(primary);
     {
       ServedData replica(Replica(&disk));
       replica.Run(0, [](Shard& shard) { shard.log()->BeginReign(1, 1); });

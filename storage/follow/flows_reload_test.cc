@@ -33,10 +33,10 @@ TEST(Reload, ABaseThatIsNotWholeIsRefusedInWords) {
   ServedData a(Primary(&disk_a)), b(Replica(&disk_b)), two(Primary(&disk_c, 2));
   for (int i = 0; i < 100; ++i) a.Set(0, Name(i), "1");
   for (int i = 0; i < 100; ++i) two.Set(0, Name(i), "1");
-  const std::string base = *Snapshot(a);
+  const std::string base = *SnapshotBytes(a);
   std::string flipped = base;
   flipped[base.size() / 2] ^= 1;
-  const std::string other = *Snapshot(two, 1);
+  const std::string other = *SnapshotBytes(two, 1);
   const std::vector<std::string> bad = {"", base.substr(0, base.size() - 1), base + "x", flipped, other, "REDIS9999"};
   for (const std::string& bytes : bad) {
     Reload reload(b);
@@ -51,7 +51,7 @@ TEST(Reload, ABaseThatIsNotWholeIsRefusedInWords) {
     });
     EXPECT_TRUE(loading);
     EXPECT_FALSE(logged);
-    EXPECT_FALSE(Snapshot(b).ok()) << "it is not whole";
+    EXPECT_FALSE(SnapshotBytes(b).ok()) << "it is not whole";
     EXPECT_FALSE(b.Rewrite().ok());
   }
   // And the next one is as good as the first.

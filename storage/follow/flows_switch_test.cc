@@ -57,7 +57,7 @@ TEST_P(FlowSwitch, NothingIsSwitchedOffWhileAShardIsBeingReplaced) {
   Fill(b, "old");
   b.AwaitDurable();
   const Contents old = b.Read();
-  const std::string base = *Snapshot(a, last_);
+  const std::string base = *SnapshotBytes(a, last_);
   {
     Reload reload(b, last_);
     reload.Feed(base.substr(0, base.size() / 2));
@@ -82,7 +82,7 @@ TEST_P(FlowSwitch, NothingIsSwitchedOnWhileAShardIsBeingReplaced) {
   ServedData a(Primary(&theirs_, shards_)), b(options);
   Fill(a, "new");
   for (uint32_t i = 0; i < shards_; ++i) ASSERT_TRUE(FullSync(a, b, i).ok());
-  const std::string base = *Snapshot(a, last_);
+  const std::string base = *SnapshotBytes(a, last_);
   {
     Reload reload(b, last_);
     reload.Feed(base);

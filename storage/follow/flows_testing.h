@@ -124,7 +124,7 @@ struct Reload {
   std::string fed;
 };
 
-inline absl::StatusOr<std::string> Snapshot(ServedData& data, uint32_t shard = 0, Lsn* at = nullptr) {
+inline absl::StatusOr<std::string> SnapshotBytes(ServedData& data, uint32_t shard = 0, Lsn* at = nullptr) {
   auto begun = std::make_shared<std::promise<absl::StatusOr<Lsn>>>();
   std::unique_ptr<SnapshotStream> stream = data.data().flows()->StreamSnapshot(
       shard, [begun](Shard&, absl::StatusOr<Lsn> lsn) { begun->set_value(std::move(lsn)); });
@@ -141,7 +141,7 @@ inline absl::StatusOr<std::string> Snapshot(ServedData& data, uint32_t shard = 0
 }
 
 inline absl::StatusOr<Lsn> FullSync(ServedData& primary, ServedData& replica, uint32_t shard = 0) {
-  const absl::StatusOr<std::string> base = Snapshot(primary, shard);
+  const absl::StatusOr<std::string> base = SnapshotBytes(primary, shard);
   if (!base.ok()) return base.status();
   Reload reload(replica, shard);
   for (size_t at = 0; at < base->size(); at += 777) reload.Feed(base->substr(at, 777));

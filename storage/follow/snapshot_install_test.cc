@@ -20,7 +20,7 @@ class SnapshotInstallTest : public testing::TestWithParam<bool> {
       primary.Set(0, Name(i), "new");
       own.Set(0, Name(i + 10), "old");
     }
-    for (uint32_t i = 0; i < kCount; ++i) bases_.push_back(*Snapshot(primary, i));
+    for (uint32_t i = 0; i < kCount; ++i) bases_.push_back(*SnapshotBytes(primary, i));
     new_ = primary.Read();
     old_ = own.Read();
     EXPECT_TRUE(own.Close().ok());

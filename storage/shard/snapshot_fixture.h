@@ -17,7 +17,7 @@ inline constexpr UnixMillis kNow = 1'700'000'000'000;
 inline constexpr uint64_t kPlenty = 64u << 20;
 
 // All in one slot, so in one table that is large.
-inline std::string Name(int i) { return "{t}" + std::to_string(i); }
+inline std::string TaggedKey(int i) { return "{t}" + std::to_string(i); }
 
 class SnapshotTest : public testing::Test {
  protected:
@@ -27,7 +27,7 @@ class SnapshotTest : public testing::Test {
     shard_.End();
   }
   void Fill(uint32_t db, int keys) {
-    for (int i = 0; i < keys; ++i) Set(db, Name(i), "value " + std::to_string(i));
+    for (int i = 0; i < keys; ++i) Set(db, TaggedKey(i), "value " + std::to_string(i));
   }
   absl::StatusOr<SnapshotStart> Begin(uint64_t limit = kPlenty) {
     sink_ = std::make_shared<HoldingSink>();
@@ -60,7 +60,7 @@ class SnapshotTest : public testing::Test {
   std::shared_ptr<HoldingSink> sink_;
   std::shared_ptr<SnapshotBudget> budget_;
   int rooms_ = 0;
-  Contents want_;
+  ShardContents want_;
 };
 
 }  // namespace skein::storage

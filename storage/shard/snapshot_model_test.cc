@@ -119,7 +119,7 @@ class Run {
   const uint64_t limit_;
   std::shared_ptr<Sink> sink_;
   std::shared_ptr<SnapshotBudget> budget_;
-  Contents want_;
+  ShardContents want_;
   uint32_t pace_ = 1;
   Counts counts_;
 };

@@ -24,7 +24,7 @@ TEST_F(SnapshotTest, SlicesStopAtTheLimitAndWritesAtTwice) {
   // Writes go on up to twice that.
   for (int i = 0; shard_.MayWrite().ok(); ++i) {
     ASSERT_LT(i, 20'000);
-    Set(0, Name(i), "new");
+    Set(0, TaggedKey(i), "new");
   }
   EXPECT_EQ(shard_.MayWrite(), absl::UnavailableError("room"));
   EXPECT_LE(budget_->bytes(), (400u << 10) + 2 * (64u << 10));
@@ -39,27 +39,27 @@ TEST_F(SnapshotTest, SlicesStopAtTheLimitAndWritesAtTwice) {
 }
 
 TEST_F(SnapshotTest, AReadOfAnExpiredKeySavesNothingWhenThereIsNoRoom) {
-  for (int i = 0; i < 20'000; ++i) Set(0, Name(i), std::string(60, 'v'), kNow + 10);
+  for (int i = 0; i < 20'000; ++i) Set(0, TaggedKey(i), std::string(60, 'v'), kNow + 10);
   ASSERT_TRUE(Begin(200u << 10).ok());
   while (shard_.snapshots().Step(100) == SnapshotStep::kMore) {
   }
-  for (int i = 0; shard_.MayWrite().ok(); ++i) Set(0, Name(i), "new");
+  for (int i = 0; shard_.MayWrite().ok(); ++i) Set(0, TaggedKey(i), "new");
   const uint64_t bytes = budget_->bytes(), saved = shard_.snapshots().saved_keys(), keys = shard_.KeyCount(0);
   shard_.Begin(kNow + 20, /*admitted=*/false);
-  for (int i = 10'000; i < 20'000; ++i) EXPECT_EQ(shard_.Find(0, Key(Name(i))), nullptr);
+  for (int i = 10'000; i < 20'000; ++i) EXPECT_EQ(shard_.Find(0, Key(TaggedKey(i))), nullptr);
   EXPECT_EQ(shard_.End(), 0u) << "nothing was deleted";
   EXPECT_EQ(shard_.KeyCount(0), keys);
   EXPECT_EQ(budget_->bytes(), bytes);
   EXPECT_EQ(shard_.snapshots().saved_keys(), saved);
   // Whoever writes has been let in, and must not find what the key held.
   shard_.Begin(kNow + 20);
-  EXPECT_EQ(shard_.Find(0, Key(Name(19'999))), nullptr);
+  EXPECT_EQ(shard_.Find(0, Key(TaggedKey(19'999))), nullptr);
   EXPECT_NE(shard_.End(), 0u);
   EXPECT_EQ(shard_.KeyCount(0), keys - 1);
   // With room again a read deletes.
   sink_->ReadAll();
   shard_.Begin(kNow + 20, /*admitted=*/false);
-  EXPECT_EQ(shard_.Find(0, Key(Name(19'998))), nullptr);
+  EXPECT_EQ(shard_.Find(0, Key(TaggedKey(19'998))), nullptr);
   EXPECT_NE(shard_.End(), 0u);
   Finish();
 }
@@ -125,12 +125,13 @@ TEST(Snapshot, AFailedLogIsToldBeforeTheLackOfRoom) {
   FailedLog log;
   Shard shard({0, 1, 1}, &log);
   shard.Begin(kNow);
-  for (int i = 0; i < 1000; ++i) SetString(shard.context(), 0, Key(Name(i)), std::string(500, 'x'), kNoExpiry, "set");
+  for (int i = 0; i < 1000; ++i)
+    SetString(shard.context(), 0, Key(TaggedKey(i)), std::string(500, 'x'), kNoExpiry, "set");
   shard.End();
   const auto sink = std::make_shared<HoldingSink>();
   ASSERT_TRUE(shard.snapshots().Begin({std::make_shared<SnapshotBudget>(1, nullptr), sink}).ok());
   shard.Begin(kNow);
-  for (int i = 0; i < 1000; ++i) shard.Delete(0, Key(Name(i)), "del", true);
+  for (int i = 0; i < 1000; ++i) shard.Delete(0, Key(TaggedKey(i)), "del", true);
   shard.End();
   ASSERT_GT(sink->waiting(), 2u);
   EXPECT_EQ(shard.MayWrite().message(), "MISCONF full");

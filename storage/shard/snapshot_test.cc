@@ -55,8 +55,8 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
   };
   for (int i = 0; i < kKeys; i += 7) {
     shard_.Begin(kNow);
-    const Key key(Name(i));
-    const std::string text = Name(i);
+    const Key key(TaggedKey(i));
+    const std::string text = TaggedKey(i);
     switch (i % 9) {
       case 0:
         SetString(shard_.context(), 0, Key(text), "new", kNoExpiry, "set");
@@ -79,11 +79,11 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
         most(1);
         break;
       case 5:
-        RenameKey(shard_.context(), 0, Key(text), Key(Name(i + kKeys)));
+        RenameKey(shard_.context(), 0, Key(text), Key(TaggedKey(i + kKeys)));
         most(2);
         break;
       case 6:
-        CopyKey(shard_.context(), 0, Key(text), 1, Key(Name(i + kKeys)));
+        CopyKey(shard_.context(), 0, Key(text), 1, Key(TaggedKey(i + kKeys)));
         most(2);
         break;
       case 7:
@@ -91,7 +91,7 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
         most(2);
         break;
       default:
-        SetString(shard_.context(), 0, Key(Name(i + kKeys)), "more", kNoExpiry, "set");
+        SetString(shard_.context(), 0, Key(TaggedKey(i + kKeys)), "more", kNoExpiry, "set");
         most(1);
     }
     shard_.End();
@@ -99,7 +99,7 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
   EXPECT_GT(saved, 0u);
   // A read saves nothing, even if it updates access data.
   shard_.Begin(kNow + 60'000);
-  for (int i = 0; i < kKeys; ++i) shard_.Find(0, Key(Name(i)));
+  for (int i = 0; i < kKeys; ++i) shard_.Find(0, Key(TaggedKey(i)));
   shard_.End();
   // (Keys that had expired meanwhile have been deleted.)
   EXPECT_LT(shard_.snapshots().saved_keys(), static_cast<uint64_t>(kKeys));
@@ -116,8 +116,8 @@ TEST_F(SnapshotTest, AnEffectSavesNoMoreThanTheBucketsItTouches) {
 
 TEST_F(SnapshotTest, MemoryFallsWhileWhatWasFlushedIsSaved) {
   Fill(0, 20'000);
-  Set(0, Name(7), std::string(1u << 20, 'L'));
-  Set(0, Name(8), "x", kNow + 1000);
+  Set(0, TaggedKey(7), std::string(1u << 20, 'L'));
+  Set(0, TaggedKey(8), "x", kNow + 1000);
   const uint64_t before = shard_.used_bytes();
   ASSERT_TRUE(Begin().ok());
   ASSERT_EQ(shard_.snapshots().Step(2000), SnapshotStep::kMore);
@@ -197,13 +197,13 @@ TEST_F(SnapshotTest, LongStringsAreSharedUntilTheyChange) {
 
 TEST_F(SnapshotTest, AStringIsFreedByWhoeverDropsItLast) {
   const std::string value(1u << 20, 'v');
-  for (int i = 0; i < 20; ++i) Set(0, Name(i), value);
+  for (int i = 0; i < 20; ++i) Set(0, TaggedKey(i), value);
   const uint64_t used = shard_.used_bytes();
   ASSERT_TRUE(Begin().ok());
   ASSERT_EQ(shard_.snapshots().Step(1000), SnapshotStep::kDone);
   EXPECT_EQ(shard_.used_bytes(), used) << "sharing costs nothing";
   shard_.Begin(kNow);
-  for (int i = 0; i < 20; i += 2) shard_.Delete(0, Key(Name(i)), "del", true);
+  for (int i = 0; i < 20; i += 2) shard_.Delete(0, Key(TaggedKey(i)), "del", true);
   shard_.End();
   while (shard_.Housekeep()) {
   }
@@ -212,7 +212,7 @@ TEST_F(SnapshotTest, AStringIsFreedByWhoeverDropsItLast) {
   Check();  // drops the chunks: sanitizers would tell of a leak or of a second free
   shard_.Begin(kNow);
   IntText scratch;
-  for (int i = 1; i < 20; i += 2) EXPECT_EQ(shard_.Find(0, Key(Name(i)))->string(&scratch), value);
+  for (int i = 1; i < 20; i += 2) EXPECT_EQ(shard_.Find(0, Key(TaggedKey(i)))->string(&scratch), value);
   shard_.End();
 }
 
@@ -228,7 +228,7 @@ TEST_F(SnapshotTest, VersionsThatComeRoundAreNotTakenForSaved) {
     for (int i = 0; i < rounds; ++i) {
       ASSERT_TRUE(shard_.snapshots().Begin({budget_, sink}).ok());
       if (i % 1000 == 0) {
-        Set(0, Name(i % kKeys), "touched " + std::to_string(i));
+        Set(0, TaggedKey(i % kKeys), "touched " + std::to_string(i));
         shard_.snapshots().Step(20);
       }
       shard_.snapshots().Cancel();
@@ -269,7 +269,8 @@ TEST_F(SnapshotTest, L12_ACancelledOneLeavesTheShardAsItWas) {
 TEST_F(SnapshotTest, TheShardMayGoWhileOneRuns) {
   auto shard = std::make_unique<Shard>(ShardOptions{0, 1, 4}, nullptr);
   shard->Begin(kNow);
-  for (int i = 0; i < 1000; ++i) SetString(shard->context(), 0, Key(Name(i)), std::string(5000, 'x'), kNoExpiry, "set");
+  for (int i = 0; i < 1000; ++i)
+    SetString(shard->context(), 0, Key(TaggedKey(i)), std::string(5000, 'x'), kNoExpiry, "set");
   shard->End();
   const auto sink = std::make_shared<HoldingSink>();
   const auto budget = std::make_shared<SnapshotBudget>(kPlenty, nullptr);
@@ -304,7 +305,7 @@ TEST(Snapshot, TheSinkMayBeginTheNextOneAtTheEnd) {
   };
   Shard shard({0, 1, 1}, nullptr);
   shard.Begin(kNow);
-  for (int i = 0; i < 100; ++i) SetString(shard.context(), 0, Key(Name(i)), "x", kNoExpiry, "set");
+  for (int i = 0; i < 100; ++i) SetString(shard.context(), 0, Key(TaggedKey(i)), "x", kNoExpiry, "set");
   shard.End();
   const auto first = std::make_shared<Chain>(&shard), second = std::make_shared<Chain>(&shard);
   first->next = second;
@@ -319,7 +320,8 @@ TEST(Snapshot, TheSinkMayBeginTheNextOneAtTheEnd) {
 TEST(SnapshotChunk, MayBeReadTwice) {
   Shard shard({0, 1, 1}, nullptr);
   shard.Begin(kNow);
-  for (int i = 0; i < 50; ++i) SetString(shard.context(), 0, Key(Name(i)), std::to_string(i * 1000), kNow + i, "set");
+  for (int i = 0; i < 50; ++i)
+    SetString(shard.context(), 0, Key(TaggedKey(i)), std::to_string(i * 1000), kNow + i, "set");
   shard.End();
   class Twice final : public SnapshotSink {
    public:
@@ -348,13 +350,13 @@ TEST(SnapshotChunk, MayBeReadTwice) {
 TEST(Changes, CountEffectsAndEachKeyThatIsFlushed) {
   Shard shard({0, 1, 4}, nullptr);
   shard.Begin(kNow);
-  for (int i = 0; i < 10; ++i) SetString(shard.context(), 0, Key(Name(i)), "x", kNow + 1000, "set");
+  for (int i = 0; i < 10; ++i) SetString(shard.context(), 0, Key(TaggedKey(i)), "x", kNow + 1000, "set");
   EXPECT_EQ(shard.effect_log().changes(), 10u);
   shard.Delete(0, "absent", "del", false);
-  shard.Find(0, Key(Name(1)));
+  shard.Find(0, Key(TaggedKey(1)));
   EXPECT_EQ(shard.effect_log().changes(), 10u);
-  shard.Delete(0, Key(Name(0)), "del", false);
-  RenameKey(shard.context(), 0, Key(Name(1)), Key(Name(20)));
+  shard.Delete(0, Key(TaggedKey(0)), "del", false);
+  RenameKey(shard.context(), 0, Key(TaggedKey(1)), Key(TaggedKey(20)));
   EXPECT_EQ(shard.effect_log().changes(), 12u);
   const uint64_t before = shard.effect_log().changes();
   shard.FlushAll(false);

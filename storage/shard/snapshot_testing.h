@@ -19,10 +19,10 @@
 namespace skein::storage {
 
 // Value and expiry of each key of each database.
-using Contents = std::map<std::pair<uint32_t, std::string>, std::pair<std::string, UnixMillis>>;
+using ShardContents = std::map<std::pair<uint32_t, std::string>, std::pair<std::string, UnixMillis>>;
 
-inline Contents ContentsOf(const Shard& shard) {
-  Contents contents;
+inline ShardContents ContentsOf(const Shard& shard) {
+  ShardContents contents;
   for (auto& [where, held] : PictureOf(shard)) contents[where] = {held.value, held.expire_at};
   return contents;
 }
@@ -45,13 +45,13 @@ class Collected {
     }
     miscounted_ += keys != chunk->keys();
   }
-  const Contents& contents() const { return contents_; }
+  const ShardContents& contents() const { return contents_; }
   // Keys that came twice, and chunks that held another number of keys than they said.
   uint64_t repeated() const { return repeated_; }
   uint64_t miscounted() const { return miscounted_; }
 
  private:
-  Contents contents_;
+  ShardContents contents_;
   uint64_t repeated_ = 0, miscounted_ = 0, chunks_ = 0;
 };
 

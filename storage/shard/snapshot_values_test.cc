@@ -22,7 +22,7 @@ TEST(SnapshotValues, AreThoseOfItsBeginningWhateverChanges) {
     FakeLog log;
     Shard shard({0, 1, 2}, &log);
     ShardModel model(0, 1);
-    Contents want;
+    ShardContents want;
     std::shared_ptr<ThreadSink> sink;
     std::shared_ptr<SnapshotBudget> budget;
     for (int i = 0; i < kEffects || shard.snapshots().running(); ++i) {

@@ -229,7 +229,7 @@ TEST_F(ConsumerGroups, ASnapshotHoldsTheStateOfItsBeginning) {
   AddEntries(3000);
   h_.Run("XGROUP CREATE s g 0");
   h_.Run("XREADGROUP GROUP g a COUNT 2000 STREAMS s >");
-  const storage::Contents before = storage::ContentsOf(h_.shard(0));
+  const storage::ShardContents before = storage::ContentsOf(h_.shard(0));
   const auto sink = std::make_shared<storage::ThreadSink>();
   ASSERT_TRUE(h_.shard(0).snapshots().Begin({std::make_shared<storage::SnapshotBudget>(1u << 24, nullptr), sink}).ok());
   for (const char* change : {"XACK s g 5", "XAUTOCLAIM s g b 0 900", "XREADGROUP GROUP g c STREAMS s >",
