@@ -15,6 +15,11 @@
 #include "glog/logging.h"
 
 namespace skein::bus {
+
+struct FreeMac {
+  void operator()(EVP_MAC_CTX* context) const { EVP_MAC_CTX_free(context); }
+};
+
 namespace {
 
 constexpr char kLabel[] = "skein trust 1";
@@ -31,9 +36,6 @@ EVP_KDF* Hkdf() {
   return kdf;
 }
 
-struct FreeMac {
-  void operator()(EVP_MAC_CTX* context) const { EVP_MAC_CTX_free(context); }
-};
 struct FreeKdf {
   void operator()(EVP_KDF_CTX* context) const { EVP_KDF_CTX_free(context); }
 };

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
