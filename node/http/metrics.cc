@@ -24,7 +24,7 @@ struct Row {
   std::string_view help;
 };
 
-constexpr Row kRows[] = {
+constexpr Row kMetricRows[] = {
     {"uptime_in_seconds", "redis_uptime_in_seconds", Kind::kGauge, "Seconds since the node started."},
     {"process_id", "redis_process_id", Kind::kGauge, "Process id."},
     {"connected_clients", "redis_connected_clients", Kind::kGauge, "Client connections."},
@@ -365,7 +365,7 @@ std::string MetricsOf(std::string_view info_text, std::string_view cluster_info)
   const InfoFields info(info_text);
   MetricFamilies out;
   Instance(info, &out);
-  for (const Row& row : kRows) {
+  for (const Row& row : kMetricRows) {
     if (const std::optional<double> value = InfoPairs::ToNumber(info[row.field])) {
       out.Add(row.name, row.kind, row.help, *value);
     }

@@ -59,7 +59,7 @@ ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, const UserP
   if (!user->allows_all()) user_ = user;
 }
 
-void ScriptRun::Execute(Words command, ReplyWriter* reply) {
+void ScriptRun::Execute(Words command, ReplyWriter* reply) noexcept {
   CommandInfo* const info = env_.meter->commands().Find(command);
   const CommandSpec* const spec = info == nullptr ? nullptr : info->stats.spec;
   inner_.argv = command;

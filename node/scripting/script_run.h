@@ -35,11 +35,12 @@ class ScriptRun final : public ScriptHost {
   ScriptRun(const ScriptEnvironment* env, const Call& call, const UserPtr& user, Args keys, uint8_t flags,
             bool may_restart);
 
-  void Execute(Words command, ReplyWriter* reply) override;
+  // A failed allocation ends the process, as it does outside a script. Lua would catch it in the middle of a change.
+  void Execute(Words command, ReplyWriter* reply) noexcept override;
   AclAnswer CheckAcl(Words command) const override {
     return CheckScriptCommand(env_.meter->commands(), user_.get(), command, db());
   }
-  void OnProgress() override { long_.Look(ReadCycles()); }
+  void OnProgress() noexcept override { long_.Look(ReadCycles()); }
 
   // For the debugger: commands run on this copy instead of the data.
   void set_scratch(storage::Shard* shard) { scratch_ = shard; }

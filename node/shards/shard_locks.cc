@@ -20,7 +20,7 @@ constexpr double kAskNanos = 15'000;
 // Added for each command of a batch. Waiting for the end of the holder's batch is cheaper than moving the shard between
 // two caches for every command, and a batch that is put aside has to be prepared again.
 constexpr double kNanosPerCommand = 3000;
-constexpr uint64_t kRetryMs = 1;
+constexpr uint64_t kLockRetryMs = 1;
 constexpr std::chrono::microseconds kLockSleep(20);
 // One hold in so many is timed. A prime, so that it does not keep step with a workload.
 constexpr uint64_t kTimedHolds = 31;
@@ -178,13 +178,13 @@ void ShardLocks::NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard
   for (ShardHost* host : hosts) locks.push_back(&host->lock());
   if (const LoopSet wake = waits_.OnFailure(locks, ReadClockNanos(CLOCK_MONOTONIC), after_script))
     loop_->NotifyProgressLater(wake);
-  if (!retry_.active() && waits_.NeedsPolling()) retry_.Start(kRetryMs);
+  if (!retry_.active() && waits_.NeedsPolling()) retry_.Start(kLockRetryMs);
 }
 
 void ShardLocks::EndRound() {
   loop_->NotifyProgressLater(waits_.EndRound(ReadClockNanos(CLOCK_MONOTONIC)));
   loop_->FlushWakes();
-  if (!retry_.active() && waits_.NeedsPolling()) retry_.Start(kRetryMs);
+  if (!retry_.active() && waits_.NeedsPolling()) retry_.Start(kLockRetryMs);
 }
 
 // ---- Scripts

@@ -26,6 +26,10 @@ _FOLDERS = {
 _SOURCES_PER_UNIT = 90
 _TESTS_PER_UNIT = 110
 
+# Code for unwinding takes long to optimise. A folder that throws or catches is `separate`, and lets no exception from
+# other folders reach its handlers.
+_NO_EXCEPTIONS = select({"//ops/bazel:optimised": ["-fno-exceptions"], "//conditions:default": []})
+
 _PartInfo = provider(fields = {"slow": "patterns of the test cases that run only with --config=slow"})
 
 def component_package():
@@ -89,7 +93,7 @@ def cc_component(deps = [], shard_count = 8):
     cc_library(
         name = "component",
         srcs = if_components(joined("component", libraries, _SOURCES_PER_UNIT), []),
-        copts = sanitizer_copts() + LIBRARY_COPTS,
+        copts = sanitizer_copts() + LIBRARY_COPTS + _NO_EXCEPTIONS,
         visibility = ["//visibility:public"],
         deps = if_components(libraries + deps, []) + sanitizer_deps(),
         # Bazel does not know which libraries refer to this one, so it cannot order them for GNU linkers.

@@ -12,6 +12,9 @@ _ABSL_MODULES = [
 # Where GCC on x86-64 knows that a copy has at most a few KiB, it uses string instructions, which are slower than memcpy.
 _CALL_MEMCPY = "-mstringop-strategy=libcall"
 
+# GCC collects its garbage less often, which is faster. The large units need this much memory anyway.
+_LARGER_HEAP = "--param=ggc-min-heapsize=524288"
+
 _REMEDY = "Run `ops/install up`, or see docs/platforms.md."
 
 def _program(ctx, variable, name):
@@ -39,7 +42,7 @@ def _system_libraries_impl(ctx):
     ctx.symlink(ctx.attr._build_file, "BUILD.bazel")
     detected = {
         "ABSL_LINKOPTS": _linkopts(ctx, _ABSL_MODULES),
-        "LIBRARY_COPTS": _if_supported(ctx, _CALL_MEMCPY),
+        "LIBRARY_COPTS": _if_supported(ctx, _CALL_MEMCPY) + _if_supported(ctx, _LARGER_HEAP),
         "PROTOBUF_LINKOPTS": _linkopts(ctx, ["protobuf"]),
         "PROTOC": _program(ctx, "SKEIN_PROTOC", "protoc"),
         "PYTHON": _program(ctx, "SKEIN_PYTHON", "python3"),

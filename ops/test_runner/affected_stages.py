@@ -27,7 +27,7 @@ RULES = [
     ("ops/aof_tool/*", _NATIVE + " e2e crash"),
     ("bus/* proto/*", _NODE + " sim fuzz model chaos upgrade legacy legacy-0.2"),
     ("node/config/* node/http/* node/service/* node/balance/*", _NODE + " fuzz deploy"),
-    ("node/commands/* node/scripting/* node/resp/* node/acl/* node/pubsub/* node/stats/*", _NODE + " fuzz apps"),
+    ("node/commands/* node/scripting/* node/acl/* node/pubsub/* node/stats/*", _NODE + " fuzz apps"),
     ("node/replication/*", _NODE + " sim fuzz apps crash chaos upgrade legacy legacy-0.2"),
     ("node/* storage/*", _NODE + " fuzz apps crash chaos upgrade legacy legacy-0.2"),
 ]

@@ -6,6 +6,7 @@
 #define SKEIN_STORAGE_BASE_KILL_POINT_H_
 
 #include <atomic>
+#include <cstdlib>
 #include <functional>
 #include <span>
 #include <string_view>
@@ -185,7 +186,7 @@ class KillPointName {
     for (const std::string_view known : kKillPoints) {
       if (known == name_) return;
     }
-    throw "there is no such kill point";  // reached in a constant expression: does not compile
+    std::abort();  // there is no such kill point, so the call does not compile
   }
   constexpr std::string_view name() const { return name_; }
 

@@ -5,6 +5,7 @@
 #ifndef SKEIN_STORAGE_BASE_RUNBOOK_H_
 #define SKEIN_STORAGE_BASE_RUNBOOK_H_
 
+#include <cstdlib>
 #include <string>
 #include <string_view>
 
@@ -37,7 +38,7 @@ class Runbook {
     for (const std::string_view known : kRunbooks) {
       if (known == name_) return;
     }
-    throw "there is no such page";  // reached in a constant expression: does not compile
+    std::abort();  // there is no such page, so the call does not compile
   }
   std::string_view name() const { return name_; }
 

@@ -8,6 +8,7 @@
 
 #include "bus/runtime/bus.h"
 #include "fmt/format.h"
+#include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/cluster/cluster_view.h"

@@ -12,6 +12,7 @@
 
 #include "bus/diagnosis/causes.h"
 #include "bus/diagnosis/diagnosis.h"
+#include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/util/words.h"

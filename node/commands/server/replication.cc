@@ -78,7 +78,7 @@ void Role(Call& call) {
 constexpr uint32_t kChange = kFlagAdmin | kFlagNoscript | kFlagStale | kFlagNoAsyncLoading;
 constexpr uint32_t kSync = kFlagAdmin | kFlagNoscript | kFlagNoAsyncLoading | kFlagNoMulti;
 
-constexpr CommandSpec kRows[] = {
+constexpr CommandSpec kReplicationRows[] = {
     OnSession("changefeed", -3, kSync, 0, Sync),
     OnSession("failover", -1, kFlagAdmin | kFlagNoscript | kFlagStale, 0, Failover),
     OnSession("logsync", -2, kFlagAdmin | kFlagNoscript | kFlagLoading | kFlagStale | kFlagNoMulti, 0, Logsync),
@@ -92,6 +92,6 @@ constexpr CommandSpec kRows[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> ReplicationCommands() { return kRows; }
+std::span<const CommandSpec> ReplicationCommands() { return kReplicationRows; }
 
 }  // namespace skein::node

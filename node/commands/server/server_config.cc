@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/acl/access_control.h"
+#include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
 #include "node/commands/help.h"
