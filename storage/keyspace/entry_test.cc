@@ -19,7 +19,7 @@ using Owned = std::unique_ptr<Entry, FreeEntry>;
 Owned Make(std::string_view key, std::string_view value, UnixMillis at = kNoExpiry) {
   return Owned(EntryOps::NewString(key, StringValue::Of(value), at, 0x123456));
 }
-std::string ValueOf(const Entry& entry) {
+std::string StoredText(const Entry& entry) {
   IntText scratch;
   return std::string(entry.string(&scratch));
 }
@@ -33,7 +33,7 @@ TEST(Entry, HoldsKeysAndValuesOfAllSizes) {
         const std::string value(value_size, 'v');
         const Owned entry = Make(key, value, at);
         ASSERT_EQ(entry->key(), key);
-        ASSERT_EQ(ValueOf(*entry), value);
+        ASSERT_EQ(StoredText(*entry), value);
         ASSERT_EQ(entry->string_size(), value_size);
         ASSERT_EQ(entry->expire_at(), at);
         ASSERT_EQ(entry->access(), 0x123456u);
@@ -59,13 +59,13 @@ TEST(Entry, EncodingsHaveTheNamesThatRedisGives) {
   EXPECT_EQ(EncodingOf(""), "embstr");
   for (const char* number : {"0", "1", "-1", "10", "9223372036854775807", "-9223372036854775808", "-10"}) {
     EXPECT_EQ(EncodingOf(number), "int") << number;
-    EXPECT_EQ(ValueOf(*Make("k", number)), number);
+    EXPECT_EQ(StoredText(*Make("k", number)), number);
     EXPECT_EQ(Make("k", number)->string_size(), std::string(number).size());
   }
   for (const char* text : {"00", "01", "-0", "+1", "-", "--1", "1 ", " 1", "1.0", "0x1", "-01", "9223372036854775808",
                            "-9223372036854775809", "18446744073709551616", "99999999999999999999", "1e3"}) {
     EXPECT_EQ(EncodingOf(text), "embstr") << text;
-    EXPECT_EQ(ValueOf(*Make("k", text)), text);
+    EXPECT_EQ(StoredText(*Make("k", text)), text);
   }
   int64_t value;
   EXPECT_TRUE(Make("k", "-9223372036854775808")->integer(&value));
@@ -88,14 +88,14 @@ TEST(Entry, RewritesInPlaceWithinItsSizeClassOnly) {
   for (const auto& [value, at] : fitting) {
     ASSERT_TRUE(EntryOps::RewriteString(entry.get(), StringValue::Of(value), at)) << value;
     ASSERT_EQ(entry->key(), sixteen);
-    ASSERT_EQ(ValueOf(*entry), value);
+    ASSERT_EQ(StoredText(*entry), value);
     ASSERT_EQ(entry->expire_at(), at);
     ASSERT_EQ(entry->memory_usage(), usage);
     ASSERT_EQ(entry->access(), 0x123456u);
   }
   for (const auto& value : {std::string(64, 'y'), std::string(600, 'y'), std::string("y")}) {
     EXPECT_FALSE(EntryOps::RewriteString(entry.get(), StringValue::Of(value), kNoExpiry)) << value;
-    EXPECT_EQ(ValueOf(*entry), "another 16 bytes");
+    EXPECT_EQ(StoredText(*entry), "another 16 bytes");
   }
 }
 
@@ -104,7 +104,7 @@ TEST(Entry, DoesNotRewriteFromItsOwnBytes) {
   IntText scratch;
   const std::string_view own = entry->string(&scratch).substr(1);
   EXPECT_FALSE(EntryOps::RewriteString(entry.get(), StringValue::Of(own), 77));
-  EXPECT_EQ(ValueOf(*entry), "abcdefghijklmnop");
+  EXPECT_EQ(StoredText(*entry), "abcdefghijklmnop");
 }
 
 TEST(Entry, ExpiryComesAndGoes) {
@@ -115,7 +115,7 @@ TEST(Entry, ExpiryComesAndGoes) {
       entry = EntryOps::WithExpiry(entry, at);
       ASSERT_EQ(entry->expire_at(), at);
       ASSERT_EQ(entry->key(), "a key");
-      ASSERT_EQ(ValueOf(*entry), value);
+      ASSERT_EQ(StoredText(*entry), value);
     }
     EntryOps::Free(entry);
   }
@@ -129,7 +129,7 @@ TEST(Entry, WritesGrowThroughAllFormsAndAreRaw) {
       want.resize(std::max(want.size(), at + 2));
       want.replace(at, 2, "zy");
       entry = EntryOps::WriteString(entry, at, "zy");
-      ASSERT_EQ(ValueOf(*entry), want) << at;
+      ASSERT_EQ(StoredText(*entry), want) << at;
       ASSERT_EQ(entry->string_size(), want.size());
       ASSERT_EQ(entry->in_pieces(), want.size() > kBlobLimit);
       ASSERT_EQ(entry->encoding(), Encoding::kRaw);
@@ -146,7 +146,7 @@ TEST(Entry, IsWrittenFromItsOwnBytes) {
     Entry* entry = Make("key", value).release();
     IntText scratch;
     entry = EntryOps::WriteString(entry, size, entry->string(&scratch));
-    EXPECT_EQ(ValueOf(*entry), value + value) << size;
+    EXPECT_EQ(StoredText(*entry), value + value) << size;
     EntryOps::Free(entry);
   }
 }
@@ -160,10 +160,10 @@ TEST(Entry, PacksALongStringAsItIsThen) {
     EXPECT_GE(EntryOps::Pack(entry, to), size);
     entry = EntryOps::WriteString(entry, size / 2, "new");
     entry = EntryOps::WriteString(entry, size, "more");
-    EXPECT_EQ(ValueOf(*reinterpret_cast<const Entry*>(to)), value);
-    EXPECT_EQ(ValueOf(*entry), std::string(value).replace(size / 2, 3, "new") + "more");
+    EXPECT_EQ(StoredText(*reinterpret_cast<const Entry*>(to)), value);
+    EXPECT_EQ(StoredText(*entry), std::string(value).replace(size / 2, 3, "new") + "more");
     EntryOps::Free(entry);
-    EXPECT_EQ(ValueOf(*reinterpret_cast<const Entry*>(to)), value);
+    EXPECT_EQ(StoredText(*reinterpret_cast<const Entry*>(to)), value);
     EntryOps::Unpack(reinterpret_cast<const Entry*>(to));
   }
 }
@@ -173,12 +173,12 @@ TEST(Entry, CopiesAndRenames) {
                                    std::string(2000, 'x'), std::string(1'000'000, 'l')}) {
     const Owned entry = Make("from", value, 9);
     const Owned copy(EntryOps::CopyAs(entry.get(), "a longer name than before"));
-    EXPECT_EQ(ValueOf(*copy), value);
+    EXPECT_EQ(StoredText(*copy), value);
     EXPECT_EQ(copy->expire_at(), 9);
     EXPECT_EQ(copy->encoding(), entry->encoding());
     EXPECT_EQ(copy->key(), "a longer name than before");
     const Owned renamed(EntryOps::RenameAs(Make("from", value, 9).release(), std::string(300, 'n')));
-    EXPECT_EQ(ValueOf(*renamed), value);
+    EXPECT_EQ(StoredText(*renamed), value);
     EXPECT_EQ(renamed->expire_at(), 9);
     EXPECT_EQ(renamed->key(), std::string(300, 'n'));
     EXPECT_EQ(renamed->encoding(), entry->encoding());
