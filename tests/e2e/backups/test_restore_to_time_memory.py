@@ -15,6 +15,7 @@ from support.admin_tool import Factory, at
 from support.buckets import peak_so_far
 from support.followers import Follower, restore, standalone
 from support.imports import call_all
+from support.memory_use import memory_cgroup
 from support.retention import moment
 from support.spilling import staying_small
 
@@ -90,6 +91,24 @@ def test_edited_values_are_not_held(source: harness.Node, follow: Factory, tmp_p
     assert restore_in_place(source, follower) < 70
 
 
+@pytest.mark.extras
+@pytest.mark.unsanitized
+def test_an_edited_value_may_exceed_the_memory_limit(source: harness.Node, follow: Factory,
+                                                     tmp_path: pathlib.Path) -> None:
+    source.call("RPUSH", "list", *[random.randbytes(100_000)] * 2500)
+    follower = follow(source, tmp_path / "archive")
+    source.call("LSET", "list", 1000, "edited")
+    end, digest = moment(), source.call("DEBUG", "DIGEST")
+    follower.await_archived(end)
+    follower.stop()
+    source.call("FLUSHALL")
+    with memory_cgroup(128 << 20) as group:
+        subprocess.run(["sh", "-c", 'echo $$ >"$0" && exec "$@"', group / "cgroup.procs", harness.admin_binary(),
+                        "restore", follower.place, at(source), "--to-time", str(end)], check=True)
+    assert source.call("DEBUG", "DIGEST") == digest
+
+
+@pytest.mark.extras
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
 def test_a_full_temporary_folder_stops_only_a_restore(source: harness.Node, follow: Factory, tmp_path: pathlib.Path,
                                                       monkeypatch: pytest.MonkeyPatch) -> None:
