@@ -14,9 +14,10 @@ import sys
 from collections.abc import Callable
 
 # These patterns rely on the layout that clang-format gives. A definition that they miss can cause a compiler error,
-# which is fixed by renaming it. Aliases are left out, because C++ allows an identical one to be repeated.
+# which is fixed by renaming it.
 UNNAMED_NAMESPACE = re.compile(r"^namespace \{\n.*?^\}  // namespace$", re.DOTALL | re.MULTILINE)
 NAMESPACE = re.compile(r"^namespace ([\w:]+) \{", re.MULTILINE)
+ALIAS = re.compile(r"^using (\w+) = (.*)", re.MULTILINE)
 TYPE = re.compile(r"(?:class|struct|union|enum class|enum) (\w+)")
 FUNCTION_OR_VARIABLE = re.compile(r"(?!using |template |static_assert|namespace )[\w\[].*?[ *&](\w+)(?: =|[(\[{;])")
 
@@ -24,8 +25,12 @@ FUNCTION_OR_VARIABLE = re.compile(r"(?!using |template |static_assert|namespace 
 @dataclasses.dataclass
 class Unit:
     sources: list[str] = dataclasses.field(default_factory=list)
-    local_names: set[str] = dataclasses.field(default_factory=set)
+    # For each file-local name, its source. For an alias, its type, because C++ allows an identical one to be repeated.
+    meanings: dict[str, str] = dataclasses.field(default_factory=dict)
     text: str = ""
+
+    def agrees_with(self, meanings: dict[str, str]) -> bool:
+        return all(self.meanings.get(name, meaning) == meaning for name, meaning in meanings.items())
 
 
 def declared_names(text: str) -> set[str]:
@@ -64,13 +69,14 @@ def join(sources: list[str], limit: int, root: pathlib.Path = pathlib.Path()) ->
         text = (root / source).read_text(encoding="utf-8")
         if source.endswith("_test.cc"):
             text = isolate(source, text)
-        names = local_names(text)
-        unit = next((one for one in units if len(one.sources) < limit and not one.local_names & names), None)
+        meanings = dict.fromkeys(local_names(text), source)
+        meanings.update(ALIAS.findall("\n".join(UNNAMED_NAMESPACE.findall(text))))
+        unit = next((one for one in units if len(one.sources) < limit and one.agrees_with(meanings)), None)
         if unit is None:
             unit = Unit()
             units.append(unit)
         unit.sources.append(source)
-        unit.local_names |= names
+        unit.meanings |= meanings
         unit.text += '#line 1 "%s"\n%s' % (source, text)
     return units
 

@@ -48,7 +48,7 @@ void Sync(Call& call) { call.node->replication()->BeginSync(call); }
 
 void Replconf(Call& call) { call.node->replication()->Replconf(call); }
 
-void Role(Call& call) {
+void RoleCommand(Call& call) {
   const bool proxied = call.session != nullptr && call.session->state().proxied;
   const Replication* const replication = proxied ? nullptr : call.node->replication();
   GatherFigures(call, [replication](ReplyWriter& reply, const Figures& figures) {
@@ -85,7 +85,7 @@ constexpr CommandSpec kReplicationRows[] = {
     OnSession("psync", -3, kSync, 0, Sync),
     OnSession("replconf", -1, kFlagAdmin | kFlagNoscript | kFlagLoading | kFlagStale | kFlagAllowBusy, 0, Replconf),
     OnSession("replicaof", 3, kChange, 0, ReplicaOf),
-    OnSession("role", 1, kFlagNoscript | kFlagLoading | kFlagStale | kFlagFast, kAclAdmin | kAclDangerous, Role),
+    OnSession("role", 1, kFlagNoscript | kFlagLoading | kFlagStale | kFlagFast, kAclAdmin | kAclDangerous, RoleCommand),
     OnSession("slaveof", 3, kChange, 0, ReplicaOf),
     OnSession("sync", 1, kSync, 0, Sync),
 };

@@ -23,6 +23,15 @@ def test_sources_with_the_same_local_name_get_different_units(tmp_path: pathlib.
     assert units == [["a.cc", "c.cc"], ["b.cc"], []]
 
 
+def test_only_identical_aliases_share_a_unit(tmp_path: pathlib.Path) -> None:
+    sources = {"a.cc": "using Role = int;", "b.cc": "using Role = long;", "c.cc": "using Role = int;",
+               "d.cc": "void Role() {}"}
+    for source, line in sources.items():
+        (tmp_path / source).write_text("namespace {\n%s\n}  // namespace\n" % line)
+    assert run(tmp_path, "join_sources.py", *sources, "--limit=9", "--to", "0", "1", "2").returncode == 0
+    assert [(tmp_path / unit).read_text().count("#line") for unit in "012"] == [2, 1, 1]
+
+
 def test_a_local_name_must_not_overload_a_public_one(tmp_path: pathlib.Path) -> None:
     (tmp_path / "parse.h").write_text("namespace skein::node {\nint Parse(long value);\n}\n")
     for namespace, name, refused in (("node", "Parse", True), ("node", "ParsePort", False), ("bus", "Parse", False)):
