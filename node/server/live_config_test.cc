@@ -33,7 +33,7 @@ class LiveConfigTest : public ::testing::Test {
  protected:
   static ConfigPtr InitialConfig() {
     auto config = std::make_shared<Config>();
-    config->cluster_enabled = config->appendonly = false;
+    config->appendonly = false;
     config->client_loops = config->storage_shards = 2;
     return config;
   }
