@@ -68,9 +68,13 @@ class TcpProxy:
         for link in self.links():
             link.close()
 
-    def close(self) -> None:
+    def stop_listening(self) -> None:
+        """The system then refuses new connections."""
         _shut(self._listener)
         self._acceptor.join()
+
+    def close(self) -> None:
+        self.stop_listening()
         self.disconnect()
 
     def _accept(self) -> None:

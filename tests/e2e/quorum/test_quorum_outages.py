@@ -6,7 +6,6 @@ The node timeout is usually longer than any wait here, so only the faster detect
 import errno
 import pathlib
 import signal
-import socket
 
 import pytest
 
@@ -239,7 +238,7 @@ def test_a_primary_whose_client_port_is_closed_is_replaced(make_node: MakeNode) 
     primary, replica, _ = form(with_wires(make_node, wires), 1, 1, 1, cluster_node_timeout=5000)
     await_verified(replica)
     primary.call("SET", "b", "kept")
-    wires[0].listener.shutdown(socket.SHUT_RDWR)
+    wires[0].stop_listening()
     wires[0].cut()
     await_value(await_primary([replica]), "b", b"kept")
 
@@ -250,7 +249,7 @@ def test_a_winner_whose_client_port_is_closed_is_replaced(make_node: MakeNode) -
     await_verified(closed)
     await_verified(healthy)
     primary.call("SET", "b", "kept")
-    wires[1].listener.shutdown(socket.SHUT_RDWR)
+    wires[1].stop_listening()
     healthy.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
     primary.kill()
     await_primary([closed])

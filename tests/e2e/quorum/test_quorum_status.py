@@ -49,7 +49,7 @@ def test_a_healthy_cluster_and_a_lost_shard(make_groups: Factory) -> None:
 
 @doctor.remedy("quorum-partial", "CONFIG SET appendonly yes", "CONFIG SET write-commit quorum")
 def test_advice_completes_the_switch(make_groups: Factory) -> None:
-    ((primary, replicas),) = make_groups((2,), appendonly="no")
+    ((primary, replicas),) = make_groups((2,), appendonly="no", storage_shards=1)
     doctor.write_keys(primary)
     assert metric(primary, 'skein_quorum_state{state="off"}') == 1 and metric(primary, "skein_quorum_voters") is None
     primary.call("CONFIG", "SET", "appendonly", "yes")
