@@ -55,18 +55,20 @@ def test_a_deleted_snapshot_is_replaced(make_node: Factory, follow: Factory, tmp
 def test_times_after_missing_changes_are_a_gap(make_node: Factory, follow: Factory, tmp_path: pathlib.Path,
                                                minio: Any, bucket: str, in_bucket: bool) -> None:
     node, place = standalone(make_node), "s3://" + bucket if in_bucket else tmp_path / "archive"
-    moments = []
+    moments, logs = [], []
     for _ in range(3):
         follower = follow(node, place)
         node.call("INCR", "n")
         moments.append(moment())
         follower.stop()
+        names = minio.keys(bucket) if in_bucket else map(str, tmp_path.glob("archive/changes-*/*/*"))
+        logs.append({name for name in names if name.endswith(".log")})
+    log = min(logs[1] - logs[0])  # A run can write several.
     if in_bucket:
-        log = [key for key in minio.keys(bucket) if key.endswith(".log")][-2]
         for key in log, log.rpartition("/")[0] + "/MANIFEST":
             minio.request("DELETE", bucket + "/" + key)
     else:
-        log_file = sorted(tmp_path.glob("archive/changes-*/*/*.log"))[-2]
+        log_file = pathlib.Path(log)
         log_file.rename(log_file.with_name("part-00000000.log"))  # like the file of a follower that was killed
     ((_, end),) = periods(place)
     assert moments[0] <= end < moments[1] and "is missing" in admin("backups", place)
