@@ -10,6 +10,8 @@ import drivers
 from support import harness
 from support.harness import Node
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def alone(make_node: Callable[..., Node]) -> list[Node]:

@@ -12,7 +12,7 @@ from support.replicas import linked, replication
 from support.waits import await_that
 from support.wire import Wire
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 JOBS = 200  # that have succeeded before anything goes wrong
 LAG_BYTES = 10000  # the log of some dozens of jobs

@@ -181,6 +181,7 @@ def test_a_read_only_file_system_refuses_the_start(make_node, tmpfs):
     ledger.check(node)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", ("always", "everysec"))
 def test_short_writes_are_made_whole(make_node, disk, policy):
     node = make_node(disk.data, policy, disk.environment()).ready()
@@ -310,6 +311,7 @@ def test_L06_a_reader_is_not_shown_what_may_yet_be_lost(make_node, disk):
         assert writer.reply() == b"OK"
 
 
+@pytest.mark.slow
 def test_a_slow_disk_pushes_writers_back_and_lets_readers_go_on(make_node, disk):
     node = make_node(disk.data, "everysec", disk.environment()).ready()
     ledger, source = Ledger(), keys()
@@ -335,6 +337,7 @@ def test_a_slow_disk_pushes_writers_back_and_lets_readers_go_on(make_node, disk)
     ledger.check(node)
 
 
+@pytest.mark.slow
 def test_reads_go_on_while_a_write_waits_for_a_slow_disk(make_node, disk):
     node = make_node(disk.data, "everysec", disk.environment()).ready()
     with node.client(timeout=60) as client, node.client(timeout=60) as reader:
@@ -364,6 +367,7 @@ def test_reads_go_on_while_a_write_waits_for_a_slow_disk(make_node, disk):
         assert slowest < 1.0, "a read of the same shard waited for the disk"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", ("always", "everysec", "no"))
 def test_a_write_that_hangs_holds_up_who_writes_and_nobody_else(make_node, disk, policy):
     """The loop writes its log itself: another thread serves its clients when the disk does not let go of it."""

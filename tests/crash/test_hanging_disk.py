@@ -8,6 +8,8 @@ from disks import Disk
 from support import clusters, harness
 from support.waits import poll_until
 
+pytestmark = pytest.mark.slow
+
 NODE_TIMEOUT = 1.5
 
 

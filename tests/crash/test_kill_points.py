@@ -12,6 +12,8 @@ import matrix
 import tool_kills
 from support import runbooks
 
+pytestmark = pytest.mark.slow
+
 CORE = ()
 
 

@@ -11,6 +11,8 @@ import cells
 import matrix
 from support import harness
 
+pytestmark = pytest.mark.slow
+
 POWER_LOSS = os.environ.get("SKEIN_POWER_LOSS") or harness.ROOT / "bazel-bin" / "tests" / "crash" / "power_loss"
 CORE = ("1-always-calm-1", "2-no-rewrite-1", "4-everysec-rewrite-2")
 CELLS = [pytest.param(cell, id=cell.name, marks=[pytest.mark.core] if cell.name in CORE else [])

@@ -28,6 +28,8 @@ from record import Trial
 from rounds import Job, Round
 from targets import tool
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def fleet(tmp_path: pathlib.Path) -> Iterator[Fleet]:

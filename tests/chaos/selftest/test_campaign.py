@@ -18,6 +18,8 @@ from record import Run
 from router import outcome_of
 from trials import Trials
 
+pytestmark = pytest.mark.slow
+
 
 def test_quorum_loses_nothing_in_a_short_campaign(tmp_path: pathlib.Path) -> None:
     said = rounds(tmp_path, "quorum --rounds=8 --jobs=2 --timeout=2000 --only cut-link-and-kill-primary "

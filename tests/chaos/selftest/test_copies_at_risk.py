@@ -6,6 +6,8 @@ import pytest
 
 from driver import chaos
 
+pytestmark = pytest.mark.slow
+
 QUICK = ("--short", "--rate=600")
 
 

@@ -28,6 +28,7 @@ def test_each_violation_is_found(numbers: list[int], survived: bool, kind: str) 
     assert kinds(numbers, survived=survived) == [kind]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", [[], ["--unsharded"]], ids=["sharded", "unsharded"])
 def test_no_message_is_lost_in_the_short_faults(tmp_path: pathlib.Path, shape: list[str]) -> None:
     assert chaos(tmp_path, "--short", "--pubsub", "--rate=200", *shape).endswith(" passed, 0 failed\n")

@@ -3,9 +3,13 @@
 import pathlib
 import re
 
+import pytest
+
 from driver import chaos
 from faults import catalogue
 from needs import Need
+
+pytestmark = pytest.mark.slow
 
 
 def test_the_judge_names_all_that_the_zoo_plants(tmp_path: pathlib.Path) -> None:

@@ -10,6 +10,8 @@ import pytest
 from driver import RUN, environment, output
 from errors import await_true
 
+pytestmark = pytest.mark.slow
+
 
 def processes_in(folder: pathlib.Path) -> list[str]:
     found = []

@@ -116,6 +116,7 @@ def random_history(chance: random.Random) -> tuple[Writes, Reads, list[int]]:
     return writes, reads, state
 
 
+@pytest.mark.slow
 def test_the_checker_agrees_with_a_search_of_all_orders() -> None:
     alone: collections.Counter[str] = collections.Counter()
     for seed in range(20000):

@@ -17,6 +17,8 @@ from faults.recovery.common import recovery_fault
 from rounds import Job, Round
 from scene import Scene
 
+pytestmark = pytest.mark.slow
+
 Play = Callable[[Callable[[Scene], str]], str]
 SHORT = {"quorum": "sync-one-shard-kill-primary flip-tail-primary shorten-primary restore-voters kill-and-move-cluster",
          "replica": "sync-last-frame-kill-primary lose-majority",

@@ -16,6 +16,8 @@ from fleet import Fleet
 from node import Access
 from targets.local_node import local
 
+pytestmark = pytest.mark.slow
+
 PASSWORD = "not-for-the-page"
 QUICK = ("--calm=0", "--rate=600")
 

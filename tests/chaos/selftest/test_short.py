@@ -2,7 +2,11 @@
 
 import pathlib
 
+import pytest
+
 from driver import chaos
+
+pytestmark = pytest.mark.slow
 
 
 def test_no_acknowledged_write_is_lost_with_write_commit_replica(tmp_path: pathlib.Path) -> None:

@@ -19,12 +19,14 @@ SHORT = {"quorum": "pause-primary-alone unplug-group-alone mute-primary-alone ki
          "disk": "flip-tail-primary", "memory": "kill-cluster", "no-aof": "sync-transfer-kill-primary"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("configuration", SHORT)
 def test_a_short_campaign_passes(configuration: str, tmp_path: pathlib.Path) -> None:
     said = rounds(tmp_path, "%s --unsharded --timeout=2000 --only %s" % (configuration, SHORT[configuration]), 0)
     assert "0 of %d rounds failed" % len(SHORT[configuration].split()) in said
 
 
+@pytest.mark.slow
 def test_a_new_witness_votes_in_whichever_order_the_records_arrive(tmp_path: pathlib.Path) -> None:
     chaos(tmp_path, "--witness", "--loopback", "--calm=0", "--rate=400", "--rounds=6",
           "--only=wipe-witness-and-kill-primary")
@@ -35,6 +37,7 @@ def test_a_campaign_has_faults_of_witnesses_and_no_slot_migrations() -> None:
     assert Need.WITNESS in needs and not needs & {Need.MOVE, Need.SHARDS}
 
 
+@pytest.mark.slow
 def test_planted_partial_writes_are_detected(tmp_path: pathlib.Path) -> None:
     said = chaos(tmp_path, "--unsharded", "--short", "--rate=400", "--timeout=15000", "--only", "calm",
                  "plant-split-transaction", "plant-split-script", "plant-partial-read")
@@ -42,6 +45,7 @@ def test_planted_partial_writes_are_detected(tmp_path: pathlib.Path) -> None:
         assert re.search("detected: partial " + words, said), said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("outcome", [Outcome.ACKNOWLEDGED, Outcome.UNKNOWN])
 @pytest.mark.parametrize("final, partial", [([b"1;2;", b"1;2;"], False), ([b"2;", b"2;"], False), ([None, None], False),
                                             ([b"1;2;", b"2;"], True), ([None, b"1;"], True),
@@ -56,6 +60,7 @@ def test_only_the_loss_of_a_whole_write_is_excused(outcome: Outcome, final: list
         assert [one.kind for one in found] == ["partial transaction"] * partial
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("topology", ["--unsharded", "--witness"])
 def test_a_running_cluster_keeps_its_keys_in_every_database(topology: str, tmp_path: pathlib.Path) -> None:
     with local_fleet(tmp_path, topology, "--loopback", "--write-commit=quorum", "--timeout=3000") as fleet:

@@ -21,6 +21,8 @@ from node import Node
 from targets import namespaces, user_commands
 from targets.local_node import local
 
+pytestmark = pytest.mark.slow
+
 SEND = ("import socket, sys; s = socket.create_connection(('127.0.0.1', %d));"
         "s.sendall(' '.join(sys.argv[1:]).encode() + b'\\n'); sys.exit(s.recv(2) != b'ok')")
 

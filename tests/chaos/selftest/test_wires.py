@@ -3,8 +3,12 @@
 import pathlib
 import time
 
+import pytest
+
 from driver import local_fleet
 from errors import await_true
+
+pytestmark = pytest.mark.slow
 
 
 def test_delay_and_a_cut_one_way(tmp_path: pathlib.Path) -> None:

@@ -44,6 +44,7 @@ def test_wrong_arguments_are_refused() -> None:
     assert admin("--version").split()[1] == harness.run([harness.BINARY, "--version"]).stdout.split()[1]
 
 
+@pytest.mark.slow
 def test_users_passwords_and_tls(make_node: Factory, tmp_path: pathlib.Path) -> None:
     site, port = tls_site.Site(tmp_path / "site"), harness.free_port()
     node = make_node(cluster_enabled="no", **site.directives(port)).start()
@@ -64,6 +65,7 @@ def test_users_passwords_and_tls(make_node: Factory, tmp_path: pathlib.Path) -> 
     assert "TLS" in admin("status", at(node), *site.words(), password="general", code=1)
 
 
+@pytest.mark.slow
 def test_status_and_doctor_follow_the_cluster(make_cluster: Factory) -> None:
     nodes = make_cluster(3)
     scaled.fill(nodes)
@@ -141,6 +143,7 @@ def test_rebalance_reports_json_and_draws_progress_on_a_terminal(make_cluster: F
     assert json.loads(done.stdout)["slots_moved"] == 8192 and not scaled.slots(second)
 
 
+@pytest.mark.slow
 def test_drain_moves_the_slots_under_writes(make_cluster: Factory, single: harness.Node) -> None:
     assert "no other primary" in admin("drain", at(single), "--yes", code=2)
     assert "has no replica" in admin("drain", at(single), "--node", "--dry-run")
@@ -167,6 +170,7 @@ def test_drain_moves_the_slots_under_writes(make_cluster: Factory, single: harne
     scaled.await_even(others)
 
 
+@pytest.mark.slow
 def test_drain_waits_for_the_successor_of_a_node_that_dies(make_node: Factory) -> None:
     (leaving, *others), replicas = replicated(make_node, hz=100)
     assert "is a replica" in admin("drain", at(replicas[0]), "--yes", code=2)
@@ -183,6 +187,7 @@ def test_drain_waits_for_the_successor_of_a_node_that_dies(make_node: Factory) -
     scaled.await_even(others)
 
 
+@pytest.mark.slow
 def test_drain_of_a_node_fails_over(make_node: Factory) -> None:
     (leaving, *_), _ = replicated(make_node)
     spare = make_node(**{name: value for name, value in leaving.directives.items() if name.startswith("cluster_")

@@ -107,6 +107,7 @@ def test_changes_are_saved(make_node: Factory, tmp_path: pathlib.Path) -> None:
     assert result["not_saved"] == [at(nodes[1])] and at(nodes[1]) in result["changed"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", ["skein", "debian", "redis", "valkey"])
 def test_users_and_directives_of_each_server(make_node: Factory, server: str) -> None:
     binary = {"skein": lambda: None, "debian": lambda: shutil.which("redis-server"), "redis": peers.redis,

@@ -30,6 +30,7 @@ def await_groups(node: harness.Node, *expected: str) -> None:
     await_that(lambda: lines() == list(expected), lambda: groups(node), PATIENCE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["replica", "quorum"])
 def test_a_lost_zone_is_one_finding_until_its_nodes_restart(make_node: Factory, mode: str) -> None:
     pods = Pods(make_node, zones="aabbcc", write_commit=mode, **SHARED)
@@ -62,6 +63,7 @@ def test_a_lost_zone_is_one_finding_until_its_nodes_restart(make_node: Factory, 
     pods.wait(lambda: not any(group["nodes"] for group in groups(observer)) and pods.keys() == KEYS)
 
 
+@pytest.mark.slow
 def test_a_lost_node_and_then_its_host(make_node: Factory) -> None:
     observer, first, second = nodes = [
         make_node(cluster_announce_machine=name[0], cluster_announce_human_nodename=name, **SHARED).start()

@@ -70,6 +70,7 @@ def test_primaries_of_the_previous_release_are_compared(make_groups: Factory) ->
     recover_moved_cluster(make_groups((1, 1), **quorum.SETTINGS), PREVIOUS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["memory", "disk", "replica"])
 @doctor.remedy("failover-blocked", "CLUSTER FAILOVER FORCE")
 def test_the_replica_with_more_writes_is_promoted(make_groups: Factory, mode: str) -> None:
@@ -88,6 +89,7 @@ def test_the_replica_with_more_writes_is_promoted(make_groups: Factory, mode: st
     expect_keys(ahead, 2 * KEYS)
 
 
+@pytest.mark.slow
 @doctor.remedy("failover-without-majority", "CLUSTER FAILOVER TAKEOVER")
 def test_a_longer_log_of_an_earlier_primary_is_not_preferred(make_groups: Factory) -> None:
     (first, (second, longer, newer)), (other, _), (third, _) = make_groups((3, 0, 0), **MANUAL,
@@ -114,6 +116,7 @@ def test_a_longer_log_of_an_earlier_primary_is_not_preferred(make_groups: Factor
     expect_keys(newer, KEYS + 5)
 
 
+@pytest.mark.slow
 @doctor.remedy("primary-lost-data", "CLUSTER FAILOVER")
 def test_only_the_best_replica_replaces_an_emptied_primary(make_groups: Factory) -> None:
     ((primary, replicas),) = make_groups((2,), **MANUAL, save="")
@@ -158,6 +161,7 @@ def test_a_stale_replica_is_preferred_to_an_emptied_primary(make_node: Factory) 
     await_that(lambda: linked(primary) and primary.call("DBSIZE") == KEYS)
 
 
+@pytest.mark.slow
 @doctor.remedy("slots-unassigned", "CLUSTER DOCTOR")
 def test_the_slots_of_a_forgotten_primary_go_to_its_replica(make_groups: Factory) -> None:
     (primary, (replica,)), (other, _) = make_groups((1, 0), **MANUAL)

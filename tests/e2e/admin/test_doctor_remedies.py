@@ -115,6 +115,7 @@ def test_slots_and_limits(make_node: Factory) -> None:
     expect_keys(node)
 
 
+@pytest.mark.slow
 @doctor.remedy("no-replica", "CLUSTER MEET", "CLUSTER REPLICATE")
 @doctor.remedy("too-few-voters", "CLUSTER MEET", "CLUSTER REPLICATE")
 @doctor.remedy("failover-disabled", "CONFIG SET cluster-replica-no-failover no")
@@ -173,6 +174,7 @@ def test_lost_voters_are_removed(make_groups: Factory) -> None:
     expect_keys(primary)
 
 
+@pytest.mark.slow
 @doctor.remedy("replication-stalled", "INFO replication persistence")
 @doctor.remedy("not-ready", "INFO persistence replication")
 @doctor.remedy("no-status", "INFO server")
@@ -192,6 +194,7 @@ def test_a_silent_primary_is_investigated(make_groups: Factory) -> None:
     expect_keys(primary)
 
 
+@pytest.mark.slow
 @doctor.remedy("replica-not-in-sync", "INFO replication persistence")
 @doctor.remedy("one-in-sync-copy", "INFO replication")
 @doctor.remedy("failover-pending", "CLUSTER FAILOVER FORCE")

@@ -112,6 +112,7 @@ def test_L46_pages_quote_the_messages_that_name_them():
                      "folder-in-use", "newer-version", "from-redis"}
 
 
+@pytest.mark.slow
 def test_L46_refusals_name_a_page():
     used = set()
     for path, text in sources():

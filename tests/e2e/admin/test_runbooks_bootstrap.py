@@ -26,6 +26,7 @@ def assert_stopped(node: harness.Node) -> None:
     assert get(node.directives["http_port"], "/readyz")[0] == 503
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", [pytest.param("quorum", marks=pytest.mark.core), "memory", "disk", "replica"])
 @doctor.remedy("bootstrap-conflict")
 def test_a_wiped_node_stops_and_rejoins(make_node: Factory, make_sandbox: Factory, mode: str) -> None:

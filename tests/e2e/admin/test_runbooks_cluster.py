@@ -16,7 +16,7 @@ from support.stateful_set import KEYS as POD_KEYS, Pods, is_primary
 from support.tls_site import Site
 from support.waits import poll_until
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 make_groups = make_groups_fixture
 
 

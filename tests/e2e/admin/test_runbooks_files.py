@@ -114,6 +114,7 @@ def test_L46_corrupt_file(make_sandbox):
     assert keys(sandbox) == 49
 
 
+@pytest.mark.slow
 def test_L46_shard_count(make_sandbox):
     page = runbooks.Page("shard-count")
     sandbox = make_sandbox()

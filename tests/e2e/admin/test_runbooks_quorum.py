@@ -1,5 +1,7 @@
 """The runbook for shards that write-commit quorum has stopped."""
 
+import pytest
+
 from conftest import skein_only
 from support import doctor, quorum, runbooks
 from support.doctor import await_findings
@@ -8,7 +10,7 @@ from support.quorum_trio import Factory, read
 from support.replica_groups import view
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 def test_stopped_shard(make_trio: Factory, make_sandbox: Factory) -> None:

@@ -35,6 +35,7 @@ def test_a_backup_restores_every_key(make_cluster: Factory, make_node: Factory, 
     assert_restores_to(make_node, tmp_path / "backup", mixed_data.content(nodes))
 
 
+@pytest.mark.slow
 def test_a_destroyed_cluster_is_restored_at_another_size(make_cluster: Factory, tmp_path: pathlib.Path) -> None:
     old = filled(make_cluster, 3, cluster_databases=4, storage_shards=2)
     for node in old:
@@ -126,6 +127,7 @@ def test_a_target_with_data_needs_an_option(make_cluster: Factory, tmp_path: pat
     assert mixed_data.content(nodes) == saved and not nodes[0].call("FUNCTION", "LIST")
 
 
+@pytest.mark.slow
 def test_what_has_expired_since_the_backup_is_left_out(make_node: Factory, tmp_path: pathlib.Path) -> None:
     node = make_node(cluster_enabled="no").start()
     with node.client() as client:
@@ -161,6 +163,7 @@ def test_the_keys_can_be_restored_when_libraries_conflict(make_cluster: Factory,
     assert mixed_data.content([target]) == mixed_data.content(nodes) and target.call("FUNCTION", "LIST") == []
 
 
+@pytest.mark.slow
 def test_a_target_that_is_too_small_is_refused(make_node: Factory, tmp_path: pathlib.Path) -> None:
     node = make_node(cluster_enabled="no").start()
     with mixed_data.Router(node.port) as router:
@@ -209,6 +212,7 @@ def test_an_interrupted_backup_is_not_complete(make_cluster: Factory, tmp_path: 
     assert "not a complete backup" in admin("verify", folder, code=2)
 
 
+@pytest.mark.slow
 def test_slots_that_keep_moving_are_saved_once(make_cluster: Factory, make_node: Factory,
                                                tmp_path: pathlib.Path) -> None:
     nodes = filled(make_cluster, 3, keys=30000, snapshot_max_rate="2mb")
@@ -260,6 +264,7 @@ def test_a_half_moved_slot_is_waited_for(make_cluster: Factory, make_node: Facto
     assert_restores_to(make_node, tmp_path / "b", expected)
 
 
+@pytest.mark.slow
 def test_a_backup_survives_a_failover(make_cluster: Factory, make_node: Factory, tmp_path: pathlib.Path) -> None:
     nodes = filled(make_cluster, 3, keys=20000)
     expected = mixed_data.content(nodes)
@@ -273,6 +278,7 @@ def test_a_backup_survives_a_failover(make_cluster: Factory, make_node: Factory,
     assert_restores_to(make_node, tmp_path / "backup", expected)
 
 
+@pytest.mark.slow
 def test_a_restore_repeats_what_a_failover_has_lost(make_cluster: Factory, make_node: Factory,
                                                     tmp_path: pathlib.Path) -> None:
     source = make_node(cluster_enabled="no").start()

@@ -117,6 +117,7 @@ def test_a_single_server_needs_a_name_for_its_series(make_node: Factory, tmp_pat
     assert "--keep takes 1" in admin(*words, "--keep", 0, "--cluster-name", "a", code=2)
 
 
+@pytest.mark.slow
 def test_an_unsharded_cluster_keeps_its_databases_through_failovers(make_node: Factory, tmp_path: pathlib.Path) -> None:
     old = unsharded.form(make_node, cluster_node_timeout=3000)
     mixed_data.fill(old[0].port, 3000)

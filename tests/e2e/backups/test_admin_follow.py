@@ -93,6 +93,7 @@ def test_a_destroyed_cluster_is_restored_from_a_bucket(make_cluster: Factory, ma
     assert content(new) == expected and writer.discrepancies(new[0].port) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key_by_key", [False, True], ids=["atomic", "key by key"])
 def test_every_moment_of_a_migration_has_every_key(make_cluster: Factory, make_node: Factory, follow: Factory,
                                                    tmp_path: pathlib.Path, key_by_key: bool) -> None:
@@ -119,6 +120,7 @@ def test_every_moment_of_a_migration_has_every_key(make_cluster: Factory, make_n
         assert target.call("DBSIZE") == len(keys), step
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_every_kind_of_write_is_replayed(make_node: Factory, follow: Factory, tmp_path: pathlib.Path,
                                          appendonly: str) -> None:
@@ -195,6 +197,7 @@ def test_keys_are_restored_by_pattern(make_node: Factory, follow: Factory, tmp_p
     assert node.call("MGET", "cart:1", "cart:2", "user:1", "cart:brief") == [b"old", b"new", b"new", None]
 
 
+@pytest.mark.slow
 def test_a_gap_is_recorded_and_bad_times_are_refused(make_node: Factory, follow: Factory,
                                                      tmp_path: pathlib.Path) -> None:
     node, place = standalone(make_node, appendonly="yes"), tmp_path / "archive"
@@ -235,6 +238,7 @@ def test_retained_logs_bridge_rewrites_and_a_restart(make_node: Factory, follow:
     assert node.call("GET", "n") == b"2"
 
 
+@pytest.mark.slow
 def test_the_follower_leaves_a_frozen_primary(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
     (primary, *others), place = unsharded.form(make_node), tmp_path / "archive"
     follower = follow(primary, place)
@@ -268,6 +272,7 @@ def test_a_failover_that_loses_archived_writes_begins_anew(make_node: Factory, f
         assert set(target.call("KEYS", "*")) == keys
 
 
+@pytest.mark.slow
 def test_a_damaged_archive_is_refused(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
     node, place = standalone(make_node), tmp_path / "archive"
     node.call("SET", "first", "x" * 10)
@@ -317,6 +322,7 @@ def test_old_changes_are_deleted_without_a_gap(make_node: Factory, follow: Facto
     assert node.call("GET", "n") == b"1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_a_stopped_follower_delays_no_writer(make_node: Factory, follow: Factory, tmp_path: pathlib.Path,
                                              appendonly: str) -> None:
@@ -369,6 +375,7 @@ def test_the_documented_permissions_suffice(make_cluster: Factory, follow: Facto
     assert "+changefeed" in admin("backup", at(node), tmp_path / "other", "--follow", *login, code=2)
 
 
+@pytest.mark.slow
 def test_any_time_matches_the_writer_while_slots_move(make_cluster: Factory, make_node: Factory, follow: Factory,
                                                       tmp_path: pathlib.Path) -> None:
     nodes, place = make_cluster(2, storage_shards=2, client_loops=2), tmp_path / "archive"
@@ -405,6 +412,7 @@ def test_any_time_matches_the_writer_while_slots_move(make_cluster: Factory, mak
         assert all(least <= int(value) <= most + 1 for value in target.call("MGET", *keys)), when
 
 
+@pytest.mark.slow
 def test_a_snapshot_that_is_not_read_delays_no_writer(make_node: Factory) -> None:
     node = standalone(make_node, appendonly="yes", repl_timeout=3600, snapshot_buffer_limit="64kb")
     commands = [["SET", index, random.randbytes(10_000)] for index in range(4000)]

@@ -59,6 +59,7 @@ def test_the_stream_of_a_primary_or_replica_waits_for_the_commit(group: list[har
         assert next_write(first) == next_write(second) == [b"SET", b"b", b"pending"]
 
 
+@pytest.mark.slow
 def test_a_snapshot_waits_for_the_commit(group: list[harness.Node]) -> None:
     with uncommitted(group):
         for node in group[:2]:
@@ -71,6 +72,7 @@ def test_a_snapshot_waits_for_the_commit(group: list[harness.Node]) -> None:
         assert b"pending" in read_bulk(waiting)
 
 
+@pytest.mark.slow
 def test_a_dropped_write_ends_the_stream(make_node: MakeNode) -> None:
     primary, *others = form(make_node, 1, 2, cluster_node_timeout=3000)
     with ask(primary, "SYNC") as stream, primary.client() as writer:
@@ -90,6 +92,7 @@ def test_a_dropped_write_ends_the_stream(make_node: MakeNode) -> None:
         assert primary.call("DBSIZE") == 0 and b"dropped" not in stream.read()
 
 
+@pytest.mark.slow
 def test_migrate_and_standalone_replicas_wait_for_the_commit(make_node: MakeNode) -> None:
     group = form(make_node, 1, 2, **PATIENT, storage_shards=1)
     primary = group[0]

@@ -14,6 +14,7 @@ from support.waits import await_that
 pytestmark = skein_only
 
 
+@pytest.mark.slow
 def test_a_kill_after_a_snapshot_leaves_no_gap(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
     node, place = standalone(make_node, appendonly="yes"), tmp_path / "archive"
     follower = follow(node, place, "--snapshot-hours", 0.001)
@@ -29,6 +30,7 @@ def test_a_kill_after_a_snapshot_leaves_no_gap(make_node: Factory, follow: Facto
     assert node.call("STRLEN", "ballast") == 5_000_000 and "snapshot" not in follower.said()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("running", [True, False], ids=["running", "stopped"])
 def test_a_deleted_snapshot_is_replaced(make_node: Factory, follow: Factory, tmp_path: pathlib.Path,
                                         running: bool) -> None:
@@ -80,6 +82,7 @@ def test_times_after_missing_changes_are_a_gap(make_node: Factory, follow: Facto
         assert node.call("GET", "n") == count
 
 
+@pytest.mark.slow
 def test_a_running_follower_notices_missing_changes(make_node: Factory, follow: Factory,
                                                     tmp_path: pathlib.Path) -> None:
     node, place = standalone(make_node), tmp_path / "archive"
@@ -94,6 +97,7 @@ def test_a_running_follower_notices_missing_changes(make_node: Factory, follow: 
     assert before < lost < after
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("persistence", ["aof", "rdb", "none"])
 def test_a_standalone_source_may_restart(make_node: Factory, follow: Factory, tmp_path: pathlib.Path,
                                          persistence: str) -> None:
@@ -114,6 +118,7 @@ def test_a_standalone_source_may_restart(make_node: Factory, follow: Factory, tm
     assert int(node.call("GET", "n")) == count
 
 
+@pytest.mark.slow
 def test_damage_in_the_aof_is_not_archived(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
     node, place = standalone(make_node, appendonly="yes", appendfsync="always"), tmp_path / "archive"
     follow(node, place).stop()

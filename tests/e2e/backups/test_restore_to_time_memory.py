@@ -19,7 +19,7 @@ from support.memory_use import memory_cgroup
 from support.retention import moment
 from support.spilling import staying_small
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 @pytest.fixture

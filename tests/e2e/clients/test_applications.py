@@ -8,7 +8,7 @@ from support.client_processes import FOLDER, PATIENCE, Client
 from support.replicas import caught_up, linked
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 APPLICATIONS = {
     "leaderboard": ["/usr/bin/python3", leaderboard.__file__],

@@ -99,6 +99,7 @@ def test_replies_assembled_from_parts_are_limited(make_node: MakeNode, shards: i
     assert node.call("GET", "{set}ran") == b"2"
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 def test_default_settings_survive_huge_replies(node: harness.Node) -> None:
     leave_little_memory(node)
@@ -187,6 +188,7 @@ def test_a_client_that_never_reads_times_out(node: harness.Node, connect: Callab
     await_stat(node, "connected_clients", 1)
 
 
+@pytest.mark.slow
 def test_clients_that_never_read_hold_up_nobody(node: harness.Node, connect: Callable[[], resp.Client]) -> None:
     for tag in TAGS * 5:
         connect().send_raw(resp.encode("GET", tag + "string") * 1000)
@@ -194,6 +196,7 @@ def test_clients_that_never_read_hold_up_nobody(node: harness.Node, connect: Cal
     assert len(connect().pipeline([("ECHO", VALUE)] * 40)) == 40
 
 
+@pytest.mark.slow
 def test_a_client_that_only_writes_is_closed_at_the_limit(node: harness.Node) -> None:
     node.call("CONFIG", "SET", "maxmemory-clients", "8mb")
     with node.client(timeout=60) as client, pytest.raises(ConnectionError):

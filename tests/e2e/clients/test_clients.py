@@ -55,6 +55,7 @@ def test_python_redis(cluster):
     client.disconnect_connection_pools()
 
 
+@pytest.mark.slow
 def test_python_redis_finds_the_owner_with_a_stale_map(cluster):
     client = RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", cluster[0].port)])
     # Every slot is thought to be the first node's: each command is redirected.

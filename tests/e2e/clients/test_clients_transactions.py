@@ -57,6 +57,7 @@ def test_python_redis(alone):
         assert pipeline.hlen("{python}h").exists("{python}a", "none").execute() == [3, 1]
 
 
+@pytest.mark.slow
 def test_python_redis_with_a_cluster(cluster):
     client, other = (RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", node.port) for node in cluster])
                      for _ in range(2))
@@ -65,6 +66,7 @@ def test_python_redis_with_a_cluster(cluster):
         one.disconnect_connection_pools()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ("ioredis", "glide"))
 def test_javascript(alone, cluster, name):
     script = CLIENTS / "js" / (name + "_transactions.js")

@@ -98,6 +98,7 @@ def test_L03_maxclients_refuses_in_words_and_serves_the_next(make_node):
     await_one_client(node)
 
 
+@pytest.mark.slow
 def test_L01_the_count_is_exact_after_every_kind_of_end(make_node):
     node = make_node(cluster_bootstrap="yes", client_loops=2, storage_shards=2).start()
     await_one_client(node)
@@ -202,6 +203,7 @@ def test_silent_clients_are_closed_by_timeout(make_node):
     await_one_client(node)
 
 
+@pytest.mark.slow
 def test_keepalive_is_set_on_every_connection(make_node):
     """Half-open connections are found by the kernel: by keep-alive probes, at the interval that was configured."""
     node = make_node(cluster_bootstrap="yes", tcp_keepalive=77).start()
@@ -223,6 +225,7 @@ def test_keepalive_is_set_on_every_connection(make_node):
             assert (seconds - 60) * 100 < int(timer()[1], 16) <= seconds * 100 + 100
 
 
+@pytest.mark.slow
 def test_memory_does_not_grow_with_clients_that_come_and_go(make_node):
     node = make_node(cluster_bootstrap="yes", client_loops=2, storage_shards=2).start()
     harness.allow_many_files()

@@ -25,6 +25,7 @@ REQUESTS = [["DBSIZE"], ["SCAN 0"], ["UNSUBSCRIBE"], ["EVAL return(1) 0"], ["MUL
             ["MULTI", "EVAL return(1) 0", "EXEC"], ["DEBUG SLEEP 0"], ["CONFIG SET timeout 0"], ["INFO keyspace"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("micros, tags", [pytest.param(5000, 2 * TAGS, marks=pytest.mark.core), (25000, 2 * TAGS),
                                           (25000, TAGS + TAGS[::-1])], ids=["short", "long", "shared"])
 def test_no_request_starves_behind_slow_scripts(make_node: Callable[..., harness.Node], micros: int,

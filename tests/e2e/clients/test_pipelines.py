@@ -35,6 +35,7 @@ def counters(client: resp.Client, names: set[str]) -> dict[str, list[str]]:
             if name.startswith(("errorstat_", "keyspace_")) or name.removeprefix("cmdstat_").upper() in names}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("appendonly", ["no", pytest.param("yes", marks=pytest.mark.core)])
 def test_a_pipeline_has_the_results_of_single_commands(make_node: MakeNode, appendonly: str) -> None:
     rng = random.Random(1)

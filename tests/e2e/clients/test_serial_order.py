@@ -25,6 +25,7 @@ def cases():
             yield pytest.param(check, *layout, id=name, marks=[pytest.mark.core] if name in CORE else [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("check, mode, loops, shards", cases())
 def test_one_serial_order_explains_what_clients_saw(make_node, check, mode, loops, shards):
     seed = int(os.environ.get("SERIAL_SEED") or random.randrange(1 << 32))

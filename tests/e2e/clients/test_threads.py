@@ -41,6 +41,7 @@ def has_input(client, seconds=0):
     return bool(select.select([client.socket], [], [], seconds)[0])
 
 
+@pytest.mark.slow
 def test_a_worker_that_pops_a_job_finds_what_was_pipelined_before_it(connect):
     clients = connect(4, loops=4, shards=4)
     for number, (producer, worker) in enumerate(25 * list(itertools.permutations(clients, 2))):
@@ -52,6 +53,7 @@ def test_a_worker_that_pops_a_job_finds_what_was_pipelined_before_it(connect):
         assert [producer.reply(), producer.reply()] == [b"OK", 1]
 
 
+@pytest.mark.slow
 @skein_only  # Redis may read the LPUSH before it notices the close.
 def test_a_worker_that_has_closed_its_connection_takes_no_job(connect):
     clients = connect(102, loops=2)
@@ -271,6 +273,7 @@ def test_a_client_keeps_its_transaction_when_it_moves_to_another_loop(connect, c
     assert int(resp.fields(other.call("INFO", "stats"))["clients_moved"]) >= 1
 
 
+@pytest.mark.slow
 @skein_only
 def test_a_saturated_loop_passes_clients_on_even_if_it_gets_little_cpu_time(make_node):
     core = str(min(os.sched_getaffinity(0)))

@@ -175,6 +175,7 @@ def test_databases_and_synchronization(make_node: MakeNode) -> None:
         cache.await_invalid(b"k")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["", "BCAST"])
 def test_a_node_that_loses_slots_invalidates_everything(make_node: MakeNode, options: str) -> None:
     nodes = [make_node(client_loops=2, storage_shards=2) for _ in range(3)]
@@ -197,6 +198,7 @@ def test_a_node_that_loses_slots_invalidates_everything(make_node: MakeNode, opt
         last.await_invalid(EVERYTHING)
 
 
+@pytest.mark.slow
 def test_caches_agree_with_the_data_after_concurrent_writes(node: harness.Node) -> None:
     keys = ["k%d" % number for number in range(6)]
 
@@ -222,6 +224,7 @@ def test_caches_agree_with_the_data_after_concurrent_writes(node: harness.Node) 
                 assert cache.values == {key: clients[2].call("GET", key) for key in cache.values}, seed
 
 
+@pytest.mark.slow
 def test_a_lost_invalidation_is_replaced_by_a_null_one(make_node: MakeNode) -> None:
     """The only loop takes nothing out of its inbox while a transaction publishes 110 MiB and writes a key."""
     node = make_node(cluster_enabled="no", client_loops=1).start()
@@ -235,6 +238,7 @@ def test_a_lost_invalidation_is_replaced_by_a_null_one(make_node: MakeNode) -> N
                 assert reader.take() == listener.take() == [invalid], mebibytes
 
 
+@pytest.mark.slow
 def test_the_cache_of_node_redis_through_a_migration_and_a_failover(make_node: MakeNode) -> None:
     nodes = [make_node() for _ in range(2)]
     clusters.form(nodes)
@@ -268,6 +272,7 @@ def test_broadcasts_obey_key_permissions(make_node: MakeNode) -> None:
         assert told() == [b"abcde", b"c", b"abcde"]
 
 
+@pytest.mark.slow
 def test_a_broadcast_is_queued_once_for_all_its_clients(make_node: MakeNode) -> None:
     node = make_node(cluster_enabled="no", client_loops=1).start()
     with contextlib.ExitStack() as stack:

@@ -19,6 +19,7 @@ def check_config(node, *words):
     return done.returncode, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_names_that_no_peer_could_read_are_refused_at_every_gate(make_node):
     node = make_node(cluster_bootstrap="yes").start()
     identity = node.node_id()
@@ -107,6 +108,7 @@ def as_the_first_release(name):
     return change
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BAD, ids=["port", "blank", "umlaut", "long"])
 def test_a_node_with_a_name_of_the_first_release_stays_itself(make_node, name):
     node = make_node(cluster_bootstrap="yes").start()

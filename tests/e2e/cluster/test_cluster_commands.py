@@ -2,6 +2,8 @@
 
 import signal
 
+import pytest
+
 import resp
 from conftest import skein_only
 from support import clusters, harness
@@ -38,6 +40,7 @@ def scanned(nodes, *options, **more):
     return sorted(key for page in scan(nodes, *options, **more) for key in page)
 
 
+@pytest.mark.slow
 def test_clusterscan(make_cluster):
     nodes = make_cluster(3, storage_shards=3, cluster_databases=2)
     assert len(list(scan(nodes))) == 4  # the first cursor, then each node's range at once
@@ -120,6 +123,7 @@ def test_the_write_pause_timeout_fails_a_migration(make_cluster):
     move(source, target, 0, 0)
 
 
+@pytest.mark.slow
 def test_replicate_no_one(make_node):
     primary = alone(make_node, appendonly="yes")
     nodes = [primary]
@@ -156,6 +160,7 @@ def test_a_primary_keeps_its_data_if_its_replica_left_while_it_was_down(make_nod
     assert sizes(primary) == {0: 80}
 
 
+@pytest.mark.slow
 def test_clients_are_told_the_client_addresses(make_node, tmp_path):
     site, tls_port = Site(tmp_path / "site"), harness.free_port()
     asked = make_node(bind="127.0.0.1 -::1", **site.directives(tls_port)).start()

@@ -87,6 +87,7 @@ def test_a_replica_needs_the_databases_of_its_primary(make_node):
     assert not linked(replica)
 
 
+@pytest.mark.slow
 def test_atomic_migration_moves_all_databases_under_load(make_cluster, make_node):
     nodes = make_cluster(2, cluster_databases=4, storage_shards=2, client_loops=2, enable_debug_command="yes",
                          appendonly="yes", cluster_allow_replica_migration="no")

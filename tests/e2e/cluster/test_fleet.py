@@ -2,7 +2,11 @@
 
 import subprocess
 
+import pytest
+
 from support import harness
+
+pytestmark = pytest.mark.slow
 
 
 def test_a_dozen_nodes_die_freeze_move_and_come_back():

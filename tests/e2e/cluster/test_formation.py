@@ -11,7 +11,7 @@ from support import harness
 from support.formation import make, pairs, shape
 from support.waits import happens_within, poll_until
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 def test_six_nodes_form_a_cluster_and_a_new_one_takes_the_place_of_a_lost_one(

@@ -59,6 +59,7 @@ def check_keys(nodes: Nodes) -> None:
     doctor.expect_keys(primary)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode, sizes, primaries, replicas", [("memory", (3, 2, 1), 3, 1), ("quorum", (4, 1, 1), 2, 2)])
 def test_any_host_can_stop_after_formation_and_a_rolling_restart(
         make_node: MakeNode, mode: str, sizes: tuple[int, ...], primaries: int, replicas: int) -> None:
@@ -95,6 +96,7 @@ def test_the_recipe_of_the_manual_works_with_two_nodes_on_each_machine(make_node
     await_any_host_can_stop(nodes, [node.announced for node in nodes])
 
 
+@pytest.mark.slow
 @doctor.remedy("formation-pending")
 @doctor.remedy("seeds-failing")
 def test_a_pending_formation_says_what_it_needs(make_node: MakeNode) -> None:
@@ -122,6 +124,7 @@ def test_a_pending_formation_says_what_it_needs(make_node: MakeNode) -> None:
     check_keys(nodes)
 
 
+@pytest.mark.slow
 @doctor.remedy("nodes-missing")
 def test_a_cluster_that_waits_for_nodes_says_how_many(make_node: MakeNode) -> None:
     nodes = prepare(make_node, "abcd", 1, 0, cluster_auto_balance="yes", cluster_auto_balance_delay=600000)
@@ -141,6 +144,7 @@ def test_a_cluster_that_waits_for_nodes_says_how_many(make_node: MakeNode) -> No
     check_keys(nodes)
 
 
+@pytest.mark.slow
 @doctor.remedy("spread-pending", "CLUSTER EVENTS")
 def test_primaries_leave_a_host_once_the_cluster_is_at_rest(make_node: MakeNode) -> None:
     nodes = stops.form(make_node, "memory", "PPP012")

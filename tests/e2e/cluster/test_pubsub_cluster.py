@@ -13,7 +13,7 @@ from support import clusters, harness, migrations
 from support.clusters import replicate
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 MakeCluster = Callable[..., list[harness.Node]]

@@ -11,7 +11,7 @@ from support import formation, harness, quorum, scaled
 from support.http_port import metrics
 from support.stateful_set import KEYS, MakeNode, Pods, is_primary, is_ready
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 
 

@@ -13,6 +13,7 @@ from support.waits import poll_until
 TIMEOUT_MS = 1000
 
 
+@pytest.mark.slow
 def test_nodes_join_without_a_meet_and_move(make_node):
     ports = [harness.free_port() for _ in range(3)]
     seeds = ["localhost:%d" % (port + 10000) for port in ports]
@@ -65,6 +66,7 @@ def members(node):
     return set()
 
 
+@pytest.mark.slow
 def test_new_nodes_started_at_once_become_one_cluster(make_node):
     """Two such clusters at a time; the new nodes of each may find each other before the one that has the slots."""
     for _ in range(3):
@@ -85,6 +87,7 @@ def test_new_nodes_started_at_once_become_one_cluster(make_node):
             node.terminate()
 
 
+@pytest.mark.slow
 def test_two_clusters_stay_two_when_one_gets_an_address_of_the_other(make_node):
     ports = [harness.free_port() for _ in range(4)]
     groups = []
@@ -123,6 +126,7 @@ def test_two_clusters_stay_two_when_one_gets_an_address_of_the_other(make_node):
     poll_until(lambda: len(members(changing)) == 3 and len(members(one)) == 3, 20, lambda: members(changing))
 
 
+@pytest.mark.slow
 def test_a_name_for_people_and_a_changed_announcement(make_node):
     one = make_node(cluster_announce_human_nodename="alpha").start()
     two = make_node().start()

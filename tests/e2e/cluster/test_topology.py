@@ -3,6 +3,8 @@
 import contextlib
 from collections.abc import Callable
 
+import pytest
+
 from conftest import skein_only
 from support import clusters, harness
 from support.waits import await_that
@@ -17,6 +19,7 @@ def start(make_node: MakeNode, primaries: int, count: int) -> list[harness.Node]
     return clusters.form(nodes, ("P" * primaries).ljust(count, "S"))
 
 
+@pytest.mark.slow
 def test_a_new_replica_is_listed_without_a_round_of_pings(make_node: MakeNode) -> None:
     nodes = start(make_node, 3, 8)
     primary, replica = nodes[0], nodes[-1]

@@ -84,6 +84,7 @@ def test_a_migration_while_they_change(make_node: MakeNode, tmp_path: pathlib.Pa
         assert picture(target) == picture(theirs)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [
     ["SETBIT", 80000, 1], ["BITFIELD", "SET", "u8", 80000, 1], ["PFADD", *range(2500)],
     ["GEOADD", *(word for n in range(400) for word in (n / 7, n / 11, n))]], ids=lambda command: command[0])

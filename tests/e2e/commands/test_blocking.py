@@ -208,6 +208,7 @@ def a_command(chance: random.Random) -> list[object]:
         ["ZUNIONSTORE", "z", 1, "y"], ["SORT", one, "ALPHA", "STORE", other], ["LMOVE", one, other, end, other_end]])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loops", (1, 2))
 def test_chance_finds_no_difference_from_redis_server(make_node, tmp_path, loops):
     """Clients send random commands in turns; who waits then, and who gets what, is the same."""

@@ -141,6 +141,7 @@ def test_a_filter_keeps_its_sizing(node: harness.Node, strict: str) -> None:
     assert node.call("DUMP", "copy") == node.call("DUMP", "f")
 
 
+@pytest.mark.slow
 def test_a_redis_replica_gets_the_enlarged_layers(node: harness.Node, make_node: MakeNode) -> None:
     """A node that imports the commands as an AOF sizes layers as Redis does."""
     with ask(node, "SYNC") as stream:
@@ -160,6 +161,7 @@ def test_a_redis_replica_gets_the_enlarged_layers(node: harness.Node, make_node:
     assert replica.start().call("DEBUG", "DIGEST") == node.call("DEBUG", "DIGEST")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tightening", ["0.5", "0.9"])
 def test_the_error_rate_with_a_seed(node: harness.Node, tightening: str) -> None:
     node.call("BF.INSERT", "f", "CAPACITY", 3000, "TIGHTENING", tightening, "SEED", SEED, "ITEMS", *items(20000))
@@ -176,6 +178,7 @@ def test_a_large_filter_is_copied_in_chunks(node: harness.Node, dialect: str) ->
     assert node.call("DUMP", "copy") == node.call("DUMP", "f") and len(positives(node, "copy", 2000)) == 2000
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 def test_writes_to_a_shared_filter_do_not_duplicate_it(node: harness.Node) -> None:
     """COPY shares the pages as a snapshot does. Each of them gets about 20 new bits."""
@@ -277,6 +280,7 @@ def test_redis_py(node: harness.Node) -> None:
     assert "bf" in [module["name"] for module in client.info("modules")["modules"]]
 
 
+@pytest.mark.slow
 def test_node_redis(make_cluster: Any) -> None:
     harness.run(["node", harness.ROOT / "tests" / "e2e" / "js" / "node_redis_bloom.js",
                  *(node.port for node in make_cluster(2))])

@@ -55,6 +55,7 @@ def test_replies_are_those_of_running_peers(name: str, tmp_path: pathlib.Path) -
                      "tests/compat/compare.py --only %s --seed %d" % (name, seed))
 
 
+@pytest.mark.slow
 def test_every_known_difference_still_exists(recorded: Recorded, tmp_path: pathlib.Path) -> None:
     seen = {one.known for name in scenarios.SCENARIOS for one in differences(name, tmp_path, recorded[name])}
     assert [one.reason for one in known.ALL if one not in seen] == []

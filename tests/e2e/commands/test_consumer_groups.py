@@ -78,6 +78,7 @@ def test_a_rewrite_a_replica_and_a_kill(make_node: MakeNode) -> None:
     assert (picture(primary.start()), primary.call("DEBUG", "DIGEST")) == (expected, digest)
 
 
+@pytest.mark.slow
 def test_a_large_group_shrinks_alike_on_a_replica_and_after_a_restart(make_node: MakeNode) -> None:
     primary, replica = (make_node(**ALONE).start() for _ in range(2))
     follow(replica, primary)
@@ -285,6 +286,7 @@ class Worker(threading.Thread):
                 return
 
 
+@pytest.mark.slow
 def test_workers_go_through_a_migration_and_a_failover(make_node: MakeNode) -> None:
     settings = {"appendonly": "yes", "cluster_node_timeout": 30000}
     nodes = [make_node(**settings) for _ in range(2)]

@@ -41,6 +41,7 @@ def expired(node):
     return int(node.info("stats")["expired_subkeys_active"])
 
 
+@pytest.mark.slow
 def test_times_survive_the_process(make_node):
     node = make_node(cluster_enabled="no", appendonly="yes").start()
     client = redis.Redis(port=node.port)
@@ -60,6 +61,7 @@ def test_times_survive_the_process(make_node):
         await_that(lambda: client.exists("short") == 0)
 
 
+@pytest.mark.slow
 def test_the_primary_deletes_what_is_due_and_says_so(make_node):
     node = make_node(cluster_enabled="no", appendonly="yes").start()
     client = redis.Redis(port=node.port)
@@ -95,6 +97,7 @@ def test_a_transaction_sees_one_time_and_a_watch_the_end_of_a_field(make_node):
         assert watcher.call("EXEC") is None
 
 
+@pytest.mark.slow
 def test_a_replica_hides_what_only_its_primary_deletes(make_node):
     primary = make_node("primary", cluster_enabled="no").start()
     replica = make_node("replica", cluster_enabled="no").start()
@@ -141,6 +144,7 @@ def test_who_takes_over_deletes(make_node):
     await_that(lambda: linked(primary) and primary.call("DBSIZE") == 2)
 
 
+@pytest.mark.slow
 def test_an_rdb_file_says_for_whom_it_is(make_node):
     node = make_node(cluster_enabled="no", save="").start()
     client = redis.Redis(port=node.port)
@@ -164,6 +168,7 @@ def test_an_rdb_file_says_for_whom_it_is(make_node):
         assert times(client) == held
 
 
+@pytest.mark.slow
 def test_an_export_is_for_redis_or_for_valkey(make_node, tmp_path):
     node = make_node(cluster_enabled="no", appendonly="yes").start()
     held = fill(redis.Redis(port=node.port))

@@ -34,6 +34,7 @@ def check(port):
         {field: value for field, value in LARGE.items() if field.startswith(b"field:1")}
 
 
+@pytest.mark.slow
 def test_hashes_survive_the_process_and_reach_a_replica(make_node):
     node = make_node("primary", cluster_enabled="no", appendonly="yes", client_loops=2).start()
     replica = make_node("replica", cluster_enabled="no", replicaof="127.0.0.1 %d" % node.port).start()

@@ -107,6 +107,7 @@ def test_replayed_commands_treat_ttls_as_their_source_did(make_node: MakeNode, v
         assert server.call("JSON.GET", "c") == b'{"x":1}' and "can differ" not in server.log_text()
 
 
+@pytest.mark.slow
 def test_commands_for_a_redis_replica_give_the_same_documents(make_node: MakeNode) -> None:
     """Another node plays the replica, because the peers have no modules."""
     source, copy = (make_node(cluster_enabled="no").start() for _ in range(2))
@@ -400,6 +401,7 @@ def test_redis_py(node: harness.Node, client: resp.Client) -> None:
     assert api.pipeline().set("k", "$", [1]).get("k").forget("k").execute() == [True, [1], 1]
 
 
+@pytest.mark.slow
 def test_node_redis(cluster: list[harness.Node]) -> None:
     script = harness.ROOT / "tests" / "e2e" / "js" / "node_redis_json.js"
     assert json.loads(harness.run(["node", script, *(member.port for member in cluster)]).stdout)["done"]

@@ -19,7 +19,7 @@ from support.model_commands import Stream
 from support.replicas import caught_up, linked
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 COMMANDS = int(os.environ.get("MODEL_COMMANDS", "12000"))
 SEED = int(os.environ.get("MODEL_SEED") or (random.randrange(1 << 32) if "MODEL_COMMANDS" in os.environ else 1))

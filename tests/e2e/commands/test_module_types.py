@@ -259,6 +259,7 @@ def test_notifications_and_tracking(kind: Kind, start: MakeNode) -> None:
             assert events.reply()[2] == (kind.event or b"set")
 
 
+@pytest.mark.slow
 def test_eviction(kind: Kind, start: MakeNode) -> None:
     node = run(start(maxmemory_policy="allkeys-lru"), kind.filling())
     node.call("CONFIG", "SET", "maxmemory", int(node.info("memory")["used_memory"]) + (8 << 20))
@@ -272,6 +273,7 @@ def test_eviction(kind: Kind, start: MakeNode) -> None:
         node.call(*kind.change("299", 2))
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 def test_defragmentation(kind: Kind, start: MakeNode) -> None:
     node = start(activedefrag="no", active_defrag_ignore_bytes=1, active_defrag_threshold_lower=1)
@@ -291,6 +293,7 @@ def test_backup_and_restore(kind: Kind, make_cluster: Factory, start: MakeNode, 
     assert state(target) == state(source)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["replication", "scan"])
 def test_live_import(kind: Kind, method: str, start: MakeNode, start_import: Factory) -> None:
     node, target = run(start(), kind.filling()), start()

@@ -174,6 +174,7 @@ class SlowPath(TcpProxy):
             time.sleep(0.05)
 
 
+@pytest.mark.slow
 @skein_only
 def test_L30_heartbeats_are_answered_while_publishes_flood_a_slow_peer(make_node):
     """What is published is far more than the peer's path takes; it stays a member in good health, and all that is lost

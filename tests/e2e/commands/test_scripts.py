@@ -155,6 +155,7 @@ def test_a_pause_of_writes_holds_up_what_may_write(node):
         assert writer.reply() == 1
 
 
+@pytest.mark.slow
 def test_a_node_in_a_long_script_stays_a_member_and_serves_its_other_storage_shard(make_cluster):
     nodes = make_cluster(3, client_loops=2, storage_shards=2, cluster_node_timeout=1500, busy_reply_threshold=20)
     key = key_in(0)

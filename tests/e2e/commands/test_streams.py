@@ -16,7 +16,7 @@ from support.redis_folders import Peer
 from support.replicas import caught_up, follow
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 MakeNode = Callable[..., harness.Node]
 HIGHEST = 2**64 - 1
 

@@ -53,6 +53,7 @@ def test_a_story_ends_as_with_redis_server(make_node, tmp_path, loops, protocol)
                 assert plain(our) == plain(their), "%s, in %s" % (command, line)
 
 
+@pytest.mark.slow
 def test_several_shards_answer_as_one(make_node):
     """The same random transactions to one shard, and to four on two loops."""
     nodes = [make_node(cluster_bootstrap="yes", client_loops=loops, storage_shards=shards).start()

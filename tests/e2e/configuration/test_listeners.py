@@ -126,6 +126,7 @@ def test_config_set_moves_the_port_and_the_addresses(make_node):
     assert node.terminate() == 0
 
 
+@pytest.mark.slow
 def test_a_config_set_that_cannot_listen_changes_nothing(make_node, tmp_path):
     site, tls_port, free, taken = Site(tmp_path / "site"), *(harness.free_port() for _ in range(3))
     node = make_node(cluster_enabled="no", **site.directives(tls_port)).start()
@@ -148,6 +149,7 @@ def test_a_config_set_that_cannot_listen_changes_nothing(make_node, tmp_path):
             assert not answers(free) and not answers(node.port, "127.0.0.2")
 
 
+@pytest.mark.slow
 def test_config_set_opens_swaps_and_closes_the_tls_port(make_node, tmp_path):
     site, other = Site(tmp_path / "site"), harness.free_port()
     node = make_node(cluster_enabled="no").start()
@@ -183,6 +185,7 @@ def test_a_cluster_node_announces_its_new_port(make_node):
         assert client.call("WAIT", 1, 30000) == 1
 
 
+@pytest.mark.slow
 def test_changed_certificates_are_reloaded(make_node, tmp_path):
     site, port = Site(tmp_path / "site"), harness.free_port()
     node = make_node(cluster_bootstrap="yes", tls_cluster="yes", tls_auto_reload_interval=1,

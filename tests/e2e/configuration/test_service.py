@@ -121,6 +121,7 @@ def test_daemonize(make_service):
     assert not node.pid_file.exists()
 
 
+@pytest.mark.slow
 def test_a_daemon_returns_freed_memory_to_the_system(make_service):
     node = make_service(daemonize="yes", cluster_enabled="no")
     subprocess.run(node.command(), cwd=node.folder, env=os.environ | {"MALLOC_CONF": "dirty_decay_ms:1000"}, check=True,

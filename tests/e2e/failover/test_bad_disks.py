@@ -18,7 +18,7 @@ from support.quorum import MakeNode
 from support.replicas import caught_up, follow, linked
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 FULL = ("pwritev fail %d" % errno.ENOSPC, "fsync fail %d" % errno.ENOSPC)
 HUNG = ("fdatasync delay 600000", "fsync delay 600000")

@@ -17,7 +17,7 @@ from support.replicas import caught_up, linked, replication
 from support.waits import await_that
 from support.wire import Wire
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 Make = Callable[..., Node]
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 TAGS = tags_of(range(2))  # one for each storage shard

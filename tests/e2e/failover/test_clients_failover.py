@@ -8,7 +8,7 @@ from support.client_processes import CLIENTS, PATIENCE
 from support.replicas import linked
 from support.waits import await_that, happens_within
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 def fail_over(primary, replica):

@@ -10,6 +10,7 @@ from support.cluster_tool import redis_cli
 from support.waits import poll_until
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [["--fsync", "everysec"], ["--fsync", "always"], ["--wires"]], ids=lambda how: how[-1])
 def test_nothing_is_lost_that_must_not_be(how):
     words = [harness.ROOT / "tests" / "failover" / "run", "--short", "--node", harness.BINARY, *how]

@@ -9,6 +9,8 @@ import resp
 from support import clusters, harness
 from support.waits import poll_until
 
+pytestmark = pytest.mark.slow
+
 NODE_TIMEOUT = 1.0
 
 

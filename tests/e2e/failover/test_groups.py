@@ -14,7 +14,7 @@ from support.replica_groups import PATIENCE, await_agreed, view
 from support.replicas import linked
 from support.waits import await_that, happens_within
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 def addresses(nodes):

@@ -15,7 +15,7 @@ from support import clusters, harness
 from support.replicas import linked
 from support.waits import poll_until
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 class Teller:

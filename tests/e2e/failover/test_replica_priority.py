@@ -11,7 +11,7 @@ from support.quorum import MakeNode
 from support.replicas import caught_up
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 MODES = pytest.mark.parametrize("mode", ["memory", "quorum"])
 

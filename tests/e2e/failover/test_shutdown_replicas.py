@@ -15,7 +15,7 @@ from support.redis_replicas import await_caught_up
 from support.replicas import follow, frozen, replication
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 LARGE_KEYS = 200
 

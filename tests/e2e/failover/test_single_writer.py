@@ -17,7 +17,7 @@ from support.replica_groups import await_agreed, make_groups as make_groups_fixt
 from support.replicas import linked
 from support.waits import poll_until
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 make_groups = make_groups_fixture
 
 

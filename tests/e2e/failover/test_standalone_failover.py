@@ -43,6 +43,7 @@ def await_exchange(old, new):
     assert replication(old)["master_port"] == str(new.port)
 
 
+@pytest.mark.slow
 def test_no_acknowledged_write_is_lost(make_alone):
     old, new = pair(make_alone)
     writers = [Appender([old, new], "list:%d" % index) for index in range(3)]
@@ -113,6 +114,7 @@ def test_the_first_replica_to_catch_up_takes_over(make_node):
     same(fast, slow)
 
 
+@pytest.mark.slow
 def test_force_promotes_a_replica_that_lacks_writes(make_alone):
     primary, replica = pair(make_alone)
     primary.call("SET", "kept", 1)
@@ -154,6 +156,7 @@ def test_writes_stay_paused_while_the_outcome_is_unknown(make_node):
         assert writer.reply() == b"OK"
 
 
+@pytest.mark.slow
 def test_shutdown_during_a_failover(make_node):
     primary, replica = pair(make_node)
     replica.freeze()
@@ -163,6 +166,7 @@ def test_shutdown_during_a_failover(make_node):
     assert primary.terminate() == 0
 
 
+@pytest.mark.slow
 def test_over_tls_with_a_secret(make_node, tmp_path):
     site = Site(tmp_path / "site")
     ports = [harness.free_port() for _ in range(2)]

@@ -37,6 +37,7 @@ def test_keys_and_later_writes_are_imported(make_node: Factory, make_cluster: Fa
     assert content(target) == content([source]) and is_paused(source)
 
 
+@pytest.mark.slow
 @every_peer
 def test_a_cluster_moves_under_writes(make_cluster: Factory, start_import: Factory, peer: str) -> None:
     source, target = make_cluster(3, **peer_directives(peer)), make_cluster(4)
@@ -319,6 +320,7 @@ def test_a_single_source_fails_over(make_node: Factory, start_import: Factory, p
     assert content([target]) == content([replica])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("peer, atomic", [("7.0", False), ("redis", True), ("valkey", True)])
 def test_slots_move_on_both_sides(make_node: Factory, make_cluster: Factory, start_import: Factory, peer: str,
                                   atomic: bool) -> None:
@@ -418,6 +420,7 @@ def test_progress_is_drawn_on_a_terminal(make_node: Factory) -> None:
     assert re.search(rb"\rchecking \[[#.]+\] +\d+ %", shown), shown
 
 
+@pytest.mark.slow
 def test_each_side_has_its_own_login(make_node: Factory, tmp_path: pathlib.Path) -> None:
     site, tls_port = tls_site.Site(tmp_path / "site"), harness.free_port()
     source = single(make_node, "7.0", **site.directives(tls_port, tls_auth_clients="no"))

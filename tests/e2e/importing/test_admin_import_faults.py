@@ -14,7 +14,7 @@ from support.import_sources import single
 from support.imports import call_all, empty_target
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("accident", ["FLUSHALL", "FLUSHDB", "SWAPDB 0 1"])

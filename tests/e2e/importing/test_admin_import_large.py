@@ -114,6 +114,7 @@ def test_moves_back_and_forth_are_pipelined(make_node: Factory, start_import: Fa
     assert content([target]) == content([source])
 
 
+@pytest.mark.slow
 @every_peer
 def test_random_writes_to_large_keys(make_node: Factory, start_import: Factory, peer: str) -> None:
     source, target = single(make_node, peer), empty_target(make_node)
@@ -204,6 +205,7 @@ def test_a_job_taken_from_the_target_is_copied_again(make_node: Factory, start_i
     assert ("other clients have written to the target" in tool.said()) == early_worker
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 @pytest.mark.parametrize("peer", ["redis", "skein"])
 def test_memory_does_not_depend_on_the_size_of_a_value(make_node: Factory, start_import: Factory, peer: str) -> None:
@@ -222,6 +224,7 @@ def test_memory_does_not_depend_on_the_size_of_a_value(make_node: Factory, start
     assert same
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 @pytest.mark.parametrize("kind", [pytest.param("stream", marks=pytest.mark.extras), "document", "filter"])
 def test_values_are_not_held_while_they_are_checked(make_node: Factory, start_import: Factory, kind: str) -> None:

@@ -44,6 +44,7 @@ def test_every_kind_of_write_is_followed(make_node: Factory, start_import: Facto
     random_writes.assert_same(source, target, ignore="seen-time")
 
 
+@pytest.mark.slow
 def test_the_source_reshards_and_fails_over(make_node: Factory, make_cluster: Factory,
                                             start_import: Factory) -> None:
     nodes, target = make_cluster(3, storage_shards=2), make_node(cluster_enabled="no").start()

@@ -12,7 +12,7 @@ from support.backups import LIBRARY
 from support.import_sources import single
 from support.imports import call_all, empty_target
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 SELECTION = ["--db", "3:0", "--db", "0:5", "--match", "app:*", "--match", "j?b", "--exclude", "*:tmp"]
 DATA = ["MSET app:0 0 other 0", "SELECT 3", "MSET app:3 3 job 3 app:tmp 3 x 3", "SELECT 5", "SET app:5 5"]
 

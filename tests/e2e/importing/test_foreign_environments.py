@@ -55,6 +55,7 @@ def test_relative_ttls_of_old_servers_lose_no_key(make_node: Factory) -> None:
     assert [4800 < node.call("TTL", key) <= 5000 for key in "abc"] == [True] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("client", ["REPLICAOF", "MIGRATE", "skein-admin"])
 @pytest.mark.parametrize("host, sent", [("localhost", "localhost"), ("127.0.0.1", None)])
 def test_a_host_name_is_sent_as_sni(make_node: Factory, tmp_path: pathlib.Path, client: str, host: str,

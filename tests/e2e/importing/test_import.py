@@ -89,6 +89,7 @@ def make(folder, kind, databases):
 KINDS = ("fresh", "rewritten", "resp base", "stamped", "single", "preamble", "dump")
 
 
+@pytest.mark.slow
 @skein_only
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("shards", (0, 3))

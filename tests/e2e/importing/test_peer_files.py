@@ -13,7 +13,7 @@ import resp
 from conftest import skein_only
 from support import harness, random_writes, typed_keys
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 each_peer = pytest.mark.parametrize("peer", random_writes.PEERS)
 

@@ -51,6 +51,7 @@ def attach_under_writes(writes: Writes, ports: dict[harness.Node, int]) -> None:
         writer.result()
 
 
+@pytest.mark.slow
 @each_primary
 @pytest.mark.parametrize("diskless, appendonly", [("yes", "yes"), ("no", "no")], ids=["diskless-aof", "disk-memory"])
 def test_random_writes_give_what_they_give_on_the_primary_or_its_own_replica(
@@ -297,6 +298,7 @@ def test_password_and_user(make_node: MakeNode, kind: str) -> None:
         await_that(lambda: replica.call("GET", "k") == b"2")
 
 
+@pytest.mark.slow
 @each_primary
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 def test_tls(make_node: MakeNode, tmp_path: pathlib.Path, kind: str, diskless: str) -> None:

@@ -13,7 +13,7 @@ import peers
 from conftest import skein_only
 from support.waits import poll_until
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 LIMIT = 8 << 20
 VALUE = "v" * 1000
 POLICIES = ("allkeys-lru", "volatile-lru", "allkeys-lfu", "volatile-lfu", "allkeys-random", "volatile-random",

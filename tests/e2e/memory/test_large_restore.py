@@ -22,6 +22,7 @@ def payload_of(node: harness.Node, command: str, value: bytes) -> bytes:
     return node.call("DUMP", "original")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command, value", [("SET", RANDOM), ("SET", COMPRESSIBLE), ("RPUSH", RANDOM)],
                          ids=["string", "compressed", "list"])
 def test_every_form_reaches_the_replica_and_the_aof(make_alone: Make, command: str, value: bytes) -> None:

@@ -15,7 +15,7 @@ from support.redis_primary import attach, await_offset, start_primary
 from support.replicas import caught_up, follow
 from support.waits import await_that
 
-pytestmark = [skein_only, pytest.mark.unsanitized]
+pytestmark = [skein_only, pytest.mark.unsanitized, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 SLOT = harness.key_slot(KEY)
 TWICE = 2 * SIZE + CONSTANT

@@ -2,6 +2,8 @@
 
 import random
 
+import pytest
+
 from conftest import skein_only
 from support.persistence import await_idle
 from support.replicas import caught_up, follow
@@ -58,6 +60,7 @@ def test_parts_of_a_long_string(make_node):
         assert client.call("GET", "s") == b"short"
 
 
+@pytest.mark.slow
 @skein_only
 def test_large_values_are_saved_while_they_change(make_node):
     node = make_node(cluster_enabled="no", appendonly="yes", enable_debug_command="yes").start()
@@ -75,6 +78,7 @@ def test_large_values_are_saved_while_they_change(make_node):
         assert client.call("HLEN", "h") == client.call("LLEN", "l") == FIELDS
 
 
+@pytest.mark.slow
 @skein_only
 def test_a_replica_gets_large_values_that_change(make_node):
     primary, replica = (make_node(cluster_enabled="no", enable_debug_command="yes").start() for _ in range(2))

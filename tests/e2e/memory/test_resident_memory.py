@@ -13,7 +13,7 @@ from support import clusters, harness
 from support.memory_use import memory_cgroup, peak
 from support.waits import poll_until
 
-pytestmark = [skein_only, pytest.mark.unsanitized]
+pytestmark = [skein_only, pytest.mark.unsanitized, pytest.mark.slow]
 MakeNode = Callable[..., harness.Node]
 MIB = 1 << 20
 CONSTANT = 96 * MIB  # of the bounds in docs/operating.md

@@ -12,7 +12,7 @@ from conftest import skein_only
 from support import harness, placement
 from support.waits import TIMEOUT, await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 MIB = 1 << 20
 LIMIT = 32 * MIB

@@ -94,6 +94,7 @@ def applications() -> Commands:
         yield from itertools.chain(*realistic_data.phases(name, 0.004))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("data", [pytest.param("small", marks=pytest.mark.core), "large", "others", "applications"])
 def test_memory_does_not_depend_on_how_a_value_arrived(make_node: MakeNode, data: str) -> None:
     source, target = make_node(cluster_bootstrap="yes", appendonly="yes").start(), make_node()

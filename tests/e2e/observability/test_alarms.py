@@ -39,6 +39,7 @@ def test_a_healthy_cluster_complains_of_nothing(make_node, trust):
         assert not node.call("CLUSTER", "EVENTS", "KIND", "close")
 
 
+@pytest.mark.slow
 def test_a_wrong_secret_is_said_once_and_in_words(make_node):
     good = make_node(cluster_bootstrap="yes", **SECRETS["secret"]).start()
     seed = "127.0.0.1:%d" % (good.port + 10000)

@@ -6,12 +6,14 @@ import time
 import urllib.request
 from typing import Any
 
+import pytest
+
 from conftest import skein_only
 from support import doctor, harness, stops
 from support.quorum import MakeNode
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 SKEW = 120
 
 

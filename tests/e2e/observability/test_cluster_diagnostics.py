@@ -30,6 +30,7 @@ def spans(node):
     return [(first, last) for first, last, primary, *_ in node.call("CLUSTER", "SLOTS") if primary[2].decode() == mine]
 
 
+@pytest.mark.slow
 def test_events_tell_what_happened_newest_first(make_cluster):
     nodes = make_cluster(3)
     clusters.await_voters(nodes)

@@ -66,6 +66,7 @@ def test_queued_and_blocked_commands_are_counted(start):
     assert report(node)["by-net-bytes"] == [b"l", requests + len(b":1\r\n" + resp.encode("l", "x" * 1000))]
 
 
+@pytest.mark.slow
 def test_hot_keys_stand_out_among_many_in_bounded_memory(start):
     node = start()
     with node.client() as client:

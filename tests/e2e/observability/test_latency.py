@@ -78,6 +78,7 @@ def test_other_clients_of_a_loop_see_its_turns(client: resp.Client) -> None:
     assert latest(client)["loop-turn"][1] >= 290
 
 
+@pytest.mark.slow
 @skein_only
 def test_commands_that_another_loop_runs_are_seen(make_node: MakeNode) -> None:
     node = make_node(cluster_bootstrap="yes", client_loops=2, storage_shards=2, latency_monitor_threshold=1).start()

@@ -22,6 +22,7 @@ def number(node, field: str) -> float:
     return float(node.info()[field])
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 def test_peak_memory_includes_a_value_that_no_info_has_seen(node):
     startup = number(node, "used_memory_startup")
@@ -32,6 +33,7 @@ def test_peak_memory_includes_a_value_that_no_info_has_seen(node):
     assert 50 * MB < number(node, "used_memory_peak") < startup + 300 * MB
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 def test_peak_memory_does_not_add_up_values_that_replace_each_other(node):
     with node.client() as client:

@@ -47,6 +47,7 @@ def named_trio(make_node: Factory, mode: str) -> list[harness.Node]:
     return unsharded.form(make_node, each=lambda i: {"cluster_announce_human_nodename": "kv-%d" % i}, write_commit=mode)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["memory", "quorum"])
 @pytest.mark.parametrize("fault, cause",
                          [("kill", "no longer accepted connections"), ("freeze", "had stopped responding")])
@@ -72,6 +73,7 @@ def test_a_failure_is_told_once_with_its_failover(make_node: Factory, mode: str,
     assert not [event for event in events(old) if re.search("[0-9a-f]{8}", event["text"])]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["memory", "quorum"])
 @pytest.mark.parametrize("asked, command, cause, severity", [
     (1, "CLUSTER FAILOVER", "in a manual failover", "info"),
@@ -92,6 +94,7 @@ def test_a_requested_failover_names_its_cause(make_node: Factory, mode: str, ask
     assert failover["severity"] == severity and "replaced " + name(nodes[0]) in failover["text"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stop, severity", [("kill", "warning"), ("terminate", "info")])
 def test_a_restart_of_all_nodes_shows_whether_they_crashed(make_cluster: Factory, stop: str, severity: str) -> None:
     nodes = make_cluster(2)
@@ -105,6 +108,7 @@ def test_a_restart_of_all_nodes_shows_whether_they_crashed(make_cluster: Factory
     assert (restart["severity"], "No clean shutdown" in restart["text"]) == (severity, stop == "kill")
 
 
+@pytest.mark.slow
 def test_an_outage_names_its_cause(make_cluster: Factory) -> None:
     lost, *others = nodes = make_cluster(3)
     clusters.await_voters(nodes)
@@ -199,6 +203,7 @@ def test_a_hung_file_stops_nothing(make_node: Factory, file: str) -> None:
     assert nodes[0].terminate() == 0
 
 
+@pytest.mark.slow
 def test_a_failed_save_is_repeated(make_node: Factory) -> None:
     node = make_node(cluster_bootstrap="yes")
     obstacle = node.folder / (FILE + ".tmp")
@@ -233,6 +238,7 @@ def test_the_tool_filters_and_refuses_bad_filters(make_cluster: Factory) -> None
             events(nodes[0], *words.split())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["SIGKILL", "SIGSTOP"])
 def test_following_outlasts_its_node(make_cluster: Factory, tmp_path: pathlib.Path, fault: str) -> None:
     nodes, output = make_cluster(2), tmp_path / "output"

@@ -152,6 +152,7 @@ def add_ambiguous_entries(server: harness.Node) -> None:
             client.call("XADD", "stream:s", number, "body", "x" * size)
 
 
+@pytest.mark.slow
 @each_peer
 @pytest.mark.parametrize("packed", [False, True], ids=["default", "packed"])
 def test_from_a_peer(make_node: MakeNode, peer: str, packed: bool) -> None:
@@ -162,6 +163,7 @@ def test_from_a_peer(make_node: MakeNode, peer: str, packed: bool) -> None:
     assert_transfers(source, start_replica(make_node))
 
 
+@pytest.mark.slow
 @each_peer
 def test_to_a_peer(make_node: MakeNode, peer: str) -> None:
     source = node_for(make_node, peer)

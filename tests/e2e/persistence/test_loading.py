@@ -56,6 +56,7 @@ def test_a_node_that_reads_its_data_says_so(held: Callable[..., Held], cluster: 
     assert node.terminate() == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["SIGTERM", "SHUTDOWN", "SHUTDOWN SAVE"])
 def test_it_ends_at_once_and_changes_nothing(held: Callable[..., Held], how: str) -> None:
     hold = held(cluster_enabled="no", pidfile="node.pid", save="1 1")
@@ -97,6 +98,7 @@ def test_a_refusal_comes_as_it_did(held: Callable[..., Held]) -> None:
     assert checked.returncode == 2 and harness.messages(checked.stdout)[-1] == refusal
 
 
+@pytest.mark.slow
 def test_a_replica_takes_over_from_a_primary_that_reads_for_long(make_cluster: Callable[..., list[harness.Node]],
                                                                  make_node: Callable[..., harness.Node],
                                                                  faulty_calls: pathlib.Path) -> None:

@@ -79,6 +79,7 @@ class Load(threading.Thread):
             pass
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", ["always", "everysec"])
 def test_L05_from_rdb_to_the_log_under_load(make, policy):
     """The recipe of Redis's documentation, with writers all the time and a SIGKILL after it."""
@@ -114,6 +115,7 @@ def test_L05_from_rdb_to_the_log_under_load(make, policy):
         assert client.call("DBSIZE") >= 20_000 + sum(reached)
 
 
+@pytest.mark.slow
 def test_until_the_bases_are_written_the_rdb_is_the_data(make):
     node = make(appendonly="no", appendfsync="always", save="900 1000000").ready()
     with node.client() as client:
@@ -303,6 +305,7 @@ def switched_after_it(primary, replica, logged):
             replica.start()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("logged", ["yes", "no"])
 def test_nothing_is_switched_during_a_full_synchronization(make_node, logged):
     primary = make_node(cluster_enabled="no", appendonly="yes").start()
@@ -334,6 +337,7 @@ def test_nothing_is_switched_during_a_full_synchronization(make_node, logged):
     assert replica.call("DBSIZE") == MANY + 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("logged", ["yes", "no"])
 def test_nothing_is_switched_before_the_last_shard_is_whole(make_node, logged):
     primary = make_node(storage_shards=2, cluster_bootstrap="yes", appendonly="yes")

@@ -186,6 +186,7 @@ def test_a_restore_divides_no_unit(make_node: Make, option: str) -> None:
     assert not list(restored.folder.glob("lost-records-*"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("directives", [
     pytest.param({}, id="aof", marks=pytest.mark.core),
     pytest.param({"appendonly": "no"}, id="memory"),
@@ -221,6 +222,7 @@ def test_a_waiting_flow_reads_on_and_resumes(make_node: Make) -> None:
     assert values(replica) == [51, 51, 51]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("directives", [{}, {"appendonly": "no"}, {"storage_shards": 2}], ids=str)
 def test_a_replica_never_shows_part_of_a_unit(make_node: Make, directives: dict[str, Any]) -> None:
     primary = make_primary(make_node)
@@ -271,6 +273,7 @@ CHAIN = [increment(*(keys[2] for keys in KEYS_OF)), *(("SET", keys[1], "x" * 900
 WAITING = "the snapshots wait for the other parts"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [pytest.param([INCREMENT], id="direct", marks=pytest.mark.core),
                                     pytest.param(CHAIN, id="transitive")])
 def test_a_snapshot_with_part_of_a_unit_replaces_nothing(make_node: Make, writes: list[tuple[Any, ...]]) -> None:
@@ -283,6 +286,7 @@ def test_a_snapshot_with_part_of_a_unit_replaces_nothing(make_node: Make, writes
     await_values(replica, [1, 1, 1])
 
 
+@pytest.mark.slow
 def test_buffered_units_complete_a_snapshot_without_the_primary(make_node: Make) -> None:
     primary, wire, replica = stall_behind_snapshot(make_node, CHAIN)
     start_until(replica, WAITING)
@@ -317,6 +321,7 @@ def fall_behind_without_a_disk(make_node: Make, writes: list[tuple[Any, ...]]) -
     return primary, wire, replica
 
 
+@pytest.mark.slow
 def test_a_replica_without_a_disk_keeps_its_copy_until_the_units_have_arrived(make_node: Make) -> None:
     primary, wire, replica = fall_behind_without_a_disk(make_node, CHAIN)
     wire.held = KEYS[1].encode()
@@ -336,6 +341,7 @@ def test_a_spool_that_cannot_be_written_does_not_block_a_snapshot(make_node: Mak
     assert "which cannot be buffered" in replica.log_text()
 
 
+@pytest.mark.slow
 def test_a_fetched_snapshot_waits_for_its_units(make_node: Make) -> None:
     options = {"appendonly": "no", "repl_backlog_size": 6000000}
     primary, wire = make_proxied(make_node, **options)
@@ -356,6 +362,7 @@ def test_a_fetched_snapshot_waits_for_its_units(make_node: Make) -> None:
     assert WAITING in winner.log_text()[start:]
 
 
+@pytest.mark.slow
 def test_only_a_forced_failover_accepts_part_of_a_unit(make_node: Make) -> None:
     primary, wire, replica = stall_behind_snapshot(make_node, [INCREMENT], repl_diskless_load="flushdb")
     start_until(replica, "shard 0: full synchronization done")
@@ -377,6 +384,7 @@ def test_only_a_forced_failover_accepts_part_of_a_unit(make_node: Make) -> None:
     await_values(add_replica(make_node, replica), [3, 2, 2])
 
 
+@pytest.mark.slow
 def test_a_complete_replica_replaces_the_primary_of_one_with_part_of_a_unit(make_node: Make) -> None:
     primary, wire, partial = stall_behind_snapshot(make_node, [INCREMENT], repl_diskless_load="flushdb")
     wire.held = None

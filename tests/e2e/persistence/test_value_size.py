@@ -52,6 +52,7 @@ def received(node: harness.Node) -> int:
     return int(node.info("stats")["total_net_repl_input_bytes"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_snapshots_and_payloads(make_node: MakeNode, kind: str) -> None:
     node, replica = (make_node(cluster_enabled="no", appendonly=aof, auto_aof_rewrite_percentage=0).start()

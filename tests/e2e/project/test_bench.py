@@ -18,6 +18,8 @@ from support import harness
 from support.ops_scripts import Ops, environment_for
 from support.waits import poll_until
 
+pytestmark = pytest.mark.slow
+
 
 @skein_only
 def test_every_command_that_bench_measures_succeeds(make_node: Callable[..., Any]) -> None:

@@ -51,6 +51,7 @@ ELSEWHERE = ("ops/test", "ops/install", "ops/bench", "tests/crash/run", "tests/c
              "tests/failover/run", "tests/chaos/run", "tests/chaos/campaign", "skein-chaos")
 
 
+@pytest.mark.slow
 @skein_only
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 def test_L46_the_commands_of_the_pages_work(tmp_path: pathlib.Path, page: pathlib.Path) -> None:
@@ -98,6 +99,7 @@ def test_configurations_of_the_pages_are_taken(tmp_path: pathlib.Path) -> None:
         harness.run([harness.BINARY, "-", "--check-config", "--dir", tmp_path], stdin=None, input=text)
 
 
+@pytest.mark.slow
 @skein_only
 def test_L46_the_crash_matrix_runs_as_the_pages_say(tmp_path: pathlib.Path) -> None:
     lines = lines_of("tests/crash/run")
@@ -111,6 +113,7 @@ def test_L46_the_crash_matrix_runs_as_the_pages_say(tmp_path: pathlib.Path) -> N
         assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.slow
 @skein_only
 def test_L46_real_and_simulated_clusters_run_as_the_pages_say(tmp_path: pathlib.Path) -> None:
     for script, rest in (("tests/cluster/run", "--loopback --only kill_a_few"), ("tests/sim/run", ""),

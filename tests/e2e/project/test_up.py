@@ -12,6 +12,8 @@ from conftest import skein_only
 from support import harness
 from support.ops_scripts import Ops, free_ports
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.core
 def test_up_status_down(ops: Ops) -> None:

@@ -284,6 +284,7 @@ def test_messages_and_notifications_arrive_once(nodes: Nodes, entry: harness.Nod
     await_that(lambda: nodes[2].call("PUBSUB", "NUMPAT") == 0 and nodes[2].call("PUBSUB", "SHARDCHANNELS") == [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", TAGS[:2])
 def test_a_client_that_does_not_read_delays_nobody(nodes: Nodes, key: str) -> None:
     value = os.urandom(1 << 20)
@@ -298,6 +299,7 @@ def test_a_client_that_does_not_read_delays_nobody(nodes: Nodes, key: str) -> No
         assert all(slow.reply() == value for _ in range(600))
 
 
+@pytest.mark.slow
 def test_large_values_and_a_pipeline_that_is_written_before_it_is_read(nodes: Nodes) -> None:
     large, value = os.urandom(20 << 20), os.urandom(50000)
     with connect(nodes[0]) as client:

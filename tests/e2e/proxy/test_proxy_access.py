@@ -88,6 +88,7 @@ def test_a_node_without_proxy_port_serves_the_others(make_node: MakeNode) -> Non
         assert client.call("GET", "c") == b"2" and nodes[0].info("stats")["proxy_failures"] == "0"
 
 
+@pytest.mark.slow
 def test_tls(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     site = Site(tmp_path / "certificates")
     nodes = proxies.form(lambda **directives: make_node(**site.directives(harness.free_port()), **directives),

@@ -156,6 +156,7 @@ def test_a_restart_is_a_pause(make_node: MakeNode) -> None:
         await_blocked(nodes[0], 0)
 
 
+@pytest.mark.slow
 def test_a_dead_shard_delays_only_its_own_clients(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node, cluster_require_full_coverage="no", cluster_node_timeout=2500, appendonly="yes")
     with contextlib.ExitStack() as stack:

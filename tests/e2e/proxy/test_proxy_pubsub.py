@@ -36,6 +36,7 @@ def run(client: resp.Client, commands: Commands) -> None:
     assert not [reply for reply in client.pipeline(commands) if reply is None or isinstance(reply, resp.Error)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("entry", [0, 3], ids=["on a primary", "on a replica"])
 def test_each_way_to_publish_follows_each_other(make_node: MakeNode, entry: int) -> None:
     nodes = proxies.form(make_node, replica_of=[0])
@@ -78,6 +79,7 @@ def test_redirected_scripts_publish_in_order(make_node: MakeNode) -> None:
         run(client, [["EVAL", SCRIPT, 1, keys[number % 3], number] for number in range(60)])
 
 
+@pytest.mark.slow
 def test_a_frozen_node_holds_up_neither_publishers_nor_other_scripts(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node, cluster_node_timeout=600000)
     with connect(nodes[0]) as client:
@@ -95,6 +97,7 @@ def test_a_frozen_node_holds_up_neither_publishers_nor_other_scripts(make_node: 
             client.call("PUBLISH", "news", 0)
 
 
+@pytest.mark.slow
 def test_a_transaction_that_has_published_is_not_repeated(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node, replica_of=[0], **proxies.QUORUM)
     with connect(nodes[0]) as client, expecting(nodes[:1], 2):

@@ -15,7 +15,7 @@ from support.quorum import (MakeNode, await_in_sync, await_value, await_verified
 from support.replicas import replication
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 def is_primary(node: harness.Node) -> bool:

@@ -153,6 +153,7 @@ def test_the_only_voter_is_repaired(make_node: MakeNode, how: str) -> None:
     assert_nothing_lost(nodes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["tail", "boundary"])
 @pytest.mark.parametrize("victim", [0, 1], ids=["primary", "replica"])
 def test_a_damaged_copy_waits_for_the_intact_one(make_node: MakeNode, victim: int, how: str) -> None:
@@ -167,6 +168,7 @@ def test_a_damaged_copy_waits_for_the_intact_one(make_node: MakeNode, victim: in
     assert_nothing_lost(nodes[:2])
 
 
+@pytest.mark.slow
 def test_a_damaged_replica_is_repaired_before_it_is_elected(make_node: MakeNode) -> None:
     primary, damaged, intact = form(make_node, 1, 2, cluster_node_timeout=3000)
     intact.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
@@ -199,6 +201,7 @@ def test_a_repair_reaches_back_beyond_a_rewrite(make_node: MakeNode) -> None:
     assert_nothing_lost([primary, replica])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["boundary", "rollback"])
 def test_a_sole_member_is_repaired_from_a_former_one(make_node: MakeNode, how: str) -> None:
     for _ in range(10):
@@ -259,6 +262,7 @@ def test_a_loss_that_no_copy_can_repair_needs_a_takeover(make_node: MakeNode) ->
     await_that(lambda: values(primary) == [b"first-value", b"last-value"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("returning", [1, 2])
 def test_torn_tails_need_no_operator(make_node: MakeNode, returning: int) -> None:
     nodes = form(make_node, 1, 1, 1, cluster_node_timeout=2000)
@@ -272,6 +276,7 @@ def test_torn_tails_need_no_operator(make_node: MakeNode, returning: int) -> Non
     assert "was synced up to" not in nodes[0].log_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [pytest.param("copy", marks=pytest.mark.core), "overwrite", "snapshot"])
 def test_a_restored_voter_does_not_elect_a_stale_replica(make_node: MakeNode, how: str) -> None:
     primary, replica, voter = form(make_node, 1, 1, 1)

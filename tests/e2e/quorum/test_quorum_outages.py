@@ -132,6 +132,7 @@ def test_reads_do_not_wait_for_a_command_on_the_replica(make_node: MakeNode) -> 
     assert field(primary, "in_sync") == "2"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("replicas", [1, 2])
 @doctor.remedy("slow-replica", "INFO replication persistence")
 def test_a_slow_replica_is_named_and_left_out_unless_it_is_the_only_one(
@@ -181,6 +182,7 @@ def test_the_doctor_names_a_voter_that_cannot_save_its_vote(make_node: MakeNode,
     await_value(await_primary([replica]), "b", b"kept")
 
 
+@pytest.mark.slow
 def test_sentinel_does_not_count_a_voter_that_cannot_save(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
     disks: list[faulty_disk.Disk] = []
     nodes = sentinels.form(with_disks(make_node, faulty_calls, disks))
@@ -208,6 +210,7 @@ def test_a_quorum_timeout_that_is_too_short_or_unequal_is_reported(make_node: Ma
     doctor.await_findings(nodes[0], "unequal-setting", saying="cluster-quorum-timeout differs")
 
 
+@pytest.mark.slow
 def test_replicas_with_slow_disks_elect_one(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:
     disks: list[faulty_disk.Disk] = []
     primary, *replicas = form(with_disks(make_node, faulty_calls, disks), 1, 2, cluster_node_timeout=6000)
@@ -243,6 +246,7 @@ def test_a_primary_whose_client_port_is_closed_is_replaced(make_node: MakeNode) 
     await_value(await_primary([replica]), "b", b"kept")
 
 
+@pytest.mark.slow
 def test_a_winner_whose_client_port_is_closed_is_replaced(make_node: MakeNode) -> None:
     wires: list[Wire] = []
     primary, closed, healthy = form(with_wires(make_node, wires), 1, 2, cluster_node_timeout=8000)
@@ -257,6 +261,7 @@ def test_a_winner_whose_client_port_is_closed_is_replaced(make_node: MakeNode) -
     await_value(await_primary([healthy]), "b", b"kept")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("password", ["", "secret"])
 def test_maxclients_does_not_lock_out_a_replica(make_node: MakeNode, password: str) -> None:
     primary, replica, _ = form(make_node, 1, 1, 1, cluster_node_timeout=NEVER)

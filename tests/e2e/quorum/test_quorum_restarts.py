@@ -11,7 +11,7 @@ from support import harness, quorum, stops
 from support.quorum import MakeNode
 from support.waits import poll_until
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 ON = {"appendonly": "yes", "write_commit": "quorum"}
 AOF_ONLY = {"appendonly": "yes", "write_commit": "memory"}
 OFF = {"appendonly": "no", "write_commit": "memory"}

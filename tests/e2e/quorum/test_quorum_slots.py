@@ -48,6 +48,7 @@ def test_slots_do_not_move_to_a_single_copy_by_accident(make_node: MakeNode, lac
     assert source.call("GET", "b") == b"kept"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("victim", ["source", "target"])
 def test_a_primary_dies_during_a_migration(make_node: MakeNode, victim: str) -> None:
     source, target, source_replica, target_replica = nodes = form(make_node, 2, 1, 1)
@@ -70,6 +71,7 @@ def test_a_primary_dies_during_a_migration(make_node: MakeNode, victim: str) -> 
     appender.check(next(node for node in nodes if SLOT in scaled.slots(node)))
 
 
+@pytest.mark.slow
 def test_a_cluster_grows_and_shrinks_by_itself(make_node: MakeNode) -> None:
     options = {**SETTINGS, "cluster_auto_balance": "yes", "cluster_auto_balance_delay": 0, "cluster_node_timeout": 5000}
     nodes = form(make_node, 2, 0, **options)

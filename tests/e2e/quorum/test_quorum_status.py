@@ -26,6 +26,7 @@ def metric(node: harness.Node, series: str) -> float | None:
     return next((float(line.split()[-1]) for line in lines if line.startswith(series + " ")), None)
 
 
+@pytest.mark.slow
 @doctor.remedy("shard-down", "CLUSTER FORGET", "CLUSTER ADDSLOTSRANGE")
 def test_a_healthy_cluster_and_a_lost_shard(make_groups: Factory) -> None:
     groups = make_groups((1, 1, 1), **QUORUM)
@@ -153,6 +154,7 @@ def test_advice_elects_a_replica_that_does_not_stand(make_trio: Factory) -> None
     doctor.expect_keys(replica)
 
 
+@pytest.mark.slow
 def test_advice_promotes_a_stale_replica_only_with_a_warning(make_trio: Factory) -> None:
     primary, replica, voter = make_trio()
     replica.kill()
@@ -171,6 +173,7 @@ def test_advice_promotes_a_stale_replica_only_with_a_warning(make_trio: Factory)
     doctor.expect_keys(replica)
 
 
+@pytest.mark.slow
 def test_advice_restarts_a_shard_whose_only_copy_is_gone(make_trio: Factory) -> None:
     primary, replica, voter = make_trio()
     replica.kill()
@@ -221,6 +224,7 @@ def test_advice_ignores_a_replica_that_has_moved_to_another_shard(make_groups: F
     assert not findings(other, "failover-pending") and moved.node_id().encode() not in b"".join(finding[b"commands"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restarted", [True, False])
 def test_advice_after_a_primary_was_forgotten(make_groups: Factory, restarted: bool) -> None:
     (primary, (replica,)), *others = groups = make_groups((1, 1, 1), **QUORUM)

@@ -12,7 +12,7 @@ from support.quorum import SETTINGS, MakeNode, await_in_sync, await_state, await
 from support.replicas import linked
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 needs_previous = pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy")
 

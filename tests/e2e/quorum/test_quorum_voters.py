@@ -14,7 +14,7 @@ from support.quorum import (SAFE_NODE_TIMEOUT, SETTINGS, MakeNode, await_in_sync
 from support.replicas import linked
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 KEYS = "bca"  # one for each of three shards
 

@@ -102,6 +102,7 @@ def test_a_primary_without_its_log_takes_the_replicas_data(pair):
     assert contents(primary) == contents(replica)
 
 
+@pytest.mark.slow
 def test_without_a_replica_it_waits_and_goes_on(pair):
     primary, replica = pair
     write(primary, 100, "key")

@@ -18,7 +18,7 @@ from support.replicas import caught_up, follow, linked, replication
 from support.waits import await_that
 from support.wire import Wire
 
-pytestmark = [skein_only, pytest.mark.unsanitized]
+pytestmark = [skein_only, pytest.mark.unsanitized, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 
 

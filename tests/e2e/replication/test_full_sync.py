@@ -110,6 +110,7 @@ def stalled(primary: harness.Node, replica: harness.Node) -> Wire:
     return wire
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("directives", [pytest.param({"appendonly": "no"}, marks=pytest.mark.core),
                                         {"appendonly": "yes", "write_commit": "disk"},
                                         {"appendonly": "yes", "write_commit": "replica"}],
@@ -126,6 +127,7 @@ def test_the_replica_is_elected_with_its_old_copy(make_node: Make, directives: d
     await_that(lambda: not temporary_files(shard.replica))
 
 
+@pytest.mark.slow
 def test_under_quorum_the_old_copy_is_not_in_sync(make_node: Make) -> None:
     shard = Shard(make_node, voters=2, appendonly="yes", write_commit="quorum")
     quorum.await_in_sync(shard.primary, shard.replica)
@@ -140,6 +142,7 @@ def test_under_quorum_the_old_copy_is_not_in_sync(make_node: Make) -> None:
     assert shard.replica.call("DBSIZE") == OLD + NEW
 
 
+@pytest.mark.slow
 def test_a_transfer_does_not_make_the_old_copy_younger(make_node: Make) -> None:
     shard = Shard(make_node, voters=2, appendonly="no", cluster_replica_validity_factor=1, repl_ping_replica_period=1)
     shard.outrun()
@@ -165,6 +168,7 @@ def test_one_storage_shard_continues_while_another_is_replaced(make_node: Make) 
     assert shard.primary.info("stats")["sync_full"] == "3"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("binary", [None, pytest.param(PREVIOUS, marks=[
     pytest.mark.upgrade, pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")])],
     ids=["current", "previous"])
@@ -193,6 +197,7 @@ def test_writes_wait_on_the_replica_until_the_last_snapshot_arrives(make_node: M
     assert shard.primary.info("stats")["sync_full"] == "4"
 
 
+@pytest.mark.slow
 def test_a_former_primary_whose_log_has_diverged_is_elected_again(make_node: Make) -> None:
     shard = Shard(make_node, voters=2, appendonly="no")
     first, second = shard.primary, shard.replica
@@ -213,6 +218,7 @@ def test_a_former_primary_whose_log_has_diverged_is_elected_again(make_node: Mak
     assert first.call("DBSIZE") == OLD + 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("point, replaced", [
     ("follow.base-piece:3", False), ("reload.base-synced:2", False), ("reload.file-made:2", False),
     ("reload.listed", True), ("reload.emptied", True)])
@@ -229,6 +235,7 @@ def test_a_crash_leaves_all_old_storage_shards_or_all_new(make_node: Make, point
     assert not temporary_files(shard.replica)
 
 
+@pytest.mark.slow
 @each_log
 def test_another_storage_shard_count_is_adopted_after_the_transfer(make_node: Make, appendonly: str) -> None:
     shard = Shard(make_node, appendonly=appendonly)
@@ -310,6 +317,7 @@ def test_wait_does_not_count_a_replica_before_it_has_loaded_the_snapshot(make_no
         assert (early, client.reply()) == (0, 1)
 
 
+@pytest.mark.slow
 @each_log
 @pytest.mark.parametrize("kind", ["skein", "more-databases", "redis"])
 def test_the_load_finishes_without_the_primary(make_node: Make, kind: str, appendonly: str) -> None:
@@ -324,6 +332,7 @@ def test_the_load_finishes_without_the_primary(make_node: Make, kind: str, appen
     assert content(replica) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["skein", "more-databases", "redis"])
 @pytest.mark.parametrize("mode", ["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"])
 def test_repl_diskless_load(make_node: Make, kind: str, mode: str) -> None:
@@ -342,6 +351,7 @@ def test_repl_diskless_load(make_node: Make, kind: str, mode: str) -> None:
     assert content(replica) == content(primary)
 
 
+@pytest.mark.slow
 def test_a_chained_replica_keeps_its_copy_too(make_node: Make) -> None:
     primary, middle = strangers(make_node)
     last = make_node(cluster_enabled="no").start()
@@ -353,6 +363,7 @@ def test_a_chained_replica_keeps_its_copy_too(make_node: Make) -> None:
     same(primary, last)
 
 
+@pytest.mark.slow
 @each_log
 def test_the_aof_is_switched_during_the_transfer(make_node: Make, appendonly: str) -> None:
     primary, replica = strangers(make_node, appendonly="no" if appendonly == "yes" else "yes")
@@ -368,6 +379,7 @@ def test_the_aof_is_switched_during_the_transfer(make_node: Make, appendonly: st
         assert content(replica.start()) == content(primary)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("errno", [28, 30], ids=["full", "read-only"])
 def test_without_a_writable_disk_the_copy_stays_and_the_advice_works(make_node: Make, faulty_calls: pathlib.Path,
                                                                      errno: int) -> None:
@@ -386,6 +398,7 @@ def test_without_a_writable_disk_the_copy_stays_and_the_advice_works(make_node: 
     same(primary, replica)
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 def test_by_default_there_is_no_second_copy_in_memory(make_node: Make) -> None:
     primary, replica = (make_node(cluster_enabled="no", appendonly="no", save="").start() for _ in range(2))

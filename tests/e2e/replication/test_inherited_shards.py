@@ -59,6 +59,7 @@ def meet(replica, primary, known="2"):
                replica.cluster_info()["cluster_state"] == "ok")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("appendonly", ["yes", "no"], ids=["appendonly", "memory"])
 @pytest.mark.parametrize("mine,theirs,loops", [(2, 4, 2), (4, 1, 3), (3, 2, 1)])
 def test_a_replica_takes_over_the_number_of_shards(make_node, mine, theirs, loops, appendonly):
@@ -114,6 +115,7 @@ def test_a_failover_to_it_keeps_what_was_written(make_node):
     await_that(lambda: shards(replica) == 4)
 
 
+@pytest.mark.slow
 def test_it_follows_one_after_the_other(make_node):
     """And its own replica, which follows it by hand, with it."""
     first, replica = group(make_node, 4, 2)

@@ -18,7 +18,7 @@ from support.lost_data import (KEYS, TAGS, Make, await_following, await_primary,
 from support.replicas import caught_up, follow, frozen, linked, replication, served
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 @contextlib.contextmanager

@@ -61,6 +61,7 @@ def refused(node, *words, match):
         node.call(*words)
 
 
+@pytest.mark.slow
 def test_nothing_of_it_is_read_or_written(parted):
     for words in (("GET", "key:1"), ("DBSIZE",), ("SCAN", "0"), ("KEYS", "*"), ("RANDOMKEY",)):
         refused(parted.replica, *words, match="LOADING")

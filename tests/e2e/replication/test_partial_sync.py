@@ -92,6 +92,7 @@ def test_a_clean_restart_continues(make_node: Make, which: int) -> None:
         assert full_syncs(*nodes) == 0 and all(len(node.call("FUNCTION", "LIST")) == 1 for node in nodes)
 
 
+@pytest.mark.slow
 def test_a_rolling_restart_of_a_shard_continues(make_node: Make) -> None:
     first, second = shard(make_node, **SNAPSHOTS)
     reset_counts(first)
@@ -104,6 +105,7 @@ def test_a_rolling_restart_of_a_shard_continues(make_node: Make) -> None:
         clusters.await_voters([first, second])
 
 
+@pytest.mark.slow
 def test_a_restart_of_a_whole_shard_continues(make_node: Make) -> None:
     primary, replica = shard(make_node, cluster_replica_no_failover="yes", **SNAPSHOTS)
     assert primary.terminate() == 0 and replica.terminate() == 0
@@ -134,6 +136,7 @@ def await_time(node: harness.Node, unix_seconds: int) -> None:
     await_that(lambda: int(node.call("TIME")[0]) > unix_seconds)
 
 
+@pytest.mark.slow
 def test_only_the_primary_expires_the_keys_of_a_snapshot(make_node: Make) -> None:
     primary, replica = chain(make_node)
     expiry = int(primary.call("TIME")[0]) + 3
@@ -185,6 +188,7 @@ def outdate_files(primary: harness.Node, replica: harness.Node) -> None:
     caught_up(primary, replica)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("appendonly", ["no", "yes"], ids=["snapshot", "disabled-aof"])
 def test_a_primary_with_outdated_files_does_not_truncate_its_replica(make_node: Make, appendonly: str) -> None:
     primary, replica = shard(make_node, appendonly=appendonly, cluster_replica_validity_factor=0)
@@ -195,6 +199,7 @@ def test_a_primary_with_outdated_files_does_not_truncate_its_replica(make_node: 
     await_following(primary, replica, KEYS + 6)
 
 
+@pytest.mark.slow
 def test_a_second_crash_does_not_hide_that_the_aof_was_disabled(make_node: Make) -> None:
     primary, replica = shard(make_node, cluster_replica_validity_factor=0)
     outdate_files(primary, replica)
@@ -208,6 +213,7 @@ def test_a_second_crash_does_not_hide_that_the_aof_was_disabled(make_node: Make)
     await_following(primary, replica, KEYS + 6)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", ["replica", "primary", "primary with a write"])
 def test_the_newer_snapshot_of_a_replica_survives(make_node: Make, first: str) -> None:
     primary, replica = shard(make_node, **SNAPSHOTS)

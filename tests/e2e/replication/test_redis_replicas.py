@@ -18,7 +18,7 @@ from support.redis_replicas import await_caught_up, state
 from support.tls_site import Site
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 Follow = Callable[..., launcher.Server]
 SHARDED = {"cluster_bootstrap": "yes", "client_loops": 2, "storage_shards": 3, "cluster_databases": 16}

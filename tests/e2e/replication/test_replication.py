@@ -114,6 +114,7 @@ def test_what_memory_no_longer_has_comes_from_the_files(make_logged):
     assert "from the AOF" in primary.log_text()
 
 
+@pytest.mark.slow
 def test_a_full_synchronization_while_writes_go_on(make_alone):
     primary, replica = make_alone().start(), make_alone().start()
     with primary.client() as client:
@@ -180,6 +181,7 @@ def test_a_log_that_parts_by_no_data_needs_no_full_synchronization(make_alone):
         assert upstream.info("stats")["sync_full"] == "1", "only the first"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [False, True])
 def test_a_log_is_cut_while_its_snapshot_is_on_the_way(make_alone, writes):
     primary, middle, last = make_alone().start(), make_alone().start(), make_alone().start()
@@ -206,6 +208,7 @@ def test_a_log_is_cut_while_its_snapshot_is_on_the_way(make_alone, writes):
     same(primary, last)
 
 
+@pytest.mark.slow
 def test_a_rewrite_takes_the_files_that_a_slow_replica_needs(make_logged):
     primary, replica = make_logged().start(), make_logged(appendonly="no").start()
     primary.call("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0")
@@ -242,6 +245,7 @@ def test_a_replica_of_a_replica(make_alone):
     same(middle, last)
 
 
+@pytest.mark.slow
 def test_a_replica_that_has_a_part_is_not_promoted(make_node):
     primary, replica = (make_node(cluster_enabled="no", client_loops=1).start() for _ in range(2))
     replica.call("CONFIG", "SET", "repl-diskless-load", "flush-before-load")

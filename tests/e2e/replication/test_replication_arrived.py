@@ -9,7 +9,7 @@ from conftest import skein_only
 from support.replicas import caught_up, follow, frozen, linked, replication
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 # One frame of records, the last of which may have come in part.
 FRAME = 256 << 10

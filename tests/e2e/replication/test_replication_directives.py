@@ -101,6 +101,7 @@ def test_a_replica_is_shown_as_it_announces_itself(make):
         value for name, value in replication(primary).items() if name.startswith("slave"))
 
 
+@pytest.mark.slow
 def test_what_waits_for_a_replica_too_long_is_given_up(make):
     primary, replica = make(repl_backlog_size="64kb").start(), make().start()
     follow(replica, primary)

@@ -8,7 +8,7 @@ from support.replicas import Load, caught_up, content, follow, linked, replicati
 from support.waits import await_that
 from support.wire import Wire
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 ALONE = {"cluster_enabled": "no", "appendonly": "yes"}
 

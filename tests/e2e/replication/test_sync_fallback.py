@@ -89,6 +89,7 @@ def limit_memory(replica: harness.Node) -> None:
     resource.prlimit(replica.process.pid, resource.RLIMIT_DATA, (limit, limit))
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized
 @pytest.mark.parametrize("kind", ["same", "other", "redis"])
 def test_without_memory_for_both_the_keys_stay_until_a_snapshot_is_verified(make_node: MakeNode, make_replica: MakeNode,

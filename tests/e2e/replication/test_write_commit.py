@@ -53,6 +53,7 @@ def group(nodes: list[harness.Node]) -> tuple[harness.Node, harness.Node, str]:
     raise AssertionError("no slot is served")
 
 
+@pytest.mark.slow
 def test_a_write_waits_for_the_replica_and_not_for_ever(pair: list[harness.Node]) -> None:
     primary, replica, tag = group(pair)
     with primary.client(timeout=20) as client, primary.client(timeout=20) as reader:
@@ -73,6 +74,7 @@ def test_a_write_waits_for_the_replica_and_not_for_ever(pair: list[harness.Node]
     assert waited > harness.NODE_TIMEOUT_MS / 1000 / 2, "it did not wait for the replica"
 
 
+@pytest.mark.slow
 def test_no_acknowledged_write_is_lost_with_the_primary_and_its_disk(pair: list[harness.Node]) -> None:
     primary, replica, tag = group(pair)
     acknowledged: list[int] = []
@@ -101,11 +103,13 @@ def test_no_acknowledged_write_is_lost_with_the_primary_and_its_disk(pair: list[
     assert not lost, "%d of %d acknowledged writes" % (len(lost), len(acknowledged))
 
 
+@pytest.mark.slow
 def test_it_needs_the_log(make_node: Callable[..., harness.Node]) -> None:
     node = make_node(write_commit="replica").launch()
     assert node.process.wait(20) == 2 and "appendonly yes" in node.log_text()
 
 
+@pytest.mark.slow
 def test_nobody_is_refused_while_a_replica_takes_over_by_agreement(pair: list[harness.Node]) -> None:
     primary, replica, tag = group(pair)
     with primary.client() as client:
@@ -161,12 +165,14 @@ def test_a_dropped_link_is_waited_for(make_node: Callable[..., harness.Node]) ->
     assert replica.call("GET", "key") == b"new"
 
 
+@pytest.mark.slow
 def test_a_dropped_link_is_not_waited_for_for_ever(make_node: Callable[..., harness.Node]) -> None:
     primary, _, wire = wired(make_node)
     wire.cut()
     assert primary.call("SET", "key", "alone") == b"OK"
 
 
+@pytest.mark.slow
 def test_a_replica_that_shuts_down_is_not_waited_for(make_node: Callable[..., harness.Node]) -> None:
     primary, replica, _ = wired(make_node, cluster_node_timeout=600000)
     assert replica.terminate() == 0
@@ -211,6 +217,7 @@ def test_a_restarted_primary_waits_for_its_replica(make_node: Callable[..., harn
     await_that(lambda: linked(replica))  # the other storage shards may connect later
 
 
+@pytest.mark.slow
 def test_too_few_replicas_never_give_ok(pair: list[harness.Node]) -> None:
     primary, replica, tag = group(pair)
     assert primary.call("CONFIG", "SET", "min-replicas-to-write", 1) == b"OK"
@@ -246,6 +253,7 @@ def test_reads_go_on_without_enough_replicas(make_node: Callable[..., harness.No
         await_that(lambda: "NOREPLICAS" in str(client.pipeline([("SET", "key", "newer")])[0]))
 
 
+@pytest.mark.slow
 def test_a_primary_that_is_cut_off_fails_the_writes_that_wait(pair: list[harness.Node]) -> None:
     primary, _, tag = group(pair)
     with primary.client() as client, contextlib.ExitStack() as stack:

@@ -199,6 +199,7 @@ def test_functions_go_ahead_of_slots(make_cluster: MakeCluster, how: str) -> Non
     assert [target.call("FCALL", name, 0) for name in ("one", "two", "own")] == [1, 1, 2]
 
 
+@pytest.mark.slow
 def test_over_tls_with_a_password_and_a_secret(make_node: Make, tmp_path: pathlib.Path) -> None:
     site = Site(tmp_path / "site")
     source, target = nodes = [make_node(**site.directives(harness.free_port()), tls_replication="yes",
@@ -226,6 +227,7 @@ def test_over_tls_with_a_password_and_a_secret(make_node: Make, tmp_path: pathli
     assert len(jobs(target)) == 1
 
 
+@pytest.mark.slow
 def test_commands_of_all_kinds_see_nothing_but_moved(make_cluster: MakeCluster) -> None:
     nodes = make_cluster(3, storage_shards=2, **SETTINGS)
     stop = threading.Event()
@@ -262,6 +264,7 @@ def test_commands_of_all_kinds_see_nothing_but_moved(make_cluster: MakeCluster) 
     assert {job["state"] for node in nodes for job in jobs(node)} == {"success"}
 
 
+@pytest.mark.slow
 def test_client_libraries_notice_nothing(make_cluster: MakeCluster, make_node: Make, tmp_path: pathlib.Path) -> None:
     nodes = make_cluster(3, **SETTINGS)
     new = join(nodes, make_node(**SETTINGS))

@@ -11,7 +11,7 @@ from support import clusters, formation, harness, scaled
 from support.balancing import await_status, status
 from support.waits import poll_until
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 MakeNode = Callable[..., harness.Node]
 
 

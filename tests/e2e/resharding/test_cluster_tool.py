@@ -20,7 +20,7 @@ from support import clusters, harness, replicas, typed_keys
 from support.migrations import fill, libraries_at_work, tags_of
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 KEYS = int(os.environ.get("RESHARD_KEYS", "2000"))
 MOVED = int(os.environ.get("RESHARD_SLOTS", "30"))

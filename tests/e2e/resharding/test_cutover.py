@@ -42,6 +42,7 @@ def await_halt(node: harness.Node) -> None:
     await_that(lambda: os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("outcome", ["commit", "abort", "restart"])
 def test_keys_stay_until_the_outcome_is_known(make_node: Make, outcome: str) -> None:
     source, target = make_pair(make_node, "said-so")

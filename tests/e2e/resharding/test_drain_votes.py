@@ -8,7 +8,7 @@ from support import harness, quorum, stops
 from support.quorum import MakeNode
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 def drain_status(node: harness.Node) -> dict[str, str]:

@@ -226,6 +226,7 @@ def test_a_slot_takes_a_write_or_is_given_away_but_not_both(pair: Pair) -> None:
                 assert operator.reply() == b"OK"
 
 
+@pytest.mark.slow
 @skein_only
 def test_keys_go_with_a_slot_that_is_taken_away(pair: Pair) -> None:
     source, target = pair
@@ -239,6 +240,7 @@ def test_keys_go_with_a_slot_that_is_taken_away(pair: Pair) -> None:
     assert source.start().call("DBSIZE") == 1
 
 
+@pytest.mark.slow
 @skein_only
 def test_tls(make_node: Make, tmp_path: pathlib.Path) -> None:
     site = Site(tmp_path / "site")

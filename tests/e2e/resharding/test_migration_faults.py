@@ -23,7 +23,7 @@ from support.replicas import linked
 from support.waits import await_that
 from targets.partitions import Partitions
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 STEPS = re.findall(r'"migrate\.([a-z-]+)"', (harness.ROOT / "storage/base/kill_point.h").read_text(encoding="utf-8"))
 TARGET_STEPS = STEPS[STEPS.index("expected"):STEPS.index("taken") + 1]
 FAULTS = ["source-full", "target-full", "source-killed", "source-silent", "target-gone", "both-killed", "source-gone",

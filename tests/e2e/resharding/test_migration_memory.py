@@ -101,6 +101,7 @@ def test_a_full_target_takes_empty_slots(make_cluster: Factory) -> None:
     move(source, target, 0, 99)
 
 
+@pytest.mark.slow
 def test_the_limit_of_a_replica_counts(make_cluster: Factory, make_node: Factory) -> None:
     source, target = nodes = make_cluster(2, **{**SMALL, "maxmemory": 0})
     replica = join(nodes, make_node(**{**SMALL, "maxmemory": "3mb"}), target)
@@ -113,6 +114,7 @@ def test_the_limit_of_a_replica_counts(make_cluster: Factory, make_node: Factory
     await_that(lambda: begin(source, target, 0, 0) or ended(source)["state"] == "success")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("written", ["source", "target"])
 def test_writes_during_a_migration_end_it_before_memory_is_full(make_cluster: Factory, make_node: Factory,
                                                                 written: str) -> None:
@@ -139,6 +141,7 @@ def test_writes_during_a_migration_end_it_before_memory_is_full(make_cluster: Fa
     assert evicted(source, target) == 0
 
 
+@pytest.mark.slow
 def test_redis_cli_stops_before_a_slot_that_does_not_fit(make_cluster: Factory) -> None:
     source, target = make_cluster(2, **SMALL)
     put(source, range(4), 400)
@@ -150,6 +153,7 @@ def test_redis_cli_stops_before_a_slot_that_does_not_fit(make_cluster: Factory) 
     assert b"[" not in source.call("CLUSTER", "NODES") + target.call("CLUSTER", "NODES")
 
 
+@pytest.mark.slow
 def test_migrate_leaves_keys_that_do_not_fit_on_the_source(make_cluster: Factory) -> None:
     source, target = make_cluster(2, **SMALL)
     put(source, [0], 400)
@@ -180,6 +184,7 @@ def test_a_source_that_announces_no_size_is_stopped_in_time(make_node: Factory) 
 
 
 # ---- Caches that are always full
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["auto-balance", "rebalance", "key by key"])
 def test_a_full_cache_grows_although_clients_fill_the_new_shard(make_cluster: Factory, make_node: Factory,
                                                                 how: str) -> None:
@@ -201,6 +206,7 @@ def test_a_full_cache_grows_although_clients_fill_the_new_shard(make_cluster: Fa
     refusal(old, new, 100, 3000)
 
 
+@pytest.mark.slow
 def test_a_full_cache_shrinks_only_with_consent(make_cluster: Factory) -> None:
     leaving, staying = nodes = make_cluster(2, **SMALL)
     for node in nodes:
@@ -217,6 +223,7 @@ def test_a_full_cache_shrinks_only_with_consent(make_cluster: Factory) -> None:
 
 
 # ---- Planners
+@pytest.mark.slow
 def test_a_dry_run_knows_that_a_volatile_policy_keeps_keys_without_a_ttl(make_cluster: Factory) -> None:
     staying, leaving = make_cluster(2, **{**SMALL, "maxmemory_policy": "volatile-lru", CONSENT: "yes"})
     for node in (staying, leaving):
@@ -226,6 +233,7 @@ def test_a_dry_run_knows_that_a_volatile_policy_keeps_keys_without_a_ttl(make_cl
     assert "will be evicted" in admin("drain", at(leaving), "--dry-run")
 
 
+@pytest.mark.slow
 def test_a_drain_goes_around_a_full_target(make_cluster: Factory) -> None:
     leaving, full, roomy = nodes = make_cluster(3, **SMALL)
     fill(leaving, 500)
@@ -234,6 +242,7 @@ def test_a_drain_goes_around_a_full_target(make_cluster: Factory) -> None:
     assert (keys(full, roomy), evicted(*nodes)) == (1150, 0)
 
 
+@pytest.mark.slow
 def test_a_large_slot_is_moved_first_as_the_drain_advises(make_cluster: Factory) -> None:
     leaving, *others = nodes = make_cluster(3, **SMALL)
     put(leaving, [0], 300)
@@ -246,6 +255,7 @@ def test_a_large_slot_is_moved_first_as_the_drain_advises(make_cluster: Factory)
     assert (keys(*others), evicted(*nodes)) == (1260, 0)
 
 
+@pytest.mark.slow
 def test_rebalance_stays_within_the_room_of_a_target(make_cluster: Factory) -> None:
     large, small = nodes = make_cluster(2, **SMALL)
     small.call("CONFIG", "SET", "maxmemory", "2mb")
@@ -254,6 +264,7 @@ def test_rebalance_stays_within_the_room_of_a_target(make_cluster: Factory) -> N
     assert (keys(*nodes), evicted(*nodes)) == (600, 0) and keys(small) > 100
 
 
+@pytest.mark.slow
 def test_rebalance_by_memory_levels_the_part_of_maxmemory_in_use(make_cluster: Factory) -> None:
     first, second = nodes = make_cluster(2, **SMALL)
     for node in nodes:
@@ -270,6 +281,7 @@ def test_rebalance_by_memory_levels_the_part_of_maxmemory_in_use(make_cluster: F
 
 
 # ---- Stalls
+@pytest.mark.slow
 @doctor.remedy("migration-needs-memory", "CONFIG SET maxmemory")
 def test_a_drain_without_room_moves_nothing_and_says_so(make_node: Factory) -> None:
     leaving, staying = nodes = [make_node(**SMALL, http_port=harness.free_port()) for _ in range(2)]
@@ -290,6 +302,7 @@ def test_a_drain_without_room_moves_nothing_and_says_so(make_node: Factory) -> N
     assert evicted(*nodes) == 0
 
 
+@pytest.mark.slow
 @doctor.remedy("migration-stalled", "CLUSTER GETSLOTMIGRATIONS")
 def test_balancing_that_keeps_failing_names_the_cause(make_cluster: Factory, make_node: Factory) -> None:
     settings = {"cluster_auto_balance": "yes", "cluster_auto_balance_delay": 0, "hz": 100}
@@ -312,6 +325,7 @@ def test_balancing_that_keeps_failing_names_the_cause(make_cluster: Factory, mak
     doctor.expect_keys(nodes[0])
 
 
+@pytest.mark.slow
 def test_a_job_that_waits_for_a_replica_names_it(make_cluster: Factory, make_node: Factory) -> None:
     source, target, _ = nodes = make_cluster(3)
     replica = join(nodes, make_node(), target)
@@ -326,6 +340,7 @@ def test_a_job_that_waits_for_a_replica_names_it(make_cluster: Factory, make_nod
     doctor.await_findings(source, "migration-stalled", 0)
 
 
+@pytest.mark.slow
 def test_repeated_failures_of_an_operators_jobs_are_reported(make_cluster: Factory) -> None:
     source, target = make_cluster(2, **SMALL)
     put(source, [0], 400)

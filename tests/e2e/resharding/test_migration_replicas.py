@@ -11,7 +11,7 @@ from support.migrations import begin, ended, fill, jobs, move, stored
 from support.replicas import follow, frozen
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 SLOTS = range(10)
 

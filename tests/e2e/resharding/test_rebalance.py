@@ -14,7 +14,7 @@ from conftest import skein_only
 from support import clusters, formation, harness, scaled, tls_site
 from support.waits import poll_until
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 PROGRAM = str(harness.ROOT / "ops" / "rebalance")
 MakeCluster = Callable[..., list[harness.Node]]
 

@@ -19,7 +19,7 @@ from support.quorum import cut_replication
 from support.replicas import caught_up, linked
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 Make = Callable[..., harness.Node]
 KEYS = ["%s%d" % (tags_of([0])[0], number) for number in range(200)]
 SETTINGS = {"client_loops": 1, "storage_shards": 2, "appendonly": "yes", "enable_debug_command": "yes",

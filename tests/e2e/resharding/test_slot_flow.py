@@ -19,7 +19,7 @@ from support.waits import await_that
 sys.path.append(str(harness.ROOT / "storage"))
 from format_reader import crc32c  # noqa: E402
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 OK, ERROR, BEGIN, EFFECTS, SYNC, PREPARE, LAST, END = 1, 2, 4, 6, 7, 8, 9, 10
 RECORD_LEVEL = b"\x05"
 MOVING, STAYING = tags_of([0, harness.SLOTS - 1])

@@ -248,6 +248,7 @@ def test_the_console_obeys_the_rules(make_node: MakeNode) -> None:
     assert acl_log(node) == [("auth", "toplevel", "console", "viewer", 1)] and http_status(node, "/metrics") == 200
 
 
+@pytest.mark.slow
 def test_a_certificate_names_its_user(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     site, port = Site(tmp_path / "site"), harness.free_port()
     node = make_node(**ALONE, **site.directives(port, tls_auth_clients_user="CN")).start()
@@ -265,6 +266,7 @@ def test_a_certificate_names_its_user(make_node: MakeNode, tmp_path: pathlib.Pat
         assert identity().startswith("NOAUTH")
 
 
+@pytest.mark.slow
 def test_a_uri_in_a_certificate_names_its_user(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     site, port = Site(tmp_path / "site"), harness.free_port()
     first, second = "urn:example:billing", "urn:example:shop"

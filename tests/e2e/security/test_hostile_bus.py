@@ -267,6 +267,7 @@ def test_garbage_and_malformed_frames(plain):
             peer.socket.close()
 
 
+@pytest.mark.slow
 def test_half_open_and_slow_connections(plain):
     node = plain[0]
     with Watch(plain):
@@ -330,6 +331,7 @@ def test_without_the_secret_nothing_is_said(secret):
     assert SECRET not in node.log_text()
 
 
+@pytest.mark.slow
 def test_secrets_rotate_on_a_live_cluster(secret):
     fresh = "the-one-that-comes-after-it"
     fails = [node.cluster_info().get("cluster_stats_messages_failed_sent", "0") for node in secret]
@@ -407,6 +409,7 @@ def certificates(tmp_path):
     return make
 
 
+@pytest.mark.slow
 def test_the_bus_over_tls(make_node, certificates):
     nodes = []
     for index in range(3):

@@ -114,6 +114,7 @@ def test_no_warning_without_plain_http_or_without_tls(make: Make, more: dict[str
     assert doctor.findings(node, "plain-http-logins") == []
 
 
+@pytest.mark.slow
 def test_https_and_the_expiry_metric_follow_the_tls_settings(make: Make, site: Site) -> None:
     site.issue("renewed")
     node = make(tls_cert_file=site.path("renewed.crt"), tls_key_file=site.path("renewed.key"),
@@ -147,6 +148,7 @@ def test_an_https_session_does_not_replace_a_client_certificate(make: Make, site
             client.recv(4096)
 
 
+@pytest.mark.slow
 def test_large_requests_and_unread_responses_arrive_whole(make: Make, site: Site) -> None:
     node, count = make(), 300
     with connect(node, site.context(None)) as connection:

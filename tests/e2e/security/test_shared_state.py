@@ -228,6 +228,7 @@ def test_merging_an_outdated_acl_file_applies_only_its_own_changes(make_node: Fa
     assert not accepts(first, "revoked", "one")
 
 
+@pytest.mark.slow
 def test_a_minority_refuses_changes_until_the_lost_nodes_are_forgotten(make_sharing: Factory) -> None:
     survivor, *lost = make_sharing()
     ids = [node.node_id() for node in lost]
@@ -255,6 +256,7 @@ def test_the_way_back_after_a_lock_out(make_sharing: Factory) -> None:
     await_that(lambda: all(accepts(node, "default", "new") for node in nodes))
 
 
+@pytest.mark.slow
 def test_settings(make_sharing: Factory) -> None:
     first, second = nodes = make_sharing(2)
     first.call("CLUSTER", "SHARED-STATE", "SET", "MAXMEMORY", "1gb", "save", "900 1", "lua-time-limit", 7)
@@ -307,6 +309,7 @@ def test_a_damaged_file_is_refused_and_can_be_deleted(make_sharing: Factory) -> 
     await_that(lambda: accepts(nodes[1], "app", "one"))
 
 
+@pytest.mark.slow
 def test_acl_files_and_idle_traffic(make_sharing: Factory, tmp_path: pathlib.Path) -> None:
     file = tmp_path / "users.acl"
     file.write_text("user a on >a\nuser b on >b\nuser c on >c\n")
@@ -334,6 +337,7 @@ def test_acl_files_and_idle_traffic(make_sharing: Factory, tmp_path: pathlib.Pat
     assert counters()[1] - before[1] < 200_000  # the users take over 1 MB
 
 
+@pytest.mark.slow
 def test_backup_and_restore(make_sharing: Factory, make_cluster: Factory, tmp_path: pathlib.Path) -> None:
     source = make_sharing(2)[0]
     doctor.write_keys(source)
@@ -407,6 +411,7 @@ def test_the_chart_passes_its_secrets_on(make_node: Factory, tmp_path: pathlib.P
     assert not accepts(nodes[0], "default", "first")
 
 
+@pytest.mark.slow
 def test_a_client_stays_logged_in_through_rotation_growth_and_failovers(make_node: Factory) -> None:
     """No node has masterauth, and the new ones start without any password."""
     def start() -> harness.Node:

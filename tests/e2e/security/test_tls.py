@@ -82,6 +82,7 @@ def test_tls_alone_with_port_zero(make_node, site):
     assert "tls-port\n%d" % port in shards and "\nport\n" not in shards
 
 
+@pytest.mark.slow
 def test_python_and_its_cluster_client(make_node, site):
     redis = pytest.importorskip("redis")
     nodes = []
@@ -111,6 +112,7 @@ def test_python_and_its_cluster_client(make_node, site):
         assert done.stdout.endswith("OK\n")
 
 
+@pytest.mark.slow
 def test_redis_benchmark(make_tls, site):
     node = make_tls(client_loops=2, storage_shards=2)
     for pipeline in (1, 16):
@@ -120,6 +122,7 @@ def test_redis_benchmark(make_tls, site):
     poll_until(lambda: clients(node) == 1, 10)
 
 
+@pytest.mark.slow
 def test_long_pipelines_and_large_values(make_tls, site):
     node = make_tls(client_loops=2, storage_shards=4)
     with resp.Client(node.tls_port, timeout=60, context=site.context()) as client:
@@ -165,6 +168,7 @@ def test_who_must_show_a_certificate(make_tls, site, auth, without, with_one):
     assert let_in(site.context()) == with_one
 
 
+@pytest.mark.slow
 def test_strangers_are_refused(make_tls, site, tmp_path):
     node = make_tls()
     stranger = Site(tmp_path / "stranger")
@@ -212,6 +216,7 @@ def test_L01_garbage_half_a_handshake_and_silence(make_tls, site):
     poll_until(lambda: clients(node) == 1, 10, lambda: clients(node))
 
 
+@pytest.mark.slow
 @skein_only
 def test_L04_L35_churn_of_handshakes_while_another_measures(make_tls, site):
     node = make_tls(client_loops=1, storage_shards=1)
@@ -269,6 +274,7 @@ def test_L03_a_full_house_is_refused_and_counted(make_tls, site):
         assert client.call("PING") == b"PONG"
 
 
+@pytest.mark.slow
 def test_certificates_change_under_load(make_tls, tmp_path):
     site = Site(tmp_path / "site")
     node = make_tls(**site.directives(0, tls_port=harness.free_port()))
@@ -345,6 +351,7 @@ def test_protected_mode_says_why_over_tls(make_node, site):
         assert client.at_end()
 
 
+@pytest.mark.slow
 @skein_only
 def test_a_key_that_does_not_belong_to_its_certificate(make_tls, site, tmp_path):
     """Of another pair, or of another kind: then there would be no connection at all."""

@@ -49,6 +49,7 @@ def test_balancing_waits_for_the_password(make_node: Factory) -> None:
     doctor.expect_keys(source)
 
 
+@pytest.mark.slow
 def test_a_drain_avoids_a_node_with_a_revoked_user(make_node: Factory) -> None:
     source, target = (start(make_node, hz=100, **PASSWORD) for _ in range(2))
     target.call("ACL", "SETUSER", "revoked", "on", ">old", "~*", "+@read")
@@ -68,6 +69,7 @@ def test_the_doctor_does_not_offer_a_weaker_node_as_a_replica(make_node: Factory
     assert b"NEW_HOST" in doctor.await_findings(primary, "no-replica")[0][b"commands"][0]
 
 
+@pytest.mark.slow
 def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
     shape = {"cluster_primaries": 1, "cluster_replicas": 1, "masterauth": "secret"}
     primary = start(make_node, cluster_bootstrap="yes", **PASSWORD)
@@ -85,6 +87,7 @@ def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
     await_that(lambda: linked(weak), weak.log_text)
 
 
+@pytest.mark.slow
 def test_a_weaker_successor_does_not_take_over_a_lost_shard(make_node: Factory) -> None:
     shape = {"cluster_primaries": 3, "cluster_replicas": 0, "cluster_replace_lost_shards": "yes"}
     nodes = [start(make_node, cluster_announce_human_nodename=name, **shape, **PASSWORD) for name in "abc"]
@@ -99,6 +102,7 @@ def test_a_weaker_successor_does_not_take_over_a_lost_shard(make_node: Factory) 
     await_that(lambda: scaled.slots(successor), successor.log_text)
 
 
+@pytest.mark.slow
 def test_a_weaker_replica_does_not_migrate(make_node: Factory) -> None:
     first, orphan, third, lost, *surplus = nodes = [start(make_node, **PASSWORD) for _ in range(6)]
     clusters.form(nodes[:3])

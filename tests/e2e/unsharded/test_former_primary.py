@@ -20,7 +20,7 @@ from support.quorum import MakeNode
 from support.replicas import linked
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 
 
 def check(node: harness.Node) -> int:

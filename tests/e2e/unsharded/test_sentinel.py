@@ -115,6 +115,7 @@ def test_every_harmless_command_of_redis_sentinel_is_known(make_node: MakeNode, 
     assert set(filter(unknown, names)) == harmful
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write_commit", ["quorum", "memory"])
 def test_any_node_starts_a_failover(make_node: MakeNode, write_commit: str) -> None:
     nodes = sentinels.form(make_node, write_commit=write_commit)
@@ -144,6 +145,7 @@ def test_a_witness_is_a_sentinel_but_no_replica(make_node: MakeNode) -> None:
     await_that(lambda: sentinels.ask(witness, ADDRESS[1]) == [b"127.0.0.1", b"%d" % replica.port])
 
 
+@pytest.mark.slow
 def test_events_and_replies_after_kills(make_node: MakeNode) -> None:
     old, *replicas = sentinels.form(make_node)
     with sentinels.connect(replicas[0]) as subscriber:
@@ -163,6 +165,7 @@ def test_events_and_replies_after_kills(make_node: MakeNode) -> None:
         assert codes(client, "SENTINEL CKQUORUM mymaster") == ["NOQUORUM"]
 
 
+@pytest.mark.slow
 def test_a_node_that_cannot_name_the_primary_looks_unreachable(make_node: MakeNode) -> None:
     """Lettuce, Redisson and Predis ask the next Sentinel only after a failed connection or handshake."""
     def assert_unreachable(node: harness.Node) -> None:
@@ -186,6 +189,7 @@ def test_a_node_that_cannot_name_the_primary_looks_unreachable(make_node: MakeNo
     await_that(lambda: sentinels.ask(lonely, ADDRESS[1]))
 
 
+@pytest.mark.slow
 def test_a_restarting_node_never_denies_the_name(make_node: MakeNode) -> None:
     primary, replica, _ = sentinels.form(make_node, cluster_node_timeout=15000)
     primary.call("EVAL", "for i = 1, 50000 do redis.call('SET', i, i) end", 0)
@@ -199,6 +203,7 @@ def test_a_restarting_node_never_denies_the_name(make_node: MakeNode) -> None:
     assert answers == [[b"127.0.0.1", b"%d" % primary.port]]
 
 
+@pytest.mark.slow
 def test_a_replica_is_listed_with_the_state_of_its_replication_link(make_node: MakeNode) -> None:
     primary, broken, healthy = nodes = sentinels.form(make_node, write_commit="memory")
     broken.call("CONFIG", "SET", "replica-priority", 1)
@@ -212,6 +217,7 @@ def test_a_replica_is_listed_with_the_state_of_its_replication_link(make_node: M
     sentinels.await_healthy(nodes)
 
 
+@pytest.mark.slow
 def test_an_unannounced_replica_is_not_listed_but_can_be_elected(make_node: MakeNode) -> None:
     primary, hidden, other = nodes = sentinels.form(make_node)
     hidden.call("CONFIG", "SET", "replica-announced", "no")
@@ -222,6 +228,7 @@ def test_an_unannounced_replica_is_not_listed_but_can_be_elected(make_node: Make
     assert unsharded.await_primary([hidden, other]) is hidden
 
 
+@pytest.mark.slow
 def test_a_failed_primary_is_named_until_it_is_replaced(make_node: MakeNode) -> None:
     primary, replica, _ = sentinels.form(make_node, cluster_replica_no_failover="yes")
     primary.kill()
@@ -308,6 +315,7 @@ def test_passwords_and_permissions(make_node: MakeNode) -> None:
         assert client.at_end()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", [("sentinel-tls", "yes"), ("port", "0")])
 def test_tls_clients_are_given_the_tls_port(make_node: MakeNode, tmp_path: pathlib.Path,
                                             change: tuple[str, str]) -> None:
@@ -325,6 +333,7 @@ def test_tls_clients_are_given_the_tls_port(make_node: MakeNode, tmp_path: pathl
         address(None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["memory", "quorum"])
 def test_a_primary_in_an_endless_script_is_replaced(make_node: MakeNode, mode: str) -> None:
     nodes = primary, *replicas = sentinels.form(make_node, write_commit=mode, busy_reply_threshold=100)

@@ -150,6 +150,7 @@ def test_no_command_makes_a_second_shard_or_writer(make_node: MakeNode) -> None:
     assert unsharded.await_primary(nodes[::-1]) is primary
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", [pytest.param(mode, marks=[pytest.mark.core] * (mode == "quorum")) for mode in MODES])
 def test_transactions_and_scripts_are_atomic_across_a_failover(make_node: MakeNode, mode: str) -> None:
     old, *others = nodes = unsharded.form(make_node, client_loops=2, **MODES[mode])
@@ -209,6 +210,7 @@ def test_reads_across_slots_wait_for_the_commit(make_node: MakeNode, topology: d
         assert [reader.reply()[-1] for reader in readers] == [b"new"] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["memory", "quorum"])
 def test_errors_without_a_majority(make_node: MakeNode, mode: str) -> None:
     primary, replica, third = unsharded.form(make_node, **MODES[mode])
@@ -232,6 +234,7 @@ def test_errors_without_a_majority(make_node: MakeNode, mode: str) -> None:
     await_that(lambda: replies(replica, "GET a") == ["MASTERDOWN"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["no-aof", "quorum"])
 def test_failover_and_a_rolling_restart_keep_all_data(make_node: MakeNode, mode: str) -> None:
     primary, _, target = nodes = unsharded.form(make_node, cluster_node_timeout=3000, **MODES[mode])
@@ -253,6 +256,7 @@ def test_a_replica_says_that_its_only_primary_is_unreachable(make_node: MakeNode
     doctor.await_findings(replica, "cluster-down", saying="the primary is unreachable")
 
 
+@pytest.mark.slow
 @doctor.remedy("node-forgotten", "CLUSTER MEET")
 def test_the_doctor_tells_a_node_that_it_was_forgotten(make_node: MakeNode) -> None:
     primary, _, forgotten = unsharded.form(make_node, **MODES["memory"])
@@ -268,6 +272,7 @@ def test_the_doctor_reports_unequal_databases(make_node: MakeNode) -> None:
     doctor.await_findings(primary, "unequal-setting", saying="Put databases 32")
 
 
+@pytest.mark.slow
 def test_role_lists_tls_ports_under_tls_replication(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     site = Site(tmp_path / "site")
     primary, replica = unsharded.form(make_node, 2, lambda _: site.directives(harness.free_port()),
@@ -292,6 +297,7 @@ def test_replicas_adopt_the_databases_of_a_new_primary(make_node: MakeNode) -> N
     assert counters(successor) == {1} and replies(successor, "SELECT 31", "GET a") == [b"OK", b"1"]
 
 
+@pytest.mark.slow
 def test_a_replaced_primary_serves_no_old_value_while_its_role_is_master(make_node: MakeNode) -> None:
     old, *replicas = unsharded.form(make_node, write_commit="replica")
     old.kill()

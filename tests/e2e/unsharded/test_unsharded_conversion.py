@@ -55,6 +55,7 @@ def test_a_released_standalone_folder_becomes_the_primary(make_node: MakeNode, r
     assert held(unsharded.await_primary(empty), 16) == expected(RELEASED / release / "single.tsv")
 
 
+@pytest.mark.slow
 def test_a_folder_of_a_sharded_node_is_converted_as_the_errors_say(make_node: MakeNode) -> None:
     converted, *_ = nodes = unsharded.make(make_node)
     shutil.copytree(RELEASED / "ca12e69" / "primary", converted.folder, dirs_exist_ok=True)
@@ -66,6 +67,7 @@ def test_a_folder_of_a_sharded_node_is_converted_as_the_errors_say(make_node: Ma
         assert held(node, 16) == expected(RELEASED / "ca12e69" / "cluster.tsv")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["no-aof", "quorum"])
 def test_an_rdb_file_with_more_databases(make_node: MakeNode, mode: str) -> None:
     converted, *empty = nodes = unsharded.make(make_node, **MODES[mode])
@@ -77,6 +79,7 @@ def test_an_rdb_file_with_more_databases(make_node: MakeNode, mode: str) -> None
     assert replies(unsharded.await_primary(empty), "SELECT 31", "GET a") == [b"OK", b"1"]
 
 
+@pytest.mark.slow
 def test_functions_count_as_data_and_enough_empty_nodes_do_not_win(make_node: MakeNode) -> None:
     # Gossip omits a node that dies before it has learned its own address.
     converted, *empty = nodes = unsharded.make(make_node, 4, cluster_replicas=2, cluster_announce_ip="127.0.0.1")
@@ -92,6 +95,7 @@ def test_functions_count_as_data_and_enough_empty_nodes_do_not_win(make_node: Ma
     assert unsharded.await_primary(nodes).call("FCALL", "f", 0) == 7
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["memory", "quorum"])
 def test_replicas_without_the_data_yet_are_not_elected(make_node: MakeNode, mode: str) -> None:
     converted, *empty = nodes = unsharded.make(make_node, masterauth="wrong", cluster_replica_validity_factor=0,
@@ -108,6 +112,7 @@ def test_replicas_without_the_data_yet_are_not_elected(make_node: MakeNode, mode
     doctor.expect_keys(unsharded.await_settled(nodes)[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("choose", [False, True], ids=["as-the-log-says", "as-the-doctor-says"])
 def test_two_nodes_with_data_wait_for_the_operator(make_node: MakeNode, choose: bool) -> None:
     first, second, empty = nodes = unsharded.make(make_node)
@@ -125,6 +130,7 @@ def test_two_nodes_with_data_wait_for_the_operator(make_node: MakeNode, choose: 
     doctor.expect_keys(unsharded.await_settled(nodes)[0])
 
 
+@pytest.mark.slow
 def test_formation_does_not_wait_for_a_node_whose_folder_was_emptied(make_node: MakeNode) -> None:
     first, second, empty = nodes = unsharded.make(make_node)
     give_data(first)
@@ -139,6 +145,7 @@ def test_formation_does_not_wait_for_a_node_whose_folder_was_emptied(make_node: 
     doctor.expect_keys(first)
 
 
+@pytest.mark.slow
 @doctor.remedy("unserved-data")
 def test_a_node_that_comes_too_late_keeps_its_data(make_node: MakeNode) -> None:
     late, *others = nodes = unsharded.make(make_node)
@@ -156,6 +163,7 @@ def test_a_node_that_comes_too_late_keeps_its_data(make_node: MakeNode) -> None:
     doctor.expect_keys(unsharded.await_settled(start(nodes))[0])
 
 
+@pytest.mark.slow
 @BINARIES
 @pytest.mark.parametrize("secret", [{}, {"cluster_secret": "0123456789abcdef" * 2}], ids=["open", "secret"])
 @pytest.mark.parametrize("owner", [0, 1], ids=["unsharded-has-data", "sharded-has-data"])
@@ -180,6 +188,7 @@ def test_nodes_that_disagree_stay_apart(make_node: MakeNode, binary: str | None,
         clusters.meet(theirs.start(), ours)
 
 
+@pytest.mark.slow
 @BINARIES
 @pytest.mark.parametrize("was_unsharded", [False, True])
 def test_a_restart_with_the_other_setting_is_refused(make_node: MakeNode, binary: str | None,
@@ -196,6 +205,7 @@ def test_a_restart_with_the_other_setting_is_refused(make_node: MakeNode, binary
     doctor.expect_keys(node.start())
 
 
+@pytest.mark.slow
 def test_the_primary_becomes_a_standalone_server_again(make_node: MakeNode) -> None:
     primary, *_ = nodes = unsharded.form(make_node)
     doctor.write_keys(primary)
@@ -206,6 +216,7 @@ def test_the_primary_becomes_a_standalone_server_again(make_node: MakeNode) -> N
         doctor.expect_keys(server)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name, value", [("cluster-enabled", "no"), ("storage-shards", 2), ("cluster-primaries", 2)])
 def test_contradicting_directives(make_node: MakeNode, name: str, value: object) -> None:
     text = refusal(make_node(cluster_sharding="no", **{name.replace("-", "_"): value}))

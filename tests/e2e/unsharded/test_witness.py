@@ -10,7 +10,7 @@ from support.quorum import MakeNode
 from support.replicas import linked
 from support.waits import await_that
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.slow]
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 
 
