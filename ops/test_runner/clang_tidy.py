@@ -21,7 +21,7 @@ CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 160
 # The default tier analyzes the files changed since this commit. To shorten it, name a later commit that has passed.
-BASELINE = "52c17f90409315842dfa35f1168eaa2a544c9e20"
+BASELINE = "ec832126466719c7ef5db82d6b9940bc3d86ce30"
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
 
 
