@@ -94,14 +94,14 @@ def prefetches() -> bazel.Counts:
 
 
 def locks() -> bazel.Counts:
-    """Clang cannot check what a standard mutex guards, so new product code uses the annotated one."""
+    """Clang cannot check what a standard mutex guards, so new product code declares none. It may lock an older one."""
     header = "storage/base/mutex.h"
     counts = bazel.Counts()
     for name in sorted(files_since(releases.FIRST, "A") - moved_since(releases.FIRST) - {header}):
         if not name.endswith((".cc", ".h")) or is_test(name) or TEST_SUPPORT.search(name):
             continue
         for number, line in enumerate((bazel.ROOT / name).read_text("utf-8").splitlines(), 1):
-            if found := re.search(r"\bstd::\w*mutex\b", line.partition("//")[0]):
+            if found := re.search(r"(?<!_lock<)(?<!lock_guard<)\bstd::\w*mutex\b", line.partition("//")[0]):
                 counts.fail("lint %s:%d: use storage::Mutex (%s) and ABSL_GUARDED_BY instead of %s"
                             % (name, number, header, found[0]))
     counts.passed = int(not counts.failed)

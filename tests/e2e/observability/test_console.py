@@ -262,5 +262,5 @@ def test_slow_commands_of_one_second_are_newest_first(make_node: Callable[..., h
     def shown() -> list[str]:
         return [one["text"] for one in json.loads(get(node, "/cluster.json")[2])["slow"] if one["text"][:3] == "GET"]
 
-    assert process.wait_until(lambda: len(shown()) == 2, PATIENCE)
+    poll_until(lambda: len(shown()) == 2, PATIENCE)
     assert shown() == ["GET 2", "GET 1"]

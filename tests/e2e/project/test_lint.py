@@ -28,7 +28,7 @@ def test_only_new_product_code_must_annotate_its_locks(tmp_path: pathlib.Path, m
     monkeypatch.setattr(bazel, "ROOT", tmp_path)
     monkeypatch.setattr(releases, "FIRST", git("rev-parse", "HEAD"))
     git("mv", "node/before.h", "node/moved.h")
-    commit({"node/good.h": "storage::Mutex mutex;  // not std::mutex\n"})
+    commit({"node/good.h": "storage::Mutex mutex;  // not std::mutex\nstd::lock_guard<std::mutex> lock(old);\n"})
     commit(dict.fromkeys(["node/moved.h", "storage/base/mutex.h", "node/a_test.cc", "node/a_bench.cc",
                           "node/a_testing.h", "node/tests/fixture.h", "node/README.md"], "std::mutex exempt;\n"))
     assert not lint.locks().failed
