@@ -173,7 +173,7 @@ def test_a_replica_that_is_being_filled_is_not_ready(make_node: Callable[..., ha
         assert info["master_sync_in_progress"] == "1" and int(info["master_sync_read_bytes"]) > 0
         assert int(replica.info("persistence")["loading_loaded_bytes"]) > 0
         # A person can look and help.
-        assert replica.cluster_info()["cluster_known_nodes"] == "3"
+        poll_until(lambda: replica.cluster_info()["cluster_known_nodes"] == "3", 20)
         assert of in replica.call("CLUSTER", "NODES").decode()
         # Halfway, and nobody there to go on.
         wire.cut()

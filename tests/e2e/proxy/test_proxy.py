@@ -212,7 +212,8 @@ def test_blocking_commands(nodes: Nodes, key: str) -> None:
         waiter.send_raw(resp.encode("BLPOP", key, 0) + resp.encode("INCR", "a"))
         await_blocked(owner)
         assert resp.fields(other.call("INFO", "clients"))["blocked_clients"] == "1"
-        assert other.pipeline([["GET", "a"], ["RPUSH", key, "job"]]) == [None, 1]
+        assert other.call("GET", "a") is None  # In a pipeline, it could run after RPUSH on the other shard.
+        assert other.call("RPUSH", key, "job") == 1
         assert (waiter.reply(), waiter.reply()) == ([key.encode(), b"job"], 1)
         await_blocked(nodes[0], 0)
         waiter.send("XREAD", "BLOCK", 0, "STREAMS", key, "$")
