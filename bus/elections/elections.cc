@@ -164,7 +164,6 @@ bool Elections::AddSlots(uint64_t request, const SlotSet& slots) {
       ownership_.SetOverride(static_cast<uint16_t>(s), self()->id(), kUnassignMs);
     }
   }
-  own_.CancelRelease(slots);
   own_.Claim(slots);
   dirty_.owners = true;
   own_.WaitDurable(request);

@@ -215,7 +215,6 @@ void SlotOwnership::Take(uint16_t slot) {
   own_.ScheduleWrite();
   if (own_.slots().Keeps(slot)) return;
   const SlotSet taken = SlotSet().set(slot);
-  own_.CancelRelease(taken);
   own_.Claim(taken);
   // Only the override that is replaced below may show its owner, and this claim is not durable yet.
   if (const Node* const owner = table_.At(slots_.owner[slot])) {

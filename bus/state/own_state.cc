@@ -144,6 +144,7 @@ void OwnState::StartShard(const NodeId& shard) {
 }
 
 void OwnState::Claim(const SlotSet& slots) {
+  slots_.CancelRelease(slots);
   slots_.Claim(slots);
   ScheduleWrite();
 }

@@ -71,7 +71,7 @@ class OwnState {
 
   // ---- Slots (slot_claims.h)
 
-  // Does not cancel a pending release of the same slots.
+  // Also cancels a pending release of the same slots.
   void Claim(const SlotSet& slots);
   // Claims the slots of a shard whose data is lost, and records the loss until ForgetLostShard.
   void ReplaceLostShard(const Record& owner, const SlotSet& slots, int64_t unix_ms);

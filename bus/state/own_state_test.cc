@@ -74,6 +74,15 @@ TEST_F(OwnStateTest, ACancelledReleaseKeepsTheSlotsAndIsStillAnswered) {
   EXPECT_EQ(own_.slots().open(), Range(0, 4));
 }
 
+TEST_F(OwnStateTest, SlotsThatAreClaimedAgainSurviveAnEarlierRelease) {
+  own_.Release(Range(0, 9), {});
+  own_.OnPublished(1);
+  own_.Claim(Range(0, 4));
+  EXPECT_TRUE(own_.OnFenced(1));
+  Save();
+  EXPECT_EQ(own_.slots().open(), Range(0, 4));
+}
+
 TEST_F(OwnStateTest, OnlyAChangeRaisesTheVersion) {
   const uint64_t version = own_.record().version();
   own_.Claim(Range(0, 0));
