@@ -1,6 +1,10 @@
 #include "node/util/version.h"
 
-#include "node/util/build_info.inc"
+// The build defines these. Tools that compile this file directly do not.
+#ifndef SKEIN_COMMIT
+#define SKEIN_COMMIT "00000000"
+#define SKEIN_DIRTY 0
+#endif
 
 namespace skein::node {
 
