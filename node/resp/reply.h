@@ -57,7 +57,7 @@ class ReplyWriter {
   void set_resp(int resp) { resp_ = resp; }
   Buffer* buffer() { return out_; }
 
-  void Ok() { Raw("+OK\r\n"); }
+  [[gnu::flatten]] void Ok() { Raw("+OK\r\n"); }
   void Status(std::string_view text);
   // `text` begins with its code ("ERR syntax error", "WRONGTYPE …"); line breaks in it become spaces.
   void Error(std::string_view text);

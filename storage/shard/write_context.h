@@ -58,8 +58,9 @@ class WriteContext {
 
   // Logs an effect. Call it before the change, so that the arguments may point into what the change frees. Returns
   // false if the slot guard refuses the effect; then nothing may change.
-  [[nodiscard]] bool Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
-                            std::initializer_list<std::string_view> arguments, LoggedEffect::Words rest = {}) {
+  [[nodiscard, gnu::always_inline]] bool Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
+                                                std::initializer_list<std::string_view> arguments,
+                                                LoggedEffect::Words rest = {}) {
     if (!Admit(db, slot, verb, arguments, rest)) return false;
     effect_log_.Append(db, slot, verb, event, arguments, rest);
     return true;
@@ -93,7 +94,8 @@ class WriteContext {
   const AccessTracker& access() const { return access_; }
 
  private:
-  bool Admit(uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words arguments, LoggedEffect::Words rest) {
+  [[gnu::always_inline]] bool Admit(uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words arguments,
+                                    LoggedEffect::Words rest) {
     if (!slot_guard_.Allows(slot)) return false;
     notifier_.BeforeChange(db);
     if (migration_.running_export() != nullptr) [[unlikely]]
