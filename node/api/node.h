@@ -143,6 +143,12 @@ class ShutdownControl {
   ~ShutdownControl() = default;
 };
 
+// Identifies one run of a node.
+struct ProcessInfo {
+  int64_t start_time_ms = 0;  // Unix
+  std::string run_id;         // 40 hex digits
+};
+
 // Changes the configuration. Any thread.
 class ConfigControl {
  public:
@@ -188,8 +194,7 @@ class Node {
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }
   virtual DiskStatus disk_status() const { return {}; }
-  virtual int64_t start_time_ms() const = 0;       // Unix
-  virtual const std::string& run_id() const = 0;   // 40 hex digits
+  virtual const ProcessInfo& process() const = 0;
   virtual uint64_t connected_clients() const = 0;  // the exact count of admission tokens
   // Whether one command can safely allocate this much. For commands that need a multiple of their input.
   virtual bool HasWorkingMemory(size_t /*bytes*/) { return true; }

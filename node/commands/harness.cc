@@ -71,8 +71,7 @@ class Harness::FakeNode : public Node {
   bus::Bus* bus() const override { return nullptr; }
   // What commands that run here do not ask for.
   storage::DataSet& data() const override { std::abort(); }
-  int64_t start_time_ms() const override { return 0; }
-  const std::string& run_id() const override { return run_id_; }
+  const ProcessInfo& process() const override { return process_; }
   uint64_t connected_clients() const override { return 1; }
   ShutdownControl& shutdown() override { std::abort(); }
   ConfigControl& settings() override { std::abort(); }
@@ -83,7 +82,7 @@ class Harness::FakeNode : public Node {
 
  private:
   uint32_t shards_;
-  std::string run_id_;
+  ProcessInfo process_;
 };
 
 class Harness::EventLog : public storage::MutationObserver {

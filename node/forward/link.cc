@@ -120,7 +120,7 @@ int64_t Link::CountSilence(int64_t elapsed_ms) {
 
 bool Link::CheckProof(const LinkFrame& frame, bus::TrustRole role, const bus::Introduction& about,
                       size_t* secret) const {
-  const bus::SecretsPtr secrets = context_->node->secrets();
+  const bus::SecretsPtr secrets = context_->node->credentials().secrets();
   bus::Proof proof{};
   if (frame.type != LinkFrameType::kProof || frame.payload.size() != proof.size() || secrets == nullptr) return false;
   std::ranges::copy(frame.payload, proof.begin());
@@ -130,7 +130,7 @@ bool Link::CheckProof(const LinkFrame& frame, bus::TrustRole role, const bus::In
 }
 
 void Link::PutProof(bus::TrustRole role, const bus::Introduction& about, size_t secret) {
-  const bus::SecretsPtr secrets = context_->node->secrets();
+  const bus::SecretsPtr secrets = context_->node->credentials().secrets();
   if (secrets == nullptr || secret >= secrets->size()) return session_->Close(/*after_replies=*/false);
   const bus::Proof proof = secrets->Prove(secret, role, about);
   Put(LinkFrameType::kProof, 0, std::string(proof.begin(), proof.end()));

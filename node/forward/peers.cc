@@ -82,7 +82,7 @@ OutboundLink* Peers::Dial(bus::NodeIndex node) {
     Fail(peer, kReleaseTooOld);
     return nullptr;
   }
-  bus::TlsContextPtr tls = to.has_value() && to->tls ? context_->node->tls_context() : nullptr;
+  bus::TlsContextPtr tls = to.has_value() && to->tls ? context_->node->credentials().tls() : nullptr;
   if (!to.has_value() || (to->tls && tls == nullptr)) {
     Fail(peer, to.has_value() ? "it needs TLS, and this node has no certificates" : "its address is unknown");
     return nullptr;

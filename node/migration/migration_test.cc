@@ -38,8 +38,8 @@ class Migration : public testing::Test {
  protected:
   void SetUp() override {
     ASSERT_TRUE(nodes_[0] != nullptr && nodes_[1] != nullptr);
-    TestClient client(nodes_[0]->port());
-    client.Ask({"CLUSTER", "MEET", "127.0.0.1", std::to_string(nodes_[1]->port())});
+    TestClient client(nodes_[0]->endpoints().port());
+    client.Ask({"CLUSTER", "MEET", "127.0.0.1", std::to_string(nodes_[1]->endpoints().port())});
     ASSERT_TRUE(Await([this] {
       const bus::TopologyPtr first = nodes_[0]->topology();
       return first->nodes.size() == 2 && !first->nodes[1].handshake && nodes_[1]->topology()->ok;
@@ -61,7 +61,7 @@ class Migration : public testing::Test {
 TEST_F(Migration, ThereAndBackWhileAValueGrowsThatTheScanShares) {
   std::atomic<int> pushed{0};
   const std::jthread writer([&](const std::stop_token& stop) {
-    TestClient clients[] = {TestClient(nodes_[0]->port()), TestClient(nodes_[1]->port())};
+    TestClient clients[] = {TestClient(nodes_[0]->endpoints().port()), TestClient(nodes_[1]->endpoints().port())};
     for (int at = 0; !stop.stop_requested();) {
       const std::string reply = clients[at].Ask({"RPUSH", "list", std::string(100, 'x')});
       if (reply.starts_with("-MOVED")) {
@@ -76,7 +76,7 @@ TEST_F(Migration, ThereAndBackWhileAValueGrowsThatTheScanShares) {
     ASSERT_TRUE(Await([&] { return Newest(from).ended(); }));
     ASSERT_EQ(Newest(from).message, "");
     ASSERT_TRUE(Await([&, goal = pushed + 300] { return pushed >= goal; }));
-    EXPECT_EQ(TestClient(nodes_[1 - from]->port()).Ask({"DBSIZE"}), ":501\r\n");
+    EXPECT_EQ(TestClient(nodes_[1 - from]->endpoints().port()).Ask({"DBSIZE"}), ":501\r\n");
   }
 }
 
@@ -89,7 +89,7 @@ TEST_F(Migration, ASlowOneIsCancelledAndAnotherEndsWithItsTarget) {
   ASSERT_TRUE(Await(sends));
   nodes_[1].reset();
   ASSERT_TRUE(Await([this] { return Newest(0).state == MigrationState::kFailed; }));
-  EXPECT_EQ(TestClient(nodes_[0]->port()).Ask({"DBSIZE"}), ":500\r\n");
+  EXPECT_EQ(TestClient(nodes_[0]->endpoints().port()).Ask({"DBSIZE"}), ":500\r\n");
 }
 
 TEST(MigrationPace, SlicesAreShortOnlyWhereClientsWouldNotice) {

@@ -72,7 +72,7 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   }
   // Tools name the kind of port that they came by.
   if (member != nullptr ? IsTlsPort(parcel->target, *member) : loop.config().tls_cluster) {
-    parcel->target.tls = node.tls_context();
+    parcel->target.tls = node.credentials().tls();
     if (parcel->target.tls == nullptr) return "ERR the target speaks TLS, and this node has no certificates";
   }
   const Args credentials = argv.subspan(words.first_credential, words.credentials);

@@ -71,7 +71,7 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   const bus::TopologyNode* const peer = FindMember(*topology, request.to_id);
   const std::optional<Upstream> to = peer == nullptr ? std::nullopt : UpstreamOf(*peer, node.config()->tls_replication);
   if (!to.has_value()) return absl::NotFoundError("the other node has no address");
-  const bus::TlsContextPtr tls = to->tls ? node.tls_context() : nullptr;
+  const bus::TlsContextPtr tls = to->tls ? node.credentials().tls() : nullptr;
   if (to->tls && tls == nullptr) return absl::FailedPreconditionError("there are no certificates for TLS");
   absl::StatusOr<TargetLink> link = TargetLink::Dial({to->host, std::to_string(to->port), tls}, worker_->patience());
   SKEIN_STEP(OfConnection(link.status()));
@@ -80,7 +80,7 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   const ConfigPtr config = node.config();
   const std::string& password = config->masterauth.empty() ? config->requirepass : config->masterauth;
   AuthHandshake auth;
-  auth.AddOptional(MemberLoginCommand(*config, node.secrets().get()));
+  auth.AddOptional(MemberLoginCommand(*config, node.credentials().secrets().get()));
   if (!password.empty()) auth.Add(config->masteruser.empty() ? "default" : config->masteruser, password);
   // A rejection matters only if the request then gets NOAUTH.
   while (auth.pending()) {
@@ -89,7 +89,7 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
     auth.OnReply(reply->starts_with('+'));
   }
   const std::vector<std::string> words = SlotFlowWords(request);
-  FlowProver prover(words, request.from_id, node.secrets());
+  FlowProver prover(words, request.from_id, node.credentials().secrets());
   absl::StatusOr<std::string> line = SendCommand(EncodeCommand(words));
   if (line.ok() && FlowProver::IsChallenge(line->substr(1))) {
     const absl::StatusOr<std::vector<std::string>> proof = prover.Answer(line->substr(1));
@@ -114,7 +114,7 @@ absl::Status SlotFlow::Accept(std::unique_ptr<FlowChannel> channel, const SlotFl
   constexpr int64_t kProofMs = 5000;
   link_ = TargetLink(std::move(channel));
   std::string answer = "+OK";
-  if (const bus::SecretsPtr secrets = worker_->node().secrets()) {
+  if (const bus::SecretsPtr secrets = worker_->node().credentials().secrets()) {
     const std::vector<std::string> words = SlotFlowWords(request);
     LogsyncRequest from;
     from.replica_id = request.from_id;

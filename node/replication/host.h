@@ -11,8 +11,9 @@
 #include <vector>
 
 #include "bus/runtime/bus.h"
-#include "bus/tls/tls.h"
 #include "node/api/node.h"
+#include "node/net/client_endpoints.h"
+#include "node/replication/credentials.h"
 #include "node/replication/replication.h"
 #include "node/runtime/loops.h"
 #include "node/shards/shard_set.h"
@@ -78,12 +79,8 @@ class ReplicationHost : public Node {
   virtual SyncService& sync_clients() = 0;
   virtual RedisLink& redis_link() = 0;
 
-  virtual uint16_t port() const = 0;
-  virtual uint16_t tls_port() const = 0;  // 0: none
-  // The certificates for new connections; null if nothing uses TLS.
-  virtual bus::TlsContextPtr tls_context() const = 0;
-  // cluster-secret; null if there is none.
-  virtual bus::SecretsPtr secrets() const = 0;
+  virtual const ClientEndpoints& endpoints() const = 0;
+  virtual const NodeCredentials& credentials() const = 0;
   virtual storage::Libraries libraries() = 0;
   // Whether the node is still loading its data at startup.
   virtual bool starting() const = 0;
@@ -93,7 +90,7 @@ class ReplicationHost : public Node {
   virtual DataSetControl& data_control() = 0;
 
   // The ID by which this node identifies itself on replication connections.
-  const std::string& replication_id() const { return run_id(); }
+  const std::string& replication_id() const { return process().run_id; }
   uint32_t LoopOf(uint32_t shard) { return shards().HomeOf(shard); }
   storage::Lsn ShardEnd(uint32_t shard) { return shards().at(shard).end(); }
   // Runs `fn` on a loop, with the locks of its home shards.

@@ -17,7 +17,7 @@ namespace skein::node {
 
 void ReplicationService::BeginFlow(Call& call) {
   auto& session = static_cast<ClientSession&>(*call.session);
-  const bus::SecretsPtr secrets = node_->secrets();
+  const bus::SecretsPtr secrets = node_->credentials().secrets();
   const std::shared_ptr<FlowChallenge> challenge = std::move(session.challenge);
   std::string proof;
   absl::StatusOr<LogsyncRequest> request = absl::InvalidArgumentError("");

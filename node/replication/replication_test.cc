@@ -28,12 +28,12 @@ INSTANTIATE_TEST_SUITE_P(All, ReplicationOf, testing::Combine(testing::Bool(), t
 
 TEST_P(ReplicationOf, L09_WhatIsWrittenIsThereAndSurvivesAPromotion) {
   Live primary(options_), replica(options_);
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   for (int i = 0; i < 300; ++i) ASSERT_EQ(Set(client, i), "+OK\r\n");
   replica.Follow(primary);
   ASSERT_TRUE(Await([&] { return replica.linked(); }));
   std::thread other([&] {
-    TestClient writer(primary.node().port());
+    TestClient writer(primary.port());
     for (int i = 300; i < 600; ++i) Set(writer, i);
   });
   for (int i = 600; i < 900; ++i) ASSERT_EQ(Set(client, i), "+OK\r\n");
@@ -51,7 +51,7 @@ TEST_P(ReplicationOf, L09_WhatIsWrittenIsThereAndSurvivesAPromotion) {
   uint64_t sum = 0;
   for (const uint64_t end : ends) sum += end;
   client.Send(TestClient::Encode({"SET", "held", "back"}));
-  TestClient reader(primary.node().port());
+  TestClient reader(primary.port());
   EXPECT_EQ(reader.Ask({"GET", "held"}), "$-1\r\n");
   EXPECT_EQ(primary.offset(), sum);
   EXPECT_FALSE(client.HasInput());
@@ -78,7 +78,7 @@ TEST_P(ReplicationOf, L09_WhatIsWrittenIsThereAndSurvivesAPromotion) {
       t->owner.fill(0);
     });
   }
-  TestClient survivor(replica.node().port());
+  TestClient survivor(replica.port());
   EXPECT_EQ(Set(survivor, 1000), "+OK\r\n");
   EXPECT_EQ(survivor.Ask({"DBSIZE"}), ":902\r\n");
 
@@ -86,7 +86,7 @@ TEST_P(ReplicationOf, L09_WhatIsWrittenIsThereAndSurvivesAPromotion) {
   EXPECT_EQ(client.Ask({"SET", "mine", "alone"}), "+OK\r\n");
   primary.Follow(replica);
   ASSERT_TRUE(Await([&] { return primary.linked() && primary.offset() == replica.offset(); }));
-  TestClient check(primary.node().port());
+  TestClient check(primary.port());
   check.Ask({"READONLY"});
   EXPECT_TRUE(Await([&] { return check.Ask({"DBSIZE"}) == ":902\r\n"; })) << check.Ask({"DBSIZE"});
   EXPECT_EQ(check.Ask({"GET", "mine"}), "$-1\r\n");
@@ -100,8 +100,8 @@ TEST(Replication, WhatHadArrivedIsAppliedBeforeAPromotion) {
   replica.Follow(primary);
   ASSERT_TRUE(Await([&] { return replica.linked(); }));
   std::promise<void> gate, promoted;
-  replica.node().OnLoop(0, [open = gate.get_future().share()](LoopImpl&) { open.wait(); });
-  TestClient client(primary.node().port());
+  replica.node().loop_group().Post(0, [open = gate.get_future().share()](LoopImpl&) { open.wait(); });
+  TestClient client(primary.port());
   for (int i = 0; i < 200; ++i) EXPECT_EQ(Set(client, i), "+OK\r\n");
   EXPECT_EQ(client.Ask({"PING"}), "+PONG\r\n");  // what was written before is on its way
   replica.node().replication()->Promote(1, [&](const absl::Status& status) {
@@ -110,7 +110,7 @@ TEST(Replication, WhatHadArrivedIsAppliedBeforeAPromotion) {
   });
   gate.set_value();
   promoted.get_future().wait();
-  EXPECT_EQ(TestClient(replica.node().port()).Ask({"DBSIZE"}), ":200\r\n");
+  EXPECT_EQ(TestClient(replica.port()).Ask({"DBSIZE"}), ":200\r\n");
 }
 
 // An acknowledged write of a new reign must not stand in a log that a power loss puts back into the old one.
@@ -149,7 +149,7 @@ TEST(Replication, ATakeoverOpensOnceItsReignIsOnDisk) {
 
 TEST_P(ReplicationOf, NodesStopWhateverTheirFlowsDo) {
   Live primary(options_);
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   for (int i = 0; i < 200; ++i) Set(client, i);
   for (int round = 0; round < 3; ++round) {
     Live replica(options_);
@@ -172,7 +172,7 @@ TEST(Replication, APrimaryThatRestartsTakesFromItsReplicasWhatItLacks) {
                               }};
   Live primary(options), replica(options);
   {
-    TestClient client(primary.node().port());
+    TestClient client(primary.port());
     for (int i = 0; i < 500; ++i) ASSERT_EQ(Set(client, i), "+OK\r\n");
     replica.Follow(primary);
     ASSERT_TRUE(Await([&] { return replica.linked() && replica.offset() == primary.offset(); }));
@@ -182,7 +182,7 @@ TEST(Replication, APrimaryThatRestartsTakesFromItsReplicasWhatItLacks) {
   primary.Start();
   ASSERT_TRUE(Await([&] { return !primary.node().replication()->following(); }));
   EXPECT_FALSE(primary.node().replication()->catching_up());
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   ASSERT_TRUE(Await([&] { return client.Ask({"DBSIZE"}) == ":500\r\n"; })) << client.Ask({"DBSIZE"});
   EXPECT_EQ(Set(client, 1000), "+OK\r\n");
 }
@@ -193,7 +193,7 @@ TEST(Replication, NothingIsTakenFromAReplicaThatFollowsAnotherByNow) {
                               }};
   Live primary(options), replica(options);
   {
-    TestClient client(primary.node().port());
+    TestClient client(primary.port());
     ASSERT_EQ(Set(client, 1), "+OK\r\n");
     replica.Follow(primary);
     ASSERT_TRUE(Await([&] { return replica.linked() && replica.offset() == primary.offset(); }));
@@ -204,7 +204,7 @@ TEST(Replication, NothingIsTakenFromAReplicaThatFollowsAnotherByNow) {
   primary.KnowReplica(replica);
   primary.Start();
   ASSERT_TRUE(Await([&] { return !primary.node().replication()->following(); }));
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   ASSERT_TRUE(Await([&] { return client.Ask({"DBSIZE"}) == ":0\r\n"; })) << client.Ask({"DBSIZE"});
 }
 
@@ -212,13 +212,13 @@ TEST(Replication, APrimaryWhoseReplicasAreSilentWaitsAndRefusesMeanwhile) {
   uint16_t nobody = 0;
   {
     Live gone({.configure = {}});
-    nobody = gone.node().port();
+    nobody = gone.port();
   }
   Live primary({.cluster = true, .shards = 2, .configure = [](Config* c) { c->cluster_node_timeout = 1500; }});
   primary.Stop();
   primary.KnowReplica(nobody);
   primary.Start();
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   EXPECT_TRUE(Set(client, 1).starts_with("-CLUSTERDOWN ")) << "before it has asked";
   EXPECT_TRUE(client.Ask({"GET", "a"}).starts_with("-CLUSTERDOWN "));
   EXPECT_EQ(client.Ask({"PING"}), "+PONG\r\n");
@@ -243,12 +243,12 @@ TEST(Replication, APrimaryWhoseReplicasAreSilentWaitsAndRefusesMeanwhile) {
 
 TEST(Replication, WhatAnybodyIsToldOfALogBeforeItIsFollowed) {
   Live node({.configure = {}});
-  TestClient client(node.node().port());
+  TestClient client(node.port());
   ASSERT_EQ(Set(client, 1), "+OK\r\n");
   LogsyncRequest request;
   request.replica_id = std::string(40, 'c');
   request.kind = LogsyncRequest::Kind::kAsk;
-  TestClient flow(node.node().port());
+  TestClient flow(node.port());
   flow.Send(TestClient::Encode(EncodeLogsync(request)));
   const std::string line = flow.ReadLine();
   const auto answer = DecodeAnswer(std::string_view(line).substr(1));
@@ -269,14 +269,14 @@ TEST(Replication, GarbageOnAFlowClosesItAndNothingElse) {
   for (const std::string& after :
        {std::string("garbage that is no frame at all"), EncodeFrame(FrameType::kRecords, "123456789"),
         EncodeFrame(FrameType::kEnd, "I have enough"), std::string(100000, 'x')}) {
-    TestClient flow(primary.node().port());
+    TestClient flow(primary.port());
     flow.Send(TestClient::Encode(EncodeLogsync(request)));
     EXPECT_TRUE(flow.ReadLine().starts_with("+FULL 7 "));
     flow.TrySend(after);
     flow.ReadToEnd();
     ASSERT_TRUE(Await([&] { return primary.Info().replicas.empty(); }));
   }
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   EXPECT_EQ(client.Ask({"SET", "a", "1"}), "+OK\r\n");
   // What cannot be served is refused, on a connection that stays.
   request.shards = 2;
@@ -299,19 +299,19 @@ TEST(Replication, ThereIsALimitOfReplicas) {
   };
   std::vector<TestClient> flows;
   for (size_t i = 0; i < AckBoard::kMaxReplicas; ++i) {
-    flows.emplace_back(primary.node().port());
+    flows.emplace_back(primary.port());
     flows.back().Send(request(i));
     ASSERT_TRUE(flows.back().ReadLine().starts_with("+FULL 7 ")) << i;
   }
   const auto refused = [&](uint32_t shards) {
-    TestClient client(primary.node().port());
+    TestClient client(primary.port());
     client.Send(request(AckBoard::kMaxReplicas, shards));
     return client.ReadLine() == "-ERR LOGSYNC: this node has 64 replicas already";
   };
   EXPECT_TRUE(refused(1));
   EXPECT_TRUE(refused(2)) << "nor is it told to take another number of shards, for nothing";
   EXPECT_EQ(primary.Info().replicas.size(), AckBoard::kMaxReplicas);
-  TestClient again(primary.node().port());
+  TestClient again(primary.port());
   again.Send(request(0));
   EXPECT_TRUE(again.ReadLine().starts_with("+FULL 7 ")) << "who has a place keeps it";
   flows.back().Close();
@@ -323,14 +323,14 @@ TEST(Replication, WhatWasNotSentCannotBeAcknowledged) {
   Live primary({.configure = {}});
   LogsyncRequest request;
   request.replica_id = std::string(40, 'c');
-  TestClient flow(primary.node().port());
+  TestClient flow(primary.port());
   flow.Send(TestClient::Encode(EncodeLogsync(request)));
   ASSERT_TRUE(flow.ReadLine().starts_with("+FULL 7 "));
   ASSERT_TRUE(Await([&] { return !primary.Info().replicas.empty() && primary.Info().replicas[0].state == "online"; }));
   flow.Send(EncodeAck(FrameType::kAck, {UINT64_MAX, UINT64_MAX}));
   ASSERT_TRUE(Await([&] { return primary.Info().replicas[0].lag_ms >= 0; }));
   EXPECT_LE(primary.Info().replicas[0].received, primary.offset());
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   client.Ask({"SET", "a", "1"});
   EXPECT_EQ(client.Ask({"WAIT", "1", "50"}), ":0\r\n");
 }
@@ -341,12 +341,12 @@ TEST(Replication, AReplicaThatDoesNotReadIsClosedOrGoesOnFromTheFiles) {
     Live primary({.logs = logs, .configure = [](Config* c) { c->output_replica = {256u << 10, 0, 0}; }});
     LogsyncRequest request;
     request.replica_id = std::string(40, 'c');
-    TestClient flow(primary.node().port());
+    TestClient flow(primary.port());
     flow.Send(TestClient::Encode(EncodeLogsync(request)));
     ASSERT_TRUE(flow.ReadLine().starts_with("+FULL 7 "));
     ASSERT_TRUE(
         Await([&] { return !primary.Info().replicas.empty() && primary.Info().replicas[0].state == "online"; }));
-    TestClient client(primary.node().port());
+    TestClient client(primary.port());
     const std::string value(100 << 10, 'v');
     const auto given_up = [&] {
       const ReplicationInfo info = primary.Info();

@@ -71,7 +71,7 @@ class Live {
   }
   void Stop() { node_.reset(); }
   // It has persisted that this node is its replica.
-  void KnowReplica(Live& replica) { KnowReplica(replica.node().port(), replica.id_); }
+  void KnowReplica(Live& replica) { KnowReplica(replica.port(), replica.id_); }
   void KnowReplica(uint16_t port, const std::string& id = RandomId()) {
     proto::NodeRecord own, other;
     own.set_id(std::string(20, '\xaa'));
@@ -96,16 +96,17 @@ class Live {
     };
   }
   NodeImpl& node() { return *node_; }
+  uint16_t port() const { return node_->endpoints().port(); }
   HandBus& bus() { return *bus_; }
   // As commands get them: on a loop, where nothing is exchanged meanwhile.
   ReplicationInfo Info() {
     std::promise<ReplicationInfo> info;
-    node_->OnLoop(0, [&](LoopImpl&) { info.set_value(node_->replication()->Info()); });
+    node_->loop_group().Post(0, [&](LoopImpl&) { info.set_value(node_->replication()->Info()); });
     return info.get_future().get();
   }
   uint64_t offset() {
     std::promise<uint64_t> offset;
-    node_->OnLoop(0, [&](LoopImpl&) {
+    node_->loop_group().Post(0, [&](LoopImpl&) {
       uint64_t sum = 0;
       for (uint32_t i = 0; i < node_->shard_count(); ++i) sum += node_->ShardEnd(i);
       offset.set_value(sum);
@@ -114,15 +115,15 @@ class Live {
   }
   void Follow(Live& primary) {
     if (!options_.cluster) {
-      TestClient client(node_->port());
-      ASSERT_EQ(client.Ask({"REPLICAOF", "127.0.0.1", std::to_string(primary.node().port())}), "+OK\r\n");
+      TestClient client(node_->endpoints().port());
+      ASSERT_EQ(client.Ask({"REPLICAOF", "127.0.0.1", std::to_string(primary.port())}), "+OK\r\n");
     } else {
       bus_->Change([&](bus::Topology* t) {
         t->nodes.resize(2);
         t->nodes[0].primary = false;
         t->nodes[0].primary_index = 1;
         t->nodes[1].SetIdentity({.id = primary.id_, .ip = "127.0.0.1"});
-        t->nodes[1].port = primary.node().port();
+        t->nodes[1].port = primary.port();
         t->nodes[1].primary = true;
         t->owner.fill(1);
       });

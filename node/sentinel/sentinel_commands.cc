@@ -300,8 +300,8 @@ void RunSentinelInfo(Call& call, const SentinelView& view) {
   };
   add("Server", fmt::format("redis_version:{}\r\nredis_mode:sentinel\r\nprocess_id:{}\r\nrun_id:{}\r\ntcp_port:{}\r\n"
                             "uptime_in_seconds:{}\r\n",
-                            kRedisVersion, getpid(), call.node->run_id(), call.config->sentinel_port,
-                            (call.loop->now_unix_ms() - call.node->start_time_ms()) / 1000));
+                            kRedisVersion, getpid(), call.node->process().run_id, call.config->sentinel_port,
+                            (call.loop->now_unix_ms() - call.node->process().start_time_ms) / 1000));
   add("Clients", fmt::format("connected_clients:{}\r\n", call.node->connected_clients()));
   const SentinelInstance& primary = *view.primary;
   const char* const status = !primary.down ? "ok" : primary.node->fail ? "odown" : "sdown";

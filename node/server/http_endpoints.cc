@@ -30,7 +30,7 @@ HttpSources MakeHttpSources(const ReplicationHost* node, const LoopGroup* loops,
   sources.primary = [node, loops] {
     return node->stopping() ? absl::UnavailableError("the node is stopping") : loops->at(0).role().CheckWritable();
   };
-  sources.tls = [node] { return node->tls_context(); };
+  sources.tls = [node] { return node->credentials().tls(); };
   sources.plain_logins = [node] { return node->config()->http_plain_logins; };
   sources.https_port = node->config()->https_port;
   sources.has_cluster_info = [node] { return node->bus() != nullptr && !node->starting() && !node->loading().loading; };

@@ -42,32 +42,20 @@ absl::Status LiveConfig::LoadCredentials() {
   if (!tls.ok()) return tls.status();
   absl::StatusOr<bus::SecretsPtr> secrets = bus::LoadSecrets(BusOptionsOf(*now));
   if (!secrets.ok()) return secrets.status();
-  const storage::MutexLock lock(&mutex_);
-  tls_context_ = *std::move(tls);
-  secrets_ = *std::move(secrets);
+  credentials_.set_tls(*std::move(tls));
+  credentials_.set_secrets(*std::move(secrets));
   return absl::OkStatus();
 }
 
 absl::Status LiveConfig::ReloadCertificates() {
   const storage::MutexLock one_at_a_time(&change_mutex_);
   const ConfigPtr now = config();
-  const absl::StatusOr<bus::TlsContextPtr> made = NextTlsContext(*now, tls_context());
+  const absl::StatusOr<bus::TlsContextPtr> made = NextTlsContext(*now, credentials_.tls());
   if (!made.ok()) return made.status();
   for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*now))) LOG(WARNING) << warning;
   if (bus_->get() != nullptr && now->tls_cluster) bus_->get()->SetTls(*made);
-  const storage::MutexLock lock(&mutex_);
-  tls_context_ = *made;
+  credentials_.set_tls(*made);
   return absl::OkStatus();
-}
-
-bus::TlsContextPtr LiveConfig::tls_context() const {
-  const storage::MutexLock lock(&mutex_);
-  return tls_context_;
-}
-
-bus::SecretsPtr LiveConfig::secrets() const {
-  const storage::MutexLock lock(&mutex_);
-  return secrets_;
 }
 
 void LiveConfig::Publish(const ConfigPtr& next) {
@@ -130,15 +118,14 @@ absl::Status LiveConfig::Change(const ConfigPairs& pairs, bool aof_switched) {
   const auto of_tls = std::find_if(pairs.begin(), pairs.end(), [](const auto& pair) {
     return pair.first.size() > 4 && SameName(std::string_view(pair.first).substr(0, 4), "tls-");
   });
-  absl::StatusOr<bus::TlsContextPtr> made = tls_context();
+  absl::StatusOr<bus::TlsContextPtr> made = credentials_.tls();
   if (of_tls != pairs.end()) made = NextTlsContext(*next, *made);
   if (!made.ok()) return SetFailed(of_tls->first, TextOf(made.status()));
   // The last step that can fail.
   if (absl::Status status = Rebind(*before, *next, *made); !status.ok()) return status;
   if (of_tls != pairs.end()) {
     for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*next))) LOG(WARNING) << warning;
-    const storage::MutexLock lock(&mutex_);
-    tls_context_ = *std::move(made);
+    credentials_.set_tls(*std::move(made));
   }
   if (SetsDirective(pairs, "requirepass")) hooks_.password_set(next->requirepass);
   Publish(next);
@@ -146,10 +133,7 @@ absl::Status LiveConfig::Change(const ConfigPairs& pairs, bool aof_switched) {
   names.reserve(pairs.size());
   for (const auto& [name, value] : pairs) names.push_back(name);
   for (const std::string& note : NoEffectNotes(names)) LOG(INFO) << "CONFIG SET: " << note;
-  if (new_secrets) {
-    const storage::MutexLock lock(&mutex_);
-    secrets_ = trust.secrets;
-  }
+  if (new_secrets) credentials_.set_secrets(trust.secrets);
   if (bus::Bus* b = bus_->get()) {
     if (new_secrets) b->SetSecrets(std::move(trust.secrets));
     if (new_tls) b->SetTls(std::move(trust.tls));
@@ -160,10 +144,7 @@ absl::Status LiveConfig::Change(const ConfigPairs& pairs, bool aof_switched) {
 absl::Status LiveConfig::Rebind(const Config& before, const Config& next, const bus::TlsContextPtr& tls) {
   if (!ClientEndpoints::Differ(before, next)) return absl::OkStatus();
   const absl::Status status = endpoints_->Rebind(before, next);
-  if (status.ok()) {
-    const storage::MutexLock lock(&mutex_);
-    tls_context_ = tls;
-  }
+  if (status.ok()) credentials_.set_tls(tls);
   // Also after an error, because sockets have paused.
   hooks_.rebound();
   const bool addresses = next.bind != before.bind;
@@ -188,7 +169,7 @@ void LiveConfig::SetAndSwitchAof(const ConfigPairs& pairs, const std::function<v
   }
   // Change reads these files only after the switch.
   absl::Status files;
-  if (SetsDirective(pairs, "tls-")) files = NextTlsContext(*changed, tls_context()).status();
+  if (SetsDirective(pairs, "tls-")) files = NextTlsContext(*changed, credentials_.tls()).status();
   if (files.ok() && SetsDirective(pairs, "cluster-secret")) files = bus::LoadSecrets(BusOptionsOf(*changed)).status();
   if (!files.ok()) return done(absl::InvalidArgumentError(Cat("ERR CONFIG SET failed - ", TextOf(files))));
   const auto failed = [](std::string_view what, const absl::Status& status) {

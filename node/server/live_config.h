@@ -13,6 +13,7 @@
 #include "node/api/node.h"
 #include "node/config/change.h"
 #include "node/net/client_endpoints.h"
+#include "node/replication/credentials.h"
 #include "node/runtime/loops.h"
 #include "node/server/bus_handle.h"
 #include "storage/base/mutex.h"
@@ -44,8 +45,7 @@ class LiveConfig final : public ConfigControl {
   absl::Status LoadCredentials();
   // Reads the files of the tls- directives again, for new connections.
   absl::Status ReloadCertificates();
-  bus::TlsContextPtr tls_context() const;
-  bus::SecretsPtr secrets() const;
+  const NodeCredentials& credentials() const { return credentials_; }
 
   // Records the layout of the data that was loaded at startup. Always calls Hooks::changed, so that directives that
   // were set during the load reach the new data set.
@@ -72,9 +72,7 @@ class LiveConfig final : public ConfigControl {
   const BusHandle* const bus_;
   const Hooks hooks_;
   storage::Mutex change_mutex_;  // held from reading the configuration until the next one is published
-  mutable storage::Mutex mutex_;
-  bus::TlsContextPtr tls_context_ ABSL_GUARDED_BY(mutex_);
-  bus::SecretsPtr secrets_ ABSL_GUARDED_BY(mutex_);
+  NodeCredentials credentials_;
 };
 
 }  // namespace skein::node

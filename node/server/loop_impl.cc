@@ -66,7 +66,7 @@ void LoopImpl::Listen(const ListenSockets& sockets, ClientLimiter* limiter) {
   if (loop_.draining() || loop_.stopped()) return;
   if (!listener_.has_value()) {
     listener_.emplace(
-        &loop_, &connections_.placement(), limiter, [this] { return node_->tls_context(); },
+        &loop_, &connections_.placement(), limiter, [this] { return node_->credentials().tls(); },
         [this] { return node_->topology(); });
   }
   listener_->SetSockets(sockets);

@@ -21,8 +21,7 @@ namespace skein::node {
 
 NodeImpl::NodeImpl(NodeOptions options)
     : options_(std::move(options)),
-      start_time_ms_(ReadClockNanos(CLOCK_REALTIME) / 1'000'000),
-      run_id_(RandomId()),
+      process_{.start_time_ms = ReadClockNanos(CLOCK_REALTIME) / 1'000'000, .run_id = RandomId()},
       limiter_(options_.config->maxclients),
       shared_(LoopCount(*options_.config), options_.config),
       data_(&loops_, &shared_.shards, &shared_.placement,
@@ -92,7 +91,7 @@ CatalogParts NodeImpl::MakeCatalogParts() {
           .libraries = &shared_.libraries,
           .review_clients = ReviewClients,
           .write_libraries = write_libraries,
-          .secrets = [this] { return secrets(); }};
+          .secrets = [this] { return credentials().secrets(); }};
 }
 
 Replication* NodeImpl::replication() const { return replication_.get(); }

@@ -66,8 +66,7 @@ class NodeImpl final : public ReplicationHost {
   void CloseEndpoints() { endpoints_.Close(); }
 
   // ---- For tests
-  LoopImpl& loop(uint32_t index) { return loops_.at(index); }
-  void OnLoop(uint32_t index, std::function<void(LoopImpl&)> fn) { loops_.Post(index, std::move(fn)); }
+  const LoopGroup& loop_group() const { return loops_; }
   const ClientLimiter& limiter() const { return limiter_; }
 
   // ---- Node
@@ -82,8 +81,7 @@ class NodeImpl final : public ReplicationHost {
   storage::DataSet& data() const override { return *data_.get(); }
   LoadingFigures loading() const override;
   DiskStatus disk_status() const override { return starting() ? DiskStatus() : data_.disk_status(); }
-  int64_t start_time_ms() const override { return start_time_ms_; }
-  const std::string& run_id() const override { return run_id_; }
+  const ProcessInfo& process() const override { return process_; }
   uint64_t connected_clients() const override { return limiter_.count(); }
   ShutdownCoordinator& shutdown() override { return shutdown_; }
   LiveConfig& settings() override { return settings_; }
@@ -106,10 +104,8 @@ class NodeImpl final : public ReplicationHost {
   LoopReplication& flows_of(uint32_t loop) override { return loops_.at(loop).replication(); }
   SyncService& sync_clients() override;
   RedisLink& redis_link() override;
-  uint16_t port() const override { return endpoints_.port(); }
-  uint16_t tls_port() const override { return endpoints_.tls_port(); }
-  bus::TlsContextPtr tls_context() const override { return settings_.tls_context(); }
-  bus::SecretsPtr secrets() const override { return settings_.secrets(); }
+  const ClientEndpoints& endpoints() const override { return endpoints_; }
+  const NodeCredentials& credentials() const override { return settings_.credentials(); }
   storage::Libraries libraries() override { return shared_.libraries.Get(); }
   bool starting() const override { return startup_.starting(); }
   bool stopping() const override { return shutdown_.stopping(); }
@@ -126,8 +122,7 @@ class NodeImpl final : public ReplicationHost {
   absl::Status JoinCluster(bool restored);
 
   NodeOptions options_;
-  const int64_t start_time_ms_;
-  const std::string run_id_;
+  const ProcessInfo process_;
   ClientLimiter limiter_;
   SharedParts shared_;
   Startup startup_;

@@ -164,9 +164,9 @@ bus::TopologyPtr StatusReporter::ShownCluster() const {
   if (bus::TopologyPtr cluster = node_->topology(); cluster != nullptr) return cluster;
   auto alone = std::make_shared<bus::Topology>();
   bus::TopologyNode& me = alone->nodes.emplace_back();
-  me.SetIdentity({node_->run_id(), node_->run_id(), "", ""});
-  me.port = node_->port();
-  me.tls_port = node_->tls_port();
+  me.SetIdentity({node_->process().run_id, node_->process().run_id, "", ""});
+  me.port = node_->endpoints().port();
+  me.tls_port = node_->endpoints().tls_port();
   me.myself = true;
   alone->ok = !node_->config()->cluster_enabled;
   if (alone->ok) {
@@ -203,7 +203,8 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   status.set_name(now->cluster_announce_human_nodename);
   status.set_version(kSkeinVersion);
   status.set_availability_zone(now->availability_zone);
-  status.set_uptime_ms(static_cast<uint64_t>(std::max<int64_t>(0, storage::WallClock() - node_->start_time_ms())));
+  status.set_uptime_ms(
+      static_cast<uint64_t>(std::max<int64_t>(0, storage::WallClock() - node_->process().start_time_ms)));
   const std::optional<AllocatorFigures> allocator = ReadAllocator();
   status.set_memory(allocator ? allocator->allocated : ResidentBytes());
   status.set_max_memory(now->maxmemory);
@@ -237,7 +238,7 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
     setting->set_name("http-plain-logins");
     setting->set_value("yes");
   }
-  if (const bus::TlsContextPtr tls = node_->tls_context(); tls != nullptr) {
+  if (const bus::TlsContextPtr tls = node_->credentials().tls(); tls != nullptr) {
     const bus::CertificateExpiry expiry = bus::FirstExpiry(*tls);
     status.set_certificate_directive(expiry.directive);
     status.set_certificate_expiry_unix_seconds(expiry.unix_seconds);

@@ -242,8 +242,10 @@ int RunNodeProgram(int argc, char** argv) {
   }
   LogBanner(config, (*node)->loop_count(), (*node)->shard_count());
   for (const std::string& warning : StartupWarnings(config)) LOG(WARNING) << warning;
-  if ((*node)->port() != 0) LOG(INFO) << "ready to accept connections on port " << (*node)->port();
-  if ((*node)->tls_port() != 0) LOG(INFO) << "ready to accept TLS connections on port " << (*node)->tls_port();
+  if ((*node)->endpoints().port() != 0)
+    LOG(INFO) << "ready to accept connections on port " << (*node)->endpoints().port();
+  if ((*node)->endpoints().tls_port() != 0)
+    LOG(INFO) << "ready to accept TLS connections on port " << (*node)->endpoints().tls_port();
   if (!config.unixsocket.empty()) LOG(INFO) << "ready to accept connections at " << PathOf(config, config.unixsocket);
   supervisor.Ready("Ready to accept connections");
   background.Ready();

@@ -162,7 +162,7 @@ LoadingFigures NodeImpl::loading() const {
   if (!starting()) return replication_->copy().LoadingStats();
   LoadingFigures figures;
   figures.loading = true;
-  figures.since_ms = start_time_ms_;
+  figures.since_ms = process_.start_time_ms;
   figures.total_bytes = startup_.progress().total();
   figures.loaded_bytes = startup_.progress().loaded();
   figures.used_memory = startup_.progress().used_memory();

@@ -20,7 +20,7 @@ absl::Status SyncRdb::Write(storage::Mutex* saving) {
     if (!queue_->WaitUntil(storage::SavePace::Clock::now() + kPollInterval)) return absl::CancelledError("cancelled");
   }
   const ConfigPtr config = node_->config();
-  const std::string path = storage::JoinPath(config->dir, "sync-" + node_->run_id() + ".tmp");
+  const std::string path = storage::JoinPath(config->dir, "sync-" + node_->process().run_id + ".tmp");
   storage::FileSystem& fs = *storage::RealFileSystem();
   auto to_write = fs.Open(path, storage::FileSystem::Mode::kReplace);
   if (!to_write.ok()) return to_write.status();

@@ -66,7 +66,7 @@ TEST(Loading, CommandsThatNeedTheDataAreToldToWait) {
   for (const bool cluster : {false, true}) {
     Loading loading(cluster);
     // One on each loop.
-    TestClient first(loading.node->port()), second(loading.node->port());
+    TestClient first(loading.node->endpoints().port()), second(loading.node->endpoints().port());
     for (TestClient* client : {&first, &second}) {
       for (const std::vector<std::string>& words :
            std::vector<std::vector<std::string>>{{"PING"},
@@ -124,7 +124,7 @@ TEST(Loading, AllLoopsServeFromOneMomentOn) {
   Loading loading(/*cluster=*/true);
   std::vector<TestClient> clients;
   clients.reserve(8);
-  for (int i = 0; i < 8; ++i) clients.emplace_back(loading.node->port());
+  for (int i = 0; i < 8; ++i) clients.emplace_back(loading.node->endpoints().port());
   std::thread end([&] { loading.End(); });
   while (clients[0].Ask({"PING"}) == kLoading) {
   }
@@ -138,7 +138,7 @@ TEST(Loading, AllLoopsServeFromOneMomentOn) {
 
 TEST(Loading, ChangesOfTheConfigurationOutliveIt) {
   Loading loading(/*cluster=*/false);
-  TestClient client(loading.node->port());
+  TestClient client(loading.node->endpoints().port());
   EXPECT_EQ(client.Ask({"CONFIG", "SET", "save", "77 7"}), "+OK\r\n");
   loading.End();
   ASSERT_TRUE(loading.node->startup().Await().ok());
@@ -147,7 +147,7 @@ TEST(Loading, ChangesOfTheConfigurationOutliveIt) {
 
 TEST(Loading, ARefusalIsToldAndEndsTheNode) {
   Loading loading(/*cluster=*/true);
-  TestClient client(loading.node->port());
+  TestClient client(loading.node->endpoints().port());
   EXPECT_EQ(client.Ask({"PING"}), kLoading);
   loading.End(absl::DataLossError("the file is damaged"));
   EXPECT_EQ(loading.node->startup().Await(), absl::DataLossError("the file is damaged"));
@@ -159,7 +159,7 @@ TEST(Loading, ARefusalIsToldAndEndsTheNode) {
 
 TEST(Loading, ShutdownIsHeard) {
   Loading loading(/*cluster=*/false);
-  TestClient client(loading.node->port());
+  TestClient client(loading.node->endpoints().port());
   client.Send(TestClient::Encode({"SHUTDOWN", "NOSAVE"}));
   pollfd asked{loading.node->shutdown().fd(), POLLIN, 0}, ended{loading.node->startup().fd(), POLLIN, 0};
   EXPECT_EQ(poll(&asked, 1, 10'000), 1);
@@ -173,7 +173,7 @@ TEST(Loading, ShutdownIsHeard) {
 // Inside a process a stop waits for the reader.
 TEST(Loading, StopsWhileItIsRead) {
   Loading loading(/*cluster=*/true);
-  TestClient client(loading.node->port());
+  TestClient client(loading.node->endpoints().port());
   EXPECT_EQ(client.Ask({"PING"}), kLoading);
   std::thread stop([&] { EXPECT_TRUE(loading.node->Stop().ok()); });
   loading.End();

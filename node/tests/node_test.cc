@@ -145,7 +145,8 @@ TEST_P(NodeShapes, WhatAClientHadSentIsExecutedThoughItTakesNoReply) {
   // The loops stand still until all of it is there, and the reset behind it.
   std::promise<void> gate;
   const std::shared_future<void> open = gate.get_future().share();
-  for (uint32_t i = 0; i < node.node().loop_count(); ++i) node.node().OnLoop(i, [open](LoopImpl&) { open.wait(); });
+  for (uint32_t i = 0; i < node.node().loop_count(); ++i)
+    node.node().loop_group().Post(i, [open](LoopImpl&) { open.wait(); });
   constexpr int kCommands = 500;
   std::string send;
   for (int i = 0; i < kCommands; ++i) send += TestClient::Encode({"SET", Key(i), std::string(1000, 'v')});

@@ -142,7 +142,8 @@ class TestNode {
   NodeImpl& node() { return *node_; }
   StepLog& log(uint32_t shard) { return *logs_[shard]; }
   HandBus& bus() { return *bus_; }
-  uint16_t port() const { return node_->port(); }
+  uint16_t port() const { return node_->endpoints().port(); }
+  uint16_t tls_port() const { return node_->endpoints().tls_port(); }
   absl::Status Stop() { return node_->Stop(); }
 
  private:

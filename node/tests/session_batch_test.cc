@@ -42,7 +42,7 @@ class SessionBatch : public testing::TestWithParam<Way> {
   // What clients do in `act` the loop finds all at once.
   void AtOnce(const std::function<void()>& act) {
     std::promise<void> stands, goes_on;
-    node_.node().OnLoop(0, [&stands, wait = goes_on.get_future().share()](LoopImpl&) {
+    node_.node().loop_group().Post(0, [&stands, wait = goes_on.get_future().share()](LoopImpl&) {
       stands.set_value();
       wait.wait();
     });

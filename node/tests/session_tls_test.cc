@@ -43,7 +43,7 @@ class SessionTls : public testing::Test {
 TEST_F(SessionTls, PlainAndTlsStandSideBySide) {
   TestNode node(Options());
   TestClient plain(node);
-  SecureClient secure(node.node().tls_port(), &site_);
+  SecureClient secure(node.tls_port(), &site_);
   ASSERT_TRUE(secure.ok);
   EXPECT_EQ(plain.Ask({"SET", "a", "1"}), "+OK\r\n");
   EXPECT_EQ(secure.Ask({"GET", "a"}), "1");
@@ -56,7 +56,7 @@ TEST_F(SessionTls, WithPortZeroThereIsTlsOnly) {
   more_ = [](Config* c) { c->port = 0; };
   TestNode node(Options());
   EXPECT_EQ(node.port(), 0);
-  SecureClient secure(node.node().tls_port(), &site_);
+  SecureClient secure(node.tls_port(), &site_);
   EXPECT_EQ(secure.Ask({"PING"}), "+PONG");
 }
 
@@ -65,7 +65,7 @@ TEST_F(SessionTls, LongPipelinesKeepTheirOrderOnAnyShape) {
   std::vector<std::thread> threads;
   for (int c = 0; c < 3; ++c) {
     threads.emplace_back([&, c] {
-      SecureClient client(node.node().tls_port(), &site_);
+      SecureClient client(node.tls_port(), &site_);
       ASSERT_TRUE(client.ok);
       std::string send, expected;
       for (int i = 0; i < 10'000; ++i) {
@@ -83,11 +83,11 @@ TEST_F(SessionTls, LongPipelinesKeepTheirOrderOnAnyShape) {
 TEST_F(SessionTls, ClientsThatAreReadableTogetherGetTheirOwnReplies) {
   TestNode node(Options());
   std::vector<SecureClient> clients;
-  for (int i = 0; i < 40; ++i) ASSERT_EQ(clients.emplace_back(node.node().tls_port(), &site_).Ask({"PING"}), "+PONG");
+  for (int i = 0; i < 40; ++i) ASSERT_EQ(clients.emplace_back(node.tls_port(), &site_).Ask({"PING"}), "+PONG");
   // From one small record to several, and to more than one read of a batch takes.
   const auto text = [](size_t i) { return std::string(i * i * i / 2, static_cast<char>('a' + i)); };
   std::promise<void> stands, goes_on;
-  node.node().OnLoop(0, [&stands, wait = goes_on.get_future().share()](LoopImpl&) {
+  node.node().loop_group().Post(0, [&stands, wait = goes_on.get_future().share()](LoopImpl&) {
     stands.set_value();
     wait.wait();
   });
@@ -105,7 +105,7 @@ TEST_F(SessionTls, ClientsThatAreReadableTogetherGetTheirOwnReplies) {
 
 TEST_F(SessionTls, LargeValuesGoBothWays) {
   TestNode node(Options());
-  SecureClient client(node.node().tls_port(), &site_);
+  SecureClient client(node.tls_port(), &site_);
   std::string value(12 << 20, '\0');
   for (size_t i = 0; i < value.size(); ++i) value[i] = static_cast<char>(i * 37 >> 4);
   EXPECT_EQ(client.Ask({"SET", "big", value}), "+OK");
@@ -116,7 +116,7 @@ TEST_F(SessionTls, LargeValuesGoBothWays) {
 // More than one read takes has been decrypted or read ahead, and the descriptor has nothing more to tell.
 TEST_F(SessionTls, WhatHasBeenReadAheadIsServed) {
   TestNode node(Options());
-  SecureClient client(node.node().tls_port(), &site_);
+  SecureClient client(node.tls_port(), &site_);
   const std::string ping = TestClient::Encode({"ECHO", std::string(1000, 'x')});
   std::string block;
   while (block.size() + ping.size() <= 16'000) block += ping;
@@ -131,7 +131,7 @@ TEST_F(SessionTls, WhatHasBeenReadAheadIsServed) {
 
 TEST_F(SessionTls, ASlowReaderIsHeldBackAndLosesNothing) {
   TestNode node(Options());
-  SecureClient slow(node.node().tls_port(), &site_), other(node.node().tls_port(), &site_);
+  SecureClient slow(node.tls_port(), &site_), other(node.tls_port(), &site_);
   const std::string value(100'000, 'v');
   ASSERT_EQ(slow.Ask({"SET", "k", value}), "+OK");
   std::string send;
@@ -147,7 +147,7 @@ TEST_F(SessionTls, OutputLimitClosesTheClient) {
   more_ = [](Config* c) { c->output_normal.hard = 1 << 20; };
   TestNode node(Options());
   {
-    SecureClient client(node.node().tls_port(), &site_);
+    SecureClient client(node.tls_port(), &site_);
     ASSERT_EQ(client.Ask({"SET", "k", std::string(600'000, 'v')}), "+OK");
     std::string send;
     for (int i = 0; i < 30; ++i) send += TestClient::Encode({"GET", "k"});
@@ -159,7 +159,7 @@ TEST_F(SessionTls, OutputLimitClosesTheClient) {
 
 TEST_F(SessionTls, HalfClosedClientsGetTheirReplies) {
   TestNode node(Options());
-  SecureClient client(node.node().tls_port(), &site_);
+  SecureClient client(node.tls_port(), &site_);
   std::string send, expected;
   for (int i = 0; i < 2000; ++i) {
     send += TestClient::Encode({"ECHO", std::to_string(i)});
@@ -183,7 +183,7 @@ TEST_F(SessionTls, L34_AHandshakeThatArrivesByteByByteIsDoneOnce) {
   BIO *in = BIO_new(BIO_s_mem()), *out = BIO_new(BIO_s_mem());
   SSL_set_bio(ssl, in, out);
   SSL_set_connect_state(ssl);
-  const int fd = Connect(node.node().tls_port());
+  const int fd = Connect(node.tls_port());
   const auto flush = [&] {
     char byte;
     while (BIO_read(out, &byte, 1) == 1) ASSERT_EQ(send(fd, &byte, 1, MSG_NOSIGNAL), 1);
@@ -215,12 +215,12 @@ TEST_F(SessionTls, L35_HandshakeChurnMovesTheCounter) {
   TestNode node(Options(2, 2));
   const uint64_t before = Field(node, "tls_handshakes"), failed = Field(node, "tls_handshake_failures");
   for (int i = 0; i < 25; ++i) {
-    SecureClient client(node.node().tls_port(), &site_);
+    SecureClient client(node.tls_port(), &site_);
     ASSERT_TRUE(client.ok);
     ASSERT_EQ(client.Ask({"PING"}), "+PONG");
   }
   for (int i = 0; i < 5; ++i) {
-    SecureClient stranger(node.node().tls_port(), nullptr);  // no certificate
+    SecureClient stranger(node.tls_port(), nullptr);  // no certificate
     EXPECT_EQ(stranger.Ask({"PING"}), "<end>");
   }
   EXPECT_EQ(Field(node, "tls_handshakes"), before + 25);
@@ -231,17 +231,17 @@ TEST_F(SessionTls, L01_NoHandshakeThatFailsIsMissed) {
   TestNode node(Options(4, 4));
   std::vector<int> half_open;
   for (int round = 0; round < 20; ++round) {
-    const int garbage = Connect(node.node().tls_port());
+    const int garbage = Connect(node.tls_port());
     ASSERT_EQ(send(garbage, "GET / HTTP/1.1\r\n\r\n", 18, MSG_NOSIGNAL), 18);
     char byte;
     while (recv(garbage, &byte, 1, 0) > 0) {
     }
     close(garbage);
-    close(Connect(node.node().tls_port()));  // gone before it said anything
-    half_open.push_back(Connect(node.node().tls_port()));
+    close(Connect(node.tls_port()));  // gone before it said anything
+    half_open.push_back(Connect(node.tls_port()));
     // A record that announces more than it brings.
     ASSERT_EQ(send(half_open.back(), "\x16\x03\x01\x02\x00\x01", 6, MSG_NOSIGNAL), 6);
-    SecureClient good(node.node().tls_port(), &site_);
+    SecureClient good(node.tls_port(), &site_);
     good.Send("*1\r\n$4\r\nPI");
   }
   EXPECT_TRUE(Await([&] { return node.node().connected_clients() == half_open.size(); }))
@@ -249,7 +249,7 @@ TEST_F(SessionTls, L01_NoHandshakeThatFailsIsMissed) {
   EXPECT_GE(Field(node, "tls_handshake_failures"), 20u);
   for (int fd : half_open) close(fd);
   EXPECT_TRUE(Await([&] { return node.node().connected_clients() == 0; })) << node.node().connected_clients();
-  SecureClient client(node.node().tls_port(), &site_);
+  SecureClient client(node.tls_port(), &site_);
   EXPECT_EQ(client.Ask({"PING"}), "+PONG");
 }
 
@@ -259,9 +259,9 @@ TEST_F(SessionTls, L01_HalfOpenHandshakesHaveADeadline) {
     c->hz = 100;
   };
   TestNode node(Options());
-  SecureClient client(node.node().tls_port(), &site_);
+  SecureClient client(node.tls_port(), &site_);
   std::vector<int> half_open;
-  for (int i = 0; i < 10; ++i) half_open.push_back(Connect(node.node().tls_port()));
+  for (int i = 0; i < 10; ++i) half_open.push_back(Connect(node.tls_port()));
   for (int fd : half_open) {
     char byte;
     EXPECT_EQ(recv(fd, &byte, 1, 0), 0) << "closed by the node";
@@ -275,19 +275,19 @@ TEST_F(SessionTls, L01_HalfOpenHandshakesHaveADeadline) {
 TEST_F(SessionTls, L03_FullHouse) {
   more_ = [](Config* c) { c->maxclients = 2; };
   TestNode node(Options());
-  SecureClient first(node.node().tls_port(), &site_);
+  SecureClient first(node.tls_port(), &site_);
   ASSERT_EQ(first.Ask({"PING"}), "+PONG");
   {
-    const int waiting = Connect(node.node().tls_port());  // counts from the accept on
+    const int waiting = Connect(node.tls_port());  // counts from the accept on
     ASSERT_TRUE(Await([&] { return node.node().connected_clients() == 2; }));
-    SecureClient third(node.node().tls_port(), &site_);
+    SecureClient third(node.tls_port(), &site_);
     EXPECT_FALSE(third.ok) << "it sees the end, as in Redis";
     TestClient plain(node);
     EXPECT_EQ(plain.ReadToEnd(), "-ERR max number of clients reached\r\n");
     close(waiting);
   }
   EXPECT_TRUE(Await([&] { return node.node().connected_clients() == 1; }));
-  SecureClient next(node.node().tls_port(), &site_);
+  SecureClient next(node.tls_port(), &site_);
   EXPECT_EQ(next.Ask({"PING"}), "+PONG");
   EXPECT_EQ(node.node().limiter().refused(), 2u);
 }
@@ -295,13 +295,13 @@ TEST_F(SessionTls, L03_FullHouse) {
 TEST_F(SessionTls, ClientsInTheirHandshakeCanBeKilledAndDoNotHoldUpTheStop) {
   TestNode node(Options(2, 2));
   std::vector<int> half_open;
-  for (int i = 0; i < 6; ++i) half_open.push_back(Connect(node.node().tls_port()));
+  for (int i = 0; i < 6; ++i) half_open.push_back(Connect(node.tls_port()));
   TestClient killer(node);
   ASSERT_TRUE(Await([&] { return node.node().connected_clients() == 7; }));
   EXPECT_EQ(killer.Ask({"CLIENT", "KILL", "TYPE", "normal"}), ":6\r\n");
   EXPECT_TRUE(Await([&] { return node.node().connected_clients() == 1; }));
   for (int fd : half_open) close(fd);
-  const int late = Connect(node.node().tls_port());
+  const int late = Connect(node.tls_port());
   ASSERT_TRUE(Await([&] { return node.node().connected_clients() == 2; }));
   const auto begin = std::chrono::steady_clock::now();
   EXPECT_TRUE(node.Stop().ok());
@@ -311,7 +311,7 @@ TEST_F(SessionTls, ClientsInTheirHandshakeCanBeKilledAndDoNotHoldUpTheStop) {
 
 TEST_F(SessionTls, CertificatesAreReadAgainByConfigSetAllOrNone) {
   TestNode node(Options());
-  SecureClient old(node.node().tls_port(), &site_);
+  SecureClient old(node.tls_port(), &site_);
   const std::string before = old.ServerFingerprint();
   const bus::TestCertificate fresh = site_.authority.Issue({.common_name = "fresh"});
   const std::string cert = site_.folder.Write("fresh.crt", fresh.cert),
@@ -325,22 +325,22 @@ TEST_F(SessionTls, CertificatesAreReadAgainByConfigSetAllOrNone) {
             "such file or directory");
   EXPECT_NE(node.node().config()->maxclients, 77u) << "all or none";
   EXPECT_EQ(node.node().config()->tls_cert_file, site_.cert);
-  EXPECT_EQ(SecureClient(node.node().tls_port(), &site_).ServerFingerprint(), before);
+  EXPECT_EQ(SecureClient(node.tls_port(), &site_).ServerFingerprint(), before);
 
   EXPECT_EQ(old.Ask({"CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key}), "+OK");
-  EXPECT_EQ(SecureClient(node.node().tls_port(), &site_).ServerFingerprint(), bus::TestFingerprint(fresh.cert));
+  EXPECT_EQ(SecureClient(node.tls_port(), &site_).ServerFingerprint(), bus::TestFingerprint(fresh.cert));
   EXPECT_EQ(old.Ask({"PING"}), "+PONG") << "connections that exist go on";
   // The same names, other files: how certificates are renewed.
   const bus::TestCertificate renewed = site_.authority.Issue({.common_name = "renewed"});
   site_.folder.Write("fresh.crt", renewed.cert);
   site_.folder.Write("fresh.key", renewed.key);
-  EXPECT_EQ(SecureClient(node.node().tls_port(), &site_).ServerFingerprint(), bus::TestFingerprint(fresh.cert));
+  EXPECT_EQ(SecureClient(node.tls_port(), &site_).ServerFingerprint(), bus::TestFingerprint(fresh.cert));
   EXPECT_EQ(old.Ask({"CONFIG", "SET", "tls-cert-file", cert}), "+OK");
-  EXPECT_EQ(SecureClient(node.node().tls_port(), &site_).ServerFingerprint(), bus::TestFingerprint(renewed.cert));
+  EXPECT_EQ(SecureClient(node.tls_port(), &site_).ServerFingerprint(), bus::TestFingerprint(renewed.cert));
   // Who is asked for a certificate is a matter of new connections as well.
-  EXPECT_EQ(SecureClient(node.node().tls_port(), nullptr).Ask({"PING"}), "<end>");
+  EXPECT_EQ(SecureClient(node.tls_port(), nullptr).Ask({"PING"}), "<end>");
   EXPECT_EQ(old.Ask({"CONFIG", "SET", "tls-auth-clients", "no"}), "+OK");
-  EXPECT_EQ(SecureClient(node.node().tls_port(), nullptr).Ask({"PING"}), "+PONG");
+  EXPECT_EQ(SecureClient(node.tls_port(), nullptr).Ask({"PING"}), "+PONG");
 }
 
 TEST_F(SessionTls, WhoCameByTlsIsToldTlsPorts) {
@@ -356,7 +356,7 @@ TEST_F(SessionTls, WhoCameByTlsIsToldTlsPorts) {
     t->nodes[1].slots = {{0, 16383}};
   });
   TestClient plain(node);
-  SecureClient secure(node.node().tls_port(), &site_);
+  SecureClient secure(node.tls_port(), &site_);
   // Wherever the shard is: one key of each.
   for (const char* key : {"a", "b", "c", "d"}) {
     const std::string slot = std::to_string(storage::KeySlot(key));
@@ -385,7 +385,7 @@ TEST_F(SessionTls, AStormOfHandshakesDoesNotHoldUpTheOthers) {
   for (int t = 0; t < 4; ++t) {
     storm.emplace_back([&] {
       while (!stop) {
-        SecureClient client(node.node().tls_port(), &site_);
+        SecureClient client(node.tls_port(), &site_);
         shaken += client.ok;
       }
     });

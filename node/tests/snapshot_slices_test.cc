@@ -52,7 +52,7 @@ class SnapshotSlicesTest : public testing::TestWithParam<Shape> {
   }
   void OnShard(uint32_t shard, const std::function<void(storage::Shard&)>& fn) {
     std::promise<void> done;
-    node_.node().OnLoop(node_.node().LoopOf(shard), [&](LoopImpl&) {
+    node_.node().loop_group().Post(node_.node().LoopOf(shard), [&](LoopImpl&) {
       fn(node_.node().data().shard(shard));
       done.set_value();
     });

@@ -23,9 +23,9 @@ TEST(Turn, EndsAfterASlowMessageAlthoughAnotherOneWaits) {
   std::function<void(LoopImpl&)> step = [&](LoopImpl& loop) {
     turns.insert(loop.stats().turns);
     std::this_thread::sleep_for(std::chrono::milliseconds(1));  // its work
-    turns.size() == kSteps ? done.set_value() : node.node().OnLoop(0, step);
+    turns.size() == kSteps ? done.set_value() : node.node().loop_group().Post(0, step);
   };
-  node.node().OnLoop(0, step);
+  node.node().loop_group().Post(0, step);
   done.get_future().wait();
   EXPECT_TRUE(node.Stop().ok());
   for (const uint64_t turn : turns) EXPECT_EQ(turns.count(turn), 1u) << turn;

@@ -206,7 +206,7 @@ TEST_P(WaitTest, L21_WhatTheLastBatchOfALoopAppendsIsHandedToTheLog) {
   storage::Lsn end = 0;
   // Once it is drained, so that nothing but its end is still asked of the loop.
   std::function<void(LoopImpl&)> append = [&](LoopImpl& loop) {
-    if (!loop.drained()) return node_.node().OnLoop(loop.index(), append);
+    if (!loop.drained()) return node_.node().loop_group().Post(loop.index(), append);
     storage::Shard& s = *node_.node().shards().at(shard).shard();
     std::string key = "last";
     while (storage::KeySlot(key) % shards_ != shard) key += '.';
@@ -215,7 +215,7 @@ TEST_P(WaitTest, L21_WhatTheLastBatchOfALoopAppendsIsHandedToTheLog) {
     end = s.End();
     loop.Stop();
   };
-  node_.node().OnLoop(shard % GetParam().loops, append);
+  node_.node().loop_group().Post(shard % GetParam().loops, append);
   EXPECT_TRUE(node_.Stop().ok());
   EXPECT_GT(end, 0u);
   EXPECT_EQ(node_.log(shard).kicked(), end);

@@ -45,7 +45,7 @@ uint64_t SleepsOf(uint32_t loop) {
 // Until every loop runs, and has done what it was asked for before.
 void AwaitLoops(TestNode* node, uint32_t loops) {
   std::atomic<uint32_t> heard{0};
-  for (uint32_t i = 0; i < loops; ++i) node->node().OnLoop(i, [&heard](LoopImpl&) { ++heard; });
+  for (uint32_t i = 0; i < loops; ++i) node->node().loop_group().Post(i, [&heard](LoopImpl&) { ++heard; });
   ASSERT_TRUE(Await([&] { return heard == loops; }));
 }
 
@@ -76,7 +76,7 @@ TEST(Wake, ALoopWithoutWaitingRepliesSleepsOn) {
   TestNode node({.loops = 2, .shards = 2, .gated = true, .configure = [](Config* c) { c->hz = 1; }});
   TestClient client(node);
   ASSERT_EQ(client.Ask({"PING"}), "+PONG\r\n");
-  const uint32_t own = node.node().loop(0).connections().placement().count(0) == 1 ? 0 : 1;
+  const uint32_t own = node.node().loop_group().at(0).connections().placement().count(0) == 1 ? 0 : 1;
   const std::string key = KeyOfShard(own, 2);
   AwaitLoops(&node, 2);
   const uint64_t before = SleepsOf(1 - own);

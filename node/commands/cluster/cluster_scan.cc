@@ -36,7 +36,9 @@ struct ClusterScanQuery {
   uint64_t position = 0;
 };
 
-std::string_view ScanFingerprint(const Call& call) { return std::string_view(call.node->run_id()).substr(0, 8); }
+std::string_view ScanFingerprint(const Call& call) {
+  return std::string_view(call.node->process().run_id).substr(0, 8);
+}
 
 constexpr int kPositionBits = 48;
 

@@ -95,7 +95,7 @@ void Save(Call& call) {
 void Lastsave(Call& call) {
   const storage::Saver* const saver = call.node->data().saver();
   // Before there is one the node has just started.
-  const int64_t last = saver != nullptr ? saver->status().last_save : call.node->start_time_ms();
+  const int64_t last = saver != nullptr ? saver->status().last_save : call.node->process().start_time_ms;
   call.reply->Integer(last / 1000);
 }
 

@@ -33,7 +33,7 @@ std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_
   if (const storage::Saver* const saver = node.data().saver(); saver != nullptr) {
     save = saver->status();
   } else {
-    save.last_save = node.start_time_ms();
+    save.last_save = node.process().start_time_ms;
   }
   const bool running = save.running != SaveStatus::Kind::kNone;
   const bool rdb = save.running == SaveStatus::Kind::kRdb, rewrite = save.running == SaveStatus::Kind::kRewrite;

@@ -100,7 +100,7 @@ std::string ReplicationFields(const Node& node, const Config& config, const Repl
   out.Add("master_failover_state:{}", kFailoverStates[static_cast<size_t>(info.failover)]);
   const std::string& replid = info.redis ? info.redis->position.replid : info.primary_id;
   const RedisPosition previous = info.redis ? info.redis->previous : RedisPosition();
-  out.Add("master_replid:{}", replid.empty() ? node.run_id() : replid);
+  out.Add("master_replid:{}", replid.empty() ? node.process().run_id : replid);
   out.Add("master_replid2:{}", previous.replid.empty() ? std::string(40, '0') : previous.replid);
   out.Add("master_repl_offset:{}", offset);
   out.Add("second_repl_offset:{}", previous.replid.empty() ? -1 : previous.offset + 1);

@@ -57,7 +57,7 @@ void Server(const InfoView& v) {
   char program[4096];
   const ssize_t n = readlink("/proc/self/exe", program, sizeof program);
   const int64_t now = UnixMicros();
-  const int64_t up = std::max<int64_t>(0, now / 1000 - v.node->start_time_ms()) / 1000;
+  const int64_t up = std::max<int64_t>(0, now / 1000 - v.node->process().start_time_ms) / 1000;
   v.Line("redis_version", kRedisVersion);
   v.Line("skein_version", kSkeinVersion);
   v.Line("redis_git_sha1", BuildCommit());
@@ -71,7 +71,7 @@ void Server(const InfoView& v) {
   v.Line("gcc_version", fmt::format("{}.{}.{}", __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__));
   v.Line("process_id", getpid());
   v.Line("process_supervised", SupervisedBy());
-  v.Line("run_id", v.node->run_id());
+  v.Line("run_id", v.node->process().run_id);
   v.Line("tcp_port", v.config->port != 0 ? v.config->port : v.config->tls_port);
   v.Line("server_time_usec", now);
   v.Line("uptime_in_seconds", up);

@@ -24,14 +24,14 @@ Live::Options With(uint32_t shards, bool logs = true, uint32_t loops = 2) {
 }
 
 void Fill(Live& primary, int from, int to) {
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   for (int i = from; i < to; ++i) ASSERT_EQ(Set(client, i), "+OK\r\n");
 }
 
 bool Same(Live& primary, Live& replica, int keys) {
   if (!replica.linked() || replica.node().shard_count() != primary.node().shard_count()) return false;
   if (replica.offset() != primary.offset()) return false;
-  TestClient client(replica.node().port());
+  TestClient client(replica.port());
   client.Ask({"READONLY"});
   return client.Ask({"DBSIZE"}) == ":" + std::to_string(keys) + "\r\n" &&
          client.Ask({"GET", "key:" + std::to_string(keys - 1)}).starts_with("$100\r\n");
@@ -48,7 +48,7 @@ class Readers {
  public:
   explicit Readers(Live& node) {
     for (int i = 0; i < 2; ++i) {
-      threads_.emplace_back([this, port = node.node().port()] {
+      threads_.emplace_back([this, port = node.port()] {
         TestClient client(port);
         client.Ask({"READONLY"});
         for (int i = 0; !stop_.load(); ++i) {
@@ -118,13 +118,13 @@ TEST_P(ShapeChangeOf, ItFollowsOneAfterTheOtherAndThenServes) {
     t->owner.fill(0);
   });
   Fill(replica, 400, 450);
-  TestClient client(replica.node().port());
+  TestClient client(replica.port());
   EXPECT_EQ(client.Ask({"DBSIZE"}), ":450\r\n");
   if (!logs) return;
   replica.Stop();
   replica.Start();
   EXPECT_EQ(replica.node().shard_count(), 4u);
-  TestClient again(replica.node().port());
+  TestClient again(replica.port());
   EXPECT_EQ(again.Ask({"DBSIZE"}), ":450\r\n");
 }
 
@@ -147,7 +147,7 @@ TEST(ShapeChange, NothingOnItIsDurableBeforeItsLastShardIsWhole) {
     EXPECT_TRUE(Await([&] { return held.load(); }));
     std::string key = "a";
     while (storage::KeySlot(key) % 4 == 3) key += "a";
-    TestClient client(four.node().port());
+    TestClient client(four.port());
     EXPECT_EQ(client.Ask({"SET", key, "1"}), "+OK\r\n");
     EXPECT_EQ(client.Ask({"WAIT", "1", "100"}), ":0\r\n");
     EXPECT_TRUE(client.Ask({"WAITAOF", "0", "1", "300"}).ends_with(":0\r\n"));
@@ -181,7 +181,7 @@ TEST(ShapeChange, L21_ANodeThatStopsMeanwhileStartsWithOneDataSetOrTheOther) {
     replica.Stop();
     replica.Start();
     const uint32_t shards = replica.node().shard_count();
-    TestClient client(replica.node().port());
+    TestClient client(replica.port());
     EXPECT_EQ(client.Ask({"DBSIZE"}), shards == 4 ? ":200\r\n" : ":0\r\n");
     ASSERT_TRUE(shards == 2 || shards == 4) << shards;
   }
@@ -214,7 +214,7 @@ TEST(ShapeChange, APrimaryThatHasItsLogDoesNotGiveItUpForItsReplicasNumber) {
   EXPECT_TRUE(primary.node().replication()->catching_up());
   ASSERT_TRUE(Await([&] { return !primary.node().replication()->following(); }));
   EXPECT_EQ(primary.node().shard_count(), 2u);
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   ASSERT_TRUE(Await([&] { return client.Ask({"DBSIZE"}) == ":50\r\n"; })) << client.Ask({"DBSIZE"});
 }
 
@@ -224,17 +224,17 @@ TEST(ShapeChange, MoreDatabasesAreInherited) {
   Live primary(alone);
   alone.configure = {};
   Live replica(alone);
-  TestClient client(primary.node().port());
+  TestClient client(primary.port());
   client.Ask({"SELECT", "29"});
   ASSERT_EQ(Set(client, 1), "+OK\r\n");
   replica.Follow(primary);
   ASSERT_TRUE(Await([&] { return replica.linked() && replica.offset() == primary.offset(); }));
-  TestClient reader(replica.node().port());
+  TestClient reader(replica.port());
   EXPECT_EQ(reader.Ask({"SELECT", "29"}), "+OK\r\n");
   EXPECT_EQ(reader.Ask({"DBSIZE"}), ":1\r\n");
   replica.Stop();
   replica.Start();
-  TestClient again(replica.node().port());
+  TestClient again(replica.port());
   EXPECT_EQ(again.Ask({"SELECT", "29"}), "+OK\r\n");
   EXPECT_EQ(again.Ask({"DBSIZE"}), ":1\r\n");
 }
@@ -269,7 +269,7 @@ TEST(ShapeChange, WhatINFOTellsOfSavesGoesOn) {
   for (const bool logs : {true, false}) {
     Live four(With(4, logs)), replica(With(2, logs));
     Fill(replica, 0, 10);
-    TestClient client(replica.node().port());
+    TestClient client(replica.port());
     client.Ask({"DEBUG", "SET-ACTIVE-EXPIRE", "0"});
     client.Ask({"PSETEX", "gone", "1", "v"});
     ASSERT_TRUE(Await([&] { return client.Ask({"EXISTS", "gone"}) == ":0\r\n"; }));

@@ -30,8 +30,11 @@ LogsyncRequest NewRequest(ReplicationHost& node, uint32_t shard) {
   r.replica_id = topology != nullptr ? topology->me().id() : node.replication_id();
   r.ip = config->replica_announce_ip;
   // ROLE and INFO show this port, and a standalone primary connects to it after a FAILOVER.
-  const bool tls = node.port() == 0 || (!Sharded(*config) && config->tls_replication && node.tls_port() != 0);
-  r.port = config->replica_announce_port != 0 ? config->replica_announce_port : tls ? node.tls_port() : node.port();
+  const bool tls = node.endpoints().port() == 0 ||
+                   (!Sharded(*config) && config->tls_replication && node.endpoints().tls_port() != 0);
+  r.port = config->replica_announce_port != 0 ? config->replica_announce_port
+           : tls                              ? node.endpoints().tls_port()
+                                              : node.endpoints().port();
   r.shard = shard;
   r.shards = node.shard_count();
   r.databases = config->databases;
@@ -89,7 +92,7 @@ void FlowDial::Connect() {
   tried_ms_ = loop_->now_mono_ms();
   step_ = Step::kConnect;
   callbacks_.state(FlowState::kConnecting);
-  bus::TlsContextPtr tls = upstream_.tls ? loop_->node().tls_context() : nullptr;
+  bus::TlsContextPtr tls = upstream_.tls ? loop_->node().credentials().tls() : nullptr;
   if (upstream_.tls && tls == nullptr) return Fail("there are no certificates for TLS");
   dialer_.emplace(upstream_.host, address, std::to_string(upstream_.port), std::move(tls));
   AdvanceDialer();
@@ -118,7 +121,7 @@ void FlowDial::Greet() {
   const Config& config = loop_->config();
   auth_ = AuthHandshake();
   // A primary that does not share its users rejects this.
-  auth_.AddOptional(MemberLoginCommand(config, loop_->node().secrets().get()));
+  auth_.AddOptional(MemberLoginCommand(config, loop_->node().credentials().secrets().get()));
   if (!config.masterauth.empty()) auth_.Add(config.masteruser, config.masterauth);
   Authenticate();
 }
@@ -140,7 +143,7 @@ void FlowDial::Ask() {
   const LogsyncRequest request = callbacks_.request();
   std::vector<std::string> words = EncodeLogsync(request);
   const std::string text = EncodeCommand(words);
-  prover_ = std::make_unique<FlowProver>(std::move(words), request.replica_id, loop_->node().secrets());
+  prover_ = std::make_unique<FlowProver>(std::move(words), request.replica_id, loop_->node().credentials().secrets());
   Say(text);
 }
 
@@ -207,7 +210,7 @@ void FlowDial::OnRefused(std::string_view line) {
 
 void FlowDial::OnRedis() {
   // Otherwise any server could avoid the proof.
-  if (loop_->node().secrets() != nullptr) {
+  if (loop_->node().credentials().secrets() != nullptr) {
     return Fail("it is Redis or Valkey, which cannot prove cluster-secret: unset cluster-secret to replicate from it",
                 Reason::kRefused);
   }
