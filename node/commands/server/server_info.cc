@@ -143,6 +143,7 @@ void Modules(const InfoView& v) {
 void Cluster(const InfoView& v) {
   v.Line("cluster_enabled", Sharded(*v.config) && !v.proxied ? 1 : 0);
   if (Unsharded(*v.config)) v.Line("cluster_sharding", "no");
+  if (v.proxied) v.Line("cluster_proxied", "yes");
 }
 
 void Keyspace(const InfoView& v) {

@@ -44,6 +44,10 @@ absl::Status Cluster::ReadMap(const Address& address) {
     if (!absl::IsAborted(nodes.status())) return nodes.status();
     const absl::StatusOr<Reply> info = Call(address, {"INFO", "cluster"});
     if (!info.ok() || InfoField(info->text, "cluster_enabled") != "0") return nodes.status();
+    if (InfoField(info->text, "cluster_proxied") == "yes") {
+      return absl::FailedPreconditionError(address.Text() +
+                                           " is a proxy-port, which hides the cluster: give a node's ordinary port");
+    }
     if (InfoField(info->text, "cluster_sharding") == "no") return nodes.status();
     if (access_.identities == nullptr) {
       ASSIGN_OR_RETURN(const Reply server, Call(address, {"INFO", "server"}));

@@ -12,6 +12,7 @@ import resp
 import sanitizers
 from conftest import skein_only
 from support import harness, model_commands, proxies
+from support.admin_tool import admin
 from support.proxies import TAGS, await_blocked, connect, error_of
 from support.waits import await_that
 
@@ -155,6 +156,12 @@ def test_what_cannot_be_done_is_refused_with_advice(nodes: Nodes, command: list[
     with connect(nodes[0]) as client:
         assert advice in error_of(client, *command)
         assert client.call("DBSIZE") == 0
+
+
+@pytest.mark.parametrize("words", [["status"], ["doctor"], ["config", "diff"]], ids=" ".join)
+def test_skein_admin_does_not_mistake_the_cluster_for_one_server(nodes: Nodes, words: list[str]) -> None:
+    address = "127.0.0.1:%s" % nodes[0].directives["proxy_port"]
+    assert "give a node's ordinary port" in admin(words[0], address, *words[1:], code=2)
 
 
 def test_a_transaction_on_several_slots_needs_the_directive(nodes: Nodes) -> None:
