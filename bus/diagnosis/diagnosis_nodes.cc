@@ -200,6 +200,16 @@ void CheckReplicaAuth(const Cluster& cluster, NodeIndex replica, Findings* out) 
   const proto::NodeStatus& status = *cluster.account(replica);
   const NodeIndex primary = cluster[replica].primary_index;
   if (cluster[replica].primary || !cluster.IsUp(primary)) return;
+  if (status.secret_refused()) {
+    out->push_back({kRisk,
+                    "replica-auth",
+                    absl::StrCat("Replica ", cluster.Name(replica), " cannot authenticate to its primary ",
+                                 cluster.Name(primary), ": their cluster-secret differs"),
+                    "Give the replica the primary's secrets in the same order, also in its configuration file or "
+                    "cluster-secret-file. To rotate a secret, see docs/security.md.",
+                    {cluster.Command(replica, "CONFIG SET cluster-secret NEW_SECRET")}});
+    return;
+  }
   const bool required = cluster.account(primary) != nullptr && cluster.account(primary)->requires_password();
   if (!status.auth_refused() && !(required && status.lacks_masterauth())) return;
   out->push_back(

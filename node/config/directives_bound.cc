@@ -334,13 +334,12 @@ void AddCluster(std::vector<Directive>* rows) {
           Memory("cluster-link-sendbuf-limit", &Config::cluster_link_sendbuf_limit, 0, 0,
                  "Maximum size of the send buffer of one bus link; 0: 1gb."),
           Custom("cluster-secret", Directive::kSensitive, ParseSecrets, FormatSecrets,
-                 "Shared secret that authenticates nodes, 16 to 1024 characters. To rotate it, list several, newest "
-                 "first: the node uses the first and accepts any."),
+                 "Shared secret that authenticates nodes, 16 to 1024 characters. Of several, the node uses the first "
+                 "and accepts any, so add a new one last until all nodes have it."),
           Bool("tls-cluster", &Config::tls_cluster, 0,
                "Use TLS on the cluster bus. Peers need a certificate from a trusted CA."),
           String("cluster-secret-file", &Config::cluster_secret_file, 0,
-                 "File with the values of cluster-secret, one per line, newest first. Setting the directive again "
-                 "reloads it."),
+                 "File with the values of cluster-secret, one per line. Setting the directive again reloads it."),
           Custom("bus-io-threads", 0, ParseIoThreads, FormatIoThreads,
                  "Number of threads for bus I/O and TLS handshakes, 0 to 64; auto: adjust to the load."),
       });

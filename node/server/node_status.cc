@@ -82,6 +82,10 @@ void AddCopy(const std::vector<Part>& parts, proto::NodeStatus* status) {
   for (auto& entry : logs) *status->mutable_copy()->add_log() = std::move(entry.second);
 }
 
+bool IsSecretRefusal(const ReplicationInfo::Flow& flow) {
+  return flow.state != FlowState::kConnected && absl::StrContains(flow.error, "cluster-secret");
+}
+
 bool IsAuthRefusal(const ReplicationInfo::Flow& flow) {
   const auto mentions = [&](const char* word) { return absl::StrContains(flow.error, word); };
   return flow.state != FlowState::kConnected && (mentions("NOAUTH") || mentions("NOPERM") || mentions("masterauth"));
@@ -109,7 +113,8 @@ void AddReplication(const ReplicationInfo& info, int64_t data_age_ms, proto::Nod
   status->set_follows(absl::StrCat(info.upstream->host, ":", info.upstream->port));
   status->set_data_age_ms(data_age_ms);
   status->set_holds_last_copy(!info.last_copy.empty());
-  status->set_auth_refused(std::ranges::any_of(info.flows, IsAuthRefusal));
+  status->set_secret_refused(std::ranges::any_of(info.flows, IsSecretRefusal));
+  status->set_auth_refused(status->secret_refused() || std::ranges::any_of(info.flows, IsAuthRefusal));
   uint64_t behind = 0;
   for (const ReplicationInfo::Flow& flow : info.flows)
     behind += flow.upstream_end - std::min(flow.upstream_end, flow.received);

@@ -95,6 +95,22 @@ def test_a_replica_without_the_password_is_named(make_groups: Factory) -> None:
     expect_keys(replica)
 
 
+@doctor.remedy("replica-auth", "CONFIG SET cluster-secret")
+def test_a_replica_with_another_secret_is_named(make_groups: Factory) -> None:
+    old, new = "the-old-cluster-secret", "the-new-cluster-secret"
+    ((primary, (replica,)),) = make_groups((1,), cluster_secret=old)
+    write_keys(primary, replicas=1)
+    replica.call("CONFIG", "SET", "cluster-secret", "%s %s" % (new, old))
+    primary.call("CLIENT", "KILL", "TYPE", "replica")
+    (finding,) = await_findings(primary, "replica-auth")
+    assert b"cluster-secret differs" in finding[b"text"]
+    apply(finding, NEW_SECRET=old)
+    await_that(lambda: linked(replica))
+    await_findings(primary, "replica-auth", 0)
+    replica.call("CLUSTER", "FAILOVER")
+    expect_keys(replica)
+
+
 @doctor.remedy("slots-unassigned", "CLUSTER ADDSLOTSRANGE")
 @doctor.remedy("cluster-down", "CLUSTER EVENTS")
 @doctor.remedy("memory-limit", "CONFIG SET maxmemory")
