@@ -81,7 +81,7 @@ absl::Status RunImportedJson(const JsonImport& import, const CommandSpec& spec, 
   if (mset && (import.skip_unsupported || import.several_shards || import.source == JsonSource::kUnknown))
     return RunJsonMsetByKey(import, spec, argv);
   const absl::Status status = RunJsonOfSource(import, spec, argv);
-  if (status.ok()) return status;
+  if (status.ok()) return absl::OkStatus();
   const bool several = mset && argv.size() > 4;
   return import.reject(
       FailedJsonKey(import, argv[1], several ? "json.mset, maybe for another key," : spec.name, status));
