@@ -20,7 +20,7 @@ void ReservedSpace::Renew(File* file, uint64_t end, uint64_t written) {
 
 absl::Status ReservedSpace::Release(File* file, uint64_t end) {
   if (!extends_past(end)) return absl::OkStatus();
-  const absl::Status status = file->Truncate(end);
+  absl::Status status = file->Truncate(end);
   if (status.ok()) Forget();
   return status;
 }
