@@ -1,5 +1,7 @@
 #include "storage/shard/shard.h"
 
+#include <jemalloc/jemalloc.h>
+
 #include <algorithm>
 #include <map>
 #include <random>
@@ -17,8 +19,7 @@
 #include "storage/shard/string_effects.h"
 
 // Present when jemalloc is linked.
-extern "C" int mallctl(const char* name, void* old, size_t* old_size, void* fresh, size_t fresh_size)
-    __attribute__((weak));
+extern "C" decltype(mallctl) mallctl __attribute__((weak));
 
 namespace skein::storage {
 namespace {
