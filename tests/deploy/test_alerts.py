@@ -13,7 +13,7 @@ import pytest
 
 from conftest import ROOT, Objects
 from rendered_chart import MONITORING, of
-from support import harness, http_port
+from support import harness, http_port, quorum
 from support.tls_site import Site
 from support.waits import poll_until
 
@@ -64,8 +64,8 @@ def nodes(node: pathlib.Path, site: Site, tmp_path: pathlib.Path) -> Iterator[No
             cluster_sharding="no", cluster_primaries=1, cluster_replicas=2, cluster_announce_machine="host%d" % port,
             write_commit="quorum", cluster_seeds=["127.0.0.1:%d" % (seed + 10000) for seed in ports]))
             for port in ports]
-        for one in made:
-            one.await_state("ok")
+        quorum.await_state(made, "on")
+        quorum.await_in_sync(*made)
         yield made
 
 
