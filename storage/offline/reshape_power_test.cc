@@ -59,16 +59,18 @@ std::string Everything(FaultFileSystem* fs) {
   return text;
 }
 
-// Every one of the `originals` still stands somewhere, byte for byte. A power loss can restore a log's reserved zeros.
+// A power loss can restore the reserved zeros at the end of a log.
+bool SameContents(const std::string& path, const std::string& original, const std::string& found) {
+  if (!path.ends_with(".aof")) return found == original;
+  return found.starts_with(original) && found.find_first_not_of('\0', original.size()) == std::string::npos;
+}
+
+// Every one of the `originals` still exists under some name.
 void ExpectKept(const Files& originals, FaultFileSystem* fs, const std::string& what) {
   const Files found = AllFiles(fs);
   for (const auto& [path, bytes] : originals) {
     bool kept = false;
-    for (const auto& [where, there] : found) {
-      const bool padded = path.ends_with(".aof") && there.starts_with(bytes) &&
-                          there.find_first_not_of('\0', bytes.size()) == std::string::npos;
-      kept = kept || there == bytes || padded;
-    }
+    for (const auto& [where, there] : found) kept = kept || SameContents(path, bytes, there);
     ASSERT_TRUE(kept) << what << ": " << path << " is lost\n" << fs->Tree();
   }
 }
@@ -288,7 +290,8 @@ class Offline : public testing::Test {
 
   void ExpectUnchanged(const Files& now, const std::string& what) {
     for (const auto& [path, bytes] : originals_) {
-      ASSERT_TRUE(now.contains(path) && now.at(path) == bytes) << what << ": " << path << " is changed";
+      ASSERT_TRUE(now.contains(path) && SameContents(path, bytes, now.at(path)))
+          << what << ": " << path << " is changed";
     }
   }
 
