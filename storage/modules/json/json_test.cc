@@ -223,7 +223,7 @@ TEST(Json, AnExpensivePathFailsBeforeItHasUsedTheWholeBudget) {
   for (int i = 0; i < 2000; ++i) conditions += "||@=='x'";
   Draft document;
   SetDocument(document, text + "]}");
-  WorkBudget budget(text.size());
+  WorkBudget budget(text.size(), /*time_limit=*/std::chrono::nanoseconds::max());
   Matches matches;
   EXPECT_EQ(Select(Path("$.rows[?" + conditions + "]"), document.root(), &budget, &matches), WorkBudget::kExceeded);
   EXPECT_TRUE(budget.Spend(3 * text.size()));
