@@ -133,7 +133,7 @@ def check_ports(plan, already=()):
         if port in already:
             continue
         for wanted, what in ((port, "clients"), (port + BUS_OFFSET, "the cluster bus"), (plan.http_port(port), "HTTP"),
-                             (plan.sentinel_port(port), "Sentinel"), (plan.proxy_port(port), "proxy-port")):
+                             (plan.sentinel_port(port), "Sentinel")):
             if wanted and not ports.is_free(wanted):
                 raise Problem("port %d (%s of node %d) is taken by %s; choose another first port with --port"
                               % (wanted, what, port, ports.holder(wanted) or "another process"))
@@ -152,8 +152,17 @@ def make_secret() -> None:
         file.write(secrets.token_hex(32) + "\n")
 
 
-def has_proxy(plan: Plan) -> bool:
-    return not plan.unsharded and (FOLDER / SECRET_FILE).exists()
+def _proxy_directives(plan: Plan, port: int) -> list[str]:
+    """A node runs without its proxy-port if another process has that port."""
+    wanted = plan.proxy_port(port)
+    return ["proxy-port %d" % wanted] if wanted and (FOLDER / SECRET_FILE).exists() and ports.is_free(wanted) else []
+
+
+def first_proxy_port(plan: Plan) -> int | None:
+    for port in plan.ports:
+        if "\nproxy-port " in (node_folder(port) / "skein.conf").read_text(encoding="utf-8"):
+            return plan.proxy_port(port)
+    return None
 
 
 def _configuration(plan, port):
@@ -168,7 +177,7 @@ def _configuration(plan, port):
         "cluster-node-timeout 5000",
         *(["cluster-quorum-timeout 400"] if plan.write_commit == "quorum" else []),
         *(["cluster-secret-file ../" + SECRET_FILE, "cluster-shared-state yes"] if (FOLDER / SECRET_FILE).exists() else []),
-        *(["proxy-port %d" % plan.proxy_port(port)] if has_proxy(plan) else []),
+        *_proxy_directives(plan, port),
         "appendonly yes",
         "appendfsync everysec",
         *(["write-commit " + plan.write_commit] if plan.write_commit != "memory" else []),

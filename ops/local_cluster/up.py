@@ -152,9 +152,8 @@ def main():
             ", ".join("127.0.0.1:%d" % plan.sentinel_port(port) for port in plan.ports), cluster.SENTINEL_NAME))
     else:
         terminal.say("  connect   %s -c -p %d" % (client, plan.port))
-    if cluster.has_proxy(plan):
-        terminal.say("  one URL   redis://127.0.0.1:%d (all shards, for clients without cluster support)"
-                     % plan.proxy_port(plan.port))
+    if proxy_port := cluster.first_proxy_port(plan):
+        terminal.say("  one URL   redis://127.0.0.1:%d (all shards, for clients without cluster support)" % proxy_port)
     if plan.http_port(plan.port):
         terminal.say("  console   http://127.0.0.1:%d" % plan.http_port(plan.port))
     terminal.say("  watch     ops/status --watch")

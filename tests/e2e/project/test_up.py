@@ -2,6 +2,7 @@
 
 import json
 import re
+import socket
 import urllib.request
 from typing import Any, Callable
 
@@ -106,8 +107,10 @@ def test_up_unsharded_fails_over_and_keeps_its_data(ops: Ops) -> None:
     assert ops(*up, "--unsharded", "--nodes", 3)[0] == 2
 
 
-def test_up_prints_one_address_for_all_shards(ops: Ops) -> None:
-    code, said = ops("up", "--no-install", "--port", free_ports(3), "--replicas", 0)
+def test_up_prints_one_address_for_all_shards_even_if_a_proxy_port_is_taken(ops: Ops) -> None:
+    port = free_ports(3)
+    with socket.create_server(("127.0.0.1", port + 3)):
+        code, said = ops("up", "--no-install", "--port", port, "--replicas", 0)
     assert code == 0, said
     client = ["redis-cli", "-u", re.findall(r"one URL +(\S+)", said)[0]]
     assert harness.run([*client, "MSET", "a", 1, "b", 2]).stdout == "OK\n"
