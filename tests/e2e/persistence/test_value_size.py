@@ -172,7 +172,7 @@ def test_collections_are_no_larger_than_in_redis(make_node: MakeNode, tmp_path: 
     log_size, stream_size = logged(node), received(older)
     node.call("RESTORE", "copy", 0, theirs)
     await_that(lambda: older.call("EXISTS", "copy"))
-    assert logged(node) - log_size < len(theirs) + 100
+    assert logged(node) - log_size < len(theirs) + 250  # with the header, and periodic time records
     assert received(older) - stream_size < max(limit, 1024) + 200
     expected = everything(node)
     assert everything(older) == expected
