@@ -21,7 +21,7 @@ CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 160
 # The default tier analyzes the files changed since this commit. To shorten it, name a later commit that has passed.
-BASELINE = "ec832126466719c7ef5db82d6b9940bc3d86ce30"
+BASELINE = "dc8d5b63ef0a256a62545b5d065684e9520e167e"
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
 
 
