@@ -63,8 +63,8 @@ def anchors(page: pathlib.Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", title).replace(" ", "-") for title in titles}
 
 
-def broken(page: pathlib.Path) -> list[str]:
-    """One message for each broken link and each missing source path of a page."""
+def broken_links(page: pathlib.Path) -> list[str]:
+    """One message for each. Needs no git checkout."""
     said = []
     for target in LINK.findall(CODE.sub("", FENCED.sub("", page.read_text(encoding="utf-8")))):
         if re.match(r"[a-z]+:", target):
@@ -75,8 +75,13 @@ def broken(page: pathlib.Path) -> list[str]:
             said.append("%s: there is no %s" % (page.relative_to(bazel.ROOT), target))
         elif anchor and anchor not in anchors(path):
             said.append("%s: %s has no such heading" % (page.relative_to(bazel.ROOT), target))
-    return said + ["%s: the source path %s does not exist" % (page.relative_to(bazel.ROOT), cited)
-                   for cited in cited_paths(page) if not exists(cited, page)]
+    return said
+
+
+def broken(page: pathlib.Path) -> list[str]:
+    """One message for each broken link and each missing source path of a page."""
+    return broken_links(page) + ["%s: the source path %s does not exist" % (page.relative_to(bazel.ROOT), cited)
+                                 for cited in cited_paths(page) if not exists(cited, page)]
 
 
 def main() -> int:

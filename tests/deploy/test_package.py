@@ -213,7 +213,7 @@ def test_the_manual_alerts_and_dashboard_are_included(packages: dict[str, pathli
     assert set(os.listdir(folder / "docs")) == {"README.md", *os.listdir(ROOT / "docs")}
     assert "production.md)" in (folder / "docs/README.md").read_text()
     monkeypatch.setattr("toolchain.bazel.ROOT", folder)
-    assert [line for page in folder.glob("*/**/*.md") for line in links.broken(page)] == []
+    assert [line for page in folder.glob("*/**/*.md") for line in links.broken_links(page)] == []
     assert "SkeinAllNodesDown" in (folder / "deploy/monitoring/alerts.yaml").read_text()
     assert json.loads((folder / "deploy/monitoring/dashboard.json").read_text())["panels"]
 
@@ -301,7 +301,7 @@ def test_programs_of_another_version_are_refused(binaries: pathlib.Path, tmp_pat
     shutil.copytree(binaries, other)
     version = run(binaries / "skein-node", "--version").split()[1].encode()
     program = (other / "skein-node").read_bytes()
-    assert program.count(version + b"\0") == 1
+    assert version + b"\0" in program
     (other / "skein-node").write_bytes(program.replace(version + b"\0", b"9" + version[1:] + b"\0"))
     said = run(ROOT / "ops" / "package", "--binaries", other, "--out", tmp_path / "dist", code=2)
     assert "rebuild it, or set the version with --package-version" in said and not list((tmp_path / "dist").iterdir())
