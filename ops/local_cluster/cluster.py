@@ -14,6 +14,7 @@ import time
 import ports
 import process
 import resp
+import terminal
 from toolchain import bazel
 
 FOLDER = pathlib.Path(os.environ.get("SKEIN_CLUSTER_DIR", bazel.ROOT / ".cluster"))
@@ -155,7 +156,12 @@ def make_secret() -> None:
 def _proxy_directives(plan: Plan, port: int) -> list[str]:
     """A node runs without its proxy-port if another process has that port."""
     wanted = plan.proxy_port(port)
-    return ["proxy-port %d" % wanted] if wanted and (FOLDER / SECRET_FILE).exists() and ports.is_free(wanted) else []
+    if not wanted or not (FOLDER / SECRET_FILE).exists():
+        return []
+    if not ports.is_free(wanted):
+        terminal.say("  port %d is in use, so the node on port %d starts without a proxy-port" % (wanted, port))
+        return []
+    return ["proxy-port %d" % wanted]
 
 
 def first_proxy_port(plan: Plan) -> int | None:

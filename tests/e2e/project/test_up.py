@@ -112,6 +112,7 @@ def test_up_prints_one_address_for_all_shards_even_if_a_proxy_port_is_taken(ops:
     with socket.create_server(("127.0.0.1", port + 3)):
         code, said = ops("up", "--no-install", "--port", port, "--replicas", 0)
     assert code == 0, said
+    assert "port %d is in use, so the node on port %d" % (port + 3, port) in said
     client = ["redis-cli", "-u", re.findall(r"one URL +(\S+)", said)[0]]
     assert harness.run([*client, "MSET", "a", 1, "b", 2]).stdout == "OK\n"
     assert harness.run([*client, "MGET", "a", "b"]).stdout == "1\n2\n"
