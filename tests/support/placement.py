@@ -43,6 +43,8 @@ def spread_clients(node: harness.Node, count: int) -> Iterator[list[resp.Client]
             assert sum(before) < count + 16 * loops, "the node does not use all its loops: %s" % before
             client = connect()
             after = _clients_by_loop(observer)
-            found[[new - old for old, new in zip(before, after)].index(1)].append(client)
+            changed = [loop for loop in range(loops) if after[loop] != before[loop]]
+            if len(changed) == 1:  # Otherwise, a saturated loop has also moved a connection.
+                found[changed[0]].append(client)
             before = after
         yield [found[index % loops][index // loops] for index in range(count)]
