@@ -15,7 +15,7 @@ READERS: dict[bytes, list[Any]] = {b"string": ["GET"], b"hash": ["HGETALL"], b"l
 def call_all(node: harness.Node, commands: Sequence[Sequence[Any]]) -> list[Any]:
     with node.client(timeout=60) as client:
         replies = [reply for at in range(0, len(commands), BATCH) for reply in client.pipeline(commands[at:at + BATCH])]
-    assert not [reply for reply in replies if isinstance(reply, resp.Error)]
+    assert not (errors := [reply for reply in replies if isinstance(reply, resp.Error)]), errors[:3]
     return replies
 
 
