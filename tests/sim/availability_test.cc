@@ -6,6 +6,7 @@
 #include <initializer_list>
 #include <vector>
 
+#include "tests/sanitized.h"
 #include "tests/sim/quorum_cluster.h"
 
 namespace skein::sim {
@@ -26,12 +27,13 @@ void ExpectRecovery(Outage outage, int nodes, uint64_t seeds) {
 
 TEST(Availability, BothModesRecoverFromEveryOutage) {
   for (int outage = 0; outage <= static_cast<int>(Outage::kLast); ++outage) {
-    ExpectRecovery(static_cast<Outage>(outage), 6, 6);
-    ExpectRecovery(static_cast<Outage>(outage), 30, 2);
+    ExpectRecovery(static_cast<Outage>(outage), 6, kSanitized ? 1 : 6);
+    if (!kSanitized) ExpectRecovery(static_cast<Outage>(outage), 30, 2);
   }
 }
 
 TEST(Availability, LargeClustersRecoverWithinTwoNodeTimeouts) {
+  if (kSanitized) GTEST_SKIP() << "too slow under a sanitizer; a smaller test covers the same code";
   for (const int nodes : {60, 120}) ExpectRecovery(Outage::kPrimaries, nodes, 2);
 }
 

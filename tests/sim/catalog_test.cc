@@ -15,6 +15,7 @@
 
 #include "bus/catalog/host_testing.h"
 #include "bus/catalog/protocol.h"
+#include "tests/sanitized.h"
 #include "tests/sim/world.h"
 
 namespace skein::sim {
@@ -259,15 +260,17 @@ void RunSharingUnderFaults(uint64_t seed, int* acknowledged) {
 }
 
 TEST(Catalog, ConvergesAndKeepsRevocationsUnderFaults) {
+  const int seeds = kSanitized ? 2 : 10;
   int acknowledged = 0;
-  for (uint64_t seed = 1; seed <= 10 && !HasFailure(); ++seed) {
+  for (int seed = 1; seed <= seeds && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     RunSharingUnderFaults(seed, &acknowledged);
   }
-  EXPECT_GT(acknowledged, 300);
+  EXPECT_GT(acknowledged, 30 * seeds);
 }
 
 TEST(Catalog, WhateverHappensMeanwhile) {
+  if (kSanitized) GTEST_SKIP() << "too slow under a sanitizer; a smaller test covers the same code";
   int acknowledged = 0;
   for (uint64_t seed = 11; seed <= 500 && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);

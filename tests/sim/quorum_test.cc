@@ -21,7 +21,7 @@ void ExpectSeedsHold(uint64_t first, uint64_t count) {
   EXPECT_GT(promotions, count);
 }
 
-TEST(Quorum, Seeds) { ExpectSeedsHold(0, 40); }
+TEST(Quorum, Seeds) { ExpectSeedsHold(0, kSanitized ? 10 : 40); }
 
 // In parts, so that test shards share them.
 class QuorumCampaign : public testing::TestWithParam<int> {};

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "proto/bus.pb.h"
+#include "tests/sanitized.h"
 #include "tests/sim/scenario.h"
 
 namespace skein::sim {
@@ -268,7 +269,7 @@ TEST(Sim, APlannedHandOverIsNoError) {
   };
   for (const Shape shape :
        {Shape{3, 3, false}, {3, 3, true}, {1, 2, false}, {2, 2, false}, {2, 4, false}, {5, 5, false}}) {
-    for (uint64_t seed = 1; seed <= 40; ++seed) {
+    for (uint64_t seed = 1; seed <= (kSanitized ? 4 : 40); ++seed) {
       bus::EngineOptions options;
       options.node_timeout_ms = 1000;
       options.require_full_coverage = false;
