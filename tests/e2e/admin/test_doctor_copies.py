@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+import sanitizers
 from conftest import skein_only
 from support import clusters, doctor, harness, quorum
 from support.doctor import KEYS, apply, await_findings, expect_keys, target, write_keys
@@ -48,7 +49,7 @@ def recover_moved_cluster(groups: list[tuple[harness.Node, list[harness.Node]]],
     has_history = primaries[0].info("server")["skein_version"] != "0.2.0"
     for node in replicas + primaries if has_history else replicas:
         found = await_findings(node, "no-in-sync-copy", 2, saying="(replica, %d keys" % KEYS)
-        assert {target(finding) for finding in found} == {primary.port for primary in primaries}
+        assert {target(finding) for finding in found} == {primary.port for primary in primaries}, found
     for finding in found:
         assert (b"No reachable copy has a write" if has_history else b"the logs cannot show") in finding[b"may-lose"]
         apply(finding)
@@ -60,7 +61,8 @@ def recover_moved_cluster(groups: list[tuple[harness.Node, list[harness.Node]]],
 @pytest.mark.core
 @doctor.remedy("no-in-sync-copy", "CLUSTER FAILOVER TAKEOVER ACCEPT-DATA-LOSS")
 def test_a_cluster_on_new_storage_keeps_every_write(make_groups: Factory) -> None:
-    recover_moved_cluster(make_groups((1, 1), **quorum.SETTINGS))
+    # The doctor calls a copy unreachable after a node timeout, and a sanitizer can silence a node for a second.
+    recover_moved_cluster(make_groups((1, 1), **quorum.SETTINGS | {"cluster_node_timeout": 1000 * sanitizers.SLOWDOWN}))
 
 
 @pytest.mark.upgrade

@@ -10,7 +10,7 @@ from support import clusters, doctor, harness, scaled
 from support.clusters import replicate
 from support.logins import library, log_in_as
 from support.replicas import linked
-from support.waits import await_that
+from support.waits import TIMEOUT, await_that
 
 pytestmark = skein_only
 Factory = Callable[..., Any]
@@ -45,7 +45,7 @@ def test_balancing_waits_for_the_password(make_node: Factory) -> None:
 
     doctor.follow(source, "weaker-access")
     new.call("CONFIG", "SET", "requirepass", "secret")
-    await_that(lambda: len(scaled.slots(new)) == harness.SLOTS // 2, source.log_text, 60)
+    await_that(lambda: len(scaled.slots(new)) == harness.SLOTS // 2, source.log_text, 2 * TIMEOUT)
     doctor.expect_keys(source)
 
 
