@@ -97,6 +97,7 @@ void Confirmer::AskBack(Node* from, proto::Heartbeat* pong) {
 }
 
 void Confirmer::Answered(Node* from, const proto::Heartbeat& pong) {
+  from->saved_us |= pong.durable();
   // It counts only of those who know that we are a primary.
   if (!pong.withheld() && self()->record().primary() && pong.your_version() >= own_.primary_since()) {
     table_.agreed_ms(*from) = from->ping_sent_ms;

@@ -86,8 +86,8 @@ void ClusterIdentity::TendCluster() {
 
 void ClusterIdentity::TendNewcomer() {
   if (!own_.newcomer()) return;
-  bool known = own_.slots().claimed().any() || !own_.record().primary_id().empty();
-  for (const auto& node : table_.all()) known |= node->knows_version != 0 && !node->record().claims.empty();
+  bool known = own_.slots().claimed().any();
+  for (const auto& node : table_.all()) known |= node->saved_us && !node->record().claims.empty();
   if (!known) return;
   own_.set_newcomer(false);
   dirty_.state = true;

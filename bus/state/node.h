@@ -176,6 +176,7 @@ struct Node {
   bool had_replicas = false;             // so that its loss of them all is noticed
   bool knows_rival = false;              // it has voted for a successor of ours that may have won
   bool forgot_us = false;                // it keeps answering that it does not know us
+  bool saved_us = false;                 // it has reported that our record is on its disk
   Greeting introduce = Greeting::kNone;  // until it knows us
   int64_t direct_ms = 0;                 // last message from it itself
   uint64_t stalled_ms = 0;               // for how long its data plane has, as it says
