@@ -178,6 +178,7 @@ void Formation::ExplainWaiting() {
 
 void Formation::Tend(bool may_move) {
   ExplainWaiting();
+  if (slots_->unassigned == 0) state_.completed = own_->cluster().id;
   if (!MayForm() || clock_.now() < state_.next_look_ms) return;
   state_.next_look_ms = clock_.now() + kLookMs;
   if (WasDecided(state_.agreed_to)) Decide(state_.agreed_to);
@@ -304,6 +305,8 @@ bool Formation::WasDecided(const FormationPlan& plan) const {
 
 // Its part of the plan is this node's from now on.
 void Formation::Decide(const FormationPlan& plan) {
+  // Slots that have lost their owner since then may have keys elsewhere.
+  if (slots_->unassigned == 0 || plan.cluster == state_.completed) return;
   const FormationPlan decided = plan;  // it may be the one that is forgotten here
   const auto first = decided.members.begin(), last = first + static_cast<ptrdiff_t>(decided.primaries);
   const auto place = std::find(first, last, table_->self()->id());
@@ -324,7 +327,7 @@ void Formation::Decide(const FormationPlan& plan) {
 
 void Formation::SpreadDecision() {
   State& f = state_;
-  if (slots_->unassigned == 0) {
+  if (slots_->unassigned == 0 || f.decided.cluster == f.completed) {
     f.decided = {};
     f.missing_since_ms = 0;
     dirty_->state = true;

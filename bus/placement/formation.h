@@ -77,6 +77,7 @@ class Formation {
     // The plan that all have accepted. It is resent until every slot has an owner.
     FormationPlan decided;
     bool served = false;  // this node has served slots since then: they may have been written to
+    NodeId completed;     // the cluster in which this node has seen every slot assigned: its plan is obsolete
 
     int64_t next_look_ms = 0;
     int64_t missing_since_ms = 0;  // since when a primary of `decided` is unreachable; 0: none is

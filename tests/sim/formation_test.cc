@@ -50,6 +50,26 @@ TEST(Formation, LaterNodesFillPlaces) {
   }));
 }
 
+// Only its primaries are told that a plan was decided, so the node that could revive it is a former replica.
+TEST(Formation, ThePlanDoesNotApplyToSlotsThatBecomeUnassignedLater) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    SCOPED_TRACE(seed);
+    World world(seed, FormOptions(3, 1));
+    for (int i = 0; i < 6; ++i) world.AddNode();
+    ASSERT_TRUE(world.RunUntil(10000, [&] { return NotFormed(world, 3, 1).empty(); }));
+    world.Run(5000);
+    int promoted = 0, planned = 0;
+    while (world.Owns(promoted)) ++promoted;
+    while (!world.Owns(planned) || world.Follows(promoted, planned)) ++planned;
+    world.Command(promoted, bus::FailoverCommand{bus::FailoverKind::kAgreed});
+    world.Run(5000);
+    ASSERT_TRUE(world.Owns(promoted));
+    for (const int n : {promoted, planned}) world.Command(n, bus::FlushSlotsCommand{});
+    world.Run(10000);
+    EXPECT_EQ(world.topology(planned)->me().slot_count, 0u);
+  }
+}
+
 // New nodes start within some seconds, lose, delay and repeat messages, crash and come back, some without their disk.
 void Trouble(uint64_t seed) {
   bus::Random random(bus::Mix(seed));
