@@ -1,6 +1,7 @@
 """A replica that has got a part of its primary's data only: what a person may ask of it then, and what is left of that."""
 
 import contextlib
+import os
 
 import pytest
 
@@ -18,8 +19,9 @@ CARRIED = 1 << 20  # bytes that the wire to the primary carries a flow, of KEYS 
 
 
 def fill(node, prefix="key", count=KEYS, size=3000):
+    """With random values, because a compressed snapshot would pass the wire in full."""
     with node.client(timeout=30) as client:
-        client.pipeline([("SET", "%s:%d" % (prefix, number), "x" * size) for number in range(count)])
+        client.pipeline([("SET", "%s:%d" % (prefix, number), os.urandom(size)) for number in range(count)])
 
 
 def has_a_part(node):
