@@ -100,9 +100,12 @@ void Formation::Load(const proto::NodeState& state) {
   if (proto::Formation formation; !state.formation().empty() && formation.ParseFromString(state.formation())) {
     state_.decided = ReadPlan(formation);
   }
+  state_.completed = NodeId::FromBytes(state.formed_cluster()).value_or(NodeId());
 }
 
 void Formation::Save(proto::NodeState* state) const {
+  // This needs no write of its own: a plan only applies to a node that has since given up its slots, which is saved.
+  if (!state_.completed.empty()) state->set_formed_cluster(state_.completed.Bytes());
   if (state_.decided.empty()) return;
   state->set_formation(ToProto(state_.decided, proto::FORMATION_DECIDED).SerializeAsString());
 }

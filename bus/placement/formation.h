@@ -47,7 +47,7 @@ class Formation {
             const Promotion* promotion, const Scaling* scaling, Places* places, Membership* membership,
             const EngineOptions* options, EngineStats* stats, Random* random, Clock clock, Outbox* out);
 
-  // A decided plan is persisted until every slot has an owner.
+  // A decided plan is persisted until every slot has an owner, and then only the fact that it is obsolete.
   void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const;
   // Call on every tick. Once every slot has an owner it calls Places::Tend(may_move).

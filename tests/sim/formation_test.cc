@@ -3,10 +3,14 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "proto/bus.pb.h"
+#include "proto/node_state.pb.h"
 #include "tests/sanitized.h"
 #include "tests/sim/formed.h"
 
@@ -68,6 +72,41 @@ TEST(Formation, ThePlanDoesNotApplyToSlotsThatBecomeUnassignedLater) {
     world.Run(10000);
     EXPECT_EQ(world.topology(planned)->me().slot_count, 0u);
   }
+}
+
+// A planned primary gives up its slots, restarts, and receives the plan again, as from a node that has been down since
+// the formation. Returns how many slots it owns then.
+size_t SlotsAfterRestartAndOldPlan(const std::function<void(proto::NodeState*)>& change_disk) {
+  World world(1, FormOptions(3, 0));
+  bus::MessagePtr plan;
+  int planned = 0;
+  world.on_send = [&](int, int to, bus::MessagePtr message) {
+    if (message->formation().step() == proto::FORMATION_DECIDED) {
+      plan = message;
+      planned = to;
+    }
+    return message;
+  };
+  for (int i = 0; i < 3; ++i) world.AddNode();
+  EXPECT_TRUE(world.RunUntil(10000, [&] { return NotFormed(world, 3, 0).empty(); }));
+  world.Run(5000);
+  world.Command(planned, bus::FlushSlotsCommand{});
+  world.Run(5000);
+  world.Crash(planned);
+  world.RewriteDisk(planned, change_disk);
+  world.Restart(planned);
+  world.Run(5000);
+  world.on_send = [&](int, int to, const bus::MessagePtr& message) {
+    return to == planned && plan != nullptr ? std::exchange(plan, nullptr) : message;
+  };
+  world.Run(10000);
+  return world.topology(planned)->me().slot_count;
+}
+
+TEST(Formation, ThePlanStaysObsoleteAfterARestart) {
+  ASSERT_GT(SlotsAfterRestartAndOldPlan([](proto::NodeState* state) { state->clear_formed_cluster(); }), 0u)
+      << "the old plan did not arrive";
+  EXPECT_EQ(SlotsAfterRestartAndOldPlan([](proto::NodeState*) {}), 0u);
 }
 
 // New nodes start within some seconds, lose, delay and repeat messages, crash and come back, some without their disk.
