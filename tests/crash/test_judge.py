@@ -4,11 +4,14 @@ The honest node passes first, with the same commands; then every mistake must be
 finds nothing proves nothing.
 """
 
+import itertools
 import random
+import types
 
 import pytest
 
 import log_judge
+import model
 import workload
 from commands import Transaction, any_command
 from model import LIBRARY, Held, OpenExpiry, now_ms
@@ -134,6 +137,13 @@ class FakeNode:
 
 
 SEEDS = range(5)
+
+
+@pytest.fixture(autouse=True)
+def reproducible_clock(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Some keys live for milliseconds. With the real clock, one could expire between two replays of the same log."""
+    microseconds = itertools.count()
+    monkeypatch.setattr(model, "time", types.SimpleNamespace(time=lambda: 1_800_000_000 + next(microseconds) / 1e6))
 
 
 @pytest.fixture(params=SEEDS)
