@@ -44,7 +44,7 @@ def findings(node: harness.Node, code: str = "") -> list[Finding]:
 
 
 def await_findings(node: harness.Node, code: str, count: int = 1, saying: str = "") -> list[Finding]:
-    """Ignores findings whose advice does not contain `saying`, and those that still wait for a node's answer."""
+    """Ignores findings that do not contain `saying`, and those that still wait for a node's answer."""
     found: list[Finding] = []
 
     def reported() -> bool:

@@ -99,8 +99,8 @@ def test_advice_lowers_min_replicas(make_trio: Factory) -> None:
     primary, replica, voter = make_trio(min_replicas_to_write=1)
     replica.kill()
     poll_until(lambda: metric(primary, "skein_quorum_stopped") == 1, PATIENCE)
-    (finding,) = await_findings(voter, "too-few-in-sync")
-    assert b"has stopped" in finding[b"text"]
+    # A node reuses its status report for half a second, so the doctor may not know of the stop yet.
+    (finding,) = await_findings(voter, "too-few-in-sync", saying="has stopped")
     apply(finding)
     assert read(primary) == b"kept"
     await_findings(voter, "one-in-sync-copy")
