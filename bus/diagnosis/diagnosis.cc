@@ -183,8 +183,8 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
   // Any other advice would build on a cluster that should not exist.
   if (topology.bootstrap_conflict.has_value()) return {WipedBootstrapNode(cluster)};
   std::vector<Finding> findings;
-  // A standalone node, or one that is still starting, has no view of a cluster to give advice on.
-  if (topology.version != 0) {
+  // A standalone, starting or forgotten node has no current view of a cluster to give advice on.
+  if (topology.version != 0 && !CheckForgotten(cluster, &findings)) {
     CheckOutages(cluster, &findings);
     CheckQuorum(cluster, &findings);
     CheckMigrations(cluster, &findings);

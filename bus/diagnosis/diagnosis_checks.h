@@ -115,6 +115,8 @@ void CheckPlacement(const Cluster& cluster, Findings* out);               // dia
 void CheckMigrations(const Cluster& cluster, Findings* out);              // diagnosis_migrations.cc
 void CheckDifferences(const Cluster& cluster, Findings* out);             // diagnosis_differences.cc
 
+// Reports that most members no longer know this node. True if so: its view of the cluster is then out of date.
+bool CheckForgotten(const Cluster& cluster, Findings* out);
 // Reports a pending formation. True if the unassigned slots must be left to it.
 bool CheckFormation(const Cluster& cluster, Findings* out);
 // For the owner of a governed shard, or an orphan. Adds to `needed` the nodes whose return may end the outage.

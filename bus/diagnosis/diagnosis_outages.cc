@@ -50,22 +50,6 @@ std::string AddSlots(const Cluster& cluster, NodeIndex on, const std::vector<Slo
   return cluster.Command(on, words);
 }
 
-void CheckMembership(const Cluster& cluster, Findings* out) {
-  const Nodes peers = Where(cluster.Up(cluster.members()), [](NodeIndex node) { return node != 0; });
-  const Nodes unaware = Where(peers, [&](NodeIndex node) { return cluster[node].forgot_us; });
-  if (2 * unaware.size() <= peers.size()) return;
-  const std::string meet = absl::StrCat("CLUSTER MEET ", cluster.Host(0), " ", cluster[0].client_port(/*tls=*/false),
-                                        " ", cluster[0].bus_port);
-  out->push_back(
-      {kProblem,
-       "node-forgotten",
-       absl::StrCat(cluster.Name(0), " was forgotten by ", cluster.Names(unaware), " (CLUSTER FORGET or RESET)"),
-       "If it was removed on purpose, stop it. Otherwise add it again before you act on other findings. All nodes know "
-       "it about a minute later.",
-       {cluster.Command(unaware[0], meet)},
-       "Its own keys, if another node has taken over its slots."});
-}
-
 // The lost nodes that keep any shard from serving.
 Nodes AllOutageCauses(const Cluster& cluster) {
   if (cluster.Lost(cluster.members()).empty()) return {};
@@ -185,7 +169,8 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
       kProblem,
       "slots-unassigned",
       absl::StrCat(kSlots - topology.slots_assigned, " slots have no owner"),
-      "If this node has yet to join or form its cluster, wait or use CLUSTER MEET. Otherwise assign the slots.",
+      "If this node has yet to join or form its cluster, wait or use CLUSTER MEET. If the owner was forgotten but "
+      "still has its data, add it again with CLUSTER MEET. Otherwise assign the slots.",
       {},
       "Any keys that another node still holds in these slots.",
       kLostShard};
@@ -330,8 +315,35 @@ Finding WipedBootstrapNode(const Cluster& cluster) {
           "ops/runbooks/wiped-bootstrap-node.md"};
 }
 
+bool CheckForgotten(const Cluster& cluster, Findings* out) {
+  const Nodes peers = Where(cluster.Up(cluster.members()), [](NodeIndex node) { return node != 0; });
+  const Nodes unaware = Where(peers, [&](NodeIndex node) { return cluster[node].forgot_us; });
+  if (2 * unaware.size() <= peers.size()) return false;
+  const std::string meet = absl::StrCat("CLUSTER MEET ", cluster.Host(0), " ", cluster[0].client_port(/*tls=*/false),
+                                        " ", cluster[0].bus_port);
+  Finding finding{
+      kProblem,
+      "node-forgotten",
+      absl::StrCat(cluster.Name(0), " was forgotten by ", cluster.Names(unaware), " (CLUSTER FORGET or RESET)"),
+      "If it was removed on purpose, stop it. Otherwise add it again. All nodes know it about a minute later.",
+      {cluster.Command(unaware[0], meet)},
+      "Its own keys, if it is a replica whose primary has different data."};
+  // This node cannot see whether the others have assigned its shard's slots again, and written to them.
+  const NodeIndex owner = cluster[0].primary ? NodeIndex{0} : cluster[0].primary_index;
+  if (owner != kNobody && cluster[owner].slot_count != 0 && !cluster[owner].forgot_us) {
+    finding.fix = absl::StrCat(
+        "Check who owns its shard's slots now. If another shard does, or if it was removed on purpose, stop it and "
+        "keep its data files: after a CLUSTER MEET, the owner with the lower epoch would delete its keys. Otherwise "
+        "add it again, which takes about a minute: ",
+        finding.commands[0]);
+    finding.commands = {cluster.Command(unaware[0], "CLUSTER NODES")};
+    finding.may_lose = "Nothing.";
+  }
+  out->push_back(std::move(finding));
+  return true;
+}
+
 void CheckOutages(const Cluster& cluster, Findings* out) {
-  CheckMembership(cluster, out);
   CheckState(cluster, out);
   CheckPastLosses(cluster, out);
   Nodes reported;

@@ -37,7 +37,8 @@ std::string Shortage(const Cluster& cluster, bool has_spare) {
     const TopologyNode& node = cluster[index];
     return node.slot_count != 0 ? node.stage != GroupStage::kDraining : IsJoining(node.stage) && !node.fail;
   });
-  const size_t running = Where(cluster.Up(cluster.members()), stays).size();
+  const auto usable = [&](NodeIndex node) { return stays(node) && cluster[node].stage != GroupStage::kDraining; };
+  const size_t running = Where(cluster.Up(cluster.members()), usable).size();
   const size_t needed = size_t{wanted.primaries} * (1 + wanted.replicas);
   if (wanted.auto_balance && primaries.size() < wanted.primaries && (running < needed || !has_spare)) {
     return absl::StrCat("The cluster has ", primaries.size(), " of the ", wanted.primaries,

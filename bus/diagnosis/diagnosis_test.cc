@@ -142,6 +142,35 @@ TEST_F(Diagnosis, SaysWhichNodesAreMissing) {
   EXPECT_TRUE(First().text.ends_with("are not used: h:7008")) << First().text;
 }
 
+TEST_F(Diagnosis, DoesNotCountADrainingPrimaryTowardsGrowth) {
+  Make(3, 3);
+  topology_.placement.primaries = 3;
+  topology_.placement.auto_balance = true;
+  topology_.nodes[2].stage = GroupStage::kDraining;
+  const auto says_two = [](const Finding& finding) { return finding.text.ends_with("; 2 are running"); };
+  EXPECT_TRUE(std::ranges::any_of(All(), says_two));
+}
+
+TEST_F(Diagnosis, AForgottenNodeGivesNoAdviceOnOtherShards) {
+  MakeGoverned(3, 6, 5);
+  Forget(1);
+  for (const size_t node : {2u, 3u, 4u, 5u}) topology_.nodes[node].forgot_us = true;
+  EXPECT_EQ(Codes(), Lines{"node-forgotten"});
+}
+
+TEST_F(Diagnosis, AForgottenShardIsNotAddedAgainUnchecked) {
+  Make(3, 6);
+  for (const size_t node : {1u, 2u, 4u, 5u}) topology_.nodes[node].forgot_us = true;
+  EXPECT_EQ(First().commands, Lines{On(1, "CLUSTER NODES")}) << "the primary";
+  std::swap(topology_.nodes[0].slot_count, topology_.nodes[3].slot_count);
+  topology_.nodes[3].primary = true;
+  topology_.nodes[0].primary = false;
+  topology_.nodes[0].primary_index = 3;
+  EXPECT_EQ(First().commands, Lines{On(1, "CLUSTER NODES")}) << "a replica that was forgotten with its primary";
+  topology_.nodes[3].forgot_us = true;
+  EXPECT_TRUE(First().commands[0].starts_with(On(1, "CLUSTER MEET h 7000"))) << "a replica alone";
+}
+
 TEST_F(Diagnosis, ComparesSettingsAndKeepsShellSyntaxOutOfCommands) {
   Make(3, 6);
   Set(0, "appendonly", "yes");
