@@ -60,7 +60,6 @@ import io
 import itertools
 import json
 import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -74,7 +73,7 @@ from benchmarks import (bench_acl, bench_archive, bench_clients, bench_commands,
                         bench_json, bench_latency, bench_loads, bench_log, bench_memory, bench_migration, bench_peers,
                         bench_proxy, bench_pubsub, bench_quorum, bench_replication, bench_scaling, bench_scripts,
                         bench_snapshot, bench_stalls, bench_steady, bench_storm, bench_threads, bench_unsharded,
-                        servers)
+                        servers, termination)
 from benchmarks.bench_peers import Row
 
 PIPELINES = (1, 16, 64)
@@ -272,8 +271,7 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    # Exiting by an exception stops the servers.
-    signal.signal(signal.SIGTERM, lambda *unused: sys.exit(143))
+    termination.exit_on_sigterm()
     try:
         sys.exit(main())
     except KeyboardInterrupt:

@@ -8,7 +8,6 @@ import json
 import os
 import random
 import select
-import signal
 import struct
 import subprocess
 import sys
@@ -80,8 +79,8 @@ def link(delay: float, loss: float) -> Iterator[None]:
 
 
 if __name__ == "__main__":
-    # Exiting by an exception stops the servers.
-    signal.signal(signal.SIGTERM, lambda *unused: sys.exit(143))
-    _ip("link set lo up")
     sys.path, module, name, *words = json.loads(sys.argv[1])
+    from benchmarks import termination  # needs that path
+    termination.exit_on_sigterm()
+    _ip("link set lo up")
     print(json.dumps(getattr(importlib.import_module(module), name)(*words)))

@@ -6,6 +6,7 @@ import pathlib
 import random
 import re
 import subprocess
+import sys
 from typing import Any, Callable
 
 import pytest
@@ -56,6 +57,16 @@ def test_bench_stops_its_servers_on_sigterm(tmp_path: pathlib.Path) -> None:
         bench.terminate()
     assert len(children) >= 3
     poll_until(lambda: not any(process.start_time(int(pid)) for pid in children), 10)
+
+
+def test_sigterm_also_ends_a_child_that_the_benchmark_has_not_recorded() -> None:
+    script = ("import subprocess; from benchmarks import termination; termination.exit_on_sigterm(); "
+              "child = subprocess.Popen(['sleep', '60']); print(child.pid, flush=True); child.wait(60)")
+    with subprocess.Popen([sys.executable, "-Bc", script], cwd=harness.ROOT / "ops", stdout=subprocess.PIPE) as bench:
+        child = int(next(iter(bench.stdout or [])))
+        bench.terminate()
+    assert bench.returncode == 143
+    poll_until(lambda: not process.start_time(child), 10)
 
 
 @skein_only
