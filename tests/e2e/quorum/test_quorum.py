@@ -10,8 +10,8 @@ import process
 import resp
 from conftest import skein_only
 from support import clusters, harness, scaled
-from support.quorum import (MakeNode, await_in_sync, await_value, await_verified, await_writable, cut_replication,
-                            field, form)
+from support.quorum import (PATIENT, MakeNode, await_in_sync, await_value, await_verified, await_writable,
+                            cut_replication, field, form)
 from support.replicas import replication
 from support.waits import await_that
 
@@ -236,7 +236,7 @@ def test_planned_failovers_and_a_rolling_restart_give_no_error(make_node: MakeNo
 
 
 def test_a_read_that_cannot_be_confirmed_does_not_prevent_a_planned_failover(make_node: MakeNode) -> None:
-    primary, replica, silent = form(make_node, 1, 2, 0, cluster_node_timeout=600000)
+    primary, replica, silent = form(make_node, 1, 2, 0, **PATIENT)
     primary.call("SET", "b", "kept")
     silent.freeze()
     with primary.client() as reader:

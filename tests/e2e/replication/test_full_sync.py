@@ -117,8 +117,8 @@ def stalled(primary: harness.Node, replica: harness.Node) -> Wire:
                          ids=["memory", "disk", "replica"])
 def test_the_replica_is_elected_with_its_old_copy(make_node: Make, directives: dict[str, Any]) -> None:
     shard = Shard(make_node, voters=2, **directives)
-    offset = replication(shard.replica)["slave_repl_offset"]
     shard.outrun()
+    offset = replication(shard.replica)["slave_repl_offset"]  # records can arrive until the wire is cut
     shard.stall()
     assert replication(shard.replica)["slave_repl_offset"] == offset
     shard.kill_primary()
