@@ -17,7 +17,7 @@ def _kill_children() -> None:
 
 def _terminate(*_: object) -> None:
     # Exiting by an exception stops the servers, but misses a child that is just being started. A redis-benchmark
-    # without its server would use a core for ever.
+    # without its server would use a core forever.
     atexit.register(_kill_children)
     sys.exit(143)
 
