@@ -44,10 +44,14 @@ NodeIndex SlotRecipient(const Cluster& cluster) {
                           [&](NodeIndex node) { return std::tie(cluster[node].slot_count, cluster[node].id()); });
 }
 
-std::string AddSlots(const Cluster& cluster, NodeIndex on, const std::vector<SlotRange>& slots) {
+void AssignSlots(const Cluster& cluster, NodeIndex on, const std::vector<SlotRange>& slots, Finding* finding) {
   std::string words = "CLUSTER ADDSLOTSRANGE";
   for (const SlotRange& range : slots) absl::StrAppend(&words, " ", range.first, " ", range.last);
-  return cluster.Command(on, words);
+  finding->commands.push_back(cluster.Command(on, words));
+  // A node that has missed CLUSTER FORGET can bring the former owner's claim back, which must not win.
+  if (cluster.topology().unsharded || !cluster.topology().quorum.groups.empty()) return;
+  if (cluster.Setting(on, "write-commit") == "quorum") return;
+  finding->commands.push_back(cluster.Command(on, "CLUSTER BUMPEPOCH"));
 }
 
 // The lost nodes that keep any shard from serving.
@@ -185,7 +189,7 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
     finding.commands = {cluster.Command(stranded[0], "CLUSTER DOCTOR")};
     finding.may_lose = "Nothing.";
   } else if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody) {
-    finding.commands.push_back(AddSlots(cluster, recipient, UnassignedSlots(topology)));
+    AssignSlots(cluster, recipient, UnassignedSlots(topology), &finding);
   }
   out->push_back(std::move(finding));
 }
@@ -289,9 +293,9 @@ Finding LostShard(const Cluster& cluster, NodeIndex node) {
   if (recipient == kNobody) return finding;
   for (const NodeIndex gone : lost) finding.commands.push_back(Forget(cluster, recipient, gone));
   if (!orphan) {
-    finding.commands.push_back(AddSlots(cluster, recipient, cluster[node].slots));
+    AssignSlots(cluster, recipient, cluster[node].slots, &finding);
   } else if (cluster.Orphans().size() == 1) {
-    finding.commands.push_back(AddSlots(cluster, recipient, UnassignedSlots(cluster.topology())));
+    AssignSlots(cluster, recipient, UnassignedSlots(cluster.topology()), &finding);
   } else {
     finding.fix += " The slots can be assigned once no other shard has a forgotten primary.";
   }
@@ -333,7 +337,7 @@ bool CheckForgotten(const Cluster& cluster, Findings* out) {
   if (owner != kNobody && cluster[owner].slot_count != 0 && !cluster[owner].forgot_us) {
     finding.fix = absl::StrCat(
         "Check who owns its shard's slots now. If another shard does, or if it was removed on purpose, stop it and "
-        "keep its data files: after a CLUSTER MEET, the owner with the lower epoch would delete its keys. Otherwise "
+        "keep its data files: it can only join without its keys. Otherwise "
         "add it again, which takes about a minute: ",
         finding.commands[0]);
     finding.commands = {cluster.Command(unaware[0], "CLUSTER NODES")};

@@ -61,8 +61,8 @@ TEST_F(Diagnosis, ReassignsALostShard) {
   Make(3, 6);
   Lose({1, 4});
   EXPECT_EQ(Codes(), Lines{"shard-down"});
-  EXPECT_EQ(First().commands,
-            (Lines{On(0, "CLUSTER FORGET n4"), On(0, "CLUSTER FORGET n1"), On(0, "CLUSTER ADDSLOTSRANGE 10 19")}));
+  EXPECT_EQ(First().commands, (Lines{On(0, "CLUSTER FORGET n4"), On(0, "CLUSTER FORGET n1"),
+                                     On(0, "CLUSTER ADDSLOTSRANGE 10 19"), On(0, "CLUSTER BUMPEPOCH")}));
   EXPECT_TRUE(First().may_lose.starts_with("ALL KEYS"));
 }
 
@@ -70,7 +70,7 @@ TEST_F(Diagnosis, ListsUnassignedRanges) {
   Make(3, 6);
   for (const size_t slot : {0u, 1u, 16383u}) topology_.owner[slot] = kNobody;
   topology_.slots_assigned -= 3;
-  EXPECT_EQ(First().commands, Lines{On(0, "CLUSTER ADDSLOTSRANGE 0 1 16383 16383")});
+  EXPECT_EQ(First().commands, (Lines{On(0, "CLUSTER ADDSLOTSRANGE 0 1 16383 16383"), On(0, "CLUSTER BUMPEPOCH")}));
 }
 
 TEST_F(Diagnosis, CountsReplicasThatVote) {

@@ -135,10 +135,37 @@ bool ClusterIdentity::HasLeft(const Node& node, std::string_view record) {
   return true;
 }
 
+const Node* ClusterIdentity::ContestedOwner(const Record& record) const {
+  if (record.claims.empty()) return nullptr;
+  for (const auto& node : table_.all()) {
+    const Record& owner = node->record();
+    if (!node->owner() || owner.id == record.id || owner.shard_id == record.shard_id) continue;
+    const bool formed = !own_.cluster().empty() || admission_.Governs(owner.shard_id);
+    if (formed && Overlap(owner.claims, record.claims)) return node.get();
+  }
+  return nullptr;
+}
+
+bool ClusterIdentity::IsContesting(std::string_view record) {
+  if (records_.Known(record)) return false;
+  const absl::StatusOr<RecordPtr> read = records_.Read(record);
+  return read.ok() && ContestedOwner(**read) != nullptr;
+}
+
+std::string ClusterIdentity::WhyNotAdopt(const Record& record) const {
+  if (std::string why = admission_.WhyNotAdopt(record); !why.empty()) return why;
+  // The owner with the lower epoch would delete its keys. A real owner becomes known through gossip.
+  const Node* const owner = ContestedOwner(record);
+  if (owner == nullptr) return "";
+  return absl::StrCat("claims slots of ", Name(*owner),
+                      ": not met. Decide which of the two is outdated: it can join after CLUSTER RESET or, if it "
+                      "has keys, with a new data directory");
+}
+
 bool ClusterIdentity::MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome) {
   const bool elsewhere = Elsewhere(record);
   const std::string who = absl::StrCat(record.id.Hex(), " at ", handshake.ip, ":", handshake.bus_port);
-  if (const std::string why = elsewhere ? "" : admission_.WhyNotAdopt(record); !why.empty()) {
+  if (const std::string why = elsewhere ? "" : WhyNotAdopt(record); !why.empty()) {
     if (!strangers_.Has(record.id, now())) Note(EventKind::kAddress, absl::StrCat("the node ", who, " ", why));
     strangers_.Add(record.id, now() + kStrangerMs);
     return false;

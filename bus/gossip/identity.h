@@ -65,6 +65,9 @@ class ClusterIdentity : private ClusterIdentityParts {
   bool IsMembers(const Record& record, const Node* node, const Node* from);
   // Whether the record of `node`, which no longer knows this node, names another cluster.
   bool HasLeft(const Node& node, std::string_view record);
+  // Whether a record claims slots of another shard. Such a record is not taken from a node that does not know this
+  // one: a forgotten primary would delete its keys because its slots were assigned again.
+  bool IsContesting(std::string_view record);
   bool InAnotherCluster(const NodeId& id) const;
   // Whether the unknown node at the other end becomes a member.
   bool MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome);
@@ -82,6 +85,10 @@ class ClusterIdentity : private ClusterIdentityParts {
   size_t forgotten() const { return forgotten_.size(); }
 
  private:
+  // The primary of another shard whose slots `record` claims, or null. Claims may overlap while a cluster forms.
+  const Node* ContestedOwner(const Record& record) const;
+  // Why an unknown node of this or no cluster may not join, or "".
+  std::string WhyNotAdopt(const Record& record) const;
   void Stray(const Node& node);
   void ForgetNode(Node* node, int64_t ms, const char* reason);
 

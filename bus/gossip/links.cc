@@ -154,6 +154,11 @@ void PeerLinks::ReachedSelf(LinkId link) {
   WelcomeFromNode(whom.node, self()->id(), {});
 }
 
+void PeerLinks::TakeGreetingRecord(Node* from, std::string_view record, bool knows_us) {
+  if (!knows_us && identity_.IsContesting(record)) return;
+  if (records_.TakeRecord(record, from) == RecordExchange::Taken::kRefused) ++stats_.messages_refused;
+}
+
 void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
   auto id = NodeId::FromBytes(hello.id());
   if (!id || event.link % 2 != 0 || hello.record().size() > kMaxRecordBytes || !PlausibleIp(hello.your_ip(), true)) {
@@ -188,7 +193,7 @@ void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
       node->no_address = false;
       dirty_.members = dirty_.publish = true;
     }
-    if (records_.TakeRecord(hello.record(), node) == RecordExchange::Taken::kRefused) ++stats_.messages_refused;
+    TakeGreetingRecord(node, hello.record(), knows_us);
     failures_.Heard(node);
     // It lives and knows us: no reason to wait with our own link.
     if (node->out.state == OutLink::kNone || node->out.state == OutLink::kGreeting) {
@@ -295,7 +300,7 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
   }
   node->no_address = false;
   node->seen_ip = node->out.ip;
-  if (records_.TakeRecord(welcome.record(), node) == RecordExchange::Taken::kRefused) ++stats_.messages_refused;
+  TakeGreetingRecord(node, welcome.record(), welcome.known());
   failures_.Heard(node);
   Observe(node, welcome.your_ip());
   if (!welcome.known()) {

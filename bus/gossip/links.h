@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -94,6 +95,7 @@ class PeerLinks : private PeerLinksParts {
   void Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port);
   void Greet(OutLink* out, const NodeId& expected, Greeting as);
   void LostOut(OutLink* out);
+  void TakeGreetingRecord(Node* from, std::string_view record, bool knows_us);
   void WelcomeFromHandshake(Handshake* handshake, const NodeId& id, const proto::Welcome& welcome);
   void WelcomeFromNode(Node* node, const NodeId& id, const proto::Welcome& welcome);
   void Bound(Node* node);

@@ -7,20 +7,18 @@
 #include "bus/gossip/gossip_host.h"
 #include "bus/quorum_mode/quorum_census.h"
 #include "bus/state/configurations.h"
-#include "bus/state/table.h"
 
 namespace skein::bus {
 
 class QuorumAdmission final : public AdmissionPolicy {
  public:
   // The arguments must outlive this object.
-  QuorumAdmission(const NodeTable* table, const Configurations* groups, const QuorumCensus* census)
-      : table_(table), groups_(groups), census_(census) {}
+  QuorumAdmission(const Configurations* groups, const QuorumCensus* census) : groups_(groups), census_(census) {}
 
   std::string WhyNotAdopt(const Record& record) const override;
+  bool Governs(const NodeId& shard) const override { return Governed(*groups_, shard); }
 
  private:
-  const NodeTable* table_;
   const Configurations* groups_;
   const QuorumCensus* census_;
 };

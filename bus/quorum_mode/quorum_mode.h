@@ -117,7 +117,7 @@ class QuorumMode final : public OwnershipProtocol {
   const QuorumView view_;
   quorum::Consensus consensus_;
   QuorumCensus census_;
-  const QuorumAdmission admission_{parts_.table, &consensus_.groups(), &census_};
+  const QuorumAdmission admission_{&consensus_.groups(), &census_};
   QuorumGroup group_;
   QuorumFailover failover_;
   QuorumCommands commands_;

@@ -197,6 +197,55 @@ TEST(Identity, TwoClustersStayTwoWhateverAnOperatorMeets) {
   EXPECT_TRUE(rig.topology().Owns(0));
 }
 
+// A node of a formed cluster that owns slots 8000 to 16383 with epoch 0. `other` owns the rest.
+Rig OwnerBeside(Peer* other) {
+  Rig rig = Started();
+  CHECK_EQ(rig.Do(AddSlotsCommand{{{8000, 16383}}}), "OK");
+  other->Claim(0, 7999, 1);
+  rig.Join(other);
+  return rig;
+}
+
+TEST(Identity, AStrangerThatClaimsSlotsOfAMemberIsNotMet) {
+  for (const uint32_t slot : {0u, 8000u}) {
+    for (const std::string& cluster : {kOurs, std::string()}) {
+      Peer member = Of(1, "10.1.0.2", kOurs), stranger = Of(2, "10.1.0.3", cluster, cluster.empty() ? 0 : 1);
+      Rig rig = OwnerBeside(&member);
+      stranger.Claim(slot, slot, 9);
+      Meet(&rig, stranger, false);
+      rig.Tick();
+      EXPECT_TRUE(Noted(rig, "claims slots of")) << slot;
+      EXPECT_EQ(rig.Find(stranger.hex()), nullptr) << slot;
+      EXPECT_TRUE(rig.topology().Owns(8000));
+    }
+  }
+}
+
+TEST(Identity, ALaterPrimaryOfTheSameShardIsMet) {
+  Peer member = Of(1, "10.1.0.2", kOurs), successor = Of(2, "10.1.0.3", kOurs);
+  Rig rig = OwnerBeside(&member);
+  successor.record.set_shard_id(member.record.shard_id());
+  successor.Claim(0, 7999, 9);
+  Meet(&rig, successor, false);
+  rig.Tick();
+  EXPECT_NE(rig.Find(successor.hex()), nullptr);
+}
+
+TEST(Identity, SlotsAreLostOnlyToANodeThatKnowsThisOne) {
+  Peer member = Of(1, "10.1.0.2", kOurs);
+  Rig rig = OwnerBeside(&member);
+  member.Claim(0, 16383, 9);
+  rig.Receive(WelcomeFrom(member, /*known=*/false, /*fresh=*/false), member.out, member.ip);
+  rig.Tick();
+  EXPECT_TRUE(rig.topology().Owns(8000)) << "by its answer";
+  rig.Receive(HelloFrom(member, /*meet=*/true, /*introduce=*/false), 0, member.ip);
+  rig.Tick();
+  EXPECT_TRUE(rig.topology().Owns(8000)) << "by its CLUSTER MEET";
+  rig.Receive(WelcomeFrom(member, /*known=*/true, /*fresh=*/false), member.out, member.ip);
+  rig.Tick();
+  EXPECT_FALSE(rig.topology().Owns(8000));
+}
+
 // New nodes find each other before they find a cluster; with two of them in reach they may part.
 TEST(Identity, WhoWasFoundAndJoinedAnotherClusterLeaves) {
   Rig rig = Started();

@@ -75,7 +75,7 @@ def apply(finding: Finding, **placeholders: object) -> None:
         for name, value in {"NEW_HOST": "127.0.0.1", **placeholders}.items():
             command = command.replace(name, str(value))
         words, output = command.split(" ", 5)[5], run(command)
-        accepted = r"(?![A-Z]{3,} )" if READ_ONLY.match(words) else r"OK$|\d+$|Background "
+        accepted = r"(?![A-Z]{3,} )" if READ_ONLY.match(words) else r"OK$|(BUMPED |STILL )?\d+$|Background "
         assert re.match(accepted, output), (command, output)
         _applied.append((code, words))
 

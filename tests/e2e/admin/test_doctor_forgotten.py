@@ -1,14 +1,17 @@
-"""The advice of CLUSTER DOCTOR after CLUSTER FORGET of a running primary keeps the keys that the cluster serves."""
+"""After CLUSTER FORGET of a primary, neither its return nor the advice of CLUSTER DOCTOR deletes keys."""
 
 from collections.abc import Callable
 
 import pytest
 
 from conftest import skein_only
-from support import doctor, harness
+from support import clusters, doctor, harness
+from support.replica_groups import view
+from support.waits import poll_until
 
 pytestmark = skein_only
 MakeCluster = Callable[..., list[harness.Node]]
+MakeNode = Callable[..., harness.Node]
 TAG = "a"  # in the slots of the last of three primaries
 
 
@@ -44,3 +47,51 @@ def test_a_primary_whose_slots_have_no_owner_returns_with_its_keys(make_cluster:
     doctor.await_findings(forgotten, "node-forgotten", 0)
     doctor.await_findings(remaining[0], "slots-unassigned", 0)
     doctor.expect_keys(forgotten, tag=TAG)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("higher_epoch", ["forgotten", "owner"])
+@pytest.mark.parametrize("sent_to", ["forgotten", "owner"])
+def test_two_owners_of_a_slot_do_not_meet(make_cluster: MakeCluster, make_node: MakeNode, higher_epoch: str,
+                                          sent_to: str) -> None:
+    (owner, other), forgotten = forget_last_primary(make_cluster)
+    poll_until(lambda: forgotten.node_id() not in view(other), doctor.PATIENCE)
+    owner.call("CLUSTER", "ADDSLOTSRANGE", *harness.spread(3)[2])
+    if higher_epoch == "owner":
+        owner.call("CLUSTER", "BUMPEPOCH")
+    doctor.write_keys(owner, count=7, tag=TAG)
+    sender, receiver = (owner, forgotten) if sent_to == "owner" else (forgotten, owner)
+    sender.call("CLUSTER", "MEET", "127.0.0.1", receiver.port)
+    poll_until(lambda: "with a new data directory" in owner.log_text(), doctor.PATIENCE)
+    # Only a node that still claims its slots is told to check who owns them.
+    doctor.await_findings(forgotten, "node-forgotten", saying="Check who owns")
+    assert forgotten.call("DBSIZE") == doctor.KEYS
+    forgotten.terminate()
+    renewed = make_node(port=forgotten.port).start()
+    owner.call("CLUSTER", "MEET", "127.0.0.1", renewed.port)
+    clusters.await_whole([owner, other, renewed])
+    doctor.expect_keys(owner, count=7, tag=TAG)
+
+
+@pytest.mark.slow
+@doctor.remedy("shard-down", "CLUSTER BUMPEPOCH")
+def test_a_node_that_missed_the_forget_does_not_revive_a_lost_shard(make_cluster: MakeCluster,
+                                                                    make_node: MakeNode) -> None:
+    *remaining, lost = make_cluster(3)
+    absent = make_node().start()
+    absent.call("CLUSTER", "MEET", "127.0.0.1", lost.port)
+    clusters.await_whole([*remaining, lost, absent])
+    lost_id = lost.node_id()
+    absent.terminate()
+    lost.kill()
+    (finding,) = doctor.await_findings(remaining[0], "shard-down")
+    doctor.apply(finding)
+    (owner,) = [node for node in remaining if node.port == doctor.target(finding)]
+    doctor.write_keys(owner, tag=TAG)
+    # A restart ends the minute in which a forgotten node is ignored.
+    owner.call("SAVE")
+    owner.terminate()
+    owner.start()
+    absent.start()
+    poll_until(lambda: lost_id in view(owner), doctor.PATIENCE)
+    doctor.expect_keys(owner, tag=TAG)

@@ -66,6 +66,7 @@ def test_lost_shard(make_groups: Factory, make_node: Factory, make_sandbox: Fact
     page.run(sandbox)
     page.skip_to(after)
     page.run(sandbox)
+    page.run(sandbox)
     clusters.await_whole([survivor, third])
     await_writable(survivor, "b")
     assert survivor.call("GET", "b") is None
