@@ -185,7 +185,8 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
   });
   if (!stranded.empty()) {
     finding.fix = absl::StrCat("Replicas of a forgotten primary may hold their keys: ", cluster.Names(stranded),
-                               ". Ask one for its diagnosis. To give up the keys instead, stop them and ask again.");
+                               ". If that primary is running, add it again with CLUSTER MEET. Otherwise ask a replica "
+                               "for its diagnosis. To give up the keys instead, stop them and ask again.");
     finding.commands = {cluster.Command(stranded[0], "CLUSTER DOCTOR")};
     finding.may_lose = "Nothing.";
   } else if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody) {
@@ -329,7 +330,7 @@ bool CheckForgotten(const Cluster& cluster, Findings* out) {
       kProblem,
       "node-forgotten",
       absl::StrCat(cluster.Name(0), " was forgotten by ", cluster.Names(unaware), " (CLUSTER FORGET or RESET)"),
-      "If it was removed on purpose, stop it. Otherwise add it again. All nodes know it about a minute later.",
+      "If it was removed on purpose, stop it. Otherwise add it again.",
       {cluster.Command(unaware[0], meet)},
       "Its own keys, if it is a replica whose primary has different data."};
   // This node cannot see whether the others have assigned its shard's slots again, and written to them.
@@ -338,7 +339,7 @@ bool CheckForgotten(const Cluster& cluster, Findings* out) {
     finding.fix = absl::StrCat(
         "Check who owns its shard's slots now. If another shard does, or if it was removed on purpose, stop it and "
         "keep its data files: it can only join without its keys. Otherwise "
-        "add it again, which takes about a minute: ",
+        "add it again: ",
         finding.commands[0]);
     finding.commands = {cluster.Command(unaware[0], "CLUSTER NODES")};
     finding.may_lose = "Nothing.";

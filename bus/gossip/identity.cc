@@ -157,16 +157,19 @@ std::string ClusterIdentity::WhyNotAdopt(const Record& record) const {
   // The owner with the lower epoch would delete its keys. A real owner becomes known through gossip.
   const Node* const owner = ContestedOwner(record);
   if (owner == nullptr) return "";
-  return absl::StrCat("claims slots of ", Name(*owner),
-                      ": not met. Decide which of the two is outdated: it can join after CLUSTER RESET or, if it "
-                      "has keys, with a new data directory");
+  return absl::StrCat(
+      "claims slots of ", Name(*owner),
+      ", and is refused. Decide which of the two is outdated: it can join after CLUSTER RESET or, if it "
+      "has keys, with a new data directory");
 }
 
 bool ClusterIdentity::MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome) {
   const bool elsewhere = Elsewhere(record);
   const std::string who = absl::StrCat(record.id.Hex(), " at ", handshake.ip, ":", handshake.bus_port);
   if (const std::string why = elsewhere ? "" : WhyNotAdopt(record); !why.empty()) {
-    if (!strangers_.Has(record.id, now())) Note(EventKind::kAddress, absl::StrCat("the node ", who, " ", why));
+    if (handshake.meet || !strangers_.Has(record.id, now())) {
+      Note(EventKind::kAddress, absl::StrCat("the node ", who, " ", why));
+    }
     strangers_.Add(record.id, now() + kStrangerMs);
     return false;
   }
@@ -201,7 +204,9 @@ bool ClusterIdentity::MayAdopt(const Handshake& handshake, const Record& record,
 void ClusterIdentity::OnAdopted(const Record& record, const proto::Welcome& welcome) {
   if (own_.cluster().empty() && !record.claims.empty()) JoinCluster(record.cluster);
   if (!welcome.fresh() && record.cluster.empty()) attached_until_ms_ = now() + kAttachedMs;
-  forgotten_.Expire(record.id);  // an operator's MEET is stronger than an earlier FORGET
+  // An operator's MEET is stronger than an earlier FORGET, on all members.
+  if (IsForgotten(record.id)) AnnounceForgotten(record.id, 0);
+  forgotten_.Expire(record.id);
   departed_.Expire(record.id);
 }
 
@@ -216,13 +221,17 @@ void ClusterIdentity::PurgeStrangers() {
   departed_.Purge(now());
 }
 
-void ClusterIdentity::Forget(Node* node, const std::string& why) {
+void ClusterIdentity::AnnounceForgotten(const NodeId& id, int64_t ms) {
   auto m = std::make_shared<proto::BusMessage>();
-  m->mutable_forgotten()->set_id(node->id().Bytes());
-  m->mutable_forgotten()->set_ttl_ms(static_cast<uint32_t>(kForgetMs));
+  m->mutable_forgotten()->set_id(id.Bytes());
+  m->mutable_forgotten()->set_ttl_ms(static_cast<uint32_t>(ms));
   for (const auto& other : table_.all()) {
-    if (!other->self && other.get() != node) SendTo(*other, m);
+    if (!other->self && other->id() != id) SendTo(*other, m);
   }
+}
+
+void ClusterIdentity::Forget(Node* node, const std::string& why) {
+  AnnounceForgotten(node->id(), kForgetMs);
   ForgetNode(node, kForgetMs, why.c_str());
 }
 
@@ -231,7 +240,7 @@ void ClusterIdentity::OnForgotten(Node* from, const proto::Forgotten& message) {
   Node* node = id ? table_.Find(*id) : nullptr;
   if (!id || *id == self()->id() || node == from || self()->record().primary_id == *id) return;
   int64_t ms = std::min<int64_t>(message.ttl_ms(), kForgetMs);
-  if (ms <= 0) return;
+  if (ms == 0) return forgotten_.Expire(*id);
   if (node != nullptr) {
     ForgetNode(node, ms, "forgotten by another node");
   } else {

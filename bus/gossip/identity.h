@@ -90,6 +90,8 @@ class ClusterIdentity : private ClusterIdentityParts {
   // Why an unknown node of this or no cluster may not join, or "".
   std::string WhyNotAdopt(const Record& record) const;
   void Stray(const Node& node);
+  // Tells all other members to ignore the node for `ms`. With 0, they accept it again.
+  void AnnounceForgotten(const NodeId& id, int64_t ms);
   void ForgetNode(Node* node, int64_t ms, const char* reason);
 
   GoneMemory<NodeId> forgotten_{kMaxForgotten};

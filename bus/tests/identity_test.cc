@@ -246,6 +246,35 @@ TEST(Identity, SlotsAreLostOnlyToANodeThatKnowsThisOne) {
   EXPECT_FALSE(rig.topology().Owns(8000));
 }
 
+TEST(Identity, MeetingAForgottenNodeTellsTheMembers) {
+  Rig rig = Started();
+  Peer member(1, "10.1.0.2"), forgotten(2, "10.1.0.3");
+  rig.Join(&member);
+  rig.Join(&forgotten);
+  ASSERT_EQ(rig.Do(ForgetCommand{forgotten.hex()}), "OK");
+  const size_t before = rig.effects.size();
+  Meet(&rig, forgotten, false);
+  const std::vector<MessagePtr> sent = rig.Sent(BusMessage::kForgotten, before);
+  ASSERT_EQ(sent.size(), 1u);
+  EXPECT_EQ(sent[0]->forgotten().id(), forgotten.id());
+  EXPECT_EQ(sent[0]->forgotten().ttl_ms(), 0u);
+}
+
+TEST(Identity, AForgottenNodeIsLearnedAgainOnceAMemberHasMetIt) {
+  Rig rig = Started();
+  Peer member(1, "10.1.0.2"), forgotten(2, "10.1.0.3");
+  rig.Join(&member);
+  BusMessage m;
+  m.mutable_forgotten()->set_id(forgotten.id());
+  for (const uint32_t ttl_ms : {60000u, 0u}) {
+    m.mutable_forgotten()->set_ttl_ms(ttl_ms);
+    rig.Receive(m, member.in, member.ip);
+    rig.SendRecord(member, forgotten);
+    rig.Tick();
+    EXPECT_EQ(rig.Find(forgotten.hex()) != nullptr, ttl_ms == 0);
+  }
+}
+
 // New nodes find each other before they find a cluster; with two of them in reach they may part.
 TEST(Identity, WhoWasFoundAndJoinedAnotherClusterLeaves) {
   Rig rig = Started();

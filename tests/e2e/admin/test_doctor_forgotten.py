@@ -12,6 +12,7 @@ from support.waits import poll_until
 pytestmark = skein_only
 MakeCluster = Callable[..., list[harness.Node]]
 MakeNode = Callable[..., harness.Node]
+FORGOTTEN_SECONDS = 60  # for which members ignore a forgotten node
 TAG = "a"  # in the slots of the last of three primaries
 
 
@@ -44,6 +45,7 @@ def test_a_primary_whose_slots_have_no_owner_returns_with_its_keys(make_cluster:
     (finding,) = doctor.await_findings(forgotten, "node-forgotten")
     fix = finding[b"fix"].decode()
     assert doctor.run(fix[fix.index("redis-cli"):]) == "OK"
+    clusters.await_whole([*remaining, forgotten], timeout=FORGOTTEN_SECONDS / 2)
     doctor.await_findings(forgotten, "node-forgotten", 0)
     doctor.await_findings(remaining[0], "slots-unassigned", 0)
     doctor.expect_keys(forgotten, tag=TAG)
