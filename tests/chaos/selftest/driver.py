@@ -22,8 +22,9 @@ def environment(folder: pathlib.Path) -> dict[str, str]:
 def started(folder: pathlib.Path, *words: object, stdin: int = subprocess.DEVNULL,
             before: Sequence[str] = ()) -> Iterator["subprocess.Popen[str]"]:
     """Its page and logs go to `folder`. It leads a process group, as in a shell."""
-    with subprocess.Popen([*before, RUN, "--page", folder / "chaos.html", *map(str, words)], stdin=stdin, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
+    shell = ["env", "--default-signal=HUP"]  # The tests may be running under nohup.
+    with subprocess.Popen([*shell, *before, RUN, "--page", folder / "chaos.html", *map(str, words)], stdin=stdin,
+                          text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
                           env=environment(folder)) as run:
         try:
             yield run
