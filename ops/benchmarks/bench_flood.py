@@ -147,7 +147,9 @@ def run(some: Sequence[servers.Server], traffic: Traffic, seconds: float, proces
             errors = server.info("errorstats")
             errors.pop("errorstat_LOADING", None)  # answers to the readiness check
             if errors:
-                raise RuntimeError("%s answers with errors: %s" % (server.name, errors))
+                commands = [name for name, counts in server.info("commandstats").items()
+                            if "rejected_calls=0,failed_calls=0" not in counts]
+                raise RuntimeError("%s answers with errors: %s, counted in %s" % (server.name, errors, commands))
     figures = {"ops_per_second": sum(rates), "generator_cores": sum(cpu) / took,
                "server_cores": (sum(server.cpu() for server in some) - cpu_before) / took}
     if locked_before is not None and (locked := _lock_seconds_per_loop(some)) is not None:

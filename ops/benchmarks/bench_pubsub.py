@@ -27,6 +27,11 @@ SETTLE_SECONDS = 3
 Nodes = list[launcher.Server]
 
 
+def _is_linked(node: launcher.Server, count: int) -> bool:
+    links = [dict(zip(link[::2], link[1::2])) for link in node.call("CLUSTER", "LINKS")]
+    return len({(link[b"direction"], link[b"node"]) for link in links}) == 2 * (count - 1)
+
+
 @contextlib.contextmanager
 def _cluster(binary: str, count: int) -> Iterator[Nodes]:
     with bench_log.folder() as place, contextlib.ExitStack() as stack:
@@ -34,6 +39,8 @@ def _cluster(binary: str, count: int) -> Iterator[Nodes]:
                                                      **{"cluster-enabled": "yes", "save": ""}))
                  for index in range(count)]
         bench_failover.join(nodes, bench_failover.Setup("", count, 1))
+        for node in nodes:  # Valkey drops messages until it has links in both directions.
+            node.await_condition(functools.partial(_is_linked, node, count), "has no link to some nodes", 120)
         yield nodes
 
 
