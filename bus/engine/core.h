@@ -171,7 +171,7 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   TopologyBuilder builder_{{base_,      options_,    pace_,        electorate_, own_,       slots_, data_,
                             disk_,      status_,     dirty_,       epochs_,     bootstrap_, lease_, protocol_,
                             formation_, successors_, lost_shards_, elections_,  quorum_,    links_, seeds_}};
-  SlotCommands slot_commands_{{base_, own_, slots_, dirty_, epochs_, ownership_, held_, protocol_}};
+  SlotCommands slot_commands_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), ownership_, held_, protocol_}};
   EngineSettings settings_{{base_, options_, pace_, own_, dirty_, lease_, pinger_, heartbeats_}};
   NodeReset reset_{{base_, options_, random_, own_, slots_, status_, epochs_, failures_, promises_, promotion_, pinger_,
                     links_, records_, identity_, ownership_, held_, elections_, quorum_, persistence_}};

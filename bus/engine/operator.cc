@@ -45,11 +45,13 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
                  [&](const MeetCommand& c) { links_.On(request, c); },
                  [&](const ForgetCommand& c) { identity_.On(request, c); },
                  [&](const CountFailureReportsCommand& c) { failures_.On(request, c); },
-                 [&](const AddSlotsCommand& c) { slot_commands_.On(request, c); },
+                 [&](const AddSlotsCommand& c) { slot_commands_.On(request, c, formation_.Completed()); },
                  [&](const DelSlotsCommand& c) { slot_commands_.On(request, c); },
                  [&](const FlushSlotsCommand& c) { slot_commands_.On(request, c); },
                  [&](const BumpEpochCommand& c) { slot_commands_.On(request, c); },
-                 [&](const SetSlotCommand& c) { slot_commands_.On(request, c, elections_.freezing()); },
+                 [&](const SetSlotCommand& c) {
+                   slot_commands_.On(request, c, elections_.freezing(), formation_.Completed());
+                 },
                  [&](const SetConfigEpochCommand& c) { epochs_.On(request, c, links_.Meeting()); },
                  [&](const AnnounceCommand& c) { settings_.On(request, c); },
                  [&](const SettingsCommand& c) { settings_.On(request, c); },

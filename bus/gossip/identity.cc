@@ -154,7 +154,7 @@ bool ClusterIdentity::IsContesting(std::string_view record) {
 
 std::string ClusterIdentity::WhyNotAdopt(const Record& record) const {
   if (std::string why = admission_.WhyNotAdopt(record); !why.empty()) return why;
-  // The owner with the lower epoch would delete its keys. A real owner becomes known through gossip.
+  // The owner with the lower epoch would stop serving its keys. A real owner becomes known through gossip.
   const Node* const owner = ContestedOwner(record);
   if (owner == nullptr) return "";
   return absl::StrCat(

@@ -66,7 +66,7 @@ class ClusterIdentity : private ClusterIdentityParts {
   // Whether the record of `node`, which no longer knows this node, names another cluster.
   bool HasLeft(const Node& node, std::string_view record);
   // Whether a record claims slots of another shard. Such a record is not taken from a node that does not know this
-  // one: a forgotten primary would delete its keys because its slots were assigned again.
+  // one: a forgotten primary would give up its keys because its slots were assigned again.
   bool IsContesting(std::string_view record);
   bool InAnotherCluster(const NodeId& id) const;
   // Whether the unknown node at the other end becomes a member.

@@ -1,5 +1,7 @@
 #include "bus/ownership/slot_commands.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 
 namespace skein::bus {
@@ -37,9 +39,28 @@ bool SlotCommands::ReadRanges(uint64_t request, const std::vector<SlotRange>& ra
   return true;
 }
 
-void SlotCommands::On(uint64_t request, const AddSlotsCommand& c) {
+// Any node that still knows a forgotten owner can bring its record back. That claim must not win against later writes.
+void SlotCommands::OutrankFormerOwner(const SlotSet& slots, bool formed) {
+  if (own_.cluster().empty() || !own_.record().primary_id().empty() || epochs_.HasHighest()) return;
+  if (own_.record().wants_quorum() || Governed(groups_, self()->record().shard_id)) return;  // see MarkAssigned
+  if (table_.size() == 1 && epochs_.Max() == 0) return;  // CLUSTER SET-CONFIG-EPOCH may follow
+  // The slots of a running owner also look unassigned: while this node joins, in transit, and after CLUSTER DELSLOTS.
+  const auto same_members = [&](const auto& node) { return node->owner() && node->members == table_.members(); };
+  if (!formed && std::ranges::none_of(table_.all(), same_members)) return;
+  std::vector<uint16_t> owners = slots_.owner;
+  slots_.in_transit.FillOwners(&owners);
+  for (uint16_t slot = 0; slot < kSlots; ++slot) {
+    if (slots[slot] && (owners[slot] != kNobody || slots_.overrides.contains(slot))) return;
+  }
+  // A reservation waits until the closing slots have left the record.
+  own_.slots().closing().any() ? epochs_.Reserve() : epochs_.Raise(1, "it takes slots that had another owner");
+}
+
+void SlotCommands::On(uint64_t request, const AddSlotsCommand& c, bool formed) {
   SlotSet slots;
-  if (ReadRanges(request, c.ranges, false, &slots)) protocol_.AddSlots(request, slots);
+  if (!ReadRanges(request, c.ranges, false, &slots)) return;
+  OutrankFormerOwner(slots, formed);
+  protocol_.AddSlots(request, slots);
 }
 
 void SlotCommands::On(uint64_t request, const DelSlotsCommand& c) {
@@ -79,7 +100,7 @@ void SlotCommands::On(uint64_t request, const BumpEpochCommand& c) {
   own_.WaitDurable(request, absl::StrCat(bump ? "BUMPED " : "STILL ", own_.record().config_epoch()));
 }
 
-void SlotCommands::On(uint64_t request, const SetSlotCommand& c, bool freezing) {
+void SlotCommands::On(uint64_t request, const SetSlotCommand& c, bool freezing, bool formed) {
   if (!self()->record().primary() || !own_.record().primary_id().empty()) {
     return out_.Fail(request, "ERR Please use SETSLOT only with masters.");
   }
@@ -92,7 +113,7 @@ void SlotCommands::On(uint64_t request, const SetSlotCommand& c, bool freezing) 
   // The successor may already have been elected, without this change.
   const bool bystander = c.kind == SetSlotKind::kNode && !mine && table_.FindHex(c.id) != self();
   if (freezing && !bystander) return out_.Fail(request, "TRYAGAIN A failover is in progress in this shard");
-  if (c.kind == SetSlotKind::kNode) return SetSlotToNode(request, c);
+  if (c.kind == SetSlotKind::kNode) return SetSlotToNode(request, c, formed);
   if (c.kind == SetSlotKind::kStable) {
     own_.StopMigrating(c.slot);
     own_.StopImporting(c.slot);
@@ -111,7 +132,7 @@ void SlotCommands::On(uint64_t request, const SetSlotCommand& c, bool freezing) 
   own_.WaitReplicated(request, c);
 }
 
-void SlotCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c) {
+void SlotCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c, bool formed) {
   Node* node = table_.FindHex(c.id);
   if (node == nullptr) return out_.Fail(request, absl::StrCat("ERR Unknown node ", c.id));
   if (!node->record().primary()) return out_.Fail(request, "ERR Target node is not a master");
@@ -131,6 +152,7 @@ void SlotCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c) {
   if (c.keys_in_slot == 0) own_.StopMigrating(c.slot);
   dirty_.publish = true;
   if (node->self) {
+    if (!imported && !mine) OutrankFormerOwner(SlotSet().set(c.slot), formed);
     ownership_.Take(c.slot);
     return own_.WaitReplicated(request, c);
   }

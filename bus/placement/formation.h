@@ -63,6 +63,8 @@ class Formation {
 
   // A decided plan is still being sent to the others.
   bool spreading() const { return !state_.decided.empty(); }
+  // Whether this node has seen every slot of its cluster assigned.
+  bool Completed() const { return !state_.completed.empty() && state_.completed == own_->cluster().id; }
 
  private:
   struct State {

@@ -188,6 +188,7 @@ struct Node {
   uint64_t knows_version = 0;  // of our record: with that it has agreed to us as a primary, and its disk has it
 
   int64_t synced_ms = 0;  // when it last believed what we believe
+  uint64_t members = 0;   // its NodeTable::members(), as last reported
   int64_t last_sync_ms = -1000;
   uint64_t decided_epoch = 0;  // its elections up to this epoch are over, and we know what it has won
   uint64_t offset = 0;         // sum of its log positions

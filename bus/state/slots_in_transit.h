@@ -1,5 +1,5 @@
 // Slots whose owner's record has released them before the record that claims them has arrived. Clients are still shown
-// an owner, which redirects them, and the cluster stays up. No decision of the engine depends on this.
+// an owner, which redirects them, and the cluster stays up. No claim is ranked by this.
 #ifndef SKEIN_BUS_STATE_SLOTS_IN_TRANSIT_H_
 #define SKEIN_BUS_STATE_SLOTS_IN_TRANSIT_H_
 
