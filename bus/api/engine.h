@@ -139,6 +139,7 @@ struct DataPlaneEvent {
   CopyReport copies = {};
   DiskReport disk = {};
   ReplicaTraits traits = {};
+  bool unserved_keys = false;  // it is a primary that has keys but no slots
 };
 // The data plane has carried out Promote(epoch): every shard has opened its reign and can take writes.
 struct PromotedEvent {

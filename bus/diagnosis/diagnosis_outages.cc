@@ -48,7 +48,8 @@ void AssignSlots(const Cluster& cluster, NodeIndex on, const std::vector<SlotRan
   std::string words = "CLUSTER ADDSLOTSRANGE";
   for (const SlotRange& range : slots) absl::StrAppend(&words, " ", range.first, " ", range.last);
   finding->commands.push_back(cluster.Command(on, words));
-  // A node that has missed CLUSTER FORGET can bring the former owner's claim back, which must not win.
+  // The former owner's claim must not win if it returns. ADDSLOTS raises the epoch only with a majority, and not in
+  // 0.3.0.
   if (cluster.topology().unsharded || !cluster.topology().quorum.groups.empty()) return;
   if (cluster.Setting(on, "write-commit") == "quorum") return;
   finding->commands.push_back(cluster.Command(on, "CLUSTER BUMPEPOCH"));
@@ -216,6 +217,27 @@ void CheckUnservedData(const Cluster& cluster, Findings* out) {
   }
 }
 
+void CheckForeignKeys(const Cluster& cluster, Findings* out) {
+  for (const NodeIndex node : cluster.members()) {
+    const proto::NodeStatus* const status = cluster.account(node);
+    if (status == nullptr || status->foreign_keys() == 0) continue;
+    // A replica may only be lagging, unless it is all that is left of a shard without slots.
+    const NodeIndex primary = cluster[node].primary_index;
+    const bool stranded = primary == kNobody || (!cluster.IsUp(primary) && cluster[primary].slot_count == 0);
+    if (cluster[node].primary ? cluster.topology().unsharded : !stranded) continue;  // see CheckUnservedData
+    out->push_back({kRisk,
+                    "unserved-data",
+                    absl::StrCat(cluster.Name(node), " has ", status->foreign_keys(),
+                                 " keys that are not served, because other shards own their slots, between ",
+                                 status->first_foreign_slot(), " and ", status->last_foreign_slot()),
+                    "They may exist nowhere else. If the node has not moved them to a file after a node timeout, "
+                    "follow the runbook before you remove it or reshard.",
+                    {},
+                    "Newer values of the same keys, if you restore these.",
+                    "ops/runbooks/lost-keys.md"});
+  }
+}
+
 Finding ReplacedShard(const Cluster& cluster, const LostShardStatus& lost) {
   Finding finding{kProblem,
                   "shard-lost",
@@ -338,8 +360,7 @@ bool CheckForgotten(const Cluster& cluster, Findings* out) {
   if (owner != kNobody && cluster[owner].slot_count != 0 && !cluster[owner].forgot_us) {
     finding.fix = absl::StrCat(
         "Check who owns its shard's slots now. If another shard does, or if it was removed on purpose, stop it and "
-        "keep its data files: it can only join without its keys. Otherwise "
-        "add it again: ",
+        "keep its data files. Otherwise add it again: ",
         finding.commands[0]);
     finding.commands = {cluster.Command(unaware[0], "CLUSTER NODES")};
     finding.may_lose = "Nothing.";
@@ -374,6 +395,7 @@ void CheckOutages(const Cluster& cluster, Findings* out) {
   for (const NodeIndex orphan : orphans) CheckGovernedOutage(cluster, orphan, &reported, out);
   if (orphans.empty()) CheckCoverage(cluster, out);
   CheckUnservedData(cluster, out);
+  CheckForeignKeys(cluster, out);
   for (const NodeIndex node : cluster.Down(cluster.members())) {
     if (std::ranges::count(reported, node) != 0 || cluster.answer(node) != nullptr) continue;
     out->push_back({kRisk,

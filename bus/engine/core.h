@@ -153,7 +153,8 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   AccessCheck access_check_{{base_, options_, own_, inquiries_}};
   ReplicaMigration migration_{{base_, options_, pace_, own_, status_, dirty_, access_check_, roles_}};
   Scaling scaling_{&table_, &own_, &status_, &promotion_, &options_, clock_, &out_};
-  Places places_{&table_, &own_, &status_, &promotion_, &scaling_, &access_check_, &roles_, &options_, clock_};
+  Places places_{&table_,        &own_,   &status_,  &data_, &promotion_, &scaling_,
+                 &access_check_, &roles_, &options_, clock_, &out_};
   Formation formation_{&table_,  &own_,   &slots_,   &dirty_, &epochs_, &promotion_, &scaling_,
                        &places_, &roles_, &options_, &stats_, &random_, clock_,      &out_};
 

@@ -96,6 +96,7 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const DataPlaneEvent& v) {
       e->data_.age_ms = v.data_age_ms;
       e->data_.age_at_ms = e->now();
+      e->data_.unserved_keys = v.unserved_keys;
       e->data_.positions = v.positions;
       if (e->data_.positions.size() > kMaxPositions) e->data_.positions.resize(kMaxPositions);
       if (v.healthy) {

@@ -50,18 +50,20 @@ bool Dissolved(const Node& primary) {
 
 }  // namespace
 
-Places::Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const Promotion* promotion,
-               const Scaling* scaling, AccessCheck* access, Membership* membership, const EngineOptions* options,
-               Clock clock)
+Places::Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const DataState* data,
+               const Promotion* promotion, const Scaling* scaling, AccessCheck* access, Membership* membership,
+               const EngineOptions* options, Clock clock, Outbox* out)
     : table_(table),
       own_(own),
       status_(status),
+      data_(data),
       promotion_(promotion),
       scaling_(scaling),
       access_(access),
       membership_(membership),
       options_(options),
-      clock_(clock) {}
+      clock_(clock),
+      out_(out) {}
 
 // Nodes with the same view make the same plan, so that each place is taken once. A node that has chosen by an old view
 // leaves a primary that has too many replicas, one at a time.
@@ -119,6 +121,15 @@ bool Places::IsSurplus(const std::vector<Node*>& owners, const std::vector<std::
   return false;
 }
 
+bool Places::KeepsKeys() {
+  if (data_->unserved_keys && !reported_keys_) {
+    out_->Note(EventKind::kRole,
+               "does not become a replica while it has keys of lost slots; see ops/runbooks/lost-keys.md");
+  }
+  reported_keys_ = data_->unserved_keys;
+  return data_->unserved_keys;
+}
+
 void Places::Tend(bool may_move) {
   uint32_t has = 0;
   // A newcomer goes on introducing itself first: an owner that does not know it could not count with it.
@@ -133,7 +144,7 @@ void Places::Tend(bool may_move) {
     idle_since_ms_ = 0;
   } else if (idle_since_ms_ == 0) {
     idle_since_ms_ = clock_.now();
-  } else if (access_->MayCopyFrom(*owner) && clock_.now() - idle_since_ms_ >= kIdleMs) {
+  } else if (access_->MayCopyFrom(*owner) && clock_.now() - idle_since_ms_ >= kIdleMs && !KeepsKeys()) {
     idle_since_ms_ = 0;
     membership_->Follow(owner, absl::StrCat("it has ", has, " of ", options_->form_replicas, " replicas"));
   }

@@ -11,6 +11,7 @@
 #include "bus/placement/scaling.h"
 #include "bus/state/clock.h"
 #include "bus/state/hosts.h"
+#include "bus/state/outbox.h"
 #include "bus/state/own_state.h"
 #include "bus/state/shared_state.h"
 #include "bus/state/table.h"
@@ -20,9 +21,9 @@ namespace skein::bus {
 class Places {
  public:
   // The pointers must outlive this object.
-  Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const Promotion* promotion,
-         const Scaling* scaling, AccessCheck* access, Membership* membership, const EngineOptions* options,
-         Clock clock);
+  Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const DataState* data,
+         const Promotion* promotion, const Scaling* scaling, AccessCheck* access, Membership* membership,
+         const EngineOptions* options, Clock clock, Outbox* out);
 
   // Periodically, while every slot has an owner. Follows a primary after the place has stayed free for a while.
   // `may_move`: no failover is in progress, and the shard can spare this node.
@@ -36,17 +37,22 @@ class Places {
   Node* PlaceToFill(uint32_t* has) const;
   // Whether this node is the next to leave a primary that has too many replicas.
   bool IsSurplus(const std::vector<Node*>& owners, const std::vector<std::vector<const Node*>>& replicas) const;
+  // Whether replication would discard keys that may exist nowhere else. Reports that once.
+  bool KeepsKeys();
 
   const NodeTable* table_;
   const OwnState* own_;
   const ClusterStatus* status_;
+  const DataState* data_;
   const Promotion* promotion_;
   const Scaling* scaling_;
   AccessCheck* access_;
   Membership* membership_;
   const EngineOptions* options_;
   const Clock clock_;
+  Outbox* out_;
   int64_t idle_since_ms_ = 0;
+  bool reported_keys_ = false;
 };
 
 }  // namespace skein::bus

@@ -104,6 +104,7 @@ struct DataPlane {
   CopyReport copies = {};
   DiskReport disk = {};
   ReplicaTraits traits = {};
+  bool unserved_keys = false;  // it is a primary that has keys but no slots
 };
 
 struct BusCallbacks {

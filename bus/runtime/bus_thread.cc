@@ -117,7 +117,7 @@ class BusThread : public Bus, private LinkHandler {
       DataPlane now;
       if (callbacks_.data_plane) callbacks_.data_plane(&now);
       Feed(DataPlaneEvent{std::move(positions), now.healthy, now.data_age_ms, true, now.loading, std::move(now.copies),
-                          now.disk, now.traits});
+                          now.disk, now.traits, now.unserved_keys});
     });
   }
 
@@ -285,7 +285,7 @@ class BusThread : public Bus, private LinkHandler {
       pace_.OnReport(now.copies, MonotonicMs());
       ScheduleReport();
       Feed(DataPlaneEvent{std::move(now.positions), now.healthy, now.data_age_ms, false, now.loading,
-                          std::move(now.copies), now.disk, now.traits});
+                          std::move(now.copies), now.disk, now.traits, now.unserved_keys});
     }
   }
 

@@ -59,6 +59,10 @@ void Service::Record(Migration migration) {
        [migration = std::move(migration)](Timeline& timeline, Now now) { timeline.OnMigration(migration, now); });
 }
 
+void Service::RecordLoss(std::string predicate) {
+  Post(kNode, [predicate = std::move(predicate)](Timeline& timeline, Now now) { timeline.OnLoss(predicate, now); });
+}
+
 std::shared_ptr<const Entries> Service::entries() const {
   const storage::MutexLock lock(&mutex_);
   return entries_;

@@ -28,6 +28,8 @@ class Service {
   void OnMessage(std::string from, std::string message);
   void Record(ClientChange change);
   void Record(Migration migration);
+  // See Timeline::OnLoss.
+  void RecordLoss(std::string predicate);
 
   // Newest first; never null.
   std::shared_ptr<const Entries> entries() const;

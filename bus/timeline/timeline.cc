@@ -103,6 +103,12 @@ void Timeline::OnMigration(const Migration& migration, Now now) {
   Record({MigrationEntry(*topology_, migration), now.mono_ms}, now);
 }
 
+void Timeline::OnLoss(const std::string& predicate, Now now) {
+  Entry entry = AboutMe(Section::kOutages, "state", predicate.c_str());
+  entry.set_warning(true);
+  Record({std::move(entry), now.mono_ms}, now);
+}
+
 void Timeline::OnLoaded(const proto::TimelineFile& file) {
   if (!file.cluster().empty() && file.cluster() != cluster_id()) return;
   for (const Entry& entry : file.entries()) entries_.Add(entry);

@@ -32,6 +32,8 @@ class Timeline {
   void OnMessage(const std::string& from, const std::string& bytes, Now now);
   void OnChange(const ClientChange& change, Now now);
   void OnMigration(const Migration& migration, Now now);
+  // A warning that keys of this node are no longer served. `predicate` follows the node's name in a sentence.
+  void OnLoss(const std::string& predicate, Now now);
   // Ignores the file of another cluster.
   void OnLoaded(const proto::TimelineFile& file);
   void OnShutdown(Now now);

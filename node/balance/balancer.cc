@@ -289,10 +289,11 @@ MigrationWait Balancer::Wait(const View& view, bool gives) const {
   return {MigrationNeed::kNodes, waits + ", so that its drain can end"};
 }
 
-std::string Balancer::Status(const bus::Topology& cluster, const BalanceSettings& settings) const {
+std::string Balancer::Status(const bus::Topology& cluster, const BalanceSettings& settings, bool unserved_keys) const {
   const TopologyNode& primary = OwnPrimary(cluster);
   const bool marked = IsMarkedForDrain(cluster);
-  const std::string waits = marked ? DrainWait(cluster, settings) : "";
+  std::string waits = marked ? DrainWait(cluster, settings) : "";
+  if (marked && waits.empty() && unserved_keys) waits = "its remaining keys to be removed; see CLUSTER DOCTOR";
   std::string text;
   const auto line = [&text](const char* name, const auto& value) { absl::StrAppend(&text, name, ":", value, "\r\n"); };
   line("state", !marked ? "none" : waits.empty() ? "drained" : "draining");

@@ -42,8 +42,8 @@ class Balancer {
   // Starts and cancels migrations. Returns the commands to submit to the bus.
   std::vector<bus::OperatorCommand> Tick(const View& view, SlotMigrations& migrations);
 
-  // The reply to CLUSTER DRAIN STATUS.
-  std::string Status(const bus::Topology& cluster, const BalanceSettings& settings) const;
+  // The reply to CLUSTER DRAIN STATUS. `unserved_keys`: this node is a primary that has keys but no slots.
+  std::string Status(const bus::Topology& cluster, const BalanceSettings& settings, bool unserved_keys) const;
   // Any thread.
   MigrationWait wait() const { return stalls_.wait(); }
 

@@ -57,7 +57,7 @@ class BalancerTest : public testing::Test, public SlotMigrations {
     return std::count_if(told_.begin(), told_.end(), [](const auto& c) { return std::holds_alternative<Command>(c); });
   }
   bool Says(const std::string& line) const {
-    return balancer_.Status(cluster_, settings_).find(line + "\r\n") != std::string::npos;
+    return balancer_.Status(cluster_, settings_, /*unserved_keys=*/false).find(line + "\r\n") != std::string::npos;
   }
   bool Waits(MigrationNeed need, bool stalled, const std::string& words) const {
     const MigrationWait wait = balancer_.wait();

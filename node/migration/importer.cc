@@ -103,6 +103,8 @@ absl::Status Importer::Expect() {
   const int64_t ms = worker_.patience().timeout_ms / 3;
   SKEIN_STEP(worker_.Retry(
       [this] {
+        // Once the slots are expected, their keys are deleted even if the job fails.
+        SKEIN_STEP(worker_.Vacate(job_.slots));
         return worker_.Tell({bus::TransferStep::kExpect, job_.name, job_.source_id, job_.slots});
       },
       ms));

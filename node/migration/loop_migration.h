@@ -2,6 +2,8 @@
 #ifndef SKEIN_NODE_MIGRATION_LOOP_MIGRATION_H_
 #define SKEIN_NODE_MIGRATION_LOOP_MIGRATION_H_
 
+#include <utility>
+
 #include "node/migration/migration_parts.h"
 #include "node/migration/migrator.h"
 #include "node/migration/slot_sweeper.h"
@@ -10,12 +12,13 @@ namespace skein::node {
 
 class LoopMigration {
  public:
-  LoopMigration(const MigrationParts& parts, const PerLoop<LoopMigration>* peers)
-      : parts_(parts), migrator_(&parts_, peers), sweeper_(&parts_) {}
+  LoopMigration(const MigrationParts& parts, const PerLoop<LoopMigration>* peers, SlotSweeper::Save save_lost_keys)
+      : parts_(parts), migrator_(&parts_, peers), sweeper_(&parts_, std::move(save_lost_keys)) {}
 
   const MigrationParts& parts() const { return parts_; }
   Migrator& migrator() { return migrator_; }
   const Migrator& migrator() const { return migrator_; }
+  SlotSweeper& sweeper() { return sweeper_; }
 
   // At the end of a batch.
   void Advance() {

@@ -16,6 +16,7 @@
 #include "node/migration/importer.h"
 #include "node/migration/job_checks.h"
 #include "node/migration/loop_migration.h"
+#include "node/migration/lost_keys.h"
 #include "node/migration/step.h"
 #include "node/replication/send/flow_sender.h"
 #include "node/util/random_id.h"
@@ -224,6 +225,12 @@ void MigrationControl::WriteSharedFunctions(std::function<void(const absl::Statu
     done(TakeSharedFunctions(worker));
   });
   if (!started.ok()) on_failure(started);
+}
+
+void MigrationControl::SaveLostKeys(const bus::SlotSet& slots, const std::function<void(const absl::Status&)>& done) {
+  const absl::Status started =
+      Start(NewTask(), [slots, done](MigrationWorker& worker) { done(WriteLostKeys(worker, slots)); });
+  if (!started.ok()) done(started);
 }
 
 void MigrationControl::PrepareImport(const std::string& peer_id, uint16_t slot,

@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "bus/state/slots.h"
 #include "node/migration/job_board.h"
 #include "node/migration/memory_guard.h"
 #include "node/migration/slot_migrations.h"
@@ -44,6 +45,8 @@ class MigrationControl final : public SlotMigrations {
 
   // Runs TakeSharedFunctions. `done` is called once, on any thread.
   void WriteSharedFunctions(std::function<void(const absl::Status&)> done);
+  // See SlotSweeper::Save.
+  void SaveLostKeys(const bus::SlotSet& slots, const std::function<void(const absl::Status&)>& done);
   // Call after the topology has been posted to the loops.
   void OnTopology(const bus::TopologyPtr& topology);
   // Waits for the threads, which need the loops and the bus until then. Not on a loop's thread.

@@ -7,12 +7,14 @@
 #include "bus/state/slots.h"
 #include "glog/logging.h"
 #include "node/replication/recovery/discard_policy.h"
+#include "storage/base/backoff.h"
+#include "storage/base/runbook.h"
 
 namespace skein::node {
 namespace {
 
 constexpr size_t kKeysPerSlice = 256;
-constexpr int64_t kNever = INT64_MAX;
+constexpr storage::Backoff<int64_t> kLostKeysRetryMs{1000, 300'000};
 
 }  // namespace
 
@@ -21,38 +23,59 @@ void SlotSweeper::Reset() {
   begun_.reset();
 }
 
+bool SlotSweeper::HasKeys(uint16_t slot) const {
+  const ShardHost& host = HostOf(slot);
+  return host.home == loop_->index() && host.shard()->KeyCountInSlot(slot) != 0;
+}
+
 void SlotSweeper::OnTopology(const bus::Topology* before) {
-  const bus::Topology& now = *home_->routing().topology();
-  if (before == nullptr || !now.me().primary) return Reset();
-  // An atomic migration looks after its own.
-  const auto stray = [this](uint16_t slot) {
-    return home_->routing().state(slot) == SlotState::kForeign &&
-           (home_->routing().hidden() == nullptr || !(*home_->routing().hidden())[slot]);
-  };
-  if (begun_.has_value() && !stray(*begun_)) {
+  if (before == nullptr || !home_->topology()->me().primary) return Reset();
+  if (begun_.has_value() && !IsStray(*begun_)) {
     const uint16_t slot = *begun_;
     begun_.reset();
     // The rest must not mix with the keys that are about to arrive.
     bool more = home_->routing().state(slot) == SlotState::kImporting && HostOf(slot).shard()->expiration().enabled();
     while (more) more = DeleteSome(slot);
   }
-  std::erase_if(lost_, [&](const auto& lost) { return !stray(lost.first); });
+  std::erase_if(lost_, [&](const auto& lost) { return !IsStray(lost.first); });
   for (const bus::SlotRange owned : before->me().slots) {
     for (uint16_t slot = owned.first; slot <= owned.last; ++slot) {
-      if (!stray(slot)) continue;
-      const ShardHost& host = HostOf(slot);
-      if (host.home == loop_->index() && host.shard()->KeyCountInSlot(slot) != 0) lost_[slot] = kNever;
+      if (IsStray(slot) && HasKeys(slot)) lost_[slot] = {};
     }
   }
-  const int64_t due_ms = loop_->now_mono_ms() + loop_->config().cluster_node_timeout;
+  Schedule(bus::SlotSet().set(), loop_->now_mono_ms() + loop_->config().cluster_node_timeout);
+}
+
+absl::Status SlotSweeper::Vacate(const bus::SlotSet& slots) {
+  if (!home_->gate().is_primary()) return absl::OkStatus();  // the bus refuses the import
+  bool keys_remain = false;
+  for (const bus::SlotRange range : bus::ToRanges(slots)) {
+    for (uint16_t slot = range.first; slot <= range.last; ++slot) {
+      // The bus refuses the import of a slot in another state.
+      const SlotState state = home_->routing().state(slot);
+      if (state != SlotState::kForeign && state != SlotState::kNobody) continue;
+      if (home_->routing().IsHidden(slot) || !HasKeys(slot)) continue;
+      keys_remain = true;
+      if (IsStray(slot)) lost_.try_emplace(slot);
+    }
+  }
+  if (!keys_remain) return absl::OkStatus();
+  Schedule(slots, loop_->now_mono_ms());
+  return absl::UnavailableError("the target has old keys in these slots, and has not yet moved them to a file" +
+                                storage::SeeRunbook("lost-keys"));
+}
+
+void SlotSweeper::Schedule(const bus::SlotSet& slots, int64_t due_ms) {
+  const bus::Topology& now = *home_->topology();
   bus::SlotSet migrating;
   for (const bus::SlotMove& move : now.migrating) migrating.set(move.slot);
-  for (auto& [slot, at_ms] : lost_) {
+  for (auto& [slot, lost] : lost_) {
+    if (!slots[slot]) continue;
     const bus::TopologyNode& owner = now.nodes[now.owner[slot]];
     const SlotFacts facts{.owner_in_same_shard = owner.shard_id() == now.me().shard_id(),
                           .owner_down = owner.pfail || owner.fail,
                           .migrating = migrating[slot]};
-    at_ms = JudgeSlotRelease(facts).allowed() ? std::min(at_ms, due_ms) : kNever;
+    lost.due_ms = JudgeSlotRelease(facts).allowed() ? std::min(lost.due_ms, due_ms) : LostSlot::kNever;
   }
   next_ms_ = 0;
 }
@@ -60,17 +83,46 @@ void SlotSweeper::OnTopology(const bus::Topology* before) {
 void SlotSweeper::BeginNext() {
   const int64_t now_ms = loop_->now_mono_ms();
   if (now_ms < next_ms_) return;
-  next_ms_ = kNever;
-  for (const auto& [slot, at_ms] : lost_) {
+  next_ms_ = LostSlot::kNever;
+  bus::SlotSet unsaved;
+  for (const auto& [slot, lost] : lost_) {
+    const bool saved = lost.stage == LostSlot::kSaved;
+    const int64_t at_ms = saved ? lost.due_ms : std::max(lost.due_ms, next_save_ms_);
     next_ms_ = std::min(next_ms_, at_ms);
     if (at_ms > now_ms) continue;
-    const ShardGuard guard(locks_, &HostOf(slot));
-    if (!guard) return;
-    begun_ = slot;
-    LOG(WARNING) << "deleting the " << HostOf(slot).shard()->KeyCountInSlot(slot) << " keys of slot " << slot
-                 << ", which now belongs to another primary";
+    if (saved) {
+      begun_ = slot;
+      return;
+    }
+    unsaved.set(slot);
+  }
+  if (unsaved.any()) BeginSave(unsaved);
+}
+
+void SlotSweeper::BeginSave(const bus::SlotSet& slots) {
+  for (auto& [slot, lost] : lost_) {
+    if (slots[slot]) lost.stage = LostSlot::kSaving;
+  }
+  next_save_ms_ = LostSlot::kNever;
+  save_(slots, [this](const absl::Status& status) {
+    loop_->Post([this, status] { OnSaved(status); }, MessageKind::kImmediate);
+  });
+}
+
+// A slot that was open to writes during the save has lost its entry, or has a new one that is not kSaving.
+void SlotSweeper::OnSaved(const absl::Status& status) {
+  for (auto& [slot, lost] : lost_) {
+    if (lost.stage == LostSlot::kSaving) lost.stage = status.ok() ? LostSlot::kSaved : LostSlot::kUnsaved;
+  }
+  next_ms_ = next_save_ms_ = 0;
+  if (status.ok() || lost_.empty()) {
+    failed_saves_ = 0;
     return;
   }
+  const int64_t delay_ms = kLostKeysRetryMs.Delay(failed_saves_++);
+  next_save_ms_ = loop_->now_mono_ms() + delay_ms;
+  LOG(WARNING) << "the keys of lost slots stay in memory, because they cannot be saved: " << status.message()
+               << "; trying again in " << delay_ms / 1000 << " s";
 }
 
 void SlotSweeper::Slice() {

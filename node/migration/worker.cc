@@ -160,6 +160,20 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
   return absl::OkStatus();
 }
 
+absl::Status MigrationWorker::Vacate(const std::vector<bus::SlotRange>& slots) {
+  const ShardStep vacate = [this, set = bus::ToSet(slots)](const MigrationParts&, ShardHost& host) {
+    return (*loops_)[host.home].sweeper().Vacate(set);
+  };
+  absl::Status status;
+  LoopSet asked = 0;
+  for (uint32_t shard = 0; shard < shards_; ++shard) {
+    const LoopSet home = LoopBit(node_->LoopOf(shard));
+    if ((asked & home) == 0) status.Update(OnShard(shard, vacate));
+    asked |= home;
+  }
+  return status;
+}
+
 absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
   const bus::SlotSet set = bus::ToSet(slots);
   for (uint32_t shard = 0; shard < shards_; ++shard) {

@@ -72,6 +72,8 @@ class MigrationWorker {
   // Waits until all records logged so far have reached `safety`. The error names a lagging replica.
   absl::Status AwaitLogs(Safety safety, Replicas replicas = Replicas::kReachable,
                          std::optional<int64_t> timeout_ms = {});
+  // Runs SlotSweeper::Vacate on every loop that has a storage shard.
+  absl::Status Vacate(const std::vector<bus::SlotRange>& slots);
   // Deletes the keys of these slots, skipping slots that are not hidden from clients.
   absl::Status Empty(const std::vector<bus::SlotRange>& slots);
 

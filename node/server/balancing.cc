@@ -7,6 +7,7 @@
 #include "fmt/format.h"
 #include "node/config/check.h"
 #include "node/migration/migration_control.h"
+#include "node/shards/shard_set.h"
 #include "proto/bus.pb.h"
 
 namespace skein::node {
@@ -34,7 +35,8 @@ void Balancing::Tick(bool has_data, bool linked) {
 }
 
 std::string Balancing::DrainStatus() const {
-  return balancer_.Status(*bus_->topology(), BalanceSettingsOf(*loops_->config()));
+  return balancer_.Status(*bus_->topology(), BalanceSettingsOf(*loops_->config()),
+                          !startup_->starting() && shards_->has_unserved_keys());
 }
 
 std::string Balancing::MigrationInfo() const {

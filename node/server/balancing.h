@@ -17,11 +17,13 @@ class NodeStatus;
 namespace skein::node {
 
 class MigrationControl;
+class ShardSet;
 
 class Balancing final : public BalanceStatus {
  public:
-  Balancing(const Loops* loops, const BusHandle* bus, const Startup* startup, MigrationControl* migrations)
-      : loops_(loops), bus_(bus), startup_(startup), migrations_(migrations) {}
+  Balancing(const Loops* loops, const ShardSet* shards, const BusHandle* bus, const Startup* startup,
+            MigrationControl* migrations)
+      : loops_(loops), shards_(shards), bus_(bus), startup_(startup), migrations_(migrations) {}
 
   // Loop 0. The arguments are those of Balancer::View.
   void Tick(bool has_data, bool linked);
@@ -34,6 +36,7 @@ class Balancing final : public BalanceStatus {
 
  private:
   const Loops* const loops_;
+  const ShardSet* const shards_;
   const BusHandle* const bus_;
   const Startup* const startup_;
   MigrationControl* const migrations_;

@@ -54,6 +54,7 @@ void DescribeDataPlane(const BusReceivers& node, bus::DataPlane* data_plane) {
   // Redis Sentinel replaces a primary that replies BUSY. Redis Cluster does not.
   if (Unsharded(*config) && node.shared->shards.AnyBusy() != nullptr) data_plane->healthy = false;
   if (node.startup->starting()) return;
+  data_plane->unserved_keys = node.shared->shards.has_unserved_keys();
   const bus::TopologyPtr cluster = node.bus->topology();
   const bool has_in_sync_replica = cluster != nullptr && cluster->quorum.good_replicas != 0;
   ReportDiskHealth(node.data->disk_status(), stall_ms, has_in_sync_replica, data_plane);

@@ -1,6 +1,7 @@
 #include "node/server/loop_impl.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "node/api/refusals.h"
@@ -49,7 +50,7 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
       dispatcher_({&loop_, &outbox_, &locks_, &home_, &memory_, &meter_, &executor_, &connections_, &publisher_,
                    &commits_, &waits_, &blocking_, &scripts_, &sentinel_, &forwarder_}),
       migration_({node, &loop_, &locks_, &home_, &memory_, &executor_, &commits_, &deferred_, &scripts_},
-                 &services.migrations->loops()),
+                 &services.migrations->loops(), std::bind_front(&MigrationControl::SaveLostKeys, services.migrations)),
       tick_(&loop_, [this] { Tick(); }) {
   shared->apis.Register(index, this);
   services.migrations->loops().Register(index, &migration_);

@@ -138,7 +138,7 @@ class NodeImpl final : public ReplicationHost {
   std::unique_ptr<PsyncLink> redis_link_;
   std::unique_ptr<MigrationControl> migrations_;
   std::unique_ptr<CatalogService> catalog_;
-  Balancing balancing_{&shared_.loops, &bus_, &startup_, migrations_.get()};
+  Balancing balancing_{&shared_.loops, &shared_.shards, &bus_, &startup_, migrations_.get()};
   Reloader reloader_{this, &loops_};
   std::optional<StatusReporter> status_;  // created by Open
   std::unique_ptr<HttpServer> http_;      // stops before the loops

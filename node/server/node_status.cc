@@ -21,6 +21,7 @@
 #include "node/server/compared_status.h"
 #include "node/server/console_access.h"
 #include "node/server/copy_status.h"
+#include "node/server/foreign_keys.h"
 #include "node/server/health.h"
 #include "node/util/allocator.h"
 #include "node/util/version.h"
@@ -39,6 +40,7 @@ constexpr size_t kClientBytes = 128;
 struct Part {
   LoopStats stats;
   LogSummaries logs;
+  ForeignKeys foreign;
   uint64_t keys = 0, data = 0, expired = 0, evicted = 0;
 };
 
@@ -80,6 +82,15 @@ void AddCopy(const std::vector<Part>& parts, proto::NodeStatus* status) {
   for (const Part& part : parts) logs.insert(part.logs.begin(), part.logs.end());
   if (logs.size() != status->storage_shards()) return;
   for (auto& entry : logs) *status->mutable_copy()->add_log() = std::move(entry.second);
+}
+
+void AddForeign(const std::vector<Part>& parts, proto::NodeStatus* status) {
+  ForeignKeys sum;
+  for (const Part& part : parts) sum.Add(part.foreign);
+  if (sum.keys == 0) return;
+  status->set_foreign_keys(sum.keys);
+  status->set_first_foreign_slot(sum.first_slot);
+  status->set_last_foreign_slot(sum.last_slot);
 }
 
 bool IsSecretRefusal(const ReplicationInfo::Flow& flow) {
@@ -143,12 +154,16 @@ void StatusReporter::Describe(bool details, Done done) const {
         i,
         [this, gather, limits, i] {
           gather->parts[i] = PartOf(loops_->at(i));
-          if (!node_->starting()) gather->parts[i].logs = SummarizeLogs(loops_->at(i).home(), node_->shard_count());
+          if (!node_->starting()) {
+            gather->parts[i].logs = SummarizeLogs(loops_->at(i).home(), node_->shard_count());
+            gather->parts[i].foreign = CountForeignKeys(loops_->at(i).home());
+          }
           // The last one has seen what all have written.
           if (gather->left.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
           proto::NodeStatus status = OwnStatus();
           for (const Part& part : gather->parts) Add(part, &status);
           AddCopy(gather->parts, &status);
+          AddForeign(gather->parts, &status);
           AddSlow(shared_->command_logs, limits, &status);
           gather->done(status.SerializeAsString());
         },

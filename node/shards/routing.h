@@ -59,6 +59,9 @@ class Routing {
   }
   // The slots of which an atomic migration keeps keys here that are not this group's. Null: none.
   const std::shared_ptr<const storage::SlotSet>& hidden() const { return hidden_; }
+  bool IsHidden(uint16_t slot) const { return hidden_ != nullptr && (*hidden_)[slot]; }
+  // Whether the slot belongs to another node, and no migration is responsible for its keys here.
+  bool IsStray(uint16_t slot) const { return state(slot) == SlotState::kForeign && !IsHidden(slot); }
   // The slots in state kGiven.
   const storage::SlotSet& given() const { return given_; }
   bool is_primary() const { return primary_; }

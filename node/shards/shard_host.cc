@@ -1,5 +1,6 @@
 #include "node/shards/shard_host.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -42,6 +43,18 @@ void ShardHost::PublishFigures() {
   ShardFigures figures = Figures();
   const storage::MutexLock lock(&figures_mutex_);
   figures_ = std::move(figures);
+}
+
+void ShardHost::PublishUnservedKeys(const Routing& routing) {
+  const auto has_keys = [&](uint32_t number) {
+    const storage::Database& db = keyspace_.db(number);
+    uint16_t slot = db.NextSlotWithKeys(0);
+    while (slot < storage::kSlots && routing.IsHidden(slot)) slot = db.NextSlotWithKeys(slot + 1);
+    return slot < storage::kSlots;
+  };
+  const bool slotless = routing.is_primary() && routing.topology()->me().slot_count == 0;
+  unserved_.store(slotless && !loading() && std::ranges::any_of(keyspace_.used_databases(), has_keys),
+                  std::memory_order_relaxed);
 }
 
 ShardFigures ShardHost::published_figures() const {

@@ -97,6 +97,8 @@ class ShardHost final : public storage::MutationObserver {
   // Makes what the holder has done visible to threads without the lock. Returns whether the log has grown.
   bool Publish();
   void PublishFigures();
+  // Updates has_unserved_keys. `routing` has a topology.
+  void PublishUnservedKeys(const Routing& routing);
   // Updates libraries_end. Do not call it between Shard::Begin and End.
   void PublishLibraries();
   // These replace Shard::Begin and End for active expiration and eviction. Under write-commit quorum, later replies
@@ -137,6 +139,8 @@ class ShardHost final : public storage::MutationObserver {
   bool has_ready_clients() const { return ready_.load(std::memory_order_relaxed); }
   // Whether MaintainTracking may have work.
   bool has_tracked_keys() const { return tracks_.load(std::memory_order_relaxed); }
+  // Whether it has keys, other than those of an atomic migration, on a primary without slots. As of the last topology.
+  bool has_unserved_keys() const { return unserved_.load(std::memory_order_relaxed); }
   // As of the last PublishFigures.
   ShardFigures published_figures() const;
   // Whether its home loop sends its log to anybody.
@@ -156,7 +160,7 @@ class ShardHost final : public storage::MutationObserver {
   const uint32_t shard_count_;
   const LibraryListener on_libraries_;
   std::atomic<storage::Log*> last_log_{nullptr};
-  std::atomic<bool> has_log_{false}, ready_{false}, followed_{false}, tracks_{false};
+  std::atomic<bool> has_log_{false}, ready_{false}, followed_{false}, tracks_{false}, unserved_{false};
   std::atomic<storage::Lsn> libraries_end_{0};
 
   ShardLock lock_;

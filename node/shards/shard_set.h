@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_SHARDS_SHARD_SET_H_
 #define SKEIN_NODE_SHARDS_SHARD_SET_H_
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -33,6 +34,7 @@ class ShardSet {
   std::span<ShardHost* const> hosts() const { return hosts_; }
   ShardHost& at(uint32_t shard) const { return *hosts_[shard]; }
   ShardHost& OfSlot(uint16_t slot) const { return at(slot % count()); }
+  bool has_unserved_keys() const { return std::ranges::any_of(hosts_, &ShardHost::has_unserved_keys); }
   uint32_t HomeOf(uint32_t shard) const { return shard % wanted_.size(); }
 
   // What replicas have acknowledged.

@@ -28,6 +28,7 @@ inline constexpr std::string_view kRunbooks[] = {
     "restore-point-in-time",  // an earlier state into a new folder
     "lost-node",              // a cluster node is gone
     "lost-shard",             // a primary and all its replicas are gone
+    "lost-keys",              // another shard has taken slots without their keys
     "lost-majority",          // too few voters are left
 };
 

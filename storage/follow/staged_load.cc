@@ -15,6 +15,7 @@
 #include "storage/keyspace/keyspace.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
+#include "storage/save/lost_keys_file.h"
 #include "storage/shard/misplaced_key.h"
 
 namespace skein::storage {
@@ -22,10 +23,6 @@ namespace {
 
 constexpr char kPrimaryRdb[] = "the primary's RDB file";
 constexpr char kStagedPrefix[] = "temp-sync-";
-
-SavePace FullSpeed() {
-  return {[] { return uint64_t{0}; }, [](SavePace::Clock::time_point) { return true; }};
-}
 
 // A source as a file that is read once, from front to back.
 class SourceFile final : public File {
@@ -194,7 +191,7 @@ absl::Status StagedLoad::Read(const Source& source) {
 
   std::random_device random;
   path_ = JoinPath(options_.data.dir, kStagedPrefix + std::to_string(uint64_t{random()} << 32 | random()));
-  SavePace pace = FullSpeed();
+  SavePace pace = SavePace::Unlimited();
   SaveFile copy(fs_, path_, /*incremental_sync=*/true, &pace);
   absl::Status status = Create(&copy);
   if (status.ok()) status = Decode(source, &copy);
@@ -229,7 +226,7 @@ absl::Status StagedLoad::SaveAs(const std::string& path) {
   }
   // The file has no name, or cannot be linked there. NFS may report that although it has made the link.
   if (absl::Status gone = fs_->RemoveFile(path); !gone.ok() && !absl::IsNotFound(gone)) return gone;
-  SavePace pace = FullSpeed();
+  SavePace pace = SavePace::Unlimited();
   SaveFile copy(fs_, path, /*incremental_sync=*/true, &pace);
   absl::Status status = CopyTo(&copy);
   if (!status.ok()) copy.Remove();
@@ -265,9 +262,9 @@ absl::Status StagedLoad::LoadInto(RecordSink* sink) {
 
 void RemoveStagedFiles(const DataSetOptions& options) {
   FileSystem* const fs = FileSystemOf(options);
-  // Another node in the same directory loses nothing by this: it keeps its files open.
+  // Another node in the same directory loses nothing by this: it keeps a staged file open, and saves lost keys again.
   for (const std::string& name : fs->List(options.dir).value_or(std::vector<std::string>())) {
-    if (!name.starts_with(kStagedPrefix)) continue;
+    if (!name.starts_with(kStagedPrefix) && !name.starts_with(LostKeysFile::kTempPrefix)) continue;
     const absl::Status removed = fs->RemoveFile(JoinPath(options.dir, name));
     LOG_IF(WARNING, !removed.ok()) << "cannot remove a temporary file: " << removed.message();
   }

@@ -210,6 +210,12 @@ uint32_t Database::NextOccupied(uint32_t local) const {
   return locals_;
 }
 
+uint16_t Database::NextSlotWithKeys(uint16_t slot) const {
+  const uint32_t local = LocalOf(slot);
+  const uint32_t next = NextOccupied(SlotOf(local) < slot ? local + 1 : local);
+  return next == locals_ ? static_cast<uint16_t>(kSlots) : SlotOf(next);
+}
+
 uint64_t Database::Scan(uint64_t cursor, size_t count, uint16_t only_slot,
                         const std::function<void(const Entry&)>& fn) const {
   uint64_t inner = cursor >> kSlotBits;

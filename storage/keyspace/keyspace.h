@@ -107,6 +107,8 @@ class Database {
   // ---- All keys ----------------------------------------------------------------------------------------------------
   uint64_t size() const { return keys_; }
   uint64_t size_in_slot(uint16_t slot) const { return SlotTable(slot).size(); }
+  // The first slot from `slot` on that has keys, or kSlots. `slot` may belong to another shard, or be kSlots.
+  uint16_t NextSlotWithKeys(uint16_t slot) const;
   // Of its entries with their values, without the table.
   uint64_t bytes_in_slot(uint16_t slot) const;
   uint64_t expiring() const { return expires_.size(); }

@@ -24,6 +24,9 @@ class SavePace {
   // for any more because the save is to end.
   SavePace(std::function<uint64_t()> rate, std::function<bool(Clock::time_point)> wait_until)
       : rate_(std::move(rate)), wait_until_(std::move(wait_until)) {}
+  static SavePace Unlimited() {
+    return {[] { return uint64_t{0}; }, [](Clock::time_point) { return true; }};
+  }
   // How much to write at once.
   size_t Piece() const;
   // Waits until `bytes` more may be written. Cancelled if the save is to end.

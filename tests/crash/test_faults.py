@@ -14,6 +14,7 @@ import pytest
 import resp
 from cells import Node
 from disks import Disk
+from support import clusters, harness, lost_slots
 from support.waits import await_thread, poll_until
 
 SHARDS = 2
@@ -421,3 +422,15 @@ def test_L12_a_rewrite_without_room_leaves_the_old_files(make_node, tmpfs, polic
     node.kill()
     node.ready()
     ledger.check(node)
+
+
+def test_saving_lost_keys_does_not_fill_the_disk(tmpfs, tmp_path):
+    with harness.Node(tmp_path / "loser", dir=tmpfs, appendonly="no") as loser, harness.Node(tmp_path / "winner") as winner:
+        clusters.form([loser, winner])
+        loser.call("SET", "b", os.urandom(4 << 20))
+        lost_slots.seize(winner, loser, *harness.spread(2)[0])
+        poll_until(lambda: "too little free space" in loser.log_text(), 30)
+        assert loser.call("DBSIZE") == 1
+        subprocess.run(["mount", "-o", "remount,size=80m", str(tmpfs)], check=True)
+        poll_until(lambda: loser.call("DBSIZE") == 0, 30)
+        assert [file.stat().st_size >> 20 for file in tmpfs.glob("*lost-keys-*")] == [4]

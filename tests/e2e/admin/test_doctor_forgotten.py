@@ -5,7 +5,8 @@ from collections.abc import Callable
 import pytest
 
 from conftest import skein_only
-from support import clusters, doctor, harness
+from support import clusters, doctor, harness, lost_slots
+from support.admin_tool import admin, at
 from support.replica_groups import view
 from support.waits import poll_until
 
@@ -17,7 +18,7 @@ TAG = "a"  # in the slots of the last of three primaries
 
 
 def forget_last_primary(make_cluster: MakeCluster) -> tuple[list[harness.Node], harness.Node]:
-    """Returns the remaining primaries, and the forgotten one. That has the highest epoch, so its claim would win."""
+    """Returns the remaining primaries, and the forgotten one. That has the highest epoch."""
     *remaining, forgotten = make_cluster(3)
     doctor.write_keys(forgotten, tag=TAG)
     remaining[0].call("CLUSTER", "FORGET", forgotten.node_id())
@@ -52,15 +53,11 @@ def test_a_primary_whose_slots_have_no_owner_returns_with_its_keys(make_cluster:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("higher_epoch", ["forgotten", "owner"])
 @pytest.mark.parametrize("sent_to", ["forgotten", "owner"])
-def test_two_owners_of_a_slot_do_not_meet(make_cluster: MakeCluster, make_node: MakeNode, higher_epoch: str,
-                                          sent_to: str) -> None:
+def test_two_owners_of_a_slot_do_not_meet(make_cluster: MakeCluster, make_node: MakeNode, sent_to: str) -> None:
     (owner, other), forgotten = forget_last_primary(make_cluster)
     poll_until(lambda: forgotten.node_id() not in view(other), doctor.PATIENCE)
     owner.call("CLUSTER", "ADDSLOTSRANGE", *harness.spread(3)[2])
-    if higher_epoch == "owner":
-        owner.call("CLUSTER", "BUMPEPOCH")
     doctor.write_keys(owner, count=7, tag=TAG)
     sender, receiver = (owner, forgotten) if sent_to == "owner" else (forgotten, owner)
     sender.call("CLUSTER", "MEET", "127.0.0.1", receiver.port)
@@ -97,3 +94,32 @@ def test_a_node_that_missed_the_forget_does_not_revive_a_lost_shard(make_cluster
     absent.start()
     poll_until(lambda: lost_id in view(owner), doctor.PATIENCE)
     doctor.expect_keys(owner, tag=TAG)
+
+
+@pytest.mark.parametrize("heir_is", ["a member", "a member with a replica", "new"])
+def test_a_running_primary_that_is_brought_back_loses_no_key_of_either_side(make_node: MakeNode, heir_is: str) -> None:
+    *remaining, forgotten, absent = clusters.form((make_node(appendonly="yes") for _ in range(4)), "PPPS")
+    doctor.write_keys(forgotten, prefix="old", tag=TAG)
+    absent.terminate()
+    for node in remaining:
+        node.call("CLUSTER", "FORGET", forgotten.node_id())
+    heir = remaining[0]
+    if heir_is != "a member":
+        added = make_node(appendonly="yes").start()
+        clusters.introduce(heir, [added])
+        remaining.append(added)
+        poll_until(lambda: view(added).keys() == view(remaining[0]).keys(), doctor.PATIENCE)
+        if heir_is == "new":
+            heir = added
+        else:
+            clusters.replicate(added, heir)
+    heir.call("CLUSTER", "ADDSLOTSRANGE", *harness.spread(3)[2])
+    doctor.write_keys(heir, count=7, prefix="new", tag=TAG)
+    # A restart ends the minute in which a forgotten node is ignored.
+    for node in reversed(remaining):
+        node.terminate()
+    clusters.await_whole([node.start() for node in [*remaining, absent]] + [forgotten])
+    doctor.expect_keys(heir, count=7, tag=TAG)
+    poll_until(lambda: forgotten.call("DBSIZE") == 0, doctor.PATIENCE)
+    admin("restore", *lost_slots.files(forgotten), at(heir), "--merge")
+    doctor.expect_keys(heir, count=doctor.KEYS + 7, tag=TAG)

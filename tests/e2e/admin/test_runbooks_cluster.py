@@ -7,7 +7,7 @@ import pytest
 import redis
 
 from conftest import skein_only
-from support import clusters, doctor, harness, runbooks
+from support import clusters, doctor, harness, lost_slots, migrations, runbooks
 from support.doctor import apply, await_findings, findings
 from support.outages import KEYS, PATIENCE, Factory, await_writable, fill, fill_in
 from support.replica_groups import make_groups as make_groups_fixture, view
@@ -169,3 +169,41 @@ def test_a_renewed_certificate_counts_once_it_is_loaded(make_node: Factory, tmp_
     # The authority is valid for two days, so it expires next.
     poll_until(lambda: b"tls-ca" in await_findings(node, "certificate-expiry")[0][b"text"], PATIENCE)
     doctor.expect_keys(node)
+
+
+@pytest.mark.parametrize("holder", ["saves by itself", "has slots", "has no slots", "is a replica"])
+def test_lost_keys(make_node: Factory, make_sandbox: Factory, holder: str) -> None:
+    roles = "PPP0" if holder == "is a replica" else "PPP"
+    nodes = clusters.form((make_node(appendonly="yes", client_loops=2, storage_shards=3) for _ in roles), roles)
+    loser, winner = nodes[:2]
+    keeper = nodes[3] if holder == "is a replica" else loser
+    slot, sandbox = harness.key_slot(b"b"), make_sandbox()
+    page = fill_in(runbooks.Page("lost-keys"), MEMBER_HOST="127.0.0.1", MEMBER_PORT=winner.port, FIRST_SLOT=slot,
+                   LAST_SLOT=slot, NEW_OWNER_PORT=winner.port, FORMER_OWNER_PORT=keeper.port,
+                   FORMER_OWNER_ID=keeper.node_id())
+    page.substitute("/var/lib/skein", str(keeper.folder))
+    page.substitute("skein-admin", harness.admin_binary())
+    doctor.write_keys(loser, replicas=roles.count("0"))
+    if holder != "saves by itself":
+        loser.call("CLUSTER", "SETSLOT", slot, "MIGRATING", winner.node_id())  # postpones the deletion
+    lost_slots.seize(winner, loser, *((slot, slot) if holder == "has slots" else harness.spread(3)[0]))
+    if holder == "saves by itself":
+        poll_until(lambda: loser.call("DBSIZE") == 0, PATIENCE)
+        page.expect(sandbox, loser.log_text())
+    else:
+        loser.kill()
+        if keeper is loser:
+            loser.start().call("CLUSTER", "SETSLOT", slot, "STABLE")
+            clusters.await_whole(nodes)
+        (finding,) = await_findings(winner, "unserved-data", saying=":%d has %d keys" % (keeper.port, doctor.KEYS))
+        assert page.quotes(finding[b"text"].decode()) and finding[b"text"].endswith(b"%d and %d" % (slot, slot))
+        page.skip_to(len(page.blocks) - 2)
+        after = page.skip(1 if holder == "has slots" else 0)
+        page.run(sandbox)
+        page.skip_to(after)
+        page.finish()
+        page.skip_to(0)
+    if holder == "has slots":
+        assert migrations.ended(winner)["state"] == "success"
+    page.run(sandbox)
+    doctor.expect_keys(loser if holder == "has slots" else winner)
