@@ -133,10 +133,12 @@ def test_a_migration_writes_no_file(make_cluster: Factory) -> None:
 
 
 def test_a_primary_is_not_drained_while_it_has_the_only_copy(make_cluster: Factory) -> None:
-    loser, winner, _, _ = make_cluster(4, cluster_node_timeout=600000)
-    migrations.fill(loser, SLOTS, 10)
+    loser, winner, _, _ = make_cluster(4)
+    migrations.fill(loser, [0], 10)
+    loser.call("CLUSTER", "SETSLOT", 0, "MIGRATING", winner.node_id())  # postpones the deletion
     lost_slots.seize(winner, loser, *harness.spread(4)[0])
-    assert "remaining keys" in admin("drain", at(loser), "--yes", "--timeout", 1, code=1)
+    loser.call("CLUSTER", "DRAIN")
+    await_that(lambda: b"remaining keys" in loser.call("CLUSTER", "DRAIN", "STATUS"))
     loser.call("FLUSHALL")
     assert "can be removed" in admin("drain", at(loser), "--yes")
 
