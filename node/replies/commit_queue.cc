@@ -119,10 +119,10 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
     Barrier& last = s.barriers.back();
     // (Not where several shards' barriers stand over the same bytes.)
     const bool alone = s.barriers.size() < 2 || s.barriers[s.barriers.size() - 2].begin != last.begin;
-    // A barrier that is being timed must not grow for ever.
-    const bool timed = point.fenced && s.gate == Gate::kQueue && s.barriers.size() == 1;
+    // The barrier that the session waits for must not move, or a client that keeps writing would get no reply.
+    const bool awaited = s.gate == Gate::kQueue && s.barriers.size() == 1;
     if (last.shard == shard && last.end == from && last.write == write && last.fenced == point.fenced && alone &&
-        !timed && !last.refusal) {
+        !awaited && !last.refusal) {
       // The same batch, the same write or sync.
       last.end = to;
       last.lsn = std::max(last.lsn, point.need);
