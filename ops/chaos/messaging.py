@@ -20,6 +20,12 @@ CHANNEL_SECONDS = 0.5  # then publishers turn to a new channel, and subscribers 
 SCRIPT = "return redis.call('PUBLISH', ARGV[1], ARGV[2])"
 
 
+def is_current_primary(client: resp.Client) -> bool:
+    """In an unsharded cluster. ROLE still says master until a replaced primary has saved its new role."""
+    return any(b"myself" in line and line.endswith(b" 0-16383")
+               for line in client.call("CLUSTER", "NODES").splitlines())
+
+
 class Messaging:
     """Subscribers keep reading after stop(), until close(), because messages may still be on their way."""
 
@@ -73,7 +79,7 @@ class Messaging:
 
     def _publish(self, node: Node, client: resp.Client, run_id: str) -> None:
         def passes_on() -> bool:
-            return not self._fleet.unsharded or client.call("ROLE")[0] == b"master"
+            return not self._fleet.unsharded or is_current_primary(client)
 
         if not passes_on():
             return

@@ -4,8 +4,11 @@ import pathlib
 
 import pytest
 
+import messaging
 from driver import chaos
 from judge import delivery
+from support import quorum, unsharded
+from support.waits import await_that
 
 
 def kinds(numbers: list[int], confirmed: float = 1.5, survived: bool = True, refused: int = -1) -> list[str]:
@@ -32,3 +35,21 @@ def test_each_violation_is_found(numbers: list[int], survived: bool, kind: str) 
 @pytest.mark.parametrize("shape", [[], ["--unsharded"]], ids=["sharded", "unsharded"])
 def test_no_message_is_lost_in_the_short_faults(tmp_path: pathlib.Path, shape: list[str]) -> None:
     assert chaos(tmp_path, "--short", "--pubsub", "--rate=200", *shape).endswith(" passed, 0 failed\n")
+
+
+def test_a_replaced_primary_promises_no_delivery_while_it_saves_its_role(make_node: quorum.MakeNode) -> None:
+    primary, replica, _ = unsharded.form(make_node, write_commit="memory")
+
+    def promises() -> bool:
+        with primary.client() as client:
+            return messaging.is_current_primary(client)
+
+    def block_state_file() -> bool:
+        (primary.folder / "nodes.conf.new").mkdir()
+        return True
+
+    assert promises()
+    await_that(block_state_file)
+    replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    await_that(lambda: not promises())
+    assert await_that(lambda: primary.call("ROLE"))[0] == b"master"
