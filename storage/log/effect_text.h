@@ -71,7 +71,7 @@ inline char* PutEffectName(char* at, const LoggedEffect& effect) {
   return PutBytes(at, effect.event);
 }
 
-inline char* PutEffect(char* at, const LoggedEffect& effect) {
+[[gnu::flatten]] inline char* PutEffect(char* at, const LoggedEffect& effect) {
   at = PutNumber(at, '*', effect.words());
   at = PutEffectName(at, effect);
   *at++ = '\r';

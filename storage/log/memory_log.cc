@@ -21,24 +21,30 @@ MemoryLog::MemoryLog(Lsn end, std::vector<Reign> history) : data_end_(end) { Set
 
 void MemoryLog::AppendEffect(uint32_t db, uint16_t slot, const LoggedEffect& effect) {
   DCHECK(!follows());
+  const size_t bound = EffectBound(effect);
   if (record_ == nullptr) {
-    MakeRoom(kRecordHeaderSize + EffectBound(effect));
+    MakeRoom(kRecordHeaderSize + bound);
     record_size_ = kRecordHeaderSize;
     OpenHeader(record_, db, slot);
   }
   if (NoteEffect(db, slot, effect)) [[unlikely]]
-    Encode({"SELECT", std::to_string(db)});
-  Encode(effect);
+    EncodeSelect(db);
+  Encode(effect, bound);
 }
 
-void MemoryLog::Encode(const LoggedEffect& effect) {
-  MakeRoom(EffectBound(effect));
+void MemoryLog::EncodeSelect(uint32_t db) {
+  const std::string number = std::to_string(db);
+  const std::initializer_list<std::string_view> words = {"SELECT", number};
+  Encode(words, EffectBound(words));
+}
+
+inline void MemoryLog::Encode(const LoggedEffect& effect, size_t bound) {
+  if (record_size_ + bound > room_) MakeRoom(bound);
   record_size_ = static_cast<size_t>(PutEffect(record_ + record_size_, effect) - record_);
 }
 
 void MemoryLog::MakeRoom(size_t more) {
   const size_t size = record_size_ + more;
-  if (size <= room_) return;
   if (backlog_ != nullptr && (record_ == nullptr || in_backlog_)) {
     if (char* const at = backlog_->Reserve(size)) {
       record_ = at;

@@ -50,8 +50,10 @@ class MemoryLog final : public RecordLog {
   void Store(RecordKind kind, std::string_view record, bool disposable) override;
   bool has_open_record() const override { return record_ != nullptr; }
   void MoveToBacklog(std::string_view record);
-  void Encode(const LoggedEffect& effect);
-  // Makes the open record's room so many bytes more than it holds; opens it, if there is none.
+  // `bound` is EffectBound(effect).
+  void Encode(const LoggedEffect& effect, size_t bound);
+  void EncodeSelect(uint32_t db);
+  // Enlarges the open record's buffer, so that `more` further bytes fit. Opens a record if there is none.
   void MakeRoom(size_t more);
 
   // The open record, in place at the backlog's end or, if there is no room in one piece, in scratch_.

@@ -32,27 +32,27 @@ class BodyReader {
     for (uint64_t i = 0; i < count; ++i) {
       uint64_t size;
       if (!Number('$', &size)) return false;
-      const size_t left = body_.size() - at_;
-      if (size > left || left - size < 2) return false;
-      words->push_back(body_.substr(at_, size));
-      at_ += size;
-      if (body_[at_] != '\r' || body_[at_ + 1] != '\n') return false;
-      at_ += 2;
+      if (!HasLineEnd(at_ + size)) return false;
+      words->push_back({body_.data() + at_, size});
+      at_ += size + 2;
     }
     return true;
   }
 
  private:
+  bool HasLineEnd(size_t at) const { return at + 2 <= body_.size() && body_[at] == '\r' && body_[at + 1] == '\n'; }
+
   bool Number(char prefix, uint64_t* number) {
     constexpr size_t kMaxDigits = 11;
     static_assert(kMaxString < 99'999'999'999);
     if (at_ == body_.size() || body_[at_] != prefix) return false;
-    const size_t end = body_.find('\r', at_);
-    if (end == std::string_view::npos || end + 1 == body_.size() || body_[end + 1] != '\n') return false;
-    const std::string_view digits = body_.substr(at_ + 1, end - at_ - 1);
-    int64_t value;
-    if (digits.size() > kMaxDigits || !ParseCanonicalInteger(digits, &value) || value < 0) return false;
-    *number = static_cast<uint64_t>(value);
+    const size_t first = at_ + 1;
+    const size_t limit = std::min(body_.size(), first + kMaxDigits);
+    size_t end = first;
+    uint64_t value = 0;
+    for (; end < limit && body_[end] >= '0' && body_[end] <= '9'; ++end) value = value * 10 + (body_[end] - '0');
+    if (end == first || (body_[first] == '0' && end - first > 1) || !HasLineEnd(end)) return false;
+    *number = value;
     at_ = end + 2;
     return true;
   }
