@@ -169,6 +169,8 @@ void MemoryLimit::GrantRoom(ShardHost& host) {
   state.room_from = state.entry_bytes - std::min(state.entry_bytes, unseen);
   state.room_until = state.entry_bytes + unseen;
   state.room_until_lsn = host.end() + unseen;
+  // Replacing a value with one of the same size leaves entry_bytes unchanged, but a snapshot may retain the old value.
+  state.room_until_allocated = host.shard()->keyspace().allocated_bytes() + unseen;
 }
 
 void MemoryLimit::Tend(ShardHost& host) {

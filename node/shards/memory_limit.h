@@ -48,7 +48,8 @@ class MemoryLimit {
     const ShardHost::State& state = host.state();
     const uint64_t bytes = host.shard()->entry_bytes();
     return !shards_.short_of_memory() && bytes >= state.room_from && bytes <= state.room_until &&
-           host.end() <= state.room_until_lsn;
+           host.end() <= state.room_until_lsn &&
+           host.shard()->keyspace().allocated_bytes() <= state.room_until_allocated;
   }
 
   // Whether transient memory is beyond its bounds.

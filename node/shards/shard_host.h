@@ -55,7 +55,7 @@ class ShardHost final : public storage::MutationObserver {
     TrackedKeys tracked;
     // See MemoryLimit.
     storage::Lsn room_until_lsn = 0;
-    uint64_t room_from = 0, room_until = 0, evicted = 0, entry_bytes = 0, unpaid = 0;
+    uint64_t room_from = 0, room_until = 0, room_until_allocated = 0, evicted = 0, entry_bytes = 0, unpaid = 0;
     std::optional<uint64_t> allocated_before_write;  // if the SmallWriteBudget pays for it
   };
 

@@ -108,6 +108,26 @@ def test_refilling_during_a_slow_save(make_node: Make, faulty_calls: pathlib.Pat
     await_rest(node, len(keys))
 
 
+@pytest.mark.core
+def test_overwriting_with_values_of_the_same_size_during_a_save(make_node: Make, faulty_calls: pathlib.Path) -> None:
+    """Neither the data nor a log grows, the node is not near its limit, and the periodic check comes too late."""
+    node, disk = start(make_node, faulty_calls, "temp-", snapshot_buffer_limit="512kb", hz=1)
+    keys = names("page", 26)
+    write(node, keys, 1_000_000)
+    disk.set("pwritev delay 600000")
+    node.call("BGSAVE")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(write, node, keys, 1_000_000)
+        try:
+            await_that(lambda: writer.done() or node.info("stats")["mem_transient_write_holds"] != "0")
+            assert not writer.done(), account(node)["mem_snapshot_retained"]
+            await_bound(node, "mem_snapshot_retained")
+        finally:
+            disk.set()
+        writer.result()
+    await_rest(node, len(keys))
+
+
 def test_a_save_alone_does_not_fill_its_buffer_until_writes_wait(make_node: Make, faulty_calls: pathlib.Path) -> None:
     node, disk = start(make_node, faulty_calls, "temp-", snapshot_buffer_limit="1mb")
     write(node, names("page", 100), 200_000)
