@@ -36,8 +36,9 @@ absl::Status WaitInSlices(Patience patience, const std::function<bool(int ms)>& 
 }
 
 absl::Status AwaitReady(int fd, bool writing, Patience patience) {
-  pollfd watched{fd, static_cast<int16_t>(writing ? POLLOUT : POLLIN), 0};
-  return WaitInSlices(patience, [&](int ms) { return poll(&watched, 1, ms) > 0; });
+  pollfd watched{fd, static_cast<int16_t>(writing ? POLLOUT | POLLRDHUP : POLLIN), 0};
+  const absl::Status status = WaitInSlices(patience, [&](int ms) { return poll(&watched, 1, ms) > 0; });
+  return watched.revents == POLLRDHUP ? absl::UnavailableError(FlowChannel::ErrorText(0)) : status;
 }
 
 absl::StatusOr<std::vector<std::string>> AddressesOf(const std::string& host, Patience patience) {

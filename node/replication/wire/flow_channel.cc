@@ -98,8 +98,10 @@ absl::Status FlowChannel::WriteWhile(std::string_view* bytes, int64_t timeout_ms
     }
     if (!keep_waiting()) break;
     const bool writing = tls_ == nullptr || tls_->wants_write();
-    pollfd p{fd_, static_cast<short>(writing ? POLLOUT : POLLIN), 0};
+    // A peer that closes without a reset, as a proxy may, leaves the socket full and causes no write error.
+    pollfd p{fd_, static_cast<short>(writing ? POLLOUT | POLLRDHUP : POLLIN), 0};
     if (poll(&p, 1, kSliceMs) == 0) stalled_ms_ += kSliceMs;
+    if (p.revents == POLLRDHUP) return absl::UnavailableError(ErrorText(0));
   }
   return absl::OkStatus();
 }
