@@ -1,5 +1,6 @@
 #include "node/migration/lost_keys.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -20,6 +21,8 @@
 
 namespace skein::node {
 namespace {
+
+std::string LostKeysDir(const Config& config) { return DirMoved(config) ? config.home : config.dir; }
 
 struct SlotScan {
   uint16_t slot;
@@ -83,7 +86,7 @@ absl::Status WriteLostKeys(MigrationWorker& worker, const bus::SlotSet& slots) {
     }));
   }
   const ConfigPtr config = worker.node().config();
-  storage::LostKeysFile file(storage::RealFileSystem(), DirMoved(*config) ? config->home : config->dir,
+  storage::LostKeysFile file(storage::RealFileSystem(), LostKeysDir(*config),
                              fmt::format("{}-{:.8}", storage::WallClock() / 1000, RandomId()));
   SKEIN_STEP(file.Open(timed_fields));
   for (uint16_t slot = 0; slot < bus::kSlots; ++slot) {
@@ -97,6 +100,13 @@ absl::Status WriteLostKeys(MigrationWorker& worker, const bus::SlotSet& slots) {
   LOG(WARNING) << event;
   if (bus::timeline::Service* const timeline = worker.node().bus()->timeline()) timeline->RecordLoss(event);
   return absl::OkStatus();
+}
+
+absl::StatusOr<size_t> CountLostKeysFiles(const Config& config) {
+  const absl::StatusOr<std::vector<std::string>> names = storage::RealFileSystem()->List(LostKeysDir(config));
+  if (!names.ok()) return names.status();
+  return static_cast<size_t>(std::ranges::count_if(
+      *names, [](const std::string& name) { return name.starts_with("lost-keys-") && name.ends_with(".rdb"); }));
 }
 
 }  // namespace skein::node

@@ -6,6 +6,7 @@
 
 #include "fmt/format.h"
 #include "node/config/check.h"
+#include "node/migration/lost_keys.h"
 #include "node/migration/migration_control.h"
 #include "node/shards/shard_set.h"
 #include "proto/bus.pb.h"
@@ -35,8 +36,12 @@ void Balancing::Tick(bool has_data, bool linked) {
 }
 
 std::string Balancing::DrainStatus() const {
-  return balancer_.Status(*bus_->topology(), BalanceSettingsOf(*loops_->config()),
-                          !startup_->starting() && shards_->has_unserved_keys());
+  std::string status = balancer_.Status(*bus_->topology(), BalanceSettingsOf(*loops_->config()),
+                                        !startup_->starting() && shards_->has_unserved_keys());
+  // The loop of a node that is still needed must not wait for the disk.
+  if (!status.starts_with("state:drained")) return status;
+  const absl::StatusOr<size_t> files = CountLostKeysFiles(*loops_->config());
+  return fmt::format("{}lost_keys_files:{}\r\n", status, files.ok() ? std::to_string(*files) : "unknown");
 }
 
 std::string Balancing::MigrationInfo() const {

@@ -10,6 +10,7 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
 #include "ops/admin/drain_forecast.h"
+#include "ops/admin/lost_keys.h"
 
 namespace skein::admin {
 namespace {
@@ -45,10 +46,19 @@ class DrainWatcher {
       }
       RETURN_IF_ERROR(Sleep(kDrainPollInterval));
     }
+    CheckLostKeys(output);
     return absl::OkStatus();
   }
 
  private:
+  void CheckLostKeys(Output& output) {
+    for (const Node& node : cluster_.map().nodes) {
+      if (!shard_.contains(node.id) || node.failed) continue;
+      const absl::StatusOr<Reply> status = cluster_.Call(node.address, {"CLUSTER", "DRAIN", "STATUS"});
+      if (status.ok()) WarnOfLostKeys(node.address.Text(), status->text, output);
+    }
+  }
+
   void Poll() {
     const absl::StatusOr<Reply> status = cluster_.Call(address_, {"CLUSTER", "DRAIN", "STATUS"});
     if (status.ok()) {

@@ -10,6 +10,7 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/kubernetes/actions.h"
 #include "ops/admin/kubernetes/resize_plan.h"
+#include "ops/admin/lost_keys.h"
 
 namespace skein::admin {
 namespace {
@@ -141,6 +142,10 @@ class Resize {
       if (std::ranges::count(removed, pod) != 0) continue;
       const absl::StatusOr<Reply> status = release_->Ask(pod, {"CLUSTER", "DRAIN", "STATUS"});
       if (status.ok() && InfoField(status->text, "state").starts_with("drain")) removed.push_back(pod);
+    }
+    for (const std::string& pod : removed) {
+      const absl::StatusOr<Reply> status = release_->Ask(pod, {"CLUSTER", "DRAIN", "STATUS"});
+      if (status.ok()) WarnOfLostKeys(pod, status->text, *output_);
     }
     // Without seeds they do not join again. After the reset, their volumes are those of new nodes.
     for (const std::string& pod : removed) RETURN_IF_ERROR(Insist(pod, {"CONFIG", "SET", "cluster-seeds", ""}));

@@ -143,6 +143,18 @@ def test_a_primary_is_not_drained_while_it_has_the_only_copy(make_cluster: Facto
     assert "can be removed" in admin("drain", at(loser), "--yes")
 
 
+def test_a_drain_warns_of_files_until_they_are_deleted(make_cluster: Factory) -> None:
+    loser, winner, _, _ = make_cluster(4, cluster_node_timeout=1000)
+    lost = migrations.fill(loser, [0], 10)
+    lost_slots.seize(winner, loser, *harness.spread(4)[0])
+    await_empty(loser)
+    assert "of %s until its lost-keys files (1) are restored" % at(loser) in admin("drain", at(loser), "--yes")
+    restore(loser, winner)
+    assert typed_keys.content(winner) == lost
+    lost_slots.files(loser)[0].unlink()
+    assert "lost-keys" not in admin("drain", at(loser), "--yes")
+
+
 @pytest.mark.slow
 def test_a_primary_without_slots_saves_its_keys_before_it_becomes_a_replica(make_node: Factory) -> None:
     nodes = clusters.start(formation.make(make_node, 4, cluster_primaries=4, cluster_replicas=0, appendonly="no",

@@ -1,0 +1,16 @@
+// Tells the operator about lost-keys-*.rdb files on a node that is about to be removed.
+#ifndef SKEIN_OPS_ADMIN_LOST_KEYS_H_
+#define SKEIN_OPS_ADMIN_LOST_KEYS_H_
+
+#include <string_view>
+
+#include "ops/admin/base/output.h"
+
+namespace skein::admin {
+
+// `drain_status` is the node's reply to CLUSTER DRAIN STATUS.
+void WarnOfLostKeys(std::string_view node, std::string_view drain_status, Output& output);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_LOST_KEYS_H_
