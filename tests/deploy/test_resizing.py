@@ -2,6 +2,7 @@
 
 import pathlib
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -61,6 +62,21 @@ def test_other_numbers_of_replicas_with_tls(release: Release, tmp_path: pathlib.
     release.fill(KEYS)
     resize(release, 2, 2)
     resize(release, 2, 0)
+
+
+def test_a_scale_down_names_the_pods_with_lost_keys(local_cluster: LocalCluster, release: Release) -> None:
+    release.install("primaries=4", "replicasPerPrimary=0")
+    for pid in local_cluster.pids(release.pods().values()):
+        local_cluster.run("touch", "/proc/%s/root/data/lost-keys-1.rdb" % pid)
+    with ThreadPoolExecutor(1) as pool:
+        upgrade = pool.submit(release.upgrade, "primaries=3")
+        # Helm deletes the Job when it has succeeded.
+        wait_for("the Job", lambda: release.namespace.kubectl(
+            "get", "pods", "--selector=job-name=kv-skein-scale", "--field-selector=status.phase=Running",
+            "--output=name"))
+        log = release.namespace.kubectl("logs", "--follow", "job/kv-skein-scale")
+        upgrade.result()
+    assert re.findall(r"keep the data directory of (\S+)", log) == ["kv-skein-3"], log
 
 
 def test_a_scale_down_that_is_given_up(release: Release) -> None:
