@@ -65,7 +65,7 @@ def test_other_numbers_of_replicas_with_tls(release: Release, tmp_path: pathlib.
 
 
 def test_a_scale_down_names_the_pods_with_lost_keys(local_cluster: LocalCluster, release: Release) -> None:
-    release.install("primaries=4", "replicasPerPrimary=0")
+    release.install("primaries=4", "replicasPerPrimary=0", "writeCommit=disk")
     for pid in local_cluster.pids(release.pods().values()):
         local_cluster.run("touch", "/proc/%s/root/data/lost-keys-1.rdb" % pid)
     with ThreadPoolExecutor(1) as pool:
