@@ -286,6 +286,8 @@ def test_the_previous_release_follows_and_opens_the_files(make_node: Make, appen
     assert full_syncs(primary) == 0
     primary.binary, replica.binary = replica.binary, primary.binary
     primary.directives["appendonly"] = appendonly
+    # First, because a released node exits with code 1 if a full synchronization starts during its final save.
+    assert replica.terminate() == 0
     restart(primary)
-    restart(replica)
+    replica.start()
     await_following(replica, primary, KEYS + 5)
