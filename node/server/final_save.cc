@@ -1,5 +1,6 @@
 #include "node/server/final_save.h"
 
+#include <algorithm>
 #include <chrono>
 #include <future>
 #include <memory>
@@ -38,6 +39,10 @@ absl::Status FinalSave::Run(const ShutdownOptions& options, const Config& config
 
 absl::Status FinalSave::RepeatIfOutdated() {
   if (!saved_offset_.has_value() || !ChangedSinceSave()) return absl::OkStatus();
+  if (std::ranges::any_of(shards_->hosts(), &ShardHost::loading)) {
+    LOG(WARNING) << "stopping during a full synchronization; the RDB file has the data from before it";
+    return absl::OkStatus();
+  }
   absl::Status status = data_->get()->SaveNow();
   LOG_IF(ERROR, !status.ok()) << "saving the data: " << status.message();
   return status;
