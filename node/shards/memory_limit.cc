@@ -33,6 +33,12 @@ bool InRound(ShardHost* host) { return host->memory().quota.load(std::memory_ord
 bool MayEvict(ShardHost* host) { return host->memory().may_evict.load(std::memory_order_acquire); }
 bool IsNear(uint64_t used, uint64_t limit) { return limit != 0 && used > limit - limit / kNear; }
 
+// The growth that no eviction has made up for, including that of writes since the last MakeRoom.
+uint64_t Unpaid(ShardHost& host) {
+  const uint64_t entry_bytes = host.shard()->entry_bytes();
+  return host.state().unpaid + entry_bytes - std::min(host.state().entry_bytes, entry_bytes);
+}
+
 // Identifies the scale of the scores. 0: nothing is evicted.
 uint32_t PolicyCode(const Config& config) {
   const storage::EvictionRule rule = config.eviction_rule();
@@ -46,10 +52,8 @@ void MemoryLimit::Publish(ShardHost& host) {
   const MemoryAccount account = MemoryAccount::Of(*host.shard());
   // A log that has failed refuses its own writes. Those of other shards must not wait for it.
   const bool log_failed = account.aof_buffer > kSmallAofBuffer && absl::IsFailedPrecondition(host.log()->MayWrite());
-  const ShardHost::State& state = host.state();
-  const uint64_t entry_bytes = host.shard()->entry_bytes();
   ShardHost::MemoryUse& use = host.memory();
-  use.unpaid.store(state.unpaid + entry_bytes - std::min(state.entry_bytes, entry_bytes), std::memory_order_relaxed);
+  use.unpaid.store(Unpaid(host), std::memory_order_relaxed);
   use.pinned.store(account.replica_lag, std::memory_order_relaxed);
   use.aof_buffer.store(log_failed ? 0 : account.aof_buffer, std::memory_order_relaxed);
   // Snapshots write large values last, so a single one would otherwise hold writes until the end.
@@ -299,7 +303,7 @@ void MemoryLimit::PayForGrowth(ShardHost& host, uint64_t grown, uint64_t excess)
 bool MemoryLimit::EvictionLags(ShardHost& host, uint64_t request_bytes) {
   const uint64_t limit = loop_->config().maxmemory, slack = limit / kUnseen, own_slack = slack / shards_.count();
   const auto lags = [&] {
-    if (host.state().unpaid > own_slack) return true;
+    if (Unpaid(host) > own_slack) return true;
     if (request_bytes <= own_slack) return false;
     // Otherwise every shard could exceed the limit by one large value.
     uint64_t unpaid = 0;

@@ -64,11 +64,13 @@ def test_records_that_the_aof_has_written_do_not_count(make_node: Make) -> None:
 
 @pytest.mark.unsanitized
 @pytest.mark.core
-@pytest.mark.parametrize("tags, short", ((TAGS[:4], False), (TAGS[:1] * 4, True)), ids=("large", "short"))
-def test_large_values_wait_for_eviction(make_node: Make, tags: list[str], short: bool) -> None:
+@pytest.mark.parametrize("tags, short, loops", ((TAGS[:4], False, 2), (TAGS[:1] * 4, True, 2), (TAGS[:1] * 4, True, 1)),
+                         ids=("large", "short", "short-one-loop"))
+def test_large_values_wait_for_eviction(make_node: Make, tags: list[str], short: bool, loops: int) -> None:
     """A short request passes as a small write, until its cost is known."""
     value = b"v" * (4 * MIB)
-    node = start(make_node, maxmemory_policy="volatile-lru", activedefrag="no")
+    # Without a limit, storage shards publish their memory use only once per tick.
+    node = start(make_node, client_loops=loops, maxmemory=64 * MIB, maxmemory_policy="volatile-lru", activedefrag="no")
     with node.client(timeout=60) as client:
         # Only these can be evicted, which takes much longer than evicting a large value.
         fill(client, 400_000, b"v" * 16, "EX", 1000)
