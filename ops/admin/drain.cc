@@ -26,7 +26,7 @@ class DrainWatcher {
   DrainWatcher(Cluster& cluster, const Node& node, bool whole_node)
       : cluster_(cluster), address_(cluster.entry()), whole_node_(whole_node), total_(node.slots.count()) {
     for (const Node& member : cluster.map().nodes) {
-      if (member.shard() == node.shard()) shard_.insert(member.id);
+      if (whole_node ? member.id == node.id : member.shard() == node.shard()) leaving_.insert(member.id);
     }
   }
 
@@ -53,9 +53,10 @@ class DrainWatcher {
  private:
   void CheckLostKeys(Output& output) {
     for (const Node& node : cluster_.map().nodes) {
-      if (!shard_.contains(node.id) || node.failed) continue;
-      const absl::StatusOr<Reply> status = cluster_.Call(node.address, {"CLUSTER", "DRAIN", "STATUS"});
-      if (status.ok()) WarnOfLostKeys(node.address.Text(), status->text, output);
+      if (!leaving_.contains(node.id)) continue;
+      absl::StatusOr<Reply> status = absl::UnavailableError("it is down");
+      if (!node.failed) status = cluster_.Call(node.address, {"CLUSTER", "DRAIN", "STATUS"});
+      WarnOfLostKeys(node.address.Text(), status, output);
     }
   }
 
@@ -74,11 +75,11 @@ class DrainWatcher {
     // After a failover, its successor moves the remaining slots.
     if (whole_node_ || !cluster_.Refresh().ok() || !cluster_.map().Assigned().all()) return;
     left_ = 0;
-    for (const Node& node : cluster_.map().nodes) left_ += shard_.contains(node.id) ? node.slots.count() : 0;
+    for (const Node& node : cluster_.map().nodes) left_ += leaving_.contains(node.id) ? node.slots.count() : 0;
     if (left_ != 0) return;
     // The rest of its shard may still be needed as voters.
     for (const Node& node : cluster_.map().nodes) {
-      if (!shard_.contains(node.id) || node.failed || node.address == address_) continue;
+      if (!leaving_.contains(node.id) || node.failed || node.address == address_) continue;
       const absl::StatusOr<Reply> other = cluster_.Call(node.address, {"CLUSTER", "DRAIN", "STATUS"});
       if (!other.ok() || InfoField(other->text, "state") != "draining") continue;
       waiting_for_ = InfoField(other->text, "waiting_for");
@@ -91,7 +92,7 @@ class DrainWatcher {
   const Address address_;
   const bool whole_node_;
   const size_t total_;
-  std::set<std::string> shard_;  // node IDs
+  std::set<std::string> leaving_;  // node IDs
   std::string state_;
   std::string waiting_for_;
   size_t left_ = 0;

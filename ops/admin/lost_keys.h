@@ -4,12 +4,14 @@
 
 #include <string_view>
 
+#include "absl/status/statusor.h"
 #include "ops/admin/base/output.h"
+#include "ops/admin/base/reply.h"
 
 namespace skein::admin {
 
-// `drain_status` is the node's reply to CLUSTER DRAIN STATUS.
-void WarnOfLostKeys(std::string_view node, std::string_view drain_status, Output& output);
+// `drain_status` is the node's reply to CLUSTER DRAIN STATUS, or the reason why there is none.
+void WarnOfLostKeys(std::string_view node, const absl::StatusOr<Reply>& drain_status, Output& output);
 
 }  // namespace skein::admin
 

@@ -144,8 +144,7 @@ class Resize {
       if (status.ok() && InfoField(status->text, "state").starts_with("drain")) removed.push_back(pod);
     }
     for (const std::string& pod : removed) {
-      const absl::StatusOr<Reply> status = release_->Ask(pod, {"CLUSTER", "DRAIN", "STATUS"});
-      if (status.ok()) WarnOfLostKeys(pod, status->text, *output_);
+      WarnOfLostKeys(pod, release_->Ask(pod, {"CLUSTER", "DRAIN", "STATUS"}), *output_);
     }
     // Without seeds they do not join again. After the reset, their volumes are those of new nodes.
     for (const std::string& pod : removed) RETURN_IF_ERROR(Insist(pod, {"CONFIG", "SET", "cluster-seeds", ""}));

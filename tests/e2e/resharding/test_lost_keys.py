@@ -155,6 +155,13 @@ def test_a_drain_warns_of_files_until_they_are_deleted(make_cluster: Factory) ->
     assert "lost-keys" not in admin("drain", at(loser), "--yes")
 
 
+def test_a_drain_warns_of_an_unreachable_node_only_if_it_leaves(make_node: Factory) -> None:
+    primary, *_, replica, dead = clusters.form([make_node() for _ in range(6)], "PPPP00")
+    dead.kill()
+    assert "lost-keys" not in admin("drain", at(replica), "--node", "--yes")
+    assert "%s may have lost-keys files" % at(dead) in admin("drain", at(primary), "--yes")
+
+
 @pytest.mark.slow
 def test_a_primary_without_slots_saves_its_keys_before_it_becomes_a_replica(make_node: Factory) -> None:
     nodes = clusters.start(formation.make(make_node, 4, cluster_primaries=4, cluster_replicas=0, appendonly="no",
