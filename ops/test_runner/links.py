@@ -1,7 +1,4 @@
-"""Checks that the links of Markdown pages, and the source paths in their code spans, exist in this repository.
-
-    links.py    prints those that do not; exit code 1 if there are any
-"""
+"""Checks that the links of Markdown pages, and the source paths in their code spans, exist in this repository."""
 
 import fnmatch
 import functools
@@ -9,7 +6,6 @@ import os
 import pathlib
 import re
 import subprocess
-import sys
 
 from toolchain import bazel
 
@@ -82,13 +78,3 @@ def broken(page: pathlib.Path) -> list[str]:
     """One message for each broken link and each missing source path of a page."""
     return broken_links(page) + ["%s: the source path %s does not exist" % (page.relative_to(bazel.ROOT), cited)
                                  for cited in cited_paths(page) if not exists(cited, page)]
-
-
-def main() -> int:
-    said = [line for page in pages() for line in broken(page)]
-    print("\n".join(said), end="\n" if said else "")
-    return 1 if said else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

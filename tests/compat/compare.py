@@ -12,7 +12,7 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "ops" / "lib"))
+sys.path += [str(ROOT / folder) for folder in ("ops", "ops/lib", "tests")]
 
 import launcher  # noqa: E402
 import scenarios  # noqa: E402
