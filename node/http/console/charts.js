@@ -12,9 +12,6 @@ const WIDTH = 1000, HEIGHT = 100;
 const MARKED_KINDS = ["failover", "fail", "return", "migration", "config", "user"];
 const MARK_WIDTH = 24, MAX_LINES_PER_MARK = 6;
 
-/** @param {Series} series */
-const peak = (series) => Math.max(0, ...series.runs.flat().map((point) => point.value));
-
 /** @param {Series} series @param {number} at */
 const xOf = ({ from, to }, at) => Math.round((WIDTH * (at - from)) / (to - from));
 
@@ -25,7 +22,7 @@ const xOf = ({ from, to }, at) => Math.round((WIDTH * (at - from)) / (to - from)
  * @param {Element[]} overlay
  */
 export function line(series, look, overlay = []) {
-  const top = Math.max(1, peak(series)) / 0.9;
+  const top = Math.max(1, series.peak) / 0.9;
   let path = "", area = "";
   for (const run of series.runs) {
     const points = run.map(({ at, value }) => `${xOf(series, at)} ${(HEIGHT * (1 - value / top)).toFixed(1)}`).join("L");
@@ -66,7 +63,7 @@ function marks(series, events) {
 export const chart = (series, events, format) => h("dd", { class: "chart" },
   line(series, "", marks(series, events)),
   h("p", { class: "axis" }, h("time", {}, timeOfDay(series.from).slice(0, 5)),
-    h("span", { class: "peak" }, series.runs.length > 0 && `peak ${format(peak(series))}`), h("span", {}, "now")));
+    h("span", { class: "peak" }, series.runs.length > 0 && `peak ${format(series.peak)}`), h("span", {}, "now")));
 
 /**
  * Who owns which slots.

@@ -9,6 +9,7 @@ import { isReplica } from "./cluster.js";
  * @typedef {object} Series
  * @property {number} from Unix time in ms; the same for all series
  * @property {number} to
+ * @property {number} peak the highest sample, before averaging
  * @property {{at: number, value: number}[][]} runs the stretches between gaps, oldest first
  */
 
@@ -68,11 +69,13 @@ export function series(range, metric, id) {
   const runs = [];
   /** @type {Sample | undefined} */
   let previous;
+  let peak = 0;
   for (const sample of samples) {
     const at = sample.unix_ms, value = id ? sample.nodes[id]?.[metric] : total(sample, metric);
     if (at < from || value === undefined) continue;
     if (!previous || !isFollowedAt(previous, at)) runs.push([]);
     previous = sample;
+    peak = Math.max(peak, value);
     const run = runs[runs.length - 1], point = run.at(-1);
     if (point && Math.floor(point.at / step) === Math.floor(at / step)) {
       point.value += (value - point.value) / ++point.count;
@@ -81,5 +84,5 @@ export function series(range, metric, id) {
       run.push({ at, value, count: 1 });
     }
   }
-  return { from, to, runs };
+  return { from, to, peak, runs };
 }

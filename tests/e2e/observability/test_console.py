@@ -179,6 +179,17 @@ def test_a_chart_covers_its_range_and_leaves_gaps(make_node: Callable[..., harne
     """) == [[[60, 80], [90, 120]], [[115, 120]]]
 
 
+def test_the_peak_is_the_highest_sample_not_an_average(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    page = Page(chromium, make_node(cluster_bootstrap="yes").start())
+    page.await_that(lambda: page.texts("[name=range][aria-pressed=true]") == ["1 hour"])
+    assert page.driver.execute_script("""
+        const { load, record, series } = await import("./history.js"), { chart } = await import("./charts.js");
+        load([80, 0].map((keys, i) => ({ unix_ms: i * 10000, interval_ms: 10000, nodes: { a: { keys } } })));
+        record({ unix_ms: 3600000, nodes: [] }, 1000);
+        return chart(series("1 hour", "keys"), [], String).querySelector(".peak").textContent;
+    """) == "peak 80"
+
+
 @pytest.mark.parametrize("directives", [{"cluster_sharding": "no", "cluster_bootstrap": "yes"},
                                         {"cluster_enabled": "no"}], ids=["unsharded", "standalone"])
 def test_only_a_sharded_cluster_has_slots(make_node: Callable[..., harness.Node], chromium: Any,
