@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "bus/api/capabilities.h"
 #include "bus/api/location.h"
 
 namespace skein::bus {
@@ -117,8 +118,7 @@ struct TopologyNode {
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;  // CLUSTER DRAIN NODE
   bool witness = false;  // cluster-witness
-  enum class Release : uint8_t { kBefore03, k03, kFrom04 };
-  Release release = Release::kFrom04;
+  Capabilities capabilities = Capabilities::OfThisRelease();
   bool takes_part = true;    // in automatic placement: it has cluster-primaries, and has started without keys
   bool loading = false;      // a replica whose data is not whole: it answers no reads
   bool link_up = false;      // outbound link connected

@@ -77,6 +77,7 @@ void Persistence::RefreshSelf() {
   r.ip_fixed = from.ip_fixed();
   r.hostname = from.hostname();
   r.name = from.name();
+  r.capabilities = Capabilities::Of(from.software());
   ReadLocation(from, &r);
   ReadClientFields(from, &r);
   if (from.has_may_form()) r.may_form = from.may_form();

@@ -92,7 +92,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.stage = r.stage;
   t.leaving = r.leaving;
   t.witness = r.witness;
-  if (!r.knows_hosts) t.release = r.checks_copies ? TopologyNode::Release::k03 : TopologyNode::Release::kBefore03;
+  t.capabilities = r.capabilities;
   t.takes_part = MayTakePart(node);
   t.replaced_lost_shard = !r.replaced_shard.empty();
   t.link_up = node.self || node.out.state == OutLink::kBound;

@@ -14,8 +14,7 @@ constexpr int64_t kWithdrawAfterMs = 2000;
 }  // namespace
 
 bool AccessCheck::MayCopyFrom(const Node& primary) {
-  // Releases before 0.3.0 report nothing that could be compared.
-  if (!options_.checks_access || !primary.record().checks_copies) return true;
+  if (!options_.checks_access || !primary.record().capabilities.Has(Capability::kAccessReports)) return true;
   if (source_ != primary.id()) {
     if (unanswered_ != 0) return false;
     source_ = primary.id();

@@ -30,8 +30,9 @@ inline bool IsIdle(const Node& node, const OwnState& own, const Promotion& promo
 class AgreedLocations {
  public:
   explicit AgreedLocations(const NodeTable& table)
-      : with_hosts_(std::ranges::all_of(table.all(),
-                                        [](const auto& node) { return node->fail || node->record().knows_hosts; })) {}
+      : with_hosts_(std::ranges::all_of(table.all(), [](const auto& node) {
+          return node->fail || node->record().capabilities.Has(Capability::kHosts);
+        })) {}
 
   Location Of(const Node& node) const { return with_hosts_ ? node.location() : Location{node.record().zone}; }
   bool with_hosts() const { return with_hosts_; }

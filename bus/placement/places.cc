@@ -95,7 +95,7 @@ Node* Places::PlaceToFill(uint32_t* has) const {
         groups[group].copies.push_back(node->location());
       }
     } else if ((primary == nullptr ? IsIdle(*node, *own_, *promotion_) : Dissolved(*primary)) && MayTakePart(*node) &&
-               (node->self || (record.cluster == own_->cluster() && record.knows_hosts))) {
+               (node->self || (record.cluster == own_->cluster() && record.capabilities.Has(Capability::kHosts)))) {
       if (node->self) me = applicants.size();
       applicants.push_back({node->location()});
     }

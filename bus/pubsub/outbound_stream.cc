@@ -24,7 +24,7 @@ constexpr int64_t kFrameCost = 2048, kFilterCost = 64;
 
 bool OutboundStream::SetNode(const TopologyNode& node, bool same_shard) {
   const std::string ip = node.no_address ? "" : node.ip();
-  const bool legacy = node.release != TopologyNode::Release::kFrom04;
+  const bool legacy = !node.capabilities.Has(Capability::kPubSubStreams);
   const bool unchanged = ip == ip_ && node.bus_port == port_ && legacy == legacy_;
   if (!unchanged || (node.link_up && !reachable_)) retry_ms_ = retry_delay_ms_ = 0;
   ip_ = ip;

@@ -61,7 +61,7 @@ class PubSubNode : public LinkHandler {
       const bool same = std::ranges::count(shard, other) != 0;
       node.SetIdentity({.id = other->id, .shard_id = same ? "mine" : "another", .ip = "127.0.0.1"});
       node.bus_port = other->port;
-      if (other->legacy) node.release = TopologyNode::Release::k03;
+      if (other->legacy) node.capabilities = Capabilities::Of("skein 3");
     }
     topology->owner.fill(kNobody);
     topology->nodes[0].slots = slots;

@@ -68,7 +68,7 @@ std::vector<NodeId> QuorumView::NodesOf(const NodeId& group) const {
 
 bool QuorumView::ChecksCopies(const NodeId& id) const {
   const Node* const node = table_->Find(id);
-  return node != nullptr && node->record().checks_copies;
+  return node != nullptr && node->record().capabilities.Has(Capability::kCopyChecks);
 }
 
 std::vector<uint64_t> QuorumView::TokensOf(const std::vector<NodeId>& voters) const {
@@ -108,7 +108,7 @@ std::vector<quorum::EligibleNode> QuorumView::EligibleVoters() const {
 }
 
 size_t QuorumView::VoterLimit() const {
-  const auto upgraded = [](const auto& node) { return node->record().checks_copies; };
+  const auto upgraded = [](const auto& node) { return node->record().capabilities.Has(Capability::kCopyChecks); };
   return std::ranges::all_of(table_->all(), upgraded) ? quorum::kMaxVoters : quorum::kMaxLegacyVoters;
 }
 

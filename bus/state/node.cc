@@ -31,17 +31,16 @@ void WriteTraits(const ReplicaTraits& traits, proto::View* view) {
 
 void ReadLocation(const proto::NodeRecord& in, Record* out) {
   out->zone = in.availability_zone();
-  out->knows_hosts = in.software().starts_with("skein ") && in.software() != "skein 3";
-  out->machine = out->knows_hosts ? in.machine() : "";
+  out->machine = Capabilities::Of(in.software()).Has(Capability::kHosts) ? in.machine() : "";
 }
 
 bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
   out->knows_quorum = in.knows_quorum();
   out->wants_quorum = in.wants_quorum();
   out->founding = in.founding();
-  out->checks_copies = in.software().starts_with("skein ");
-  out->voter_token = out->checks_copies ? in.voter_token() : 0;
-  out->witness = out->checks_copies && in.witness();
+  const bool checks_copies = Capabilities::Of(in.software()).Has(Capability::kCopyChecks);
+  out->voter_token = checks_copies ? in.voter_token() : 0;
+  out->witness = checks_copies && in.witness();
   if (!in.has_configuration()) return true;
   out->configuration = quorum::Decode(in.configuration());
   if (out->configuration == nullptr) return false;
@@ -116,7 +115,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.hostname = in.hostname();
   out.name = in.name();
   ReadLocation(in, &out);
-  if (out.knows_hosts) out.unassigned_version = in.unassigned_version();
+  out.capabilities = Capabilities::Of(in.software());
+  if (out.capabilities.Has(Capability::kSlotsInTransit)) out.unassigned_version = in.unassigned_version();
   ReadClientFields(in, &out);
   if (in.has_may_form()) out.may_form = in.may_form();
   out.brings_data = in.brings_data();

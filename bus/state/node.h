@@ -11,6 +11,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/statusor.h"
+#include "bus/api/capabilities.h"
 #include "bus/api/disk_report.h"
 #include "bus/api/engine.h"
 #include "bus/api/location.h"
@@ -23,11 +24,6 @@
 #include "bus/state/transfer.h"
 
 namespace skein::bus {
-
-// NodeRecord::software. Releases up to 0.2.0 say "skein", and lack rules 13 and 14 of bus/quorum/README.md. A new field
-// could not tell them apart, because they keep unknown fields of their record after a rollback. Release 0.3.0 says
-// "skein 3", and places nodes by their zones alone.
-inline constexpr char kSoftware[] = "skein 4";
 
 // Identity of a cluster. Of two that members of one cluster have, the lesser one stays.
 struct ClusterId {
@@ -69,8 +65,7 @@ struct Record {
   uint64_t reserved_epoch = 0;
   uint32_t lease_ms = 0;  // see NodeRecord
   bool knows_quorum = false, wants_quorum = false, founding = false;
-  bool checks_copies = false;  // see kSoftware
-  bool knows_hosts = false;    // see kSoftware
+  Capabilities capabilities = Capabilities::Of("");
   uint64_t voter_token = 0;
   quorum::ConfigurationPtr configuration;  // null: none
   std::vector<NodeId> predecessors;        // see successors.h

@@ -176,7 +176,7 @@ TEST(Timeline, AnIdleClusterOf120SendsAFewBytesASecond) {
 
 TEST(Timeline, SendsNothingToEarlierReleases) {
   TestCluster cluster(2);
-  cluster.Change(0, [](Topology& t) { t.nodes[1].release = TopologyNode::Release::k03; });
+  cluster.Change(0, [](Topology& t) { t.nodes[1].capabilities = Capabilities::Of("skein 3"); });
   cluster.Change(1, [](Topology& t) { t.nodes[1].link_up = false; });
   cluster.members[1].received = 0;
   cluster.Set(0, "acted");

@@ -78,7 +78,7 @@ OutboundLink* Peers::Dial(bus::NodeIndex node) {
   const bus::TopologyNode& member = topology_->nodes[node];
   const std::optional<Upstream> to = UpstreamOf(member, loop.config().tls_replication || loop.config().tls_cluster);
   peer.address = to.has_value() ? fmt::format("{}:{}", to->host, to->port) : member.id();
-  if (member.release != bus::TopologyNode::Release::kFrom04) {
+  if (!member.capabilities.Has(bus::Capability::kProxyLinks)) {
     Fail(peer, kReleaseTooOld);
     return nullptr;
   }

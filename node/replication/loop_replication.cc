@@ -66,22 +66,24 @@ void LoopReplication::ShareUseHints() {
 
 void LoopReplication::OnTopology(const bus::Topology& topology) {
   slot_journal_.Note(*home_);
-  Release oldest = Release::kFrom04;
+  bus::Capabilities shared = bus::Capabilities::OfThisRelease();
   for (const bus::TopologyNode& node : topology.nodes) {
-    if (node.shard_id() == topology.me().shard_id()) oldest = std::min(oldest, node.release);
+    if (node.shard_id() == topology.me().shard_id()) shared = shared.SharedWith(node.capabilities);
   }
-  if (std::exchange(oldest_member_, oldest) != oldest) SetLevels();
+  static_assert(storage::kEffectLevel == 5, "a new record level needs a capability");
+  const uint8_t level = shared.Has(bus::Capability::kRecordLevel5)   ? storage::kEffectLevel
+                        : shared.Has(bus::Capability::kRecordLevel4) ? kLevelOf03
+                                                                     : kLevelOf02;
+  if (std::exchange(level_read_, level) != level) SetLevels();
 }
 
 // An older member also counts while it is disconnected, as after a restart or a failover, so that it can return. One
 // that has joined after the first newer key is refused instead.
 uint8_t LoopReplication::LevelOfMembers() const {
-  if (oldest_member_ == Release::kFrom04) return storage::kEffectLevel;
-  bool restricts = oldest_member_ == Release::kBefore03;
-  for (uint32_t i = 0; restricts && i < node_->shards().count(); ++i) {
-    restricts = node_->shards().at(i).needed_level() <= kLevelOf02;
+  for (uint32_t i = 0; level_read_ == kLevelOf02 && i < node_->shards().count(); ++i) {
+    if (node_->shards().at(i).needed_level() > kLevelOf02) return kLevelOf03;
   }
-  return restricts ? kLevelOf02 : kLevelOf03;
+  return level_read_;
 }
 
 void LoopReplication::SetLevels() {
@@ -311,7 +313,7 @@ void LoopReplication::Tick() {
     }
     status.backlog_bytes.store(backlog == nullptr ? 0 : backlog->bytes(), std::memory_order_relaxed);
   }
-  if (reap_ || oldest_member_ == Release::kBefore03) Reap();
+  if (reap_ || level_read_ == kLevelOf02) Reap();
 }
 
 void LoopReplication::NoteOrigins() {

@@ -138,9 +138,8 @@ class LoopReplication final : public LogFollowers {
   std::vector<uint64_t> again_;
   std::map<uint32_t, std::optional<storage::Lsn>> told_;  // by shard: what rewrites know of replicas
   bool reap_ = false;
-  using Release = bus::TopologyNode::Release;
   static constexpr uint8_t kLevelOf02 = 3, kLevelOf03 = 4;  // the record levels that these releases read
-  Release oldest_member_ = Release::kFrom04;  // in this node's shard of the cluster
+  uint8_t level_read_ = storage::kEffectLevel;              // the highest that every member of this node's shard reads
   int64_t drain_until_ms_ = 0;
 };
 
