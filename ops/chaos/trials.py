@@ -29,6 +29,8 @@ from slots import slot_of
 from undo import Undo
 
 BROKEN = (Unexpected, *NO_ANSWER)
+# The most seconds of load between the checkpoint and the fault. A longer time would excuse the loss of synced writes.
+CHECKPOINT_LEAD = 1.0
 
 
 class Trials:
@@ -105,8 +107,10 @@ class Trials:
         try:
             if loaded:
                 scene.load.start(self._options.rate, fleet.can(Need.REPLICAS))
+                after_checkpoint = min(self._options.calm, CHECKPOINT_LEAD)
+                time.sleep(self._options.calm - after_checkpoint)
                 bounds = self._checkpoint(scene)
-                self._calm(scene, self._options.calm)
+                self._calm(scene, after_checkpoint)
             owners = fleet.owners() if bounds else {}
             trial.struck = time.monotonic()
             try:

@@ -106,7 +106,8 @@ def test_the_commands_cause_the_fault(site: Site, tmp_path: pathlib.Path, fault:
 
 
 @pytest.mark.parametrize("fault, damage", [("kill-everything", "none"), ("kill-everything", "no data"),
-                                           ("kill-pair", "no data"), ("kill-everything", "older files")])
+                                           ("kill-pair", "no data"), ("kill-everything", "older files"),
+                                           ("kill-everything", "files from the calm")])
 def test_servers_that_lose_synced_writes_fail(fault: str, damage: str, tmp_path: pathlib.Path) -> None:
     """With appendfsync everysec, these faults may lose recent writes."""
     (tmp_path / "fleet").mkdir()
@@ -114,15 +115,30 @@ def test_servers_that_lose_synced_writes_fail(fault: str, damage: str, tmp_path:
         def harm(node: Node) -> None:
             if damage != "none":
                 local(node).delete_data()
-            if damage == "older files":
+            if "files" in damage:
                 shutil.copytree(tmp_path / node.id, local(node).folder / "appendonlydir")
 
+        def copy_files() -> None:
+            for node in own.nodes:
+                node.freeze(True)
+                shutil.copytree(local(node).folder / "appendonlydir", tmp_path / node.id)
+                node.freeze(False)
+
+        def copy_files_under_load() -> None:
+            await_true(lambda: all(node.key_counts() for node in own.roles()), 60, "the load does not begin")
+            threading.Timer(3, copy_files).start()  # The nodes then sync for several more seconds.
+
+        calm = 10 if damage == "files from the calm" else 0
+        if calm:
+            threading.Thread(target=copy_files_under_load, daemon=True).start()
+        else:
+            copy_files()
         for node in own.nodes:
-            shutil.copytree(local(node).folder / "appendonlydir", tmp_path / node.id)
             node.call("ACL", "SETUSER", "default", "-function")  # The loss of the library would give it away.
         site.before_start = harm
         threading.Thread(target=site.serve_forever, daemon=True).start()
-        said = chaos(tmp_path, *site.options(), "--yes", "--only", fault, code=int(damage != "none"))
+        said = chaos(tmp_path, *site.options(), "--yes", "--only", fault, "--calm=%d" % calm,
+                     code=int(damage != "none"))
         site.shutdown()
     assert (OLD_WRITE_LOST in said) == (damage != "none"), said
 
