@@ -238,6 +238,22 @@ void CheckForeignKeys(const Cluster& cluster, Findings* out) {
   }
 }
 
+void CheckLostKeysFiles(const Cluster& cluster, Findings* out) {
+  for (const NodeIndex node : cluster.members()) {
+    const proto::NodeStatus* const status = cluster.account(node);
+    if (status == nullptr || status->lost_keys_files() == 0) continue;
+    out->push_back({kRisk,
+                    "lost-keys",
+                    absl::StrCat(cluster.Name(node), " has saved keys in lost-keys-*.rdb (files: ",
+                                 status->lost_keys_files(), "), because another shard took their slots without them"),
+                    "The keys may exist nowhere else. Restore the files in that node's data directory with skein-admin "
+                    "restore --merge, unless you do not need the keys. Then delete the files.",
+                    {},
+                    "Newer values of the same keys, if you restore these.",
+                    "ops/runbooks/lost-keys.md"});
+  }
+}
+
 Finding ReplacedShard(const Cluster& cluster, const LostShardStatus& lost) {
   Finding finding{kProblem,
                   "shard-lost",
@@ -396,6 +412,7 @@ void CheckOutages(const Cluster& cluster, Findings* out) {
   if (orphans.empty()) CheckCoverage(cluster, out);
   CheckUnservedData(cluster, out);
   CheckForeignKeys(cluster, out);
+  CheckLostKeysFiles(cluster, out);
   for (const NodeIndex node : cluster.Down(cluster.members())) {
     if (std::ranges::count(reported, node) != 0 || cluster.answer(node) != nullptr) continue;
     out->push_back({kRisk,

@@ -28,7 +28,7 @@ class LoopMigration {
   // See HomeShards::Observer.
   void OnGateChanged(const bus::Topology* before) {
     if (!parts_.home->gate().is_primary()) migrator_.Abandon();
-    if (before != parts_.home->topology()) sweeper_.OnTopology(before);
+    sweeper_.OnGateChanged(before);
   }
   // Call when the loop's storage shards have been replaced.
   void Reset() { sweeper_.Reset(); }

@@ -13,6 +13,7 @@
 #include "glog/logging.h"
 #include "node/config/check.h"
 #include "node/migration/step.h"
+#include "node/util/clock.h"
 #include "node/util/random_id.h"
 #include "storage/base/runbook.h"
 #include "storage/base/wall_clock.h"
@@ -107,6 +108,21 @@ absl::StatusOr<size_t> CountLostKeysFiles(const Config& config) {
   if (!names.ok()) return names.status();
   return static_cast<size_t>(std::ranges::count_if(
       *names, [](const std::string& name) { return name.starts_with("lost-keys-") && name.ends_with(".rdb"); }));
+}
+
+bool LostKeysFileCount::BeginIfDue() {
+  // An operator who deletes the files expects the doctor to notice at once. Only the node itself usually adds one.
+  constexpr int64_t kWithFilesMs = 500, kWithoutFilesMs = 30'000;
+  int64_t ended_ms = ended_ms_.load();
+  return ended_ms != kListing && ReadMonoMs() - ended_ms >= (value() != 0 ? kWithFilesMs : kWithoutFilesMs) &&
+         ended_ms_.compare_exchange_strong(ended_ms, kListing);
+}
+
+void LostKeysFileCount::End() { ended_ms_.store(ReadMonoMs()); }
+
+void LostKeysFileCount::Update(const Config& config) {
+  const absl::StatusOr<size_t> files = CountLostKeysFiles(config);
+  if (files.ok()) value_.store(*files, std::memory_order_relaxed);
 }
 
 }  // namespace skein::node

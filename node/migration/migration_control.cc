@@ -228,9 +228,23 @@ void MigrationControl::WriteSharedFunctions(std::function<void(const absl::Statu
 }
 
 void MigrationControl::SaveLostKeys(const bus::SlotSet& slots, const std::function<void(const absl::Status&)>& done) {
-  const absl::Status started =
-      Start(NewTask(), [slots, done](MigrationWorker& worker) { done(WriteLostKeys(worker, slots)); });
+  const absl::Status started = Start(NewTask(), [this, slots, done](MigrationWorker& worker) {
+    const absl::Status written = WriteLostKeys(worker, slots);
+    lost_keys_files_.Update(*node_->config());
+    done(written);
+  });
   if (!started.ok()) done(started);
+}
+
+size_t MigrationControl::PollLostKeysFiles() {
+  if (lost_keys_files_.BeginIfDue()) {
+    const absl::Status started = Start(NewTask(), [this](MigrationWorker&) {
+      lost_keys_files_.Update(*node_->config());
+      lost_keys_files_.End();
+    });
+    if (!started.ok()) lost_keys_files_.End();
+  }
+  return lost_keys_files_.value();
 }
 
 void MigrationControl::PrepareImport(const std::string& peer_id, uint16_t slot,
@@ -277,6 +291,8 @@ void MigrationControl::CheckOtherDatabases(const std::string& peer_id, uint16_t 
 }
 
 void MigrationControl::OnTopology(const bus::TopologyPtr& topology) {
+  // The doctor's first question after a restart must find the files too.
+  if (board_.topology() == nullptr) PollLostKeysFiles();
   board_.OnTopology(topology);
   TendLeftOvers();
 }

@@ -11,6 +11,7 @@
 
 #include "bus/state/slots.h"
 #include "node/migration/job_board.h"
+#include "node/migration/lost_keys.h"
 #include "node/migration/memory_guard.h"
 #include "node/migration/slot_migrations.h"
 #include "node/replication/host.h"
@@ -47,6 +48,8 @@ class MigrationControl final : public SlotMigrations {
   void WriteSharedFunctions(std::function<void(const absl::Status&)> done);
   // See SlotSweeper::Save.
   void SaveLostKeys(const bus::SlotSet& slots, const std::function<void(const absl::Status&)>& done);
+  // The number of lost-keys files when the data directory was last listed. Lists it again in the background.
+  size_t PollLostKeysFiles();
   // Call after the topology has been posted to the loops.
   void OnTopology(const bus::TopologyPtr& topology);
   // Waits for the threads, which need the loops and the bus until then. Not on a loop's thread.
@@ -71,6 +74,7 @@ class MigrationControl final : public SlotMigrations {
   PerLoop<LoopMigration> loops_;
   JobBoard board_{[this](const MigrationJob& job) { AddToTimeline(job); }};
   MemoryGuard guard_;
+  LostKeysFileCount lost_keys_files_;
   std::atomic<bool> sweeping_{false};
   storage::Mutex mutex_;
   std::list<Thread> threads_ ABSL_GUARDED_BY(mutex_);

@@ -21,6 +21,7 @@ constexpr storage::Backoff<int64_t> kLostKeysRetryMs{1000, 300'000};
 void SlotSweeper::Reset() {
   lost_.clear();
   begun_.reset();
+  home_->WithLocks([this] { OnGateChanged(nullptr); });
 }
 
 bool SlotSweeper::HasKeys(uint16_t slot) const {
@@ -28,8 +29,43 @@ bool SlotSweeper::HasKeys(uint16_t slot) const {
   return host.home == loop_->index() && host.shard()->KeyCountInSlot(slot) != 0;
 }
 
-void SlotSweeper::OnTopology(const bus::Topology* before) {
-  if (before == nullptr || !home_->topology()->me().primary) return Reset();
+void SlotSweeper::FindLostSlots() {
+  const bus::Topology& topology = *home_->topology();
+  for (const ShardHost* const host : home_->hosts()) {
+    if (host->loading()) continue;
+    const storage::Keyspace& keyspace = host->shard()->keyspace();
+    for (const uint32_t number : keyspace.used_databases()) {
+      const storage::Database& db = keyspace.db(number);
+      for (uint16_t slot = db.NextSlotWithKeys(0); slot < bus::kSlots;) {
+        if (IsStray(slot)) lost_.try_emplace(slot);
+        const uint32_t next = topology.Owns(slot) ? bus::RunEnd(topology.owner.data(), slot) : slot + 1u;
+        slot = db.NextSlotWithKeys(static_cast<uint16_t>(next));
+      }
+    }
+  }
+}
+
+void SlotSweeper::Protect(ShardHost& host) const {
+  storage::SlotSet unsaved;
+  for (const auto& [slot, lost] : lost_) unsaved[slot] = lost.stage != LostSlot::kSaved && &HostOf(slot) == &host;
+  storage::PinnedSlots& pinned = host.shard()->migration().pinned_slots();
+  // Eviction may have found only protected keys.
+  if (pinned.any_unsaved()) host.memory().may_evict.store(true, std::memory_order_release);
+  pinned.set_unsaved(unsaved.any() ? std::make_shared<const storage::SlotSet>(unsaved) : nullptr);
+}
+
+void SlotSweeper::OnGateChanged(const bus::Topology* before) {
+  if (home_->topology() == nullptr) return;
+  if (home_->topology()->me().primary) {
+    Update(before);
+  } else {
+    lost_.clear();
+    begun_.reset();
+  }
+  for (ShardHost* const host : home_->hosts()) Protect(*host);
+}
+
+void SlotSweeper::Update(const bus::Topology* before) {
   if (begun_.has_value() && !IsStray(*begun_)) {
     const uint16_t slot = *begun_;
     begun_.reset();
@@ -38,11 +74,9 @@ void SlotSweeper::OnTopology(const bus::Topology* before) {
     while (more) more = DeleteSome(slot);
   }
   std::erase_if(lost_, [&](const auto& lost) { return !IsStray(lost.first); });
-  for (const bus::SlotRange owned : before->me().slots) {
-    for (uint16_t slot = owned.first; slot <= owned.last; ++slot) {
-      if (IsStray(slot) && HasKeys(slot)) lost_[slot] = {};
-    }
-  }
+  FindLostSlots();
+  for (auto& [slot, lost] : lost_) lost.to_delete |= before != nullptr && before->Owns(slot);
+  may_have_unsaved_ = true;
   Schedule(bus::SlotSet().set(), loop_->now_mono_ms() + loop_->config().cluster_node_timeout);
 }
 
@@ -56,7 +90,7 @@ absl::Status SlotSweeper::Vacate(const bus::SlotSet& slots) {
       if (state != SlotState::kForeign && state != SlotState::kNobody) continue;
       if (home_->routing().IsHidden(slot) || !HasKeys(slot)) continue;
       keys_remain = true;
-      if (IsStray(slot)) lost_.try_emplace(slot);
+      if (IsStray(slot)) lost_[slot].to_delete = true;
     }
   }
   if (!keys_remain) return absl::OkStatus();
@@ -65,14 +99,19 @@ absl::Status SlotSweeper::Vacate(const bus::SlotSet& slots) {
                                 storage::SeeRunbook("lost-keys"));
 }
 
+bool SlotSweeper::StaysInShard(uint16_t slot) const {
+  const bus::Topology& now = *home_->topology();
+  return now.nodes[now.owner[slot]].shard_id() == now.me().shard_id();
+}
+
 void SlotSweeper::Schedule(const bus::SlotSet& slots, int64_t due_ms) {
   const bus::Topology& now = *home_->topology();
   bus::SlotSet migrating;
   for (const bus::SlotMove& move : now.migrating) migrating.set(move.slot);
   for (auto& [slot, lost] : lost_) {
-    if (!slots[slot]) continue;
+    if (!slots[slot] || !lost.to_delete) continue;
     const bus::TopologyNode& owner = now.nodes[now.owner[slot]];
-    const SlotFacts facts{.owner_in_same_shard = owner.shard_id() == now.me().shard_id(),
+    const SlotFacts facts{.owner_in_same_shard = StaysInShard(slot),
                           .owner_down = owner.pfail || owner.fail,
                           .migrating = migrating[slot]};
     lost.due_ms = JudgeSlotRelease(facts).allowed() ? std::min(lost.due_ms, due_ms) : LostSlot::kNever;
@@ -99,6 +138,17 @@ void SlotSweeper::BeginNext() {
   if (unsaved.any()) BeginSave(unsaved);
 }
 
+void SlotSweeper::SaveForEviction() {
+  if (!may_have_unsaved_ || loop_->now_mono_ms() < next_save_ms_ || !locks_->shards().short_of_memory()) return;
+  const Config& config = loop_->config();
+  if (config.maxmemory == 0 || config.eviction_rule().first == storage::EvictionRule::First::kNone) return;
+  may_have_unsaved_ = false;
+  bus::SlotSet unsaved;
+  // A replaced primary is about to replicate its successor, which has the keys.
+  for (const auto& [slot, lost] : lost_) unsaved[slot] = lost.stage == LostSlot::kUnsaved && !StaysInShard(slot);
+  if (unsaved.any()) BeginSave(unsaved);
+}
+
 void SlotSweeper::BeginSave(const bus::SlotSet& slots) {
   for (auto& [slot, lost] : lost_) {
     if (slots[slot]) lost.stage = LostSlot::kSaving;
@@ -115,6 +165,8 @@ void SlotSweeper::OnSaved(const absl::Status& status) {
     if (lost.stage == LostSlot::kSaving) lost.stage = status.ok() ? LostSlot::kSaved : LostSlot::kUnsaved;
   }
   next_ms_ = next_save_ms_ = 0;
+  may_have_unsaved_ = true;
+  newly_saved_ |= status.ok();
   if (status.ok() || lost_.empty()) {
     failed_saves_ = 0;
     return;
@@ -125,7 +177,18 @@ void SlotSweeper::OnSaved(const absl::Status& status) {
                << "; trying again in " << delay_ms / 1000 << " s";
 }
 
+void SlotSweeper::ReleaseSaved() {
+  newly_saved_ = false;
+  for (ShardHost* const host : home_->hosts()) {
+    const ShardGuard guard(locks_, host);
+    if (guard) Protect(*host);
+    newly_saved_ |= !guard;
+  }
+}
+
 void SlotSweeper::Slice() {
+  if (newly_saved_) ReleaseSaved();
+  SaveForEviction();
   if (!begun_.has_value()) BeginNext();
   if (!begun_.has_value()) return;
   const uint16_t slot = *begun_;

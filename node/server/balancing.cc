@@ -64,6 +64,7 @@ void Balancing::AddMigrationStatus(proto::NodeStatus* status) const {
   const GroupMemory memory = migrations_->guard().Own(*loops_->config());
   status->set_migration_memory(memory.used);
   status->set_migration_allows_eviction(memory.allows_eviction);
+  if (bus_->get() != nullptr) status->set_lost_keys_files(migrations_->PollLostKeysFiles());
   const MigrationWait wait = balancer_.wait();
   if (!wait.stalled) return;
   proto::NodeStatus::MigrationStall* const stall = status->mutable_migration_stall();

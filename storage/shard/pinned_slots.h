@@ -1,5 +1,5 @@
 // The slots of a storage shard whose keys must not expire or be evicted, because an atomic migration has another copy
-// of them. Thread: the shard's.
+// of them, and those whose keys must not be evicted, because they may be the only copy. Thread: the shard's.
 #ifndef SKEIN_STORAGE_SHARD_PINNED_SLOTS_H_
 #define SKEIN_STORAGE_SHARD_PINNED_SLOTS_H_
 
@@ -29,12 +29,17 @@ class PinnedSlots {
   void set_sealed(std::shared_ptr<const SlotSet> slots) { sealed_ = std::move(slots); }
   bool any_sealed() const { return sealed_ != nullptr; }
 
+  // Another shard has taken these slots without their keys, which no file has yet. The keys may expire. Null: none.
+  void set_unsaved(std::shared_ptr<const SlotSet> slots) { unsaved_ = std::move(slots); }
+  bool any_unsaved() const { return unsaved_ != nullptr; }
+
   // Whether the slot is hidden or sealed.
   bool Contains(uint16_t slot) const { return IsHidden(slot) || (any_sealed() && slot < kSlots && (*sealed_)[slot]); }
   bool Contains(std::string_view key) const { return (any_hidden() || any_sealed()) && Contains(KeySlot(key)); }
+  bool MayEvict(std::string_view key) const { return !Contains(key) && !(any_unsaved() && (*unsaved_)[KeySlot(key)]); }
 
  private:
-  std::shared_ptr<const SlotSet> hidden_, sealed_;
+  std::shared_ptr<const SlotSet> hidden_, sealed_, unsaved_;
 };
 
 }  // namespace skein::storage

@@ -1,6 +1,7 @@
 """Keys whose slot another shard has taken are deleted only after they have been saved in a file."""
 
 import errno
+import itertools
 import pathlib
 import shutil
 from collections.abc import Callable
@@ -10,7 +11,7 @@ import pytest
 
 import faulty_disk
 from conftest import skein_only
-from support import clusters, formation, harness, lost_slots, migrations, typed_keys
+from support import clusters, doctor, formation, harness, lost_slots, migrations, typed_keys
 from support.admin_tool import admin, at
 from support.waits import await_that
 
@@ -121,6 +122,74 @@ def test_a_slot_that_was_written_during_the_save_is_saved_again(make_node: Facto
     await_empty(loser)
     restore(loser, winner)
     assert winner.call("MGET", "{b}early", "{b}late") == [b"1", b"2"]
+
+
+def write_until_evicted(node: harness.Node, count: int) -> None:
+    """Writes new keys to a slot that the node has kept, until it has evicted that many."""
+    numbers = itertools.count()
+
+    def evicted() -> bool:
+        with node.client() as client:
+            client.pipeline([("SET", "{b}new:%d" % next(numbers), b"n" * 1000) for _ in range(200)])
+        return int(node.info("stats")["evicted_keys"]) >= count
+
+    await_that(evicted, node.log_text)
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("policy, restarts", [("allkeys-lru", False), ("allkeys-random", False), ("allkeys-lru", True)])
+def test_a_cache_evicts_the_keys_only_after_saving_them(make_node: Factory, faulty_calls: pathlib.Path, policy: str,
+                                                        restarts: bool) -> None:
+    # The node timeout is too long to cause the save.
+    loser, winner = [make_node(appendonly="yes", maxmemory_policy=policy, cluster_node_timeout=600000, client_loops=2,
+                               storage_shards=2) for _ in range(2)]
+    disk = faulty_file(loser, faulty_calls, "fdatasync fail %d" % errno.EIO)
+    clusters.form([loser, winner])
+    tags = migrations.tags_of(SLOTS)
+    typed_keys.call_all(loser, [["SET", "%d%s" % (index, tags[index % len(tags)]), b"o" * 1000]
+                                for index in range(KEYS)])
+    lost = typed_keys.content(loser)
+    lost_slots.seize(winner, loser, SLOTS[0], SLOTS[-1])
+    if restarts:
+        assert loser.terminate() == 0
+        clusters.await_whole([loser.start(), winner])
+    assert lost_slots.files(loser) == []
+    memory = loser.info("memory")
+    loser.call("CONFIG", "SET", "maxmemory", int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"]) +
+               (1 << 20))
+    write_until_evicted(loser, 1000)
+    assert migrations.stored(loser, SLOTS) == KEYS
+    disk.set()
+    await_that(lambda: write_until_evicted(loser, 0) or migrations.stored(loser, SLOTS) < KEYS, loser.log_text)
+    await_that(lambda: not list(loser.folder.glob("temp-lost-keys-*")) and len(lost_slots.files(loser)) == 2)
+    restore(loser, winner)
+    assert typed_keys.content(winner) == lost
+
+
+def test_a_full_cache_writes_no_file_in_a_failover(make_node: Factory) -> None:
+    primary, replica = clusters.form([make_node(maxmemory="16mb", maxmemory_policy="allkeys-lru") for _ in range(2)],
+                                     "P0")
+    write_until_evicted(primary, 100)
+    replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    await_that(lambda: primary.info("replication").get("master_link_status") == "up", primary.log_text)
+    assert not list(primary.folder.glob("*lost-keys-*"))
+
+
+@doctor.remedy("lost-keys")
+def test_the_doctor_reports_the_files_until_they_are_deleted(make_cluster: Factory) -> None:
+    loser, winner = make_cluster(2, cluster_node_timeout=1000)
+    assert doctor.findings(winner, "lost-keys") == []
+    doctor.write_keys(loser)
+    lost_slots.seize(winner, loser, *[harness.key_slot(b"b")] * 2)
+    await_empty(loser)
+    doctor.await_findings(winner, "lost-keys", saying=at(loser))
+    assert loser.terminate() == 0
+    clusters.await_whole([loser.start(), winner])
+    doctor.follow(winner, "lost-keys")
+    restore(loser, winner)
+    lost_slots.files(loser)[0].unlink()
+    doctor.await_findings(winner, "lost-keys", 0)
+    doctor.expect_keys(winner)
 
 
 def test_a_migration_writes_no_file(make_cluster: Factory) -> None:
