@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   podSelector:
     matchLabels:
@@ -32,7 +32,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   maxUnavailable: 1
   selector:
@@ -47,7 +47,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
   annotations:
     helm.sh/resource-policy: keep
     skein/primaries: "3"
@@ -81,7 +81,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -100,7 +100,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   type: ClusterIP
   selector:
@@ -117,7 +117,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   type: ClusterIP
   selector:
@@ -134,7 +134,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   replicas: 6
   serviceName: skein-nodes
@@ -193,7 +193,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        image: skein:0.4.0
+        image: skein:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -260,7 +260,7 @@ spec:
         command:
         - skein-admin
         - kubernetes
-        image: skein:0.4.0
+        image: skein:0.5.0
         imagePullPolicy: IfNotPresent
         name: reload
         resources:
@@ -289,7 +289,7 @@ spec:
         command:
         - skein-admin
         - kubernetes
-        image: skein:0.4.0
+        image: skein:0.5.0
         imagePullPolicy: IfNotPresent
         name: secrets
         resources:

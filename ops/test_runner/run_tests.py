@@ -63,6 +63,8 @@ STAGES = DEFAULT_STAGES | {
     "legacy": Stage("clusters with nodes of a7601cc", lambda _: system_tests.beside_release("legacy", releases.SECOND)),
     "legacy-0.2": Stage("clusters with nodes of 0.2.0",
                         lambda _: system_tests.beside_release("legacy_0_2", releases.THIRD)),
+    "legacy-0.3": Stage("clusters with nodes of 0.3.0",
+                        lambda _: system_tests.beside_release("legacy_0_3", releases.FOURTH)),
     "deploy": Stage("packages, images and Kubernetes", lambda _: system_tests.deploy(), "deploy"),
 }
 ALL_STAGES = STAGES | {

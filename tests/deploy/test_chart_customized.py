@@ -157,13 +157,13 @@ def test_a_password_with_blank_lines_works_and_is_reported(release: Release) -> 
         wait_for("a login", lambda: release.call("PING"))
 
 
-def test_an_aliased_release_of_the_last_chart_keeps_its_objects(namespace: Namespace, tmp_path: pathlib.Path) -> None:
+def test_an_aliased_release_of_chart_0_3_keeps_its_objects(namespace: Namespace, tmp_path: pathlib.Path) -> None:
     """Only the API server is needed, so no pod is scheduled."""
     def sets() -> dict[str, str]:
         return {name: one["metadata"]["uid"] for name, one in namespace.list("statefulsets").items()}
 
     values = {"primaries": 1, "nodeSelector": {"absent": "label"}}
-    old = released_chart(tmp_path, releases.LATEST)
+    old = released_chart(tmp_path, releases.FOURTH)
     namespace.helm("install", "kv", parent_chart(tmp_path / "old", {"cache": values}, old))
     before = sets()
     upgrade = ["upgrade", "kv", parent_chart(tmp_path / "new", {"cache": values, "queue": values}), "--no-hooks"]

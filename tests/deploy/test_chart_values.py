@@ -76,7 +76,7 @@ def test_dependencies_stay_apart(helm: Helm, tmp_path: pathlib.Path) -> None:
 def test_an_alias_that_may_be_installed_is_not_renamed_without_cluster_access(helm: Helm,
                                                                               tmp_path: pathlib.Path) -> None:
     values = {"cache": {"auth": {"existingSecret": "ours"}}}
-    old = rendered(helm, chart=parent_chart(tmp_path / "old", values, released_chart(tmp_path, releases.LATEST)))
+    old = rendered(helm, chart=parent_chart(tmp_path / "old", values, released_chart(tmp_path, releases.FOURTH)))
     chart = parent_chart(tmp_path / "new", values)
     assert "cache.nameOverride: set it to skein" in helm("template", "kv", str(chart)).stderr
     assert old.keys() <= rendered(helm, "cache.nameOverride=skein", chart=chart).keys()

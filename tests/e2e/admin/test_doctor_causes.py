@@ -90,6 +90,7 @@ def test_status_shows_no_slots_of_an_unsharded_cluster(make_node: Factory) -> No
 
 
 @pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 def test_the_findings_of_an_older_node_are_shown(make_node: Factory) -> None:
     node = make_node(binary=PREVIOUS, cluster_bootstrap="yes").start()

@@ -204,9 +204,9 @@ def test_a_subscription_at_the_target_of_a_migration_holds(make_node: Callable[.
             assert subscriber.reply() == [b"smessage", channel.encode(), b"heard"]
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
-def test_a_node_of_the_previous_release_gets_everything(make_node: Callable[..., harness.Node]) -> None:
+def test_a_node_of_0_3_gets_everything(make_node: Callable[..., harness.Node]) -> None:
     nodes = [make_node().start(), make_node(binary=PREVIOUS).start()]
     clusters.form(nodes)
     for source, target in (nodes, nodes[::-1]):

@@ -257,6 +257,7 @@ def test_following_outlasts_its_node(make_cluster: Factory, tmp_path: pathlib.Pa
 
 
 @pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 def test_the_previous_release_is_left_alone(make_node: Factory) -> None:
     old, new, rolled_back = nodes = [make_node(binary=binary) for binary in (PREVIOUS, None, None)]

@@ -9,7 +9,7 @@ from conftest import skein_only
 from support import harness
 from support.admin_tool import Factory, admin, at
 from support.released_data import RELEASED, RELEASES, expected, held
-from support.waits import poll_until
+from support.waits import await_that, poll_until
 
 pytestmark = [skein_only, pytest.mark.core]
 
@@ -62,12 +62,42 @@ def test_a_replica_group_opens_whole_and_goes_on(make_node, released):
     assert (0, "string", b"new") in held(replica)
 
 
-@pytest.mark.parametrize("release", [name for name in RELEASES if (RELEASED / name / "backup").is_dir()])
+def releases_with(folder: str) -> list[str]:
+    return [name for name in RELEASES if (RELEASED / name / folder).is_dir()]
+
+
+@pytest.mark.parametrize("release", releases_with("backup"))
 def test_a_backup_is_restored_whole(make_cluster: Factory, release: str) -> None:
     nodes = make_cluster(2)
     admin("verify", RELEASED / release / "backup")
     admin("restore", RELEASED / release / "backup", at(nodes[0]))
     assert held(nodes[0]) | held(nodes[1]) == expected(RELEASED / release / "cluster.tsv")
+
+
+@pytest.mark.parametrize("release", releases_with("archive"))
+def test_an_archive_is_restored_to_a_time(make_cluster: Factory, release: str, tmp_path: pathlib.Path) -> None:
+    nodes = make_cluster(2)
+    archive = shutil.copytree(RELEASED / release / "archive", tmp_path / "archive")
+    admin("restore", archive, at(nodes[0]), "--to-time", (RELEASED / release / "archive-time.txt").read_text().strip())
+    assert held(nodes[0]) | held(nodes[1]) == expected(RELEASED / release / "archive.tsv")
+
+
+@pytest.mark.parametrize("release", releases_with("shared-state"))
+def test_shared_state_opens_whole_and_goes_on(make_node: Factory, release: str) -> None:
+    def check(node: harness.Node) -> None:
+        node.await_state("ok")
+        assert node.call("CONFIG", "GET", "maxmemory-samples") == [b"maxmemory-samples", b"9"]
+        with node.client() as client:
+            assert client.call("AUTH", "app", "released") == b"OK" and client.call("EXISTS", "after") == 1
+            assert str(client.pipeline([("SET", "after", 1)])[0]).startswith("NOPERM")
+
+    node = opened(make_node, RELEASED / release, "shared-state", cluster_shared_state="yes",
+                  cluster_secret="0123456789abcdef" * 2)
+    check(node.start())
+    await_that(lambda: node.call("ACL", "SETUSER", "new", "on") == b"OK", node.log_text)
+    node.kill()
+    check(node.start())
+    assert b"new" in node.call("ACL", "USERS")
 
 
 @pytest.mark.unsanitized  # The allocator fields of INFO need jemalloc.

@@ -411,9 +411,9 @@ def test_a_quorum_failover_keeps_acknowledged_units(make_node: Make) -> None:
     await_values(primary.start(), found)
 
 
-@pytest.mark.upgrade
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
-def test_the_previous_release_follows_units_and_may_divide_one(make_node: Make) -> None:
+@pytest.mark.legacy_0_3
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy-0.3")
+def test_0_3_follows_units_and_may_divide_one(make_node: Make) -> None:
     primary, wire = make_proxied(make_node)
     primary.call(*INCREMENT)
     old, late = add_replica(make_node, primary, binary=PREVIOUS), add_replica(make_node, primary)

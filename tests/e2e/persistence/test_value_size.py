@@ -273,7 +273,7 @@ def test_a_redis_replica_gets_the_value_of_an_operation_that_it_may_lack(make_no
     assert everything(older) == everything(node)
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_rolling_back_after_formulas(make_node: MakeNode) -> None:
     """Follows docs/upgrading.md, with new results between all steps."""
@@ -321,7 +321,7 @@ def test_rolling_back_after_formulas(make_node: MakeNode) -> None:
     assert everything(primary) == expected
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_rolling_back_a_node_without_a_replica(make_node: MakeNode) -> None:
     node = make_node(cluster_enabled="no", appendonly="yes").start()
@@ -337,6 +337,7 @@ def test_rolling_back_a_node_without_a_replica(make_node: MakeNode) -> None:
 
 
 @pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_a_stopped_member_of_the_previous_release_can_continue(make_node: MakeNode) -> None:
     primary = make_node(cluster_bootstrap="yes", appendonly="yes").start()
@@ -370,6 +371,7 @@ def test_a_shard_of_this_release_logs_formulas(make_node: MakeNode) -> None:
 
 
 @pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_the_previous_release_reads_these_records(make_node: MakeNode) -> None:
     node, redis = make_node(cluster_enabled="no", appendonly="yes").start(), start_primary(make_node)

@@ -140,9 +140,9 @@ def test_protected_mode(tmp_path: pathlib.Path) -> None:
         assert result().startswith("-DENIED")
 
 
-@pytest.mark.upgrade
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
-def test_an_owner_of_the_previous_release_is_named_and_left_alone(make_node: MakeNode) -> None:
+@pytest.mark.legacy_0_3
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy-0.3")
+def test_an_owner_of_0_3_is_named_and_left_alone(make_node: MakeNode) -> None:
     settings = {"cluster_secret": proxies.SECRET, "appendonly": "yes"}
     entry = make_node(proxy_port=harness.free_port(), cluster_node_timeout=4000, **settings).start()
     old = make_node(binary=PREVIOUS, **settings).start()

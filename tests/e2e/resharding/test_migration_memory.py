@@ -168,7 +168,7 @@ def test_migrate_leaves_keys_that_do_not_fit_on_the_source(make_cluster: Factory
     assert stored(source, [0]) == 0
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_a_source_that_announces_no_size_is_stopped_in_time(make_node: Factory) -> None:
     old, new = nodes = [make_node(binary=PREVIOUS, **SMALL).start(), make_node(**SMALL).start()]

@@ -190,6 +190,7 @@ def test_setslot_waits_for_a_connected_replica(make_node: Make) -> None:
 
 
 @pytest.mark.upgrade
+@pytest.mark.legacy_0_3
 @pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="needs the previous release")
 @pytest.mark.parametrize("old", [("second",), ("source", "target"), ("source-replica", "target-replica")], ids="+".join)
 def test_with_the_previous_release(make_node: Make, old: tuple[str, ...]) -> None:

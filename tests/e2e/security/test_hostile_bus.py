@@ -1,7 +1,5 @@
 """Peers that lie, stall, babble and guess at a real node's bus port: counted, closed, told nothing, and nothing changes."""
 
-import hashlib
-import hmac
 import os
 import socket
 import ssl
@@ -14,13 +12,12 @@ import pytest
 import resp
 from conftest import skein_only
 from support import clusters
+from support.bus_secret import ACCEPT, CHALLENGE, HELLO, MESSAGE, PROOF, STRANGER, Handshake, tagged
 from support.waits import poll_until
 
 pytestmark = skein_only
 
 SECRET = "a-secret-of-these-tests-only"
-HELLO, MESSAGE, CHALLENGE, PROOF, ACCEPT = 1, 2, 3, 4, 5
-STRANGER = "c" * 40
 
 
 # ---- The wire format (bus/link/PROTOCOL.md), written anew from its description
@@ -52,37 +49,6 @@ def frame(kind_of_frame, payload, kind=0, layout=1, magic=b"SKNB", flags=0, leng
 def hello(node_id=STRANGER, low=1, high=1, nonce=None):
     payload = struct.pack("<HHI", low, high, 1 if nonce else 0) + node_id.encode() + (nonce or b"")
     return frame(HELLO, payload)
-
-
-def field(text):
-    return struct.pack("<H", len(text)) + text
-
-
-def mac(key, text):
-    return hmac.new(key, text, hashlib.sha256).digest()
-
-
-class Handshake:
-    """The keys and proofs of a dialler."""
-
-    def __init__(self, secret, node_id=STRANGER):
-        self.prk = mac(b"skein trust 1", secret.encode())
-        self.node_id, self.nonce, self.challenge, self.version = node_id.encode(), os.urandom(32), b"", 1
-
-    def transcript(self, use, role, acceptor=b""):
-        return (field(b"skein trust 1") + field(b"bus") + field(use) + field(role) + struct.pack("<HHH", 1, 1, self.version)
-                + field(self.nonce) + field(self.challenge) + field(self.node_id) + field(acceptor))
-
-    def proof(self, role=b"dialler", acceptor=b""):
-        return mac(mac(self.prk, b"proofs\x01"), self.transcript(b"proof", role, acceptor))
-
-    def frame_key(self, role, acceptor):
-        return mac(self.prk, self.transcript(b"frames", role, acceptor) + b"\x01")
-
-
-def tagged(key, sequence, kind, payload):
-    head = b"SKNB" + struct.pack("<BBBBII", 2, MESSAGE, kind, 0, len(payload), 0)
-    return head + payload + mac(key, struct.pack("<Q", sequence) + head + payload)[:16]
 
 
 # Messages of bus.proto, by hand: field numbers of BusMessage and of the bodies.

@@ -1,0 +1,73 @@
+"""The features of this release keep working beside the previous release, and beside one that is yet to come."""
+
+import contextlib
+import os
+from collections.abc import Iterator
+
+import pytest
+
+from conftest import skein_only
+from support import clusters, harness, proxies, quorum
+from support.admin_tool import admin, at
+from support.later_release import LaterRelease
+from support.proxies import MakeNode
+from support.replicas import caught_up, replication
+from support.waits import await_that
+
+pytestmark = skein_only
+PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
+ROLES = "PP0"
+
+
+@pytest.fixture(params=["later", pytest.param("previous", marks=[
+    pytest.mark.upgrade, pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")])])
+def nodes(request: pytest.FixtureRequest, make_node: MakeNode) -> Iterator[list[harness.Node]]:
+    """A primary of this release, and another primary and the first one's replica of the other release."""
+    def make(**directives: object) -> harness.Node:
+        return make_node(proxy_port=harness.free_port(), cluster_shared_state="yes", **proxies.SETTINGS, **directives)
+
+    if request.param == "previous":
+        yield clusters.form([make(), make(binary=PREVIOUS), make(binary=PREVIOUS)], ROLES)
+        return
+    with contextlib.ExitStack() as stack:
+        paths = {port: stack.enter_context(LaterRelease(port + 10000, proxies.SECRET))
+                 for port in (harness.free_port() for _ in ROLES)}
+        formed = clusters.form([make(port=port, cluster_announce_bus_port=path.port) for port, path in paths.items()],
+                               ROLES)
+        assert all(path.rewritten for path in paths.values())
+        yield formed
+
+
+def test_commands_messages_events_and_records_reach_the_other_release(nodes: list[harness.Node]) -> None:
+    ours, theirs, replica = nodes
+    for entry in (ours, theirs):
+        with proxies.connect(entry) as client:
+            assert client.call("MSET", "a", entry.port, "b", entry.port) == b"OK"
+        assert ours.call("GET", "b") == theirs.call("GET", "a") == b"%d" % entry.port
+
+    # A release before 0.4.0 would be sent every message, and would never be asked for its subscriptions.
+    with theirs.client() as subscriber:
+        subscriber.call("SUBSCRIBE", "news")
+        ours.call("PUBLISH", "news", "text")
+        assert subscriber.reply()[2] == b"text"
+    assert "cluster_stats_messages_publishrequest_received" in theirs.cluster_info()
+
+    ours.call("CONFIG", "SET", "timeout", 123)
+    await_that(lambda: "timeout to 123" in str(theirs.call("CLUSTER", "TIMELINE")), lambda: admin("events", at(ours)))
+
+    # Below record level 5, the whole result would be logged.
+    ours.call("SADD", "{b}set", *("member %d" % number for number in range(10000)))
+    before = int(replication(ours)["master_repl_offset"])
+    ours.call("SUNIONSTORE", "{b}copy", "{b}set")
+    assert int(replication(ours)["master_repl_offset"]) - before < 250
+    caught_up(ours, replica)
+
+
+def test_users_are_shared_with_the_other_release(nodes: list[harness.Node]) -> None:
+    await_that(lambda: all(b"active" in node.call("CLUSTER", "SHARED-STATE", "STATUS") for node in nodes),
+               lambda: quorum.logs(nodes))
+    for source in nodes[:2]:
+        source.call("ACL", "SETUSER", "app", "on", ">secret")
+        await_that(lambda: all(b"app" in node.call("ACL", "USERS") for node in nodes))
+        source.call("ACL", "DELUSER", "app")
+        await_that(lambda: not any(b"app" in node.call("ACL", "USERS") for node in nodes))
