@@ -3,27 +3,26 @@
 A round is one fault or a pair, the recovery, and the checks. Its seed selects the fault, and one or two replicas.
 It also takes the options of skein-chaos for a local cluster, such as --node, --timeout, --set and --only.
 With --unsharded, rounds with one replica have a witness. With --witness, all rounds do.
+For the recommended configuration with all its features, see skein-chaos campaign production --help.
 
 Exit code: 0 passed, 1 the cluster failed, 2 the harness failed, 130 interrupted.
 """
 
 import argparse
 import collections
-import contextlib
-import multiprocessing
-import multiprocessing.connection
 import os
-import signal
 import statistics
 import time
 
 import console
 import installation
+import jobs
 import options as command_line
 import plan
 from faults import catalogue
 from needs import Need
-from rounds import Result, Round, serve
+from production import command as production
+from rounds import Job, Result, Round
 from targets import namespaces
 
 # The first four get their strongest setting for the disk. That of write-commit quorum must not need one.
@@ -98,38 +97,9 @@ def _tell_faults(results: list[Result]) -> None:
                             sum(one.stale for one in some), _pauses(some)))
 
 
-def _run(rounds: list[Round], options: argparse.Namespace, jobs: int, results: list[Result]) -> None:
-    """Each job is a process, since a process has its own range of addresses. Raises RuntimeError if one cannot run."""
-    todo, busy = collections.deque(rounds), []
-    with contextlib.ExitStack() as stack:
-        for _ in range(min(jobs, len(rounds))):
-            ours, theirs = multiprocessing.Pipe()
-            job = multiprocessing.get_context("spawn").Process(target=serve, args=(theirs, options))
-            job.start()
-            stack.callback(job.join)
-            stack.callback(job.terminate)  # It then stops its fleet.
-            theirs.close()
-            ours.send(todo.popleft())
-            busy.append(ours)
-        while busy:
-            ready = multiprocessing.connection.wait(busy)
-            for pipe in [pipe for pipe in busy if pipe in ready]:
-                try:
-                    result = pipe.recv()
-                except EOFError:
-                    raise RuntimeError("a job has ended unexpectedly") from None
-                if isinstance(result, str):
-                    raise RuntimeError(result)
-                results.append(result)
-                _tell_round(result)
-                pipe.send(todo[0] if todo else None)
-                if todo:
-                    todo.popleft()
-                else:
-                    busy.remove(pipe)
-
-
 def main(arguments: list[str]) -> int:
+    if arguments[:1] == ["production"]:
+        return production.main(arguments[1:])
     parser = argparse.ArgumentParser(prog="skein-chaos campaign", description=__doc__, allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("configuration", choices=CONFIGURATIONS,
@@ -163,14 +133,15 @@ def main(arguments: list[str]) -> int:
     if own.configuration in ("redis", "valkey") and catalogue.RECOVERY.keys() & faults:
         parser.error("the recovery faults need Skein")
     seeds = range(own.seed, own.seed + (own.rounds or len(faults)))
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) != signal.SIG_IGN:  # nohup
-            signal.signal(number, signal.default_int_handler)
     results: list[Result] = []
+
+    def report(result: Result) -> None:
+        results.append(result)
+        _tell_round(result)
     began = time.monotonic()
     try:
         options.node = options.node or program()
-        _run(schedule(faults, seeds, replicas), options, own.jobs, results)
+        jobs.run(Job, options, schedule(faults, seeds, replicas), own.jobs, report)
         code = 1 if any(result.findings for result in results) else 2 if any(result.error for result in results) else 0
     except KeyboardInterrupt:
         code = 130

@@ -60,13 +60,15 @@ class Load:
     `functions`: the servers have steps.LIBRARY. Where linearizability is checked, `shared` has clients too.
     """
 
+    shared_class = SharedLoad
+
     def __init__(self, fleet: Fleet, prefix: str, seed: int, meter: Meter, functions: bool) -> None:
         self.prefix = prefix
         self.keys = [KINDS[number % len(KINDS)]("%s{%d:w%d:%d}" % (prefix, seed, writer, number))
                      for writer in range(WRITERS) for number in range(KEYS)]
         self.reads: list[Read] = []
         neighbours = [register.key for register in self.keys] if fleet.can(Need.LINEAR) else []
-        self.shared = SharedLoad(fleet, prefix, neighbours, seed, meter)
+        self.shared = self.shared_class(fleet, prefix, neighbours, seed, meter)
         self._fleet, self._seed, self._meter = fleet, seed, meter
         self._scripted = steps.SCRIPTED if functions else (steps.by_script,)
         self.spanning = SpanningLoad(fleet, prefix, seed, meter, self._scripted)

@@ -3,6 +3,8 @@
 import contextlib
 from typing import Iterable, Sequence
 
+import resp
+from connection import Connection
 from errors import NO_ANSWER, Unexpected, await_none, await_true
 from needs import Need
 from node import Node, Row
@@ -59,6 +61,14 @@ class Fleet:
 
     def can(self, need: Need) -> bool:
         return need not in self.lacks
+
+    def through_proxy(self) -> bool:
+        """Whether the next client of the load uses proxy-port."""
+        return bool(self.proxy_port)
+
+    def connect(self, node: Node, timeout: float, proxy: bool = False) -> resp.Client:
+        """Opens a connection for a client of the load, to the node's ordinary port or its proxy-port."""
+        return Connection((node.address[0], self.proxy_port), timeout, None) if proxy else node.client(timeout)
 
     def offer_clients(self, linearizable: bool) -> None:
         del self.lacks[Need.LOAD]

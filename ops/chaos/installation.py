@@ -22,6 +22,20 @@ def skein_node() -> str:
     return path
 
 
+def skein_admin(node: str) -> str:
+    """The one that SKEIN_ADMIN names, or else the one that belongs to this skein-node."""
+    folder = pathlib.Path(node).parent
+    for path in (os.environ.get("SKEIN_ADMIN"), folder / "skein-admin", folder.parent / "ops/admin/skein-admin"):
+        if path and shutil.which(path):
+            return os.path.abspath(path)
+    raise RuntimeError("there is no skein-admin beside %s: use --admin" % node)
+
+
+def document(path: str) -> pathlib.Path:
+    """A file of the checkout that the packages copy to the folder `data` beside the harness."""
+    return _ROOT / path if _CHECKOUT else pathlib.Path(__file__).resolve().parents[1] / "data" / os.path.basename(path)
+
+
 def redis() -> str:
     return peers.redis() if _CHECKOUT else "redis-server"
 

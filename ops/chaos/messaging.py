@@ -6,7 +6,7 @@ import itertools
 import random
 import threading
 import time
-from typing import Callable
+from typing import Callable, Sequence
 
 import resp
 from errors import NO_ANSWER
@@ -15,7 +15,6 @@ from judge import delivery
 from judge.history import Finding
 from node import Node
 
-PUBLISH_INTERVAL = 0.02
 CHANNEL_SECONDS = 0.5  # then publishers turn to a new channel, and subscribers follow a little later
 SCRIPT = "return redis.call('PUBLISH', ARGV[1], ARGV[2])"
 
@@ -29,9 +28,12 @@ def is_current_primary(client: resp.Client) -> bool:
 class Messaging:
     """Subscribers keep reading after stop(), until close(), because messages may still be on their way."""
 
-    def __init__(self, fleet: Fleet, prefix: str, seed: int) -> None:
+    interval = 0.02  # seconds between two messages of a publisher
+
+    def __init__(self, fleet: Fleet, prefix: str, seed: int, spares: Sequence[Node] = ()) -> None:
+        """The `spares` may join the cluster later."""
         self._fleet, self._prefix, self._seed = fleet, prefix, seed
-        self._ids = {node: node.id for node in fleet.data_nodes}
+        self._ids = {node: "" for node in spares} | {node: node.id for node in fleet.data_nodes}
         self._lock = threading.Lock()  # for the two lists
         self._publishers: list[delivery.Publisher] = []
         self._subscribers: list[delivery.Subscriber] = []
@@ -44,6 +46,10 @@ class Messaging:
         for node in self._ids:
             for client in (self._publish, self._subscribe):
                 self._running.append(self._threads.submit(self._reconnecting, node, client))
+
+    def admit_members(self) -> None:
+        """Sends clients also to the nodes that have joined meanwhile. The cluster must be healthy."""
+        self._ids.update({node: node.id for node in self._fleet.data_nodes})
 
     def stop(self) -> None:
         self._stop.set()
@@ -70,11 +76,14 @@ class Messaging:
     def _channel(self) -> str:
         return "%schannel:%d" % (self._prefix, time.monotonic() / CHANNEL_SECONDS)
 
+    def _connect(self, node: Node) -> resp.Client:
+        return node.client()
+
     def _reconnecting(self, node: Node, run: Callable[[Node, resp.Client, str], None]) -> None:
         while not self._stop.wait(0.05):
-            with contextlib.suppress(*NO_ANSWER), node.client() as client:
+            with contextlib.suppress(*NO_ANSWER), self._connect(node) as client:
                 # A node that has lost its identity is not a member for a while.
-                if client.call("CLUSTER", "MYID").decode() == self._ids[node]:
+                if node.call("CLUSTER", "MYID").decode() == self._ids[node]:
                     run(node, client, resp.fields(client.call("INFO", "server"))["run_id"])
 
     def _publish(self, node: Node, client: resp.Client, run_id: str) -> None:
@@ -88,7 +97,7 @@ class Messaging:
             index = len(self._publishers)
             self._publishers.append(record)
         for number in itertools.count():
-            if self._stop.wait(PUBLISH_INTERVAL):
+            if self._stop.wait(self.interval):
                 return
             channel = topic = self._channel()
             if number % 3 == 0:

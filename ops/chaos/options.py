@@ -53,6 +53,9 @@ def _matching(pattern: str, what: str, convert: Callable[[str], Any] = str) -> C
     return check
 
 
+directive = _matching(r"\w[\w-]*=.*", "NAME=VALUE", lambda text: text.split("=", 1))
+
+
 def _address(text: str) -> Address:
     """The port is 0 if there is none."""
     if ":" not in text:
@@ -111,8 +114,7 @@ def _add_local(add: Callable[..., object]) -> None:
     add("--shards", type=number(1, 1000), metavar="N", help="storage shards and client loops per node (2)")
     add("--fsync", choices=("always", "everysec", "no"), help="appendfsync (everysec)")
     add("--write-commit", choices=("memory", "disk", "replica", "quorum"), help="the commit mode (memory)")
-    add("--set", action="append", type=_matching(r"\w[\w-]*=.*", "NAME=VALUE", lambda text: text.split("=", 1)),
-        metavar="NAME=VALUE", help="set a directive on every node")
+    add("--set", action="append", type=directive, metavar="NAME=VALUE", help="set a directive on every node")
     for name, words in (("wires", "a proxy in front of each node: partitions and delay without root (default)"),
                         ("namespaces", "a network namespace per node: partitions; needs root and iproute2"),
                         ("loopback", "direct connections: no partitions or delay")):

@@ -4,10 +4,8 @@ import argparse
 import copy
 import dataclasses
 import datetime
-import multiprocessing.connection
 import pathlib
 import shutil
-import signal
 import tempfile
 import time
 
@@ -22,7 +20,7 @@ from needs import Need
 from record import Run, Trial
 from targets import local
 from trials import BROKEN, Trials
-from undo import SIGNALS, Undo
+from undo import Undo
 from watchdog import WATCHDOG
 
 # Consequences of lost writes and stale reads. They leave a fleet fit for the next round.
@@ -89,7 +87,7 @@ class Job:
             self._keep, result.logs = True, str(self._folder)
             if trial.judged:
                 (self._folder / "chaos.html").write_text(page.render(Run(trials=[trial])), "utf-8", "replace")
-            (self._folder / "events.log").write_text(_events(trial), "utf-8", "replace")
+            (self._folder / "events.log").write_text(event_log(trial), "utf-8", "replace")
         if recovery or result.logs:
             self.close()
         return result
@@ -132,37 +130,9 @@ class Job:
         self._trials = Trials(self._fleet, self._options, self._options.prefix, self._run, thorough=False)
 
 
-def _events(trial: Trial) -> str:
-    """With the time of day, as in the nodes' logs."""
+def event_log(trial: Trial) -> str:
+    """The trial's events with the time of day, as in the nodes' logs, and examples of its findings."""
     offset = time.time() - time.monotonic()
     lines = ["%s %s" % (datetime.datetime.fromtimestamp(at + offset).time().isoformat("milliseconds"), words)
              for at, words in trial.events]
     return "".join("%s\n" % line for line in (*lines, *trial.examples(5)))
-
-
-def _interrupt(*unused: object) -> None:
-    for number in SIGNALS:
-        signal.signal(number, lambda *unused: None)
-    raise KeyboardInterrupt
-
-
-def serve(pipe: multiprocessing.connection.Connection, options: argparse.Namespace) -> None:
-    """Answers each Round with its Result, or with the reason why it cannot run. Ends at None, or at a signal."""
-    job = Job(options)
-    WATCHDOG.start()
-    try:
-        for number in SIGNALS:
-            if signal.getsignal(number) != signal.SIG_IGN:
-                signal.signal(number, _interrupt)
-        try:
-            while one := pipe.recv():
-                pipe.send(job.run(one))
-        except Exception as error:
-            pipe.send(describe(error))
-        finally:
-            for number in SIGNALS:
-                signal.signal(number, lambda *unused: None)
-    except (KeyboardInterrupt, EOFError, BrokenPipeError):
-        pass
-    finally:
-        job.close()

@@ -11,7 +11,6 @@ from typing import Any, Callable
 
 import resp
 import steps
-from connection import Connection
 from errors import NO_ANSWER, Unexpected
 from fleet import Fleet
 from judge.history import Outcome
@@ -50,8 +49,7 @@ def _on_primary(ask: Callable[[resp.Client], Any], connection: resp.Client) -> A
 class Router:
     def __init__(self, fleet: Fleet) -> None:
         self._quorum, self._unsharded = fleet.quorum, fleet.unsharded
-        self._proxy_port = fleet.proxy_port
-        self._nodes = {node.id.encode(): node for node in fleet.data_nodes}
+        self._fleet, self._proxy = fleet, fleet.through_proxy()
         self._ranges: list[tuple[int, int, Node]] = []
         self._moved: dict[int, Node] = {}  # since the ranges were read
         self._announced: dict[tuple[str, int], Node] = {}
@@ -75,7 +73,7 @@ class Router:
         return outcome is Outcome.ACKNOWLEDGED and reply >= 1
 
     def _route(self, slot: int, ask: Callable[[resp.Client], Any], read: bool) -> Answer:
-        if self._proxy_port:
+        if self._proxy:
             return self._through_proxy(ask)
         if read and self._unsharded:
             ask = functools.partial(_on_primary, ask)
@@ -99,7 +97,7 @@ class Router:
         return reply, outcome
 
     def _through_proxy(self, ask: Callable[[resp.Client], Any]) -> Answer:
-        entry = next(iter(self._connections), None) or random.choice(list(self._nodes.values()))
+        entry = next(iter(self._connections), None) or random.choice(self._fleet.data_nodes)
         reply, outcome = self._ask(entry, ask)
         if outcome is not Outcome.ACKNOWLEDGED:
             if reply.startswith(("MOVED ", "ASK ")):
@@ -107,16 +105,11 @@ class Router:
             self._drop(entry)
         return reply, outcome
 
-    def _connect(self, node: Node) -> resp.Client:
-        if self._proxy_port:
-            return Connection((node.address[0], self._proxy_port), ANSWER_SECONDS, None)
-        return node.client(ANSWER_SECONDS)
-
     def _ask(self, node: Node, ask: Callable[[resp.Client], Any], asking: bool = False) -> Answer:
         self._last = node
         try:
             if node not in self._connections:
-                self._connections[node] = self._connect(node)
+                self._connections[node] = self._fleet.connect(node, ANSWER_SECONDS, self._proxy)
             if asking:
                 self._connections[node].call("ASKING")
         except NO_ANSWER as error:
@@ -139,15 +132,16 @@ class Router:
 
     def _refresh(self) -> None:
         query = "NODES" if self._unsharded else "SLOTS"
-        for node in random.sample(list(self._nodes.values()), len(self._nodes)):
+        nodes = {node.id.encode(): node for node in self._fleet.data_nodes}  # Members may have come or gone.
+        for node in random.sample(list(nodes.values()), len(nodes)):
             table, outcome = self._ask(node, lambda connection: connection.call("CLUSTER", query))
             if outcome is Outcome.ACKNOWLEDGED and self._unsharded:
-                rows = [row for row in map(Row.parse, table.decode().splitlines()) if row.id.encode() in self._nodes]
-                self._ranges = [(*bounds, self._nodes[row.id.encode()]) for row in rows for bounds in row.bounds()]
+                rows = [row for row in map(Row.parse, table.decode().splitlines()) if row.id.encode() in nodes]
+                self._ranges = [(*bounds, nodes[row.id.encode()]) for row in rows for bounds in row.bounds()]
                 return
             if outcome is Outcome.ACKNOWLEDGED:
                 self._moved.clear()
-                self._ranges = [(row[0], row[1], self._nodes[row[2][2]]) for row in table if row[2][2] in self._nodes]
-                self._announced.update({((host or b"").decode(), port): self._nodes[name] for row in table
-                                        for host, port, name, *_ in row[2:] if name in self._nodes})
+                self._ranges = [(row[0], row[1], nodes[row[2][2]]) for row in table if row[2][2] in nodes]
+                self._announced.update({((host or b"").decode(), port): nodes[name] for row in table
+                                        for host, port, name, *_ in row[2:] if name in nodes})
                 return

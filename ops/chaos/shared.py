@@ -25,12 +25,11 @@ from slots import slot_of, tag_of
 
 KEYS = 4  # in each replica group
 ROUTED = 3  # clients that follow redirections
-GAP = 0.05  # seconds between two calls of a client
 IN_FLIGHT = 400  # unanswered calls of a pinned client
 Record = Callable[[Any, Outcome], None]  # takes the answer to a call
 
 
-def _values(reply: bytes | None) -> list[int]:
+def values_of(reply: bytes | None) -> list[int]:
     return [int(word) if word.isdigit() else -1 for word in (reply or b"").split()]
 
 
@@ -49,6 +48,8 @@ def _between_roles(record: Record) -> Record:
 class SharedLoad:
     """Its keys prefer the hash tags of `neighbours`, and so move with those. Without neighbours it does nothing."""
 
+    gap = 0.05  # seconds between two calls of a client
+
     def __init__(self, fleet: Fleet, prefix: str, neighbours: Sequence[str], seed: int, meter: Meter) -> None:
         self.keys: list[SharedKey] = []
         self._fleet, self._seed, self._meter = fleet, seed, meter
@@ -62,14 +63,14 @@ class SharedLoad:
             self.keys += own
             self._homes.update(dict.fromkeys((primary, *replicas), own))
         self._stop = threading.Event()
-        self._threads = concurrent.futures.ThreadPoolExecutor(ROUTED + 2 * len(self._homes))
+        self._threads = concurrent.futures.ThreadPoolExecutor(ROUTED + 2 * len(self._pins()))
         self._running: list[concurrent.futures.Future[None]] = []
 
     def start(self) -> None:
         if self.keys:
             self._running += [self._threads.submit(self._routed, index) for index in range(ROUTED)]
-            self._running += [self._threads.submit(self._pinned, node, writes)
-                              for node in self._homes for writes in (False, True)]
+            self._running += [self._threads.submit(self._pinned, node, proxy, writes)
+                              for node, proxy in self._pins() for writes in (False, True)]
 
     def stop(self) -> None:
         """Raises what a client has died of."""
@@ -93,11 +94,15 @@ class SharedLoad:
             reply, outcome = router.call(slot_of(key.key), "GET", key.key, read=True)
             if outcome is not Outcome.ACKNOWLEDGED:
                 return "%s cannot be read at the end: %s" % (key.key, reply)
-            key.judge(_values(reply), verdict)
+            key.judge(values_of(reply), verdict)
             return ""
         with contextlib.closing(Router(self._fleet)) as router:
             for key in self.keys:
                 await_none(lambda: why_not(key), patience)
+
+    def _pins(self) -> list[tuple[Node, bool]]:
+        """The node of each pair of pinned clients, and whether they use its proxy-port."""
+        return [(node, False) for node in self._homes]
 
     def _begin(self, key: SharedKey, writes: bool) -> tuple[tuple[str, ...], Record]:
         """The command of a call that is about to be sent. A write has no known outcome until it is recorded."""
@@ -109,7 +114,7 @@ class SharedLoad:
             if write:
                 write.ended, write.outcome = ended, outcome
             elif done:
-                key.add_read(began, ended, _values(reply))
+                key.add_read(began, ended, values_of(reply))
             if done or not reply.startswith(self._redirections):
                 self._meter.add(began, ended, "" if done else reply)
         return ("APPEND", key.key, "%d " % write.number) if write else ("GET", key.key), record
@@ -117,27 +122,28 @@ class SharedLoad:
     def _routed(self, index: int) -> None:
         chance = random.Random("%d shared %d" % (self._seed, index))
         with contextlib.closing(Router(self._fleet)) as router:
-            while not self._stop.wait(chance.uniform(0, 2 * GAP)):
+            while not self._stop.wait(chance.uniform(0, 2 * self.gap)):
                 key = chance.choice(self.keys)
                 words, record = self._begin(key, chance.random() < 0.5)
                 record(*router.call(slot_of(key.key), *words, read=words[0] == "GET"))
 
-    def _pinned(self, node: Node, writes: bool) -> None:
+    def _pinned(self, node: Node, proxy: bool, writes: bool) -> None:
         chance = random.Random("%d %s %s" % (self._seed, node, writes))
-        while not self._stop.wait(GAP):
-            with contextlib.suppress(*NO_ANSWER), node.client(ANSWER_SECONDS) as connection:
+        home = self.keys if proxy else self._homes.get(node, self.keys)
+        while not self._stop.wait(self.gap):
+            with contextlib.suppress(*NO_ANSWER), self._fleet.connect(node, ANSWER_SECONDS, proxy) as connection:
                 waiting: collections.deque[Record] = collections.deque()
                 while not self._stop.is_set():
                     if len(waiting) < IN_FLIGHT:
                         # Keys of other groups may move here.
-                        key = chance.choice(self._homes[node] if chance.random() < 0.85 else self.keys)
+                        key = chance.choice(home if chance.random() < 0.85 else self.keys)
                         words, record = self._begin(key, writes)
                         calls = [words]
                         if self._fleet.unsharded and not writes:
                             calls, record = [("ROLE",), words, ("ROLE",)], _between_roles(record)
                         waiting.extend([record] * len(calls))
                         connection.send_raw(b"".join(resp.encode(*call) for call in calls))
-                    due = time.monotonic() + chance.uniform(0.5, 1.5) * GAP
+                    due = time.monotonic() + chance.uniform(0.5, 1.5) * self.gap
                     self._receive(connection, waiting, due)
                     time.sleep(max(0, due - time.monotonic()))
                 self._receive(connection, waiting, time.monotonic() + ANSWER_SECONDS)

@@ -98,7 +98,7 @@ class Trials:
             yield
             messaging.stop()
             if scene.trial.words:
-                scene.trial.findings += _lasting(messaging.check, 2 * self._fleet.timeout + 10)
+                scene.trial.findings += lasting(messaging.check, 2 * self._fleet.timeout + 10)
 
     def _strike(self, scene: Scene, fault: Fault) -> Bounds | None:
         """Returns the bounds of the losses that the configuration allows, if it allows any."""
@@ -173,19 +173,19 @@ class Trials:
         except Unexpected as error:
             found.append(Finding("not healthy", "", str(error)))
             seconds = 0
-        found += _lasting(lambda: placement.owners(fleet), seconds)
+        found += lasting(lambda: placement.owners(fleet), seconds)
         if not fleet.can(Need.LOAD):
             return
         used = set(map(slot_of, scene.load.names() + scene.ballast.keys))
-        found += _lasting(lambda: self._history(scene, bounds, seconds), 0)
-        found += _lasting(lambda: scene.ballast.check(self._promise.may_lose_replicated(scene.gone)), 0)
+        found += lasting(lambda: self._history(scene, bounds, seconds), 0)
+        found += lasting(lambda: scene.ballast.check(self._promise.may_lose_replicated(scene.gone)), 0)
         if not fleet.unsharded:
-            found += _lasting(lambda: placement.strays(fleet, used=used), min(seconds, 5 * fleet.timeout + 5))
-        found += _lasting(lambda: replicas.compare(fleet, scene.load), seconds or 0.2)
+            found += lasting(lambda: placement.strays(fleet, used=used), min(seconds, 5 * fleet.timeout + 5))
+        found += lasting(lambda: replicas.compare(fleet, scene.load), seconds or 0.2)
         # It takes longest, and the zoo has no more to learn once something is found.
         if (self._thorough and fleet.can(Need.SKEIN) and fleet.can(Need.LOG)
                 and not any(one.kind == scene.trial.planted for one in found)):
-            found += _lasting(lambda: disk.compare(fleet), 0)
+            found += lasting(lambda: disk.compare(fleet), 0)
 
     def _history(self, scene: Scene, bounds: Bounds | None, patience: float) -> list[Finding]:
         trial, load = scene.trial, scene.load
@@ -231,7 +231,7 @@ class Trials:
                 self._fleet.await_well()
 
 
-def _lasting(check: Callable[[], list[Finding]], seconds: float) -> list[Finding]:
+def lasting(check: Callable[[], list[Finding]], seconds: float) -> list[Finding]:
     """What the check still finds after so long. One that cannot look has not passed."""
     found: list[Finding] = []
 

@@ -9,6 +9,8 @@ PROGRAM = bazel.ROOT / "ops" / "chaos" / "skein-chaos"
 # The modules of ops/lib that it imports.
 LIBRARY = ("digests", "faulty_disk", "launcher", "peers", "ports", "process", "redis_server", "resp", "sanitizers",
            "terminal")
+# The production campaign takes its configuration from these files.
+DATA = ("docs/production.md", "deploy/monitoring/alerts.yaml")
 
 
 def write(folder: pathlib.Path, documents: pathlib.Path) -> None:
@@ -17,4 +19,7 @@ def write(folder: pathlib.Path, documents: pathlib.Path) -> None:
     (folder / "lib").mkdir()
     for name in LIBRARY:
         shutil.copy(bazel.ROOT / "ops" / "lib" / (name + ".py"), folder / "lib")
+    (folder / "data").mkdir()
+    for name in DATA:
+        shutil.copy(bazel.ROOT / name, folder / "data")
     shutil.copy(bazel.ROOT / "docs" / "chaos.md", documents)

@@ -112,6 +112,7 @@ def chaos_page(build: package_files.Build) -> str:
     page = head("skein-chaos", "tests a Skein, Redis or Valkey cluster under load and faults", build)
     page += ".SH SYNOPSIS\n" + verbatim(["skein-chaos [options]", "skein-chaos campaign CONFIGURATION [options]"])
     page += ".SH DESCRIPTION\n" + ask() + ".SH CAMPAIGN\n" + ask("campaign")
+    page += ".SH PRODUCTION CAMPAIGN\n" + ask("campaign", "production")
     return page + ".SH FILES\n.TP\n.I /usr/share/doc/skein\\-chaos/chaos.md\nThe manual.\n" + TOOL_END
 
 

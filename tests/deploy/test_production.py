@@ -1,11 +1,13 @@
 """Runs docs/production.md as written, on three Debian systems with their own systemd and network namespace."""
 
 import contextlib
+import datetime
 import json
 import pathlib
 import re
 import shutil
 import subprocess
+import time
 from typing import Iterator
 
 import pytest
@@ -77,61 +79,94 @@ def cli(host: Machine, command: str) -> str:
 
 def await_clean_doctor(hosts: dict[str, Machine]) -> None:
     def findings() -> list[dict[str, str]]:
-        return [one for host in hosts.values() for one in json.loads(cli(host, "--json CLUSTER DOCTOR"))]
+        return [one for host in hosts.values() for one in json.loads(cli(host, "--json CLUSTER DOCTOR") or "[{}]")]
 
     poll_until(lambda: not findings(), PATIENCE, findings, interval=0.5)
 
 
 def check_monitoring(network: Network, host: Machine, folder: pathlib.Path) -> None:
     (folder / "prometheus.yml").write_text(BLOCKS["prometheus"])
+    (folder / "archive-alerts.yaml").write_text(BLOCKS["archive-alerts"])
     (folder / "alerts.yaml").write_text(host("cat", re.findall(r"/usr/\S+/alerts.yaml", PAGE)[0]))
     query = [*network.enter, "promtool", "query", "instant", "http://127.0.0.1:9090", "sum(skein_doctor_healthy)"]
     with subprocess.Popen([*network.enter, "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
                            "--web.listen-address=127.0.0.1:9090", "--log.level=warn"], cwd=folder) as server:
         try:
-            poll_until(lambda: b"=> 3 @" in subprocess.run(query, capture_output=True, check=False).stdout, PATIENCE,
+            poll_until(lambda: b"=> 6 @" in subprocess.run(query, capture_output=True, check=False).stdout, PATIENCE,
                        interval=1)
         finally:
             server.terminate()
 
 
-def lose_the_primarys_host(hosts: dict[str, Machine], network: Network) -> None:
-    (lost,) = [address for address, host in hosts.items() if "role:master" in cli(host, "INFO replication")]
+def lose_a_primarys_host(hosts: dict[str, Machine], network: Network) -> None:
+    first = hosts[ADDRESSES[0]]
+    assert shell(first, "redis-cli -c $tls -r 100 INCR counter").split()[-1] == "100"
+    slot = int(cli(first, "CLUSTER KEYSLOT counter"))
+    (lost,) = [row[2][0] for row in json.loads(cli(first, "--json CLUSTER SLOTS")) if row[0] <= slot <= row[1]]
     other = next(host for address, host in hosts.items() if address != lost)
-    assert shell(other, "redis-cli -c $tls -r 100 INCR counter").split()[-1] == "100"
     network.ip("link set to%s down" % lost)
-    hosts[lost]("systemctl", "kill", "--signal=KILL", "--kill-whom=main", "skein")
-    poll_until(lambda: cli(other, "SET after failover") == "OK", PATIENCE)
+    hosts[lost]("systemctl", "kill", "--signal=KILL", "--kill-whom=main", "skein", "skein@b")
+    poll_until(lambda: cli(other, "SET {counter}after failover") == "OK", PATIENCE)
     assert cli(other, "GET counter") == "100"
     network.ip("link set to%s up" % lost)
-    poll_until(lambda: "master_link_status:up" in cli(hosts[lost], "INFO replication"), PATIENCE, interval=0.5)
+
+
+def check_archive(host: Machine) -> None:
+    def reaches_past(moment: float) -> bool:
+        listing = json.loads(shell(host, "skein-admin backups /var/backups/skein --json || true"))
+        return any(datetime.datetime.fromisoformat(period["until"]).timestamp() > moment
+                   for changes in listing.get("changes", ()) for period in changes["restorable"])
+
+    now = time.time()
+    poll_until(lambda: reaches_past(now), PATIENCE, interval=1)
+
+
+def change_the_password(host: Machine) -> None:
+    def reads(file: str) -> bool:
+        return "world" in shell(host, "REDISCLI_AUTH=$(cat %s) redis-cli -h 10.0.0.3 -p 7380 $tls --user app "
+                                      "GET app:hello 2>&1 || true" % file)
+
+    shell(host, "cp app.password old.password\n" + BLOCKS["add-password"])
+    assert reads("old.password") and reads("new.password")
+    shell(host, BLOCKS["remove-password"])
+    assert reads("app.password") and not reads("old.password")
 
 
 def test_the_production_example(hosts: dict[str, Machine], network: Network, tmp_path: pathlib.Path) -> None:
-    assert list(BLOCKS) == ["once", "each-host", "login", "check", "prometheus", "grow", "second-shard"]
+    assert list(BLOCKS) == ["once", "each-host", "login", "users", "check", "follower", "prometheus", "archive-alerts",
+                            "add-password", "remove-password", "renew", "grow", "fourth-shard"]
     assert PAGE.count("```") == 2 * len(BLOCKS)
     first = hosts[ADDRESSES[0]]
     for host in hosts.values():
         shell(host, BLOCKS["each-host"])
+    poll_until(lambda: "state:active" in cli(first, "CLUSTER SHARED-STATE STATUS"), PATIENCE, interval=0.5)
+    shell(first, BLOCKS["users"])
     await_clean_doctor(hosts)
-    assert shell(first, BLOCKS["check"]).endswith("OK\n")
+    assert shell(first, BLOCKS["check"]).endswith("OK\nworld\n")
     assert "cluster_quorum_state:on" in cli(first, "CLUSTER INFO")
-    assert "NOAUTH" in shell(first, "env -u REDISCLI_AUTH redis-cli $tls GET hello")
+    assert "NOAUTH" in shell(first, "env -u REDISCLI_AUTH redis-cli $tls GET app:hello")
     console = [*network.enter, "curl", "-sS", "--noproxy", "*", "--cacert", tmp_path / "ca.crt",
                re.findall(r"`(https://\S+)`", PAGE)[0]]
     assert "log in" in run(*console)
-    assert "<script" in run(*console, "--user", "default:" + (tmp_path / "password").read_text().strip())
+    assert "<script" in run(*console, "--user", "default:" + (tmp_path / "default.password").read_text().strip())
+    shell(first, BLOCKS["follower"])
+    check_archive(first)
     check_monitoring(network, first, tmp_path)
+    change_the_password(first)
+    shell(first, BLOCKS["renew"])
 
-    lose_the_primarys_host(hosts, network)
+    lose_a_primarys_host(hosts, network)
     await_clean_doctor(hosts)
 
     shell(first, BLOCKS["grow"])
-    for host in hosts.values():
-        shell(host, BLOCKS["second-shard"])
-    poll_until(lambda: "cluster_size:2" in cli(first, "CLUSTER INFO"), PATIENCE, interval=0.5)
+    for address in ADDRESSES[:2]:
+        shell(hosts[address], BLOCKS["fourth-shard"])
+    poll_until(lambda: "cluster_size:4" in cli(first, "CLUSTER INFO"), PATIENCE, interval=0.5)
     await_clean_doctor(hosts)
-    assert [cli(first, "-p 6380 GET " + key) for key in ("hello", "counter", "after")] == ["world", "100", "failover"]
+    assert [cli(first, "-p 7381 GET " + key) for key in ("app:hello", "counter", "{counter}after")] == [
+        "world", "100", "failover"]
+    check_archive(first)
 
-    assert "rm -r /var/lib/skein /var/lib/skein-b &&" in first("dpkg", "--purge", "skein")
+    first("systemctl", "stop", "skein-archive")
+    assert "rm -r /var/lib/skein /var/lib/skein-b /var/lib/skein-c &&" in first("dpkg", "--purge", "skein")
     first("systemctl", "is-active", "skein@b", code=3)

@@ -15,7 +15,7 @@ UPGRADE = (Need.UPGRADE, Need.LOG, Need.LOAD)
 BALLAST = 700  # keys of each primary
 
 
-def _roll(scene: Scene, nodes: Sequence[Node], binary: str = "") -> float:
+def roll(scene: Scene, nodes: Sequence[Node], binary: str = "") -> float:
     """Restarts the nodes in turn, with another binary if one is given. Returns the longest recovery."""
     worst = 0.0
     for node in nodes:
@@ -28,7 +28,7 @@ def _roll(scene: Scene, nodes: Sequence[Node], binary: str = "") -> float:
     return worst
 
 
-def _replicas_first(scene: Scene) -> list[Node]:
+def replicas_first(scene: Scene) -> list[Node]:
     primaries = scene.primaries(len(scene.roles))
     return scene.fleet.witnesses + [replica for primary in primaries for replica in scene.roles[primary]] + primaries
 
@@ -38,7 +38,7 @@ def _mix(scene: Scene, binary: str) -> list[str]:
     fleet, done = scene.fleet, []
     first, *others = scene.primaries(len(scene.roles))
     changed = scene.group(first)[-1]
-    _roll(scene, [changed], binary)
+    roll(scene, [changed], binary)
     if changed is not first and fleet.can(Need.MAJORITY):
         scene.note("CLUSTER FAILOVER at %s" % changed)
         fleet.promote(changed)
@@ -77,7 +77,7 @@ def _change_version(scene: Scene, binary: str) -> str:
     for node in scene.fleet.data_nodes:  # The other version is to read base files as well as log records.
         _rewrite(scene, node)
     mixed = _mix(scene, binary)
-    worst = _roll(scene, [node for node in _replicas_first(scene) if local(node).binary != binary], binary)
+    worst = roll(scene, [node for node in replicas_first(scene) if local(node).binary != binary], binary)
     scene.fleet.survey()
     return "healthy at most %.1f s after each restart; with mixed versions: %s" % (
         worst, ", ".join(mixed) or "load only")
@@ -100,4 +100,4 @@ def rollback(scene: Scene) -> str:
 @fault(Need.STOP, Need.LOG)
 def rolling_restart(scene: Scene) -> str:
     """Sends SIGTERM to each node in turn, replicas first, and starts it."""
-    return "all nodes restarted, healthy at most %.1f s after each" % _roll(scene, _replicas_first(scene))
+    return "all nodes restarted, healthy at most %.1f s after each" % roll(scene, replicas_first(scene))

@@ -28,8 +28,8 @@ SEED_NAME = "skein-seeds"
 
 def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Need], undo: Undo) -> Fleet:
     """`wanted`: what the faults of the run need. No library is loaded into the nodes for others."""
-    binary = _program(options.node)
-    first = _program(options.upgrade_from) if options.upgrade_from else binary
+    binary = find_program(options.node)
+    first = find_program(options.upgrade_from) if options.upgrade_from else binary
     skein = _is_skein(binary)
     if options.upgrade_from and os.path.samefile(first, binary):
         raise CannotRun("--upgrade-from names the program under test")
@@ -37,7 +37,7 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
         raise CannotRun("skein-node and other servers cannot be in one cluster: see --upgrade-from")
     if not skein and (options.tls or options.write_commit or options.unsharded or options.proxy):
         raise CannotRun("--tls, --write-commit, --proxy, --unsharded and --witness need skein-node")
-    libraries = _libraries(options, folder, wanted if skein else wanted - {Need.DISK})
+    libraries = build_libraries(options, folder, wanted if skein else wanted - {Need.DISK})
     with uninterrupted():
         network = NETWORKS[options.network]()
         undo.add("remove the network", network.close)
@@ -47,7 +47,7 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
     if options.witness:
         nodes.append(LocalNode(setup, len(nodes), first))
         nodes[-1].witness = True
-    _start(nodes, undo)
+    start_nodes(nodes, undo)
     offers = {Need.LOCAL, Need.KILL, Need.STOP, Need.STAY_DOWN, Need.FREEZE, Need.SKEIN, Need.TLS, Need.UPGRADE,
               *network.OFFERS, *libraries}
     only_if = {Need.SKEIN: skein, Need.SEEDS: skein, Need.TLS: options.tls, Need.UPGRADE: options.upgrade_from}
@@ -65,7 +65,7 @@ def write_hosts(nodes: Sequence[Node]) -> None:
     (local(nodes[0]).setup.folder / "hosts").write_text("\n".join(lines) + "\n", encoding="ascii")
 
 
-def _program(name: str | None) -> str:
+def find_program(name: str | None) -> str:
     try:
         if name == "redis-server" and shutil.which("redis-check-rdb"):
             redis_server.put_on_path()
@@ -85,7 +85,7 @@ def _is_skein(binary: str) -> bool:
     return version.startswith("skein-node")
 
 
-def _libraries(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Need]) -> dict[Need, str]:
+def build_libraries(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Need]) -> dict[Need, str]:
     sources = {Need.DISK: faulty_disk.SOURCE, Need.CLOCK: HERE / "skewed_clock.c"}
     if options.linearizable and power.supported(folder):
         sources[Need.POWER] = power.SOURCE
@@ -119,7 +119,7 @@ def _directives(options: argparse.Namespace, skein: bool) -> dict[str, object]:
     return {**directives, **dict(options.set or ())}
 
 
-def _start(nodes: Sequence[LocalNode], undo: Undo) -> None:
+def start_nodes(nodes: Sequence[LocalNode], undo: Undo) -> None:
     write_hosts(nodes)
     with uninterrupted():
         for node in nodes:

@@ -38,6 +38,8 @@ class LocalNode(Node):
         super().__init__("node-%d" % index, ("", 0))
         self.setup = setup
         self.binary = binary  # of its next start
+        self.directives: dict[str, object] = {}  # at its next start, these override all others
+        self.wrapper: list[str] = []  # a command that executes it at its next start, such as prlimit
         self.folder = setup.folder / self.name
         self._server = launcher.Server(binary, self.folder, PORT)
         preload = " ".join([os.environ.get("LD_PRELOAD", ""), *setup.preload]).strip()
@@ -73,8 +75,8 @@ class LocalNode(Node):
         if self.setup.net.ANNOUNCED_PORT != port:
             directives.update({"cluster-announce-port": self.setup.net.ANNOUNCED_PORT,
                                "cluster-announce-bus-port": BUS_PORT})
-        self._server.binary, self._server.directives = self.binary, directives
-        self._server.wrapper = self.setup.net.wrap(self, self.setup.folder / "hosts")
+        self._server.binary, self._server.directives = self.binary, directives | self.directives
+        self._server.wrapper = self.setup.net.wrap(self, self.setup.folder / "hosts") + self.wrapper
         with self._certificate_lock:
             self._starting = True
         self._server.launch()

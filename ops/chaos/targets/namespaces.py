@@ -9,15 +9,17 @@ import os
 import pathlib
 import shutil
 import subprocess
+from typing import Sequence
 
 from errors import CannotRun
 from needs import Need
 from node import Node
-from targets import net, tool
+from targets import held_packets, net, tool
 
 _HUB = "10.77.0.1"
 _CLONE_NEWNET = 0x40000000
 _CLIENT_PORT_RULE = "ipproto tcp sport %d blackhole" % net.PORT
+_HOLDING_TABLE = 77
 
 
 def possible() -> bool:
@@ -35,6 +37,8 @@ class Namespaces(net.Blackholes, net.Loopback):
         super().__init__()
         self._made: list[str] = []
         self._closed_ports: list[Node] = []
+        self._held: held_packets.HeldPackets | None = None
+        self._holding_rules: list[str] = []
         self._devices: dict[Node, str] = {}  # at the hub; the node's namespace is named after it
         self._add("hub")
         self._ip("hub", "link set lo up", "addr add %s/32 dev lo" % _HUB)
@@ -70,12 +74,32 @@ class Namespaces(net.Blackholes, net.Loopback):
         self.ip(node, "rule add " + _CLIENT_PORT_RULE)
         self._closed_ports.append(node)
 
+    def hold(self, senders: Sequence[Node], receivers: Sequence[Node]) -> None:
+        """Cuts until heal(), but keeps the packets for deliver_held(). The senders get no error."""
+        if self._held is None:
+            self._held = held_packets.HeldPackets()
+            self._ip("hub", "link set %s txqueuelen %d up" % (held_packets.DEVICE, held_packets.MAX_PACKETS),
+                     "route add default dev %s table %d" % (held_packets.DEVICE, _HOLDING_TABLE))
+        rules = ["iif %s to %s table %d" % (self._devices[sender], receiver.announced, _HOLDING_TABLE)
+                 for sender in senders for receiver in receivers]
+        self._ip("hub", *("rule add " + rule for rule in rules))
+        self._holding_rules += rules
+
+    def deliver_held(self) -> int:
+        """Returns the number of packets."""
+        return self._held.deliver() if self._held else 0
+
     def heal(self) -> None:
+        if self._holding_rules:
+            self._ip("hub", *("rule del " + rule for rule in self._holding_rules))
+            self._holding_rules.clear()
         while self._closed_ports:
             self.ip(self._closed_ports.pop(), "rule del " + _CLIENT_PORT_RULE)
         super().heal()
 
     def close(self) -> None:
+        if self._held:
+            self._held.close()
         _enter("/proc/self/fd/%d" % self._home)
         os.close(self._home)
         tool.run("ip", "-force", "-batch", "-", text="".join("netns del %s\n" % name for name in self._made))

@@ -19,7 +19,7 @@ HARMS = {"flip-tail": "Flips a bit in the last acknowledged records of a %s.",
 _TAIL_ATTEMPTS = 10
 
 
-def _back_up(scene: Scene, node: Node) -> None:
+def back_up(scene: Scene, node: Node) -> None:
     """As a volume snapshot of a running node."""
     with scene.frozen(node):
         local(node).await_frozen()
@@ -70,7 +70,7 @@ def _restart_harmed(scene: Scene, role: str, harm: str) -> str:
     scene.ledger.write_common(primary)
     if harm in ("restore", "roll-back"):
         save(scene, victim)
-        _back_up(scene, victim)
+        back_up(scene, victim)
     elif harm == "flip-file" and scene.fleet.can(Need.LOG):
         rewrite(scene, victim)
         scene.ledger.write_common(primary)
@@ -97,7 +97,7 @@ def _harm_voters(scene: Scene, harm: str) -> str:
     save(scene, *scene.fleet.nodes)
     if harm == "restore":
         for node in voters:
-            _back_up(scene, node)
+            back_up(scene, node)
     for node in voters:
         await_other_copies(scene, node)
     scene.kill(stale)

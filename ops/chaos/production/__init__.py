@@ -1,0 +1,1 @@
+"""The production campaign: the configuration of docs/production.md under faults and an operator's steps."""

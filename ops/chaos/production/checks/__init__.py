@@ -1,0 +1,1 @@
+"""The checks of the production campaign: a subclass of plugins.Check in each file."""

@@ -1,0 +1,108 @@
+"""The follower keeps up, and a time that its archive lists restores exactly what the clients had written by then."""
+
+import contextlib
+import datetime
+import json
+import time
+from typing import Sequence
+
+import launcher
+import process
+from clients import number_of, reads_of
+from errors import Unexpected
+from judge.history import Finding, Group, Journal, Outcome, Read
+from judge.linear import SharedKey
+from production.admin import last_line
+from production.checks.data import final_values
+from production.plugins import Check
+from production.stage import Stage
+from shared import values_of
+
+DIFFERS, BEHIND, EXITED = "restore differs", "archive behind", "follower exited"
+_RESTORES = 3
+_MARGIN = 0.005  # seconds; the archive's times have a resolution of one millisecond
+
+
+def difference(key: SharedKey, restored: Sequence[int], final: Sequence[int], moment: float) -> str:
+    """Why the key cannot have had these values at that moment, or ""."""
+    if list(restored) != list(final[:len(restored)]):
+        return "its value is not a prefix of the final one"
+    present = set(restored)
+    for write in key.writes:
+        if write.number in present and write.began > moment + _MARGIN:
+            return "it has write %d, which was sent %.3f s later" % (write.number, write.began - moment)
+        if write.number not in present and write.outcome is Outcome.ACKNOWLEDGED and write.ended < moment - _MARGIN:
+            return "it lacks write %d, which was acknowledged %.3f s earlier" % (write.number, moment - write.ended)
+    return ""
+
+
+class Archive(Check):
+    timed = (BEHIND, EXITED)
+
+    def __init__(self, stage: Stage) -> None:
+        super().__init__(stage)
+        self._epoch = time.time() - time.monotonic()  # turns the times of the history into those of the archive
+
+    def judge(self, patience: float) -> list[Finding]:
+        stage, follower = self.stage, self.stage.site.follower
+        found = []
+        goal = int(stage.trial.ended + self._epoch)
+        current = patience and process.wait_until(lambda: self._reported() >= goal, patience, 0.3)
+        said = last_line(follower.output())
+        follower.stop()
+        found += [Finding(EXITED, "", words) for words in follower.exits]
+        if not patience:
+            return found
+        periods = self._periods()
+        if not current or not any(last >= goal * 1000 for _, last in periods):
+            found.append(Finding(BEHIND, "", "the end of the round %s; the follower last said: %s" % (
+                "is reported as archived, but is not listed" if current else "is not archived", said)))
+        return found + self._restore_some(periods)
+
+    def _reported(self) -> int:
+        return max(int(node.info("persistence").get("last_archived_time", 0)) for node in self.stage.fleet.nodes)
+
+    def _periods(self) -> list[tuple[int, int]]:
+        """The first and last millisecond of each listed period."""
+        def millis(text: str) -> int:
+            return round(datetime.datetime.fromisoformat(text).timestamp() * 1000)
+        site = self.stage.site
+        listing = json.loads(site.admin.run("backups", site.follower.archive, "--json"))
+        return [(millis(one["from"]), millis(one["until"]))
+                for changes in listing["changes"] for one in changes["restorable"]]
+
+    def _restore_some(self, periods: list[tuple[int, int]]) -> list[Finding]:
+        """Restores the last listed time of the round, and random ones."""
+        stage, setup = self.stage, self.stage.site.setup
+        first, last = (int((at + self._epoch) * 1000) for at in (stage.trial.struck, stage.trial.ended))
+        listed = [millis for low, high in periods for millis in range(max(low, first), min(high, last) + 1)]
+        if not listed:
+            return []
+        final, found = final_values(stage), []
+        target = launcher.Server(setup.binary, setup.folder / "restored", 7000, cluster_enabled="no", client_loops=1)
+        with contextlib.ExitStack() as stack:
+            try:
+                stack.enter_context(target)
+            except launcher.NotReady as error:
+                raise Unexpected(str(error)) from None
+            for millis in (*stage.random.choices(listed, k=_RESTORES - 1), listed[-1]):
+                found += self._restore(target, millis, final)[:1]
+        return found
+
+    def _restore(self, target: launcher.Server, millis: int, final: dict[str, list[int]]) -> list[Finding]:
+        load, site, moment = self.stage.load, self.stage.site, millis / 1000 - self._epoch
+        when = datetime.datetime.fromtimestamp(millis / 1000).time().isoformat("milliseconds")
+        try:
+            site.admin.run("restore", site.follower.archive, "127.0.0.1:%d" % target.port, "--to-time", millis,
+                           "--replace")
+        except Unexpected as error:
+            return [Finding(DIFFERS, when, "the time is listed, but %s" % error)]
+        with target.client() as client:
+            wrong = {key.key: difference(key, values_of(client.call("GET", key.key)), final[key.key], moment)
+                     for key in load.shared.keys}
+            for register in (one for one in load.keys if not isinstance(one, Journal)):
+                held = client.pipeline(reads_of(register))
+                number = number_of(held if isinstance(register, Group) else held[0])
+                finding = register.judge_read(Read(register.key, moment - _MARGIN, moment + _MARGIN, number))
+                wrong[register.key] = "%s (%s)" % (finding.words, finding.kind) if finding else ""
+        return [Finding(DIFFERS, when, "%s: %s" % pair) for pair in wrong.items() if pair[1]]

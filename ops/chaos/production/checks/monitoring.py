@@ -1,0 +1,109 @@
+"""The doctor and the alerts agree with what the clients saw.
+
+They must report every long outage, and nothing serious once the cluster has recovered. A round is shorter than the
+`for` of most alerts, so an alert counts as soon as its condition holds.
+"""
+
+import concurrent.futures
+import contextlib
+import re
+import shutil
+import threading
+import time
+from typing import Iterable, Sequence
+
+import resp
+from errors import NO_ANSWER
+from judge.history import Finding, Outcome
+from judge.linear import SharedKey
+from production import alerts, https
+from production.cluster import Machine
+from production.plugins import Check
+from production.stage import Stage
+from trials import lasting
+
+UNREPORTED, FALSE_ALARM = "unreported outage", "false alarm"
+Span = tuple[float, float]
+Said = Sequence[tuple[float, str]]  # when something was reported, and its name or code
+_PROBLEM = re.compile(r'skein_doctor_findings\{(?=.*severity="problem").*?code="([^"]+)"')
+
+
+def outages(keys: Iterable[SharedKey], until: float, seconds: float) -> dict[Span, str]:
+    """The spans of at least so many seconds in which clients tried to write a key, and none succeeded."""
+    found = {}
+    for key in keys:
+        done = sorted(write.ended for write in key.writes if write.outcome is Outcome.ACKNOWLEDGED)
+        for first, last in zip(done, [*done[1:], until]):
+            if last - first >= seconds and sum(first < write.began < last for write in key.writes) >= 3:
+                found[first, last] = key.key
+    return found
+
+
+def unreported(spans: dict[Span, str], said: Said, silence: str) -> list[Finding]:
+    return [Finding(UNREPORTED, silence, "no write to %s succeeded for %.1f s" % (key, last - first))
+            for (first, last), key in spans.items() if not any(first <= at <= last for at, _ in said)]
+
+
+class Monitoring(Check):
+    timed = (UNREPORTED, FALSE_ALARM)
+
+    def __init__(self, stage: Stage) -> None:
+        super().__init__(stage)
+        self._began = time.monotonic()
+        self._recording = alerts.Recording(stage.site.manual.alert_files, time.time())
+        self._stop = threading.Event()
+        self._threads = concurrent.futures.ThreadPoolExecutor(len(stage.cluster.machines))
+        self._running = [self._threads.submit(self._scrape, node) for node in stage.cluster.machines]
+
+    def judge(self, patience: float) -> list[Finding]:
+        stage, recording = self.stage, self._recording
+        found = lasting(self._problems, patience) if patience else []
+        self.close()
+        end = int(time.monotonic() - self._began) + 1
+        for node in stage.cluster.machines:
+            with contextlib.closing(https.Client(node, 10)) as client:
+                self._record(node, client, end)
+        spans = outages(stage.load.shared.keys, stage.trial.ended, 2 * stage.fleet.timeout + 2)
+        for (first, last), key in spans.items():
+            stage.trial.events.append((first, "outage of %s for %.1f s" % (key, last - first)))
+        doctor = [(second, match[1]) for second, name in recording.positive() if (match := _PROBLEM.match(name))]
+        found += unreported(spans, self._on_timeline("the doctor reports", doctor), "the doctor saw no problem")
+        if shutil.which("promtool"):
+            critical = recording.critical_alerts(stage.site.setup.folder, end)
+            found += unreported(spans, self._on_timeline("alert", critical), "no critical alert")
+            found += [Finding(FALSE_ALARM, name, "it is raised in a healthy cluster")
+                      for second, name in critical if second == end and patience]
+        return found
+
+    def close(self) -> None:
+        self._stop.set()
+        self._threads.shutdown()
+        for scraper in self._running:
+            scraper.result()
+
+    def _on_timeline(self, source: str, reports: Sequence[tuple[int, str]]) -> Said:
+        """Converts the seconds of the recording to times, and notes where each report begins."""
+        seen, events = set(reports), self.stage.trial.events
+        events += [(self._began + second, "%s %s" % (source, name))
+                   for second, name in seen if (second - 1, name) not in seen]
+        events.sort()
+        return [(self._began + second, name) for second, name in seen]
+
+    def _problems(self) -> list[Finding]:
+        reports = [resp.as_map(one) for node in self.stage.fleet.nodes for one in node.call("CLUSTER", "DOCTOR")]
+        return [Finding(FALSE_ALARM, one["code"].decode(), "in a healthy cluster, the doctor says: %s" % (
+            one["text"].decode())) for one in reports if one["severity"] == b"problem"]
+
+    def _scrape(self, node: Machine) -> None:
+        with contextlib.closing(https.Client(node, self.stage.fleet.timeout)) as client:
+            while not self._stop.wait(1 - (time.monotonic() - self._began) % 1):
+                self._record(node, client, round(time.monotonic() - self._began))
+
+    def _record(self, node: Machine, client: https.Client, second: int) -> None:
+        if node not in self.stage.cluster.nodes:
+            self._recording.remove(str(node), second)
+            return
+        text = None
+        with contextlib.suppress(*NO_ANSWER):
+            text = client.get("/metrics")[1]
+        self._recording.add(str(node), second, text)

@@ -1,0 +1,36 @@
+"""Faults of Skein that are known and not yet fixed. They are reported, but fail a run only with --strict.
+
+Keep each signature as narrow as the fault, and delete its row with the fix. Lost writes, stale reads, revoked logins
+and aborts never belong here.
+"""
+
+import dataclasses
+import re
+from typing import Sequence
+
+from judge.history import Finding
+
+
+@dataclasses.dataclass(frozen=True)
+class Known:
+    name: str
+    finding: str  # a regular expression for the start of the finding's text
+    event: str = ""  # a regular expression that an event of the round must contain
+
+
+KNOWN = (
+    Known("an unfit replica wins the election and keeps its shard down",
+          r"writes do not resume: replica-then-primary: .* (has a closed client port|has a hung disk|is stuck in a)"),
+    Known("a quorum failover that lost nothing raises the alert for lost writes", r"false alarm: SkeinWritesLost:"),
+    Known("a write that proxy-port answered with INDOUBT runs after a later one", r"late write: "),
+    Known("a clock step makes the archive restore the wrong data", r"(restore differs|archive behind): ", r"^clocks: "),
+    Known("the follower stops archiving when the node that it was given leaves",
+          r"(archive behind|follower exited): ", r"^remove the follower's node"),
+    Known("the follower exits when a node is at its client limit", r"follower exited: .*max number of clients"),
+)
+
+
+def match(finding: Finding, events: Sequence[str]) -> str:
+    """The name of the known fault that explains the finding, or ""."""
+    return next((one.name for one in KNOWN if re.match(one.finding, str(finding))
+                 and (not one.event or any(re.search(one.event, event) for event in events))), "")

@@ -1,0 +1,43 @@
+"""The clients of the production campaign. They share keys across both ports of every node, at a modest rate."""
+
+from typing import Any, Sequence
+
+from clients import Load
+from fleet import Fleet
+from judge.history import Outcome, Write
+from judge.linear import SharedKey
+from meter import Meter
+from node import Node
+from production.cluster import Cluster
+from shared import Record, SharedLoad
+
+PREFIX = "app:"
+RATE = 40  # calls a second of the clients that have their own keys
+
+
+class BothPorts(SharedLoad):
+    """Every machine has pinned clients on both ports, also while it is not a member."""
+
+    gap = 0.15
+
+    def __init__(self, fleet: Fleet, prefix: str, neighbours: Sequence[str], seed: int, meter: Meter) -> None:
+        super().__init__(fleet, prefix, neighbours, seed, meter)
+        self.in_doubt: list[tuple[SharedKey, Write]] = []  # the writes that were answered with INDOUBT
+
+    def _pins(self) -> list[tuple[Node, bool]]:
+        assert isinstance(self._fleet, Cluster)
+        return [(node, proxy) for node in self._fleet.machines for proxy in (False, True)]
+
+    def _begin(self, key: SharedKey, writes: bool) -> tuple[tuple[str, ...], Record]:
+        words, record = super()._begin(key, writes)
+
+        def note_doubt(reply: Any, outcome: Outcome) -> None:
+            record(reply, outcome)
+            if outcome is Outcome.UNKNOWN and reply.startswith("INDOUBT"):
+                self.in_doubt.append((key, key.writes[int(words[-1]) - 1]))
+        return words, note_doubt if writes else record
+
+
+class ProductionLoad(Load):
+    shared_class = BothPorts
+    shared: BothPorts

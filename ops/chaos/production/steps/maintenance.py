@@ -1,0 +1,36 @@
+"""An operator restores a directory, or upgrades the nodes."""
+
+from faults import upgrades
+from faults.recovery.damage import back_up
+from faults.wipes import await_other_copies
+from production.plugins import OPERATOR, step
+from production.stage import Stage
+from production.steps.passwords import add_user, delete_user
+from targets import folders
+
+
+@step(OPERATOR)
+def restore_directory(stage: Stage) -> str:
+    """Replaces a node's directory with a backup that lacks some writes and still has a deleted user."""
+    node, guest = stage.member(), add_user(stage)
+    back_up(stage, node)
+    delete_user(stage, guest)
+    stage.well()
+    await_other_copies(stage, node)
+    stage.kill(node)
+    stage.note("restore the directory of %s" % node)
+    folders.restore(node.folder)
+    (node.folder / "appendonlydir" / "copy-id").unlink(missing_ok=True)  # as docs/consistency.md asks
+    stage.start(node)
+    # Another change of the users must not bring the deleted one back.
+    delete_user(stage, add_user(stage))
+    return "%s restored from a backup" % node
+
+
+@step(OPERATOR)
+def roll_upgrade(stage: Stage) -> str:
+    """Restarts each node in turn with the program under test; with --upgrade-from, the round begins with that one."""
+    worst = upgrades.roll(stage, upgrades.replicas_first(stage), stage.site.setup.binary)
+    for node in stage.cluster.machines:
+        node.binary = stage.site.setup.binary
+    return "all nodes restarted, healthy at most %.1f s after each" % worst

@@ -1,0 +1,121 @@
+"""The parts of the production campaign that need no cluster."""
+
+import math
+import pathlib
+import shutil
+import subprocess
+import time
+
+import pytest
+
+from errors import CannotRun
+from judge.history import Finding, Outcome
+from judge.linear import SharedKey
+from packages import package_chaos
+from production import alerts, command, known, manual, plugins, rounds, site
+from production.checks import archive, data, monitoring
+from record import Trial
+
+ACKNOWLEDGED, UNKNOWN, REFUSED = Outcome.ACKNOWLEDGED, Outcome.UNKNOWN, Outcome.REFUSED
+
+
+def key_with(*writes: tuple[float, float, Outcome]) -> SharedKey:
+    key = SharedKey("key")
+    for began, ended, outcome in writes:
+        write = key.begin(began)
+        write.ended, write.outcome = ended, outcome
+    return key
+
+
+def sorted_findings(*findings: Finding, events: tuple[str, ...] = (), overload: str = "") -> rounds.Result:
+    result = rounds.Result(rounds.Round(7, ()))
+    trial = Trial("production", 7, events=[(0, words) for words in events], findings=list(findings))
+    rounds.sort_findings(trial, overload, result)
+    return result
+
+
+def test_the_campaign_changes_only_addresses_waits_and_loops_of_the_manual() -> None:
+    page = manual.read()
+    used = site.directives(page, command.parse([]), "secret")
+    assert {name for name in {*page.directives, *used} if page.directives.get(name) != used.get(name)} == {
+        *site.PER_NODE, "tls-port", "proxy-port", "https-port", "cluster-seeds", "requirepass", "cluster-node-timeout",
+        "cluster-quorum-timeout", "cluster-auto-balance-delay", "client-loops", "storage-shards",
+        "enable-debug-command"}
+    assert page.directives.items() >= {"port": "0", "tls-cluster": "yes", "write-commit": "quorum",
+                                       "cluster-shared-state": "yes", "cluster-primaries": "3"}.items()
+    assert "proxy-port" in page.directives and "cluster-secret" not in page.directives
+    assert "~app:*" in page.users["app"] and "+cluster|nodes" in page.users["archive"] and "--follow" in page.follower
+
+
+def test_a_manual_without_its_blocks_is_refused() -> None:
+    with pytest.raises(CannotRun, match="the block 'each-host'"):
+        manual.parse("# Production setup\n", "")
+
+
+def test_the_packaged_harness_has_the_manual(tmp_path: pathlib.Path) -> None:
+    package_chaos.write(tmp_path / "usr/share/skein-chaos", tmp_path)
+    said = subprocess.run([tmp_path / "usr/share/skein-chaos/chaos/skein-chaos", "campaign", "production",
+                           "--node=/no/such"], capture_output=True, text=True, check=False).stderr
+    assert "is not a program" in said or "campaign needs" in said, said
+
+
+def test_seeds_repeat_their_rounds_and_reach_every_step() -> None:
+    steps = plugins.steps()
+    planned = [rounds.plan(seed, list(steps.values())) for seed in range(500)]
+    assert planned[42] == rounds.plan(42, list(steps.values()))
+    assert {name for one in planned for name in one.steps} == steps.keys() > {rounds.UPGRADE}
+    assert all(sorted(steps[name].kind for name in one.steps) == sorted(plugins.KINDS) for one in planned)
+    assert all(rounds.UPGRADE not in one.steps[1:] for one in planned)
+
+
+@pytest.mark.parametrize("restored, words", [
+    ([1], ""), ([1, 2], ""), ([], "lacks write 1"), ([1, 2, 3], "has write 3"), ([2], "not a prefix")])
+def test_a_restore_has_exactly_the_writes_of_its_time(restored: list[int], words: str) -> None:
+    key = key_with((1, 2, ACKNOWLEDGED), (4, 6, ACKNOWLEDGED), (7, 8, ACKNOWLEDGED))
+    found = archive.difference(key, restored, [1, 2, 3], 5)
+    assert words in found and bool(found) == bool(words)
+
+
+@pytest.mark.parametrize("final, late", [([1, 2, 3], False), ([2, 1, 3], False), ([2, 3], False), ([2, 3, 1], True)])
+def test_a_write_in_doubt_does_not_overtake_a_later_one(final: list[int], late: bool) -> None:
+    key = key_with((1, 5, UNKNOWN), (4, 6, ACKNOWLEDGED), (7, 8, ACKNOWLEDGED))
+    assert bool(data.late_writes([(key, key.writes[0])], {"key": final})) == late
+
+
+def test_an_outage_needs_failed_writes_and_a_report_while_it_lasts() -> None:
+    failed = [(at, math.inf, REFUSED) for at in (3, 5, 7)]
+    assert not monitoring.outages([key_with((1, 2, ACKNOWLEDGED), (9, 10, ACKNOWLEDGED))], 11, 6)
+    assert monitoring.outages([key_with((1, 2, ACKNOWLEDGED), *failed)], 11, 6) == {(2, 11): "key"}
+    spans = monitoring.outages([key_with((1, 2, ACKNOWLEDGED), *failed, (9, 10, ACKNOWLEDGED))], 11, 6)
+    assert not monitoring.unreported(spans, [(6, "shard-down")], "silent")
+    assert monitoring.unreported(spans, [(1, "shard-down"), (11, "shard-down")], "silent")
+
+
+@pytest.mark.extras
+@pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is missing: run ops/install deploy")
+def test_the_real_rules_are_evaluated_for_each_second(tmp_path: pathlib.Path) -> None:
+    recording = alerts.Recording(manual.read().alert_files, time.time())
+    for second in range(1, 63):
+        problem = 'skein_doctor_findings{severity="problem",code="shard-down"} 1\n' * (second in (2, 60, 61))
+        recording.add("node-0", second, None if second == 5 else "redis_up 1\n" + problem)
+    assert recording.critical_alerts(tmp_path, 62) == [
+        (2, "SkeinDoctorProblem shard-down"), (5, "SkeinAllNodesDown"), (60, "SkeinDoctorProblem shard-down"),
+        (61, "SkeinDoctorProblem shard-down")]
+
+
+def test_a_known_fault_needs_its_whole_signature_and_fails_only_with_strict(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(known, "KNOWN", [known.Known("clocks confuse the archive", "restore differs: ", "^clocks: ")])
+    differs = Finding("restore differs", "", "it lacks a write")
+    assert command.exit_code([sorted_findings(differs)], strict=False) == 1
+    result = sorted_findings(differs, events=("clocks: node-1 +60 s",))
+    assert [command.exit_code([result], strict) for strict in (False, True)] == [0, 1]
+    assert command.summary([result], False) == ["     1  known: clocks confuse the archive (seeds 7)",
+                                                "production: 1 rounds, 0 failed, 1 with known faults, 0 inconclusive"]
+    assert sorted_findings(Finding("lost", "", "a write"), events=("clocks: node-1 +60 s",)).findings
+
+
+@pytest.mark.parametrize("kind, code", [("aborted", 2), ("unreported outage", 2), ("lost", 1), ("node aborted", 1),
+                                        ("revoked login works", 1), ("restore differs", 1), ("message lost", 1)])
+def test_overload_excuses_only_a_missed_deadline(kind: str, code: int) -> None:
+    assert command.exit_code([sorted_findings(Finding(kind, "", "x"), overload="overloaded")], strict=False) == code
+    assert command.exit_code([sorted_findings(Finding(kind, "", "x"))], strict=False) == 1
