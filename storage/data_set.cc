@@ -67,6 +67,9 @@ class DataSetImpl : public DataSet {
 
   ~DataSetImpl() override { EndServing(); }
 
+  // Must succeed before BeginServing.
+  absl::Status ReserveThreads() { return saver_.ReserveThread(); }
+
   // Reads the logs. Unless they are the newest data here, they are left as they were.
   absl::StatusOr<Verdict> Recover() {
     std::vector<ShardSink> sinks = SinksOf(shards_);
@@ -326,6 +329,7 @@ absl::StatusOr<std::unique_ptr<DataSet>> OpenWithoutLogs(DataSetOptions options,
   const std::vector<SavedPosition> positions = UsablePositions(options);
   if (!positions.empty()) options.shards = static_cast<uint32_t>(positions.size());
   auto set = std::make_unique<DataSetImpl>(options, nullptr);
+  if (absl::Status status = set->ReserveThreads(); !status.ok()) return status;
   if (absl::Status status = set->LoadRdb(options, positions); !status.ok()) return status;
   if (older.empty()) return set;
   const absl::StatusOr<std::unique_ptr<FileLock>> lock = LockFolder(options);
@@ -351,6 +355,7 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
     DataSetOptions found = options;
     found.databases = (*logs)->databases();
     auto set = std::make_unique<DataSetImpl>(found, *std::move(logs));
+    if (absl::Status status = set->ReserveThreads(); !status.ok()) return status;
     const absl::StatusOr<Verdict> verdict = set->Recover();
     if (!verdict.ok()) return verdict.status();
     if (verdict->newest == Newest::kLog) {
@@ -371,10 +376,12 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
 absl::StatusOr<std::unique_ptr<DataSet>> DataSet::OpenInherited(const DataSetOptions& options,
                                                                 std::shared_ptr<FileLock> lock) {
   if (absl::Status status = CheckOptions(options); !status.ok()) return status;
-  if (!options.append_only) return std::make_unique<DataSetImpl>(options, nullptr);
-  absl::StatusOr<std::unique_ptr<LogSet>> logs = LogSet::OpenInherited(options, std::move(lock));
+  absl::StatusOr<std::unique_ptr<LogSet>> logs = std::unique_ptr<LogSet>();
+  if (options.append_only) logs = LogSet::OpenInherited(options, std::move(lock));
   if (!logs.ok()) return logs.status();
-  return std::make_unique<DataSetImpl>(options, *std::move(logs));
+  auto set = std::make_unique<DataSetImpl>(options, *std::move(logs));
+  if (absl::Status status = set->ReserveThreads(); !status.ok()) return status;
+  return set;
 }
 
 absl::Status DataSet::Check(const DataSetOptions& options) {

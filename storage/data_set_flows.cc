@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/thread.h"
 #include "storage/base/wall_clock.h"
 #include "storage/folder/layout.h"
 #include "storage/follow/snapshot_install.h"
@@ -70,7 +71,13 @@ void DataSetFlows::ListReigns(std::vector<Lsn> ends, Done done) {
   const std::shared_ptr<LogSet> logs = switch_->logs();
   if (logs == nullptr || (switching() && logs->aside())) return done(absl::OkStatus());
   const auto shared = std::make_shared<Done>(std::move(done));
-  const absl::Status begun = Run([logs, ends = std::move(ends), shared] { (*shared)(logs->ListReigns(ends)); });
+  const auto list = [logs, ends = std::move(ends), shared] { (*shared)(logs->ListReigns(ends)); };
+  const absl::Status begun = workers_.Run(shards_, "promote", list);
+  if (IsThreadFailure(begun)) {
+    // Blocking the caller for a few syncs does less harm than leaving the shard without a primary.
+    LOG(WARNING) << begun.message() << "; clients wait while the logs are synced";
+    return list();
+  }
   if (!begun.ok()) (*shared)(begun);
 }
 
@@ -112,7 +119,8 @@ void DataSetFlows::Install(const std::vector<std::shared_ptr<StagedLoad>>& stage
   };
   const Done done = callbacks.done;
   auto install = std::make_shared<SnapshotInstall>(std::move(parts), logs, check_logs, std::move(callbacks));
-  if (const absl::Status begun = Run([install = std::move(install)] { install->Run(); }); !begun.ok()) done(begun);
+  const absl::Status begun = workers_.Run(shards_, "sync-load", [install = std::move(install)] { install->Run(); });
+  if (!begun.ok()) done(begun);
 }
 
 // ---- A loser's end -------------------------------------------------------------------------------------------------
@@ -129,7 +137,7 @@ void DataSetFlows::SetLostRecordsAside(uint32_t shard, Lsn from, Lsn to, LostDon
     return done(std::move(lost));
   }
   const auto shared = std::make_shared<LostDone>(std::move(done));
-  const absl::Status begun = Run([logs, shared, shard, from, to, dir = options_.dir] {
+  const absl::Status begun = workers_.Run(shards_, "lost-records", [logs, shared, shard, from, to, dir = options_.dir] {
     (*shared)(storage::SetLostRecordsAside(logs, dir, shard, from, to));
   });
   if (!begun.ok()) (*shared)(begun);
@@ -143,6 +151,8 @@ absl::Status DataSetFlows::CutTo(Shard* shard, Lsn lsn, Done done) {
     return absl::NotFoundError("shard " + std::to_string(index) + " has no files to truncate");
   }
   if (absl::Status status = logs->CanCut(index, lsn); !status.ok()) return status;
+  Thread thread;
+  if (absl::Status status = thread.Reserve("log-truncate"); !status.ok()) return status;
   const std::shared_ptr<ShardFeeder> feeder = Supersede(index);
   DetachAndEmpty(*shard, logs.get());
   const auto shared = std::make_shared<Done>(std::move(done));
@@ -153,7 +163,7 @@ absl::Status DataSetFlows::CutTo(Shard* shard, Lsn lsn, Done done) {
       (*shared)(status);
     });
   };
-  const absl::Status begun = Run([logs, index, lsn, feeder, end] {
+  const absl::Status begun = workers_.Run(shards_, std::move(thread), [logs, index, lsn, feeder, end] {
     FeedingSink sink(feeder);
     absl::Status status = logs->Cut(index, lsn, &sink);
     if (status.ok()) status = feeder->Await();

@@ -44,7 +44,6 @@ class DataSetFlows final : public Flows {
   void Install(const std::vector<std::shared_ptr<StagedLoad>>& staged, InstallCallbacks callbacks) override;
 
  private:
-  absl::Status Run(std::function<void()> fn) { return workers_.Run(shards_, std::move(fn)); }
   // Cancels what fills the shard now, and returns the feeder for what does next.
   std::shared_ptr<ShardFeeder> Supersede(uint32_t shard);
 

@@ -16,7 +16,7 @@ void DataSetSaver::Begin(const std::vector<Shard*>& shards, DataSet::RunOnShard 
   env.place_of = place_of_;
   // Writers that wait for room ask again when they are told of progress, as with room in the log.
   env.on_room = options_.on_progress;
-  saver_ = std::make_unique<SaverImpl>(std::move(env), options_.save);
+  saver_ = std::make_unique<SaverImpl>(std::move(env), options_.save, std::move(reserved_thread_));
 }
 
 void DataSetSaver::End() {

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/base/thread.h"
 #include "storage/data_set.h"
 #include "storage/folder/log_set.h"
 #include "storage/save/saver_impl.h"
@@ -60,6 +61,8 @@ class DataSetSaver {
  public:
   using PlaceOf = std::function<ShardPlace(const Shard&)>;
   DataSetSaver(const DataSetOptions& options, PlaceOf place_of) : options_(options), place_of_(std::move(place_of)) {}
+  // Must succeed before Begin, which is called when the previous data set is already gone.
+  absl::Status ReserveThread() { return reserved_thread_.Reserve("saver"); }
   // Looks at the shards, which nobody else does yet. `logs` may be null.
   void Begin(const std::vector<Shard*>& shards, DataSet::RunOnShard run_on_shard, SaverLogs* logs);
   void End();
@@ -74,6 +77,7 @@ class DataSetSaver {
   const DataSetOptions options_;
   const PlaceOf place_of_;  // SaverEnv::place_of
   std::optional<SaveStatus> before_;
+  Thread reserved_thread_;  // until Begin
   std::unique_ptr<SaverImpl> saver_;
 };
 

@@ -1,13 +1,12 @@
 #include "storage/log_switch.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <future>
 #include <utility>
 
 #include "glog/logging.h"
 #include "storage/base/kill_point.h"
+#include "storage/base/thread.h"
 #include "storage/base/wall_clock.h"
 #include "storage/shard/shard.h"
 
@@ -41,14 +40,14 @@ void LogSwitch::Begin(SaverImpl* saver, DataSet::RunOnShard run_on_shard) {
 }
 
 void LogSwitch::End() {
-  std::thread thread;
+  Thread thread;
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     thread = std::move(thread_);
   }
   changed_.notify_all();
-  if (thread.joinable()) thread.join();
+  thread.Join();
 }
 
 std::shared_ptr<LogSet> LogSwitch::logs() const {
@@ -99,10 +98,10 @@ void LogSwitch::Post(Task task) {
     const std::lock_guard lock(mutex_);
     if (stopping_ || saver_ == nullptr) refused = absl::FailedPreconditionError("the node is starting or stopping");
     if (tasks_.size() >= kMaxTasks) refused = absl::ResourceExhaustedError("too many appendonly changes are pending");
+    if (refused.ok() && !thread_.joinable()) refused = thread_.Start("log-switch", [this] { Main(); });
     if (refused.ok()) {
       cancelled_ = cancelled_ || !task.on.has_value();
       tasks_.push_back(std::move(task));
-      if (!thread_.joinable()) thread_ = std::thread([this] { Main(); });
     }
   }
   if (refused.ok()) {
@@ -114,7 +113,6 @@ void LogSwitch::Post(Task task) {
 }
 
 void LogSwitch::Main() {
-  pthread_setname_np(pthread_self(), "log-switch");
   std::unique_lock lock(mutex_);
   while (true) {
     changed_.wait(lock, [this] { return stopping_ || !tasks_.empty(); });

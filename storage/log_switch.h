@@ -16,10 +16,10 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "storage/base/thread.h"
 #include "storage/data_set.h"
 #include "storage/data_set_saver.h"
 #include "storage/folder/dump_head.h"
@@ -117,7 +117,7 @@ class LogSwitch {
   std::unique_ptr<LogSetForSaver> for_saver_;
   // The last ones that were in use.
   std::deque<std::pair<std::unique_ptr<LogSetForSaver>, std::shared_ptr<LogSet>>> retired_;
-  std::thread thread_;  // begun when it is needed first
+  Thread thread_;  // begun when it is needed first
 };
 
 }  // namespace skein::storage

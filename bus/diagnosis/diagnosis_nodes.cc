@@ -248,6 +248,12 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
         "shows its last error.",
         "INFO replication persistence");
   }
+  if (account.thread_limit_reached()) {
+    add(kRisk, "thread-limit", "could not start a thread in the last five minutes",
+        "Raise the limit: ulimit -u, TasksMax in systemd, or the container's pids limit. Until then, synchronizations "
+        "and slot migrations may fail. The node needs no restart.",
+        "INFO stats");
+  }
   if (NearLimit(account.data(), account.max_memory())) {
     add(kRisk, "memory-limit", "uses at least 90% of maxmemory",
         "Unless eviction is intended, add a shard, or raise the limit if the machine has room.",

@@ -1,15 +1,12 @@
 #include "bus/link/io_pool.h"
 
-#include <pthread.h>
 #include <time.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <string>
-#include <system_error>
 #include <utility>
 
-#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 
 namespace skein::bus {
@@ -46,22 +43,27 @@ void IoPool::Resize(size_t workers) {
     workers_.pop_back();
   }
   if (fewer) WakeAll();
-  QuietSignals quiet;
-  while (workers_.size() < workers) {
-    auto worker = std::make_unique<Worker>();
-    try {
-      worker->thread = std::thread([this, self = worker.get(), index = workers_.size()] { Work(self, index); });
-    } catch (const std::system_error& error) {
-      LOG_EVERY_T(WARNING, 60) << "cluster bus: " << workers_.size() << " of " << workers
-                               << " threads for its I/O, the system refuses more: " << error.what();
-      break;
-    }
-    workers_.push_back(std::move(worker));
-  }
+  wanted_ = workers;
+  StartMissing();
   if (workers_.empty()) {
     while (IoJob* job = Next()) Finish(job);
   }
   Tidy();
+}
+
+void IoPool::StartMissing() {
+  while (workers_.size() < wanted_ && start_retry_.Due()) {
+    auto worker = std::make_unique<Worker>();
+    const absl::Status started =
+        worker->thread.Start("bus-io-" + std::to_string(workers_.size()), [this, self = worker.get()] { Work(self); });
+    if (!started.ok()) {
+      LOG_EVERY_T(WARNING, 60) << "cluster bus: " << started.message() << "; continuing with " << workers_.size()
+                               << " of " << wanted_ << " I/O threads";
+      return start_retry_.OnFailure(storage::kThreadRetry);
+    }
+    start_retry_.Reset();
+    workers_.push_back(std::move(worker));
+  }
 }
 
 // Each needs at most one sign to notice that it is dismissed. Others may take it, so that some are left over: a worker
@@ -72,7 +74,7 @@ void IoPool::WakeAll() {
 
 void IoPool::End() {
   Resize(0);
-  for (const auto& worker : leaving_) worker->thread.join();
+  for (const auto& worker : leaving_) worker->thread.Join();
   leaving_.clear();
   while (sem_trywait(&waiting_) == 0) {
   }
@@ -80,13 +82,14 @@ void IoPool::End() {
 
 void IoPool::Tidy() {
   for (const auto& worker : leaving_) {
-    if (worker->ended.load(std::memory_order_acquire)) {
-      worker->thread.join();  // at its very last instructions
+    if (worker->thread.finished()) {
+      worker->thread.Join();  // at its very last instructions
     } else {
       sem_post(&waiting_);
     }
   }
   std::erase_if(leaving_, [](const auto& worker) { return !worker->thread.joinable(); });
+  StartMissing();
 }
 
 bool IoPool::Submit(IoJob* job, Rank rank) {
@@ -117,14 +120,12 @@ void IoPool::Finish(IoJob* job) {
   completed_();
 }
 
-void IoPool::Work(Worker* self, size_t index) {
-  pthread_setname_np(pthread_self(), ("bus-io-" + std::to_string(index)).c_str());
+void IoPool::Work(const Worker* self) {
   while (!self->dismissed.load(std::memory_order_acquire)) {
     if (sem_wait(&waiting_) != 0) continue;  // EINTR
     // May find none: the sign may have been one to end.
     if (IoJob* job = Next()) Finish(job);
   }
-  self->ended.store(true, std::memory_order_release);
 }
 
 }  // namespace skein::bus

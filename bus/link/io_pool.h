@@ -12,10 +12,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <thread>
 #include <vector>
 
 #include "bus/link/ring.h"
+#include "storage/base/thread.h"
 
 namespace skein::bus {
 
@@ -42,11 +42,12 @@ class IoPool {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' 
 
   // ---- The owner's thread
   // Starts or dismisses workers, and waits for nobody: who is dismissed ends after the job it is at. With no worker
-  // left, the jobs that wait are run here. All come out as completions. Fewer start if the system refuses threads.
+  // left, the jobs that wait are run here. All come out as completions. Fewer start if the system refuses threads;
+  // Tidy then starts the others when it can.
   void Resize(size_t workers);
   // Dismisses all and waits until they have ended: every job is a completion then.
   void End();
-  // Frees what is left of dismissed workers that have ended. Now and then.
+  // Frees what is left of dismissed workers that have ended, and starts those that are missing. Now and then.
   void Tidy();
   size_t workers() const { return workers_.size(); }
   size_t leaving() const { return leaving_.size(); }
@@ -58,14 +59,14 @@ class IoPool {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' 
 
  private:
   struct Worker {
-    std::thread thread;
+    storage::Thread thread;
     std::atomic<bool> dismissed{false};  // checked by the thread itself, which is never cancelled
-    std::atomic<bool> ended{false};
   };
-  void Work(Worker* self, size_t index);
+  void Work(const Worker* self);
   IoJob* Next();
   void Finish(IoJob* job);
   void WakeAll();
+  void StartMissing();
 
   const std::function<void()> completed_;
   const size_t limit_;
@@ -73,6 +74,8 @@ class IoPool {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' 
   Ring<IoJob> completions_;
   sem_t waiting_;  // at least one a job that waits
   std::vector<std::unique_ptr<Worker>> workers_, leaving_;
+  size_t wanted_ = 0;
+  storage::RetryTimer start_retry_;
   size_t in_flight_ = 0;
 };
 

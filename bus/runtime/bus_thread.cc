@@ -1,13 +1,11 @@
 #include "bus/runtime/bus_thread.h"
 
-#include <pthread.h>
 #include <uv.h>
 
 #include <algorithm>
 #include <atomic>
 #include <future>
 #include <map>
-#include <thread>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -25,9 +23,9 @@
 #include "bus/runtime/state_file.h"
 #include "bus/timeline/service.h"
 #include "bus/util/mailbox.h"
-#include "bus/util/quiet_signals.h"
 #include "bus/util/resolver.h"
 #include "glog/logging.h"
+#include "storage/base/thread.h"
 
 namespace skein::bus {
 namespace {
@@ -53,22 +51,25 @@ class BusThread : public Bus, private LinkHandler {
         bus_port_(bus_port),
         engine_(std::move(engine)),
         mailbox_(kMailboxLimit, [this] { uv_async_send(&wake_); }),
-        timeline_(
-            StatePath(options.dir, options.config_file) + ".timeline",
-            [this](std::vector<std::string> ids, std::string message) {
-              SendTimeline({std::move(ids), std::move(message)});
-            },
-            ReadClocks) {}
+        timeline_(ReadClocks) {}
 
   ~BusThread() override { BusThread::Stop().IgnoreError(); }
 
   // Starts the threads; returns when the first topology was published and the identity is durable.
   absl::Status Run() {
+    const std::string path = StatePath(options_.dir, options_.config_file);
+    storage::Thread bus_thread, persist_thread;
+    if (absl::Status status = bus_thread.Reserve("bus"); !status.ok()) return status;
+    if (absl::Status status = persist_thread.Reserve("bus-persist"); !status.ok()) return status;
+    const auto send = [this](std::vector<std::string> ids, std::string message) {
+      SendTimeline({std::move(ids), std::move(message)});
+    };
+    if (absl::Status status = timeline_.Start(path + ".timeline", send); !status.ok()) return status;
     CHECK_EQ(uv_loop_init(&loop_), 0);
     CHECK_EQ(uv_async_init(&loop_, &wake_, [](uv_async_t* wake) { static_cast<BusThread*>(wake->data)->OnWake(); }), 0);
     wake_.data = this;
     persister_ = std::make_unique<Persister>(
-        StatePath(options_.dir, options_.config_file), [this](std::vector<uint64_t> ids, const absl::Status& status) {
+        path, std::move(persist_thread), [this](std::vector<uint64_t> ids, const absl::Status& status) {
           mailbox_.PostAlways([this, ids = std::move(ids), status] { OnPersisted(ids, status); });
         });
     ResolveFunction resolve = SystemResolve;
@@ -80,10 +81,8 @@ class BusThread : public Bus, private LinkHandler {
       });
     });
     std::future<absl::Status> started = started_.get_future();
-    {
-      QuietSignals quiet;
-      thread_ = std::thread([this] { Main(); });
-    }
+    thread_ = std::move(bus_thread);
+    thread_.Run([this] { Main(); });
     return started.get();
   }
 
@@ -182,8 +181,8 @@ class BusThread : public Bus, private LinkHandler {
 
   absl::Status Stop() override {
     timeline_.Stop();  // first, so that its last entry is still sent
-    mailbox_.PostAlways([this] { stopping_ = true; });
-    if (thread_.joinable()) thread_.join();
+    if (thread_.joinable()) mailbox_.PostAlways([this] { stopping_ = true; });
+    thread_.Join();
     return stopped_;
   }
 
@@ -199,7 +198,6 @@ class BusThread : public Bus, private LinkHandler {
   // ---- The bus thread
 
   void Main() {
-    pthread_setname_np(pthread_self(), "bus");
     CHECK_EQ(uv_timer_init(&loop_, &tick_), 0);
     CHECK_EQ(uv_timer_init(&loop_, &report_), 0);
     tick_.data = report_.data = this;
@@ -400,7 +398,10 @@ class BusThread : public Bus, private LinkHandler {
     if (effect.until_mono_ms != 0) Frozen({});
   }
   void Do(ResolveEffect& effect) {
-    if (!resolver_->Resolve(effect.id, std::move(effect.host))) Feed(ResolvedEvent{effect.id, {}});
+    const absl::Status queued = resolver_->Resolve(effect.id, effect.host);
+    if (queued.ok()) return;
+    LOG_EVERY_T(WARNING, 60) << "cluster bus: " << effect.host << " is not resolved for now: " << queued.message();
+    Feed(ResolvedEvent{effect.id, {}});
   }
   void Do(DescribeEffect& effect) {
     const bool details = effect.details;
@@ -436,7 +437,7 @@ class BusThread : public Bus, private LinkHandler {
   std::unique_ptr<Persister> persister_;
   std::unique_ptr<Resolver> resolver_;
   std::promise<absl::Status> started_;
-  std::thread thread_;
+  storage::Thread thread_;
 
   // ---- Any thread
   Mailbox mailbox_;

@@ -1,16 +1,12 @@
 #include "bus/runtime/persister.h"
 
-#include <pthread.h>
-
 #include <utility>
-
-#include "bus/util/quiet_signals.h"
 
 namespace skein::bus {
 
-Persister::Persister(std::string path, Done done) : path_(std::move(path)), done_(std::move(done)) {
-  QuietSignals quiet;
-  thread_ = std::thread([this] { Run(); });
+Persister::Persister(std::string path, storage::Thread thread, Done done)
+    : path_(std::move(path)), done_(std::move(done)), thread_(std::move(thread)) {
+  thread_.Run([this] { Run(); });
 }
 
 Persister::~Persister() { Stop().IgnoreError(); }
@@ -28,12 +24,11 @@ absl::Status Persister::Stop() {
     stop_ = true;
     wake_.notify_one();
   }
-  if (thread_.joinable()) thread_.join();
+  thread_.Join();
   return last_;
 }
 
 void Persister::Run() {
-  pthread_setname_np(pthread_self(), "bus-persist");
   std::unique_lock lock(mutex_);
   for (;;) {
     wake_.wait(lock, [this] { return stop_ || newest_ != nullptr; });

@@ -8,11 +8,11 @@
 #include <functional>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "bus/runtime/state_file.h"
+#include "storage/base/thread.h"
 
 namespace skein::bus {
 
@@ -20,7 +20,8 @@ class Persister {
  public:
   // `done` runs on the persister's thread, with the ids that a write has answered, in order.
   using Done = std::function<void(std::vector<uint64_t> ids, const absl::Status& status)>;
-  Persister(std::string path, Done done);
+  // `thread` has been reserved.
+  Persister(std::string path, storage::Thread thread, Done done);
   ~Persister();
 
   void Persist(uint64_t id, StatePtr state);
@@ -38,7 +39,7 @@ class Persister {
   StatePtr newest_;
   bool stop_ = false;
   absl::Status last_;
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::bus

@@ -31,6 +31,7 @@
 #include "bus/runtime/bus_thread.h"
 #include "glog/logging.h"
 #include "proto/bus.pb.h"
+#include "storage/base/thread.h"
 
 namespace skein::bus {
 namespace {
@@ -59,10 +60,12 @@ class Dialler : public LinkHandler {
   static constexpr uint64_t kBursts = 10;  // a second
 
   Dialler(std::string host, uint16_t port, TlsContextPtr tls, Measured* measured)
-      : host_(std::move(host)), port_(port), tls_(std::move(tls)), measured_(measured), thread_([this] { Run(); }) {}
+      : host_(std::move(host)), port_(port), tls_(std::move(tls)), measured_(measured) {
+    CHECK(thread_.Start("dialler", [this] { Run(); }).ok());
+  }
   ~Dialler() override {
     stop_ = true;
-    thread_.join();
+    thread_.Join();
   }
   void Set(uint64_t per_second) { burst_ = per_second / kBursts; }
 
@@ -111,7 +114,7 @@ class Dialler : public LinkHandler {
   uint64_t dialling_ = 0;
   std::atomic<uint64_t> burst_{0};
   std::atomic<bool> stop_{false};
-  std::thread thread_;  // last: it uses the others
+  storage::Thread thread_;
 };
 
 // The real engine. SAVECONFIG, which the engine is not told of, makes it send copies of its latest heartbeat to the

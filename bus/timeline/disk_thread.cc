@@ -1,12 +1,9 @@
 #include "bus/timeline/disk_thread.h"
 
-#include <pthread.h>
-
 #include <chrono>
 #include <utility>
 
 #include "bus/timeline/file.h"
-#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 #include "storage/base/mutex.h"
 
@@ -66,10 +63,9 @@ struct DiskThread::Shared {
   bool ended ABSL_GUARDED_BY(mutex) = false;
 };
 
-DiskThread::DiskThread(std::string path, Loaded loaded) : shared_(std::make_shared<Shared>()) {
-  const QuietSignals quiet;
-  thread_ = std::thread([shared = shared_, path = std::move(path), loaded = std::move(loaded)] {
-    pthread_setname_np(pthread_self(), "timeline-disk");
+DiskThread::DiskThread(std::string path, storage::Thread thread, Loaded loaded)
+    : shared_(std::make_shared<Shared>()), thread_(std::move(thread)) {
+  thread_.Run([shared = shared_, path = std::move(path), loaded = std::move(loaded)] {
     shared->Load(path, loaded);
     shared->KeepSaving(path);
   });
@@ -83,7 +79,7 @@ DiskThread::~DiskThread() {
   const auto limit = std::chrono::steady_clock::now() + kStopLimit;
   while (!shared.ended && shared.changed.WaitUntil(&shared.mutex, limit)) {
   }
-  shared.ended ? thread_.join() : thread_.detach();
+  shared.ended ? thread_.Join() : thread_.Detach();
 }
 
 void DiskThread::Save(std::string cluster_id, std::shared_ptr<const Entries> entries) {

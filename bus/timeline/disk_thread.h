@@ -5,9 +5,9 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <thread>
 
 #include "bus/timeline/entry.h"
+#include "storage/base/thread.h"
 
 namespace skein::bus::timeline {
 
@@ -16,7 +16,8 @@ class DiskThread {
   // Called once on that thread, unless this has been destroyed; with no entries if the file is unusable.
   using Loaded = std::function<void(proto::TimelineFile)>;
 
-  DiskThread(std::string path, Loaded loaded);
+  // `thread` has been reserved.
+  DiskThread(std::string path, storage::Thread thread, Loaded loaded);
   // Writes what is unsaved, but abandons the thread if that takes over a second.
   ~DiskThread();
 
@@ -27,7 +28,7 @@ class DiskThread {
   struct Shared;
 
   const std::shared_ptr<Shared> shared_;
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::bus::timeline

@@ -1,14 +1,11 @@
 #include "bus/timeline/service.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <chrono>
 #include <random>
 #include <utility>
 
 #include "bus/timeline/disk_thread.h"
-#include "bus/util/quiet_signals.h"
 
 namespace skein::bus::timeline {
 namespace {
@@ -26,9 +23,9 @@ uint64_t RandomSeed() {
 
 }  // namespace
 
-Service::Service(std::string path, Send send, Now (*clock)()) : clock_(clock) {
-  const QuietSignals quiet;
-  thread_ = std::thread([this, path = std::move(path), send = std::move(send)] { Run(path, send); });
+absl::Status Service::Start(std::string path, Send send) {
+  if (absl::Status status = disk_thread_.Reserve("timeline-disk"); !status.ok()) return status;
+  return thread_.Start("timeline", [this, path = std::move(path), send = std::move(send)] { Run(path, send); });
 }
 
 void Service::OnTopology(TopologyPtr topology) {
@@ -74,7 +71,7 @@ void Service::Stop() {
     stopping_ = true;
   }
   wake_.Signal();
-  if (thread_.joinable()) thread_.join();
+  thread_.Join();
 }
 
 void Service::Post(Source source, Work work) {
@@ -103,13 +100,12 @@ bool Service::Take(int64_t due_ms, std::vector<Task>* tasks) {
 }
 
 void Service::Run(const std::string& path, const Send& send) {
-  pthread_setname_np(pthread_self(), "timeline");
   const Now started = clock_();
   TopologyPtr first = AwaitFirstTopology();
   if (first == nullptr) return;
   Timeline timeline(std::move(first), send, RandomSeed(), started);
   bool loaded = false;  // until then, saving would overwrite the history
-  DiskThread disk(path, [this, &loaded](proto::TimelineFile file) {
+  DiskThread disk(path, std::move(disk_thread_), [this, &loaded](proto::TimelineFile file) {
     Post(kDisk, [&loaded, file = std::move(file)](Timeline& target, Now) {
       target.OnLoaded(file);
       loaded = true;

@@ -9,19 +9,21 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "bus/timeline/timeline.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::bus::timeline {
 
 class Service {
  public:
-  // `send` is called on the service's thread. Nothing happens before the first topology.
-  Service(std::string path, Send send, Now (*clock)());
+  explicit Service(Now (*clock)()) : clock_(clock) {}
   ~Service() { Stop(); }
+
+  // Starts the threads. `send` is called on the service's thread. Nothing happens before the first topology.
+  absl::Status Start(std::string path, Send send);
 
   void OnTopology(TopologyPtr topology);
   void OnFact(Fact fact);
@@ -61,7 +63,8 @@ class Service {
   std::array<size_t, kSources> queued_ ABSL_GUARDED_BY(mutex_) = {};
   std::shared_ptr<const Entries> entries_ ABSL_GUARDED_BY(mutex_) = std::make_shared<const Entries>();
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+  storage::Thread disk_thread_;  // reserved by Start, and taken by Run
+  storage::Thread thread_;
 };
 
 }  // namespace skein::bus::timeline

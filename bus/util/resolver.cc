@@ -1,7 +1,6 @@
 #include "bus/util/resolver.h"
 
 #include <netdb.h>
-#include <pthread.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -10,10 +9,9 @@
 #include <cstring>
 #include <deque>
 #include <mutex>
-#include <thread>
 #include <utility>
 
-#include "bus/util/quiet_signals.h"
+#include "storage/base/thread.h"
 
 namespace skein::bus {
 
@@ -55,16 +53,19 @@ Resolver::Resolver(ResolveFunction resolve, Done done) : state_(std::make_shared
 
 Resolver::~Resolver() { Stop(); }
 
-bool Resolver::Resolve(uint64_t id, std::string host) {
+absl::Status Resolver::Resolve(uint64_t id, std::string host) {
   std::lock_guard lock(state_->mutex);
-  if (state_->stop || state_->queue.size() >= kMaxQueued) return false;
+  if (state_->stop) return absl::CancelledError("the node is stopping");
+  if (state_->queue.size() >= kMaxQueued) return absl::UnavailableError("too many DNS lookups are in progress");
+  if (!state_->started) {
+    storage::Thread thread;
+    if (absl::Status status = thread.Start("resolve", [state = state_] { Run(state); }); !status.ok()) return status;
+    thread.Detach();
+    state_->started = true;
+  }
   state_->queue.emplace_back(id, std::move(host));
   state_->changed.notify_all();
-  if (!std::exchange(state_->started, true)) {
-    QuietSignals quiet;
-    std::thread([state = state_] { Run(state); }).detach();
-  }
-  return true;
+  return absl::OkStatus();
 }
 
 void Resolver::Stop() {
@@ -76,7 +77,6 @@ void Resolver::Stop() {
 }
 
 void Resolver::Run(const std::shared_ptr<State>& state) {
-  pthread_setname_np(pthread_self(), "resolve");
   std::unique_lock lock(state->mutex);
   for (;;) {
     state->changed.wait(lock, [&] { return state->stop || !state->queue.empty(); });

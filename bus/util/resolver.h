@@ -10,6 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
+
 namespace skein::bus {
 
 // What a name leads to at this moment.
@@ -34,8 +36,8 @@ class Resolver {
   Resolver(ResolveFunction resolve, Done done);
   ~Resolver();
 
-  // The thread is started by the first call. False if too many names wait, or after Stop.
-  bool Resolve(uint64_t id, std::string host);
+  // The thread is started by the first call. Fails if it cannot be started, if too many names wait, and after Stop.
+  absl::Status Resolve(uint64_t id, std::string host);
   // No `done` begins after this has returned, and none is running. What the system's resolver is busy with is not
   // waited for: its thread ends by itself when that returns. Idempotent.
   void Stop();

@@ -33,9 +33,9 @@ TEST(Resolver, AnswersInOrderAndBoundsWhatItAnswers) {
         answers.emplace_back(id, found.ips.size());
         if (answers.size() == 3) all.set_value();
       });
-  EXPECT_TRUE(resolver.Resolve(7, "2"));
-  EXPECT_TRUE(resolver.Resolve(8, "0"));
-  EXPECT_TRUE(resolver.Resolve(9, "100000"));
+  EXPECT_TRUE(resolver.Resolve(7, "2").ok());
+  EXPECT_TRUE(resolver.Resolve(8, "0").ok());
+  EXPECT_TRUE(resolver.Resolve(9, "100000").ok());
   all.get_future().wait();
   resolver.Stop();
   EXPECT_EQ(answers, (std::vector<std::pair<uint64_t, size_t>>{{7, 2}, {8, 0}, {9, Resolver::kMaxAddresses}}));
@@ -57,13 +57,13 @@ TEST(Resolver, ItsQueueIsBoundedAndStoppingDoesNotWaitForTheSystem) {
           return Resolved{{"10.0.0.1"}, ""};
         },
         [&](uint64_t, const Resolved&) { ++answers; });
-    ASSERT_TRUE(resolver.Resolve(0, "hangs"));
+    ASSERT_TRUE(resolver.Resolve(0, "hangs").ok());
     in.wait();
     size_t accepted = 0;
-    for (size_t i = 0; i < 1000; ++i) accepted += resolver.Resolve(i, "waits");
+    for (size_t i = 0; i < 1000; ++i) accepted += resolver.Resolve(i, "waits").ok();
     EXPECT_EQ(accepted, Resolver::kMaxQueued);
     resolver.Stop();  // while the name is being resolved
-    EXPECT_FALSE(resolver.Resolve(1, "late"));
+    EXPECT_FALSE(resolver.Resolve(1, "late").ok());
   }
   gate->set_value();
   out.wait();

@@ -27,7 +27,7 @@ groups:
       summary: skein has the problem {{ $labels.code }}
       description: Clients are affected. CLUSTER DOCTOR and the console show the cause and the fix.
   - alert: SkeinDoctorRisk
-    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit"}) > 0
+    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit"}) > 0
     for: 10m
     labels:
       severity: warning
@@ -134,6 +134,13 @@ groups:
     annotations:
       summary: skein has replaced a lost shard with an empty one
       description: The slots are served again, but their keys are lost. CLUSTER DOCTOR has the details.
+  - alert: SkeinThreadLimit
+    expr: skein_thread_limit_reached{job="skein"} == 1
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} cannot start threads'
+      description: Synchronizations and slot migrations may fail. Raise ulimit -u, TasksMax or the pids limit.
   - alert: SkeinWritesLost
     expr: increase(skein_lost_records_total{job="skein"}[15m]) > 0 or (skein_lost_records_total{job="skein"} > 0 unless skein_lost_records_total{job="skein"}
       offset 15m)

@@ -1,7 +1,5 @@
 #include "node/catalog/catalog_service.h"
 
-#include <pthread.h>
-
 #include <chrono>
 
 #include "node/catalog/member_login.h"
@@ -30,10 +28,12 @@ void CatalogService::RestoreSettings() {
   if (runner_ != nullptr) runner_->RestoreSettings();
 }
 
-void CatalogService::Start() {
+absl::Status CatalogService::Start() {
+  if (absl::Status status = thread_.Reserve("catalog"); !status.ok()) return status;
   const storage::MutexLock lock(&mutex_);
   running_ = true;
-  thread_ = std::thread([this] { Run(); });
+  thread_.Run([this] { Run(); });
+  return absl::OkStatus();
 }
 
 void CatalogService::Stop() {
@@ -43,11 +43,10 @@ void CatalogService::Stop() {
     inbox_.stop = true;
   }
   Wake();
-  if (thread_.joinable()) thread_.join();
+  thread_.Join();
 }
 
 void CatalogService::Run() {
-  pthread_setname_np(pthread_self(), "catalog");
   for (int64_t wait_ms = 0;; wait_ms = runner_->Tick()) {
     Inbox inbox = Wait(wait_ms);
     runner_->Follow();

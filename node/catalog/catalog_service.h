@@ -8,7 +8,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -17,6 +16,7 @@
 #include "node/catalog/applier.h"
 #include "node/catalog/edits.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
@@ -52,7 +52,7 @@ class CatalogService {
   absl::Status Open();
   void RestoreSettings();
   // Call after the bus has been created.
-  void Start();
+  absl::Status Start();
   // Joins the thread. The loops and the bus must keep running until this returns.
   void Stop();
 
@@ -86,7 +86,7 @@ class CatalogService {
   LibraryEditor library_editor_;
   AclFileBaseline baseline_;
   std::unique_ptr<CatalogRunner> runner_;  // owned by the catalog thread after Start
-  std::thread thread_;
+  storage::Thread thread_;
 
   mutable storage::Mutex mutex_;
   storage::CondVar wake_;

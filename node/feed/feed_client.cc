@@ -1,7 +1,6 @@
 #include "node/feed/feed_client.h"
 
 #include <poll.h>
-#include <pthread.h>
 
 #include <algorithm>
 #include <array>
@@ -23,13 +22,15 @@ constexpr size_t kFeedPieceBytes = size_t{1} << 20;
 
 }  // namespace
 
-FeedClient::FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request)
+FeedClient::FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, storage::Thread thread)
     : node_(node),
       connection_(std::move(connection)),
       described_(connection_.Describe()),
       request_(std::move(request)),
       sent_ms_(ReadMonoMs()),
-      thread_([this] { Run(); }) {}
+      thread_(std::move(thread)) {
+  thread_.Run([this] { Run(); });
+}
 
 void FeedClient::End() {
   const storage::MutexLock lock(&mutex_);
@@ -46,7 +47,6 @@ FlowClient FeedClient::Describe() const {
 
 void FeedClient::Run() {
   constexpr int64_t kFarewellMs = 1000;
-  pthread_setname_np(pthread_self(), "changefeed");
   const absl::Status status = Serve();
   taps_.clear();
   std::string why(ended_ ? "this node has closed the connection" : TextOf(status));

@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -17,15 +16,17 @@
 #include "node/feed/log_tap.h"
 #include "node/replication/send/snapshot_writer.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 #include "storage/follow/snapshot_stream.h"
 
 namespace skein::node {
 
 class FeedClient {
  public:
-  FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request);
+  // `thread` has been reserved.
+  FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, storage::Thread thread);
   // Joins the thread. Until finished(), that thread may wait for the event loops, so they must be running.
-  ~FeedClient() { thread_.join(); }
+  ~FeedClient() { thread_.Join(); }
   FeedClient(const FeedClient&) = delete;
   FeedClient& operator=(const FeedClient&) = delete;
 
@@ -72,7 +73,7 @@ class FeedClient {
   std::atomic<int64_t> sent_ms_;
   std::atomic<uint64_t> pinned_bytes_{0};
   std::atomic<bool> ended_{false}, finished_{false};
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

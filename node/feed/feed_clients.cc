@@ -23,7 +23,11 @@ void FeedClients::Begin(Call& call) {
   if (clients_.size() == kMaxFeeds) {
     return call.reply->Error("TRYAGAIN this node serves " + std::to_string(kMaxFeeds) + " change feeds already");
   }
-  clients_.push_back(std::make_unique<FeedClient>(node_, DetachFlow(session), *std::move(request)));
+  storage::Thread thread;
+  if (const absl::Status reserved = thread.Reserve("changefeed"); !reserved.ok()) {
+    return call.reply->Error("TRYAGAIN " + std::string(reserved.message()));
+  }
+  clients_.push_back(std::make_unique<FeedClient>(node_, DetachFlow(session), *std::move(request), std::move(thread)));
 }
 
 void FeedClients::List(std::vector<FlowClient>* clients) const {

@@ -17,7 +17,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/link/socket.h"
-#include "bus/util/quiet_signals.h"
 #include "node/http/metrics.h"
 #include "node/util/clock.h"
 
@@ -215,8 +214,8 @@ absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<HttpSo
   if (server->wake_fd_ < 0 || server->daemon_ == nullptr) {
     return absl::InternalError("the HTTP server could not start: out of file descriptors or memory");
   }
-  const bus::QuietSignals quiet;
-  server->thread_ = std::thread([raw = server.get()] { raw->Run(); });
+  const absl::Status started = server->thread_.Start("http", [raw = server.get()] { raw->Run(); });
+  if (!started.ok()) return started;
   return server;
 }
 
@@ -224,7 +223,7 @@ HttpServer::~HttpServer() {
   stopping_.store(true, std::memory_order_release);
   if (thread_.joinable()) {
     Wake();
-    thread_.join();
+    thread_.Join();
   }
   if (daemon_ != nullptr) {
     for (const WaitingRequest* request : waiting_) MHD_resume_connection(request->connection);
@@ -239,7 +238,6 @@ void HttpServer::Wake() const {
 }
 
 void HttpServer::Run() {
-  pthread_setname_np(pthread_self(), "http");
   const int epoll_fd = MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
   std::vector<pollfd> watched;
   while (!stopping_.load(std::memory_order_acquire)) {

@@ -15,7 +15,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -27,6 +26,7 @@
 #include "node/http/metrics_health.h"
 #include "node/http/own_query.h"
 #include "node/http/tls_relays.h"
+#include "storage/base/thread.h"
 
 struct MHD_Connection;
 struct MHD_Daemon;
@@ -104,7 +104,7 @@ class HttpServer {
   int64_t accept_again_ms_ = 0;  // after running out of descriptors, accepting pauses until then
   std::vector<WaitingRequest*> waiting_;
   std::atomic<bool> stopping_{false};
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

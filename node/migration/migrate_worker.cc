@@ -1,7 +1,5 @@
 #include "node/migration/migrate_worker.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -27,7 +25,10 @@ void LogFailure(const MigrateTarget& target, const absl::Status& status) {
 
 }  // namespace
 
-MigrateWorker::MigrateWorker(std::function<void(Receipt)> done) : done_(std::move(done)), thread_([this] { Run(); }) {}
+MigrateWorker::MigrateWorker(storage::Thread thread, std::function<void(Receipt)> done)
+    : done_(std::move(done)), thread_(std::move(thread)) {
+  thread_.Run([this] { Run(); });
+}
 
 MigrateWorker::~MigrateWorker() {
   {
@@ -36,7 +37,7 @@ MigrateWorker::~MigrateWorker() {
   }
   Cancel();
   changed_.Signal();
-  thread_.join();
+  thread_.Join();
 }
 
 void MigrateWorker::Send(Parcel parcel) {
@@ -49,7 +50,6 @@ void MigrateWorker::Send(Parcel parcel) {
 }
 
 void MigrateWorker::Run() {
-  pthread_setname_np(pthread_self(), "migrate");
   while (true) {
     std::optional<Parcel> parcel;
     {

@@ -7,19 +7,19 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <thread>
 #include <vector>
 
 #include "node/migration/delivery.h"
 #include "node/migration/target_link.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
 class MigrateWorker {
  public:
-  // `done` is called on the worker's thread, once for each parcel.
-  explicit MigrateWorker(std::function<void(Receipt)> done);
+  // `thread` has been reserved. `done` is called on it, once for each parcel.
+  MigrateWorker(storage::Thread thread, std::function<void(Receipt)> done);
   // Cancels the current transfer and joins the thread.
   ~MigrateWorker();
   MigrateWorker(const MigrateWorker&) = delete;
@@ -52,7 +52,7 @@ class MigrateWorker {
   storage::CondVar changed_;
   std::optional<Parcel> next_ ABSL_GUARDED_BY(mutex_);
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

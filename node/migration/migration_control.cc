@@ -1,7 +1,5 @@
 #include "node/migration/migration_control.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -9,7 +7,6 @@
 #include "bus/runtime/bus.h"
 #include "bus/state/slots.h"
 #include "bus/timeline/service.h"
-#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 #include "node/migration/exporter.h"
 #include "node/migration/function_copy.h"
@@ -194,7 +191,12 @@ void MigrationControl::Accept(Call& call, SlotFlowRequest request) {
         const absl::Status listed = List({{worker.task(), std::move(job)}});
         listed.ok() ? RunJob(worker, flow, guard_, 0) : flow.Abort(std::string(listed.message()));
       });
-  LOG_IF(WARNING, !started.ok()) << "a slot flow is refused: " << started.message();
+  if (started.ok()) return;
+  LOG(WARNING) << "a slot flow is refused: " << started.message();
+  // Nothing else has been sent, so the socket has room for the line.
+  std::string error = "-TRYAGAIN " + std::string(started.message()) + "\r\n";
+  const iovec piece{error.data(), error.size()};
+  accepted->channel->Write(&piece, 1);
 }
 
 void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) {
@@ -312,34 +314,28 @@ void MigrationControl::TendLeftOvers() {
 absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work) {
   const storage::MutexLock lock(&mutex_);
   if (stopped_) return absl::CancelledError("this node is shutting down");
-  threads_.remove_if([](Thread& one) {
-    if (!one.done.load()) return false;
-    one.thread.join();
-    return true;
-  });
+  threads_.remove_if([](const Running& one) { return one.thread.finished(); });
   if (threads_.size() >= 2 * JobBoard::kMaxRunning)
     return absl::ResourceExhaustedError("too many migrations are in progress");
-  Thread& one = threads_.emplace_back();
-  one.task = std::move(task);
-  const bus::QuietSignals quiet;
-  one.thread = std::thread([this, &one, work = std::move(work)]() mutable {
-    pthread_setname_np(pthread_self(), "migration");
-    MigrationWorker worker(node_, &loops_, &board_, one.task);
+  storage::Thread thread;
+  if (absl::Status status = thread.Reserve("migration"); !status.ok()) return status;
+  thread.Run([this, task, work = std::move(work)]() mutable {
+    MigrationWorker worker(node_, &loops_, &board_, task);
     std::exchange(work, nullptr)(worker);
-    one.done.store(true);
   });
+  threads_.push_back({std::move(task), std::move(thread)});
   return absl::OkStatus();
 }
 
 void MigrationControl::Stop() {
-  std::list<Thread> threads;
+  std::list<Running> threads;
   {
     const storage::MutexLock lock(&mutex_);
     stopped_ = true;
     threads.swap(threads_);
   }
-  for (Thread& one : threads) one.task->Interrupt();
-  for (Thread& one : threads) one.thread.join();
+  for (Running& one : threads) one.task->Interrupt();
+  for (Running& one : threads) one.thread.Join();
 }
 
 }  // namespace skein::node

@@ -6,7 +6,6 @@
 #include <functional>
 #include <list>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "bus/state/slots.h"
@@ -16,6 +15,7 @@
 #include "node/migration/slot_migrations.h"
 #include "node/replication/host.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
@@ -56,10 +56,9 @@ class MigrationControl final : public SlotMigrations {
   void Stop();
 
  private:
-  struct Thread {
+  struct Running {
     JobBoard::TaskPtr task;
-    std::thread thread;
-    std::atomic<bool> done{false};
+    storage::Thread thread;
   };
 
   // Returns the name of the last job.
@@ -77,7 +76,7 @@ class MigrationControl final : public SlotMigrations {
   LostKeysFileCount lost_keys_files_;
   std::atomic<bool> sweeping_{false};
   storage::Mutex mutex_;
-  std::list<Thread> threads_ ABSL_GUARDED_BY(mutex_);
+  std::list<Running> threads_ ABSL_GUARDED_BY(mutex_);
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

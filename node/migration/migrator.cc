@@ -163,9 +163,24 @@ void Migrator::AdvanceJobs() {
   loop_->WakeLater(LoopBit(loop_->index()));
 }
 
+absl::Status Migrator::StartWorker() {
+  if (worker_ != nullptr) return absl::OkStatus();
+  storage::Thread thread;
+  if (absl::Status status = thread.Reserve("migrate"); !status.ok()) return status;
+  worker_ = std::make_unique<MigrateWorker>(std::move(thread), [this](Receipt receipt) {
+    loop_->Post([this, receipt = std::move(receipt)]() mutable { jobs_.front()->receipt = std::move(receipt); },
+                MessageKind::kImmediate);
+  });
+  return absl::OkStatus();
+}
+
 bool Migrator::Start(Job& job, ShardHost& host) {
   if (host.home != loop_->index() || loop_->draining()) {
     Refuse(job, loop_->draining() ? "ERR this node is stopping" : kReshaping);
+    return true;
+  }
+  if (const absl::Status started = StartWorker(); !started.ok()) {
+    Refuse(job, "TRYAGAIN " + std::string(started.message()));
     return true;
   }
   // This row names no keys and needs no ASKING: a slot on the move is served at both ends, whatever keys are there.
@@ -190,12 +205,6 @@ bool Migrator::Start(Job& job, ShardHost& host) {
     return true;
   }
   job.destination = DestinationOf(parts_.home->topology(), job.slot);
-  if (worker_ == nullptr) {
-    worker_ = std::make_unique<MigrateWorker>([this](Receipt receipt) {
-      loop_->Post([this, receipt = std::move(receipt)]() mutable { jobs_.front()->receipt = std::move(receipt); },
-                  MessageKind::kImmediate);
-    });
-  }
   job.needs = done.point.need;
   job.packed_ms = loop_->now_mono_ms();
   SendIfCommitted(job, host);

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string_view>
 
+#include "absl/status/status.h"
 #include "node/api/call.h"
 #include "node/migration/migration_parts.h"
 #include "node/shards/shard_work.h"
@@ -42,6 +43,8 @@ class Migrator {
 
   void Enqueue(std::shared_ptr<Job> job);
   void AdvanceJobs();
+  // Creates worker_ unless it exists.
+  absl::Status StartWorker();
   // Both return whether the job has been answered.
   bool Start(Job& job, ShardHost& host);
   bool Land(Job& job, ShardHost& host);

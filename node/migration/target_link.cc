@@ -7,7 +7,7 @@
 #include <chrono>
 #include <functional>
 #include <future>
-#include <thread>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -16,6 +16,7 @@
 #include "node/resp/client.h"
 #include "node/util/clock.h"
 #include "node/util/numbers.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 namespace {
@@ -46,13 +47,16 @@ absl::StatusOr<std::vector<std::string>> AddressesOf(const std::string& host, Pa
   // The system's resolver cannot be interrupted. It gets a thread that may outlive the wait.
   static std::atomic<int> lookups{0};
   if (lookups.load() >= kMaxLookups) return absl::ResourceExhaustedError("too many DNS lookups are in progress");
+  storage::Thread thread;
+  if (absl::Status status = thread.Reserve("migrate-resolve"); !status.ok()) return status;
   ++lookups;
-  std::promise<bus::Resolved> promise;
-  std::future<bus::Resolved> future = promise.get_future();
-  std::thread([host, promise = std::move(promise)]() mutable {
-    promise.set_value(bus::SystemResolve(host));
+  const auto promise = std::make_shared<std::promise<bus::Resolved>>();
+  std::future<bus::Resolved> future = promise->get_future();
+  thread.Run([host, promise] {
+    promise->set_value(bus::SystemResolve(host));
     --lookups;
-  }).detach();
+  });
+  thread.Detach();
   const absl::Status waited = WaitInSlices(
       patience, [&](int ms) { return future.wait_for(std::chrono::milliseconds(ms)) == std::future_status::ready; });
   if (!waited.ok()) return waited;

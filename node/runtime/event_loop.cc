@@ -1,6 +1,5 @@
 #include "node/runtime/event_loop.h"
 
-#include <pthread.h>
 #include <sys/prctl.h>
 
 #include <algorithm>
@@ -82,7 +81,6 @@ void EventLoop::Start() {
 
 bool EventLoop::Run() {
   current_loop = this;
-  pthread_setname_np(pthread_self(), ("loop-" + std::to_string(index_)).c_str());
   storage::AllocateFromReserve(index_);
   prctl(PR_SET_TIMERSLACK, 1);  // short sleeps must be exact
   handler_->OnThreadStart();

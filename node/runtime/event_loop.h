@@ -78,6 +78,7 @@ class EventLoop : public LoopClock {
   LoopThreads& threads() { return threads_; }
 
   // ---- Life cycle
+  // Requires a successful threads().Reserve().
   void Start();
   // Closes its handles. The thread ends when all others are closed too.
   void Stop();
@@ -147,7 +148,7 @@ class EventLoop : public LoopClock {
   Handler* const handler_;
   Mailbox mailbox_;
   std::deque<std::unique_ptr<Message>> held_;  // kControl messages that wait for a script, in order
-  LoopThreads threads_{[this] { return Run(); }};
+  LoopThreads threads_{"loop-" + std::to_string(index_), [this] { return Run(); }};
   uv_loop_t uv_{};
   uv_poll_t mailbox_poll_{};
   uv_check_t check_{};

@@ -7,9 +7,11 @@
 #include <cstdint>
 #include <functional>
 #include <list>
-#include <thread>
+#include <string>
 
+#include "absl/status/statusor.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
@@ -17,8 +19,10 @@ class LoopThreads {
  public:
   // `run` runs the loop on the calling thread. It returns true when the loop has stopped, and false if another thread
   // has taken over (see Write).
-  explicit LoopThreads(std::function<bool()> run) : run_(std::move(run)) {}
+  LoopThreads(std::string name, std::function<bool()> run) : name_(std::move(name)), run_(std::move(run)) {}
 
+  // Must succeed before Begin.
+  absl::Status Reserve();
   void Begin();
   // Waits for the end of the loop, and of all threads.
   void Join();
@@ -33,18 +37,15 @@ class LoopThreads {
     return writes_.compare_exchange_strong(begun, begun + 1, std::memory_order_acq_rel);
   }
   // Called by the watchdog about ten times a second. If the loop has been in the same write since the previous call,
-  // starts a new thread for it and returns true.
-  bool Relieve();
+  // starts a new thread for it and returns true. After an error, the loop stays on its blocked thread.
+  absl::StatusOr<bool> Relieve();
 
  private:
-  struct Thread {
-    std::thread thread;
-    std::atomic<bool> finished{false};
-  };
-
+  const std::string name_;
   const std::function<bool()> run_;
   storage::Mutex mutex_;
-  std::list<Thread> threads_ ABSL_GUARDED_BY(mutex_);  // the last one runs the loop
+  std::list<storage::Thread> threads_ ABSL_GUARDED_BY(mutex_);  // the last one runs the loop
+  storage::Thread next_ ABSL_GUARDED_BY(mutex_);                // reserved for Begin
   std::atomic<bool> ended_{false};
   std::atomic<uint64_t> writes_{0};  // incremented before and after each write, so odd during one
   uint64_t seen_writes_ = 0;         // writes_ at the last call of Relieve

@@ -1,7 +1,5 @@
 #include "node/runtime/stall_watchdog.h"
 
-#include <pthread.h>
-
 #include <chrono>
 #include <utility>
 
@@ -12,8 +10,9 @@ constexpr std::chrono::milliseconds kPeriod(100), kPeriodWithoutAof(1000);
 
 }  // namespace
 
-StallWatchdog::StallWatchdog(std::function<bool()> check) : check_(std::move(check)) {
-  thread_ = std::thread([this] { Run(); });
+StallWatchdog::StallWatchdog(storage::Thread thread, std::function<bool()> check)
+    : check_(std::move(check)), thread_(std::move(thread)) {
+  thread_.Run([this] { Run(); });
 }
 
 StallWatchdog::~StallWatchdog() {
@@ -22,11 +21,10 @@ StallWatchdog::~StallWatchdog() {
     stop_ = true;
   }
   changed_.SignalAll();
-  thread_.join();
+  thread_.Join();
 }
 
 void StallWatchdog::Run() {
-  pthread_setname_np(pthread_self(), "watchdog");
   const storage::MutexLock lock(&mutex_);
   auto deadline = std::chrono::steady_clock::now() + kPeriod;
   while (!stop_) {

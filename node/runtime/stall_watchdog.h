@@ -4,17 +4,17 @@
 #define SKEIN_NODE_RUNTIME_STALL_WATCHDOG_H_
 
 #include <functional>
-#include <thread>
 
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
 class StallWatchdog {
  public:
-  // Calls `check` ten times a second, on a thread of its own, until it is destroyed. While it returns false, because
+  // Calls `check` ten times a second, on the reserved `thread`, until it is destroyed. While it returns false, because
   // there is no AOF, it is called once a second.
-  explicit StallWatchdog(std::function<bool()> check);
+  StallWatchdog(storage::Thread thread, std::function<bool()> check);
   ~StallWatchdog();
 
  private:
@@ -24,7 +24,7 @@ class StallWatchdog {
   storage::Mutex mutex_;
   storage::CondVar changed_;
   bool stop_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

@@ -211,12 +211,14 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
 };
 
 DebugSession::DebugSession(const ScriptEnvironment* env, const ClientSession& s, Args eval, size_t keys, uint8_t flags,
-                           uint64_t ticket)
-    : console_(std::make_shared<Console>(env, s, eval, keys, flags, ticket)), thread_([this] { console_->Run(); }) {}
+                           uint64_t ticket, storage::Thread thread)
+    : console_(std::make_shared<Console>(env, s, eval, keys, flags, ticket)), thread_(std::move(thread)) {
+  thread_.Run([this] { console_->Run(); });
+}
 
 DebugSession::~DebugSession() {
   console_->Leave();
-  thread_.join();
+  thread_.Join();
 }
 
 void DebugSession::OnCommand(Args words, uint64_t ticket) { console_->OnCommand(words, ticket); }

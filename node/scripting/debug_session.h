@@ -7,9 +7,9 @@
 
 #include <cstdint>
 #include <memory>
-#include <thread>
 
 #include "node/api/call.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
@@ -20,8 +20,9 @@ struct ScriptEnvironment;
 class DebugSession {
  public:
   // `eval` is a validated EVAL with `keys` keys and these ScriptFlag bits. `ticket` identifies its deferred reply.
+  // `thread` has been reserved.
   DebugSession(const ScriptEnvironment* env, const ClientSession& s, Args eval, size_t keys, uint8_t flags,
-               uint64_t ticket);
+               uint64_t ticket, storage::Thread thread);
   // Ends the script, and waits for the thread.
   ~DebugSession();
   // Passes the client's next command to the debugger.
@@ -30,7 +31,7 @@ class DebugSession {
  private:
   class Console;
   std::shared_ptr<Console> console_;  // shared with the commands in flight
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

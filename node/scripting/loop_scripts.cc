@@ -158,9 +158,15 @@ void LoopScripts::Debug(ClientSession& s, const CommandSpec* spec, Args argv) {
   } else if (debugged_.size() == kMaxDebugged) {
     refusal.Error("ERR too many scripts are being debugged: end one of the sessions");
   } else if (const Routine* const script = Admit(*spec, argv, &keys, &refusal)) {
-    debugged_[s.st.id] = std::make_unique<DebugSession>(&env_, s, argv, keys, FlagsOf(*spec, script), ticket);
-    s.st.script_debug = ScriptDebug::kRunning;
-    return;
+    storage::Thread thread;
+    const absl::Status reserved = thread.Reserve("script-debug");
+    if (reserved.ok()) {
+      debugged_[s.st.id] =
+          std::make_unique<DebugSession>(&env_, s, argv, keys, FlagsOf(*spec, script), ticket, std::move(thread));
+      s.st.script_debug = ScriptDebug::kRunning;
+      return;
+    }
+    refusal.Error("ERR " + std::string(reserved.message()));
   }
   env_.deferred->Complete(s.st.id, ticket, [&](ReplyWriter& reply) { reply.Raw(error.view()); });
 }

@@ -9,6 +9,7 @@
 #include "glog/logging.h"
 #include "node/server/rendezvous.h"
 #include "node/util/clock.h"
+#include "storage/base/memory_threads.h"
 
 namespace skein::node {
 namespace {
@@ -20,17 +21,27 @@ constexpr int64_t kLivenessTimeoutMs = 30'000;
 
 LoopGroup::LoopGroup() : drained_fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) { PCHECK(drained_fd_.get() >= 0); }
 
-void LoopGroup::Start() {
+absl::Status LoopGroup::Start() {
+  if (absl::Status status = storage::StartPageReserve(); !status.ok()) return status;
+  for (auto& loop : loops_) {
+    if (absl::Status status = loop->events().threads().Reserve(); !status.ok()) return status;
+  }
+  storage::Thread watchdog_thread;
+  if (absl::Status status = watchdog_thread.Reserve("watchdog"); !status.ok()) return status;
   running_.store(true, std::memory_order_release);
   for (auto& loop : loops_) loop->events().Start();
-  watchdog_ = std::make_unique<StallWatchdog>([this] {
+  watchdog_ = std::make_unique<StallWatchdog>(std::move(watchdog_thread), [this] {
     for (auto& loop : loops_) {
-      if (!loop->events().threads().Relieve()) continue;
+      const absl::StatusOr<bool> relieved = loop->events().threads().Relieve();
+      LOG_IF_EVERY_N(WARNING, !relieved.ok(), 100)
+          << "loop " << loop->index() << ": its clients wait for a blocked AOF write: " << relieved.status().message();
+      if (!relieved.value_or(false)) continue;
       LOG(WARNING) << "loop " << loop->index() << ": an AOF write is blocked; another thread serves the "
                    << "clients meanwhile. Is the disk busy?";
     }
     return config()->appendonly;
   });
+  return absl::OkStatus();
 }
 
 void LoopGroup::Drain() {

@@ -24,7 +24,8 @@ class LoopGroup final : public CommitSignals {
 
   // ---- The thread that starts and stops the node, in this order
   void Add(std::unique_ptr<LoopImpl> loop) { loops_.push_back(std::move(loop)); }
-  void Start();
+  // After an error, no loop runs.
+  absl::Status Start();
   // Starts no further command, and waits until the pending replies are sent or shutdown-timeout has passed.
   void Drain();
   // Waits for the threads.

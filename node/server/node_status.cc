@@ -26,6 +26,7 @@
 #include "node/util/allocator.h"
 #include "node/util/version.h"
 #include "proto/bus.pb.h"
+#include "storage/base/thread.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::node {
@@ -233,6 +234,7 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
   status.set_cpu_ms(Millis(usage.ru_utime) + Millis(usage.ru_stime));
+  status.set_thread_limit_reached(storage::ReadThreadFailures().recent);
   status.set_loops(node_->loop_count());
   status.set_storage_shards(node_->shard_count());
   if (const absl::Status ready = CheckReady(); !ready.ok()) status.set_not_ready(std::string(ready.message()));

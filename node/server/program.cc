@@ -37,12 +37,16 @@
 #include "node/service/pid_file.h"
 #include "node/service/supervisor.h"
 #include "storage/base/kill_point.h"
+#include "storage/base/memory_threads.h"
 #include "storage/base/runbook.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 namespace {
 
 constexpr int kExitStartRefused = 2;
+// Threads may become available again, so a supervisor should restart the node. It does not after kExitStartRefused.
+constexpr int kExitNoThread = 1;
 constexpr char kBackgroundPidFile[] = "/var/run/skein-node.pid";
 // Descriptors that are not clients': logs, listeners, the bus, shared libraries.
 constexpr rlim_t kOtherDescriptors = 512;
@@ -50,7 +54,7 @@ constexpr rlim_t kOtherDescriptors = 512;
 int RefuseStart(const absl::Status& status) {
   const std::string why(status.message());
   std::fprintf(stderr, "skein-node: %s\n", why.c_str());
-  return kExitStartRefused;
+  return storage::IsThreadFailure(status) ? kExitNoThread : kExitStartRefused;
 }
 
 // Any file that a start writes can be the first to find the disk full, so the runbook is added here.
@@ -165,6 +169,7 @@ int RunNodeProgram(int argc, char** argv) {
   }
   Config config = *std::move(loaded);
   if (mode == LoadMode::kCheckConfig) {
+    storage::StartAllocatorThread().IgnoreError();  // the check works without it
     ConfigureLog(config);
     AccessControl acl(AllCommands(), FindCommand, /*describe_client=*/nullptr);
     if (absl::Status status = acl.Start(config); !status.ok()) return RefuseStart(status);
@@ -198,17 +203,19 @@ int RunNodeProgram(int argc, char** argv) {
     original_stderr.Refuse(why);
     supervisor.Refused(why);
     background.Refuse(why);
-    return RefuseStart(status);
+    return RefuseStart(storage::IsThreadFailure(cause) ? cause : status);
   };
   if (absl::Status status = StartLogging(argv[0], config); !status.ok()) return refuse(status);
   InstallCrashReport(argv[0], VersionText(), config.logfile.empty() ? "" : PathOf(config, config.logfile));
   if (!supervisor.complaint().empty()) LOG(WARNING) << supervisor.complaint();
   for (const std::string& warning : warnings) LOG(WARNING) << "configuration: " << warning;
-  if (absl::Status status = CheckBeforeOpening(config); !status.ok()) {
-    LOG(ERROR) << status.message();
-    return refuse(status);
+  absl::Status prepared = storage::StartAllocatorThread();
+  if (prepared.ok()) prepared = CheckBeforeOpening(config);
+  if (prepared.ok()) prepared = supervisor.Loading();
+  if (!prepared.ok()) {
+    LOG(ERROR) << prepared.message();
+    return refuse(prepared);
   }
-  supervisor.Loading();
   FitDescriptors(&config);
   HugePages huge_pages;
   huge_pages.Update(config);

@@ -1,7 +1,6 @@
 #include "node/server/reloader.h"
 
 #include <glog/logging.h>
-#include <pthread.h>
 
 #include <chrono>
 #include <memory>
@@ -9,6 +8,7 @@
 #include <vector>
 
 #include "node/server/loop_group.h"
+#include "storage/base/thread.h"
 #include "storage/reload.h"
 #include "storage/shard/digest.h"
 
@@ -67,10 +67,11 @@ void Install(const Reloaded& read, const ReloadRequest& request, int64_t now_uni
 void Reloader::Start(const ReloadRequest& request, std::function<void(const absl::Status&)> done) {
   const storage::MutexLock lock(&mutex_);
   if (stopped_) return done(absl::UnavailableError("the node is stopping"));
-  if (std::exchange(running_, true)) return done(absl::UnavailableError("another reload is in progress"));
-  if (thread_.joinable()) thread_.join();
-  thread_ = std::thread([this, request, done = std::move(done)] {
-    pthread_setname_np(pthread_self(), "reload");
+  if (running_) return done(absl::UnavailableError("another reload is in progress"));
+  thread_.Join();
+  if (const absl::Status reserved = thread_.Reserve("reload"); !reserved.ok()) return done(reserved);
+  running_ = true;
+  thread_.Run([this, request, done = std::move(done)] {
     const absl::Status status = Run(request);
     LOG_IF(INFO, status.ok()) << "reloaded the data from the " << (request.from_aof ? "AOF" : "RDB file");
     {
@@ -82,13 +83,13 @@ void Reloader::Start(const ReloadRequest& request, std::function<void(const absl
 }
 
 void Reloader::Stop() {
-  std::thread thread;
+  storage::Thread thread;
   {
     const storage::MutexLock lock(&mutex_);
     stopped_ = true;
-    thread.swap(thread_);
+    thread = std::move(thread_);
   }
-  if (thread.joinable()) thread.join();
+  thread.Join();
 }
 
 absl::Status Reloader::Run(const ReloadRequest& request) {

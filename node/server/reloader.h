@@ -7,11 +7,11 @@
 #define SKEIN_NODE_SERVER_RELOADER_H_
 
 #include <functional>
-#include <thread>
 
 #include "absl/status/status.h"
 #include "node/api/node.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
@@ -34,7 +34,7 @@ class Reloader {
   ReplicationHost* const node_;
   LoopGroup* const loops_;
   storage::Mutex mutex_;
-  std::thread thread_ ABSL_GUARDED_BY(mutex_);
+  storage::Thread thread_ ABSL_GUARDED_BY(mutex_);
   bool running_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };

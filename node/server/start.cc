@@ -10,7 +10,6 @@
 #include <string>
 #include <utility>
 
-#include "bus/util/quiet_signals.h"
 #include "node/catalog/catalog_service.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
@@ -47,7 +46,6 @@ absl::StatusOr<std::unique_ptr<NodeImpl>> NodeImpl::Start(NodeOptions options) {
 
 absl::StatusOr<std::unique_ptr<NodeImpl>> NodeImpl::Begin(NodeOptions options) {
   std::unique_ptr<NodeImpl> node(new NodeImpl(std::move(options)));
-  const bus::QuietSignals quiet;
   if (absl::Status status = node->Open(); !status.ok()) return status;
   return node;
 }
@@ -89,7 +87,8 @@ absl::Status NodeImpl::Open() {
       home.WithLocks([&] { home.ApplyTopology(topology); });
     }
   }
-  loops_.Start();
+  if (absl::Status status = shared_.shards.memory_monitor().Start(); !status.ok()) return status;
+  if (absl::Status status = loops_.Start(); !status.ok()) return status;
 
   absl::StatusOr<std::unique_ptr<HttpServer>> http =
       StartHttpServer(config, options_.any_port, MakeHttpSources(this, &loops_, &*status_));
@@ -97,8 +96,7 @@ absl::Status NodeImpl::Open() {
   http_ = *std::move(http);
 
   NoteStartupMemory();
-  startup_.Run([this, data_options = std::move(data_options)] { return Load(data_options); });
-  return absl::OkStatus();
+  return startup_.Run([this, data_options = std::move(data_options)] { return Load(data_options); });
 }
 
 absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
@@ -126,7 +124,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   settings_.SetLoadedLayout({.shards = shard_count(), .databases = data_.get()->databases()});
   if (config()->cluster_enabled) {
     if (absl::Status status = JoinCluster(restored); !status.ok()) return status;
-    catalog_->Start();
+    if (absl::Status status = catalog_->Start(); !status.ok()) return status;
   }
 
   const bool serves =

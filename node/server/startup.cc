@@ -1,6 +1,5 @@
 #include "node/server/startup.h"
 
-#include <pthread.h>
 #include <sys/eventfd.h>
 
 #include <utility>
@@ -11,9 +10,8 @@ namespace skein::node {
 
 Startup::Startup() : fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) { PCHECK(fd_.get() >= 0); }
 
-void Startup::Run(std::function<absl::Status()> load) {
-  thread_ = std::thread([this, load = std::move(load)] {
-    pthread_setname_np(pthread_self(), "start");
+absl::Status Startup::Run(std::function<absl::Status()> load) {
+  return thread_.Start("start", [this, load = std::move(load)] {
     const absl::Status status = load();
     {
       const storage::MutexLock lock(&mutex_);
@@ -24,9 +22,7 @@ void Startup::Run(std::function<absl::Status()> load) {
   });
 }
 
-void Startup::Join() {
-  if (thread_.joinable()) thread_.join();
-}
+void Startup::Join() { thread_.Join(); }
 
 bool Startup::BeginServing() {
   const storage::MutexLock lock(&mutex_);

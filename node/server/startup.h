@@ -5,11 +5,11 @@
 #include <atomic>
 #include <functional>
 #include <optional>
-#include <thread>
 
 #include "absl/status/status.h"
 #include "bus/link/socket.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 #include "storage/folder/load_progress.h"
 
 namespace skein::node {
@@ -21,7 +21,7 @@ class Startup {
 
   // ---- The thread that starts and stops the node
   // Runs `load` on a new thread. Call it once.
-  void Run(std::function<absl::Status()> load);
+  absl::Status Run(std::function<absl::Status()> load);
   void Join();
 
   // ---- The loading thread
@@ -51,7 +51,7 @@ class Startup {
   storage::CondVar finished_;
   std::optional<absl::Status> result_ ABSL_GUARDED_BY(mutex_);
   bool abandoned_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

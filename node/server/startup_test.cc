@@ -17,7 +17,7 @@ bool IsReadable(int fd) {
 TEST(Startup, ReportsTheResultOnlyWhenTheLoadHasEnded) {
   std::promise<absl::Status> result;
   Startup startup;
-  startup.Run([future = result.get_future().share()] { return future.get(); });
+  ASSERT_TRUE(startup.Run([future = result.get_future().share()] { return future.get(); }).ok());
   EXPECT_FALSE(IsReadable(startup.fd()));
   result.set_value(absl::DataLossError("corrupt file"));
   EXPECT_TRUE(absl::IsDataLoss(startup.Await()));

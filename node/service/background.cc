@@ -1,7 +1,6 @@
 #include "node/service/background.h"
 
 #include <fcntl.h>
-#include <jemalloc/jemalloc.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -10,8 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 
-// Null in sanitizer builds, which do not link jemalloc.
-extern "C" decltype(mallctl) mallctl __attribute__((weak));
+#include "storage/base/thread.h"
 
 namespace skein::node {
 namespace {
@@ -50,14 +48,6 @@ std::string ReadToEnd(int fd) {
   _exit(code != 0 ? code : EXIT_FAILURE);
 }
 
-// In the child of a fork, jemalloc has switched off the threads that return unused memory to the system.
-void RestartAllocatorThreads() {
-  bool wanted = false;
-  size_t size = sizeof(wanted);
-  if (mallctl == nullptr || mallctl("opt.background_thread", &wanted, &size, nullptr, 0) != 0) return;
-  mallctl("background_thread", nullptr, nullptr, &wanted, size);
-}
-
 }  // namespace
 
 absl::StatusOr<Background> Background::Enter(const std::string& folder) {
@@ -66,7 +56,7 @@ absl::StatusOr<Background> Background::Enter(const std::string& folder) {
   std::fflush(nullptr);
   const pid_t child = fork();
   if (child < 0) {
-    const absl::Status status = Failed("fork");
+    const absl::Status status = errno == EAGAIN ? storage::NoteThreadFailure("main", errno) : Failed("fork");
     close(ends[0]);
     close(ends[1]);
     return status;
@@ -78,7 +68,6 @@ absl::StatusOr<Background> Background::Enter(const std::string& folder) {
   close(ends[0]);
   Background background(ends[1]);
   setsid();
-  RestartAllocatorThreads();
   if (chdir(folder.c_str()) != 0) return Failed(folder.c_str());
   const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
   if (null < 0) return Failed("/dev/null");

@@ -77,11 +77,11 @@ void Supervisor::Notify(const std::string& state) {
   close(fd);
 }
 
-void Supervisor::Loading() {
-  if (socket_.empty()) return;
+absl::Status Supervisor::Loading() {
+  if (socket_.empty()) return absl::OkStatus();
   const storage::MutexLock lock(&mutex_);
   loading_ = true;
-  thread_ = std::thread([this] { ExtendStartTimeout(); });
+  return thread_.Start("supervisor", [this] { ExtendStartTimeout(); });
 }
 
 void Supervisor::ExtendStartTimeout() {
@@ -100,7 +100,7 @@ void Supervisor::EndLoading() {
     loading_ = false;
   }
   loaded_.SignalAll();
-  thread_.join();
+  thread_.Join();
 }
 
 void Supervisor::Ready(std::string_view status) {

@@ -5,9 +5,9 @@
 
 #include <string>
 #include <string_view>
-#include <thread>
 
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
@@ -31,7 +31,7 @@ class Supervisor {
 
   // Starts a thread that extends systemd's start timeout until Ready. The default of 90 s would repeatedly kill a node
   // that is loading a large data set.
-  void Loading();
+  absl::Status Loading();
   void Ready(std::string_view status);
   // The node will not start; `systemctl status` shows why.
   void Refused(std::string_view why);
@@ -49,7 +49,7 @@ class Supervisor {
   storage::Mutex mutex_;
   storage::CondVar loaded_;
   bool loading_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

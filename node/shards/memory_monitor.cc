@@ -1,7 +1,5 @@
 #include "node/shards/memory_monitor.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <chrono>
 #include <optional>
@@ -11,14 +9,14 @@
 
 namespace skein::node {
 
-MemoryMonitor::MemoryMonitor() {
-  if (ReadAllocator().has_value()) thread_ = std::thread([this] { Run(); });
+absl::Status MemoryMonitor::Start() {
+  return ReadAllocator().has_value() ? thread_.Start("memory-monitor", [this] { Run(); }) : absl::OkStatus();
 }
 
 MemoryMonitor::~MemoryMonitor() {
   stop_ = true;
   parker_.Wake(storage::Parker::kPause);
-  if (thread_.joinable()) thread_.join();
+  thread_.Join();
 }
 
 void MemoryMonitor::Check() {
@@ -42,7 +40,6 @@ void MemoryMonitor::Publish(uint64_t allocated, uint64_t fragmented) {
 
 void MemoryMonitor::Run() {
   constexpr std::chrono::milliseconds kPeriod{1000}, kRest{4};
-  pthread_setname_np(pthread_self(), "memory-monitor");
   uint64_t measured_resident = 0;
   int64_t measured_ms = ReadMonoMs();
   while (!stop_) {

@@ -5,17 +5,19 @@
 
 #include <atomic>
 #include <cstdint>
-#include <thread>
 
 #include "storage/base/parker.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
 // Any thread.
 class MemoryMonitor {
  public:
-  MemoryMonitor();
   ~MemoryMonitor();
+
+  // Starts the thread. Call it once.
+  absl::Status Start();
 
   void set_maxmemory(uint64_t bytes) { maxmemory_ = bytes; }
   // Measures soon if resident memory has changed. It measures once per second in any case.
@@ -40,7 +42,7 @@ class MemoryMonitor {
   std::atomic<uint64_t> maxmemory_{0}, wanted_{0}, measurements_{0}, allocated_{0}, fragmented_{0};
   std::atomic<bool> check_{false}, stop_{false};
   storage::Parker parker_;
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

@@ -1,7 +1,5 @@
 #include "node/sync/sync_client.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -37,7 +35,7 @@ std::string NewReplicationId() {
 }  // namespace
 
 SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, storage::Mutex* saving,
-                       ReplicaNotes* notes)
+                       ReplicaNotes* notes, storage::Thread thread)
     : node_(node),
       connection_(std::move(connection)),
       described_(connection_.Describe()),
@@ -48,7 +46,9 @@ SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest re
       rdb_(node, request_.dialect, request_.options.without_keys, request_.options.rdb_only ? nullptr : feed_),
       sent_ms_(ReadMonoMs()),
       heard_ms_(ReadMonoMs()),
-      thread_([this] { Run(); }) {}
+      thread_(std::move(thread)) {
+  thread_.Run([this] { Run(); });
+}
 
 void SyncClient::End(std::string_view why) {
   feed_->End(absl::AbortedError(std::string(why)));
@@ -75,7 +75,6 @@ std::optional<ReplicationInfo::SyncReplica> SyncClient::DescribeReplica() const 
 }
 
 void SyncClient::Run() {
-  pthread_setname_np(pthread_self(), "sync");
   const int64_t began_ms = ReadMonoMs();
   const absl::Status status = Serve();
   CountTraffic();
@@ -114,7 +113,11 @@ absl::Status SyncClient::Serve() {
 // A replica gives up after its repl-timeout unless it gets a newline now and then.
 absl::Status SyncClient::WriteRdb() {
   if (!request_.dialect.replica) return WriteCommittedRdb();
-  std::future<absl::Status> written = std::async(std::launch::async, [this] { return WriteCommittedRdb(); });
+  std::promise<absl::Status> result;
+  std::future<absl::Status> written = result.get_future();
+  storage::Thread writer;
+  const auto write = [&] { result.set_value(WriteCommittedRdb()); };
+  if (absl::Status status = writer.Start("sync-rdb", write); !status.ok()) return status;
   while (written.wait_for(std::chrono::milliseconds(500)) == std::future_status::timeout) {
     absl::Status status = ReadInput();
     if (status.ok()) status = Send("\n");

@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <thread>
 
 #include "absl/status/status.h"
 #include "node/api/replconf_options.h"
@@ -20,6 +19,7 @@
 #include "node/sync/replica_notes.h"
 #include "node/sync/sync_rdb.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
@@ -37,11 +37,11 @@ struct SyncRequest {
 
 class SyncClient {
  public:
-  // `saving` is held while the RDB is written. It and `notes` outlive this.
+  // `saving` is held while the RDB is written. It and `notes` outlive this. `thread` has been reserved.
   SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, storage::Mutex* saving,
-             ReplicaNotes* notes);
+             ReplicaNotes* notes, storage::Thread thread);
   // Waits for the thread, which may need the loops until it has finished().
-  ~SyncClient() { thread_.join(); }
+  ~SyncClient() { thread_.Join(); }
   SyncClient(const SyncClient&) = delete;
   SyncClient& operator=(const SyncClient&) = delete;
 
@@ -86,7 +86,7 @@ class SyncClient {
   std::atomic<uint64_t> acknowledged_{0};  // bytes of the feed
   std::atomic<int64_t> sent_ms_, heard_ms_;
   std::atomic<bool> finished_{false};
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

@@ -62,7 +62,13 @@ bool SyncClients::Begin(Call& call) {
       return false;
     }
   }
-  clients_.push_back(std::make_unique<SyncClient>(node_, DetachFlow(session), std::move(request), &saving_, &notes_));
+  storage::Thread thread;
+  if (const absl::Status reserved = thread.Reserve("sync"); !reserved.ok()) {
+    call.reply->Error(request.dialect.RetryCode() + std::string(reserved.message()));
+    return false;
+  }
+  clients_.push_back(std::make_unique<SyncClient>(node_, DetachFlow(session), std::move(request), &saving_, &notes_,
+                                                  std::move(thread)));
   return true;
 }
 

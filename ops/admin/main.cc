@@ -7,12 +7,14 @@
 
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/commands.h"
+#include "storage/base/memory_threads.h"
 
 int main(int argc, char** argv) {
   // A connection must not take the number of a closed standard stream. Using its placeholder still fails.
   for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; ++fd) {
     if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) != fd) return 1;
   }
+  skein::storage::StartAllocatorThread().IgnoreError();  // the tool works without it
   skein::admin::InstallSignalHandlers();
   // Keeps both streams in order, and loses nothing if a signal ends the program.
   std::setvbuf(stdout, nullptr, _IONBF, 0);

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdlib>
-#include <thread>
 #include <utility>
 
 #include "ops/admin/base/connection.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/status_macros.h"
+#include "storage/base/thread.h"
 
 namespace skein::admin {
 namespace {
@@ -103,9 +103,8 @@ std::vector<NodeStatus> ReadNodeStatuses(const std::vector<Address>& addresses, 
       if (IsConnectionRefused(nodes[i].error)) nodes[i].state = NodeStatus::State::kDown;
     }
   };
-  std::vector<std::thread> threads(std::min(nodes.size(), kMaxStatusThreads));
-  for (std::thread& thread : threads) thread = std::thread(read);
-  for (std::thread& thread : threads) thread.join();
+  // With fewer threads, the result only takes longer.
+  storage::ShareWork("status", std::min(nodes.size(), kMaxStatusThreads), read).IgnoreError();
   return nodes;
 }
 

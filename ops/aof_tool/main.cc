@@ -10,6 +10,7 @@
 #include "ops/aof_tool/tool.h"
 #include "storage/base/file_access.h"
 #include "storage/base/kill_point.h"
+#include "storage/base/memory_threads.h"
 
 namespace skein::ops {
 namespace {
@@ -37,6 +38,7 @@ int Main(int argc, char** argv) {
 }  // namespace skein::ops
 
 int main(int argc, char** argv) {
+  skein::storage::StartAllocatorThread().IgnoreError();  // the tool works without it
   skein::storage::InheritFolderOwners();
   return skein::ops::Main(argc, argv);
 }

@@ -1,7 +1,7 @@
 """Linters. Files that the first release already had, under any name, are not linted.
 
 C++: clang-format, clang-tidy and annotated locks. Python: flake8, and mypy for everything but tests.
-All Markdown pages: links.
+All product code, old or new: how threads are started. All Markdown pages: links.
 """
 
 import pathlib
@@ -16,6 +16,9 @@ from toolchain import bazel
 # The version of Debian 12 and CI. Others format the same code differently.
 FORMATTER = "clang-format-14"
 TEST_SUPPORT = re.compile(r"/tests/|[/_](bench|fuzz|testing)\.(cc|h)$")
+# These abort or throw if the system refuses a thread. That includes the calls that use libuv's pool.
+THREAD_START = re.compile(r"\b(std::j?thread\b(?!::)|std::async\b|(pthread|thrd)_create\b|getaddrinfo_a\b"
+                          r"|uv_(thread_create|queue_work|getaddrinfo|getnameinfo|random|fs_)\w*|MHD_\w*THREAD\w*)")
 
 
 def files_since(commit: str, changes: str) -> set[str]:
@@ -108,6 +111,20 @@ def locks() -> bazel.Counts:
     return counts
 
 
+def threads() -> bazel.Counts:
+    """Starting a thread can fail, so product code does it only through the class that returns a status."""
+    counts = bazel.Counts()
+    for name in sorted(set(bazel.tracked_files()) - {"storage/base/thread.cc"}):
+        if not name.endswith((".cc", ".h")) or is_test(name) or TEST_SUPPORT.search(name):
+            continue
+        for number, line in enumerate((bazel.ROOT / name).read_text("utf-8").splitlines(), 1):
+            if found := THREAD_START.search(line.partition("//")[0]):
+                counts.fail("lint %s:%d: use storage::Thread (storage/base/thread.h) instead of %s"
+                            % (name, number, found[0]))
+    counts.passed = int(not counts.failed)
+    return counts
+
+
 def test_imports() -> bazel.Counts:
     """No file imports a test file."""
     counts = bazel.Counts()
@@ -141,6 +158,7 @@ def run(full: bool) -> bazel.Counts:
     counts.add(prefetches())
     counts.add(engine_cycles())
     counts.add(locks())
+    counts.add(threads())
     counts.add(test_imports())
     for page in links.pages():
         broken = links.broken(page)

@@ -7,7 +7,8 @@
 #include <deque>
 #include <memory>
 #include <mutex>
-#include <thread>
+
+#include "storage/base/thread.h"
 
 namespace skein::storage {
 
@@ -28,10 +29,13 @@ class BackgroundFree {
   BackgroundFree(const BackgroundFree&) = delete;
   BackgroundFree& operator=(const BackgroundFree&) = delete;
 
-  // Takes the job, or leaves it with the caller and returns false if too many wait. Any thread; never waits for a job.
+  // Takes the job, or leaves it with the caller and returns false if too many wait or the thread cannot be started.
+  // Any thread; never waits for a job.
   bool Submit(std::unique_ptr<Job>* job);
 
  private:
+  // Returns whether the thread runs. Requires mutex_.
+  bool EnsureThread();
   void Run();
 
   const size_t max_jobs_;
@@ -39,7 +43,8 @@ class BackgroundFree {
   std::condition_variable wake_;
   std::deque<std::unique_ptr<Job>> jobs_;  // under mutex_
   bool stop_ = false;                      // under mutex_
-  std::thread thread_;
+  RetryTimer start_retry_;                 // under mutex_
+  Thread thread_;                          // started by the first job, under mutex_
 };
 
 }  // namespace skein::storage

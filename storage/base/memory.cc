@@ -9,13 +9,17 @@
 #endif
 
 #include <atomic>
+#include <cerrno>
 #include <cstdlib>
 #include <cstring>
 #include <mutex>
 #include <string>
 
 #include "glog/logging.h"
+#include "storage/base/memory_threads.h"
+#include "storage/base/mutex.h"
 #include "storage/base/page_reserve.h"
+#include "storage/base/thread.h"
 
 // Present when jemalloc is linked.
 extern "C" {
@@ -125,7 +129,6 @@ std::atomic<PageReserve*> the_reserve{nullptr};
 PageReserve& Reserve() {
   static PageReserve* const reserve = [] {
     auto* r = new PageReserve(PageReserve::PopulatePages, PageReserve::SystemHasRoom, AllocatorPageSize());
-    r->Start();
     the_reserve.store(r, std::memory_order_release);
     return r;
   }();
@@ -156,7 +159,7 @@ int64_t NewArena() {
   extent_hooks_t* defaults = nullptr;
   size_t size = sizeof(defaults);
   if (mallctl("arena.0.extent_hooks", &defaults, &size, nullptr, 0) != 0) return -1;
-  Reserve();  // its thread starts here, not below jemalloc
+  if (!StartPageReserve().ok()) return -1;  // here, because the hooks must not start a thread
   // jemalloc keeps the address.
   static extent_hooks_t* const hooks = [&] {
     auto* h = new extent_hooks_t(*defaults);
@@ -175,6 +178,26 @@ int64_t NewArena() {
 }
 
 }  // namespace
+
+absl::Status StartAllocatorThread() {
+  bool wanted = false;
+  size_t size = sizeof(wanted);
+  if (mallctl == nullptr || mallctl("opt.background_thread", &wanted, &size, nullptr, 0) != 0 || !wanted) {
+    return absl::OkStatus();
+  }
+  const auto enable = [](bool on) { return mallctl("background_thread", nullptr, nullptr, &on, sizeof(on)) == 0; };
+  // jemalloc considers the thread enabled even if it has failed to start it, and reports only a change.
+  if (enable(false) && enable(true)) return absl::OkStatus();
+  enable(false);
+  return NoteThreadFailure("jemalloc", EAGAIN);
+}
+
+absl::Status StartPageReserve() {
+  if (mallctl == nullptr) return absl::OkStatus();
+  static Mutex mutex;
+  const MutexLock lock(&mutex);
+  return Reserve().Start();
+}
 
 bool AllocateFromReserve(uint32_t index) {
   if (mallctl == nullptr || index >= kMaxReservedParts) return false;

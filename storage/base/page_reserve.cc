@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -135,15 +134,14 @@ PageReserve::PageReserve(Populate populate, Room room, size_t piece_alignment)
 PageReserve::~PageReserve() {
   stop_.store(true, std::memory_order_seq_cst);
   parker_.Wake(Parker::kSleep);
-  if (thread_.joinable()) thread_.join();
+  thread_.Join();
 }
 
-void PageReserve::Start() {
-  thread_ = std::thread([this] { Run(); });
+absl::Status PageReserve::Start() {
+  return thread_.joinable() ? absl::OkStatus() : thread_.Start("page-reserve", [this] { Run(); });
 }
 
 void PageReserve::Run() {
-  pthread_setname_np(pthread_self(), "page-reserve");
   while (!stop_.load(std::memory_order_seq_cst)) {
     Refill();
     parker_.Prepare(Parker::kSleep);

@@ -18,10 +18,10 @@
 #include <memory_resource>
 #include <mutex>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include "storage/base/parker.h"
+#include "storage/base/thread.h"
 
 namespace skein::storage {
 
@@ -84,8 +84,8 @@ class PageReserve {
   PageReserve(const PageReserve&) = delete;
   PageReserve& operator=(const PageReserve&) = delete;
 
-  // Starts the thread that refills. Without it somebody calls Refill.
-  void Start();
+  // Starts the thread that refills, unless it runs already. Without it somebody calls Refill.
+  absl::Status Start();
 
   // ---- Any thread
   // A piece of zeroed memory, its pages present; null if none is ready (or none is allowed). No lock, no system call
@@ -134,7 +134,7 @@ class PageReserve {
 
   Parker parker_;
   std::atomic<bool> stop_{false};
-  std::thread thread_;
+  Thread thread_;
 };
 
 }  // namespace skein::storage

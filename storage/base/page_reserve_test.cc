@@ -205,7 +205,7 @@ TEST(PageReserve, RefusalOfTheSystemChangesNothing) {
 
 TEST(PageReserve, ManyThreadsTakeEachPieceOnce) {
   PageReserve reserve(Untouched, Always);
-  reserve.Start();
+  ASSERT_TRUE(reserve.Start().ok());
   constexpr size_t kThreads = 4, kEach = 300;
   std::vector<std::vector<void*>> taken(kThreads);
   std::vector<std::thread> threads;

@@ -41,6 +41,7 @@ void BM_AppendEffect(benchmark::State& state) {
   AofLog log(options, &fence);
   AofFile file;
   file.file = std::make_unique<NullFile>();
+  CHECK(log.ReserveThreads().ok());
   log.Start(std::move(file));
   const std::string key(16, 'k');
   const std::string value(static_cast<size_t>(state.range(0)), 'v');
@@ -68,6 +69,7 @@ void BM_MayWrite(benchmark::State& state) {
   AofLog log(options, &fence);
   AofFile file;
   file.file = std::make_unique<NullFile>();
+  CHECK(log.ReserveThreads().ok());
   log.Start(std::move(file));
   for (auto _ : state) benchmark::DoNotOptimize(log.MayWrite());
 }

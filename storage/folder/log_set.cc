@@ -138,6 +138,9 @@ absl::Status LogSet::RemoveIncompleteUnit(uint32_t shard, const ShardRecovery& r
 }
 
 absl::Status LogSet::OpenLogs(std::vector<ShardRecovery> found) {
+  for (const std::unique_ptr<AofLog>& log : logs_) {
+    if (absl::Status status = log->ReserveThreads(); !status.ok()) return status;
+  }
   const uint32_t count = shard_count();
   std::vector<AofFile> files(count);
   Manifest next = store_->Get();

@@ -9,6 +9,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/runbook.h"
+#include "storage/base/thread.h"
 #include "storage/base/wall_clock.h"
 #include "storage/folder/aof_reader.h"
 #include "storage/log/base_head.h"
@@ -413,11 +414,9 @@ absl::Status InParallel(uint32_t count, const std::function<absl::Status(uint32_
   const auto work = [&] {
     for (uint32_t i = next.fetch_add(1); i < count; i = next.fetch_add(1)) results[i] = fn(i);
   };
-  std::vector<std::thread> threads;
   const uint32_t wanted = std::min(count, std::max(1u, std::thread::hardware_concurrency()));
-  for (uint32_t i = 1; i < wanted; ++i) threads.emplace_back(work);
-  work();
-  for (std::thread& thread : threads) thread.join();
+  const absl::Status refused = ShareWork("shard-files", wanted, work);
+  LOG_IF(WARNING, !refused.ok()) << refused.message() << "; continuing with fewer threads";
   for (const absl::Status& status : results) {
     if (!status.ok()) return status;
   }

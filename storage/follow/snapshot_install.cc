@@ -1,7 +1,5 @@
 #include "storage/follow/snapshot_install.h"
 
-#include <pthread.h>
-
 #include <utility>
 
 #include "storage/base/kill_point.h"
@@ -17,7 +15,6 @@ SnapshotInstall::SnapshotInstall(std::vector<Part> parts, std::shared_ptr<LogSet
       callbacks_(std::move(callbacks)) {}
 
 void SnapshotInstall::Run() {
-  pthread_setname_np(pthread_self(), "sync-load");
   if (callbacks_.before) callbacks_.before();
   const absl::Status status = Replace();
   callbacks_.done(status);

@@ -4,36 +4,33 @@
 
 namespace skein::storage {
 
-absl::Status WorkerThreads::Run(uint32_t shards, std::function<void()> job) {
+absl::Status WorkerThreads::Run(uint32_t shards, std::string_view name, std::function<void()> job) {
+  Thread thread;
+  if (absl::Status status = thread.Reserve(name); !status.ok()) return status;
+  return Run(shards, std::move(thread), std::move(job));
+}
+
+absl::Status WorkerThreads::Run(uint32_t shards, Thread thread, std::function<void()> job) {
   // Cancelled jobs end soon; more than this for each shard means that the disk hangs.
   constexpr size_t kWorkersPerShard = 3;
   const MutexLock lock(&mutex_);
   if (joined_) return absl::UnavailableError("the node is stopping");
-  std::erase_if(workers_, [](Worker& worker) {
-    if (!worker.ended->load()) return false;
-    worker.thread.join();
-    return true;
-  });
+  std::erase_if(workers_, [](const Thread& worker) { return worker.finished(); });
   if (workers_.size() > kWorkersPerShard * shards) {
     return absl::UnavailableError("too many replication jobs are waiting for the disk");
   }
-  auto ended = std::make_shared<std::atomic<bool>>(false);
-  workers_.push_back({std::thread([job = std::move(job), ended]() mutable {
-                        std::exchange(job, nullptr)();  // freeing its captures may take long
-                        ended->store(true);
-                      }),
-                      ended});
+  workers_.emplace_back(std::move(thread)).Run(std::move(job));
   return absl::OkStatus();
 }
 
 void WorkerThreads::Join() {
-  std::vector<Worker> workers;
+  std::vector<Thread> workers;
   {
     const MutexLock lock(&mutex_);
     joined_ = true;
     workers.swap(workers_);
   }
-  for (Worker& worker : workers) worker.thread.join();
+  for (Thread& worker : workers) worker.Join();
 }
 
 }  // namespace skein::storage

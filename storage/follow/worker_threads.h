@@ -2,16 +2,15 @@
 #ifndef SKEIN_STORAGE_FOLLOW_WORKER_THREADS_H_
 #define SKEIN_STORAGE_FOLLOW_WORKER_THREADS_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <memory>
-#include <thread>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::storage {
 
@@ -19,20 +18,18 @@ class WorkerThreads {
  public:
   ~WorkerThreads() { Join(); }
 
-  // Returns Unavailable after Join, or if more jobs are running than this number of shards can need.
-  absl::Status Run(uint32_t shards, std::function<void()> job);
+  // Runs `job` on the reserved `thread`. Returns Unavailable after Join, or if more jobs are running than this number
+  // of shards can need.
+  absl::Status Run(uint32_t shards, Thread thread, std::function<void()> job);
+  // The same on a new thread with this name. Also returns Unavailable if that cannot be started.
+  absl::Status Run(uint32_t shards, std::string_view name, std::function<void()> job);
   // Waits for the jobs, which the caller has cancelled.
   void Join();
 
  private:
-  struct Worker {
-    std::thread thread;
-    std::shared_ptr<std::atomic<bool>> ended;
-  };
-
   Mutex mutex_;
   bool joined_ ABSL_GUARDED_BY(mutex_) = false;
-  std::vector<Worker> workers_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Thread> workers_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace skein::storage

@@ -1,7 +1,5 @@
 #include "storage/import/shard_loaders.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <condition_variable>
 #include <deque>
@@ -12,6 +10,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 #include "storage/base/wall_clock.h"
 #include "storage/folder/item_batch.h"
 
@@ -35,14 +34,16 @@ struct ShardLoaders::Batch {
 // A thread, and the batches that wait for it.
 class ShardLoaders::Worker {
  public:
-  explicit Worker(size_t index) : thread_([this, index] { Run(index); }) {}
+  absl::Status Start(size_t index) {
+    return thread_.Start("load-" + std::to_string(index), [this] { Run(); });
+  }
   ~Worker() {
     {
       const MutexLock lock(&mutex_);
       ended_ = true;
     }
     changed_.notify_all();
-    thread_.join();
+    thread_.Join();
   }
 
   void Take(Batch batch) {
@@ -64,8 +65,7 @@ class ShardLoaders::Worker {
     return batch;
   }
 
-  void Run(size_t index) {
-    pthread_setname_np(pthread_self(), ("load-" + std::to_string(index)).c_str());
+  void Run() {
     while (const std::optional<Batch> batch = Next()) {
       changed_.notify_all();
       batch->shard->LoadItems(batch->items.items());
@@ -76,7 +76,7 @@ class ShardLoaders::Worker {
   std::condition_variable_any changed_;
   std::deque<Batch> waiting_ ABSL_GUARDED_BY(mutex_);
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+  Thread thread_;
 };
 
 ShardLoaders::ShardLoaders(const std::vector<std::unique_ptr<Shard>>& shards) {
@@ -86,7 +86,14 @@ ShardLoaders::ShardLoaders(const std::vector<std::unique_ptr<Shard>>& shards) {
     open_.emplace_back(shard.get());
   }
   const size_t threads = std::min<size_t>(shards.size(), std::max(1u, std::thread::hardware_concurrency()));
-  for (size_t i = 0; i < threads; ++i) workers_.push_back(std::make_unique<Worker>(i));
+  for (size_t i = 0; i < threads; ++i) {
+    auto worker = std::make_unique<Worker>();
+    if (const absl::Status started = worker->Start(i); !started.ok()) {
+      LOG(WARNING) << started.message() << "; loading with fewer threads";
+      break;
+    }
+    workers_.push_back(std::move(worker));
+  }
 }
 
 ShardLoaders::~ShardLoaders() {
@@ -96,7 +103,12 @@ ShardLoaders::~ShardLoaders() {
 void ShardLoaders::Hand(uint32_t shard) {
   Batch& open = open_[shard];
   if (open.items.items().empty()) return;
-  workers_[shard % workers_.size()]->Take(std::exchange(open, Batch(open.shard)));
+  Batch batch = std::exchange(open, Batch(open.shard));
+  if (workers_.empty()) {
+    batch.shard->LoadItems(batch.items.items());
+  } else {
+    workers_[shard % workers_.size()]->Take(std::move(batch));
+  }
 }
 
 void ShardLoaders::Add(uint32_t shard, const RdbItem& item) {

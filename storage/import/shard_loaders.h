@@ -1,5 +1,5 @@
 // Fills several shards at once from one stream of items: whoever reads a file hands them on, a few threads put them
-// into the tables, each shard always the same one.
+// into the tables, each shard always the same one. If no thread can be started, the reader does that itself.
 #ifndef SKEIN_STORAGE_IMPORT_SHARD_LOADERS_H_
 #define SKEIN_STORAGE_IMPORT_SHARD_LOADERS_H_
 

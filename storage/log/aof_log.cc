@@ -17,7 +17,7 @@ void AofLog::Start(AofFile file) {
   kicked_ = end;
   set_latest(file.latest);
   SetPosition(end, std::move(file.history));
-  writer_ = std::make_unique<AofWriter>(options_, std::move(file), &tail_);
+  writer_ = std::make_unique<AofWriter>(options_, std::move(file), &tail_, std::move(reserved_threads_));
   fence_->Attach(options_.shard, writer_.get());
 }
 

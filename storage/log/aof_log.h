@@ -23,10 +23,12 @@ namespace skein::storage {
 
 class AofLog final : public RecordLog {
  public:
-  // A log that is not open yet: nothing but Start may be called. `fence` outlives it.
+  // A log that is not open yet: nothing but ReserveThreads and Start may be called. `fence` outlives it.
   AofLog(const AofOptions& options, UnitFence* fence) : options_(options), fence_(fence) {}
   ~AofLog() override = default;
 
+  // Must succeed before Start.
+  absl::Status ReserveThreads() { return reserved_threads_.Reserve(options_.shard); }
   // Opens it at file.end, the end of what recovery found and of the new reign's record. Starts the writer. Once.
   void Start(AofFile file);
   bool started() const { return writer_ != nullptr; }
@@ -102,6 +104,7 @@ class AofLog final : public RecordLog {
   bool replicated_ = false;
   std::unique_ptr<Backlog> backlog_;
   LogTail::Mark copied_;               // how far the tail is in the backlog
+  AofWriter::Threads reserved_threads_;  // until Start
   std::unique_ptr<AofWriter> writer_;  // ends before the tail goes
 };
 

@@ -1,7 +1,5 @@
 #include "storage/log/aof_writer.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <bit>
 #include <optional>
@@ -23,7 +21,12 @@ int64_t Nanos(std::chrono::steady_clock::time_point t) {
 
 }  // namespace
 
-AofWriter::AofWriter(const AofOptions& options, AofFile file, LogTail* tail)
+absl::Status AofWriter::Threads::Reserve(uint32_t shard) {
+  const absl::Status status = writer.Reserve("log-" + std::to_string(shard));
+  return status.ok() ? stand_in.Reserve("log-aside-" + std::to_string(shard)) : status;
+}
+
+AofWriter::AofWriter(const AofOptions& options, AofFile file, LogTail* tail, Threads threads)
     : options_(options),
       tail_(tail),
       policy_(options.fsync),
@@ -31,9 +34,10 @@ AofWriter::AofWriter(const AofOptions& options, AofFile file, LogTail* tail)
       durable_(file.end),
       file_size_(file.size),
       file_(std::move(file)),
-      last_sync_(Clock::now()) {
-  thread_ = std::thread([this] { Run(); });
-  stand_in_thread_ = std::thread([this] { RunStandIn(); });
+      last_sync_(Clock::now()),
+      threads_(std::move(threads)) {
+  threads_.writer.Run([this] { Run(); });
+  threads_.stand_in.Run([this] { RunStandIn(); });
 }
 
 AofWriter::~AofWriter() {
@@ -47,10 +51,10 @@ void AofWriter::Stop() {
 }
 
 absl::Status AofWriter::Join() {
-  if (thread_.joinable()) thread_.join();
+  threads_.writer.Join();
   stand_in_ends_.store(true, std::memory_order_seq_cst);
   stand_in_.Wake(Parker::kSleep);
-  if (stand_in_thread_.joinable()) stand_in_thread_.join();
+  threads_.stand_in.Join();
   // A former thread of the loop may still be finishing its write.
   const std::lock_guard<std::mutex> pen(pen_);
   return result_;
@@ -101,8 +105,6 @@ AofWriter::Counters AofWriter::counters() const {
 }
 
 void AofWriter::Run() {
-  // What top and gdb show: at most 15 characters.
-  pthread_setname_np(pthread_self(), ("log-" + std::to_string(options_.shard)).c_str());
   while (!gave_up_) {
     // Read before what is published: everything published before Stop is seen.
     const bool draining = stopping();

@@ -24,13 +24,13 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
 #include "storage/base/parker.h"
+#include "storage/base/thread.h"
 #include "storage/log/group_commit.h"
 #include "storage/log/log.h"
 #include "storage/log/log_tail.h"
@@ -86,8 +86,14 @@ class AofWriter {
     kPoisoned,    // a sync has failed; until Revive
   };
 
-  // Starts the threads. `tail` has been started at file.end and outlives the writer.
-  AofWriter(const AofOptions& options, AofFile file, LogTail* tail);
+  // The threads of a writer. They are reserved first, so that a lack of threads leaves the files unchanged.
+  struct Threads {
+    absl::Status Reserve(uint32_t shard);
+    Thread writer, stand_in;
+  };
+
+  // Runs the reserved threads. `tail` has been started at file.end and outlives the writer.
+  AofWriter(const AofOptions& options, AofFile file, LogTail* tail, Threads threads);
   // Ends the threads as Stop and Join do.
   ~AofWriter();
 
@@ -320,7 +326,7 @@ class AofWriter {
   Clock::time_point last_sync_;
   absl::Status result_;
   std::atomic<bool> stand_in_ends_{false};
-  std::thread thread_, stand_in_thread_;
+  Threads threads_;
 };
 
 }  // namespace skein::storage

@@ -1,5 +1,4 @@
 // Groups of records on their way to the file: written by a loop, by the stand-in, or by the writer thread.
-#include <pthread.h>
 
 #include <algorithm>
 #include <chrono>
@@ -67,7 +66,6 @@ AofWriter::LoopWrite AofWriter::WriteHere(BlockingSection blocking) {
 // ---- The stand-in --------------------------------------------------------------------------------------------------
 
 void AofWriter::RunStandIn() {
-  pthread_setname_np(pthread_self(), ("log-aside-" + std::to_string(options_.shard)).substr(0, 15).c_str());
   while (!stand_in_ends_.load(std::memory_order_seq_cst)) {
     stand_in_.Prepare(Parker::kSleep);
     if (!stand_in_ends_.load(std::memory_order_seq_cst) && !StandInNeeded()) {

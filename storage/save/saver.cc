@@ -1,7 +1,5 @@
 #include "storage/save/saver.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -21,8 +19,11 @@ absl::Status Stopping() { return absl::FailedPreconditionError("the node is stop
 
 }  // namespace
 
-SaverImpl::SaverImpl(SaverEnv env, const SaveOptions& options)
-    : env_(std::move(env)), logs_(env_.logs), changes_(std::make_shared<Changes>(env_.shards)) {
+SaverImpl::SaverImpl(SaverEnv env, const SaveOptions& options, Thread thread)
+    : env_(std::move(env)),
+      logs_(env_.logs),
+      changes_(std::make_shared<Changes>(env_.shards)),
+      thread_(std::move(thread)) {
   if (env_.before.has_value()) {
     status_ = *env_.before;
   } else {
@@ -32,7 +33,7 @@ SaverImpl::SaverImpl(SaverEnv env, const SaveOptions& options)
   unit_gate_.set_on_open(env_.on_room);
   SetOptions(options);
   RemoveLeftovers(env_.fs, env_.dir);
-  thread_ = std::thread([this] { ThreadMain(); });
+  thread_.Run([this] { ThreadMain(); });
 }
 
 SaverImpl::~SaverImpl() { Stop(); }
@@ -44,7 +45,7 @@ void SaverImpl::Stop() {
   }
   Cancel();
   wake_.notify_all();
-  thread_.join();
+  thread_.Join();
 }
 
 // ---- Asked for -----------------------------------------------------------------------------------------------------
@@ -265,7 +266,6 @@ std::string SaverImpl::refusal() const {
 // ---- The thread ----------------------------------------------------------------------------------------------------
 
 void SaverImpl::ThreadMain() {
-  pthread_setname_np(pthread_self(), "saver");
   std::unique_lock lock(mutex_);
   while (true) {
     if (next_.has_value()) {

@@ -10,11 +10,11 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "storage/base/backoff.h"
+#include "storage/base/thread.h"
 #include "storage/save/save_run.h"
 #include "storage/save/saver.h"
 
@@ -22,8 +22,8 @@ namespace skein::storage {
 
 class SaverImpl final : public Saver {
  public:
-  // Removes what earlier processes left, then starts the thread.
-  SaverImpl(SaverEnv env, const SaveOptions& options);
+  // Removes what earlier processes left, then runs on the reserved `thread`.
+  SaverImpl(SaverEnv env, const SaveOptions& options, Thread thread);
   ~SaverImpl() override;  // Stop
 
   // Cancels what is running and ends the thread. From then on nothing starts. While the shards' threads still run.
@@ -105,7 +105,7 @@ class SaverImpl final : public Saver {
   };
   const std::shared_ptr<Changes> changes_;
   Clock::time_point next_question_{};
-  std::thread thread_;
+  Thread thread_;
 };
 
 }  // namespace skein::storage

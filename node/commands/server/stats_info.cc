@@ -5,6 +5,7 @@
 #include "node/acl/access_control.h"
 #include "node/commands/server/info_view.h"
 #include "node/pubsub/trackers.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 namespace {
@@ -26,6 +27,9 @@ void TrafficStats(const InfoView& v, const RecentFigures& recent) {
   v.Line("sync_full", v.replication.sync_full);
   v.Line("sync_partial_ok", v.replication.sync_partial_ok);
   v.Line("sync_partial_err", v.replication.sync_partial_err);
+  const storage::ThreadFailures threads = storage::ReadThreadFailures();
+  v.Line("thread_start_failures", threads.count);
+  v.Line("thread_limit_reached", threads.recent ? 1 : 0);
 }
 
 void KeyStats(const InfoView& v) {

@@ -7,6 +7,7 @@
 #include "node/replication/receive/flow_receiver.h"
 #include "node/replication/recovery/discard_policy.h"
 #include "storage/base/kill_point.h"
+#include "storage/base/thread.h"
 #include "storage/follow/flows.h"
 
 namespace skein::node {
@@ -70,6 +71,7 @@ void FlowReceiver::Cut(storage::Lsn lsn, bool unsaved_records) {
     status_->cutting.store(true);
     return loop_->OnShardReplaced(*host_);
   }
+  if (storage::IsThreadFailure(begun)) return Fail(TextOf(begun));
   if (absl::IsUnavailable(begun)) return Fail(TextOf(begun), FlowDial::Reason::kNotReady);
   LOG(INFO) << "shard " << host_->index << ": the log cannot be truncated at LSN " << lsn << ": " << begun.message();
   if (JudgeTruncation({.common = lsn, .end = host_->end(), .unsaved_records = unsaved_records}).keep_files) {

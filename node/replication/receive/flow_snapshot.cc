@@ -9,6 +9,7 @@
 #include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 namespace {
@@ -30,6 +31,8 @@ void FlowReceiver::BeginSnapshot() {
   LOG(INFO) << "shard " << host_->index << ": full synchronization with " << upstream_.host << ":" << upstream_.port;
   has_position_ = false;  // the old log's position must not be acknowledged
   absl::StatusOr<std::unique_ptr<FullSync::Transfer>> begun = full_sync().Begin(*loop_, Offer());
+  // Each attempt costs the primary a snapshot, so these back off.
+  if (storage::IsThreadFailure(begun.status())) return Fail(TextOf(begun.status()));
   if (!begun.ok()) return Fail(TextOf(begun.status()), FlowDial::Reason::kNotReady);
   transfer_ = *std::move(begun);
   SetState(FlowState::kSync);

@@ -1,7 +1,5 @@
 #include "node/replication/receive/full_sync.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -109,7 +107,8 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
     if (stopped_ || arrived() || !fits || parts_.contains(offer.shard)) {
       return absl::UnavailableError("the previous full synchronization has not ended");
     }
-    absl::Status started = threads_.Run(part->shards, [this, part, options] { Stage(part, options); });
+    absl::Status started = threads_.Run(part->shards, "reload-" + std::to_string(offer.shard),
+                                        [this, part, options] { Stage(part, options); });
     if (!started.ok()) return started;
     // The parts of a data set of another shape share one counter, and begin in any order.
     if (!offer.shape || parts_.empty()) status->synced_bytes.store(0);
@@ -134,7 +133,6 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
 }
 
 void FullSync::Stage(const std::shared_ptr<Part>& part, const storage::StagedLoad::Options& options) {
-  pthread_setname_np(pthread_self(), ("reload-" + std::to_string(options.shard)).c_str());
   const auto staged = std::make_shared<storage::StagedLoad>(options);
   const ConfigPtr config = node_->config();
   MemoryWatch memory(fallback_.WatchesMemory(part->offer.staging, *config));

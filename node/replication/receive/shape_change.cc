@@ -1,7 +1,5 @@
 #include "node/replication/receive/shape_change.h"
 
-#include <pthread.h>
-
 #include <chrono>
 #include <utility>
 
@@ -9,6 +7,7 @@
 #include "node/config/start.h"
 #include "node/replication/loop_replication.h"
 #include "storage/base/kill_point.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 namespace {
@@ -22,22 +21,20 @@ constexpr int kSwapsWhileStopping = 1000;
 void ShapeChange::Begin(DataShape shape, Done done) {
   const std::lock_guard lock(mutex_);
   if (stopping_) return;
-  if (thread_.joinable()) thread_.join();
-  thread_ = std::thread([this, shape, done = std::move(done)] {
-    pthread_setname_np(pthread_self(), "shape");
-    done(Change(shape));
-  });
+  thread_.Join();
+  if (const absl::Status reserved = thread_.Reserve("shape"); !reserved.ok()) return done(reserved);
+  thread_.Run([this, shape, done = std::move(done)] { done(Change(shape)); });
 }
 
 void ShapeChange::Stop() {
-  std::thread thread;
+  storage::Thread thread;
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     thread = std::move(thread_);
   }
   changed_.notify_all();
-  if (thread.joinable()) thread.join();
+  thread.Join();
 }
 
 bool ShapeChange::Pause(int64_t ms) {

@@ -14,11 +14,11 @@
 #include <functional>
 #include <memory>
 #include <mutex>
-#include <thread>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/config/config.h"
+#include "storage/base/thread.h"
 #include "storage/data_set.h"
 
 namespace skein::node {
@@ -28,7 +28,7 @@ class ReplicationHost;
 
 class ShapeChange {
  public:
-  // On the thread that has made the change: it has been made, or nothing has changed, and why.
+  // Reports that the change has been made, or why nothing has changed. It may be called on any thread.
   using Done = std::function<void(const absl::Status&)>;
 
   ShapeChange(ReplicationHost* node, FileKeeper* files) : node_(node), files_(files) {}
@@ -53,7 +53,7 @@ class ShapeChange {
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopping_ = false;
-  std::thread thread_;
+  storage::Thread thread_;
   std::shared_ptr<std::atomic<bool>> live_;  // the thread's: whether the loops have the shards of what was opened last
 };
 

@@ -1,10 +1,8 @@
 #include "node/replication/recovery/folder_id.h"
 
-#include <chrono>
 #include <string>
 #include <utility>
 
-#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 #include "node/util/clock.h"
 #include "storage/folder/copy_id.h"
@@ -32,10 +30,10 @@ uint64_t ReadOrCreateId(const storage::DataSetOptions& options) {
 void FolderId::Load(const storage::DataSetOptions& options) { id_.store(ReadOrCreateId(options)); }
 
 bool FolderId::needs_load() {
-  if (loading_.valid()) {
-    if (loading_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
-    const uint64_t id = loading_.get();
-    if (!stale_) id_.store(id);
+  if (loading_.joinable()) {
+    if (!loading_.finished()) return false;
+    loading_.Join();
+    if (!stale_) id_.store(loaded_);
   }
   return stale_ || (get() == 0 && ReadMonoMs() >= next_try_ms_);
 }
@@ -43,8 +41,9 @@ bool FolderId::needs_load() {
 void FolderId::LoadInBackground(storage::DataSetOptions options) {
   stale_ = false;
   next_try_ms_ = ReadMonoMs() + kLoadAgainMs;
-  const bus::QuietSignals quiet;
-  loading_ = std::async(std::launch::async, [options = std::move(options)] { return ReadOrCreateId(options); });
+  const absl::Status started =
+      loading_.Start("copy-id", [this, options = std::move(options)] { loaded_ = ReadOrCreateId(options); });
+  LOG_IF_EVERY_N(WARNING, !started.ok(), 60) << started.message() << "; until then this node is not an in-sync copy";
 }
 
 void FolderId::Clear() {

@@ -4,8 +4,8 @@
 
 #include <atomic>
 #include <cstdint>
-#include <future>
 
+#include "storage/base/thread.h"
 #include "storage/folder/options.h"
 
 namespace skein::node {
@@ -28,7 +28,8 @@ class FolderId {
   std::atomic<uint64_t> id_{0};
   bool stale_ = false;  // a load that is running has read the former directory
   int64_t next_try_ms_ = 0;
-  std::future<uint64_t> loading_;  // its destructor waits for the thread
+  uint64_t loaded_ = 0;  // written by loading_, and read after it has been joined
+  storage::Thread loading_;
 };
 
 }  // namespace skein::node

@@ -1,14 +1,11 @@
 #include "node/replication/recovery/origin_file.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 #include "node/util/clock.h"
 #include "storage/folder/layout.h"
@@ -77,17 +74,26 @@ void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
   if (std::ranges::equal(origins, saved_, SameButForTime) &&
       (now - saved_ms_ < period_ms ||
        std::ranges::equal(origins, saved_, {}, &DataOrigin::current_ms, &DataOrigin::current_ms))) {
-    return;
+    return StartWriter();
   }
   saved_ = std::move(origins);
   saved_ms_ = now;
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (stopped_) return;
+    pending_ = EncodeOrigins(saved_, UnixOffsetMs());
+    changed_.Signal();
+  }
+  StartWriter();
+}
+
+void OriginFile::StartWriter() {
   const storage::MutexLock lock(&mutex_);
-  if (stopped_) return;
-  pending_ = EncodeOrigins(saved_, UnixOffsetMs());
-  changed_.Signal();
-  if (thread_.joinable()) return;
-  const bus::QuietSignals quiet;
-  thread_ = std::thread([this] { Run(); });
+  if (stopped_ || !pending_.has_value() || thread_.joinable() || !start_retry_.Due()) return;
+  const absl::Status started = thread_.Start("data-origin", [this] { Run(); });
+  if (started.ok()) return;
+  LOG(WARNING) << started.message() << "; until then, a crash may leave this node unable to be elected";
+  start_retry_.OnFailure(storage::kThreadRetry);
 }
 
 void OriginFile::Stop() {
@@ -96,11 +102,11 @@ void OriginFile::Stop() {
     stopped_ = true;
   }
   changed_.Signal();
-  if (thread_.joinable()) thread_.join();
+  thread_.Join();
+  Run();  // writes what is pending if the thread could never be started
 }
 
 void OriginFile::Run() {
-  pthread_setname_np(pthread_self(), "data-origin");
   bool failing = false;
   while (true) {
     std::string text;

@@ -6,12 +6,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <vector>
 
 #include "node/replication/recovery/data_origin.h"
 #include "storage/base/file.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 #include "storage/folder/options.h"
 
 namespace skein::node {
@@ -38,6 +38,8 @@ class OriginFile {
   void Stop();
 
  private:
+  // Starts the thread if a write is pending and none runs yet.
+  void StartWriter();
   void Run();
 
   storage::FileSystem* fs_ = nullptr;
@@ -50,7 +52,8 @@ class OriginFile {
   storage::CondVar changed_;
   std::optional<std::string> pending_ ABSL_GUARDED_BY(mutex_);  // a newer text replaces it
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;  // started by the first write
+  storage::RetryTimer start_retry_ ABSL_GUARDED_BY(mutex_);
+  storage::Thread thread_;  // started by the first write, under mutex_
 };
 
 }  // namespace skein::node

@@ -4,11 +4,9 @@
 
 #include <algorithm>
 #include <charconv>
-#include <chrono>
 #include <string_view>
 #include <utility>
 
-#include "bus/util/quiet_signals.h"
 #include "fmt/format.h"
 #include "glog/logging.h"
 #include "storage/folder/layout.h"
@@ -64,7 +62,8 @@ void SyncedOffsets::OnDurable(uint32_t shard, storage::Lsn lsn) {
 
 void SyncedOffsets::Tend(uint64_t folder, const std::vector<storage::Lsn>& durable,
                          const std::vector<storage::Lsn>& ends, bool forgive) {
-  if (rewriting_.valid() && rewriting_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
+  if (rewriting_.joinable() && !rewriting_.finished()) return;
+  rewriting_.Join();
   missing_.resize(durable.size());
   previous_.resize(durable.size());
   std::vector<storage::Lsn> offsets(durable.size());
@@ -78,10 +77,12 @@ void SyncedOffsets::Tend(uint64_t folder, const std::vector<storage::Lsn>& durab
     outdated |= folder != 0 && settled && missing_[i] == 0 && (entry > ends[i] || entry < durable[i]);
   }
   shortened_.store(std::ranges::any_of(missing_, [](storage::Lsn lsn) { return lsn != 0; }));
-  if (!outdated) return;
-  const bus::QuietSignals quiet;
-  rewriting_ =
-      std::async(std::launch::async, [this, folder, offsets = std::move(offsets)] { Rewrite(folder, offsets); });
+  if (!outdated || !start_retry_.Due()) return;
+  const absl::Status started =
+      rewriting_.Start("synced-offsets", [this, folder, offsets = std::move(offsets)] { Rewrite(folder, offsets); });
+  if (started.ok()) return start_retry_.Reset();
+  LOG(WARNING) << started.message() << "; until then, damage to the end of a log may go unnoticed";
+  start_retry_.OnFailure(storage::kThreadRetry);
 }
 
 void SyncedOffsets::Rewrite(uint64_t folder, const std::vector<storage::Lsn>& offsets) {

@@ -8,7 +8,6 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <future>
 #include <memory>
 #include <string>
 #include <vector>
@@ -17,6 +16,7 @@
 #include "absl/status/status.h"
 #include "storage/base/file.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 #include "storage/base/types.h"
 #include "storage/folder/options.h"
 
@@ -54,7 +54,8 @@ class SyncedOffsets {
   // Used only by loop 0.
   std::vector<storage::Lsn> missing_;   // by storage shard: the entry that its log has yet to reach, or 0
   std::vector<storage::Lsn> previous_;  // `offsets_` at the last Tend
-  std::future<void> rewriting_;         // its destructor waits for the thread
+  storage::RetryTimer start_retry_;
+  storage::Thread rewriting_;
 };
 
 }  // namespace skein::node

@@ -1,7 +1,5 @@
 #include "node/replication/send/flow_feed.h"
 
-#include <pthread.h>
-
 #include <chrono>
 #include <utility>
 #include <vector>
@@ -22,17 +20,14 @@ absl::Status AfterSending(const absl::Status& status) {
 
 }  // namespace
 
-FlowFeed::FlowFeed(FlowChannel* channel, storage::Flows* flows, Job job)
-    : channel_(channel), flows_(flows), job_(std::move(job)), to_(job_.to) {
-  thread_ = std::thread([this] {
-    pthread_setname_np(pthread_self(), "flow-feed");
-    Run();
-  });
+FlowFeed::FlowFeed(FlowChannel* channel, storage::Flows* flows, Job job, storage::Thread thread)
+    : channel_(channel), flows_(flows), job_(std::move(job)), to_(job_.to), thread_(std::move(thread)) {
+  thread_.Run([this] { Run(); });
 }
 
 FlowFeed::~FlowFeed() {
   Cancel();
-  thread_.join();
+  thread_.Join();
 }
 
 void FlowFeed::Cancel() {

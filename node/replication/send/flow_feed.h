@@ -11,12 +11,12 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/replication/send/flow_spill.h"
 #include "node/replication/wire/flow_channel.h"
+#include "storage/base/thread.h"
 #include "storage/base/types.h"
 #include "storage/follow/flows.h"
 
@@ -41,7 +41,8 @@ class FlowFeed {
     std::function<void(absl::StatusOr<storage::Lsn>)> done;
   };
 
-  FlowFeed(FlowChannel* channel, storage::Flows* flows, Job job);
+  // `thread` has been reserved.
+  FlowFeed(FlowChannel* channel, storage::Flows* flows, Job job, storage::Thread thread);
   // Cancels, and waits for the thread, which ends with the read that it is in.
   ~FlowFeed();
   FlowFeed(const FlowFeed&) = delete;
@@ -79,7 +80,7 @@ class FlowFeed {
   // Changed by the thread, with the mutex.
   storage::SnapshotStream* stream_ = nullptr;  // while it is read
   std::unique_ptr<storage::LogFeed> records_;
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/send/flow_sender.h"
 
@@ -73,11 +74,13 @@ void FlowSender::LeaveToAof() {
 }
 
 void FlowSender::BeginSpill() {
+  storage::Thread thread;
+  if (const absl::Status reserved = thread.Reserve("flow-spill"); !reserved.ok()) return Close(TextOf(reserved));
   LOG(INFO) << Name() << ": " << cursor_->lag() << " bytes are pending; keeping them in a temporary file in "
             << loop_->config().dir << " until it has caught up";
   if (online_) BeginRerun();
   rerun_from_ = cursor_->lsn();
-  spill_ = std::make_unique<FlowSpill>(loop_->config().dir, Name());
+  spill_ = std::make_unique<FlowSpill>(loop_->config().dir, Name(), std::move(thread));
   spill_->Take(cursor_.get());
 }
 

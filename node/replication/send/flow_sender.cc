@@ -223,6 +223,13 @@ void FlowSender::FullSync() {
 }
 
 void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::string head) {
+  storage::Thread thread;
+  if (const absl::Status reserved = thread.Reserve("flow-feed"); !reserved.ok()) {
+    if (head.empty()) return Close(TextOf(reserved));
+    // The handshake has not been answered yet, so no synchronization has taken place.
+    (records ? counts_->partial : counts_->full).fetch_sub(1, std::memory_order_relaxed);
+    return Refuse("TRYAGAIN " + std::string(reserved.message()));
+  }
   watch_.Close();
   lent_ = true;
   if (quorum_.has_value()) quorum_->SetConnected(false);
@@ -245,7 +252,8 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
       if (FlowSender* const sender = loop.FindSender(id)) sender->OnFed(reached);
     });
   };
-  feed_ = std::make_unique<FlowFeed>(flow_.channel.get(), loop_->node().data().flows(), std::move(job));
+  feed_ =
+      std::make_unique<FlowFeed>(flow_.channel.get(), loop_->node().data().flows(), std::move(job), std::move(thread));
   UpdateSendLimit();
 }
 

@@ -1,7 +1,5 @@
 #include "node/replication/send/flow_spill.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <span>
 #include <utility>
@@ -17,12 +15,14 @@ constexpr uint64_t kMostQueuedBytes = uint64_t{16} << 20;
 
 }  // namespace
 
-FlowSpill::FlowSpill(std::string dir, std::string name)
-    : name_(std::move(name)), file_(std::move(dir)), thread_([this] { Run(); }) {}
+FlowSpill::FlowSpill(std::string dir, std::string name, storage::Thread thread)
+    : name_(std::move(name)), file_(std::move(dir)), thread_(std::move(thread)) {
+  thread_.Run([this] { Run(); });
+}
 
 FlowSpill::~FlowSpill() {
   Cancel();
-  thread_.join();
+  thread_.Join();
 }
 
 void FlowSpill::Cancel() {
@@ -84,7 +84,6 @@ void FlowSpill::ReadQueued(std::vector<char>* bytes) {
 }
 
 void FlowSpill::Run() {
-  pthread_setname_np(pthread_self(), "flow-spill");
   while (true) {
     std::span<const char> bytes;  // Read leaves them in the queue while writing_ is set
     uint64_t offset = 0;

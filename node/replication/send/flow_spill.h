@@ -9,20 +9,20 @@
 #include <cstdint>
 #include <deque>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "node/replication/send/spill_file.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 #include "storage/log/backlog.h"
 
 namespace skein::node {
 
 class FlowSpill {
  public:
-  // The file is created in `dir`. `name` starts the log messages.
-  FlowSpill(std::string dir, std::string name);
+  // The file is created in `dir`. `name` starts the log messages. `thread` has been reserved.
+  FlowSpill(std::string dir, std::string name, storage::Thread thread);
   // Cancels, and waits for the thread.
   ~FlowSpill();
   FlowSpill(const FlowSpill&) = delete;
@@ -56,7 +56,7 @@ class FlowSpill {
   bool writing_ ABSL_GUARDED_BY(mutex_) = false;  // the front of the queue is being written
   bool refused_ ABSL_GUARDED_BY(mutex_) = false, cancelled_ ABSL_GUARDED_BY(mutex_) = false;
 
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::node

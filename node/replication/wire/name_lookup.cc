@@ -23,7 +23,8 @@ void NameLookup::Find(const std::string& host, std::shared_ptr<FlowDial*> dial) 
   }
   const uint64_t id = next_++;
   lookups_[id] = {host, {std::move(dial)}};
-  if (!resolver_.Resolve(id, host)) OnFound(id, {{}, "too many DNS lookups are in progress"});
+  const absl::Status queued = resolver_.Resolve(id, host);
+  if (!queued.ok()) OnFound(id, {{}, std::string(queued.message())});
 }
 
 void NameLookup::OnFound(uint64_t id, const bus::Resolved& found) {

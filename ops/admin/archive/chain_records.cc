@@ -1,11 +1,11 @@
 #include "ops/admin/archive/chain_records.h"
 
 #include <algorithm>
-#include <future>
 
 #include "fmt/format.h"
 #include "ops/admin/archive/segment_log.h"
 #include "ops/admin/base/status_macros.h"
+#include "storage/base/thread.h"
 #include "storage/log/unit.h"
 
 namespace skein::admin {
@@ -63,17 +63,19 @@ absl::Status ChainRecords::DownloadSegments(const StoreOpener& open_archive, con
   constexpr size_t kLanes = 8;
   struct Lane {
     std::unique_ptr<Store> archive;
-    std::future<absl::StatusOr<SegmentLogReader>> next;
+    absl::StatusOr<SegmentLogReader> next;  // valid once the thread has been joined
+    storage::Thread thread;
   };
   std::vector<Lane> lanes(std::min(kLanes, segments.size()));
   const auto request = [&](size_t index) {
     Lane& lane = lanes[index % kLanes];
     const std::string* const segment = &segments[index];
-    lane.next = std::async(std::launch::async, [chain = chain_, archive = lane.archive.get(), segment] {
+    const auto open = [chain = chain_, &lane, segment] {
       const std::string name = chain->LogNameIn(*segment);
-      if (name.empty()) return absl::StatusOr<SegmentLogReader>(absl::NotFoundError(""));
-      return SegmentLogReader::Open(*archive->Child(chain->name)->Child(*segment), name);
-    });
+      lane.next = absl::NotFoundError("");
+      if (!name.empty()) lane.next = SegmentLogReader::Open(*lane.archive->Child(chain->name)->Child(*segment), name);
+    };
+    if (!lane.thread.Start("download", open).ok()) open();  // the download is then only slower
   };
   const auto add_piece = [this](uint32_t shard, Lsn lsn, std::string_view bytes) {
     if (shard >= cuts_.size() || lsn != cuts_[shard]) return absl::DataLossError("the changes before it are missing");
@@ -86,8 +88,10 @@ absl::Status ChainRecords::DownloadSegments(const StoreOpener& open_archive, con
   }
   for (size_t i = 0; i < segments.size(); ++i) {
     output.Progress("reading changes", i, segments.size());
+    Lane& lane = lanes[i % kLanes];
+    lane.thread.Join();
     // Without a file, nothing was written then, or the LSNs will tell.
-    if (absl::StatusOr<SegmentLogReader> log = lanes[i % kLanes].next.get(); !absl::IsNotFound(log.status())) {
+    if (absl::StatusOr<SegmentLogReader> log = std::move(lane.next); !absl::IsNotFound(log.status())) {
       RETURN_IF_ERROR(log.ok() ? log->Read(add_piece) : log.status());
     }
     if (i + kLanes < segments.size()) request(i + kLanes);

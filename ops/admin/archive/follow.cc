@@ -2,7 +2,6 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <future>
 
 #include "fmt/format.h"
 #include "ops/admin/archive/commands.h"
@@ -14,6 +13,7 @@
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/target.h"
 #include "ops/admin/http/client.h"
+#include "storage/base/thread.h"
 
 namespace skein::admin {
 namespace {
@@ -81,12 +81,16 @@ class Pruner {
       : archive_(std::move(archive)), cluster_(std::move(cluster)), keep_ms_(keep_ms), output_(output) {}
 
   void Step(Follower& follower) {
-    const bool busy = job_.valid() && job_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
+    const bool busy = job_.joinable() && !job_.finished();
     if (keep_ms_ == 0 || busy || Clock::now() < next_) return;
     next_ = Clock::now() + std::chrono::milliseconds(std::clamp<int64_t>(keep_ms_ / 10, 1000, 3'600'000));
     const UnixMillis cutoff = RetentionCutoff(Timeline(follower.chains()).Restorable(), keep_ms_);
     if (cutoff == 0) return;
-    job_ = std::async(std::launch::async, [this, cutoff, names = follower.TakeChainsBefore(cutoff)]() mutable {
+    job_.Join();
+    if (const absl::Status reserved = job_.Reserve("prune"); !reserved.ok()) {
+      return output_->Warn("warning: cannot delete old changes: " + Message(reserved));
+    }
+    job_.Run([this, cutoff, names = follower.TakeChainsBefore(cutoff)] {
       failed_.insert(failed_.end(), names.begin(), names.end());
       AddIncomplete(cutoff, &failed_);
       std::erase_if(failed_, [this](const std::string& name) { return Delete(name); });
@@ -117,7 +121,7 @@ class Pruner {
   Output* const output_;
   Clock::time_point next_;
   std::vector<std::string> failed_;  // the job's: chains that are yet to be deleted
-  std::future<void> job_;
+  storage::Thread job_;
 };
 
 // Looks for missing files in the background, because listing a long chain would delay its next segment.
@@ -127,15 +131,18 @@ class ChainAuditor {
 
   void Step(Follower& follower) {
     constexpr std::chrono::milliseconds kMinInterval(4000), kIntervalPerFile(30);
-    if (job_.valid() && job_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
-      for (Chain& chain : job_.get()) follower.NoteDamage(std::move(chain));
+    if (job_.finished()) {
+      job_.Join();
+      for (Chain& chain : std::exchange(damaged_, {})) follower.NoteDamage(std::move(chain));
     }
-    if (job_.valid() || Clock::now() < next_) return;
+    if (job_.joinable() || Clock::now() < next_) return;
     std::vector<Chain> chains = follower.OpenChains();
     if (chains.empty()) return;
     const auto files = static_cast<int64_t>(std::ranges::max_element(chains, {}, &Chain::data_files)->data_files);
     next_ = Clock::now() + kMinInterval + files * kIntervalPerFile;
-    job_ = std::async(std::launch::async, &ChainAuditor::FindDamaged, this, std::move(chains));
+    const absl::Status started = job_.Start(
+        "audit", [this, chains = std::move(chains)]() mutable { damaged_ = FindDamaged(std::move(chains)); });
+    if (!started.ok()) output_->Warn("warning: cannot check the archive for missing files: " + Message(started));
   }
 
  private:
@@ -154,7 +161,8 @@ class ChainAuditor {
   const std::unique_ptr<Store> archive_;
   Output* const output_;
   Clock::time_point next_;
-  std::future<std::vector<Chain>> job_;
+  std::vector<Chain> damaged_;  // written by the job, and read after it has been joined
+  storage::Thread job_;
 };
 
 absl::StatusOr<Cluster> OpenFollowed(const Arguments& arguments) {

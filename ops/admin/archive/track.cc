@@ -15,16 +15,19 @@ constexpr std::chrono::seconds kSegmentInterval(4), kFeedSilence(30), kStopTimeo
 
 Track::Track(Address primary, Access access, std::unique_ptr<Store> archive, Chain chain)
     : primary_(std::move(primary)), access_(std::move(access)), archive_(std::move(archive)), chain_name_(chain.name) {
-  thread_ = std::thread([this, chain = std::move(chain)]() mutable {
+  const absl::Status started = thread_.Start("follow", [this, chain = std::move(chain)]() mutable {
     const absl::Status status = Run(std::move(chain));
     const storage::MutexLock lock(&mutex_);
     outcome_ = status;
   });
+  if (started.ok()) return;
+  const storage::MutexLock lock(&mutex_);
+  outcome_ = started;
 }
 
 Track::~Track() {
   Stop();
-  thread_.join();
+  thread_.Join();
 }
 
 std::optional<Chain> Track::TakeProgress() {

@@ -6,11 +6,11 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 
 #include "absl/base/thread_annotations.h"
 #include "ops/admin/archive/chain_writer.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::admin {
 
@@ -32,7 +32,7 @@ class Track {
   bool connected() const { return connected_; }
   // The chain, if it has grown since the last call.
   std::optional<Chain> TakeProgress();
-  // The thread's result, once it has ended. Errors come from ChangeFeed or the store.
+  // The thread's result, once it has ended. Errors come from ChangeFeed, the store, or starting the thread.
   std::optional<absl::Status> outcome() const;
 
  private:
@@ -48,7 +48,7 @@ class Track {
   mutable storage::Mutex mutex_;
   std::optional<Chain> progress_ ABSL_GUARDED_BY(mutex_);
   std::optional<absl::Status> outcome_ ABSL_GUARDED_BY(mutex_);
-  std::thread thread_;
+  storage::Thread thread_;
 };
 
 }  // namespace skein::admin

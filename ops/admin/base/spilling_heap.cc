@@ -128,18 +128,20 @@ SpillingHeap::SpillingHeap(bool enabled) {
   unsigned index = arena->index();
   size_t size = sizeof(index);
   if (mallctl("thread.arena", &previous_arena_, &size, &index, sizeof(index)) != 0) return;
-  limiter_ = std::thread([this] { LimitMappedPages(); });
+  active_ = true;
+  // Without the thread, more pages stay mapped, but the kernel can still evict them.
+  limiter_.Start("spill-limit", [this] { LimitMappedPages(); }).IgnoreError();
 }
 
 SpillingHeap::~SpillingHeap() {
-  if (!limiter_.joinable()) return;
+  if (!active_) return;
   mallctl("thread.arena", nullptr, nullptr, &previous_arena_, sizeof(previous_arena_));
   {
     const storage::MutexLock lock(&mutex_);
     stopping_ = true;
   }
   wake_.Signal();
-  limiter_.join();
+  limiter_.Join();
   ScratchFile::ReleaseMappedPages();
 }
 

@@ -3,9 +3,9 @@
 #define SKEIN_OPS_ADMIN_BASE_SPILLING_HEAP_H_
 
 #include <cstddef>
-#include <thread>
 
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::admin {
 
@@ -28,11 +28,12 @@ class SpillingHeap {
  private:
   void LimitMappedPages();
 
+  bool active_ = false;
   unsigned previous_arena_ = 0;
   storage::Mutex mutex_;
   storage::CondVar wake_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread limiter_;
+  storage::Thread limiter_;
 };
 
 }  // namespace skein::admin

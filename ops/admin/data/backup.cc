@@ -5,7 +5,6 @@
 #include <atomic>
 #include <cstdint>
 #include <cstdio>
-#include <thread>
 
 #include "fmt/format.h"
 #include "ops/admin/base/interrupt.h"
@@ -18,6 +17,7 @@
 #include "ops/admin/http/client.h"
 #include "ops/admin/store/series.h"
 #include "ops/admin/store/stream.h"
+#include "storage/base/thread.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::admin {
@@ -105,21 +105,20 @@ class Backup {
     };
     ShowProgress();
     std::atomic<size_t> next = 0;
-    std::vector<std::jthread> threads;
-    while (threads.size() < std::min(jobs.size(), writer_->max_open_files())) {
-      threads.emplace_back([&] {
-        for (size_t i = next++; i < jobs.size(); i = next++) {
-          Job& job = jobs[i];
-          job.result = SaveSnapshot(job.node, access, clustered, job.slots, *writer_, job.name, progress);
-          if (job.result.ok()) {
-            slots_saved_ += job.result->slots.count();
-          } else if (!absl::IsUnavailable(job.result.status())) {
-            next = jobs.size();  // the backup has failed
-          }
-          ShowProgress();
+    const auto save = [&] {
+      for (size_t i = next++; i < jobs.size(); i = next++) {
+        Job& job = jobs[i];
+        job.result = SaveSnapshot(job.node, access, clustered, job.slots, *writer_, job.name, progress);
+        if (job.result.ok()) {
+          slots_saved_ += job.result->slots.count();
+        } else if (!absl::IsUnavailable(job.result.status())) {
+          next = jobs.size();  // the backup has failed
         }
-      });
-    }
+        ShowProgress();
+      }
+    };
+    const absl::Status refused = storage::ShareWork("backup", std::min(jobs.size(), writer_->max_open_files()), save);
+    if (!refused.ok()) output_->Warn("warning: fewer shards were saved at once: " + Message(refused));
   }
 
   void ShowProgress() { output_->Progress("saving slots", slots_saved_, kSlots, SizeText(received_) + " received"); }

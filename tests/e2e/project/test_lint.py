@@ -36,3 +36,23 @@ def test_only_new_product_code_must_annotate_its_locks(tmp_path: pathlib.Path, m
     commit({"bus/new.cc": "std::shared_mutex mutex;\n", "node/new.h": "int data;\nmutable std::mutex mutex;\n"})
     assert [failure.partition(": use storage::Mutex")[0] for failure in lint.locks().failures] == [
         "lint bus/new.cc:1", "lint node/new.h:2"]
+
+
+def test_only_one_file_starts_threads(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    banned = ["std::thread worker;", "std::vector<std::jthread> all;", "std::async(run);", "using std::thread;",
+              "pthread_create(&id, nullptr, Run, nullptr);", "uv_queue_work(loop, &work, Run, Done);",
+              "uv_getaddrinfo(loop, &lookup, Done, host, port, nullptr);", "uv_fs_open(loop, &file, path, 0, 0, Done);",
+              "MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD, 0);"]
+    files = {"ops/admin/bad.cc": "\n".join(banned),
+             "bus/good.h": "storage::Thread thread;  // not std::thread\nstd::thread::hardware_concurrency();\n"
+                           "std::this_thread::yield();\n",
+             "storage/base/thread.cc": "pthread_create();",
+             **dict.fromkeys(["node/a_test.cc", "node/a_bench.cc", "node/a_testing.h", "node/tests/fixture.h",
+                              "tests/sim/sim.cc", "node/README.md"], "std::thread exempt;")}
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    monkeypatch.setattr(bazel, "ROOT", tmp_path)
+    monkeypatch.setattr(bazel, "tracked_files", lambda: list(files))
+    assert [failure.partition(": use storage::Thread")[0] for failure in lint.threads().failures] == [
+        "lint ops/admin/bad.cc:%d" % number for number in range(1, len(banned) + 1)]

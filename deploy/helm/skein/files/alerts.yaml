@@ -137,6 +137,12 @@
   annotations:
     summary: NAME has replaced a lost shard with an empty one
     description: The slots are served again, but their keys are lost. CLUSTER DOCTOR has the details.
+- alert: SkeinThreadLimit
+  expr: skein_thread_limit_reached{SERIES} == 1
+  labels: {severity: warning}
+  annotations:
+    summary: "{{ $labels.pod }} cannot start threads"
+    description: Synchronizations and slot migrations may fail. Raise ulimit -u, TasksMax or the pids limit.
 - alert: SkeinWritesLost
   # A pod that comes back with another address begins a new series, with what it has lost as the first value.
   expr: >-

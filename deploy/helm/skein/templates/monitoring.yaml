@@ -24,7 +24,7 @@ spec:
 {{- if .Values.metrics.alerts.enabled }}
 {{- $series := include "skein.series" (list . .Release.Namespace .Release.Name) }}
 {{- /* The first two have their own alerts. The others follow from the choice to run without replicas. */}}
-{{- $ignored := "certificate-expiry|memory-limit" }}
+{{- $ignored := "certificate-expiry|memory-limit|thread-limit" }}
 {{- if not (int .Values.replicasPerPrimary) }}
 {{- $ignored = print $ignored "|no-replica|one-in-sync-copy|too-few-voters|single-point-of-failure" }}
 {{- end }}
