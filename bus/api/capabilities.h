@@ -26,6 +26,7 @@ enum class Capability : uint32_t {
   kPubSubStreams = 4,   // It announces its subscriptions and acknowledges messages.
   kTimeline = 4,        // It exchanges timeline entries.
   kProxyLinks = 4,      // It runs the commands that another node's proxy-port forwards.
+  kSharedState = 4,     // It answers the messages of cluster-shared-state.
   kRecordLevel5 = 4,    // It reads log records up to level 5.
 };
 

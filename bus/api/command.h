@@ -143,6 +143,12 @@ struct InquireCommand {
   bool details = false;
 };
 
+// Records in the state file which shared state this node has saved (NodeState.shared_state_round). The reply does not
+// wait for the disk.
+struct NoteSharedStateCommand {
+  uint64_t round = 0;
+};
+
 // Sends a message of bus/catalog to a member, if there is a link. Answered at once.
 struct CatalogCommand {
   std::string id;
@@ -177,7 +183,7 @@ using OperatorCommand =
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
                  InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand,
-                 RequestFailoverCommand, CatalogCommand, TimelineCommand>;
+                 RequestFailoverCommand, CatalogCommand, TimelineCommand, NoteSharedStateCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

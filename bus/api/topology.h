@@ -241,6 +241,9 @@ struct Topology {
   std::vector<LostShardStatus> lost_shards;
   uint64_t lost_shards_replaced = 0;  // that this process has learned of
   std::string state_file_error;       // why the last write of nodes.conf has failed, or ""
+  // Random, and new each time this node notices that its directory was restored or copied. 0: it never has.
+  uint64_t restore_token = 0;
+  std::string readmission_waits_for;  // the voters without which this restored node cannot vote in elections, or ""
   // If set, this node serves no keys, even with cluster-allow-reads-when-down.
   std::optional<BootstrapConflict> bootstrap_conflict;
 

@@ -149,6 +149,19 @@ void CheckDisk(const Cluster& cluster, NodeIndex node, Findings* out) {
        std::move(commands), "Nothing.", "ops/runbooks/disk-full.md"});
 }
 
+void CheckRestoredVoter(const Cluster& cluster, NodeIndex node, Findings* out) {
+  const std::string& voters = cluster.answer(node)->readmission_waits_for();
+  if (voters.empty()) return;
+  out->push_back({cluster[node].slot_count != 0 ? kProblem : kRisk, "restored-voter",
+                  absl::StrCat(cluster.Name(node),
+                               " was restored or copied, and may have forgotten votes. It does not vote in elections, "
+                               "or serve as a primary, until it has heard from more of these voters: ",
+                               voters),
+                  "Start those nodes, or repair the network. If one is gone for good, replace it with CLUSTER FAILOVER "
+                  "TAKEOVER on its replica if it owns slots, and otherwise send CLUSTER FORGET with its ID to every "
+                  "node. See docs/consistency.md."});
+}
+
 // No clock is known to be right, so the median stands for the true time.
 void CheckClocks(const Cluster& cluster, Findings* out) {
   std::vector<std::pair<int64_t, NodeIndex>> clocks;
@@ -283,6 +296,7 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
   CheckSyncCost(cluster, out);
   for (const NodeIndex node : cluster.members()) {
     if (cluster.answer(node) != nullptr) CheckDisk(cluster, node, out);
+    if (cluster.answer(node) != nullptr) CheckRestoredVoter(cluster, node, out);
     if (cluster.IsUp(node)) CheckLastCopy(cluster, node, out);
   }
   Nodes silent;

@@ -149,7 +149,7 @@ void Candidacy::Tend() {
     // As a voter it is bound by what it has said to others.
     const bool by_hand = e.agreed || e.forced;
     const bool bound = electorate_->Decides(*table_->self(), primary) &&
-                       (promises_->VotedForAnother(primary->id(), table_->self()->id()) ||
+                       (promises_->VotedForAnother(primary->id(), table_->self()->id()) || rules_->Abstains(*primary) ||
                         (by_hand ? rules_->BoundToAnother(*table_->self(), primary->record().stake(), primary)
                                  : rules_->TooEarly(*primary, *table_->self())));
     if (clock_.now() < e.at_ms || bound) return;

@@ -10,6 +10,7 @@ namespace skein::bus {
 
 void Elections::Begin() {
   confirmer_.StartSyncAt(random_.Below(kMaxNodes));  // nodes that start together ask different ones first
+  readmission_.Begin();
   if (table_.size() > 1) {
     status_.must_sync = true;
     status_.must_sync_since_ms = now();
@@ -18,6 +19,7 @@ void Elections::Begin() {
 }
 
 void Elections::OnTick() {
+  readmission_.OnTick();
   confirmer_.LeaseRound();
   disk_failover_.OnTick();
 }
@@ -89,6 +91,7 @@ void Elections::AddSizes(EngineSizes* sizes) const {
 void Elections::Publish(Topology* topology) const {
   topology->transfers_committed = transfers_.committed();
   topology->why_not_candidate = candidacy_.why_not_stand();
+  topology->readmission_waits_for = readmission_.waiting_for();
 }
 
 void Elections::OnOwnersChanged() {
@@ -116,7 +119,8 @@ void Elections::Tend(Phase phase) {
 bool Elections::Calm() const {
   return voter_.waiting() == 0 && !candidacy_.active() && !failover_.requested() && !failover_.freezing() &&
          !failover_.handing_over() && electorate_.past().empty() && electorate_.owners() > kFewOwners &&
-         right_.established() && own_.transfers().empty() && !commit_.any_transferring() && disk_failover_.Calm();
+         right_.established() && own_.transfers().empty() && !commit_.any_transferring() && disk_failover_.Calm() &&
+         !readmission_.pending();
 }
 
 bool Elections::OnMessage(Node* from, const proto::BusMessage& message) {
@@ -207,6 +211,8 @@ std::string Elections::Majority() const {
     return absl::StrCat("only ", reachable, " of ", electorate_.Voters(primary),
                         options_.quorum ? " primaries and witnesses" : " voters", " are reachable");
   }
+  if (self()->owner() && readmission_.Abstains(*self()))
+    return "nodes.conf was restored or copied, and too few other voters have been heard since: see CLUSTER DOCTOR";
   if (self()->owner() && lease_.Held()) return "waiting until the write lease of the replaced primary has expired";
   if (self()->owner() && lease_.over() && !failover_.frozen() && !promotion_.holds_writes())
     return "no majority of voters has confirmed this node lately";

@@ -15,6 +15,7 @@
 #include "bus/elections/disk_failover.h"
 #include "bus/elections/failover.h"
 #include "bus/elections/own_electorate.h"
+#include "bus/elections/readmission.h"
 #include "bus/elections/record_commit.h"
 #include "bus/elections/slot_transfers.h"
 #include "bus/elections/voter.h"
@@ -74,6 +75,7 @@ class Elections final : public OwnershipProtocol,
   // CLUSTER RESET, after OwnState::Reset.
   void Reset();
   Confirmations& confirmations() { return confirmer_; }
+  Readmission& readmission() { return readmission_; }
 
   // ---- The end of a step, in this order
   void UpdateDiskFaults() { disk_failover_.UpdateFaults(); }
@@ -134,7 +136,10 @@ class Elections final : public OwnershipProtocol,
   void TendRole();
   void ResolveCollision();
 
-  VotingRules rules_{&table_, &electorate_, &promises_, &lease_, &own_, &slots_, &promotion_, &candidacy_, &groups_};
+  Readmission readmission_{
+      {Component(&table_, clock_, &out_), electorate_, groups_, epochs_, dirty_, promises_, pinger_}};
+  VotingRules rules_{&table_, &electorate_, &promises_,  &lease_,  &own_,
+                     &slots_, &promotion_,  &candidacy_, &groups_, &readmission_};
   RecordCommit commit_{&table_, &electorate_, &promises_, &lease_, &own_, &disk_,
                        &dirty_, &rules_,      &gossip_,   clock_,  &out_};
   OwnElectorate own_electorate_{&table_,     &electorate_, &lease_,  &own_,    &slots_, &dirty_,

@@ -3,12 +3,13 @@
 #include <algorithm>
 
 #include "bus/elections/candidacy.h"
+#include "bus/elections/readmission.h"
 
 namespace skein::bus {
 
 VotingRules::VotingRules(const NodeTable* table, const Electorate* electorate, const Promises* promises,
                          const Lease* lease, const OwnState* own, const SlotMap* slots, const Promotion* promotion,
-                         const Candidacy* candidacy, const Configurations* groups)
+                         const Candidacy* candidacy, const Configurations* groups, const Readmission* readmission)
     : table_(table),
       electorate_(electorate),
       promises_(promises),
@@ -17,7 +18,8 @@ VotingRules::VotingRules(const NodeTable* table, const Electorate* electorate, c
       slots_(slots),
       promotion_(promotion),
       candidacy_(candidacy),
-      groups_(groups) {}
+      groups_(groups),
+      readmission_(readmission) {}
 
 Node* VotingRules::SuccessorOf(const Node& primary) const {
   Node* latest = nullptr;
@@ -47,8 +49,11 @@ bool VotingRules::Replaceable(const Node& primary) const {
   return r.imports() && r.claims.empty() && std::ranges::all_of(r.stake(), owned) && SuccessorOf(primary) == nullptr;
 }
 
+bool VotingRules::Abstains(const Node& primary) const { return readmission_->Abstains(primary); }
+
 bool VotingRules::MayVoteAbout(const Node& about) const {
   const bool writes = about.owner() || about.record().imports();
+  if (writes && Abstains(about)) return false;
   return !table_->self()->owner() || !writes || about.self || about.record().own_electorate || lease_->MayVote();
 }
 
@@ -77,7 +82,7 @@ bool VotingRules::Withheld(const Node& primary) const {
     if (!primary.record().claims.empty()) return true;
     if (!primary.record().imports()) return false;
   }
-  if (Superseded(primary)) return true;
+  if (Abstains(primary) || Superseded(primary)) return true;
   return BoundToAnother(primary, primary.record().stake()) || promises_->RivalMayLive(primary);
 }
 

@@ -16,18 +16,21 @@
 namespace skein::bus {
 
 class Candidacy;
+class Readmission;
 
 class VotingRules {
  public:
   // The pointers must outlive this object.
   VotingRules(const NodeTable* table, const Electorate* electorate, const Promises* promises, const Lease* lease,
               const OwnState* own, const SlotMap* slots, const Promotion* promotion, const Candidacy* candidacy,
-              const Configurations* groups);
+              const Configurations* groups, const Readmission* readmission);
 
   Node* SuccessorOf(const Node& primary) const;  // a primary of its group that was elected later, or null
   bool Superseded(const Node& primary) const;    // a successor has inherited what it imports
   bool Replaceable(const Node& primary) const;   // by an election
-  // False: another node may vote about it in this node's place by now.
+  // Whether this node was restored, and may have forgotten a vote about `primary`.
+  bool Abstains(const Node& primary) const;
+  // False: this node abstains, or another node may vote about it in this node's place by now.
   bool MayVoteAbout(const Node& about) const;
   // Whether votes against `primary` must wait, because it has not failed or an earlier promise may still be binding.
   bool TooEarly(const Node& primary, const Node& candidate) const;
@@ -47,6 +50,7 @@ class VotingRules {
   const Promotion* promotion_;
   const Candidacy* candidacy_;
   const Configurations* groups_;
+  const Readmission* readmission_;
 };
 
 }  // namespace skein::bus

@@ -81,7 +81,7 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
 
   // ---- MemberEvents and OwnStatus
   void OnRecord(const Record& record, const Node* known) override;
-  void OnRestored() override { quorum_.OnRestored(); }
+  void OnRestored() override;
   void OnForgotten(const Node& node) override;
   void OnLeaveCluster() override;
   uint64_t StalledMs() const override;

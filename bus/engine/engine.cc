@@ -278,6 +278,12 @@ void EngineCore::OnRecord(const Record& record, const Node* known) {
       !right_.established() && record.id == right_.predecessor() && record.primary_id == table_.self()->id();
 }
 
+void EngineCore::OnRestored() {
+  quorum_.OnRestored();
+  elections_.readmission().OnRestored();
+  dirty_.publish = true;
+}
+
 void EngineCore::OnForgotten(const Node& node) {
   elections_.RemoveVoter(node.id());
   protocol_.OnForgotten(node);
@@ -285,6 +291,7 @@ void EngineCore::OnForgotten(const Node& node) {
 
 void EngineCore::OnLeaveCluster() {
   formation_.Reset();
+  persistence_.ForgetSharedState();
   protocol_.OnLeaveCluster();
   quorum_.NoteGroup();
 }

@@ -20,6 +20,7 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
   // A console asks often, and has a limit of its own. A relayed message waits for nothing.
   if (!std::holds_alternative<InquireCommand>(event.command) &&
       !std::holds_alternative<CatalogCommand>(event.command) &&
+      !std::holds_alternative<NoteSharedStateCommand>(event.command) &&
       !std::holds_alternative<TimelineCommand>(event.command) && sizes().waiting >= kMaxPending) {
     return out_.Fail(event.request, "ERR too many cluster commands wait for the disk or the data plane");
   }
@@ -41,6 +42,7 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
                  [&](MarkCommand c) { scaling_.On(request, c); },
                  [&](const InquireCommand& c) { inquiries_.Ask(request, c.id, c.details); },
                  [&](const CatalogCommand& c) { relay_.On(request, c); },
+                 [&](NoteSharedStateCommand c) { persistence_.On(request, c); },
                  [&](const TimelineCommand& c) { relay_.On(request, c); },
                  [&](const MeetCommand& c) { links_.On(request, c); },
                  [&](const ForgetCommand& c) { identity_.On(request, c); },

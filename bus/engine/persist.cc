@@ -34,6 +34,8 @@ void Persistence::LoadState(const proto::NodeState& state) {
   right_.Load(state);
   lease_.Load(state, own->lease_ms);
   promises_.Load(state);
+  elections_.readmission().Load(state);
+  shared_state_round_ = state.shared_state_round();
   electorate_.Load(state);
   // An election won, but the data plane may not have heard of it: as then, it comes first.
   // A governed node is elected again instead: a new reign on logs that nobody has checked would outrank intact ones.
@@ -112,6 +114,12 @@ void Persistence::RefreshSelf() {
   dirty_.owners = dirty_.publish = dirty_.lease = true;
 }
 
+void Persistence::On(uint64_t request, NoteSharedStateCommand c) {
+  const uint64_t round = own_.cluster().empty() ? 0 : c.round;  // the command may have crossed a CLUSTER RESET
+  dirty_.vote |= std::exchange(shared_state_round_, round) != round;
+  out_.Reply(request, "OK");
+}
+
 void Persistence::OnTick() {
   if (disk_.error.empty() && !persists_.empty() && now() - persists_.front().started_ms > kStateFileHangMs) {
     disk_.error = absl::StrCat("a write has been running for more than ", kStateFileHangMs / 1000, " s");
@@ -169,6 +177,8 @@ void Persistence::PersistNow() {
   bootstrap_.Save(state.get());
   electorate_.Save(state.get());
   promises_.Save(state.get());
+  elections_.readmission().Save(state.get());
+  state->set_shared_state_round(shared_state_round_);
   for (const auto& node : table_.all()) {
     if (node->self) continue;
     proto::KnownNode* known = state->add_nodes();

@@ -67,6 +67,9 @@ class Persistence : private PersistenceParts {
   void IgnorePendingWrites() { persist_floor_ = next_persist_; }
 
   // ---- Writing
+  void On(uint64_t request, NoteSharedStateCommand c);
+  // The node has left its cluster.
+  void ForgetSharedState() { shared_state_round_ = 0; }
   void OnTick();
   // At the end of a step.
   void PersistIfDue();
@@ -97,6 +100,7 @@ class Persistence : private PersistenceParts {
   uint64_t next_persist_ = 1, persist_floor_ = 0;
   std::deque<PendingPersist> persists_;
   int64_t last_persist_ms_ = 0;
+  uint64_t shared_state_round_ = 0;
   uint64_t promoting_on_disk_ = 0, durable_epoch_ = 0;  // as saved on disk
   bool names_checked_ = true;                           // see NodeState
 };

@@ -181,6 +181,7 @@ void TopologyBuilder::Publish() {
   t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
   t->state_file_error = disk_.error;
+  t->restore_token = quorum_.groups().token();
   if (!own_.cluster().empty()) t->cluster_id = own_.cluster().id.Hex();
   t->bootstrap_conflict = bootstrap_.conflict();
   elections_.Publish(t.get());

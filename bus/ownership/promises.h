@@ -3,6 +3,7 @@
 #ifndef SKEIN_BUS_OWNERSHIP_PROMISES_H_
 #define SKEIN_BUS_OWNERSHIP_PROMISES_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -56,6 +57,8 @@ class Promises {
   size_t votes() const { return votes_.size(); }
 
   void AddVote(CastVote vote);
+  // This node may have voted in any epoch up to this one.
+  void AssumeVotesUpTo(uint64_t epoch) { vote_floor_ = std::max(vote_floor_, epoch); }
   // Whether a vote in this epoch may have been forgotten.
   bool TooOld(uint64_t epoch) const { return epoch <= vote_floor_; }
   bool VotedIn(uint64_t epoch) const;

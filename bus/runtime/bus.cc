@@ -57,6 +57,11 @@ Bus::SavedQuorum Bus::ReadSavedQuorum(const BusOptions& options) {
           .other_member = std::ranges::any_of(own.configuration().members(), other)};
 }
 
+uint64_t Bus::ReadSharedStateRound(const BusOptions& options) {
+  const absl::StatusOr<StatePtr> state = LoadState(StatePath(options.dir, options.config_file));
+  return state.ok() && *state != nullptr ? (*state)->shared_state_round() : 0;
+}
+
 TopologyPtr Bus::LastKnown(const BusOptions& options) {
   absl::StatusOr<StatePtr> state = LoadState(StatePath(options.dir, options.config_file));
   if (!state.ok() || *state == nullptr || !CheckState(**state).ok()) return nullptr;

@@ -185,6 +185,8 @@ class Bus {
     bool other_member = false;  // another node holds an in-sync copy of this node's data
   };
   static SavedQuorum ReadSavedQuorum(const BusOptions& options);
+  // The last NoteSharedStateCommand in the same file, or 0. Changes nothing.
+  static uint64_t ReadSharedStateRound(const BusOptions& options);
   // What the same file says of the cluster, for those who ask a node that has not joined it yet. Null: there is none
   // that can be read. Changes nothing.
   static TopologyPtr LastKnown(const BusOptions& options);

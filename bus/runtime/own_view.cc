@@ -16,6 +16,7 @@ std::string OwnView(const Topology& topology, const ClusterEvents& events, bool 
   account.set_fail_reason(topology.why_not_ok);
   account.set_why_not_candidate(topology.why_not_candidate);
   if (!topology.state_file_error.empty()) account.set_state_file_error(topology.state_file_error);
+  account.set_readmission_waits_for(topology.readmission_waits_for);
   for (const std::string& id : topology.quorum.slow) account.add_slow_replica(id);
   uint32_t members = 0, linked = 0;
   for (const TopologyNode& node : topology.nodes) {

@@ -1,0 +1,66 @@
+// Keeps a node whose state file was restored out of elections until it knows again what it may have voted for
+// (bus/ELECTIONS.md, "Restored voters"). Shards under write-commit quorum admit their voters themselves.
+#ifndef SKEIN_BUS_ELECTIONS_READMISSION_H_
+#define SKEIN_BUS_ELECTIONS_READMISSION_H_
+
+#include <cstdint>
+#include <string>
+
+#include "bus/gossip/pinger.h"
+#include "bus/ownership/promises.h"
+#include "bus/state/component.h"
+#include "bus/state/configurations.h"
+#include "bus/state/electorate.h"
+#include "bus/state/epochs.h"
+#include "bus/state/shared_state.h"
+#include "proto/node_state.pb.h"
+
+namespace skein::bus {
+
+struct ReadmissionParts : Component {
+  const Electorate& electorate_;
+  const Configurations& groups_;
+  const Epochs& epochs_;
+  Dirty& dirty_;
+  Promises& promises_;
+  Pinger& pinger_;
+};
+
+class Readmission : private ReadmissionParts {
+ public:
+  explicit Readmission(const ReadmissionParts& parts) : ReadmissionParts(parts) {}
+
+  void Load(const proto::NodeState& state) { pending_ = state.restored() || state.awaits_readmission(); }
+  void Save(proto::NodeState* state) const { state->set_awaits_readmission(pending_); }
+  // Call in the first step.
+  void Begin();
+  // A peer has shown that the state file was outdated.
+  void OnRestored();
+  void OnTick();
+
+  bool pending() const { return pending_; }
+  // Whether this node neither confirms `primary`, which may be itself, nor votes on its replacement.
+  bool Abstains(const Node& primary) const { return pending_ && HasElections(primary); }
+  // Whom this node has to hear from, if it has abstained for longer than a lease. Otherwise it is empty.
+  const std::string& waiting_for() const { return waiting_for_; }
+
+ private:
+  bool HasElections(const Node& primary) const;
+  bool Agrees(const Node& node) const { return !node.self && node.synced_ms >= since_ms_; }
+  bool EarlierPromisesExpired() const;
+  // Returns a primary of whose voters too few have been heard, or null.
+  const Node* FindUnheardElectorate() const;
+  std::string DescribeWait(const Node& primary) const;
+  void AskMembers();
+  void Admit();
+
+  bool pending_ = false;
+  int64_t started_ms_ = 0;  // of this process
+  int64_t since_ms_ = 0;    // when the restore was noticed
+  int64_t next_ask_ms_ = 0;
+  std::string waiting_for_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_ELECTIONS_READMISSION_H_

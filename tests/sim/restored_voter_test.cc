@@ -1,0 +1,105 @@
+// A node that was restored from a backup does not vote in elections until it knows what it has forgotten.
+#include <gtest/gtest.h>
+
+#include <initializer_list>
+#include <string>
+
+#include "tests/sim/world.h"
+
+namespace skein::sim {
+namespace {
+
+constexpr int64_t kRestoreTimeoutMs = 2000;
+
+// Nodes 0 to 2 own the slots, and node 3 is the replica of node 0.
+class RestoredVoter : public testing::Test {
+ protected:
+  RestoredVoter() {
+    world_.quiet = true;
+    world_.AddCluster(3, 1);
+    Settle();
+  }
+  void TearDown() override { EXPECT_EQ(world_.failure(), ""); }
+
+  static bus::EngineOptions Options() {
+    bus::EngineOptions options;
+    options.node_timeout_ms = kRestoreTimeoutMs;
+    options.require_full_coverage = false;
+    return options;
+  }
+  void Settle() { world_.Run(6 * kRestoreTimeoutMs); }
+  proto::NodeState BackUp(int n) {
+    proto::NodeState backup;
+    world_.Crash(n);
+    world_.RewriteDisk(n, [&](const proto::NodeState* state) { backup = *state; });
+    world_.Restart(n);
+    Settle();
+    backup.set_restored(true);
+    return backup;
+  }
+  void Restore(int n, const proto::NodeState& backup) {
+    world_.Crash(n);
+    world_.RewriteDisk(n, [&](proto::NodeState* state) { *state = backup; });
+    world_.Restart(n);
+  }
+  void Separate(std::initializer_list<int> some, std::initializer_list<int> others) {
+    for (const int a : some) {
+      for (const int b : others) {
+        world_.Cut(a, b);
+        world_.Cut(b, a);
+      }
+    }
+  }
+
+  World world_{1, Options()};
+};
+
+TEST_F(RestoredVoter, DoesNotConfirmThePrimaryThatItHasHelpedToReplace) {
+  const proto::NodeState backup = BackUp(1);
+  Separate({0}, {1, 2, 3});
+  Settle();
+  ASSERT_TRUE(world_.Accepts(3));
+
+  world_.Heal();
+  Separate({0, 1}, {2, 3});
+  Restore(1, backup);
+  for (const bool restarted : {false, true}) {
+    Settle();
+    EXPECT_FALSE(world_.Accepts(0)) << restarted;
+    EXPECT_TRUE(world_.Accepts(3));
+    EXPECT_NE(world_.topology(1)->readmission_waits_for.find(world_.ip(2)), std::string::npos);
+    // By now it has saved a state file of its own.
+    world_.Crash(1);
+    world_.RewriteDisk(1, [](proto::NodeState* state) { state->set_restored(false); });
+    world_.Restart(1);
+  }
+
+  world_.Heal();
+  Settle();
+  EXPECT_TRUE(world_.Accepts(1) && world_.Follows(0, 3));
+  world_.Crash(3);  // the election needs its vote
+  Settle();
+  EXPECT_TRUE(world_.Accepts(0));
+}
+
+TEST_F(RestoredVoter, CountsAsLostUntilAnOperatorReplacesTheMissingVoter) {
+  const proto::NodeState backup = BackUp(1);
+  world_.Crash(0);
+  Restore(1, backup);
+  Settle();
+  EXPECT_FALSE(world_.Accepts(1) || world_.Accepts(3));
+  world_.Command(3, bus::FailoverCommand{bus::FailoverKind::kTakeover});
+  Settle();
+  EXPECT_TRUE(world_.Accepts(1) && world_.Accepts(2) && world_.Accepts(3));
+  EXPECT_EQ(world_.topology(1)->readmission_waits_for, "");
+}
+
+TEST_F(RestoredVoter, AClusterThatWasCopiedAsAWholeDoesNotWaitForALease) {
+  const proto::NodeState backups[] = {BackUp(0), BackUp(1), BackUp(2), BackUp(3)};
+  for (int n = 0; n < 4; ++n) Restore(n, backups[n]);
+  world_.Run(kRestoreTimeoutMs - 200);
+  EXPECT_TRUE(world_.Accepts(0) && world_.Accepts(1) && world_.Accepts(2));
+}
+
+}  // namespace
+}  // namespace skein::sim
