@@ -1,7 +1,9 @@
 #include "bus/catalog/acceptor.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+#include <vector>
 
 namespace skein::bus::catalog {
 namespace {
@@ -19,7 +21,7 @@ void Acceptor::Promise(Ballot ballot) {
   Save(record);
 }
 
-absl::Status Acceptor::Accept(const proto::CatalogUpdate& update) {
+absl::Status Acceptor::Accept(const proto::CatalogUpdate& update, bool fetched) {
   if (absl::Status status = state().Check(update); !status.ok()) return status;
   const bool first = state().empty();
   const Changes changes = saved_.state.Apply(update);
@@ -35,7 +37,23 @@ absl::Status Acceptor::Accept(const proto::CatalogUpdate& update) {
     durable_ = host_->Save(saved_, nullptr);
   }
   host_->Apply(state(), changes, first);
+  if (fetched) {
+    std::vector<std::string> keys;
+    for (const auto& [key, value] : changes) keys.push_back(key);
+    host_->OnLate(keys);
+  }
   return absl::OkStatus();
+}
+
+// A version that is not in the history has been fetched, and was reported as late then.
+void Acceptor::OnMissed(Ballot version) {
+  if (std::exchange(reviewed_, version) == version) return;
+  std::vector<std::string> keys;
+  for (const proto::CatalogUpdate& update : history_) {
+    if (Ballot::Of(update.version()) < version) continue;
+    for (const auto& entry : update.entries()) keys.push_back(entry.key());
+  }
+  host_->OnLate(keys);
 }
 
 void Acceptor::Save(const proto::CatalogRecord& record) {

@@ -23,7 +23,10 @@ class Acceptor {
   void Promise(Ballot ballot);
   // Adopts any newer state. One below the promised ballot is adopted without counting as a vote. The state takes effect
   // even if it cannot be saved, so that a full disk does not keep a revoked password valid.
-  absl::Status Accept(const proto::CatalogUpdate& update);
+  // `fetched`: this node had missed the update, and has asked for it.
+  absl::Status Accept(const proto::CatalogUpdate& update, bool fetched = false);
+  // Another node has acknowledged this version, which this node has by now, without waiting for this node.
+  void OnMissed(Ballot version);
   void RetrySave();
 
   // A recent difference that is based on this version, or null.
@@ -31,6 +34,7 @@ class Acceptor {
   const Saved& saved() const { return saved_; }
   const State& state() const { return saved_.state; }
   Ballot promised() const { return saved_.promised; }
+  Ballot reviewed() const { return reviewed_; }  // the argument of the last OnMissed
   // Promises and votes count only while this is OK.
   const absl::Status& durable() const { return durable_; }
 
@@ -40,6 +44,7 @@ class Acceptor {
   Saved saved_;
   Host* const host_;
   absl::Status durable_;
+  Ballot reviewed_;
   std::deque<proto::CatalogUpdate> history_;
 };
 

@@ -22,7 +22,8 @@ void CatchUp::Consider(const std::string& id, const Peer& peer) {
 void CatchUp::Fetch(const std::string& source) {
   if (source != source_ || incoming_.version <= acceptor_->state().version) incoming_ = {};
   source_ = source;
-  asked_at_ = acceptor_->state().version;
+  if (std::exchange(asked_at_, acceptor_->state().version) != acceptor_->state().version) asked_.clear();
+  asked_.insert(source);
   wait_until_ms_ = host_->NowMs() + kFetchAgainMs;
   proto::CatalogMessage message;
   incoming_.version.Write(message.mutable_fetch()->mutable_version());
@@ -40,7 +41,8 @@ void CatchUp::OnChunk(const std::string& from, const proto::CatalogMessage::Chun
   if (incoming_.bytes.size() < chunk.size()) return Fetch(from);
   proto::CatalogUpdate update;
   // What is invalid is fetched again after the usual wait.
-  if (update.ParseFromString(std::exchange(incoming_, {}).bytes)) acceptor_->Accept(update).IgnoreError();
+  if (update.ParseFromString(std::exchange(incoming_, {}).bytes))
+    acceptor_->Accept(update, /*fetched=*/true).IgnoreError();
 }
 
 void CatchUp::OnFetch(const std::string& from, const Peer& peer, const proto::CatalogMessage::Fetch& fetch) {

@@ -3,6 +3,7 @@
 #define SKEIN_BUS_CATALOG_CATCH_UP_H_
 
 #include <cstdint>
+#include <set>
 #include <string>
 
 #include "bus/catalog/acceptor.h"
@@ -24,6 +25,8 @@ class CatchUp {
   void OnFetch(const std::string& from, const Peer& peer, const proto::CatalogMessage::Fetch& fetch);
   // Repeats a fetch that got no answer, and frees what is no longer needed.
   void Tick();
+  // Whether this node has asked that member for what follows its present version.
+  bool HasAsked(const std::string& id) const { return asked_at_ == acceptor_->state().version && asked_.contains(id); }
 
  private:
   struct Snapshot {
@@ -40,7 +43,8 @@ class CatchUp {
   Random* const random_;
 
   std::string source_;
-  Ballot asked_at_;  // the own version when the fetch was sent
+  Ballot asked_at_;              // the own version when the fetch was sent
+  std::set<std::string> asked_;  // the members that have been asked at that version
   int64_t wait_until_ms_ = 0;
   Snapshot incoming_, outgoing_;
   int64_t outgoing_until_ms_ = 0;

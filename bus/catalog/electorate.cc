@@ -49,13 +49,25 @@ std::string Electorate::Obstacle() const {
   if (!acceptor_->durable().ok()) return absl::StrCat("this node cannot save it: ", acceptor_->durable().message());
   if (!NeedsEveryMember()) {
     if (HasMajority(state.voters, Need::kReachable) && HasMajority(state.former_voters, Need::kReachable)) return "";
-    return "no majority of the nodes is reachable; start them, or CLUSTER FORGET those that are gone for good";
+    return absl::StrCat("no majority of the nodes is reachable", DescribeAbstention(),
+                        "; start them, or CLUSTER FORGET those that are gone for good");
   }
   if (std::string difference = state.empty() ? peers_->Difference() : ""; !difference.empty()) return difference;
   for (const auto& [id, peer] : peers_->all()) {
     if (peer.off() || (peer.heard && peer.reachable)) continue;
     return absl::StrCat("every node must agree, and ", peer.name,
                         " does not answer; start or upgrade it, or CLUSTER FORGET it if it is gone for good");
+  }
+  return "";
+}
+
+std::string Electorate::DescribeAbstention() const {
+  for (const auto& [id, token] : acceptor_->state().voters) {
+    const Peer* const peer = peers_->Find(id);
+    const bool own = id == peers_->own_id();
+    if (own ? token == acceptor_->saved().token : peer == nullptr || peer->off() || peer->MayBe(token)) continue;
+    return absl::StrCat(" (", own ? peers_->own_name() : peer->name,
+                        " was restored or has lost its copy, and does not count until a majority has admitted it)");
   }
   return "";
 }

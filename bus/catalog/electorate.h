@@ -34,6 +34,8 @@ class Electorate {
  private:
   enum class Need : uint8_t { kMember, kReachable };
   bool HasMajority(const Voters& voters, Need need) const;
+  // A remark about a voter that has another token by now. Empty if there is none.
+  std::string DescribeAbstention() const;
   Voters Desired() const;
 
   const Acceptor* const acceptor_;

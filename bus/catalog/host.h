@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "bus/catalog/state.h"
@@ -27,6 +28,9 @@ class Host {
   virtual absl::Status Save(const Saved& saved, const proto::CatalogRecord* added) = 0;
   // Puts a new state into effect. `first`: there was none before, so it replaces what the node had.
   virtual void Apply(const State& state, const Changes& changes, bool first) = 0;
+  // These entries are in effect, but their change may have been acknowledged before that. Meanwhile this node may have
+  // accepted logins that they refuse.
+  virtual void OnLate(const std::vector<std::string>& keys) = 0;
 
   // These are called only while there is no state.
   virtual Contents OwnContents() = 0;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,6 +39,7 @@ class MemoryHost final : public Host {
     CHECK_EQ(entries.size(), state.entries.size());
     if (on_apply) on_apply(state);
   }
+  void OnLate(const std::vector<std::string>& keys) override { late.insert(keys.begin(), keys.end()); }
   Contents OwnContents() override {
     Contents contents{.libraries = 1};
     for (const auto& [key, value] : entries) contents.users += std::hash<std::string>()(key + *value);
@@ -56,6 +58,7 @@ class MemoryHost final : public Host {
   std::function<void(const std::string&, std::string)> send;
   std::function<void(const State&)> on_apply;
   Entries entries;  // in effect
+  std::set<std::string> late;
   std::vector<proto::CatalogRecord> disk;
   bool disk_full = false;
 };

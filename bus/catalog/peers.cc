@@ -30,6 +30,7 @@ void Peers::SetTopology(const Topology& topology) {
   own_id_ = topology.me().id();
   own_name_ = AddressOf(topology.me());
   leaving_ = topology.me().leaving;
+  owner_ = topology.me().slot_count != 0;
   members_ = 0;
   std::map<std::string, Peer> known = std::exchange(peers_, {});
   for (const TopologyNode& node : topology.nodes) {
@@ -45,6 +46,10 @@ void Peers::SetTopology(const Topology& topology) {
     peer.reachable = reachable;
     peer.name = AddressOf(node);
     peer.leaving = node.leaving;
+    peer.failing = node.pfail || node.fail;
+    peer.forgot_us = node.forgot_us;
+    peer.owner = node.slot_count != 0;
+    peer.capable = node.capabilities.Has(Capability::kSharedState);
   }
 }
 
@@ -67,7 +72,9 @@ const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogStatu
   peer.version = version;
   peer.contents = {status.users(), status.libraries()};
   highest_promise_ = std::max(highest_promise_, promised);
-  if (peer.off() || (version == acceptor_->state().version && peer.durable)) {
+  if (!status.has_reviewed()) peer.missed = peer.missed_next = {};  // it is off, or of release 0.4.0
+  if (Ballot::Of(status.reviewed()) == peer.missed) peer.missed = std::exchange(peer.missed_next, {});
+  if (peer.off() || (version == acceptor_->state().version && peer.durable && peer.missed.empty())) {
     peer.probe_ms = kNoProbe;
     peer.backoff_ms = 0;
   } else if (peer.probe_ms == kNoProbe) {
@@ -85,6 +92,7 @@ std::string Peers::Serialize(proto::CatalogMessage message) const {
   saved.state.version.Write(status->mutable_version());
   status->set_durable(acceptor_->durable().ok());
   status->set_members(members_);
+  acceptor_->reviewed().Write(status->mutable_reviewed());
   if (saved.state.empty()) {
     status->set_users(contents_.users);
     status->set_libraries(contents_.libraries);
@@ -93,6 +101,9 @@ std::string Peers::Serialize(proto::CatalogMessage message) const {
 }
 
 void Peers::Send(const std::string& to, proto::CatalogMessage message) {
+  if (const Peer* const peer = Find(to); peer != nullptr && !peer->missed.empty()) {
+    peer->missed.Write(message.mutable_missed());
+  }
   host_->Send(to, Serialize(std::move(message)));
 }
 
@@ -108,6 +119,13 @@ void Peers::ExpectVersion(int64_t delay_ms) {
     if (!peer.heard || peer.off() || peer.version == acceptor_->state().version) continue;
     peer.probe_ms = std::min(peer.probe_ms, host_->NowMs() + delay_ms);
     peer.backoff_ms = 0;
+  }
+}
+
+void Peers::NoteAcknowledged(Ballot version) {
+  for (auto& [id, peer] : peers_) {
+    if (peer.version >= version || peer.off() || !peer.missed_next.empty()) continue;
+    (peer.missed.empty() ? peer.missed : peer.missed_next) = version;
   }
 }
 

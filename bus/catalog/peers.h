@@ -20,12 +20,19 @@ struct Peer {
 
   std::string name;  // ip:port
   bool reachable = false, leaving = false;
+  bool failing = false;  // it is suspected or has failed
+  bool forgot_us = false;
+  bool owner = false;   // of slots
+  bool capable = true;  // its release knows cluster-shared-state
 
   // Its latest CatalogStatus.
   bool heard = false, durable = false;
   uint64_t token = 0, members = 0;
   Ballot promised, version;
   Contents contents;
+
+  // The first version that was acknowledged without it, until it has confirmed knowing that, and the next such version.
+  Ballot missed, missed_next;
 
   int64_t probe_ms = 0;  // when to send it a status
   int64_t backoff_ms = 0;
@@ -45,6 +52,8 @@ class Peers {
   void SendToAll(const proto::CatalogMessage& message);
   // The own version has changed. Members that have not reported it after `delay_ms` are probed.
   void ExpectVersion(int64_t delay_ms);
+  // This version is being acknowledged to a client. The members that have not reported it will be told so.
+  void NoteAcknowledged(Ballot version);
   // While there is no state: reads the own contents, and announces a change.
   void RefreshContents();
   // Probes the members that are due. When all agree, that is one member every few seconds.
@@ -55,7 +64,9 @@ class Peers {
   const Peer* Find(const std::string& id) const;
   const std::map<std::string, Peer>& all() const { return peers_; }
   const std::string& own_id() const { return own_id_; }
+  const std::string& own_name() const { return own_name_; }
   bool leaving() const { return leaving_; }
+  bool owner() const { return owner_; }
   uint64_t members() const { return members_; }
   const Contents& contents() const { return contents_; }
   Ballot highest_promise() const { return highest_promise_; }
@@ -67,7 +78,7 @@ class Peers {
   Host* const host_;
   std::map<std::string, Peer> peers_;
   std::string own_id_, own_name_;
-  bool leaving_ = false;
+  bool leaving_ = false, owner_ = false;
   uint64_t members_ = 0;
   Contents contents_;
   Ballot highest_promise_;

@@ -186,6 +186,7 @@ void Proposer::BackOff() {
 }
 
 void Proposer::Finish(const absl::Status& status) {
+  if (phase_ == Phase::kSpread) peers_->NoteAcknowledged(ballot_);
   if (for_request_) phase_ = Phase::kIdle;
   const Request request = std::move(requests_.front().request);
   requests_.pop_front();

@@ -13,9 +13,13 @@ constexpr int64_t kRetrySaveMs = 1000;
 // The proposer has sent its state to everybody, so the others need not hurry to compare theirs.
 constexpr int64_t kCompareAfterMs = 1000;
 
-Saved OrNew(Saved saved, const Topology& topology, Random* random) {
-  if (saved.token != 0) return saved;
-  return {.cluster = topology.cluster_id, .token = random->Next() | 1, .promised = {}, .state = {}};
+// A restored file may lack promises and votes that were given under its token.
+Saved WithValidToken(Saved saved, const Topology& topology, Random* random) {
+  if (saved.token != 0 && saved.restore_token == topology.restore_token) return saved;
+  saved.cluster = topology.cluster_id;
+  saved.token = random->Next() | 1;
+  saved.restore_token = topology.restore_token;
+  return saved;
 }
 
 bool Parse(std::string_view bytes, proto::CatalogMessage* message) {
@@ -24,8 +28,8 @@ bool Parse(std::string_view bytes, proto::CatalogMessage* message) {
 
 }  // namespace
 
-Protocol::Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host, bool was_off)
-    : host_(host), was_off_(was_off), random_(seed), acceptor_(OrNew(std::move(saved), topology, &random_), host) {
+Protocol::Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host, Past past)
+    : host_(host), past_(past), random_(seed), acceptor_(WithValidToken(std::move(saved), topology, &random_), host) {
   peers_.RefreshContents();
   peers_.SetTopology(topology);
 }
@@ -40,10 +44,13 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
   switch (message.body_case()) {
     case proto::CatalogMessage::kPrepare:
       // A blocked node changes its users locally, and the first state must not overwrite that.
-      if (stage() != Stage::kBlocked) acceptor_.Promise(peer->promised);
+      if (stage() == Stage::kBlocked || (AwaitsLostState() && peer->version.empty())) break;
+      founding_ |= stage() == Stage::kStarting;
+      acceptor_.Promise(peer->promised);
       break;
     case proto::CatalogMessage::kUpdate:
-      acceptor_.Accept(message.update()).IgnoreError();  // outdated, or the state that it is based on is missing
+      // It fails if it is outdated, or if the state that it is based on is missing.
+      acceptor_.Accept(message.update(), /*fetched=*/catch_up_.HasAsked(from)).IgnoreError();
       break;
     case proto::CatalogMessage::kFetch:
       catch_up_.OnFetch(from, *peer, message.fetch());
@@ -55,6 +62,8 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
       break;
   }
   if (acceptor_.state().version != before) peers_.ExpectVersion(kCompareAfterMs);
+  const Ballot missed = Ballot::Of(message.missed());
+  if (!missed.empty() && missed <= acceptor_.state().version) acceptor_.OnMissed(missed);
   if (message.wants_status()) peers_.Send(from, {});
   if (!distrusts) catch_up_.Consider(from, *peer);
   proposer_.OnStatus(from, *peer);
@@ -80,12 +89,12 @@ void Protocol::Tick() {
     catch_up_.Tick();
     if (busy() && stage() == Stage::kBlocked) proposer_.FailAll(WhyBlocked());
   }
-  proposer_.Advance(tick);
+  proposer_.Advance(tick && !AwaitsLostState());
 }
 
 // A minority may have missed that sharing was turned off. A state that this node has promised to take is not that old.
 bool Protocol::Distrusts(bool certainly) const {
-  if (!was_off_ || !acceptor_.state().empty()) return false;
+  if (past_ != Past::kWasOff || !acceptor_.state().empty()) return false;
   size_t holders = 0;
   bool unpromised = false;
   for (const auto& [id, peer] : peers_.all()) {
@@ -104,28 +113,65 @@ std::string Protocol::WhyBlocked() const {
                         "turn the directive off and on there; to take it, delete nodes.conf.shared.old on the other "
                         "nodes and restart them");
   }
-  return peers_.Difference();
+  if (!AwaitsLostState()) return peers_.Difference();
+  return "this node has lost nodes.conf.shared, and no other node has the shared state; restore the node's directory "
+         "from a backup, or start it once with cluster-shared-state no to use the users of its own configuration";
+}
+
+size_t Protocol::CountHolders() const {
+  return std::ranges::count_if(peers_.all(), [](const auto& member) { return !member.second.version.empty(); });
 }
 
 Stage Protocol::stage() const {
   if (!acceptor_.state().empty()) return Stage::kActive;
-  if (std::ranges::any_of(peers_.all(), [](const auto& member) { return !member.second.version.empty(); })) {
-    return Distrusts(/*certainly=*/true) ? Stage::kBlocked : Stage::kJoining;
+  if (CountHolders() != 0) return Distrusts(/*certainly=*/true) ? Stage::kBlocked : Stage::kJoining;
+  if (AwaitsLostState()) {
+    const auto may_have_it = [](const auto& member) { return member.second.capable && !member.second.heard; };
+    return std::ranges::any_of(peers_.all(), may_have_it) ? Stage::kJoining : Stage::kBlocked;
   }
   return peers_.Difference().empty() ? Stage::kStarting : Stage::kBlocked;
 }
 
 std::string Protocol::WaitingFor() const {
   const Stage now = stage();
+  if (now == Stage::kJoining && CountHolders() == 0) {
+    return "this node has lost nodes.conf.shared, and no node that has the shared state answers; start the other "
+           "nodes, or CLUSTER FORGET those that are gone for good";
+  }
   if (now == Stage::kJoining) return "this node has not received the shared state yet";
   if (now == Stage::kBlocked) return WhyBlocked();
   std::string obstacle = electorate_.Obstacle();
   return obstacle.empty() && now == Stage::kStarting ? "the nodes have not agreed on the first state yet" : obstacle;
 }
 
-bool Protocol::uninformed() const {
-  const auto heard = [](const auto& member) { return member.second.heard; };
-  return !peers_.all().empty() && std::ranges::none_of(peers_.all(), heard);
+bool Protocol::LacksState() const {
+  if (!acceptor_.state().empty()) return false;
+  if (past_ == Past::kLost) return true;
+  const size_t holders = CountHolders();
+  // A minority that has missed that sharing was turned off must not take the other nodes out of service.
+  if (past_ == Past::kWasOff && 2 * holders <= peers_.all().size()) return false;
+  return holders != 0 && !founding_;
+}
+
+bool Protocol::Informed() const {
+  const State& state = acceptor_.state();
+  size_t owners = peers_.owner() ? 1 : 0, heard = owners;
+  for (const auto& [id, peer] : peers_.all()) {
+    if (!state.empty() && peer.failing) continue;
+    if (!state.empty() && peer.version > state.version) return false;
+    owners += peer.owner ? 1 : 0;
+    heard += peer.owner && (peer.heard || !peer.capable) ? 1 : 0;
+  }
+  return 2 * heard >= owners;
+}
+
+bool Protocol::Forgotten() const {
+  size_t owners = peers_.owner() ? 1 : 0, forgot = 0;
+  for (const auto& [id, peer] : peers_.all()) {
+    owners += peer.owner ? 1 : 0;
+    forgot += peer.owner && peer.forgot_us ? 1 : 0;
+  }
+  return 2 * forgot > owners;
 }
 
 std::string Protocol::Decline(std::string_view bytes) {

@@ -24,17 +24,24 @@ enum class Stage : uint8_t {
   kActive,
 };
 
+// What a node knows about its past in this cluster, if it has no state.
+enum class Past : uint8_t {
+  kNone,
+  kWasOff,  // it has turned sharing off, and its users may have changed since
+  kLost,    // it has had a state, so its own users must not become the first one
+};
+
 class Protocol {
  public:
   static constexpr int64_t kTickMs = 100, kBusyTickMs = 5;
 
   // `saved`: what the node has for the cluster of `topology`; with token 0, nothing. `host` must outlive this.
-  // `was_off`: the node has shared in this cluster before, and its users may have changed since.
-  Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host, bool was_off = false);
+  // If the node has been restored since `saved` was written, it keeps the state and becomes another voter.
+  Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host, Past past = Past::kNone);
   Protocol(const Protocol&) = delete;
   Protocol& operator=(const Protocol&) = delete;
 
-  // The cluster ID and node ID must not change.
+  // The cluster ID, the node ID and the restore token must not change.
   void SetTopology(const Topology& topology) { peers_.SetTopology(topology); }
   // Ignores a message that is invalid.
   void Receive(const std::string& from, std::string_view bytes);
@@ -48,8 +55,13 @@ class Protocol {
   Stage stage() const;
   // What keeps this node from changing the catalog. Empty: nothing.
   std::string WaitingFor() const;
-  // Whether there are other members, and none has reported yet.
-  bool uninformed() const;
+  // Whether other members have reported a state that this node has to take, and it has none.
+  bool LacksState() const;
+  // Whether half of the slot owners have reported, and no reachable member is ahead. Otherwise the users of this node
+  // may be outdated without its knowledge. A node that has a state does not wait for owners that are failing.
+  bool Informed() const;
+  // Whether most slot owners have removed this node, so that changes no longer reach it.
+  bool Forgotten() const;
   const Saved& saved() const { return acceptor_.saved(); }
 
   // The answer of a node with cluster-shared-state off. Empty: none is needed.
@@ -60,9 +72,13 @@ class Protocol {
   // members that have not reported yet have it.
   bool Distrusts(bool certainly) const;
   std::string WhyBlocked() const;
+  bool AwaitsLostState() const { return past_ == Past::kLost && acceptor_.state().empty(); }
+  // The members that have reported a state.
+  size_t CountHolders() const;
 
   Host* const host_;
-  const bool was_off_;
+  const Past past_;
+  bool founding_ = false;  // this node has promised to take the first state, which has the same users as it has
   Random random_;
   Acceptor acceptor_;
   Peers peers_{&acceptor_, host_};

@@ -125,6 +125,7 @@ proto::CatalogRecord Saved::Whole() const {
   proto::CatalogRecord record;
   record.set_cluster(cluster);
   record.set_token(token);
+  record.set_restore_token(restore_token);
   promised.Write(record.mutable_promised());
   if (!state.empty()) state.WriteWhole(record.mutable_update());
   return record;
@@ -143,6 +144,7 @@ absl::Status Saved::Replay(const proto::CatalogRecord& record) {
   if (first) {
     cluster = record.cluster();
     token = record.token();
+    restore_token = record.restore_token();
   }
   promised = std::max({promised, promise, state.version});
   return absl::OkStatus();

@@ -23,7 +23,7 @@ inline constexpr size_t kMaxReceipts = 256;
 using Entries = std::map<std::string, std::shared_ptr<const std::string>, std::less<>>;
 // A null value deletes its entry.
 using Changes = Entries;
-// Tokens by node ID. A node that has lost its catalog file has a new token, and is another voter.
+// Tokens by node ID. A node whose catalog file was lost or restored has a new token, and is another voter.
 using Voters = std::map<std::string, uint64_t>;
 
 struct Ballot {
@@ -74,7 +74,8 @@ struct Saved {
 
   std::string cluster;
   uint64_t token = 0;
-  Ballot promised;  // at least state.version
+  uint64_t restore_token = 0;  // Topology::restore_token when `token` was chosen
+  Ballot promised;             // at least state.version
   State state;
 };
 

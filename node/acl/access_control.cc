@@ -17,6 +17,12 @@ UserRules MemberRules(CommandTable commands) {
   return rules;
 }
 
+// The version of the user that this login has to satisfy, or null.
+const User* RecheckFor(const User& user, const Login& login) {
+  const User* const recheck = user.recheck().get();
+  return recheck != nullptr && login.user_version < recheck->version() ? recheck : nullptr;
+}
+
 }  // namespace
 
 AccessControl::AccessControl(CommandTable commands, CommandLookup lookup, DescribeClient describe_client)
@@ -56,11 +62,16 @@ std::vector<UserPtr> AccessControl::All() const {
   return all;
 }
 
-void AccessControl::Put(std::string_view name, UserRules rules) {
+void AccessControl::Put(std::string_view name, UserRules rules, UserPtr recheck) {
   if (name == kDefaultUser) open_.store(rules.enabled && rules.nopass, std::memory_order_relaxed);
   UserPtr& user = users_[std::string(name)];
-  if (user != nullptr) user->MarkOutdated();
-  user = std::make_shared<User>(std::string(name), user != nullptr ? user->id() : next_id_++, std::move(rules));
+  if (user == nullptr) {
+    user = std::make_shared<User>(std::string(name), next_id_++, std::move(rules));
+    return;
+  }
+  user->MarkOutdated();
+  if (recheck == nullptr) recheck = user->recheck();
+  user = std::make_shared<User>(user->name(), user->id(), std::move(rules), user->version() + 1, std::move(recheck));
 }
 
 absl::Status AccessControl::SetUser(std::string_view name, Args rules) {
@@ -102,6 +113,16 @@ void AccessControl::Update(UserDefinitions defined, const std::vector<std::strin
   while (!defined.empty()) {
     auto user = defined.extract(defined.begin());
     Put(user.key(), std::move(user.mapped()));
+  }
+}
+
+void AccessControl::RecheckLogins(const std::vector<std::string>& names) {
+  const MutexLock lock(&mutex_);
+  for (const std::string& name : names) {
+    const auto found = users_.find(name);
+    if (found == users_.end()) continue;
+    const UserPtr user = found->second;
+    Put(name, user->rules(), std::make_shared<User>(name, user->id(), user->rules(), user->version()));
   }
 }
 
@@ -161,11 +182,13 @@ void AccessControl::Export(Config* config) const {
 // ---- Sessions
 
 void AccessControl::Reset(ClientState* client) const {
-  LogIn(Find(kDefaultUser), client);
-  client->authenticated = client->account->rules().enabled && client->account->rules().nopass;
+  UserPtr user = Find(kDefaultUser);
+  const bool open = user->rules().enabled && user->rules().nopass;
+  LogIn(std::move(user), {open ? Login::Kind::kNoPassword : Login::Kind::kNone}, client);
+  client->authenticated = open;
 }
 
-void AccessControl::GrantAll(ClientState* client) const { LogIn(superuser_, client); }
+void AccessControl::GrantAll(ClientState* client) const { LogIn(superuser_, {}, client); }
 
 UserPtr AccessControl::Authenticate(std::string_view name, std::string_view password, std::string_view command,
                                     Session* session) {
@@ -181,14 +204,27 @@ UserPtr AccessControl::Authenticate(std::string_view name, std::string_view pass
 void AccessControl::AuthenticateByCertificate(const std::vector<std::string>& names, Session& session) {
   for (const std::string& name : names) {
     UserPtr user = Find(name);
-    if (user != nullptr && user->rules().enabled) return LogIn(std::move(user), &session.state());
+    if (user != nullptr && user->rules().enabled)
+      return LogIn(std::move(user), {Login::Kind::kVouched}, &session.state());
   }
   if (!names.empty()) Record(Denial::Reason::kCertificate, AclContext::kTopLevel, "", names.front(), &session);
 }
 
-bool AccessControl::Replace(UserPtr* user) const {
+bool AccessControl::Revokes(UserPtr user, const Login& login, const CommandSpec* stream) const {
+  if (!Refresh(&user)) return true;
+  const User* const recheck = RecheckFor(*user, login);
+  if (recheck == nullptr) return false;
+  if (!recheck->Accepts(login)) return true;
+  if (stream == nullptr) return false;
+  const std::string_view argv[] = {stream->name};
+  return bool{recheck->Check(*stream, argv, 0)};
+}
+
+bool AccessControl::Replace(UserPtr* user, const Login& login) const {
   UserPtr newest = Find((*user)->name());
-  const bool exists = newest != nullptr && newest->id() == (*user)->id();
+  const User* const recheck = newest != nullptr ? RecheckFor(*newest, login) : nullptr;
+  const bool exists =
+      newest != nullptr && newest->id() == (*user)->id() && (recheck == nullptr || recheck->Accepts(login));
   *user = exists ? std::move(newest) : std::make_shared<User>((*user)->name(), kDeletedId, UserRules({commands_}));
   return exists;
 }

@@ -53,6 +53,9 @@ class AccessControl {
   size_t DeleteUsers(Args names);
   // Defines and deletes users. The default user is never deleted.
   void Update(UserDefinitions defined, const std::vector<std::string>& deleted);
+  // Revokes the existing logins of these users that their present rules would refuse. An ordinary change keeps them,
+  // as in Redis; this is for one that has reached the node late.
+  void RecheckLogins(const std::vector<std::string>& names);
   void SetRequirepass(const std::string& password);
   // Replaces all users with those that the configuration or its aclfile defines.
   absl::Status Load(const Config& config);
@@ -76,6 +79,14 @@ class AccessControl {
   void AuthenticateByCertificate(const std::vector<std::string>& names, Session& session);
   // Replaces an outdated user. Returns false if the user was deleted; the replacement then has no permissions.
   bool Refresh(UserPtr* user) const { return !(*user)->outdated() ? (*user)->id() != kDeletedId : Replace(user); }
+  // The same, but it also returns false if the client's login has been revoked.
+  bool Refresh(ClientState* client) const {
+    if (!client->account->outdated()) return client->account->id() != kDeletedId;
+    return Replace(&client->account, client->login);
+  }
+  // Whether a connection has to be closed, because `user` has been deleted or RecheckLogins has revoked the login.
+  // `stream`, unless null, is a command without keys that keeps sending data to it, and has to be allowed too.
+  bool Revokes(UserPtr user, const Login& login, const CommandSpec* stream = nullptr) const;
 
   // ---- The check
   // Returns the error reply, or nothing if the user may run the command. A denial is logged.
@@ -90,8 +101,8 @@ class AccessControl {
  private:
   static constexpr uint64_t kDeletedId = 0, kSuperuserId = 1, kMemberId = 2;
 
-  void Put(std::string_view name, UserRules rules) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  bool Replace(UserPtr* user) const;
+  void Put(std::string_view name, UserRules rules, UserPtr recheck = nullptr) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool Replace(UserPtr* user, const Login& login = {}) const;
   std::string Deny(const Denial& denial, const User& user, const CommandSpec& spec, Args argv, AclContext context,
                    Session* session);
   void Record(Denial::Reason reason, AclContext context, std::string object, std::string_view user, Session* session);
@@ -111,7 +122,9 @@ class AccessControl {
 };
 
 // Makes the client this user.
-inline void LogIn(UserPtr user, ClientState* client) {
+inline void LogIn(UserPtr user, const Login& login, ClientState* client) {
+  client->login = login;
+  client->login.user_version = user->version();
   client->account = std::move(user);
   client->authenticated = true;
 }

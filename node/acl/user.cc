@@ -15,17 +15,14 @@ namespace {
 
 constexpr size_t kHashLength = size_t{2} * SHA256_DIGEST_LENGTH;
 
-std::string HashOf(std::string_view password) {
-  std::string digest(SHA256_DIGEST_LENGTH, '\0');
-  SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(),
-         reinterpret_cast<unsigned char*>(digest.data()));
-  return absl::BytesToHexString(digest);
+std::string HashOf(const Login& login) {
+  return absl::BytesToHexString(std::string(login.password.begin(), login.password.end()));
 }
 
 // >password, <password, #hash or !hash.
 absl::Status ApplyPassword(std::string_view rule, UserRules* user) {
   const bool hashed = rule[0] == '#' || rule[0] == '!';
-  const std::string hash = hashed ? std::string(rule.substr(1)) : HashOf(rule.substr(1));
+  const std::string hash = hashed ? std::string(rule.substr(1)) : HashOf(PasswordLogin(rule.substr(1)));
   if (hash.size() != kHashLength || hash.find_first_not_of("0123456789abcdef") != std::string::npos) {
     return absl::InvalidArgumentError(
         "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters");
@@ -123,16 +120,30 @@ std::string UserRules::Describe() const {
   return text;
 }
 
-User::User(std::string name, uint64_t id, UserRules rules)
+User::User(std::string name, uint64_t id, UserRules rules, uint64_t version, std::shared_ptr<const User> recheck)
     : name_(std::move(name)),
       id_(id),
+      version_(version),
+      recheck_(std::move(recheck)),
       rules_(std::move(rules)),
       digests_(DigestsOf(name_, rules_)),
       allows_all_(std::ranges::any_of(rules_.selectors, &Selector::allows_all)),
       state_(allows_all_ ? State::kUnrestricted : State::kRestricted) {}
 
-bool User::AcceptsPassword(std::string_view password) const {
-  const std::string hash = HashOf(password);
+Login PasswordLogin(std::string_view password) {
+  Login login{Login::Kind::kPassword};
+  static_assert(sizeof login.password == SHA256_DIGEST_LENGTH);
+  SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(), login.password.data());
+  return login;
+}
+
+bool User::AcceptsPassword(std::string_view password) const { return Accepts(PasswordLogin(password)); }
+
+bool User::Accepts(const Login& login) const {
+  if (login.kind == Login::Kind::kNone) return true;
+  if (login.kind != Login::Kind::kPassword)
+    return rules_.enabled && (rules_.nopass || login.kind == Login::Kind::kVouched);
+  const std::string hash = HashOf(login);
   const auto same = [&](const std::string& known) {
     return CRYPTO_memcmp(known.data(), hash.data(), kHashLength) == 0;
   };

@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "node/acl/selector.h"
+#include "node/api/login.h"
 
 namespace skein::node {
 
@@ -54,14 +55,20 @@ struct UserDigests {
 class User {
  public:
   // `id` stays the same while the user exists, and is never reused.
-  User(std::string name, uint64_t id, UserRules rules);
+  // `version` grows with each change.
+  User(std::string name, uint64_t id, UserRules rules, uint64_t version = 0,
+       std::shared_ptr<const User> recheck = nullptr);
 
   const std::string& name() const { return name_; }
   uint64_t id() const { return id_; }
+  uint64_t version() const { return version_; }
+  // The version of this user that older logins have to satisfy (AccessControl::RecheckLogins), or null.
+  const std::shared_ptr<const User>& recheck() const { return recheck_; }
   const UserRules& rules() const { return rules_; }
   const UserDigests& digests() const { return digests_; }
 
   bool AcceptsPassword(std::string_view password) const;
+  bool Accepts(const Login& login) const;
   Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   // Checks only the key and database permissions, not the allowed commands.
@@ -78,7 +85,8 @@ class User {
   enum class State : uint8_t { kUnrestricted, kRestricted, kOutdated };
 
   const std::string name_;
-  const uint64_t id_;
+  const uint64_t id_, version_;
+  const std::shared_ptr<const User> recheck_;
   const UserRules rules_;
   const UserDigests digests_;
   const bool allows_all_;
@@ -86,6 +94,8 @@ class User {
 };
 
 using UserPtr = std::shared_ptr<const User>;
+
+Login PasswordLogin(std::string_view password);
 
 }  // namespace skein::node
 

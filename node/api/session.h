@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "node/api/call.h"
+#include "node/api/login.h"
 
 namespace skein::node {
 
@@ -45,6 +46,7 @@ struct ClientState {
   int fd = -1;
   std::string name, lib_name, lib_ver;
   std::shared_ptr<const User> account;         // may be outdated: see AccessControl::Refresh
+  Login login;                                 // as `account`
   int64_t created_ms = 0, last_active_ms = 0;  // CLOCK_MONOTONIC
   uint32_t db = 0;
   uint8_t resp = 2;

@@ -51,12 +51,8 @@ void CatalogApplier::RestoreSettings(const CatalogEntries& entries) {
 }
 
 void CatalogApplier::Apply(const CatalogEntries& entries, const CatalogEntries& changes, bool first,
-                           std::vector<uint64_t> waiting) {
-  if (ApplyUsers(changes, first)) {
-    RunOnLoopsAndWait(
-        *parts_.loops, parts_.node->loop_count(), MessageKind::kImmediate,
-        [this, waiting = std::move(waiting)](Loop& loop) { parts_.review_clients(*parts_.node, loop, waiting); });
-  }
+                           const std::vector<uint64_t>& waiting) {
+  if (ApplyUsers(changes, first)) ReviewClients(waiting);
   if (ConfigPairs pairs = SettingsToApply(entries, changes); !pairs.empty()) {
     RunOnLoopsAndWait(*parts_.loops, 1, MessageKind::kControl,
                       [this, pairs = std::move(pairs)](Loop&) { ApplySettings(pairs); });
@@ -69,6 +65,32 @@ void CatalogApplier::Apply(const CatalogEntries& entries, const CatalogEntries& 
 }
 
 // ---- Users
+
+void CatalogApplier::LockUsers() {
+  CatalogEntries entries;
+  PutEntry(kUserPrefix, kDefaultUser, "off", &entries);
+  ApplyUsers(entries, /*first=*/true);
+}
+
+void CatalogApplier::ReviewClients(const std::vector<uint64_t>& waiting) {
+  RunOnLoopsAndWait(*parts_.loops, parts_.node->loop_count(), MessageKind::kImmediate,
+                    [this, waiting](Loop& loop) { parts_.review_clients(*parts_.node, loop, waiting); });
+}
+
+void CatalogApplier::ReviewLogins(const std::vector<std::string>& keys, const std::vector<uint64_t>& waiting) {
+  const ConfigPtr config = parts_.node->config();
+  std::vector<std::string> names;
+  for (const std::string& key : keys) {
+    if (!key.starts_with(kUserPrefix)) continue;
+    std::string name = key.substr(kUserPrefix.size());
+    if (!IsLocalEntry(*config, kUserPrefix, name)) names.push_back(std::move(name));
+  }
+  if (names.empty()) return;
+  parts_.node->acl()->RecheckLogins(names);
+  ReviewClients(waiting);
+  // This finds the connections that were on their way to another loop during the first pass.
+  ReviewClients(waiting);
+}
 
 bool CatalogApplier::ApplyUsers(const CatalogEntries& changes, bool first) {
   AccessControl& acl = *parts_.node->acl();

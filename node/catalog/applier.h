@@ -46,7 +46,12 @@ class CatalogApplier {
   void RestoreSettings(const CatalogEntries& entries);
 
   // See bus::catalog::Host::Apply. Waits a limited time for the loops; a slower loop applies the change later.
-  void Apply(const CatalogEntries& entries, const CatalogEntries& changes, bool first, std::vector<uint64_t> waiting);
+  void Apply(const CatalogEntries& entries, const CatalogEntries& changes, bool first,
+             const std::vector<uint64_t>& waiting);
+  // Disables all users that are not local, until the first Apply. Called at startup in place of RestoreUsers.
+  void LockUsers();
+  // See bus::catalog::Host::OnLate. Disconnects the clients whose logins the users among `keys` refuse.
+  void ReviewLogins(const std::vector<std::string>& keys, const std::vector<uint64_t>& waiting);
   // Writes the catalog's libraries if this node is a primary whose libraries differ, for example after a promotion.
   void PollLibraries(int64_t wait_ms);
   // A client has asked this node to change libraries.
@@ -66,6 +71,7 @@ class CatalogApplier {
  private:
   // Returns whether a user has changed.
   bool ApplyUsers(const CatalogEntries& changes, bool first);
+  void ReviewClients(const std::vector<uint64_t>& waiting);
   ConfigPairs SettingsToApply(const CatalogEntries& entries, const CatalogEntries& changes);
   void ApplySettings(const ConfigPairs& pairs);
   void TakeLibraries(const CatalogEntries& entries);

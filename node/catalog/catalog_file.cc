@@ -72,15 +72,20 @@ bool CatalogFile::WasSetAside(std::string_view cluster) const {
   return old.ok() && old->cluster == cluster;
 }
 
-absl::StatusOr<bus::catalog::Saved> CatalogFile::Load() const {
+absl::StatusOr<bus::catalog::Saved> CatalogFile::Load(uint64_t least_round) const {
   const absl::StatusOr<std::string> bytes = fs_->ReadFile(path_, kMaxCatalogFileBytes);
   if (absl::IsNotFound(bytes.status())) return bus::catalog::Saved();
   if (!bytes.ok()) return bytes.status();
   absl::StatusOr<bus::catalog::Saved> saved = DecodeCatalogFile(*bytes);
+  // Damage to the last record looks like a write that a crash has interrupted. A file without a state is that of a node
+  // that is waiting for one.
+  if (saved.ok() && !saved->state.empty() && saved->state.version.round < least_round) {
+    saved = absl::DataLossError("it lacks changes that this node has saved, so it is damaged or an older copy");
+  }
   if (saved.ok()) return saved;
   return absl::DataLossError(Cat(path_, ": ", std::string(saved.status().message()),
-                                 ". Delete the file: the node then fetches the shared state from the others, and has "
-                                 "the users of its own configuration until then"));
+                                 ". Delete the file: the node then fetches the shared state from the others, and "
+                                 "accepts no logins until then"));
 }
 
 absl::Status CatalogFile::Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) {
@@ -104,6 +109,15 @@ absl::Status CatalogFile::Rewrite(const bus::catalog::Saved& saved) {
   absl::StatusOr<std::unique_ptr<storage::File>> file = fs_->Open(path_, storage::FileSystem::Mode::kWrite);
   if (file.ok()) file_ = *std::move(file);
   return absl::OkStatus();
+}
+
+absl::Status CatalogFile::RetireSetAside() {
+  const absl::StatusOr<bool> exists = fs_->Exists(path_ + ".old");
+  if (!exists.ok() || !*exists) return exists.status();
+  if (absl::Status status = fs_->Rename(path_ + ".old", path_ + ".left"); !status.ok()) return status;
+  LOG(WARNING) << "shared state: this node is no longer in the cluster of " << path_
+               << ".old, so that file has been renamed to *.left. The node joins any cluster as a new node";
+  return fs_->SyncDir(storage::DirName(path_));
 }
 
 absl::Status CatalogFile::SetAside(std::string_view why) {

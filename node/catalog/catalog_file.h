@@ -28,13 +28,16 @@ class CatalogFile {
   CatalogFile(storage::FileSystem* fs, std::string path) : fs_(fs), path_(std::move(path)) {}
 
   // The result has token 0 if there is no file. An error names the file and the remedy.
-  absl::StatusOr<bus::catalog::Saved> Load() const;
+  // `least_round`: the file is known to have had a version of this round.
+  absl::StatusOr<bus::catalog::Saved> Load(uint64_t least_round = 0) const;
   // As bus::catalog::Host::Save.
   absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added);
   // Renames the file, if there is one, and logs the reason.
   absl::Status SetAside(std::string_view why);
-  // Whether the file that was last set aside belonged to this cluster.
+  // Whether the file that was last set aside belonged to this cluster, and the node has not left the cluster since.
   bool WasSetAside(std::string_view cluster) const;
+  // The node has left its cluster. Renames the file that was set aside, if there is one, so that it no longer counts.
+  absl::Status RetireSetAside();
 
  private:
   absl::Status Rewrite(const bus::catalog::Saved& saved);

@@ -15,13 +15,14 @@ CatalogService::CatalogService(CatalogParts parts) : parts_(std::move(parts)) {}
 
 CatalogService::~CatalogService() { Stop(); }
 
-absl::Status CatalogService::Open() {
+absl::Status CatalogService::Open(uint64_t noted_round) {
   if (!parts_.node->config()->cluster_enabled) return absl::OkStatus();
   runner_ = std::make_unique<CatalogRunner>(&parts_, &applier_, &baseline_, [this](const CatalogReport& report) {
     const storage::MutexLock lock(&mutex_);
     report_ = report;
+    may_forward_.store(report.vouches, std::memory_order_release);
   });
-  return runner_->Open();
+  return runner_->Open(noted_round);
 }
 
 void CatalogService::RestoreSettings() {

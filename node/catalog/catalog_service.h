@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_CATALOG_CATALOG_SERVICE_H_
 #define SKEIN_NODE_CATALOG_CATALOG_SERVICE_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -22,6 +23,9 @@ namespace skein::node {
 
 class CatalogRunner;
 
+inline constexpr char kAwaitsSharedUsers[] =
+    "LOADING this node does not have the cluster's current users: use another node, and see CLUSTER DOCTOR there";
+
 struct CatalogRequest {
   uint64_t client_id = 0;
   uint64_t fingerprint = 0;  // of the command
@@ -39,7 +43,9 @@ struct CatalogReport {
   size_t users = 0, libraries = 0, voters = 0;
   std::vector<std::string> settings;
   bool active = false, blocked = false;
-  bool joining = true;  // other members have, or may have, a catalog that this node lacks
+  bool joining = true;   // other members have, or may have, a catalog that this node lacks
+  bool locked = false;   // this node has lost its catalog, and only local users can log in
+  bool vouches = false;  // see CatalogService::MayForward
 };
 
 class CatalogService {
@@ -48,8 +54,8 @@ class CatalogService {
   ~CatalogService();
 
   // ---- Startup, in this order, and only in cluster mode
-  // Reads the saved catalog and applies its users.
-  absl::Status Open();
+  // Reads the saved catalog and applies its users. `noted_round`: see bus::NoteSharedStateCommand.
+  absl::Status Open(uint64_t noted_round);
   void RestoreSettings();
   // Call after the bus has been created.
   absl::Status Start();
@@ -65,6 +71,9 @@ class CatalogService {
   bool shares() const;
   bool SharesUser(std::string_view name) const;
   bool AcceptsMember(std::string_view password) const;
+  // With cluster-shared-state: whether this node knows the cluster's users, so that other nodes may trust the logins of
+  // its proxy-port. It takes no lock.
+  bool MayForward() const { return may_forward_.load(std::memory_order_acquire); }
   CatalogReport report() const;
   const CatalogApplier& applier() const { return applier_; }
   AclFileBaseline& acl_file_baseline() { return baseline_; }
@@ -87,6 +96,7 @@ class CatalogService {
   AclFileBaseline baseline_;
   std::unique_ptr<CatalogRunner> runner_;  // owned by the catalog thread after Start
   storage::Thread thread_;
+  std::atomic<bool> may_forward_{false};
 
   mutable storage::Mutex mutex_;
   storage::CondVar wake_;

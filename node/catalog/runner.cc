@@ -11,17 +11,24 @@
 namespace skein::node {
 namespace {
 
+using bus::catalog::Past;
 using bus::catalog::Protocol;
 using bus::catalog::Stage;
 
 constexpr int64_t kIdleWakeMs = 3'600'000;
-// After this, a wait is worth reporting, and members that have not answered are taken to have no catalog.
+// After this, a wait is worth reporting.
 constexpr int64_t kPatienceMs = 3000;
 constexpr char kNoClusterId[] = "the cluster has not formed yet";
 
 std::string_view StageName(Stage stage) {
   constexpr std::string_view kNames[] = {"starting", "blocked", "joining", "active"};
   return kNames[static_cast<size_t>(stage)];
+}
+
+// `before` is null at the start. A node that starts without a cluster may have left one just before it stopped.
+bool HasLeft(const bus::Topology* before, const bus::Topology& now) {
+  if (before == nullptr) return now.cluster_id.empty();
+  return !before->cluster_id.empty() && (before->cluster_id != now.cluster_id || before->me().id() != now.me().id());
 }
 
 }  // namespace
@@ -32,15 +39,22 @@ CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier,
       applier_(applier),
       baseline_(baseline),
       publish_(std::move(publish)),
-      file_(storage::RealFileSystem(), CatalogPath(*parts->node->config())),
-      started_ms_(ReadMonoMs()) {}
+      file_(storage::RealFileSystem(), CatalogPath(*parts->node->config())) {}
 
-absl::Status CatalogRunner::Open() {
+absl::Status CatalogRunner::Open(uint64_t noted_round) {
+  noted_round_ = noted_round;
   // Users may change while sharing is off, and an old catalog would then undo that.
   if (!parts_.node->config()->cluster_shared_state) return file_.SetAside("cluster-shared-state is off");
-  absl::StatusOr<bus::catalog::Saved> saved = file_.Load();
+  absl::StatusOr<bus::catalog::Saved> saved = file_.Load(noted_round);
   if (!saved.ok()) return saved.status();
   loaded_ = *std::move(saved);
+  if (loaded_.state.empty() && noted_round != 0) {
+    LOG(WARNING) << "shared state: this node has lost " << CatalogPath(*parts_.node->config())
+                 << ". It accepts no logins until it has received the users from another node";
+    applier_->LockUsers();
+    report_.locked = true;
+    publish_(report_);
+  }
   if (loaded_.state.empty()) return absl::OkStatus();
   applier_->RestoreUsers(loaded_.state.entries);
   Describe(loaded_.state);
@@ -54,23 +68,42 @@ void CatalogRunner::Follow() {
   if (topology == nullptr) return;
   enabled_ = parts_.node->config()->cluster_shared_state;
   const bus::catalog::Saved& saved = protocol_.has_value() ? protocol_->saved() : loaded_;
-  if (saved.token != 0 && !enabled_) {
-    Discard("cluster-shared-state is off");
-  } else if (saved.token != 0 && (saved.cluster != topology->cluster_id ||
-                                  (topology_ != nullptr && topology_->me().id() != topology->me().id()))) {
+  if ((saved.token != 0 && saved.cluster != topology->cluster_id) || HasLeft(topology_.get(), *topology)) {
     Discard("this node has left its cluster");
+    informed_ = false;
+    const absl::Status status = file_.RetireSetAside();
+    LOG_IF(ERROR, !status.ok()) << "shared state: delete the file of the former cluster: " << status.message();
+  } else if (!enabled_ && (saved.token != 0 || noted_round_ != 0)) {
+    Discard("cluster-shared-state is off");
+  } else if (protocol_.has_value() && saved.restore_token != topology->restore_token) {
+    protocol_->Stop("this node has noticed that its directory was restored");
+    loaded_ = saved;
+    protocol_.reset();
   }
   if (protocol_.has_value()) {
     if (topology != topology_) protocol_->SetTopology(*topology);
   } else if (enabled_ && !topology->cluster_id.empty()) {
-    std::random_device random;
-    const bool was_off = loaded_.state.empty() && file_.WasSetAside(topology->cluster_id);
-    protocol_.emplace(std::exchange(loaded_, {}), *topology, uint64_t{random()} << 32 | random(),
-                      static_cast<Host*>(this), was_off);
-    started_ms_ = NowMs();
-    for (auto& [until_ms, request] : std::exchange(early_, {})) Submit(std::move(request));
+    Begin(*topology);
   }
   topology_ = topology;
+}
+
+void CatalogRunner::Begin(const bus::Topology& topology) {
+  Past past = Past::kNone;
+  if (report_.locked) {
+    past = Past::kLost;
+  } else if (loaded_.state.empty() && file_.WasSetAside(topology.cluster_id)) {
+    past = Past::kWasOff;
+  }
+  std::random_device random;
+  protocol_.emplace(std::exchange(loaded_, {}), topology, uint64_t{random()} << 32 | random(), static_cast<Host*>(this),
+                    past);
+  for (auto& [until_ms, request] : std::exchange(early_, {})) Submit(std::move(request));
+}
+
+void CatalogRunner::NoteRound(uint64_t round) {
+  if (std::exchange(noted_round_, round) == round) return;
+  parts_.node->bus()->Submit(bus::NoteSharedStateCommand{round}, [](const bus::OperatorReply&) {});
 }
 
 void CatalogRunner::Discard(const std::string& why) {
@@ -79,6 +112,7 @@ void CatalogRunner::Discard(const std::string& why) {
   loaded_ = {};
   applier_->Forget();
   report_ = {};
+  NoteRound(0);
   const absl::Status status = file_.SetAside(why);
   LOG_IF(ERROR, !status.ok()) << "shared state: delete the outdated file before the next start: " << status.message();
 }
@@ -127,7 +161,7 @@ int64_t CatalogRunner::Tick() {
 void CatalogRunner::Describe(const bus::catalog::State& state) {
   report_.state = StageName(Stage::kActive);
   report_.active = true;
-  report_.blocked = report_.joining = false;
+  report_.blocked = report_.joining = report_.locked = false;
   report_.changes = state.serial;
   report_.voters = state.voters.size();
   report_.users = report_.libraries = 0;
@@ -150,12 +184,14 @@ void CatalogRunner::Report() {
   LOG_IF(WARNING, waits_long && (!report_.waits_long || waiting_for != report_.waiting_for))
       << "shared state: " << waiting_for
       << (stage == Stage::kBlocked ? "; until that is resolved, commands change only this node" : "");
-  const bool uninformed = (!running || protocol_->uninformed()) && NowMs() - started_ms_ < kPatienceMs;
+  informed_ = informed_ || (running ? protocol_->Informed() : !enabled_ && !topology_->cluster_id.empty());
+  const bool lacks_state = running && (protocol_->LacksState() || protocol_->Forgotten());
   report_.state = !enabled_ ? "off" : running ? StageName(stage) : "unformed";
   report_.waiting_for = waiting_for;
   report_.waits_long = waits_long;
   report_.blocked = stage == Stage::kBlocked;
-  report_.joining = enabled_ && (stage == Stage::kJoining || (stage == Stage::kStarting && uninformed));
+  report_.vouches = informed_ && !lacks_state;
+  report_.joining = enabled_ && !report_.active && !report_.vouches;
   publish_(report_);
 }
 
@@ -168,15 +204,21 @@ void CatalogRunner::Send(const std::string& node_id, std::string message) {
 }
 
 absl::Status CatalogRunner::Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) {
-  return file_.Save(saved, added);
+  absl::Status status = file_.Save(saved, added);
+  // A promise, or a change of the voters alone, is not worth a write of nodes.conf.
+  const bool has_entries = added == nullptr || !added->update().entries().empty();
+  if (status.ok() && has_entries && !saved.state.empty()) NoteRound(saved.state.version.round);
+  return status;
 }
 
 void CatalogRunner::Apply(const bus::catalog::State& state, const bus::catalog::Changes& changes, bool first) {
   LOG_IF(INFO, first) << "shared state: this node now has the users, settings and functions of the cluster";
   if (first) baseline_->RecordFile(*parts_.node->config(), parts_.node->acl()->environment());
-  applier_->Apply(state.entries, changes, first, {waiting_clients_.begin(), waiting_clients_.end()});
+  applier_->Apply(state.entries, changes, first, WaitingClients());
   Describe(state);
 }
+
+void CatalogRunner::OnLate(const std::vector<std::string>& keys) { applier_->ReviewLogins(keys, WaitingClients()); }
 
 bus::catalog::Contents CatalogRunner::OwnContents() {
   const ConfigPtr config = parts_.node->config();

@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "bus/catalog/protocol.h"
 #include "node/catalog/applier.h"
@@ -24,7 +25,7 @@ class CatalogRunner final : private bus::catalog::Host {
                 std::function<void(const CatalogReport&)> publish);
 
   // See CatalogService.
-  absl::Status Open();
+  absl::Status Open(uint64_t noted_round);
   void RestoreSettings();
 
   // Starts or ends the protocol if the directive or the cluster has changed. Call it before the others.
@@ -41,10 +42,15 @@ class CatalogRunner final : private bus::catalog::Host {
   void Send(const std::string& node_id, std::string message) override;
   absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) override;
   void Apply(const bus::catalog::State& state, const bus::catalog::Changes& changes, bool first) override;
+  void OnLate(const std::vector<std::string>& keys) override;
   bus::catalog::Contents OwnContents() override;
   bus::catalog::Entries OwnEntries() override;
 
+  void Begin(const bus::Topology& topology);
   void Discard(const std::string& why);
+  // Records in nodes.conf what the catalog's file must contain at the next start.
+  void NoteRound(uint64_t round);
+  std::vector<uint64_t> WaitingClients() const { return {waiting_clients_.begin(), waiting_clients_.end()}; }
   void Describe(const bus::catalog::State& state);
   void Report();
 
@@ -60,7 +66,10 @@ class CatalogRunner final : private bus::catalog::Host {
   std::deque<std::pair<int64_t, CatalogRequest>> early_;  // requests that wait for the cluster ID, with deadlines
   std::multiset<uint64_t> waiting_clients_;
   CatalogReport report_;
-  int64_t started_ms_ = 0, waiting_since_ms_ = 0;
+  uint64_t noted_round_ = 0;
+  // Since it has started or joined its cluster, this node has heard enough members, or has served with sharing off.
+  bool informed_ = false;
+  int64_t waiting_since_ms_ = 0;
 };
 
 }  // namespace skein::node

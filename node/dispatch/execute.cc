@@ -80,7 +80,7 @@ bool Dispatcher::Refuse(ClientSession& s, Prepared& p, Args argv) {
 
 bool Dispatcher::Authorize(ClientSession& s, Prepared& p, Args argv, AclContext context) {
   // A client of a deleted user is disconnected, but a transaction that has begun is answered first.
-  if (!acl_.Refresh(&s.st.account) && context != AclContext::kExec) {
+  if (!acl_.Refresh(&s.st) && context != AclContext::kExec) {
     s.st.close_after_reply = true;
     p.info = nullptr;
     return false;

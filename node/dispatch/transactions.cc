@@ -383,7 +383,7 @@ std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const P
     executor_->RunInside(call, *c.info);
     if (c.spec->scope != Scope::kSession) continue;
     // The transaction sees its own changes of permissions.
-    if ((c.spec->flags & kFlagAdmin) != 0) loop_->loops().acl().Refresh(&s.st.account);
+    if ((c.spec->flags & kFlagAdmin) != 0) loop_->loops().acl().Refresh(&s.st);
     for (ShardHost* host : plan.hosts) {
       if (host->state().config_version < loop_->config_version())
         host->Configure(loop_->config(), loop_->config_version());

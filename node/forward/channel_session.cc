@@ -46,7 +46,10 @@ std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
   }
   if (identity.db >= UsableDatabases(context_->loop->config()))
     return "ERR DB index is out of range on the node that owns the key: give all nodes the same cluster-databases";
-  node::LogIn(std::move(user), &s_.st);
+  const Login::Kind kind = identity.has(ChannelIdentity::kDisabled)     ? Login::Kind::kNone
+                           : identity.has(ChannelIdentity::kNoPassword) ? Login::Kind::kNoPassword
+                                                                        : Login::Kind::kVouched;
+  node::LogIn(std::move(user), {kind}, &s_.st);
   return "";
 }
 

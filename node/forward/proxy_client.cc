@@ -6,6 +6,7 @@
 
 #include "node/acl/access_control.h"
 #include "node/api/refusals.h"
+#include "node/catalog/catalog_service.h"
 #include "node/forward/peers.h"
 #include "node/util/numbers.h"
 #include "node/util/words.h"
@@ -37,6 +38,9 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
   s_.last_spec = &spec;
   if (context_->peers->epoch() == 0) [[unlikely]]
     return Refuse(c, kLoading);
+  // Owners trust this node's logins.
+  if (context_->loop->config().cluster_shared_state && !context_->node->catalog()->MayForward()) [[unlikely]]
+    return Refuse(c, kAwaitsSharedUsers);
   if (route == Route::kTransaction) return OnTransactionCommand(c);
   if (transaction_ != nullptr) return Queue(c);
   switch (route) {
@@ -77,7 +81,7 @@ Outcome ProxyClient::Refuse(const Command& c, std::string_view error) {
 
 std::optional<Outcome> ProxyClient::Authorize(const Command& c) {
   AccessControl& acl = context_->loop->loops().acl();
-  if (!acl.Refresh(&s_.st.account)) {
+  if (!acl.Refresh(&s_.st)) {
     s_.st.close_after_reply = true;
     return Outcome::kDone;
   }

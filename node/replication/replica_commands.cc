@@ -4,6 +4,7 @@
 
 #include "fmt/format.h"
 #include "glog/logging.h"
+#include "node/acl/access_control.h"
 #include "node/api/refusals.h"
 #include "node/config/text.h"
 #include "node/replication/loop_replication.h"
@@ -89,7 +90,10 @@ void ReplicationService::BeginFlow(Call& call) {
   const uint32_t shard = moving->flow.request.shard;
   const auto add = [this, moving, shard] {
     node_->Post(node_->LoopOf(shard), [this, moving](LoopReplication& home) {
-      if (!stopping_.load() && !role_.get()->reshaping)
+      // A change of the users does not find a flow while it waits for the log.
+      const NewFlow& flow = moving->flow;
+      if (!stopping_.load() && !role_.get()->reshaping &&
+          !node_->acl()->Revokes(flow.account, flow.login, flow.command))
         home.Add(std::move(moving->flow), std::move(moving->seat), &counts_);
     });
   };

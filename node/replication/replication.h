@@ -110,6 +110,8 @@ struct FlowClient {
   bool to_replica = true;                  // else to this node's primary
   uint64_t output = 0;                     // bytes that wait for it
   UserPtr account = nullptr;               // as which a replica has authenticated
+  Login login = {};
+  const CommandSpec* command = nullptr;  // with which it has asked for data
 };
 
 class Replication {

@@ -78,7 +78,7 @@ std::optional<std::string> SentinelSessions::Authorize(ClientSession& s, const C
   AccessControl& acl = *node_->acl();
   const std::string_view name = spec.name;
   const bool failover = IsSentinelSubcommand(argv, "failover"), restricted = IsRestricted(spec);
-  const bool authenticated = acl.Refresh(&s.st.account) && (s.st.authenticated || acl.open());
+  const bool authenticated = acl.Refresh(&s.st) && (s.st.authenticated || acl.open());
   if (!authenticated && (spec.flags & kFlagNoAuth) == 0 && (failover || restricted || loop_->config().sentinel_auth))
     return "NOAUTH Authentication required.";
   if (s.st.subscribed() && s.st.resp == 2 && !name.ends_with("subscribe") && name != "ping" && name != "quit") {

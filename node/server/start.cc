@@ -58,7 +58,8 @@ absl::Status NodeImpl::Open() {
   if (absl::Status status = settings_.LoadCredentials(); !status.ok()) return status;
   const bus::BusOptions bus_options = BusOptionsOf(config);
   if (absl::Status status = endpoints_.Open(config, options_.any_port); !status.ok()) return status;
-  if (absl::Status status = catalog_->Open(); !status.ok()) return status;
+  const uint64_t shared_round = config.cluster_enabled ? bus::Bus::ReadSharedStateRound(bus_options) : 0;
+  if (absl::Status status = catalog_->Open(shared_round); !status.ok()) return status;
 
   // A primary that has replicas begins its reign when it knows that none of them has more of its log.
   using Begins = bus::Bus::Begins;

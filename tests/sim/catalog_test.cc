@@ -110,6 +110,20 @@ class SharingCluster {
       }
     }
   }
+  // Returns the function that crashes the node and starts it from this copy of its directory.
+  std::function<void()> BackUp(int n) {
+    proto::NodeState backup;
+    world.Crash(n);
+    world.RewriteDisk(n, [&](const proto::NodeState* state) { backup = *state; });
+    world.Restart(n);
+    backup.set_restored(true);
+    return [this, n, backup, disk = host(n).disk] {
+      if (world.up(n)) world.Crash(n);
+      world.RewriteDisk(n, [&](proto::NodeState* state) { *state = backup; });
+      host(n).disk = disk;
+      world.Restart(n);
+    };
+  }
   int Join(int member) {
     const int n = world.AddNode();
     world.Command(n, bus::MeetCommand{world.ip(member), 7000, 17000});
@@ -172,8 +186,10 @@ class SharingCluster {
     if (std::exchange(member.life, world.life(n)) != world.life(n)) member.protocol.reset();
     const bus::TopologyPtr topology = world.Runs(n) ? world.topology(n) : nullptr;
     if (topology == nullptr || topology->cluster_id.empty()) return;
-    if (member.protocol.has_value() && member.protocol->saved().cluster != topology->cluster_id)
+    if (member.protocol.has_value() && (member.protocol->saved().cluster != topology->cluster_id ||
+                                        member.protocol->saved().restore_token != topology->restore_token)) {
       member.protocol.reset();
+    }
     if (!member.protocol.has_value()) {
       catalog::Saved saved = member.host.Load();
       if (saved.cluster != topology->cluster_id) saved = {};
@@ -324,6 +340,59 @@ TEST(Catalog, ForgettingALostMajorityMakesChangesPossibleAgain) {
   EXPECT_EQ(cluster.RevokeAndWait(0), absl::OkStatus());
   ASSERT_TRUE(cluster.Converge());
   cluster.CheckResults();
+}
+
+// The only node that has the revocation is down, and the other two are a majority of the members.
+TEST(Catalog, ARestoredNodeDoesNotHelpToUndoARevocation) {
+  for (const bool returns : {true, false}) {
+    SharingCluster cluster(1, 1, 2);
+    World& world = cluster.world;
+    ASSERT_TRUE(cluster.Converge());
+    const std::function<void()> restore = cluster.BackUp(1);
+    world.Crash(2);
+    cluster.Run(1000);
+    ASSERT_EQ(cluster.RevokeAndWait(0), absl::OkStatus());
+    const std::string first = world.id(0);
+    world.Crash(0);
+    restore();
+    world.Restart(2);
+    cluster.Run(1000);
+    for (const int n : {1, 2}) {
+      EXPECT_TRUE(absl::IsUnavailable(cluster.RevokeAndWait(n)));
+      EXPECT_NE(cluster.protocol(n).WaitingFor().find("was restored"), std::string::npos);
+    }
+    returns ? world.Restart(0) : cluster.ForgetEverywhere(first);
+    ASSERT_TRUE(cluster.Converge());
+    if (returns) cluster.CheckResults();
+  }
+}
+
+TEST(Catalog, NodesThatWereAllRestoredContinueWithTheNewestState) {
+  SharingCluster cluster(1, 3, 0);
+  ASSERT_TRUE(cluster.Converge());
+  std::vector<std::function<void()>> restores = {cluster.BackUp(0), cluster.BackUp(1)};
+  cluster.Run(3000);
+  ASSERT_EQ(cluster.RevokeAndWait(2), absl::OkStatus());
+  restores.push_back(cluster.BackUp(2));
+  for (const auto& restore : restores) restore();
+  cluster.Run(100);
+  ASSERT_TRUE(cluster.Converge());
+  EXPECT_EQ(cluster.RevokeAndWait(0), absl::OkStatus());
+  cluster.CheckResults();
+}
+
+TEST(Catalog, OnlyANodeThatWasNotWaitedForLearnsThatAChangeIsLate) {
+  for (const bool frozen : {false, true}) {
+    SharingCluster cluster(1, 3, 0);
+    ASSERT_TRUE(cluster.Converge());
+    for (int n = 0; n < 3; ++n) cluster.host(n).late.clear();
+    // A frozen node gets the proposer's own message afterwards, and a crashed one has to fetch the change.
+    frozen ? cluster.world.Freeze(2) : cluster.world.Crash(2);
+    ASSERT_EQ(cluster.RevokeAndWait(0), absl::OkStatus());
+    frozen ? cluster.world.Thaw(2) : cluster.world.Restart(2);
+    EXPECT_TRUE(cluster.RunUntil(20'000, [&] { return cluster.host(2).late.contains(cluster.UserKey(0)); })) << frozen;
+    EXPECT_TRUE(cluster.host(0).late.empty() && cluster.host(1).late.empty());
+  }
 }
 
 TEST(Catalog, NodesThatDifferShareNothing) {

@@ -33,12 +33,14 @@ bool Authenticate(Call& call, std::string_view name, std::string_view password) 
   const bool member = name == kMemberUser && call.node->catalog()->AcceptsMember(password);
   UserPtr user = member ? acl.member() : acl.Authenticate(name, password, call.argv[0], call.session);
   if (user == nullptr) {
-    call.reply->Error("WRONGPASS invalid username-password pair or user is disabled.");
+    const CatalogService* const catalog = call.node->catalog();
+    const bool locked = name != kMemberUser && catalog != nullptr && catalog->report().locked;
+    call.reply->Error(locked ? kAwaitsSharedUsers : "WRONGPASS invalid username-password pair or user is disabled.");
     return false;
   }
   ClientState& client = call.session->state();
   if (client.tracking.on()) call.node->trackers()->SetUser(client.id, user);
-  LogIn(std::move(user), &client);
+  LogIn(std::move(user), PasswordLogin(password), &client);
   return true;
 }
 

@@ -297,18 +297,21 @@ constexpr auto kAclSubcommands = SubcommandsOf("acl", kAclRows);
 }  // namespace
 
 void ReviewClients(Node& node, Loop& loop, std::span<const uint64_t> waiting) {
+  constexpr std::string_view kMonitor[] = {"monitor"};
+  const CommandSpec* const monitor = FindCommand(kMonitor);
   loop.ForEachSession([&](Session& session) {
     ClientState& client = session.state();
-    if (!client.account->outdated() && !client.subscribed()) return;
+    if (!client.account->outdated() && !client.listens()) return;
     // The session keeps its outdated user, which a running transaction or script may be using.
     UserPtr user = client.account;
-    if (!node.acl()->Refresh(&user) || (!client.sentinel && !MayKeepSubscriptions(*user, session.subscriptions())))
+    if (!node.acl()->Refresh(&user) || node.acl()->Revokes(user, client.login, client.monitor ? monitor : nullptr) ||
+        (!client.sentinel && !MayKeepSubscriptions(*user, session.subscriptions())))
       session.Close(/*after_replies=*/std::ranges::count(waiting, client.id) != 0);
   });
-  for (FlowClient& flow : node.replication()->Flows(loop)) {
+  for (const FlowClient& flow : node.replication()->Flows(loop)) {
     if (flow.account == nullptr) continue;
     WarnIfReplicaUserRevoked(node, *flow.account);
-    if (!node.acl()->Refresh(&flow.account)) node.replication()->CloseFlow(loop, flow.id);
+    if (node.acl()->Revokes(flow.account, flow.login, flow.command)) node.replication()->CloseFlow(loop, flow.id);
   }
 }
 

@@ -35,6 +35,8 @@ NewFlow DetachFlow(Session& session) {
   flow.addr = s.st.addr;
   flow.client_id = s.st.id;
   flow.account = s.st.account;
+  flow.login = s.st.login;
+  flow.command = s.last_spec;
   flow.created_ms = s.st.created_ms;
   s.tls.reset();
   s.owner->Close(s);
@@ -63,7 +65,9 @@ FlowClient NewFlow::Describe() const {
           .laddr = channel->Address(/*peer=*/false),
           .fd = channel->fd(),
           .created_ms = created_ms,
-          .account = account};
+          .account = account,
+          .login = login,
+          .command = command};
 }
 
 FlowClient FlowSender::Client() const {

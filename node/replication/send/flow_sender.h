@@ -39,6 +39,8 @@ struct NewFlow {
   LogsyncRequest request;
   uint64_t client_id = 0;
   UserPtr account;
+  Login login;
+  const CommandSpec* command = nullptr;
   int64_t created_ms = 0;  // CLOCK_MONOTONIC
   std::string addr;        // where it comes from, for the log
   std::string proof;       // of cluster-secret, to be shown to the replica with the answer; empty: none was asked for

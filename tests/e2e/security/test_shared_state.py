@@ -17,22 +17,11 @@ from support import clusters, doctor, harness, scaled
 from support.clusters import replicate
 from support.logins import SECRET, accepts, library, log_in_as
 from support.replicas import linked
+from support.shared_state import EVERYTHING, SHARED, await_status, status
 from support.waits import await_that
 
 pytestmark = skein_only
 Factory = Callable[..., Any]
-SHARED = {"cluster_shared_state": "yes", "cluster_secret": SECRET}
-EVERYTHING = ("~*", "&*", "+@all")
-
-
-def status(node: harness.Node) -> dict[str, str]:
-    return dict(resp.fields(node.call("CLUSTER", "SHARED-STATE", "STATUS")))
-
-
-def await_status(nodes: list[harness.Node], **wanted: Any) -> None:
-    expected = {name: str(value) for name, value in wanted.items()}
-    await_that(lambda: all(expected.items() <= status(node).items() for node in nodes),
-               lambda: [status(node) for node in nodes])
 
 
 def error(node: harness.Node, *words: Any) -> str:
