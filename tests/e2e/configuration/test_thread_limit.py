@@ -189,7 +189,7 @@ def test_only_the_request_fails(make_limited: Factory, make_node: Factory, limit
 @pytest.mark.core
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
 def test_a_shutdown_saves_without_new_threads(make_limited: Factory, limit: Limit, appendonly: str) -> None:
-    node = make_limited(**{**ALONE, "appendonly": appendonly}, save="3600 1", storage_shards=2).start()
+    node = make_limited(cluster_bootstrap="yes", appendonly=appendonly, save="3600 1", storage_shards=2).start()
     limit.set("all")
     doctor.write_keys(node)
     assert node.terminate() == 0
@@ -198,7 +198,7 @@ def test_a_shutdown_saves_without_new_threads(make_limited: Factory, limit: Limi
 
 
 def test_an_rdb_file_is_loaded_without_more_threads(make_limited: Factory, limit: Limit) -> None:
-    node = make_limited(**ALONE, storage_shards=2).start()
+    node = make_limited(**ALONE).start()
     doctor.write_keys(node)
     limit.set("once")
     await_that(lambda: node.call("DEBUG", "RELOAD") == b"OK")
@@ -243,14 +243,13 @@ def test_a_primary_serves_while_it_refuses_a_replica(make_limited: Factory, make
 @pytest.mark.slow
 def test_each_start_of_a_replica_fails_in_turn(make_limited: Factory, make_node: Factory, limit: Limit) -> None:
     logged = {**ALONE, "appendonly": "yes"}
-    primary, replica = clusters.start([make_node(**logged, storage_shards=2), make_limited(**logged)])
+    primary, replica = clusters.start([make_node(**logged), make_limited(**logged)])
     primary.call("MSET", "a", 1, "b", 2)
     limit.set("once")
     replica.call("REPLICAOF", "localhost", primary.port)
     await_that(lambda: replicas.linked(replica), replica.log_text, timeout=120)
     replicas.same(primary, replica)
-    await_refused(replica, "resolve", "shape", "log-0", "log-aside-0", "saver", "sync-load", *SHARD_FILES)
-    assert refused(replica.log_text()) & {"reload-0", "reload-1"}
+    await_refused(replica, "resolve", "reload-0", "sync-load")
 
     # The replica gets a write of its own, which it must set aside and remove from its log before it follows again.
     assert replica.call("REPLICAOF", "NO", "ONE") == b"OK"
@@ -259,6 +258,20 @@ def test_each_start_of_a_replica_fails_in_turn(make_limited: Factory, make_node:
     replicas.same(primary, replica)
     await_refused(replica, "promote", "lost-records", "log-truncate")
     assert any(b"diverged" in path.read_bytes() for path in replica.folder.glob("lost-records-*"))
+
+
+@pytest.mark.slow
+def test_a_replica_adopts_another_number_of_storage_shards(make_limited: Factory, make_node: Factory,
+                                                           limit: Limit) -> None:
+    primary, replica = clusters.form([make_node(appendonly="yes", storage_shards=2),
+                                      make_limited(appendonly="yes", client_loops=1)], "PS")
+    doctor.write_keys(primary)
+    limit.set("once")
+    await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
+    await_that(lambda: replicas.linked(replica), replica.log_text, timeout=120)
+    await_refused(replica, "shape", "log-0", "log-aside-0", "saver", "sync-load")
+    replicas.caught_up(primary, replica)
+    assert replica.call("DBSIZE") == doctor.KEYS
 
 
 @pytest.mark.slow
