@@ -28,6 +28,8 @@ enum class Capability : uint32_t {
   kProxyLinks = 4,      // It runs the commands that another node's proxy-port forwards.
   kSharedState = 4,     // It answers the messages of cluster-shared-state.
   kRecordLevel5 = 4,    // It reads log records up to level 5.
+
+  kMemberKeys = 5,  // With tls-cluster, it proves its membership on client ports without a cluster-secret.
 };
 
 class Capabilities {

@@ -77,6 +77,10 @@ struct AnnounceCommand {
   ClientAddress client = {};
   std::string machine = "";  // cluster-announce-machine
 };
+// Announces another MemberIdentity::member_key, after the certificate or tls-cluster has changed.
+struct MemberKeyCommand {
+  std::string public_key;
+};
 // Run-time settings of the engine (CONFIG SET cluster-node-timeout, cluster-require-full-coverage, …).
 struct SettingsCommand {
   int64_t node_timeout_ms;
@@ -183,7 +187,7 @@ using OperatorCommand =
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
                  InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand,
-                 RequestFailoverCommand, CatalogCommand, TimelineCommand, NoteSharedStateCommand>;
+                 RequestFailoverCommand, CatalogCommand, TimelineCommand, NoteSharedStateCommand, MemberKeyCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

@@ -47,6 +47,8 @@ struct MemberIdentity {
   ClientAddress client = {};
   std::string machine = "";  // cluster-announce-machine, or empty
   std::string name = "";     // cluster-announce-human-nodename, or empty
+  // The public key of bus/trust/member_key.h. It is empty without tls-cluster, and before release 0.5.0.
+  std::string member_key = "";
 };
 
 // Whether a replica group shall gain slots or lose them (engine/scaling.cc). The numbers are part of the protocol.

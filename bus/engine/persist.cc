@@ -80,6 +80,7 @@ void Persistence::RefreshSelf() {
   r.hostname = from.hostname();
   r.name = from.name();
   r.capabilities = Capabilities::Of(from.software());
+  r.member_key = from.member_key();
   ReadLocation(from, &r);
   ReadClientFields(from, &r);
   if (from.has_may_form()) r.may_form = from.may_form();

@@ -75,8 +75,9 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   const Record& r = node.record();
   t.identity = r.identity;
   if (r.ip.empty() && !node.seen_ip.empty()) {
-    t.SetIdentity(
-        {r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone, r.client, r.machine, r.name});
+    MemberIdentity seen = *r.identity;
+    seen.ip = node.seen_ip.str();
+    t.SetIdentity(std::move(seen));
   }
   t.port = r.port;
   t.tls_port = r.tls_port;

@@ -28,6 +28,12 @@ void EngineSettings::On(uint64_t request, const AnnounceCommand& c) {
   own_.WaitDurable(request);
 }
 
+void EngineSettings::On(uint64_t request, const MemberKeyCommand& c) {
+  options_.member_key = c.public_key;
+  own_.Announce(options_);
+  own_.WaitDurable(request);
+}
+
 void EngineSettings::On(uint64_t request, const SettingsCommand& c) {
   if (c.node_timeout_ms <= 0) return out_.Fail(request, "ERR cluster-node-timeout must be positive");
   options_.node_timeout_ms = c.node_timeout_ms;

@@ -74,6 +74,7 @@ struct BusOptions {
   // tls-cluster: peers must speak TLS and have a certificate of the authority in `tls`.
   bool tls_cluster = false;
   TlsOptions tls;
+  std::string member_key;  // see MemberIdentity
   // Within how long links of a withdrawn secret or of older certificates are made anew. 0: two node timeouts, at most
   // 30 s.
   int64_t renew_within_ms = 0;

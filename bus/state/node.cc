@@ -117,11 +117,13 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   ReadLocation(in, &out);
   out.capabilities = Capabilities::Of(in.software());
   if (out.capabilities.Has(Capability::kSlotsInTransit)) out.unassigned_version = in.unassigned_version();
+  if (out.capabilities.Has(Capability::kMemberKeys)) out.member_key = in.member_key();
   ReadClientFields(in, &out);
   if (in.has_may_form()) out.may_form = in.may_form();
   out.brings_data = in.brings_data();
-  out.identity = std::make_shared<const MemberIdentity>(MemberIdentity{
-      out.id.Hex(), out.shard_id.Hex(), in.ip(), in.hostname(), out.zone, out.client, out.machine, out.name});
+  out.identity = std::make_shared<const MemberIdentity>(MemberIdentity{out.id.Hex(), out.shard_id.Hex(), in.ip(),
+                                                                       in.hostname(), out.zone, out.client, out.machine,
+                                                                       out.name, out.member_key});
   out.ip_fixed = in.ip_fixed();
   out.port = static_cast<uint16_t>(in.port());
   out.tls_port = static_cast<uint16_t>(in.tls_port());
@@ -150,9 +152,9 @@ RecordPtr Share(Record record) {
     for (const MigratingSlots& from : record.importing) incoming |= ToSet(from.slots);
   }
   record.with_incoming = incoming.any() ? ToRanges(incoming | ToSet(record.claims)) : std::vector<SlotRange>();
-  record.identity = std::make_shared<const MemberIdentity>(MemberIdentity{record.id.Hex(), record.shard_id.Hex(),
-                                                                          record.ip, record.hostname, record.zone,
-                                                                          record.client, record.machine, record.name});
+  record.identity = std::make_shared<const MemberIdentity>(
+      MemberIdentity{record.id.Hex(), record.shard_id.Hex(), record.ip, record.hostname, record.zone, record.client,
+                     record.machine, record.name, record.member_key});
   return std::make_shared<const Record>(std::move(record));
 }
 

@@ -40,7 +40,7 @@ struct Record {
   NodeId id;
   uint64_t version = 0;
   NodeId shard_id;
-  std::string ip, hostname, name, zone, machine;
+  std::string ip, hostname, name, zone, machine, member_key;
   std::shared_ptr<const MemberIdentity> identity;  // of it all, as snapshots show it; made by Share
   bool ip_fixed = false;
   uint16_t port = 0, tls_port = 0, bus_port = 0;

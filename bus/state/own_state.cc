@@ -58,6 +58,7 @@ void OwnState::Announce(const EngineOptions& options) {
   record_.set_name(options.name);
   record_.set_availability_zone(options.availability_zone);
   record_.set_machine(options.machine);
+  record_.set_member_key(options.member_key);
   record_.set_may_form(options.form_primaries != 0 && !options.brings_data);
   record_.set_brings_data(options.brings_data);
   record_.set_witness(options.witness);

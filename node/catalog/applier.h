@@ -33,7 +33,8 @@ struct CatalogParts {
   // Replaces this primary's libraries with CatalogApplier::libraries(). With `cautious`, does not write while the
   // primary may have lost data that a replica still has.
   std::function<void(bool cautious, std::function<void(const absl::Status&)> done)> write_libraries;
-  std::function<bus::SecretsPtr()> secrets;
+  // See NodeCredentials::SecretsWith.
+  std::function<bus::SecretsPtr(const bus::Topology* topology, std::string_view node_id)> secrets;
 };
 
 class CatalogApplier {

@@ -109,8 +109,8 @@ bool CatalogService::SharesUser(std::string_view name) const {
   return shares() && !IsLocalEntry(*parts_.node->config(), kUserPrefix, name);
 }
 
-bool CatalogService::AcceptsMember(std::string_view password) const {
-  return IsMemberPassword(*parts_.node->config(), parts_.secrets().get(), password);
+bool CatalogService::AcceptsMember(const bus::Topology* topology, std::string_view password) const {
+  return IsMemberPassword(*parts_.node->config(), parts_.secrets(topology, MemberIdIn(password)).get(), password);
 }
 
 CatalogReport CatalogService::report() const {

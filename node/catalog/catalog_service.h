@@ -70,7 +70,7 @@ class CatalogService {
   // Whether commands change the catalog. If not, they change only this node.
   bool shares() const;
   bool SharesUser(std::string_view name) const;
-  bool AcceptsMember(std::string_view password) const;
+  bool AcceptsMember(const bus::Topology* topology, std::string_view password) const;
   // With cluster-shared-state: whether this node knows the cluster's users, so that other nodes may trust the logins of
   // its proxy-port. It takes no lock.
   bool MayForward() const { return may_forward_.load(std::memory_order_acquire); }

@@ -80,10 +80,10 @@ absl::Status CheckProxy(const Config& c) {
   if (!Sharded(c)) {
     return BadConfig("'proxy-port' needs a sharded cluster: without shards, clients can use the ordinary port");
   }
-  if (c.cluster_secret.empty() && c.cluster_secret_file.empty()) {
+  if (!HasClusterSecret(c) && !c.tls_cluster) {
     return BadConfig(
-        "'proxy-port' without 'cluster-secret': nodes prove with it that they may forward commands; give all nodes "
-        "the same secret");
+        "'proxy-port' without 'cluster-secret' or 'tls-cluster yes': nodes could not prove that they may forward "
+        "commands; set one of them on all nodes");
   }
   for (const uint16_t other : {c.port, c.tls_port, c.http_port, c.https_port, BusPort(c)}) {
     if (other == c.proxy_port)
@@ -209,7 +209,7 @@ absl::Status CheckSharedState(const Config& c) {
   if (!c.cluster_enabled) {
     return BadConfig("'cluster-shared-state yes' with 'cluster-enabled no': only a cluster shares; remove one of them");
   }
-  if (!c.cluster_secret.empty() || !c.cluster_secret_file.empty() || c.tls_cluster) return absl::OkStatus();
+  if (HasClusterSecret(c) || c.tls_cluster) return absl::OkStatus();
   return BadConfig(
       "'cluster-shared-state yes' without 'cluster-secret' or 'tls-cluster yes': anybody could join, and read or "
       "change the users; set one of them on all nodes");

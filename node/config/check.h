@@ -31,6 +31,9 @@ uint32_t LoopCount(const Config& config);
 uint32_t ShardCount(const Config& config);
 // Whether the number of shards was said (then a data folder with another number is refused).
 inline bool ShardsConfigured(const Config& config) { return config.storage_shards != 0; }
+inline bool HasClusterSecret(const Config& config) {
+  return !config.cluster_secret.empty() || !config.cluster_secret_file.empty();
+}
 // Whether RESP clients or other nodes use TLS.
 inline bool DataUsesTls(const Config& config) {
   return config.tls_port != 0 || config.tls_replication || (config.cluster_enabled && config.tls_cluster);

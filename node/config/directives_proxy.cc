@@ -12,7 +12,8 @@ std::vector<Directive> ProxyDirectives() {
        .flags = Directive::kImmutable,
        .field = &Config::proxy_port,
        .max = 65535,
-       .help = "TCP port on which a sharded cluster looks like one standalone server; 0: none. Needs cluster-secret."},
+       .help = "TCP port on which a sharded cluster looks like one standalone server; 0: none. Needs cluster-secret "
+               "or tls-cluster."},
       {.name = "proxy-split-transactions",
        .type = Directive::Type::kBool,
        .field = &Config::proxy_split_transactions,

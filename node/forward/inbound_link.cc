@@ -21,7 +21,10 @@ void InboundLink::Accept(const ForwardContext* context, ClientSession& s, Args a
   const bus::Topology* const topology = context->api->topology();
   if (argv.size() != 4 || argv[1] != kLinkVersion) return reply.Error("ERR unsupported version of PROXYLINK");
   if (context->node->starting() || topology == nullptr) return reply.Error(kLoading);
-  if (context->node->credentials().secrets() == nullptr) return reply.Error("ERR it has no cluster-secret");
+  if (context->node->credentials().SecretsWith(topology, argv[2]) == nullptr) {
+    return reply.Error(context->loop->config().tls_cluster ? "ERR it does not know this node as a member with a key"
+                                                           : "ERR it has no cluster-secret");
+  }
   auto link = std::make_unique<InboundLink>(context);
   link->about_ = AboutLink(std::string(argv[2].substr(0, 64)), topology->me().id());
   if (!FromHex(argv[3], &link->about_.dialler_nonce)) return reply.Error("ERR invalid nonce");

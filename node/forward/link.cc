@@ -105,7 +105,7 @@ size_t Link::OnInput(std::string_view input) {
     if (result == LinkParse::kFrame && OnFrame(frame)) continue;
     CHECK(!local());
     LOG(WARNING) << "closing the proxy link with " << session_->st.addr << ": "
-                 << (proven_ ? "it has sent an invalid frame" : "it has not proven that it knows cluster-secret");
+                 << (proven_ ? "it has sent an invalid frame" : "it has not proven that it is a member");
     session_->Close(/*after_replies=*/false);
     return input.size();
   }
@@ -118,9 +118,15 @@ int64_t Link::CountSilence(int64_t elapsed_ms) {
 
 // ---- Proofs
 
+bus::SecretsPtr Link::SecretsFor(const bus::Introduction& about) const {
+  const bus::Topology* const topology = context_->api->topology();
+  const bool accepts = topology != nullptr && about.acceptor_id == topology->me().id();
+  return context_->node->credentials().SecretsWith(topology, accepts ? about.dialler_id : about.acceptor_id);
+}
+
 bool Link::CheckProof(const LinkFrame& frame, bus::TrustRole role, const bus::Introduction& about,
                       size_t* secret) const {
-  const bus::SecretsPtr secrets = context_->node->credentials().secrets();
+  const bus::SecretsPtr secrets = SecretsFor(about);
   bus::Proof proof{};
   if (frame.type != LinkFrameType::kProof || frame.payload.size() != proof.size() || secrets == nullptr) return false;
   std::ranges::copy(frame.payload, proof.begin());
@@ -130,7 +136,7 @@ bool Link::CheckProof(const LinkFrame& frame, bus::TrustRole role, const bus::In
 }
 
 void Link::PutProof(bus::TrustRole role, const bus::Introduction& about, size_t secret) {
-  const bus::SecretsPtr secrets = context_->node->credentials().secrets();
+  const bus::SecretsPtr secrets = SecretsFor(about);
   if (secrets == nullptr || secret >= secrets->size()) return session_->Close(/*after_replies=*/false);
   const bus::Proof proof = secrets->Prove(secret, role, about);
   Put(LinkFrameType::kProof, 0, std::string(proof.begin(), proof.end()));

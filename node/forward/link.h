@@ -22,7 +22,7 @@ namespace skein::node {
 
 inline constexpr std::string_view kLinkVersion = "1";
 
-// The handshake data that both ends authenticate with cluster-secret.
+// The handshake data that both ends authenticate with cluster-secret or their member keys.
 bus::Introduction AboutLink(std::string dialler_id, std::string acceptor_id);
 
 class Link : public ScheduledRelay {
@@ -71,6 +71,8 @@ class Link : public ScheduledRelay {
   int64_t silent_ms_ = 0;
 
  private:
+  // Returns the secrets that the two ends have in common, or null.
+  bus::SecretsPtr SecretsFor(const bus::Introduction& about) const;
   bool has_room() const;
   void List();
 

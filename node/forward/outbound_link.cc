@@ -80,7 +80,9 @@ void OutboundLink::Greet() {
 void OutboundLink::OnChallenge(std::string_view line) {
   challenged_ = true;
   if (line.starts_with('+') && FromHex(line.substr(1), &about_.acceptor_nonce)) {
-    failure_ = "the two nodes do not have the same cluster-secret";
+    failure_ = context_->node->credentials().secrets() != nullptr
+                   ? "the two nodes do not have the same cluster-secret"
+                   : "one of the two nodes has a new TLS key, which the cluster bus has not announced yet";
     return PutProof(bus::TrustRole::kDialler, about_, 0);
   }
   Fail(line.starts_with("-ERR unknown command") ? kReleaseTooOld

@@ -82,6 +82,12 @@ OutboundLink* Peers::Dial(bus::NodeIndex node) {
     Fail(peer, kReleaseTooOld);
     return nullptr;
   }
+  if (context_->node->credentials().secrets() == nullptr && member.identity->member_key.empty()) {
+    Fail(peer, member.capabilities.Has(bus::Capability::kMemberKeys)
+                   ? "it has not announced a member key: set tls-cluster yes there"
+                   : "its release needs cluster-secret for proxy-port: upgrade it");
+    return nullptr;
+  }
   bus::TlsContextPtr tls = to.has_value() && to->tls ? context_->node->credentials().tls() : nullptr;
   if (!to.has_value() || (to->tls && tls == nullptr)) {
     Fail(peer, to.has_value() ? "it needs TLS, and this node has no certificates" : "its address is unknown");

@@ -173,11 +173,15 @@ void MigrationControl::Accept(Call& call, SlotFlowRequest request) {
     const absl::Status possible = CheckExport(topology, {request.from_id, request.slots});
     if (!possible.ok()) return call.reply->Error(std::string(possible.message()));
   }
+  const absl::StatusOr<bus::SecretsPtr> secrets =
+      node_->credentials().SecretsToDemand(*call.session->state().account, &topology, request.from_id);
+  if (!secrets.ok()) return call.reply->Error(std::string(secrets.status().message()));
   const auto accepted = std::make_shared<NewFlow>(DetachFlow(*call.session));
   const absl::Status started =
-      Start(NewTask(), [this, accepted, request = std::move(request)](MigrationWorker& worker) {
+      Start(NewTask(), [this, accepted, secrets = *secrets, request = std::move(request)](MigrationWorker& worker) {
         SlotFlow flow(&worker);
-        if (const absl::Status proven = flow.Accept(std::move(accepted->channel), request); !proven.ok()) {
+        const absl::Status proven = flow.Accept(std::move(accepted->channel), request, secrets.get());
+        if (!proven.ok()) {
           LOG(WARNING) << "a slot flow from " << accepted->addr << " is refused: " << proven.message();
           return;
         }

@@ -80,7 +80,8 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   const ConfigPtr config = node.config();
   const std::string& password = config->masterauth.empty() ? config->requirepass : config->masterauth;
   AuthHandshake auth;
-  auth.AddOptional(MemberLoginCommand(*config, node.credentials().secrets().get()));
+  const bus::SecretsPtr member_secrets = node.credentials().SecretsWith(topology.get(), request.to_id);
+  auth.AddOptional(MemberLoginCommand(*config, member_secrets.get(), request.from_id));
   if (!password.empty()) auth.Add(config->masteruser.empty() ? "default" : config->masteruser, password);
   // A rejection matters only if the request then gets NOAUTH.
   while (auth.pending()) {
@@ -89,7 +90,7 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
     auth.OnReply(reply->starts_with('+'));
   }
   const std::vector<std::string> words = SlotFlowWords(request);
-  FlowProver prover(words, request.from_id, node.credentials().secrets());
+  FlowProver prover(words, request.from_id, auth.accepted_optional() ? member_secrets : node.credentials().secrets());
   absl::StatusOr<std::string> line = SendCommand(EncodeCommand(words));
   if (line.ok() && FlowProver::IsChallenge(line->substr(1))) {
     const absl::StatusOr<std::vector<std::string>> proof = prover.Answer(line->substr(1));
@@ -110,11 +111,12 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   return absl::OkStatus();
 }
 
-absl::Status SlotFlow::Accept(std::unique_ptr<FlowChannel> channel, const SlotFlowRequest& request) {
+absl::Status SlotFlow::Accept(std::unique_ptr<FlowChannel> channel, const SlotFlowRequest& request,
+                              const bus::Secrets* secrets) {
   constexpr int64_t kProofMs = 5000;
   link_ = TargetLink(std::move(channel));
   std::string answer = "+OK";
-  if (const bus::SecretsPtr secrets = worker_->node().credentials().secrets()) {
+  if (secrets != nullptr) {
     const std::vector<std::string> words = SlotFlowWords(request);
     LogsyncRequest from;
     from.replica_id = request.from_id;

@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "bus/trust/trust.h"
 #include "node/migration/slot_migrations.h"
 #include "node/migration/target_link.h"
 #include "node/migration/worker.h"
@@ -42,7 +43,9 @@ class SlotFlow {
 
   // Call one of these first.
   absl::Status Dial(const SlotFlowRequest& request);
-  absl::Status Accept(std::unique_ptr<FlowChannel> channel, const SlotFlowRequest& request);
+  // The other node must prove one of `secrets`, unless that is null.
+  absl::Status Accept(std::unique_ptr<FlowChannel> channel, const SlotFlowRequest& request,
+                      const bus::Secrets* secrets);
   bool open() const { return open_; }
 
   absl::Status Send(Frame type, std::string_view payload = {});

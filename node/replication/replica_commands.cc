@@ -18,14 +18,16 @@ namespace skein::node {
 
 void ReplicationService::BeginFlow(Call& call) {
   auto& session = static_cast<ClientSession&>(*call.session);
-  const bus::SecretsPtr secrets = node_->credentials().secrets();
+  const auto secrets_of = [&](const LogsyncRequest& from) {
+    return node_->credentials().SecretsToDemand(*session.st.account, call.loop->topology(), from.replica_id);
+  };
   const std::shared_ptr<FlowChallenge> challenge = std::move(session.challenge);
   std::string proof;
   absl::StatusOr<LogsyncRequest> request = absl::InvalidArgumentError("");
   if (SameName(call.argv[1], "prove")) {
-    const std::optional<std::string> shown = challenge == nullptr || secrets == nullptr
-                                                 ? std::nullopt
-                                                 : challenge->Prove(call.argv, *secrets, node_->replication_id());
+    const bus::SecretsPtr secrets = challenge != nullptr ? secrets_of(challenge->request()).value_or(nullptr) : nullptr;
+    const std::optional<std::string> shown =
+        secrets == nullptr ? std::nullopt : challenge->Prove(call.argv, *secrets, node_->replication_id());
     if (!shown) {
       LOG(WARNING) << "a flow from " << session.st.addr
                    << " is refused: it does not prove that it knows cluster-secret";
@@ -36,7 +38,9 @@ void ReplicationService::BeginFlow(Call& call) {
   } else {
     request = DecodeLogsync(call.argv);
     if (!request.ok()) return call.reply->Error(TextOf(request.status()));
-    if (secrets != nullptr) {
+    const absl::StatusOr<bus::SecretsPtr> secrets = secrets_of(*request);
+    if (!secrets.ok()) return call.reply->Error(TextOf(secrets.status()));
+    if (*secrets != nullptr) {
       session.challenge = std::make_shared<FlowChallenge>(call.argv, *request, &counts_.unproven);
       return call.reply->Status(session.challenge->Line());
     }

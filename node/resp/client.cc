@@ -36,6 +36,7 @@ void AuthHandshake::AddOptional(const std::vector<std::string>& arguments) {
 
 void AuthHandshake::OnReply(bool accepted) {
   rejected_ = !accepted && !attempts_[next_].optional;
+  accepted_optional_ = accepted && attempts_[next_].optional;
   next_ = accepted ? attempts_.size() : next_ + 1;
 }
 

@@ -48,6 +48,8 @@ class AuthHandshake {
   void OnReply(bool accepted);
   // Whether the handshake has ended with the rejection of credentials that are not optional.
   bool rejected() const { return rejected_ && !pending(); }
+  // Whether the server has accepted a command of AddOptional.
+  bool accepted_optional() const { return accepted_optional_; }
 
  private:
   struct Attempt {
@@ -57,7 +59,7 @@ class AuthHandshake {
 
   std::vector<Attempt> attempts_;
   size_t next_ = 0;
-  bool rejected_ = false;
+  bool rejected_ = false, accepted_optional_ = false;
 };
 
 }  // namespace skein::node

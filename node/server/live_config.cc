@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "bus/tls/key_digest.h"
 #include "bus/tls/validity.h"
 #include "fmt/format.h"
 #include "glog/logging.h"
@@ -34,6 +35,20 @@ ConfigPtr ConfigWithLayout(const Config& config, DataShape layout) {
   return next;
 }
 
+// The key follows from that of the certificate, so the other nodes still know it after a restart.
+bus::MemberKeyPtr MemberKeyOf(const Config& config, const bus::TlsContextPtr& tls) {
+  if (!config.cluster_enabled || !config.tls_cluster || tls == nullptr) return nullptr;
+  bus::SecretKey seed;
+  bus::MemberKeyPtr key =
+      bus::DigestPrivateKey(*tls, "skein member key 1", &seed.bytes) ? bus::MemberKey::FromSeed(seed) : nullptr;
+  LOG_IF(WARNING, key == nullptr && !HasClusterSecret(config))
+      << "OpenSSL cannot derive an X25519 key from tls-key-file, so proxy-port needs cluster-secret, and replicas need "
+         "that or masterauth";
+  return key;
+}
+
+std::string PublicKeyOf(const bus::MemberKeyPtr& key) { return key != nullptr ? key->public_key() : ""; }
+
 }  // namespace
 
 absl::Status LiveConfig::LoadCredentials() {
@@ -42,6 +57,7 @@ absl::Status LiveConfig::LoadCredentials() {
   if (!tls.ok()) return tls.status();
   absl::StatusOr<bus::SecretsPtr> secrets = bus::LoadSecrets(BusOptionsOf(*now));
   if (!secrets.ok()) return secrets.status();
+  credentials_.set_member_key(MemberKeyOf(*now, *tls));
   credentials_.set_tls(*std::move(tls));
   credentials_.set_secrets(*std::move(secrets));
   return absl::OkStatus();
@@ -55,7 +71,15 @@ absl::Status LiveConfig::ReloadCertificates() {
   for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*now))) LOG(WARNING) << warning;
   if (bus_->get() != nullptr && now->tls_cluster) bus_->get()->SetTls(*made);
   credentials_.set_tls(*made);
+  RenewMemberKey(*now);
   return absl::OkStatus();
+}
+
+void LiveConfig::RenewMemberKey(const Config& config) {
+  const bus::MemberKeyPtr key = MemberKeyOf(config, credentials_.tls());
+  if (PublicKeyOf(key) == PublicKeyOf(credentials_.member_key())) return;
+  credentials_.set_member_key(key);
+  bus_->AnnounceMemberKey(PublicKeyOf(key));
 }
 
 void LiveConfig::Publish(const ConfigPtr& next) {
@@ -126,6 +150,7 @@ absl::Status LiveConfig::Change(const ConfigPairs& pairs, bool aof_switched) {
   if (of_tls != pairs.end()) {
     for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*next))) LOG(WARNING) << warning;
     credentials_.set_tls(*std::move(made));
+    RenewMemberKey(*next);
   }
   if (SetsDirective(pairs, "requirepass")) hooks_.password_set(next->requirepass);
   Publish(next);

@@ -38,7 +38,7 @@ class LiveConfig final : public ConfigControl {
   };
 
   // The current configuration is published in `loops`.
-  LiveConfig(Loops* loops, ClientEndpoints* endpoints, const BusHandle* bus, Hooks hooks)
+  LiveConfig(Loops* loops, ClientEndpoints* endpoints, BusHandle* bus, Hooks hooks)
       : loops_(loops), endpoints_(endpoints), bus_(bus), hooks_(std::move(hooks)) {}
 
   // Reads the certificates and secrets at startup.
@@ -64,12 +64,14 @@ class LiveConfig final : public ConfigControl {
   absl::Status Rebind(const Config& before, const Config& next, const bus::TlsContextPtr& tls)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
   void Publish(const ConfigPtr& next) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  // Derives the member key from the current certificate, and announces it if it has changed.
+  void RenewMemberKey(const Config& config) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
   // Resets appendonly to no.
   void OnAofFailed(const absl::Status& why);
 
   Loops* const loops_;
   ClientEndpoints* const endpoints_;
-  const BusHandle* const bus_;
+  BusHandle* const bus_;
   const Hooks hooks_;
   storage::Mutex change_mutex_;  // held from reading the configuration until the next one is published
   NodeCredentials credentials_;

@@ -92,7 +92,9 @@ CatalogParts NodeImpl::MakeCatalogParts() {
           .libraries = &shared_.libraries,
           .review_clients = ReviewClients,
           .write_libraries = write_libraries,
-          .secrets = [this] { return credentials().secrets(); }};
+          .secrets = [this](const bus::Topology* topology, std::string_view node_id) {
+            return credentials().SecretsWith(topology, node_id);
+          }};
 }
 
 Replication* NodeImpl::replication() const { return replication_.get(); }

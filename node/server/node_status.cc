@@ -98,6 +98,13 @@ bool IsSecretRefusal(const ReplicationInfo::Flow& flow) {
   return flow.state != FlowState::kConnected && absl::StrContains(flow.error, "cluster-secret");
 }
 
+bool LacksMasterauth(const Config& config, const bus::Topology* topology) {
+  if (!config.masterauth.empty()) return false;
+  if (topology == nullptr) return true;
+  const bus::NodeIndex primary = topology->me().primary_index;
+  return !UsesMemberLogin(config, primary == bus::kNobody ? topology->me() : topology->nodes[primary]);
+}
+
 bool IsAuthRefusal(const ReplicationInfo::Flow& flow) {
   const auto mentions = [&](const char* word) { return absl::StrContains(flow.error, word); };
   return flow.state != FlowState::kConnected && (mentions("NOAUTH") || mentions("NOPERM") || mentions("masterauth"));
@@ -242,7 +249,7 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   if (!node_->starting()) AddDiskErrors(node_->data(), node_->disk_status(), &status);
   balancing_->AddMigrationStatus(&status);
   status.set_requires_password(!shared_->acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
-  status.set_lacks_masterauth(now->masterauth.empty() && !UsesMemberLogin(*now));
+  status.set_lacks_masterauth(LacksMasterauth(*now, node_->topology().get()));
   AddComparedStatus(shared_->acl, shared_->libraries, *now, &status);
   if (now->cluster_shared_state) AddSharedStateStatus(*node_->catalog(), &status);
   for (const bus::SharedSetting& shared : bus::kSharedSettings) {

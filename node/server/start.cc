@@ -148,6 +148,7 @@ absl::Status NodeImpl::JoinCluster(bool restored) {
       {&bus_, &startup_, &shared_, &loops_, &data_, replication_.get(), migrations_.get(), catalog_.get(), &*status_});
   bus::BusOptions bus_options = BusOptionsOf(*config());
   bus_options.restored = restored;
+  if (const bus::MemberKeyPtr key = credentials().member_key()) bus_options.member_key = key->public_key();
   // A node that automatically became a replica would lose its keys.
   bus_options.brings_data = startup_.loaded_keys() && bus_options.unsharded;
   if (startup_.loaded_keys() && !bus_options.unsharded) bus_options.form_primaries = 0;

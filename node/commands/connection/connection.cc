@@ -30,7 +30,7 @@ namespace {
 
 bool Authenticate(Call& call, std::string_view name, std::string_view password) {
   AccessControl& acl = *call.node->acl();
-  const bool member = name == kMemberUser && call.node->catalog()->AcceptsMember(password);
+  const bool member = name == kMemberUser && call.node->catalog()->AcceptsMember(call.loop->topology(), password);
   UserPtr user = member ? acl.member() : acl.Authenticate(name, password, call.argv[0], call.session);
   if (user == nullptr) {
     const CatalogService* const catalog = call.node->catalog();

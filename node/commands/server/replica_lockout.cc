@@ -30,7 +30,11 @@ std::string_view WhyUserCannotReplicate(const UserPtr& user) {
 std::string ReplicaLockoutCheck::Obstacle() const {
   if (node_->acl() == nullptr || node_->replication() == nullptr) return "";
   const ConfigPtr config = node_->config();
-  if (UsesMemberLogin(*config)) return "";
+  const bus::TopologyPtr topology = node_->topology();
+  const auto needs_no_password = [&](const bus::TopologyNode& node) {
+    return node.handshake || UsesMemberLogin(*config, node);
+  };
+  if (topology != nullptr && std::ranges::all_of(topology->nodes, needs_no_password)) return "";
   const std::string_view name = ReplicationUser(*config);
   const UserPtr user = node_->acl()->Find(name);
   std::string_view why = WhyUserCannotReplicate(user);

@@ -121,7 +121,9 @@ void FlowDial::Greet() {
   const Config& config = loop_->config();
   auth_ = AuthHandshake();
   // A primary that does not share its users rejects this.
-  auth_.AddOptional(MemberLoginCommand(config, loop_->node().credentials().secrets().get()));
+  const bus::TopologyPtr topology = loop_->node().topology();
+  member_secrets_ = loop_->node().credentials().SecretsWith(topology.get(), upstream_.id);
+  if (topology != nullptr) auth_.AddOptional(MemberLoginCommand(config, member_secrets_.get(), topology->me().id()));
   if (!config.masterauth.empty()) auth_.Add(config.masteruser, config.masterauth);
   Authenticate();
 }
@@ -143,7 +145,8 @@ void FlowDial::Ask() {
   const LogsyncRequest request = callbacks_.request();
   std::vector<std::string> words = EncodeLogsync(request);
   const std::string text = EncodeCommand(words);
-  prover_ = std::make_unique<FlowProver>(std::move(words), request.replica_id, loop_->node().credentials().secrets());
+  bus::SecretsPtr secrets = auth_.accepted_optional() ? member_secrets_ : loop_->node().credentials().secrets();
+  prover_ = std::make_unique<FlowProver>(std::move(words), request.replica_id, std::move(secrets));
   Say(text);
 }
 

@@ -102,6 +102,7 @@ class FlowDial {
   FlowWatch watch_;
   std::string out_, in_;
   AuthHandshake auth_;
+  bus::SecretsPtr member_secrets_;      // of the member login, if that was tried
   std::unique_ptr<FlowProver> prover_;  // of the LOGSYNC that has been said
 };
 
