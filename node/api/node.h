@@ -152,12 +152,20 @@ struct ProcessInfo {
 // Changes the configuration. Any thread.
 class ConfigControl {
  public:
+  using Pairs = std::vector<std::pair<std::string, std::string>>;
+  using Done = std::function<void(const absl::Status&)>;
+
   // Sets all of the directives or none. An error's message is the complete reply, as in Redis.
-  virtual absl::Status Set(const std::vector<std::pair<std::string, std::string>>& pairs) = 0;
+  virtual absl::Status Set(const Pairs& pairs) = 0;
+  // Returns the error that Set would return now, and changes no setting.
+  virtual absl::Status Check(const Pairs& pairs) = 0;
+  // Like Set, for a change that includes a step elsewhere that can fail and cannot be undone. If everything else has
+  // been prepared, this calls `step` before it returns. The step must report its outcome exactly once, on any thread.
+  // The directives are set if and only if it succeeds. `done` runs on any thread.
+  virtual void SetAfter(const Pairs& pairs, const std::function<void(Done)>& step, const Done& done) = 0;
   // Like Set, for directives that include a change of appendonly. `done` runs on any thread, once the AOF has begun to
   // be written or has been closed.
-  virtual void SetAndSwitchAof(const std::vector<std::pair<std::string, std::string>>& pairs,
-                               const std::function<void(const absl::Status&)>& done) = 0;
+  virtual void SetAndSwitchAof(const Pairs& pairs, const Done& done) = 0;
   // Records `replicaof` for CONFIG GET and CONFIG REWRITE, without changing the role. Empty: none.
   virtual void SetReplicaOf(std::vector<std::string> arguments) = 0;
   // Records the numbers of storage shards and databases that a replica has taken from its primary.

@@ -8,6 +8,20 @@
 #include "node/config/text.h"
 
 namespace skein::node {
+namespace {
+
+absl::Status ReplaceValue(const Directive& directive, const std::string& value, Config* config) {
+  absl::Status status;
+  if (directive.Is(Directive::kAppends)) status = ApplyDirective(directive, {""}, config);
+  return status.ok() ? ApplyDirective(directive, {value}, config) : status;
+}
+
+// The bus stays on its port, so the configuration must no longer derive another one.
+void KeepBusPort(const Config& base, Config* config) {
+  if (config->cluster_enabled && BusPort(*config) != BusPort(base)) config->cluster_port = BusPort(base);
+}
+
+}  // namespace
 
 absl::Status SetFailed(std::string_view name, std::string_view why) {
   return absl::InvalidArgumentError(Cat("ERR CONFIG SET failed (possibly related to argument '", name, "') - ", why));
@@ -44,20 +58,28 @@ absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, s
   }
   Config config = base;
   for (size_t i = 0; i < pairs.size(); ++i) {
-    absl::Status status;
-    if (directives[i]->Is(Directive::kAppends)) status = ApplyDirective(*directives[i], {""}, &config);
-    if (status.ok()) status = ApplyDirective(*directives[i], {pairs[i].second}, &config);
+    absl::Status status = ReplaceValue(*directives[i], pairs[i].second, &config);
     if (status.ok() && directives[i]->name == "dir") status = CheckFolder(&config);
     if (!status.ok()) return SetFailed(pairs[i].first, std::string(status.message()));
   }
   if ((config.cluster_primaries == 0) != (base.cluster_primaries == 0)) {
     return SetFailed("cluster-primaries", "a change from or to 0 needs a restart");
   }
-  // The bus stays on its port, so the configuration must no longer derive another one.
-  if (config.cluster_enabled && BusPort(config) != BusPort(base)) config.cluster_port = BusPort(base);
+  KeepBusPort(base, &config);
   if (const absl::Status status = CheckCombinations(config); !status.ok()) {
     return SetFailed(pairs.back().first, std::string(status.message()));
   }
+  return config;
+}
+
+Config RepeatConfigSet(const Config& current, const ConfigPairs& pairs, const Config& accepted) {
+  Config config = current;
+  for (const auto& [name, value] : pairs) {
+    const Directive& directive = *FindDirective(name);
+    ReplaceValue(directive, value, &config).IgnoreError();  // ConfigSet has parsed the same value
+    if (directive.name == "dir") config.dir = accepted.dir;
+  }
+  KeepBusPort(current, &config);
   return config;
 }
 

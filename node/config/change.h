@@ -25,6 +25,10 @@ ConfigPairs ConfigGet(const Config& config, const std::string& pattern);
 // the address ("ip:port") of the client that asks, for what enable-protected-configs allows to this machine alone.
 absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, std::string_view from = kThisMachine);
 
+// Sets `pairs` again in `current`, which has changed since ConfigSet accepted them and returned `accepted`. This checks
+// nothing, so it cannot fail.
+Config RepeatConfigSet(const Config& current, const ConfigPairs& pairs, const Config& accepted);
+
 // The reply of a CONFIG SET that fails because of this directive.
 absl::Status SetFailed(std::string_view name, std::string_view why);
 

@@ -61,39 +61,52 @@ absl::Status ClientEndpoints::Open(const Config& config, bool any_port) {
   return absl::OkStatus();
 }
 
-absl::Status ClientEndpoints::Rebind(const Config& before, const Config& config) {
+absl::Status ClientEndpoints::PrepareMove(const Config& before, const Config& config) {
   const storage::MutexLock lock(&mutex_);
   if (closed_) return absl::FailedPreconditionError("the node is stopping");
+  CHECK(!move_.has_value());
+  Move& move = move_.emplace(Move{plain_, secure_, {}, {}, static_cast<int>(before.tcp_backlog)});
   const bool move_plain = config.bind != before.bind || config.port != before.port;
   const bool move_secure = config.bind != before.bind || config.tls_port != before.tls_port;
   // A socket keeps listening until its successor does, unless that needs its port.
-  ListenSockets in_the_way, retired;
   const auto retire = [&](const ListenSockets& sockets, uint16_t port) {
-    ListenSockets& to = port == config.port || port == config.tls_port ? in_the_way : retired;
+    ListenSockets& to = port == config.port || port == config.tls_port ? move.paused : move.retired;
     to.insert(to.end(), sockets.begin(), sockets.end());
   };
   if (move_plain) retire(plain_, before.port);
   if (move_secure) retire(secure_, before.tls_port);
-  StopListening(in_the_way);
+  StopListening(move.paused);
 
-  ListenSockets plain = plain_, secure = secure_;
   absl::Status status;
-  if (move_plain) status = BindTcp(config, /*tls=*/false, /*any_port=*/false, &plain);
-  if (move_secure && status.ok()) status = BindTcp(config, /*tls=*/true, /*any_port=*/false, &secure);
-  if (status.ok()) {
-    StopListening(retired);
-    SetTcp(std::move(plain), std::move(secure));
-    return status;
-  }
-  plain.clear();
-  secure.clear();
-  for (const auto& socket : in_the_way) {
-    if (listen(socket->fd(), static_cast<int>(config.tcp_backlog)) == 0) continue;
+  if (move_plain) status = BindTcp(config, /*tls=*/false, /*any_port=*/false, &move.plain);
+  if (move_secure && status.ok()) status = BindTcp(config, /*tls=*/true, /*any_port=*/false, &move.secure);
+  if (!status.ok()) UndoMove();
+  return status;
+}
+
+void ClientEndpoints::FinishMove() {
+  const storage::MutexLock lock(&mutex_);
+  if (!move_.has_value()) return;  // Close has ended it
+  StopListening(move_->retired);
+  SetTcp(std::move(move_->plain), std::move(move_->secure));
+  move_.reset();
+}
+
+void ClientEndpoints::CancelMove() {
+  const storage::MutexLock lock(&mutex_);
+  if (move_.has_value()) UndoMove();
+}
+
+void ClientEndpoints::UndoMove() {
+  const ListenSockets paused = move_->paused;
+  const int backlog = move_->backlog;
+  move_.reset();  // closes the new sockets, which may have the addresses of the paused ones
+  for (const auto& socket : paused) {
+    if (listen(socket->fd(), backlog) == 0) continue;
     PLOG(ERROR) << "cannot listen on port " << socket->port() << " again after a failed CONFIG SET";
     std::erase(plain_, socket);
     std::erase(secure_, socket);
   }
-  return status;
 }
 
 void ClientEndpoints::SetTcp(ListenSockets plain, ListenSockets secure) {
@@ -110,6 +123,7 @@ void ClientEndpoints::Close() {
   if (struct stat info; !local_.empty() && lstat(socket_file_.c_str(), &info) == 0 && info.st_ino == socket_inode_) {
     if (unlink(socket_file_.c_str()) != 0) PLOG(WARNING) << "cannot remove " << socket_file_;
   }
+  move_.reset();
   plain_.clear();
   secure_.clear();
   fixed_.clear();
@@ -122,6 +136,8 @@ ListenSockets ClientEndpoints::sockets() const {
   all.insert(all.end(), secure_.begin(), secure_.end());
   all.insert(all.end(), fixed_.begin(), fixed_.end());
   all.insert(all.end(), local_.begin(), local_.end());
+  if (!move_.has_value()) return all;
+  for (const auto& paused : move_->paused) std::erase(all, paused);
   return all;
 }
 

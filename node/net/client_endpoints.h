@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -22,14 +23,17 @@ class ClientEndpoints {
 
   // Call once. `any_port` selects free ports instead of the configured ones, for tests.
   absl::Status Open(const Config& config, bool any_port);
-  // Whether Rebind has something to do.
+  // Whether the TCP sockets must move.
   static bool Differ(const Config& a, const Config& b) {
     return a.bind != b.bind || a.port != b.port || a.tls_port != b.tls_port;
   }
-  // Moves the TCP sockets from the addresses of `before` to those of `config`. After an error, the node still listens
-  // on the previous addresses. Established connections are not affected.
-  absl::Status Rebind(const Config& before, const Config& config);
-  // Removes the socket file, and lets each socket close when the Listener no longer uses it. Rebind fails from then on.
+  // Binds the addresses of `config`, where connections wait until FinishMove or CancelMove. One of those must follow a
+  // success, before the next move. A current socket whose port is needed stops listening meanwhile. After an error,
+  // the node still listens on the addresses of `before`. Established connections are never affected.
+  absl::Status PrepareMove(const Config& before, const Config& config);
+  void FinishMove();
+  void CancelMove();
+  // Removes the socket file, and lets each socket close when the Listener no longer uses it. Moves fail from then on.
   void Close();
 
   ListenSockets sockets() const;
@@ -37,14 +41,23 @@ class ClientEndpoints {
   uint16_t tls_port() const { return tls_port_.load(std::memory_order_relaxed); }
 
  private:
+  struct Move {
+    ListenSockets plain, secure;  // the sockets after the move
+    ListenSockets paused;         // current sockets that have stopped listening, because their port is needed
+    ListenSockets retired;        // the other current sockets that the move replaces
+    int backlog = 0;
+  };
+
+  void UndoMove() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void SetTcp(ListenSockets plain, ListenSockets secure) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   std::atomic<uint16_t> port_{0}, tls_port_{0};
   mutable storage::Mutex mutex_;
   ListenSockets plain_ ABSL_GUARDED_BY(mutex_);
   ListenSockets secure_ ABSL_GUARDED_BY(mutex_);
-  ListenSockets fixed_ ABSL_GUARDED_BY(mutex_);  // sentinel-port and proxy-port, which Rebind does not move
+  ListenSockets fixed_ ABSL_GUARDED_BY(mutex_);  // sentinel-port and proxy-port, which never move
   ListenSockets local_ ABSL_GUARDED_BY(mutex_);
+  std::optional<Move> move_ ABSL_GUARDED_BY(mutex_);
   std::string socket_file_ ABSL_GUARDED_BY(mutex_);
   ino_t socket_inode_ ABSL_GUARDED_BY(mutex_) = 0;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;

@@ -4,10 +4,8 @@
 #include <memory>
 #include <string_view>
 
-#include "absl/strings/str_cat.h"
 #include "bus/tls/key_digest.h"
 #include "bus/tls/validity.h"
-#include "fmt/format.h"
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/config/check.h"
@@ -18,13 +16,36 @@
 namespace skein::node {
 namespace {
 
-// Whether `pairs` has a directive whose name starts with `prefix`.
-bool SetsDirective(const ConfigPairs& pairs, std::string_view prefix) {
+constexpr size_t kMaxWaitingChanges = 256;
+
+// Returns the first name in `pairs` of a directive that starts with `prefix`, or null.
+const std::string* FindNameOf(const ConfigPairs& pairs, std::string_view prefix) {
   for (const auto& [name, value] : pairs) {
     const Directive* const d = FindDirective(name);
-    if (d != nullptr && d->name.starts_with(prefix)) return true;
+    if (d != nullptr && d->name.starts_with(prefix)) return &name;
   }
-  return false;
+  return nullptr;
+}
+
+bool SetsDirective(const ConfigPairs& pairs, std::string_view prefix) { return FindNameOf(pairs, prefix) != nullptr; }
+
+bool SetsSockets(const ConfigPairs& pairs) {
+  return std::ranges::any_of(pairs, [](const auto& pair) {
+    const std::string_view name = FindDirective(pair.first)->name;
+    return name == "bind" || name == "port" || name == "tls-port";
+  });
+}
+
+// Whether one change would replace the sockets or files that the other has prepared.
+bool NeedTheSameResources(const ConfigPairs& a, const ConfigPairs& b) {
+  const auto both_set = [&](std::string_view prefix) { return SetsDirective(a, prefix) && SetsDirective(b, prefix); };
+  return both_set("tls-") || both_set("cluster-secret") || (SetsSockets(a) && SetsSockets(b));
+}
+
+absl::Status AofSwitchFailed(std::string_view direction, const absl::Status& why) {
+  if (why.ok()) return why;
+  return absl::FailedPreconditionError(
+      TextOf(SetFailed("appendonly", Cat("Unable to turn ", direction, " AOF: ", TextOf(why)))));
 }
 
 ConfigPtr ConfigWithLayout(const Config& config, DataShape layout) {
@@ -45,6 +66,14 @@ bus::MemberKeyPtr MemberKeyOf(const Config& config, const bus::TlsContextPtr& tl
       << "OpenSSL cannot derive an X25519 key from tls-key-file, so proxy-port needs cluster-secret, and replicas need "
          "that or masterauth";
   return key;
+}
+
+void LogNewAddresses(const Config& before, const Config& next) {
+  LOG(INFO) << "accepting clients on " << Join(next.bind, " ") << ", port " << next.port << ", tls-port "
+            << next.tls_port;
+  LOG_IF(WARNING, next.bind != before.bind && (next.cluster_enabled || next.http_port != 0 || next.https_port != 0))
+      << "sentinel-port, proxy-port, https-port, the cluster bus and http-port keep their addresses until the node "
+         "restarts";
 }
 
 std::string PublicKeyOf(const bus::MemberKeyPtr& key) { return key != nullptr ? key->public_key() : ""; }
@@ -68,15 +97,16 @@ absl::Status LiveConfig::ReloadCertificates() {
   const ConfigPtr now = config();
   const absl::StatusOr<bus::TlsContextPtr> made = NextTlsContext(*now, credentials_.tls());
   if (!made.ok()) return made.status();
-  for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*now))) LOG(WARNING) << warning;
-  if (bus_->get() != nullptr && now->tls_cluster) bus_->get()->SetTls(*made);
-  credentials_.set_tls(*made);
-  RenewMemberKey(*now);
+  UseCertificates(*now, *made);
   return absl::OkStatus();
 }
 
-void LiveConfig::RenewMemberKey(const Config& config) {
-  const bus::MemberKeyPtr key = MemberKeyOf(config, credentials_.tls());
+void LiveConfig::UseCertificates(const Config& config, const bus::TlsContextPtr& tls) {
+  for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(config))) LOG(WARNING) << warning;
+  credentials_.set_tls(tls);
+  const bool concerns_bus = config.tls_cluster || loops_->config()->tls_cluster;
+  if (bus::Bus* const b = bus_->get(); b != nullptr && concerns_bus) b->SetTls(config.tls_cluster ? tls : nullptr);
+  const bus::MemberKeyPtr key = MemberKeyOf(config, tls);
   if (PublicKeyOf(key) == PublicKeyOf(credentials_.member_key())) return;
   credentials_.set_member_key(key);
   bus_->AnnounceMemberKey(PublicKeyOf(key));
@@ -113,119 +143,169 @@ void LiveConfig::SetReplicaOf(std::vector<std::string> arguments) {
   Publish(std::move(next));
 }
 
-absl::Status LiveConfig::Change(const ConfigPairs& pairs, bool aof_switched) {
-  const storage::MutexLock one_at_a_time(&change_mutex_);
-  const ConfigPtr before = config();
-  absl::StatusOr<Config> changed = ConfigSet(*before, pairs);
+// ---- Preparing
+
+absl::StatusOr<LiveConfig::Prepared> LiveConfig::Prepare(const ConfigPairs& pairs, bool switches_aof) {
+  Prepared change;
+  change.pairs = pairs;
+  change.base = config();
+  change.switches_aof = switches_aof;
+  absl::StatusOr<Config> changed = ConfigSet(*change.base, pairs);
   if (!changed.ok()) return changed.status();
-  if (changed->appendonly != before->appendonly) {
-    if (!aof_switched) return absl::FailedPreconditionError("ERR appendonly is being changed by another client");
-    // As in Redis, the save points stay: they are the only persistence until the AOF is complete.
-    if (changed->appendonly && !changed->save.has_value()) changed->save = EffectiveSave(*before);
+  if (changed->appendonly != change.base->appendonly && !switches_aof) {
+    return absl::FailedPreconditionError("ERR appendonly is being changed by another client");
   }
-  auto next = std::make_shared<const Config>(*std::move(changed));
-  const bool new_secrets = SetsDirective(pairs, "cluster-secret"), new_tls = SetsDirective(pairs, "tls-");
-  bus::BusTrust trust;
-  absl::Status read;
-  // Also during startup, because the bus may be attached before this function returns.
-  if (next->cluster_enabled && (new_secrets || new_tls)) {
-    absl::StatusOr<bus::BusTrust> both = bus::LoadTrust(BusOptionsOf(*next));
-    read = both.status();
-    if (both.ok()) trust = *std::move(both);
-  } else if (new_secrets) {
-    absl::StatusOr<bus::SecretsPtr> secrets = bus::LoadSecrets(BusOptionsOf(*next));
-    read = secrets.status();
-    if (secrets.ok()) trust.secrets = *std::move(secrets);
-  }
-  if (!read.ok()) return absl::InvalidArgumentError(absl::StrCat("ERR CONFIG SET failed - ", read.message()));
-  // Setting any tls- directive reloads all certificate files, even if its value is unchanged.
-  const auto of_tls = std::find_if(pairs.begin(), pairs.end(), [](const auto& pair) {
-    return pair.first.size() > 4 && SameName(std::string_view(pair.first).substr(0, 4), "tls-");
-  });
-  absl::StatusOr<bus::TlsContextPtr> made = credentials_.tls();
-  if (of_tls != pairs.end()) made = NextTlsContext(*next, *made);
-  if (!made.ok()) return SetFailed(of_tls->first, TextOf(made.status()));
-  // The last step that can fail.
-  if (absl::Status status = Rebind(*before, *next, *made); !status.ok()) return status;
-  if (of_tls != pairs.end()) {
-    for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*next))) LOG(WARNING) << warning;
-    credentials_.set_tls(*std::move(made));
-    RenewMemberKey(*next);
-  }
-  if (SetsDirective(pairs, "requirepass")) hooks_.password_set(next->requirepass);
-  Publish(next);
-  std::vector<std::string> names;
-  names.reserve(pairs.size());
-  for (const auto& [name, value] : pairs) names.push_back(name);
-  for (const std::string& note : NoEffectNotes(names)) LOG(INFO) << "CONFIG SET: " << note;
-  if (new_secrets) credentials_.set_secrets(trust.secrets);
-  if (bus::Bus* b = bus_->get()) {
-    if (new_secrets) b->SetSecrets(std::move(trust.secrets));
-    if (new_tls) b->SetTls(std::move(trust.tls));
+  change.next = std::make_shared<const Config>(*std::move(changed));
+  if (absl::Status status = CheckAgainstWaiting(change); !status.ok()) return status;
+  if (absl::Status status = ReadCredentials(&change); !status.ok()) return status;
+  // This comes last, because it is the only step that Abandon must undo.
+  if (absl::Status status = BindSockets(&change); !status.ok()) return status;
+  return change;
+}
+
+absl::Status LiveConfig::CheckAgainstWaiting(const Prepared& change) const {
+  for (const Prepared& other : waiting_) {
+    if (NeedTheSameResources(change.pairs, other.pairs) || !ConfigSet(*change.next, other.pairs).ok() ||
+        !ConfigSet(RepeatConfigSet(*change.base, other.pairs, *other.next), change.pairs).ok()) {
+      return SetFailed(change.pairs.back().first,
+                       "it conflicts with another CONFIG SET that is in progress; try again");
+    }
   }
   return absl::OkStatus();
 }
 
-absl::Status LiveConfig::Rebind(const Config& before, const Config& next, const bus::TlsContextPtr& tls) {
+absl::Status LiveConfig::ReadCredentials(Prepared* change) const {
+  if (SetsDirective(change->pairs, "cluster-secret")) {
+    absl::StatusOr<bus::SecretsPtr> secrets = bus::LoadSecrets(BusOptionsOf(*change->next));
+    if (!secrets.ok()) return absl::InvalidArgumentError(Cat("ERR CONFIG SET failed - ", TextOf(secrets.status())));
+    change->secrets = *std::move(secrets);
+  }
+  // Setting any tls- directive reloads all certificate files, even if its value is unchanged.
+  if (const std::string* const name = FindNameOf(change->pairs, "tls-")) {
+    absl::StatusOr<bus::TlsContextPtr> tls = NextTlsContext(*change->next, credentials_.tls());
+    if (!tls.ok()) return SetFailed(*name, TextOf(tls.status()));
+    change->tls = *std::move(tls);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LiveConfig::BindSockets(Prepared* change) {
+  const Config &before = *change->base, &next = *change->next;
   if (!ClientEndpoints::Differ(before, next)) return absl::OkStatus();
-  const absl::Status status = endpoints_->Rebind(before, next);
-  if (status.ok()) credentials_.set_tls(tls);
+  const absl::Status status = endpoints_->PrepareMove(before, next);
   // Also after an error, because sockets have paused.
   hooks_.rebound();
-  const bool addresses = next.bind != before.bind;
-  if (!status.ok())
-    return SetFailed(addresses ? "bind" : next.port != before.port ? "port" : "tls-port", TextOf(status));
-  LOG(INFO) << "accepting clients on " << Join(next.bind, " ") << ", port " << next.port << ", tls-port "
-            << next.tls_port;
-  LOG_IF(WARNING, addresses && (next.cluster_enabled || next.http_port != 0 || next.https_port != 0))
-      << "sentinel-port, proxy-port, https-port, the cluster bus and http-port keep their addresses until the node "
-         "restarts";
-  return absl::OkStatus();
+  change->moves_sockets = status.ok();
+  if (status.ok()) return status;
+  return SetFailed(next.bind != before.bind ? "bind" : next.port != before.port ? "port" : "tls-port", TextOf(status));
 }
 
-void LiveConfig::SetAndSwitchAof(const ConfigPairs& pairs, const std::function<void(const absl::Status&)>& done) {
+// ---- Applying
+
+void LiveConfig::Apply(const Prepared& change) {
+  const ConfigPtr before = config();
+  const auto next = std::make_shared<Config>(
+      before == change.base ? *change.next : RepeatConfigSet(*before, change.pairs, *change.next));
+  if (!change.switches_aof) next->appendonly = before->appendonly;
+  // As in Redis, the save points stay: they are the only persistence until the AOF is complete.
+  if (next->appendonly && !before->appendonly && !next->save.has_value()) next->save = EffectiveSave(*before);
+
+  if (change.tls.has_value()) UseCertificates(*next, *change.tls);
+  if (change.secrets.has_value()) {
+    credentials_.set_secrets(*change.secrets);
+    if (bus::Bus* const b = bus_->get()) b->SetSecrets(*change.secrets);
+  }
+  // The password is in force before a new address accepts its first client.
+  if (SetsDirective(change.pairs, "requirepass")) hooks_.password_set(next->requirepass);
+  if (change.moves_sockets) endpoints_->FinishMove();
+  Publish(next);
+  if (change.moves_sockets) {
+    hooks_.rebound();
+    LogNewAddresses(*before, *next);
+  }
+  std::vector<std::string> names;
+  names.reserve(change.pairs.size());
+  for (const auto& [name, value] : change.pairs) names.push_back(name);
+  for (const std::string& note : NoEffectNotes(names)) LOG(INFO) << "CONFIG SET: " << note;
+}
+
+void LiveConfig::Abandon(const Prepared& change) {
+  if (!change.moves_sockets) return;
+  endpoints_->CancelMove();
+  hooks_.rebound();
+}
+
+// ---- Changes
+
+absl::Status LiveConfig::Set(const ConfigPairs& pairs) {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  const absl::StatusOr<Prepared> change = Prepare(pairs, /*switches_aof=*/false);
+  if (change.ok()) Apply(*change);
+  return change.status();
+}
+
+absl::Status LiveConfig::Check(const ConfigPairs& pairs) {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  const absl::StatusOr<Prepared> change = Prepare(pairs, /*switches_aof=*/false);
+  if (change.ok()) Abandon(*change);
+  return change.status();
+}
+
+absl::StatusOr<LiveConfig::Waiting> LiveConfig::Begin(const ConfigPairs& pairs, bool switches_aof) {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  if (waiting_.size() >= kMaxWaitingChanges) {
+    return SetFailed(pairs.back().first, "too many changes are in progress; try again");
+  }
+  absl::StatusOr<Prepared> change = Prepare(pairs, switches_aof);
+  if (!change.ok()) return change.status();
+  return waiting_.insert(waiting_.end(), *std::move(change));
+}
+
+void LiveConfig::Finish(Waiting change, bool apply) {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  apply ? Apply(*change) : Abandon(*change);
+  waiting_.erase(change);
+}
+
+void LiveConfig::SetAfter(const ConfigPairs& pairs, const std::function<void(Done)>& step, const Done& done) {
+  const absl::StatusOr<Waiting> begun = Begin(pairs, /*switches_aof=*/false);
+  if (!begun.ok()) return done(begun.status());
+  step([this, change = *begun, done](const absl::Status& outcome) {
+    const auto finish = [this, change, done, outcome] {
+      Finish(change, outcome.ok());
+      done(outcome);
+    };
+    // Hooks::changed uses the data set, which cannot be replaced while a loop runs this.
+    outcome.ok() ? loops_->Post(0, finish) : finish();
+  });
+}
+
+void LiveConfig::SetAndSwitchAof(const ConfigPairs& pairs, const Done& done) {
   storage::DataSet* const data = hooks_.data();
   if (data == nullptr) return done(absl::UnavailableError(kLoading));
-  const absl::StatusOr<Config> changed = ConfigSet(*config(), pairs);
-  if (!changed.ok()) return done(changed.status());
-  // Either can fail, and neither can be undone without a trace.
-  if (ClientEndpoints::Differ(*config(), *changed)) {
-    return done(SetFailed("appendonly", "change it separately from bind, port and tls-port"));
-  }
-  // Change reads these files only after the switch.
-  absl::Status files;
-  if (SetsDirective(pairs, "tls-")) files = NextTlsContext(*changed, credentials_.tls()).status();
-  if (files.ok() && SetsDirective(pairs, "cluster-secret")) files = bus::LoadSecrets(BusOptionsOf(*changed)).status();
-  if (!files.ok()) return done(absl::InvalidArgumentError(Cat("ERR CONFIG SET failed - ", TextOf(files))));
-  const auto failed = [](std::string_view what, const absl::Status& status) {
-    return absl::FailedPreconditionError(
-        fmt::format("ERR CONFIG SET failed (possibly related to argument 'appendonly') - Unable to turn {} AOF: {}",
-                    what, std::string_view(status.message().data(), status.message().size())));
+  const absl::StatusOr<Waiting> begun = Begin(pairs, /*switches_aof=*/true);
+  if (!begun.ok()) return done(begun.status());
+  const ConfigPtr next = (*begun)->next;
+  const auto finish = [this, change = *begun, done](const absl::Status& outcome) {
+    Finish(change, outcome.ok());
+    done(outcome);
   };
-  if (!changed->appendonly) {
+  if (!next->appendonly) {
     if (const bus::TopologyPtr cluster = bus_->topology(); cluster != nullptr && cluster->quorum.governed) {
-      return done(SetFailed("appendonly", "write-commit quorum is still in force: change it on every node first"));
+      return finish(SetFailed("appendonly", "write-commit quorum is still in force: change it on every node first"));
     }
-    data->TurnOff([this, pairs, done, failed](const absl::Status& status) {
-      done(status.ok() ? Change(pairs, /*aof_switched=*/true) : failed("off", status));
-    });
-    return;
+    return data->TurnOff([finish](const absl::Status& status) { finish(AofSwitchFailed("off", status)); });
   }
   LOG(INFO) << "enabling the AOF: writing the base files";
+  const auto ended = [this](const absl::Status& status) {
+    if (!status.ok()) return OnAofFailed(status);
+    LOG(INFO) << "appendonly is yes: the AOF is now active";
+    hooks_.aof_active();
+    LOG(WARNING) << "run CONFIG REWRITE to save this setting. A restart with appendonly no would disable the AOF again";
+  };
   data->TurnOn(
-      EffectiveFsync(*changed),
-      {.begun =
-           [this, pairs, done, failed](const absl::Status& status) {
-             done(status.ok() ? Change(pairs, /*aof_switched=*/true) : failed("on", status));
-           },
-       .ended =
-           [this](const absl::Status& status) {
-             if (!status.ok()) return OnAofFailed(status);
-             LOG(INFO) << "appendonly is yes: the AOF is now active";
-             hooks_.aof_active();
-             LOG(WARNING)
-                 << "run CONFIG REWRITE to save this setting. A restart with appendonly no would disable the AOF again";
-           }});
+      EffectiveFsync(*next),
+      {.begun = [finish](const absl::Status& status) { finish(AofSwitchFailed("on", status)); }, .ended = ended});
 }
 
 void LiveConfig::OnAofFailed(const absl::Status& why) {

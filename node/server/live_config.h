@@ -1,14 +1,20 @@
-// Changes the configuration of a running node, one change at a time, and holds the certificates and cluster secrets
-// that the configuration names. Any thread.
+// Changes the configuration of a running node, and holds the certificates and cluster secrets that the configuration
+// names. Any thread.
+//
+// A change has two phases. Prepare does everything that can fail: it checks values, reads files and binds sockets.
+// Apply cannot fail. A directive that needs a new fallible step adds it to Prepare, never to Hooks::changed.
 #ifndef SKEIN_NODE_SERVER_LIVE_CONFIG_H_
 #define SKEIN_NODE_SERVER_LIVE_CONFIG_H_
 
 #include <functional>
+#include <list>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "bus/tls/tls.h"
 #include "node/api/node.h"
 #include "node/config/change.h"
@@ -52,20 +58,43 @@ class LiveConfig final : public ConfigControl {
   void SetLoadedLayout(DataShape layout);
 
   // ---- ConfigControl
-  absl::Status Set(const ConfigPairs& pairs) override { return Change(pairs, /*aof_switched=*/false); }
-  void SetAndSwitchAof(const ConfigPairs& pairs, const std::function<void(const absl::Status&)>& done) override;
+  absl::Status Set(const ConfigPairs& pairs) override;
+  absl::Status Check(const ConfigPairs& pairs) override;
+  void SetAfter(const ConfigPairs& pairs, const std::function<void(Done)>& step, const Done& done) override;
+  void SetAndSwitchAof(const ConfigPairs& pairs, const Done& done) override;
   void SetReplicaOf(std::vector<std::string> arguments) override;
   void SetInheritedLayout(DataShape layout) override;
 
  private:
+  // A change for which everything that can fail has succeeded. It must be applied or abandoned.
+  struct Prepared {
+    ConfigPairs pairs;
+    ConfigPtr base, next;  // the configuration that it was checked against, and the result
+    std::optional<bus::TlsContextPtr> tls;
+    std::optional<bus::SecretsPtr> secrets;
+    bool switches_aof = false;
+    bool moves_sockets = false;
+  };
+  using Waiting = std::list<Prepared>::iterator;
+
   ConfigPtr config() const { return loops_->config(); }
-  absl::Status Change(const ConfigPairs& pairs, bool aof_switched);
-  // Moves the client sockets, or changes nothing. `tls`: the certificates of `next`.
-  absl::Status Rebind(const Config& before, const Config& next, const bus::TlsContextPtr& tls)
+  absl::StatusOr<Prepared> Prepare(const ConfigPairs& pairs, bool switches_aof)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  // Refuses a change that would make a waiting one invalid, or that would be invalid after it.
+  absl::Status CheckAgainstWaiting(const Prepared& change) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  absl::Status ReadCredentials(Prepared* change) const;
+  absl::Status BindSockets(Prepared* change) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  void Apply(const Prepared& change) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  void Abandon(const Prepared& change) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+
+  // Prepares a change that waits for a step elsewhere. Other changes can be made until Finish is called.
+  absl::StatusOr<Waiting> Begin(const ConfigPairs& pairs, bool switches_aof);
+  void Finish(Waiting change, bool apply);
+
   void Publish(const ConfigPtr& next) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
-  // Derives the member key from the current certificate, and announces it if it has changed.
-  void RenewMemberKey(const Config& config) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  // Gives new certificates to the clients, the bus and the member key.
+  void UseCertificates(const Config& config, const bus::TlsContextPtr& tls)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
   // Resets appendonly to no.
   void OnAofFailed(const absl::Status& why);
 
@@ -74,6 +103,7 @@ class LiveConfig final : public ConfigControl {
   BusHandle* const bus_;
   const Hooks hooks_;
   storage::Mutex change_mutex_;  // held from reading the configuration until the next one is published
+  std::list<Prepared> waiting_ ABSL_GUARDED_BY(change_mutex_);
   NodeCredentials credentials_;
 };
 

@@ -80,6 +80,54 @@ TEST_F(LiveConfigTest, AppendonlyFollowsTheStateOfTheAof) {
   EXPECT_FALSE(loops_.config()->appendonly);
 }
 
+TEST_F(LiveConfigTest, AFailedAofSwitchSetsNothing) {
+  absl::Status reply;
+  settings_.SetAndSwitchAof({{"appendonly", "yes"}, {"requirepass", "new"}}, [&](const absl::Status& s) { reply = s; });
+  data_.turn_on->begun(absl::ResourceExhaustedError("no thread"));
+  data_.turn_on->ended(absl::ResourceExhaustedError("no thread"));
+  EXPECT_NE(reply.message().find("Unable to turn on AOF: no thread"), std::string::npos) << reply;
+  EXPECT_EQ(changes_, 0);
+  EXPECT_TRUE(passwords_.empty());
+}
+
+TEST_F(LiveConfigTest, TheStepRunsOnlyIfEverythingElseIsPrepared) {
+  absl::Status reply;
+  settings_.SetAfter(
+      {{"requirepass", "new"}, {"cluster-secret-file", "/nonexistent"}}, [](const ConfigControl::Done&) { FAIL(); },
+      [&](const absl::Status& status) { reply = status; });
+  EXPECT_FALSE(reply.ok());
+  EXPECT_EQ(changes_, 0);
+}
+
+TEST_F(LiveConfigTest, AWaitingChangeStaysPossibleAndKeepsLaterOnes) {
+  constexpr char kSecret[] = "0123456789abcdef";
+  absl::Status reply = absl::UnknownError("no reply");
+  settings_.SetAndSwitchAof({{"appendonly", "yes"}, {"cluster-secret", kSecret}, {"cluster-shared-state", "yes"}},
+                            [&](const absl::Status& status) { reply = status; });
+  ASSERT_TRUE(data_.turn_on.has_value()) << reply;
+  EXPECT_NE(settings_.Set({{"cluster-secret", ""}}).message().find("in progress"), std::string::npos);
+  EXPECT_TRUE(settings_.Set({{"hz", "20"}}).ok());
+  EXPECT_EQ(settings_.credentials().secrets(), nullptr);
+
+  data_.turn_on->begun(absl::OkStatus());
+  EXPECT_TRUE(reply.ok()) << reply;
+  EXPECT_EQ(loops_.config()->hz, 20u);
+  EXPECT_TRUE(loops_.config()->appendonly && loops_.config()->cluster_shared_state);
+  EXPECT_NE(settings_.credentials().secrets(), nullptr);
+}
+
+TEST_F(LiveConfigTest, AChangeMayNotMakeAWaitingOneInvalid) {
+  ASSERT_TRUE(settings_.Set({{"cluster-secret", "0123456789abcdef"}}).ok());
+  ConfigControl::Done report;
+  settings_.SetAfter(
+      {{"cluster-shared-state", "yes"}}, [&](ConfigControl::Done done) { report = std::move(done); },
+      [](const absl::Status&) {});
+  EXPECT_FALSE(settings_.Set({{"cluster-secret", ""}}).ok());
+  report(absl::UnavailableError("no majority"));
+  EXPECT_FALSE(loops_.config()->cluster_shared_state);
+  EXPECT_TRUE(settings_.Set({{"cluster-secret", ""}}).ok());
+}
+
 TEST_F(LiveConfigTest, AnInheritedLayoutDoesNotReplaceTheConfiguredOne) {
   settings_.SetInheritedLayout({.shards = 3, .databases = 4});
   settings_.SetInheritedLayout({.shards = 5, .databases = 4});

@@ -72,10 +72,24 @@ void SharedStateDirectives(Call& call) {
   for (const std::string_view name : names) call.reply->Bulk(name);
 }
 
+// Refuses settings that this node could not put into effect, before any node has changed. The edit checks the names.
+bool CanApplyHere(Call& call, const ConfigPairs& pairs) {
+  ConfigPairs applied;
+  for (const auto& [name, value] : pairs) {
+    const Directive* const directive = FindDirective(name);
+    if (directive == nullptr || !IsCommonDirective(*directive)) continue;
+    if (!IsLocalEntry(*call.config, kSettingPrefix, directive->name)) applied.emplace_back(name, value);
+  }
+  const absl::Status status = applied.empty() ? absl::OkStatus() : call.node->settings().Check(applied);
+  if (!status.ok()) call.reply->Error(std::string(status.message()));
+  return status.ok();
+}
+
 void SharedStateSet(Call& call, Args words) {
   if (!MayChangeSettings(call) || !RequireSharing(call)) return;
   ConfigPairs pairs;
   for (size_t i = 0; i < words.size(); i += 2) pairs.emplace_back(words[i], words[i + 1]);
+  if (!CanApplyHere(call, pairs)) return;
   ChangeSharedState(call, SetSettingsEdit(std::move(pairs), call.node->config(), call.node->acl()->environment()),
                     &ReplyWriter::Ok, NoteSettings(call, ChangeScope::kCluster, words));
 }

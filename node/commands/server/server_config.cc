@@ -64,21 +64,20 @@ auto DeferConfigReply(Call& call, bus::Bus* bus, const ReplicaLockoutCheck& lock
       };
 }
 
-// The default user belongs to the cluster, so its password changes there first. The directives themselves stay local.
-void SetWithSharedPassword(Call& call, const ConfigPairs& pairs, const Config& changed) {
-  const ConfigPtr config = call.node->config();
-  if (changed.appendonly != config->appendonly) {
-    return call.reply->Error(std::string(SetFailed("appendonly", "change it separately from requirepass").message()));
-  }
-  ChangeSharedState(
-      call, SetSettingsEdit({{"requirepass", changed.requirepass}}, config, call.node->acl()->environment()),
-      [node = call.node, pairs,
-       note = NoteSettings(call, ChangeScope::kNode, call.argv.subspan(2))](ReplyWriter& reply) {
-        const absl::Status status = node->settings().Set(pairs);
-        if (status.ok()) note();
-        status.ok() ? reply.Ok() : reply.Error(std::string(status.message()));
-      },
-      NoteSetUser(call, ChangeScope::kCluster, kDefaultUser));
+// The default user belongs to the cluster. Its password changes there once nothing else can fail. The directives
+// themselves stay local.
+void SetWithSharedPassword(Call& call, const ConfigPairs& pairs, const std::string& password,
+                           const ConfigControl::Done& done) {
+  const auto change_password = [&](ConfigControl::Done changed) {
+    SubmitSharedChange(
+        call, SetSettingsEdit({{"requirepass", password}}, call.node->config(), call.node->acl()->environment()),
+        [changed = std::move(changed),
+         note = NoteSetUser(call, ChangeScope::kCluster, kDefaultUser)](const absl::Status& status) {
+          if (status.ok()) note();
+          changed(status);
+        });
+  };
+  call.node->settings().SetAfter(pairs, change_password, done);
 }
 
 void ConfigSetCommand(Call& call) {
@@ -87,16 +86,21 @@ void ConfigSetCommand(Call& call) {
   for (size_t i = 2; i < call.argv.size(); i += 2) pairs.emplace_back(call.argv[i], call.argv[i + 1]);
   const ConfigPtr config = call.node->config();
   const absl::StatusOr<Config> changed = ConfigSet(*config, pairs, call.session->state().addr);
+  if (!changed.ok()) return call.reply->Error(std::string(changed.status().message()));
   const auto is_password = [](const auto& pair) { return SameName(pair.first, "requirepass"); };
-  if (changed.ok() && std::ranges::any_of(pairs, is_password) && SharesUser(call, kDefaultUser)) {
-    return SetWithSharedPassword(call, pairs, *changed);
+  const bool shared_password = std::ranges::any_of(pairs, is_password) && SharesUser(call, kDefaultUser);
+  const bool switches_aof = changed->appendonly != config->appendonly;
+  // Either step can fail, and neither can be undone.
+  if (shared_password && switches_aof) {
+    return call.reply->Error(std::string(SetFailed("appendonly", "change it separately from requirepass").message()));
   }
   const ReplicaLockoutCheck lockout(call.node);
   const ChangeNote note = NoteSettings(call, ChangeScope::kNode, call.argv.subspan(2));
   bus::Bus* const bus = ChangesTopology(pairs) ? call.node->bus() : nullptr;
-  if (changed.ok() && changed->appendonly != config->appendonly) {
-    return call.node->settings().SetAndSwitchAof(pairs, DeferConfigReply(call, bus, lockout, note));
+  if (shared_password) {
+    return SetWithSharedPassword(call, pairs, changed->requirepass, DeferConfigReply(call, bus, lockout, note));
   }
+  if (switches_aof) return call.node->settings().SetAndSwitchAof(pairs, DeferConfigReply(call, bus, lockout, note));
   const absl::Status status = call.node->settings().Set(pairs);
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
   if (bus != nullptr) return DeferConfigReply(call, bus, lockout, note)(status);

@@ -42,13 +42,20 @@ void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWri
   const auto done = [owed, write = std::move(write), note = std::move(note)](const absl::Status& status) {
     if (status.ok() && note) note();
     if (status.ok()) return owed->Complete(write);
-    owed->Complete([error = SharedStateError(status)](ReplyWriter& reply) { reply.Error(error); });
+    owed->Complete([error = std::string(status.message())](ReplyWriter& reply) { reply.Error(error); });
+  };
+  SubmitSharedChange(call, std::move(edit), done);
+}
+
+void SubmitSharedChange(const Call& call, CatalogEdit edit, std::function<void(const absl::Status&)> done) {
+  const auto report = [done = std::move(done)](const absl::Status& status) {
+    done(status.ok() ? status : absl::Status(status.code(), SharedStateError(status)));
   };
   call.node->catalog()->Submit({.client_id = call.caller.client_id,
                                 .fingerprint = FingerprintOf(call),
                                 .changes_libraries = (call.spec->acl & kAclScripting) != 0,
                                 .edit = std::move(edit),
-                                .done = done});
+                                .done = report});
 }
 
 }  // namespace skein::node

@@ -17,6 +17,8 @@ bool SharesUser(const Call& call, std::string_view name);
 // Replies once the cluster has made the change: by `write`, on the client's loop, or with the error.
 void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write = &ReplyWriter::Ok,
                        ChangeNote note = nullptr);
+// The same without a reply. `done` runs once, on any thread. An error's message is the whole reply.
+void SubmitSharedChange(const Call& call, CatalogEdit edit, std::function<void(const absl::Status&)> done);
 
 }  // namespace skein::node
 

@@ -137,7 +137,7 @@ def test_a_config_set_that_cannot_listen_changes_nothing(make_node, tmp_path):
                              (("port", tls_port), "choose another"),
                              (("port", 0, "tls-port", 0), "could not connect"),
                              (("port", free, "tls-key-file", "/nonexistent"), "nonexistent"),
-                             (("port", free, "appendonly", "yes"), "separately"),
+                             (("appendonly", "yes", "port", taken), "in use"),
                              (("appendonly", "yes", "tls-key-file", "/nonexistent"), "nonexistent"),
                              (("appendonly", "yes", "cluster-secret-file", "/nonexistent"), "nonexistent")]:
             with pytest.raises(resp.Error, match=error):
