@@ -92,6 +92,8 @@ struct BusTrust {
 };
 // The error names the directive, and the file; never a secret. Reads files; any thread.
 absl::StatusOr<BusTrust> LoadTrust(const BusOptions& options);
+// Returns the lines of a cluster-secret-file, without blank ones and surrounding spaces.
+absl::StatusOr<std::vector<std::string>> ReadSecretFile(const std::string& path);
 // The secrets alone, which also count without a bus.
 absl::StatusOr<SecretsPtr> LoadSecrets(const BusOptions& options);
 

@@ -16,8 +16,9 @@ namespace {
 
 constexpr size_t kMaxFileBytes = kMaxSecrets * (kMaxSecretBytes + 2);
 
-// One secret a line, newest first.
-absl::StatusOr<std::vector<std::string>> ReadSecrets(const std::string& path) {
+}  // namespace
+
+absl::StatusOr<std::vector<std::string>> ReadSecretFile(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   if (!file) return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': ", strerror(errno)));
   std::string text(kMaxFileBytes + 1, '\0');
@@ -42,15 +43,13 @@ absl::StatusOr<std::vector<std::string>> ReadSecrets(const std::string& path) {
   return secrets;
 }
 
-}  // namespace
-
 absl::StatusOr<SecretsPtr> LoadSecrets(const BusOptions& options) {
   std::vector<std::string> words = options.secrets;
   std::string where = "'cluster-secret'";
   if (!options.secret_file.empty()) {
     if (!words.empty())
       return absl::InvalidArgumentError("'cluster-secret' and 'cluster-secret-file': set one of them");
-    absl::StatusOr<std::vector<std::string>> read = ReadSecrets(options.secret_file);
+    absl::StatusOr<std::vector<std::string>> read = ReadSecretFile(options.secret_file);
     if (!read.ok()) return read.status();
     words = *std::move(read);
     where = absl::StrCat("'cluster-secret-file ", options.secret_file, "'");

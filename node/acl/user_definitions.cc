@@ -1,5 +1,6 @@
 #include "node/acl/user_definitions.h"
 
+#include "bus/util/secret_text.h"
 #include "glog/logging.h"
 #include "node/config/text.h"
 #include "node/config/text_files.h"
@@ -10,17 +11,30 @@ namespace {
 // `words`: the name, then the rules.
 absl::Status Define(const std::vector<std::string>& words, const AclEnvironment& env, UserDefinitions* users) {
   const std::string& name = words.front();
+  const std::string shown_name = bus::UpToInvisibleCharacter(name);
   if (absl::Status status = CheckUserName(name); !status.ok()) return status;
   if (users->size() == kMaxUsers) return absl::InvalidArgumentError(Cat("more than ", kMaxUsers, " users"));
   const auto [user, added] = users->try_emplace(name, env);
-  if (!added) return absl::InvalidArgumentError(Cat("Duplicate user '", name, "' found"));
+  if (!added) return absl::InvalidArgumentError(Cat("Duplicate user '", shown_name, "' found"));
   const std::vector<std::string_view> rules(words.begin() + 1, words.end());
   const std::optional<RuleError> error = user->second.Apply(rules, env);
   if (!error.has_value()) return absl::OkStatus();
   // Any other word may be a password that lacks its '>'.
   const bool shown = error->rule.find_first_of("+-~%&") == 0;
-  const std::string rule = shown ? Cat("rule '", error->rule, "'") : "a rule";
-  return absl::InvalidArgumentError(Cat("Error in ", rule, " of user '", name, "': ", error->reason));
+  const std::string rule = shown ? Cat("rule '", bus::UpToInvisibleCharacter(error->rule), "'") : "a rule";
+  return absl::InvalidArgumentError(Cat("Error in ", rule, " of user '", shown_name, "': ", error->reason));
+}
+
+// Warns about a valid definition that probably does not mean what it seems to. `where` is its place, for the log.
+void WarnOfStrayCharacters(std::string_view where, const std::vector<std::string>& words) {
+  for (const std::string& word : words) {
+    const bool password = word.starts_with('>');
+    const std::string warning =
+        password ? bus::StrayCharacterWarning("a password", word.substr(1)) : bus::InvisibleCharacterAdvice(word);
+    if (warning.empty()) continue;
+    LOG(WARNING) << where << ": " << warning;
+    return;
+  }
 }
 
 absl::Status ReadAclFile(const std::string& path, const AclEnvironment& env, UserDefinitions* users) {
@@ -35,7 +49,11 @@ absl::Status ReadAclFile(const std::string& path, const AclEnvironment& env, Use
         words[0] == "user" && words.size() > 1
             ? Define({words.begin() + 1, words.end()}, env, users)
             : absl::InvalidArgumentError("the line should start with user keyword followed by the username");
-    if (!status.ok()) return absl::InvalidArgumentError(Cat(path, ":", number, ": ", std::string(status.message())));
+    const std::string where = Cat(path, ":", number);
+    if (!status.ok()) {
+      return WithInvisibleCause(absl::InvalidArgumentError(Cat(where, ": ", std::string(status.message()))), line);
+    }
+    WarnOfStrayCharacters(where, words);
   }
   return absl::OkStatus();
 }
@@ -78,8 +96,11 @@ absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const 
   for (const auto& [name, rules] : config.users) {
     std::vector<std::string> words{name};
     words.insert(words.end(), rules.begin(), rules.end());
-    if (const absl::Status status = Define(words, env, &users); !status.ok())
-      return absl::InvalidArgumentError(Cat("'user': ", std::string(status.message())));
+    if (const absl::Status status = Define(words, env, &users); !status.ok()) {
+      return WithInvisibleCause(absl::InvalidArgumentError(Cat("'user': ", std::string(status.message()))),
+                                Join(words, " "));
+    }
+    WarnOfStrayCharacters(Cat("'user ", bus::UpToInvisibleCharacter(name), "'"), words);
   }
   const auto [user, added] = users.try_emplace(std::string(kDefaultUser), ImplicitDefaultUser(config.requirepass, env));
   LOG_IF(WARNING, !added && !config.requirepass.empty() && user->second.enabled && user->second.nopass)

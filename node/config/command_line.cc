@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 
+#include "bus/util/secret_text.h"
 #include "node/config/directives.h"
 #include "node/config/text.h"
 #include "node/util/version.h"
@@ -132,7 +133,7 @@ std::string UnknownDirective(std::string_view name) {
   }
   const std::string_view near = NearestDirective(name);
   const std::string hint = near.empty() ? "; --help lists all" : Cat("; did you mean '", near, "'?");
-  return Cat("unknown directive '", name, "'", hint);
+  return Cat("unknown directive '", bus::UpToInvisibleCharacter(name), "'", hint);
 }
 
 CommandLine ReadCommandLine(int argc, const char* const* argv) {

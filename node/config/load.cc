@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "bus/util/secret_text.h"
 #include "node/config/check.h"
 #include "node/config/command_line.h"
 #include "node/config/directives.h"
@@ -84,9 +85,10 @@ absl::Status Load(std::string_view text, const std::string& name, int depth, Con
     if (line.empty() || line[0] == '#') continue;
     const std::string where = Cat(name, ":", number);
     const auto words = ReadWords(line);
-    if (!words) return RefusedAt(where, "unbalanced quotes in configuration line");
-    if (words->empty()) continue;
-    if (absl::Status status = Apply(*words, where, depth, config); !status.ok()) return status;
+    if (words && words->empty()) continue;
+    const absl::Status status =
+        words ? Apply(*words, where, depth, config) : RefusedAt(where, "unbalanced quotes in configuration line");
+    if (!status.ok()) return WithInvisibleCause(status, line);
   }
   return absl::OkStatus();
 }

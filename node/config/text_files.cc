@@ -9,6 +9,7 @@
 #include <cstring>
 #include <fstream>
 
+#include "bus/util/secret_text.h"
 #include "bus/util/text_file.h"
 #include "node/config/text.h"
 
@@ -65,6 +66,11 @@ absl::StatusOr<std::string> ReadTextFile(const std::string& path, std::string_vi
   std::ifstream in(path, std::ios::binary);
   if (!in) return absl::NotFoundError(Cat("can't open ", what, " '", path, "': ", strerror(errno)));
   return ReadText(in, path);
+}
+
+absl::Status WithInvisibleCause(const absl::Status& error, std::string_view line) {
+  const std::string advice = bus::InvisibleCharacterAdvice(line);
+  return advice.empty() ? error : absl::Status(error.code(), Cat(std::string(error.message()), ". ", advice));
 }
 
 absl::Status ReplaceTextFile(const std::string& path, std::string_view text) {

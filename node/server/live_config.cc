@@ -10,6 +10,7 @@
 #include "node/api/refusals.h"
 #include "node/config/check.h"
 #include "node/config/directives.h"
+#include "node/config/secret_warnings.h"
 #include "node/config/start.h"
 #include "node/config/text.h"
 
@@ -225,7 +226,11 @@ void LiveConfig::Apply(const Prepared& change) {
   }
   std::vector<std::string> names;
   names.reserve(change.pairs.size());
-  for (const auto& [name, value] : change.pairs) names.push_back(name);
+  for (const auto& [name, value] : change.pairs) {
+    names.push_back(name);
+    const std::string warning = SecretWarning(*next, *FindDirective(name));
+    LOG_IF(WARNING, !warning.empty()) << warning;
+  }
   for (const std::string& note : NoEffectNotes(names)) LOG(INFO) << "CONFIG SET: " << note;
 }
 

@@ -25,6 +25,7 @@
 #include "node/config/check.h"
 #include "node/config/command_line.h"
 #include "node/config/load.h"
+#include "node/config/secret_warnings.h"
 #include "node/config/start.h"
 #include "node/log/crash_report.h"
 #include "node/log/logging.h"
@@ -94,6 +95,7 @@ std::string PidPath(const Config& config, bool background) {
 std::vector<std::string> StartupWarnings(const Config& config) {
   std::vector<std::string> warnings;
   if (TlsInUse(config)) warnings = bus::CertificatesOutOfTime(TlsOptionsOf(config));
+  for (std::string& warning : SecretWarnings(config)) warnings.push_back(std::move(warning));
   if (AloneWithoutSlots(config)) warnings.push_back(kAlone);
   return warnings;
 }

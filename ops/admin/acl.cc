@@ -92,6 +92,10 @@ absl::Status RunAcl(const Arguments& arguments, Output& output) {
     if (operands[0].starts_with('>') || operands[0].starts_with('<')) {
       return absl::InvalidArgumentError("the user's name must come before the rules");
     }
+    for (const std::string_view word : operands) {
+      const bool password = word.starts_with('>') || word.starts_with('<');
+      WarnOfStrayCharacters(password ? "the password" : "a name or rule", word.substr(password ? 1 : 0), output);
+    }
     return ChangeUsers(arguments, action == "deluser", operands, output);
   }
   if ((action == "diff" || action == "list") && operands.empty()) {

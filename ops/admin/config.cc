@@ -149,7 +149,15 @@ absl::Status SetDirectives(const Arguments& arguments, std::vector<std::string> 
   if (pairs.empty() || pairs.size() % 2 != 0) {
     return absl::InvalidArgumentError("set takes pairs of NAME and VALUE; quote a value that contains spaces");
   }
-  for (size_t i = 0; i < pairs.size(); i += 2) pairs[i] = Lowercase(pairs[i]);
+  for (size_t i = 0; i < pairs.size(); i += 2) {
+    pairs[i] = Lowercase(pairs[i]);
+    // The node splits cluster-secret at white space, and refuses other stray characters.
+    if (IsSecretDirective(pairs[i]) && pairs[i] != "cluster-secret") {
+      // An unknown name may be part of a password that has spaces and was not quoted.
+      const bool known = AffectsReplicaLogin(pairs[i]);
+      WarnOfStrayCharacters(known ? "the value of " + pairs[i] : "a secret value", pairs[i + 1], output);
+    }
+  }
   ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
   ASSIGN_OR_RETURN(const bool shares, nodes.SharesState());
   if (shares && !SelectsNodes(arguments)) return SetShared(nodes, arguments, pairs, output);

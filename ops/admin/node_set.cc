@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
@@ -285,7 +286,7 @@ absl::StatusOr<std::vector<std::string>> ActionOperands(const Arguments& argumen
   if (input.starts_with("\xff\xfe") || input.starts_with("\xfe\xff")) {
     return absl::InvalidArgumentError("-x: standard input is in UTF-16; save the file as UTF-8");
   }
-  input = WithoutFileMarks(input);
+  input = bus::WithoutFileMarks(input);
   // A missing file upstream in a pipeline must not remove a password.
   if (input.empty()) return absl::InvalidArgumentError("-x: standard input is empty");
   operands.push_back(std::move(input));

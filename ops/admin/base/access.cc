@@ -7,7 +7,9 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "bus/util/secret_text.h"
 #include "fmt/format.h"
+#include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/aof_tool/text.h"
 
@@ -85,12 +87,9 @@ absl::StatusOr<Address> Address::Parse(std::string_view text) {
 
 std::string Address::Text() const { return host + ":" + std::to_string(port); }
 
-std::string WithoutFileMarks(std::string_view text) {
-  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  if (text.ends_with('\n')) text.remove_suffix(1);
-  if (text.ends_with('\r')) text.remove_suffix(1);
-  return std::string(text);
+void WarnOfStrayCharacters(std::string_view subject, std::string_view secret, Output& output) {
+  const std::string warning = bus::StrayCharacterWarning(subject, secret);
+  if (!warning.empty()) output.Warn("warning: " + warning + ".");
 }
 
 std::vector<Option> AccessOptions(Side side) {

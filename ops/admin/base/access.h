@@ -18,6 +18,7 @@ struct ssl_ctx_st;
 namespace skein::admin {
 
 class Identities;
+class Output;
 
 struct Address {
   std::string host;  // a name or an IP address, without brackets
@@ -48,8 +49,8 @@ enum class Side : uint8_t {
   kSource,  // --source-user, --source-pass, --source-askpass, --source-tls, ...; SKEIN_SOURCE_AUTH
 };
 
-// The text of a file without its UTF-8 byte-order mark and its final LF, CR LF or CR.
-std::string WithoutFileMarks(std::string_view text);
+// Warns if a secret has blank lines, spaces at its ends or invisible characters (bus/util/secret_text.h).
+void WarnOfStrayCharacters(std::string_view subject, std::string_view secret, Output& output);
 
 // Every command has those of kTarget. A command with a source adds those of kSource to its options.
 std::vector<Option> AccessOptions(Side side);

@@ -15,6 +15,7 @@
 #include <cstring>
 #include <utility>
 
+#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "node/resp/client.h"
 #include "ops/admin/base/identities.h"
@@ -50,9 +51,8 @@ absl::Status Authenticate(Connection& connection, const Access& access) {
   node::AuthHandshake auth;
   auth.Add(access.user, access.password);
   // "$(cat FILE)" keeps the CR of a file that was saved on Windows.
-  if (const std::string typed = WithoutFileMarks(access.password); typed != access.password) {
-    auth.Add(access.user, typed);
-  }
+  const std::string typed = bus::WithoutFileMarks(access.password);
+  if (typed != access.password) auth.Add(access.user, typed);
   Reply reply;
   while (auth.pending()) {
     connection.QueueRaw(auth.command());
@@ -65,7 +65,9 @@ absl::Status Authenticate(Connection& connection, const Access& access) {
       reply.text.ends_with("no password is set")) {
     return absl::OkStatus();
   }
-  return absl::UnauthenticatedError(connection.Check(reply).message());
+  const std::string cause = bus::DescribeStrayCharacters(typed);
+  return absl::UnauthenticatedError(std::string(connection.Check(reply).message()) +
+                                    (cause.empty() ? "" : " The password that was given " + cause + "."));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
@@ -21,19 +22,9 @@ std::string WithoutFinalNewline(std::string text) {
   return text;
 }
 
-// Empty if there are none. Does not reveal the password.
-std::string_view DescribeStrayCharacters(const std::string& stored) {
-  const std::string text = WithoutFileMarks(stored + "\n");  // the form that nodes also accept
-  const auto has = [&text](std::string_view part) { return text.find(part) != std::string::npos; };
-  if (text.find('\0') != std::string::npos) return "contains NUL bytes, as a file saved in UTF-16 does";
-  if (const size_t end = text.find_first_of("\r\n"); end != std::string::npos) {
-    return text.find_first_not_of(" \t\r\n", end) == std::string::npos ? "ends with blank lines" : "has several lines";
-  }
-  if (text.ends_with(' ') || text.ends_with('\t')) return "ends with spaces or tabs";
-  if (text.starts_with(' ') || text.starts_with('\t')) return "begins with spaces or tabs";
-  if (has("\u00a0") || has("\u200b") || has("\ufeff")) return "contains no-break or zero-width spaces";
-  if (std::ranges::any_of(text, [](unsigned char byte) { return byte < ' '; })) return "contains control characters";
-  return "";
+// Nodes also accept a password without the marks of its file, so those need no warning.
+std::string DescribeStoredPassword(const std::string& stored) {
+  return bus::DescribeStrayCharacters(bus::WithoutFileMarks(stored + "\n"));
 }
 
 std::string WhyUnhealthy(const NodeStatus& node) {
@@ -48,13 +39,13 @@ std::string WhyUnhealthy(const NodeStatus& node) {
 }  // namespace
 
 void WarnOfStrayCharacters(const Passwords& passwords, Output& output) {
-  if (const std::string_view cause = DescribeStrayCharacters(passwords.current); !cause.empty()) {
+  if (const std::string cause = DescribeStoredPassword(passwords.current); !cause.empty()) {
     output.Warn(fmt::format(
         "Warning: the Secret's key 'password' {}. These are part of the password, so clients must send them. "
         "To remove them, rotate the password, with the present value as 'previous-password'.",
         cause));
   }
-  if (const std::string_view cause = DescribeStrayCharacters(passwords.previous); !cause.empty()) {
+  if (const std::string cause = DescribeStoredPassword(passwords.previous); !cause.empty()) {
     output.Warn(
         fmt::format("Warning: the Secret's key 'previous-password' {}. These are part of that password.", cause));
   }

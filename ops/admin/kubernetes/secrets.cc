@@ -2,6 +2,7 @@
 // apply changes to the running node.
 #include <openssl/rand.h>
 
+#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
@@ -28,7 +29,7 @@ struct PodSecrets {
 // If the Secret was made from a file saved on Windows, the password works both as stored and as typed.
 std::string PasswordRule(const std::string& password) {
   std::string rule = " #" + Sha256().Add(password).Finish();
-  const std::string typed = WithoutFileMarks(password);
+  const std::string typed = bus::WithoutFileMarks(password);
   if (!typed.empty() && typed != password) rule += " #" + Sha256().Add(typed).Finish();
   return rule;
 }

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
@@ -162,7 +163,11 @@ absl::StatusOr<Credentials> CredentialCache::Fetch() const {
                    .timeout = std::chrono::seconds(10),
                    .max_response_bytes = kMaxTokenBytes});
   ASSIGN_OR_RETURN(const HttpResponse response, http.Send(request));
-  if (!response.ok()) return ServiceRefusal(response);
+  if (!response.ok()) {
+    const absl::Status refusal = ServiceRefusal(response);
+    const std::string cause = bus::DescribeStrayCharacters(token);
+    return cause.empty() ? refusal : absl::Status(refusal.code(), Message(refusal) + ". The token " + cause);
+  }
   return web_identity ? ParseWebIdentityResponse(response.body) : ParseContainerResponse(response.body);
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "ops/admin/base/access.h"
 #include "ops/admin/base/reply.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/store/s3_client.h"
@@ -296,6 +297,12 @@ absl::StatusOr<std::unique_ptr<Store>> OpenS3(std::string_view url, std::chrono:
   std::string prefix;
   for (size_t i = 2; i < parts.size(); ++i) prefix.append(parts[i]).append("/");
   ASSIGN_OR_RETURN(const S3Settings settings, S3Settings::Read(std::string(parts[1]), EnvironmentVariable));
+  if (output != nullptr) {
+    const Credentials& keys = settings.credentials.fixed;
+    WarnOfStrayCharacters("the S3 access key ID", keys.access_key, *output);
+    WarnOfStrayCharacters("the S3 secret access key", keys.secret_key, *output);
+    WarnOfStrayCharacters("the S3 session token", keys.session_token, *output);
+  }
   return std::make_unique<S3Store>(std::make_shared<S3Client>(settings, retry_limit, output), std::move(prefix));
 }
 

@@ -46,7 +46,7 @@ def test_only_temporary_errors_are_retried(tmp_path: pathlib.Path, monkeypatch: 
     (b"sesame  \n", "ends with spaces"), (b"sesame\t\r\n", "ends with spaces or tabs"),
     (b" sesame", "begins with spaces"), (b"sesame\n\n", "ends with blank lines"),
     (b"sesame\r\n \r\n", "ends with blank lines"), (b"\nsesame\n", "has several lines"),
-    ("sesame\u00a0".encode(), "contains no-break"), ("sesame\r\n".encode("utf-16"), "contains NUL bytes"),
+    ("sesame\u00a0".encode(), "contains a no-break"), ("sesame\r\n".encode("utf-16"), "contains NUL bytes"),
     (b"sesame\x1a", "contains control characters"),
 ])
 def test_stray_characters_stay_in_the_password_with_a_warning(tmp_path: pathlib.Path, key: str, stored: bytes,
