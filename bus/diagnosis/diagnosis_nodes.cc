@@ -237,6 +237,24 @@ void CheckReplicaAuth(const Cluster& cluster, NodeIndex replica, Findings* out) 
        {cluster.Command(replica, "CONFIG SET masterauth NEW_PASSWORD")}});
 }
 
+void CheckDescriptors(const Cluster& cluster, NodeIndex node, Findings* out) {
+  const proto::NodeStatus& status = *cluster.account(node);
+  if (status.descriptors_needed() <= status.descriptor_limit()) return;
+  const uint64_t missing = status.descriptors_needed() - status.descriptor_limit();
+  out->push_back(
+      {kRisk,
+       "descriptor-limit",
+       absl::StrCat(cluster.Name(node), " needs ", status.descriptors_needed(), " file descriptors but may open only ",
+                    status.descriptor_limit(), ", so it refuses clients before maxclients is reached"),
+       absl::StrCat("Raise its limit on open files: with prlimit --pid PID --nofile=", status.descriptors_needed(),
+                    " while it runs, and with LimitNOFILE or ulimit -n for its next start."),
+       {}});
+  if (missing >= status.max_clients()) return;
+  out->back().fix += " If it needs fewer clients, lower maxclients instead.";
+  out->back().commands = {
+      cluster.Command(node, absl::StrCat("CONFIG SET maxclients ", status.max_clients() - missing))};
+}
+
 void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   const proto::NodeStatus& account = *cluster.account(node);
   const auto add = [&](Finding::Severity severity, const char* code, const std::string& text, const char* fix,
@@ -276,6 +294,7 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
     add(kRisk, "client-limit", absl::StrCat("has ", account.clients(), " of ", account.max_clients(), " clients"),
         "Close unused connections, or raise the limit.", "CONFIG SET maxclients NEW_LIMIT");
   }
+  CheckDescriptors(cluster, node, out);
   if (cluster.topology().ok && account.linked() + 1 < account.members()) {
     add(kNote, "links-missing",
         absl::StrCat("has bus links to ", account.linked(), " of ", account.members() - 1, " other nodes"),

@@ -52,6 +52,7 @@ enum class CloseReason : uint8_t {
   kUnprovenCeiling,
   kAddressLimit,
   kNotLoopback,
+  kNoDescriptor,
   kOutboundCeiling,
   kLast = kOutboundCeiling,
 };
@@ -140,6 +141,8 @@ constexpr const char* CloseReasonName(CloseReason reason) {
       return "address-limit";
     case CloseReason::kNotLoopback:
       return "not-loopback";
+    case CloseReason::kNoDescriptor:
+      return "no-descriptor";
     case CloseReason::kOutboundCeiling:
       return "outbound-ceiling";
   }

@@ -64,6 +64,7 @@ void Links::Admit(Fd fd, SocketAddress remote) {
   if (unproven_by_address_.value(remote.ip) >= options_.max_unproven_per_address) {
     return Refuse(CloseReason::kAddressLimit, remote);
   }
+  if (!fd.LeaveFileReserve()) return Refuse(CloseReason::kNoDescriptor, remote);
   auto link = std::make_unique<Link>();
   link->id = next_inbound_;
   next_inbound_ += 2;

@@ -11,6 +11,7 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "bus/util/file_reserve.h"
 
 namespace skein::bus {
 namespace {
@@ -147,6 +148,8 @@ absl::StatusOr<std::vector<Fd>> Listen(const std::vector<std::string>& bind_word
   return listeners;
 }
 
+bool Fd::LeaveFileReserve() { return bus::LeaveFileReserve(&fd_); }
+
 Fd Accept(int listener, SocketAddress* from, int* error) {
   sockaddr_storage storage{};
   socklen_t length = sizeof(storage);
@@ -184,8 +187,12 @@ Fd Connect(const std::string& ip, uint16_t port, int* error, const std::string& 
     return Fd();
   }
   Fd fd(socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!fd || !fd.LeaveFileReserve()) {
+    *error = -errno;
+    return Fd();
+  }
   Address own;
-  if (fd && !source.empty() && MakeAddress(source, 0, &own)) {
+  if (!source.empty() && MakeAddress(source, 0, &own)) {
     // Before a port is chosen with the destination known, so that many connections can share one.
     SetOption(fd.get(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
     if (::bind(fd.get(), own.get(), own.length) != 0) {
@@ -193,7 +200,7 @@ Fd Connect(const std::string& ip, uint16_t port, int* error, const std::string& 
       return Fd();
     }
   }
-  if (!fd || (connect(fd.get(), address.get(), address.length) != 0 && errno != EINPROGRESS)) {
+  if (connect(fd.get(), address.get(), address.length) != 0 && errno != EINPROGRESS) {
     *error = -errno;
     return Fd();
   }

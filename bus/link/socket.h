@@ -30,6 +30,8 @@ class Fd {
   }
   ~Fd() { Reset(); }
   void Reset();
+  // See bus/util/file_reserve.h.
+  [[nodiscard]] bool LeaveFileReserve();
   int get() const { return fd_; }
   explicit operator bool() const { return fd_ >= 0; }
 

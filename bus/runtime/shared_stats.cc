@@ -40,7 +40,8 @@ void SharedStats::Update(const Links& links, const RelayCounters& publishing, co
   stats_.io_threads = links.workers();
   stats_.links_closing = links.closing();
   stats_.links_refused_by_limit = counters.of(CloseReason::kInboundCeiling) +
-                                  counters.of(CloseReason::kUnprovenCeiling) + counters.of(CloseReason::kAddressLimit);
+                                  counters.of(CloseReason::kUnprovenCeiling) + counters.of(CloseReason::kAddressLimit) +
+                                  counters.of(CloseReason::kNoDescriptor);
   stats_.links_closed_over_buffer_limit = counters.of(CloseReason::kOverBufferLimit);
   stats_.closes.clear();
   for (size_t i = 1; i < counters.closed.size(); ++i) {

@@ -157,7 +157,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} refuses connections'
-      description: maxclients are connected. Look for clients that open connections without closing them.
+      description: maxclients or the limit on open files is reached. Look for clients that do not close their connections.
   - alert: SkeinQuorumNotInForce
     expr: count(skein_quorum_state{job="skein",state=~"starting|stopping"} == 1) > 0
     for: 10m

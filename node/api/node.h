@@ -186,6 +186,12 @@ class BalanceStatus {
   ~BalanceStatus() = default;
 };
 
+// The node is short of file descriptors if it needs more than its limit. INFO, the doctor and the log all use these.
+struct DescriptorFigures {
+  uint64_t limit = 0;
+  uint64_t needed = 0;  // for its files, its links and maxclients clients
+};
+
 class Node {
  public:
   virtual ~Node() = default;
@@ -204,6 +210,7 @@ class Node {
   virtual DiskStatus disk_status() const { return {}; }
   virtual const ProcessInfo& process() const = 0;
   virtual uint64_t connected_clients() const = 0;  // the exact count of admission tokens
+  virtual DescriptorFigures descriptors() const { return {}; }
   // Whether one command can safely allocate this much. For commands that need a multiple of their input.
   virtual bool HasWorkingMemory(size_t /*bytes*/) { return true; }
   virtual ShutdownControl& shutdown() = 0;

@@ -17,8 +17,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/link/socket.h"
+#include "bus/util/file_reserve.h"
 #include "node/http/metrics.h"
 #include "node/util/clock.h"
+#include "node/util/poll_or_pause.h"
 
 namespace skein::node {
 namespace {
@@ -257,7 +259,7 @@ void HttpServer::Run() {
     if (const auto deadline = doctor_.deadline_ms()) wait = std::min(wait, std::max<int64_t>(0, *deadline - now));
     const size_t first_relay = watched.size();
     relays_.Watch(&watched);
-    poll(watched.data(), watched.size(), static_cast<int>(wait));
+    PollOrPause(watched, static_cast<int>(wait));
     relays_.Pump(std::span<const pollfd>(watched).subspan(first_relay), ReadMonoMs());
     uint64_t wakes;
     [[maybe_unused]] const ssize_t n = read(wake_fd_, &wakes, sizeof(wakes));
@@ -276,6 +278,10 @@ void HttpServer::Accept() {
       sockaddr_storage peer{};
       socklen_t size = sizeof(peer);
       int fd = accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&peer), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+      if (fd >= 0 && !bus::LeaveRoomForFiles(&fd)) {
+        close(fd);
+        continue;
+      }
       if (fd >= 0 && socket.tls) fd = relays_.Add(bus::Fd(fd), sources_.tls());
       if (fd < 0) {
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {

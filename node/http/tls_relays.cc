@@ -4,11 +4,14 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <optional>
 #include <string>
 #include <utility>
+
+#include "bus/util/file_reserve.h"
 
 namespace skein::node {
 namespace {
@@ -121,6 +124,10 @@ TlsRelays::~TlsRelays() = default;
 int TlsRelays::Add(bus::Fd client, bus::TlsContextPtr context) {
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0) return -1;
+  if (!bus::LeaveRoomForFiles(&ends[0]) || !bus::LeaveRoomForFiles(&ends[1])) {
+    for (const int end : ends) close(end);
+    return -1;
+  }
   const int on = 1;
   setsockopt(client.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
   relays_.push_back(std::make_unique<Relay>(std::move(client), bus::Fd(ends[0]), std::move(context)));

@@ -19,6 +19,8 @@ class Admission;
 // The node's count of connected clients. Any thread. Outlives every admission.
 class ClientLimiter {
  public:
+  static constexpr uint64_t kReserve = 256;
+
   explicit ClientLimiter(uint64_t limit) : limit_(limit) {}
   ClientLimiter(const ClientLimiter&) = delete;
   ClientLimiter& operator=(const ClientLimiter&) = delete;
@@ -33,7 +35,6 @@ class ClientLimiter {
 
  private:
   friend class Admission;
-  static constexpr uint64_t kReserve = 256;
 
   std::atomic<uint64_t> count_{0}, reserved_{0};
   std::atomic<uint64_t> limit_;

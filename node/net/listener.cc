@@ -92,11 +92,11 @@ void Refuse(int fd, std::string_view text) {
 
 }  // namespace
 
-Listener::Listener(EventLoop* loop, ClientPlacement* placement, ClientLimiter* limiter,
+Listener::Listener(EventLoop* loop, ClientPlacement* placement, DescriptorBudget* budget,
                    std::function<bus::TlsContextPtr()> tls_context, std::function<bus::TopologyPtr()> topology)
     : loop_(loop),
       placement_(placement),
-      limiter_(limiter),
+      budget_(budget),
       tls_context_(std::move(tls_context)),
       topology_(std::move(topology)),
       again_(loop, [this] { Arm(); }) {}
@@ -162,11 +162,10 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
   LoopStats& stats = loop_->stats();
   const Config& config = loop_->config();
   const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.proxy() ? ProxyUsesTls(config) : socket.tls();
-  Admission admission = limiter_->Admit();
-  if (const bus::TopologyPtr topology = admission || socket.sentinel() || socket.proxy() ? nullptr : topology_();
-      topology != nullptr && IsOfMember(peer, *topology, /*any_shard=*/config.proxy_port != 0)) {
-    admission = limiter_->AdmitToReserve();
-  }
+  Admission admission = budget_->Admit(&fd, [&] {
+    const bus::TopologyPtr topology = socket.sentinel() || socket.proxy() ? nullptr : topology_();
+    return topology != nullptr && IsOfMember(peer, *topology, /*any_shard=*/config.proxy_port != 0);
+  });
   if (!admission) {
     ++stats.rejected;
     // One that speaks TLS could not read it: it sees the end, as in Redis.

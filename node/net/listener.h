@@ -12,8 +12,8 @@
 
 #include "bus/api/topology.h"
 #include "bus/tls/tls.h"
-#include "node/net/admission.h"
 #include "node/net/client_placement.h"
+#include "node/net/descriptor_budget.h"
 #include "node/net/listen_socket.h"
 #include "node/runtime/timer.h"
 
@@ -23,7 +23,7 @@ class Listener {
  public:
   // Before the loop runs. `tls_context` gives the certificates for a new connection. `topology` gives
   // null outside a cluster.
-  Listener(EventLoop* loop, ClientPlacement* placement, ClientLimiter* limiter,
+  Listener(EventLoop* loop, ClientPlacement* placement, DescriptorBudget* budget,
            std::function<bus::TlsContextPtr()> tls_context, std::function<bus::TopologyPtr()> topology);
   // Accepts from these sockets from now on. Not after Stop.
   void SetSockets(const ListenSockets& sockets);
@@ -48,7 +48,7 @@ class Listener {
 
   EventLoop* const loop_;
   ClientPlacement* const placement_;
-  ClientLimiter* const limiter_;
+  DescriptorBudget* const budget_;
   const std::function<bus::TlsContextPtr()> tls_context_;
   const std::function<bus::TopologyPtr()> topology_;
   std::vector<std::unique_ptr<Watch>> watches_;

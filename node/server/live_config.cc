@@ -13,6 +13,7 @@
 #include "node/config/secret_warnings.h"
 #include "node/config/start.h"
 #include "node/config/text.h"
+#include "node/net/descriptor_budget.h"
 
 namespace skein::node {
 namespace {
@@ -47,6 +48,14 @@ absl::Status AofSwitchFailed(std::string_view direction, const absl::Status& why
   if (why.ok()) return why;
   return absl::FailedPreconditionError(
       TextOf(SetFailed("appendonly", Cat("Unable to turn ", direction, " AOF: ", TextOf(why)))));
+}
+
+// Raises the limit on open files. Lowering maxclients never fails, even if the new value does not fit either.
+absl::Status CheckMaxClients(const ConfigPairs& pairs, const Config& before, const Config& next, const BusHandle& bus) {
+  if (!SetsDirective(pairs, "maxclients")) return absl::OkStatus();
+  const absl::Status status = RaiseLimitForClients(next, ClusterSize::Of(bus.topology().get()));
+  return status.ok() || next.maxclients <= before.maxclients ? absl::OkStatus()
+                                                             : SetFailed("maxclients", TextOf(status));
 }
 
 ConfigPtr ConfigWithLayout(const Config& config, DataShape layout) {
@@ -158,6 +167,7 @@ absl::StatusOr<LiveConfig::Prepared> LiveConfig::Prepare(const ConfigPairs& pair
   }
   change.next = std::make_shared<const Config>(*std::move(changed));
   if (absl::Status status = CheckAgainstWaiting(change); !status.ok()) return status;
+  if (absl::Status status = CheckMaxClients(pairs, *change.base, *change.next, *bus_); !status.ok()) return status;
   if (absl::Status status = ReadCredentials(&change); !status.ok()) return status;
   // This comes last, because it is the only step that Abandon must undo.
   if (absl::Status status = BindSockets(&change); !status.ok()) return status;

@@ -63,11 +63,11 @@ LoopImpl::~LoopImpl() {
   loop_.Finish();
 }
 
-void LoopImpl::Listen(const ListenSockets& sockets, ClientLimiter* limiter) {
+void LoopImpl::Listen(const ListenSockets& sockets, DescriptorBudget* budget) {
   if (loop_.draining() || loop_.stopped()) return;
   if (!listener_.has_value()) {
     listener_.emplace(
-        &loop_, &connections_.placement(), limiter, [this] { return node_->credentials().tls(); },
+        &loop_, &connections_.placement(), budget, [this] { return node_->credentials().tls(); },
         [this] { return node_->topology(); });
   }
   listener_->SetSockets(sockets);

@@ -69,7 +69,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   LoopReplication& replication() { return replication_; }
 
   // Accepts clients from these sockets, instead of any previous ones. Also before the loop starts.
-  void Listen(const ListenSockets& sockets, ClientLimiter* limiter);
+  void Listen(const ListenSockets& sockets, DescriptorBudget* budget);
   // The configuration or the state of the logs has changed.
   void OnConfig() override;
   void ResetStats();

@@ -24,6 +24,7 @@ NodeImpl::NodeImpl(NodeOptions options)
     : options_(std::move(options)),
       process_{.start_time_ms = ReadClockNanos(CLOCK_REALTIME) / 1'000'000, .run_id = RandomId()},
       limiter_(options_.config->maxclients),
+      descriptors_(options_.config, &limiter_),
       shared_(LoopCount(*options_.config), options_.config),
       data_(&loops_, &shared_.shards, &shared_.placement,
             {.durable = [this](uint32_t shard, storage::Lsn lsn) { replication_->files().OnDurable(shard, lsn); },
@@ -52,7 +53,7 @@ NodeImpl::~NodeImpl() {
 LiveConfig::Hooks NodeImpl::MakeConfigHooks() {
   LiveConfig::Hooks hooks;
   hooks.changed = [this](const Config& before, const Config& next) {
-    limiter_.set_limit(next.maxclients);
+    ReviewDescriptors();
     shared_.acl.Configure(next);
     shared_.client_memory.Configure(ClientMemoryLimit(next));
     if (storage::Saver* const saver = data().saver(); saver != nullptr) saver->SetOptions(SaveOptionsOf(next));
@@ -68,7 +69,7 @@ LiveConfig::Hooks NodeImpl::MakeConfigHooks() {
     if (!catalog_->SharesUser(kDefaultUser)) shared_.acl.SetRequirepass(password);
   };
   hooks.rebound = [this] {
-    const auto listen = [this] { loops_.at(0).Listen(endpoints_.sockets(), &limiter_); };
+    const auto listen = [this] { loops_.at(0).Listen(endpoints_.sockets(), &descriptors_); };
     loops().Post(0, listen, MessageKind::kImmediate);
   };
   hooks.data = [this] { return starting() ? nullptr : data_.get(); };
@@ -95,6 +96,10 @@ CatalogParts NodeImpl::MakeCatalogParts() {
           .secrets = [this](const bus::Topology* topology, std::string_view node_id) {
             return credentials().SecretsWith(topology, node_id);
           }};
+}
+
+void NodeImpl::ReviewDescriptors() {
+  descriptors_.Review([this] { return config(); }, ClusterSize::Of(topology().get()));
 }
 
 Replication* NodeImpl::replication() const { return replication_.get(); }

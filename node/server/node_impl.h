@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "node/net/admission.h"
 #include "node/net/client_endpoints.h"
+#include "node/net/descriptor_budget.h"
 #include "node/replication/host.h"
 #include "node/server/balancing.h"
 #include "node/server/bus_handle.h"
@@ -64,6 +65,8 @@ class NodeImpl final : public ReplicationHost {
   absl::Status Stop();
   // For a process that exits without Stop.
   void CloseEndpoints() { endpoints_.Close(); }
+  // Adapts the descriptor budget to the size of the cluster and the limit on open files. Any thread.
+  void ReviewDescriptors();
 
   // ---- For tests
   const LoopGroup& loop_group() const { return loops_; }
@@ -83,6 +86,7 @@ class NodeImpl final : public ReplicationHost {
   DiskStatus disk_status() const override { return starting() ? DiskStatus() : data_.disk_status(); }
   const ProcessInfo& process() const override { return process_; }
   uint64_t connected_clients() const override { return limiter_.count(); }
+  DescriptorFigures descriptors() const override { return descriptors_.figures(); }
   ShutdownCoordinator& shutdown() override { return shutdown_; }
   LiveConfig& settings() override { return settings_; }
   const BalanceStatus& balance() const override { return balancing_; }
@@ -124,6 +128,7 @@ class NodeImpl final : public ReplicationHost {
   NodeOptions options_;
   const ProcessInfo process_;
   ClientLimiter limiter_;
+  DescriptorBudget descriptors_;
   SharedParts shared_;
   Startup startup_;
   BusHandle bus_;

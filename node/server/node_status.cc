@@ -238,6 +238,9 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   status.set_max_memory(now->maxmemory);
   status.set_clients(node_->connected_clients());
   status.set_max_clients(now->maxclients);
+  const DescriptorFigures descriptors = node_->descriptors();
+  status.set_descriptor_limit(descriptors.limit);
+  status.set_descriptors_needed(descriptors.needed);
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
   status.set_cpu_ms(Millis(usage.ru_utime) + Millis(usage.ru_stime));

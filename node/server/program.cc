@@ -4,7 +4,6 @@
 #include <malloc.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
@@ -29,6 +28,7 @@
 #include "node/config/start.h"
 #include "node/log/crash_report.h"
 #include "node/log/logging.h"
+#include "node/net/descriptor_budget.h"
 #include "node/server/node_impl.h"
 #include "node/service/background.h"
 #include "node/service/certificate_watch.h"
@@ -37,6 +37,7 @@
 #include "node/service/original_stderr.h"
 #include "node/service/pid_file.h"
 #include "node/service/supervisor.h"
+#include "node/util/poll_or_pause.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/memory_threads.h"
 #include "storage/base/runbook.h"
@@ -49,8 +50,6 @@ constexpr int kExitStartRefused = 2;
 // Threads may become available again, so a supervisor should restart the node. It does not after kExitStartRefused.
 constexpr int kExitNoThread = 1;
 constexpr char kBackgroundPidFile[] = "/var/run/skein-node.pid";
-// Descriptors that are not clients': logs, listeners, the bus, shared libraries.
-constexpr rlim_t kOtherDescriptors = 512;
 
 int RefuseStart(const absl::Status& status) {
   const std::string why(status.message());
@@ -65,25 +64,6 @@ absl::Status WithDiskFullRunbook(const absl::Status& status) {
     if (message.ends_with(std::generic_category().message(error))) message += storage::SeeRunbook("disk-full");
   }
   return {status.code(), message};
-}
-
-// Room for maxclients descriptors; where the system does not allow that, maxclients gives way, aloud.
-void FitDescriptors(Config* config) {
-  rlimit limit;
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  const rlim_t want = config->maxclients + kOtherDescriptors;
-  if (limit.rlim_cur >= want) return;
-  rlimit raised = limit;
-  raised.rlim_cur = want;
-  raised.rlim_max = std::max(limit.rlim_max, want);
-  if (setrlimit(RLIMIT_NOFILE, &raised) == 0) return;
-  raised.rlim_cur = raised.rlim_max = limit.rlim_max;
-  if (setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
-  if (limit.rlim_cur >= want) return;
-  const rlim_t room = limit.rlim_cur > 2 * kOtherDescriptors ? limit.rlim_cur - kOtherDescriptors : limit.rlim_cur / 2;
-  LOG(WARNING) << "maxclients is lowered from " << config->maxclients << " to " << room
-               << ": the system allows this process " << limit.rlim_cur << " open files (ulimit -n)";
-  config->maxclients = static_cast<uint32_t>(room);
 }
 
 std::string PidPath(const Config& config, bool background) {
@@ -114,8 +94,9 @@ StopCause AwaitShutdown(NodeImpl& node, int signals, int other, absl::FunctionRe
   constexpr int kTickMs = 1000;
   do {
     LogRepetitions(/*all=*/false);
+    node.ReviewDescriptors();
     tick();
-  } while (poll(fds, 3, kTickMs) <= 0);
+  } while (PollOrPause(fds, kTickMs) <= 0);
   StopCause cause{.command = fds[1].revents != 0};
   signalfd_siginfo info;
   if (fds[0].revents != 0 && read(signals, &info, sizeof(info)) == sizeof(info)) {
@@ -212,13 +193,13 @@ int RunNodeProgram(int argc, char** argv) {
   if (!supervisor.complaint().empty()) LOG(WARNING) << supervisor.complaint();
   for (const std::string& warning : warnings) LOG(WARNING) << "configuration: " << warning;
   absl::Status prepared = storage::StartAllocatorThread();
+  if (prepared.ok()) prepared = FitMaxClients(&config);
   if (prepared.ok()) prepared = CheckBeforeOpening(config);
   if (prepared.ok()) prepared = supervisor.Loading();
   if (!prepared.ok()) {
     LOG(ERROR) << prepared.message();
     return refuse(prepared);
   }
-  FitDescriptors(&config);
   HugePages huge_pages;
   huge_pages.Update(config);
   CertificateWatch certificates(config);

@@ -76,7 +76,7 @@ absl::Status NodeImpl::Open() {
   status_.emplace(this, &shared_, &loops_, &startup_, replication_.get(), &balancing_);
   const LoopImpl::Services services{&loops_, replication_.get(), migrations_.get(), &balancing_, &shutdown_};
   for (uint32_t i = 0; i < loop_count(); ++i) loops_.Add(std::make_unique<LoopImpl>(this, &shared_, services, i));
-  loops_.at(0).Listen(endpoints_.sockets(), &limiter_);
+  loops_.at(0).Listen(endpoints_.sockets(), &descriptors_);
   if (const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr) {
     bus::Exchange& pubsub = shared_.broker.exchange();
     if (known->nodes.size() > 1) pubsub.interest().AssumeLeases(pubsub.created_ms());

@@ -96,6 +96,9 @@ void Clients(const InfoView& v) {
   v.Line("connected_clients", v.node->connected_clients());
   v.Line("cluster_connections", recent.bus_links);
   v.Line("maxclients", v.config->maxclients);
+  const DescriptorFigures descriptors = v.node->descriptors();
+  v.Line("descriptor_limit", descriptors.limit);
+  v.Line("descriptors_needed", descriptors.needed);
   v.Line("client_recent_max_input_buffer", recent.largest_input);
   v.Line("client_recent_max_output_buffer", recent.largest_output);
   v.Line("blocked_clients", v.total.blocked + watched.paused);

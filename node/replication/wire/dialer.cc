@@ -6,8 +6,11 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <cstring>
+
+#include "bus/util/file_reserve.h"
 
 namespace skein::node {
 namespace {
@@ -32,8 +35,12 @@ absl::StatusOr<Dialer::Next> Dialer::Connect() {
     return absl::InvalidArgumentError(std::string("invalid address: ") + gai_strerror(error));
   }
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(to, freeaddrinfo);
-  const int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return absl::ResourceExhaustedError(std::strerror(errno));
+  if (!bus::LeaveFileReserve(&fd)) {
+    close(fd);
+    return absl::ResourceExhaustedError(std::strerror(EMFILE));
+  }
   channel_ = std::make_unique<FlowChannel>(fd, nullptr);
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);

@@ -160,7 +160,7 @@
   labels: {severity: warning}
   annotations:
     summary: "{{ $labels.pod }} refuses connections"
-    description: maxclients are connected. Look for clients that open connections without closing them.
+    description: maxclients or the limit on open files is reached. Look for clients that do not close their connections.
 # The rest apply to write-commit quorum.
 - alert: SkeinQuorumNotInForce
   expr: count(skein_quorum_state{SERIES,state=~"starting|stopping"} == 1) > 0

@@ -1,0 +1,82 @@
+// Divides the process's limit on open files among files, links and clients, in that order (docs/clients.md).
+//
+// Files have descriptor numbers of their own (bus/util/file_reserve.h). Links are all connections that maxclients does
+// not count. They may use any other descriptor, and clients are refused early enough to leave them their share.
+#ifndef SKEIN_NODE_NET_DESCRIPTOR_BUDGET_H_
+#define SKEIN_NODE_NET_DESCRIPTOR_BUDGET_H_
+
+#include <atomic>
+#include <cstdint>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "bus/api/topology.h"
+#include "bus/link/socket.h"
+#include "node/api/node.h"
+#include "node/config/config.h"
+#include "node/net/admission.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+struct ClusterSize {
+  // `topology` is null outside a cluster.
+  static ClusterSize Of(const bus::Topology* topology);
+
+  uint64_t members = 1, primaries = 1;
+  uint64_t replicas = 0;  // in this node's shard
+};
+
+// The descriptors that a node sets aside before it admits clients.
+struct DescriptorNeeds {
+  static DescriptorNeeds Of(const Config& config, ClusterSize cluster);
+  // How many clients fit under `limit`. A few always do, so that an operator can connect.
+  uint64_t ClientsWithin(uint64_t limit) const;
+
+  uint64_t files = 0, links = 0;
+};
+
+// At startup: raises the limit on open files, and lowers maxclients with a warning if it still does not fit. Fails if
+// the limit is too low to run a node.
+absl::Status FitMaxClients(Config* config);
+
+// Raises the limit on open files for the maxclients of `config`. The error names the highest possible value.
+absl::Status RaiseLimitForClients(const Config& config, ClusterSize cluster);
+
+// Any thread.
+class DescriptorBudget {
+ public:
+  // Sets the limit of `clients` from now on. Create it before the node opens its files, so that the spare descriptors
+  // get the lowest numbers.
+  DescriptorBudget(const ConfigPtr& config, ClientLimiter* clients);
+
+  // Reads the limit on open files, and divides it again. Call it every second, and when the configuration changes.
+  // `newest_config` is called under a lock, so that a concurrent review cannot bring back an older maxclients.
+  void Review(absl::FunctionRef<ConfigPtr()> newest_config, ClusterSize cluster);
+  // Moves a newly accepted connection out of the file reserve, which may change `*fd`. Returns an empty admission if
+  // there is no room for another client. `is_member` is asked only then, and says whether another node may be calling.
+  Admission Admit(int* fd, absl::FunctionRef<bool()> is_member);
+  // As of the last review.
+  DescriptorFigures figures() const;
+
+ private:
+  // A client was refused with `clients` connected, because the descriptors below `used` were taken.
+  void NoteExhaustion(uint64_t used, uint64_t clients);
+
+  ClientLimiter* const clients_;
+  std::atomic<uint64_t> limit_{0};
+
+  mutable storage::Mutex mutex_;
+  DescriptorFigures figures_ ABSL_GUARDED_BY(mutex_);
+  // What files and links really took at the last exhaustion, which can be more than their share. It is reported until
+  // `measured_until_ms_`.
+  uint64_t measured_ ABSL_GUARDED_BY(mutex_) = 0;
+  int64_t measured_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  // Closed while the limit is even lower than the file reserve, so that nodes.conf can be saved and clients refused.
+  std::vector<bus::Fd> spares_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_NET_DESCRIPTOR_BUDGET_H_
