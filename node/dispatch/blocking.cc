@@ -87,10 +87,12 @@ void Blocking::Forget(ClientSession& s) {
 void Blocking::TakeReply(const PendingAnswer& answer) {
   ClientSession* const s = connections_->Find(answer.client);
   if (s == nullptr || s->closing || s->deferred_ticket != answer.ticket) return;
-  if (answer.overflow != Overflow::kNone && !s->muted()) connections_->limits().Drop(*s, answer.overflow);
+  const bool replaced = answer.overflow != Overflow::kNone && s->replies_unwanted;
+  if (answer.overflow != Overflow::kNone && !s->muted() && !replaced) connections_->limits().Drop(*s, answer.overflow);
   if (answer.reply.empty() && answer.overflow == Overflow::kNone) s->st.close_after_reply = true;  // see Disconnect
   End(*s);
-  deferred_->Complete(answer.client, answer.ticket, [&](ReplyWriter& writer) { writer.Raw(answer.reply); },
+  const std::string_view reply = replaced ? kUnwantedReply : answer.reply;
+  deferred_->Complete(answer.client, answer.ticket, [&](ReplyWriter& writer) { writer.Raw(reply); },
                       {&answer.point, 1});
 }
 

@@ -42,10 +42,10 @@ CommandRun::Span CommandRun::Plan(const ClientSession& s, const CommandBatch& ba
 }
 
 size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end) {
-  if (s.st.account->outdated() || s.output_bytes() > SessionLimits::kMinOutputMark || !executor_.AdmitsRun())
+  if (s.st.account->outdated() || s.unsent_bytes() > SessionLimits::kMinOutputMark || !executor_.AdmitsRun())
     return begin;
   const size_t reply_begin = s.out.size();
-  ReplyBudget budget = limits_.Budget(s.caller(), s.output_bytes());
+  ReplyBudget budget = limits_.Budget(s.caller(), s.unsent_bytes());
   s.executing = true;
   end = ExecuteLocked(s, batch, begin, end, &budget);
   blocking_.SendAnswers();

@@ -283,8 +283,8 @@ std::optional<size_t> Dispatcher::ExecuteEach(ClientSession& s, const RespLimits
         start = ReadCycles();
       }
     }
-    if (s.output_bytes() > SessionLimits::kMinOutputMark) [[unlikely]] {
-      if (!parts_.connections->limits().Check(s)) return size;
+    if (s.unsent_bytes() > SessionLimits::kMinOutputMark) [[unlikely]] {
+      if (!parts_.connections->limits().Check(s) || !s.MakeRoomForReply()) return size;
       if (parts_.connections->limits().Postpones(s, size - p.begin)) {
         responder_.Park(s, Park::kOutput);
         return p.begin;

@@ -10,8 +10,7 @@ namespace skein::node {
 void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write) {
   if (s.st.receives_pushes()) publisher_->Deliver();
   const size_t start = s.replies()->size();
-  ReplyWriter reply(s.replies(), s.st.resp);
-  write(reply);
+  s.Write(s.replies(), write);
   CountUnusual(s, rejected, /*executed=*/false, start, s.st.reply_mode);
   if (!outbox_->empty()) outbox_->Commit();
 }

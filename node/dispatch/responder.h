@@ -41,7 +41,7 @@ class Responder {
           start_(responder->Begin(s)),
           mode_(s.st.reply_mode),
           listened_(caller.listens),
-          budget_(responder->connections_->limits().Budget(caller, s.output_bytes())),
+          budget_(responder->connections_->limits().Budget(caller, s.unsent_bytes())),
           writer_(s.replies(), s.st.resp, &budget_) {}
     ~Reply() {
       s_.executing = false;

@@ -191,7 +191,9 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
   }
   t.db = DatabaseAfter({&spec, argv}, t.db, config);
   // It is timed when it runs.
-  t.queued.Add(std::exchange(p.info, nullptr), argv, p.key_index, p.slot);
+  CommandInfo* const info = std::exchange(p.info, nullptr);
+  if (!s.Reserve(t.queued.buffer(), p.end - p.begin)) return Outcome::kDone;
+  t.queued.Add(info, argv, p.key_index, p.slot);
   s.st.queued = static_cast<int32_t>(t.queued.commands().size());
   responder_->Emit(s, [](ReplyWriter& reply) { reply.Raw("+QUEUED\r\n"); });
   return Outcome::kDone;
@@ -204,7 +206,7 @@ Outcome Transactions::Abort(ClientSession& s, Prepared& p, Responder::Write writ
   return responder_->Reject(s, p, [&](ReplyWriter& reply) {
     const size_t start = reply.buffer()->size();
     write(reply);
-    SayDiscarded(reply.buffer(), start);
+    if (!reply.overflowed()) SayDiscarded(reply.buffer(), start);
   });
 }
 
@@ -337,15 +339,15 @@ Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& 
   }
 
   // The reply so far moves out of the output, up to the place of the one that is owed.
-  rest->muted = s.muted() || reply.writer()->overflowed();
-  if (!rest->muted) rest->made.Append(s.out.view().substr(reply.start()));
-  s.out.Truncate(reply.start());
-  for (size_t i = 0; i < rest->postponed.size(); ++i) rest->postponed[i].offset -= reply.start();
-  rest->copied = rest->muted ? 0 : rest->copied - reply.start();
-  rest->reply.Append(rest->made.view().substr(0, rest->copied));
-  rest->queued = std::exchange(s.transaction->queued, {});
-  rest->words = rest->queued.Words();
   s.exec = std::move(rest);
+  PendingExec& exec = *s.exec;
+  exec.muted = s.muted() || reply.writer()->overflowed() || !s.Append(&exec.made, s.out.view().substr(reply.start()));
+  s.out.Truncate(reply.start());
+  for (size_t i = 0; i < exec.postponed.size(); ++i) exec.postponed[i].offset -= reply.start();
+  exec.copied = exec.muted ? 0 : exec.copied - reply.start();
+  s.Append(&exec.reply, exec.made.view().substr(0, exec.copied));
+  exec.queued = std::exchange(s.transaction->queued, {});
+  exec.words = exec.queued.Words();
   commits_->Hold(s, 0, points);
   Discard(s);
   reply.EndDeferred(p.info);
@@ -399,7 +401,8 @@ std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const P
 std::optional<Args> Transactions::NextPostponed(ClientSession& s) {
   PendingExec& rest = *s.exec;
   const size_t until = std::min(rest.made.size(), rest.postponed.empty() ? SIZE_MAX : rest.postponed.front().offset);
-  rest.reply.Append(rest.made.view().substr(rest.copied, until - rest.copied));
+  if (!s.Append(&rest.reply, rest.made.view().substr(rest.copied, until - rest.copied)) || !s.MakeRoomForReply())
+    rest.reply.Release();  // the client has been dropped, but the rest of its transaction runs
   rest.copied = until;
   if (!rest.postponed.empty()) {
     const QueuedCommands::Command& c = rest.queued.commands()[rest.postponed.front().command];
@@ -407,7 +410,7 @@ std::optional<Args> Transactions::NextPostponed(ClientSession& s) {
   }
   const std::unique_ptr<PendingExec> ended = std::move(s.exec);
   const size_t start = s.out.size();
-  if (!ended->muted) s.out.Append(ended->reply.view());
+  if (!ended->muted) s.Append(&s.out, ended->reply.view());
   commits_->Hold(s, start, ended->points);
   s.TakePushes();
   if (s.dropped) s.Close(/*after_replies=*/false);

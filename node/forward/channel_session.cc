@@ -34,6 +34,9 @@ ChannelSession* ChannelSession::Open(const ForwardContext* context, InboundLink*
 
 bool ChannelSession::hidden() const { return link_ == nullptr || link_->local(); }
 
+// The entry keeps each command until it is answered, and charges its client for it.
+bool ChannelSession::input_is_counted_elsewhere() const { return link_ != nullptr && link_->local(); }
+
 std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
   UserPtr user = context_->loop->loops().acl().Find(identity.user);
   const char* const fault = user == nullptr                                                       ? "does not exist"
@@ -66,6 +69,7 @@ void ChannelSession::SetIdentity(const ChannelIdentity& identity) {
   s_.st.resp = identity.resp;
   s_.st.no_touch = identity.has(ChannelIdentity::kNoTouch);
   s_.st.no_evict = identity.has(ChannelIdentity::kNoEvict);
+  s_.replies_unwanted = identity.muted;
   s_.st.local_reads.reset();
   if (identity.has(ChannelIdentity::kLocalReads)) s_.st.local_reads = true;
   if (identity.has(ChannelIdentity::kLinearizableReads)) s_.st.local_reads = false;
@@ -80,11 +84,23 @@ void ChannelSession::SetIdentity(const ChannelIdentity& identity) {
 // ---- Input
 
 void ChannelSession::OnData(std::string_view bytes) {
-  if (s_.st.close_after_reply || s_.st.close_now) return;
+  if (!takes_input()) return;
   // A running script reads its arguments from the query buffer.
-  if (s_.executing || !backlog_.empty()) return backlog_.Append(bytes);
+  const bool waits = s_.executing || !backlog_.empty();
+  Buffer& input = waits ? backlog_ : s_.query;
+  if (!s_.Append(&input, bytes)) return;
+  if (input.size() >= ClientMemory::kUnit && !context_->connections->limits().CheckMemory(s_)) return;
+  if (waits) return;
+  lender_.reset();
   s_.st.net_in += bytes.size();
-  s_.query.Append(bytes);
+  if (s_.park == Park::kNo) context_->connections->Park(s_, Park::kTurn);
+}
+
+void ChannelSession::Borrow(const std::shared_ptr<Buffer>& command) {
+  if (!takes_input() || s_.executing || !backlog_.empty() || !s_.query.empty()) return OnData(command->view());
+  lender_ = command;
+  s_.query = std::exchange(*command, {});
+  s_.st.net_in += s_.query.size();
   if (s_.park == Park::kNo) context_->connections->Park(s_, Park::kTurn);
 }
 
@@ -167,14 +183,16 @@ void ChannelSession::OnRefusal(size_t start) {
   if (!temporary && !multi && !s_.queuing() && !error.starts_with("ERR unknown command")) return;
   const std::string marked = fmt::format("{}{} {}", kRefusalMark, temporary ? TargetOf(error) : kDoNotRetry, error);
   s_.out.Truncate(start);
-  s_.out.Append(marked);
+  s_.Append(&s_.out, marked);
   s_.st.close_after_reply = true;
+  if (temporary && lender_ != nullptr) *lender_ = s_.TakeQuery(s_.query.view());
 }
 
 void ChannelSession::OnClose() {
   s_.references.Clear();  // the session itself is freed later
+  lender_.reset();
   if (link_ == nullptr) return;
-  const bool unserved = s_.block != nullptr && s_.output_bytes() == 0 && s_.block->probe->Cancel();
+  const bool unserved = s_.block != nullptr && s_.unsent_bytes() == 0 && s_.block->probe->Cancel();
   const bool all_answered = !s_.deaf && (s_.Quiet() || unserved);
   link_->Put(all_answered ? LinkFrameType::kClose : LinkFrameType::kAbort, id_);
   std::exchange(link_, nullptr)->Forget(id_);

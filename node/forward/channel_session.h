@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -27,6 +28,8 @@ class ChannelSession final : public ScheduledRelay {
   // Only while the session has nothing to run. Closes the channel if the user is not accepted.
   void SetIdentity(const ChannelIdentity& identity);
   void OnData(std::string_view bytes);
+  // See Link::Lend.
+  void Borrow(const std::shared_ptr<Buffer>& command);
   void OnCredit();
   void CancelBlock(bool with_error) { context_->api->Unblock(s_.st.id, with_error); }
   // Detaches the session, whose replies are no longer needed. With `finish`, the commands already received still run,
@@ -34,10 +37,12 @@ class ChannelSession final : public ScheduledRelay {
   void Abandon(bool finish);
   // Called when it is this channel's turn to send on the link.
   void Continue();
+  size_t unsent_bytes() const { return s_.unsent_bytes(); }
 
   // ---- Relay
   bool hidden() const override;
   size_t memory() const override { return backlog_.size(); }
+  bool input_is_counted_elsewhere() const override;
   size_t Send(size_t size) override;
   void OnRefusal(size_t start) override;
   void OnSent() override;
@@ -45,6 +50,7 @@ class ChannelSession final : public ScheduledRelay {
   void Run() override;
 
  private:
+  bool takes_input() const { return !s_.st.close_after_reply && !s_.st.close_now && !s_.dropped; }
   // The error, or "".
   std::string LogIn(const ChannelIdentity& identity);
   // The ID of the node that a MOVED or ASK error names, or kRetryLater.
@@ -54,7 +60,8 @@ class ChannelSession final : public ScheduledRelay {
   InboundLink* link_;  // null once it is abandoned
   const uint64_t id_;
   ClientSession& s_;
-  Buffer backlog_;  // input received while the session's script was running
+  Buffer backlog_;                  // input received while the session's script was running
+  std::shared_ptr<Buffer> lender_;  // where the last input came from, if it was borrowed
   size_t credit_ = kChannelWindow;
   bool awaits_turn_ = false;
 };

@@ -95,8 +95,9 @@ void Feeds::Request(Feed& feed, const Name& name, bool subscribes) {
       {"UNSUBSCRIBE", "SUBSCRIBE"}, {"PUNSUBSCRIBE", "PSUBSCRIBE"}, {"SUNSUBSCRIBE", "SSUBSCRIBE"}};
   const std::string_view words[] = {kCommands[static_cast<size_t>(name.first)][subscribes ? 1 : 0], name.second};
   Buffer text;
+  if (!s_.Reserve(&text, RoomForCommand(words))) return;
   AppendCommand(words, &text);
-  feed.channel->Send(text.view());
+  feed.channel->SendAll(text.view());
   feed.requests.Push(Feed::Request{name, subscribes});
 }
 
@@ -121,7 +122,21 @@ void Feeds::Close() {
   feeds_.clear();
 }
 
+size_t Feeds::memory() const {
+  size_t bytes = memory_;
+  for (const auto& [id, feed] : feeds_) bytes += feed.reply.size();
+  return bytes;
+}
+
 // ---- Messages
+
+void Feeds::OnReplyBytes(Feed& feed, std::string_view bytes, bool last) {
+  if (s_.dropped) return;
+  if (last && feed.reply.empty()) return OnReply(feed, bytes);
+  if (!s_.Append(&feed.reply, bytes)) return;
+  if (last) return OnReply(feed, std::exchange(feed.reply, {}).view());
+  context_->connections->limits().CheckMemory(s_);
+}
 
 void Feeds::OnReply(Feed& feed, std::string_view reply) {
   std::string_view rest = reply;

@@ -42,14 +42,14 @@ class Feeds {
   // Call for a client with a pattern subscription when keyspace notifications may have been enabled.
   void ReviewPatterns();
   void Close();
-  size_t memory() const { return memory_; }
+  size_t memory() const;
 
  private:
   using Name = std::pair<SubscriptionKind, std::string>;
 
   struct Feed final : ChannelUser {
     Feed(Feeds* its_owner, std::string its_node_id) : owner(its_owner), node_id(std::move(its_node_id)) {}
-    void OnReply(std::string_view reply, Buffer*) override { owner->OnReply(*this, reply); }
+    void OnReplyBytes(std::string_view bytes, bool last) override { owner->OnReplyBytes(*this, bytes, last); }
     void OnBacklog() override { channel->GiveCredit(); }
     void OnEnd(ChannelEnd) override { owner->OnEnd(*this); }
 
@@ -62,6 +62,7 @@ class Feeds {
     ForwardChannel* channel = nullptr;
     std::map<Name, bool> names;  // true: confirmed
     Fifo<Request> requests;      // that have not been answered
+    Buffer reply;                // an incomplete one
   };
 
   // The nodes that produce the messages. Index 0 is this node, even if it is a replica that gets them from its primary.
@@ -70,6 +71,7 @@ class Feeds {
   // Subscribes on the node. Returns whether it has confirmed the subscription.
   bool SubscribeOn(bus::NodeIndex node, const Name& name);
   void Request(Feed& feed, const Name& name, bool subscribes);
+  void OnReplyBytes(Feed& feed, std::string_view bytes, bool last);
   void OnReply(Feed& feed, std::string_view reply);
   void OnAnswer(Feed& feed, std::string_view reply);
   void OnEnd(Feed& feed);
@@ -79,7 +81,7 @@ class Feeds {
   ClientSession& s_;
   std::map<Name, bool> wanted_;  // true: this node itself was among its sources
   std::map<std::string, Feed, std::less<>> feeds_;
-  size_t memory_ = 0;
+  size_t memory_ = 0;  // of the names
   // The state of the subscription in progress.
   int64_t deadline_ms_ = 0;
   std::string last_error_;

@@ -69,6 +69,11 @@ bool InboundLink::OnFrame(const LinkFrame& frame) {
       return local() || context_->agenda->fences() <= kMaxChannels;
     case LinkFrameType::kOpen:
       return Open(frame);
+    case LinkFrameType::kLoan:
+      if (!local()) return false;
+      if (const std::shared_ptr<Buffer> command = TakeLoan(); channels_.contains(frame.channel))
+        channels_.at(frame.channel)->Borrow(command);
+      return true;
     default:
       // The entry may not know yet that the channel has been closed.
       const auto found = channels_.find(frame.channel);
@@ -113,6 +118,11 @@ bool InboundLink::OnChannelFrame(ChannelSession& channel, const LinkFrame& frame
 
 void InboundLink::Continue(uint64_t channel) {
   if (const auto found = channels_.find(channel); found != channels_.end()) found->second->Continue();
+}
+
+size_t InboundLink::UnsentBy(uint64_t channel) const {
+  const auto found = channels_.find(channel);
+  return found != channels_.end() ? found->second->unsent_bytes() : 0;
 }
 
 void InboundLink::Tick(int64_t elapsed_ms) {

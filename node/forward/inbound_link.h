@@ -38,6 +38,7 @@ class InboundLink final : public Link {
  private:
   bool OnFrame(const LinkFrame& frame) override;
   void Continue(uint64_t channel) override;
+  size_t UnsentBy(uint64_t channel) const override;
   bool OnProof(const LinkFrame& frame);
   bool Open(const LinkFrame& frame);
   bool OnChannelFrame(ChannelSession& channel, const LinkFrame& frame);

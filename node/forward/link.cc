@@ -10,6 +10,8 @@ namespace {
 
 // A small frame waits behind about this much of large requests or replies.
 constexpr size_t kLinkBacklog = size_t{256} << 10;
+// The buffer of frames is sealed at this size. The session's buffer takes twice as much, so it can always take one.
+constexpr size_t kSealedBytes = size_t{512} << 10;
 
 }  // namespace
 
@@ -29,6 +31,10 @@ void Link::List() {
 }
 
 void Link::Put(LinkFrameType type, uint64_t channel, std::string_view payload) {
+  if (pending_.size() + payload.size() > kSealedBytes && !pending_.empty()) [[unlikely]] {
+    sealed_bytes_ += pending_.size();
+    sealed_.Push(std::exchange(pending_, {}));
+  }
   AppendLinkFrameHeader(type, channel, payload.size(), &pending_);
   pending_.Append(payload);
   last_data_channel_.reset();
@@ -42,14 +48,30 @@ void Link::PutData(uint64_t channel, std::string_view bytes) {
     return ExtendLinkFrame(pending_.data() + last_data_at_, bytes.size());
   }
   for (size_t at = 0; at < bytes.size(); at += kMaxLinkData) {
-    last_data_at_ = pending_.size();
-    Put(LinkFrameType::kData, channel, bytes.substr(at, kMaxLinkData));
+    const std::string_view payload = bytes.substr(at, kMaxLinkData);
+    Put(LinkFrameType::kData, channel, payload);
+    last_data_at_ = pending_.size() - kLinkFrameHeader - payload.size();
     last_data_channel_ = channel;
   }
 }
 
+void Link::Lend(uint64_t channel, std::shared_ptr<Buffer> command) {
+  other_end_->loans_.Push(std::move(command));
+  Put(LinkFrameType::kLoan, channel);
+}
+
+std::shared_ptr<Buffer> Link::TakeLoan() {
+  std::shared_ptr<Buffer> command = std::move(loans_.front());
+  loans_.Pop();
+  return command;
+}
+
 bool Link::has_room() const {
-  return pending_.size() + (session_ != nullptr ? session_->output_bytes() : 0) < kLinkBacklog;
+  return sealed_bytes_ + pending_.size() + (session_ != nullptr ? session_->unsent_bytes() : 0) < kLinkBacklog;
+}
+
+bool Link::session_has_room() const {
+  return session_->out.size() + (sealed_.empty() ? pending_ : sealed_.front()).size() <= 2 * kSealedBytes;
 }
 
 size_t Link::Allowance(size_t bytes) const {
@@ -70,23 +92,36 @@ void Link::Transmit() {
   listed_ = false;
   if (pending_.empty()) return;
   last_data_channel_.reset();
-  if (local()) {
-    // What the other end does with them may add more.
-    Buffer frames = std::move(pending_);
-    other_end_->OnInput(frames.view());
-    frames.Clear();
-    if (pending_.empty()) pending_ = std::move(frames);
-    if (!turns_.empty()) List();
-  } else {
+  if (local()) return TransmitLocally();
+  // OnSent lists the link again for the frames that do not fit yet.
+  if (!session_has_room()) return;
+  while (!sealed_.empty() && session_has_room()) session_->out.Append(TakeSealed().view());
+  if (session_has_room()) {
     session_->out.Append(pending_.view());
     pending_.Clear();
-    context_->connections->io().Touch(*session_);
   }
-  if (pending_.empty() && pending_.capacity() > 4 * kLinkBacklog) pending_.Release();
+  context_->connections->io().Touch(*session_);
+}
+
+Buffer Link::TakeSealed() {
+  Buffer frames = std::move(sealed_.front());
+  sealed_.Pop();
+  sealed_bytes_ -= frames.size();
+  return frames;
+}
+
+void Link::TransmitLocally() {
+  // What the other end does with the frames may add more, which wait for the next call.
+  Buffer frames = std::move(pending_);
+  for (size_t left = sealed_.size(); left > 0; --left) other_end_->OnInput(TakeSealed().view());
+  other_end_->OnInput(frames.view());
+  frames.Clear();
+  if (pending_.empty()) pending_ = std::move(frames);
+  if (!turns_.empty()) List();
 }
 
 void Link::OnSent() {
-  if (!turns_.empty() && has_room()) List();
+  if ((!turns_.empty() && has_room()) || (!pending_.empty() && session_has_room())) List();
 }
 
 void Link::OnClose() {

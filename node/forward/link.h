@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -40,6 +41,11 @@ class Link : public ScheduledRelay {
 
   void Put(LinkFrameType type, uint64_t channel, std::string_view payload = {});
   void PutData(uint64_t channel, std::string_view bytes);
+  // Requires local(). The channel's session takes over this buffer, which holds one command. If it refuses the command
+  // for a temporary reason, it puts the buffer back.
+  void Lend(uint64_t channel, std::shared_ptr<Buffer> command);
+  // Whether the link takes more than small amounts of data.
+  bool has_room() const;
   // How many of these bytes a channel may send now. Small amounts are always allowed.
   size_t Allowance(size_t bytes) const;
   // Continue will be called when it is the channel's turn.
@@ -49,6 +55,7 @@ class Link : public ScheduledRelay {
 
   // ---- Relay
   bool hidden() const override { return proven_; }
+  size_t memory() const override { return sealed_bytes_ + pending_.size(); }
   size_t OnInput(std::string_view input) override;
   void OnSent() override;
   void OnClose() override;
@@ -59,6 +66,12 @@ class Link : public ScheduledRelay {
   // False: the frame violates the protocol.
   virtual bool OnFrame(const LinkFrame& frame) = 0;
   virtual void Continue(uint64_t channel) = 0;
+  // On the owner's end: the bytes of replies that the channel has not sent yet.
+  virtual size_t UnsentBy(uint64_t /*channel*/) const { return 0; }
+  // The same for the other end of this link. It is only known if the link is local.
+  size_t UnsentByOtherEnd(uint64_t channel) const { return local() ? other_end_->UnsentBy(channel) : 0; }
+  // Returns the command of the kLoan frame that has just arrived.
+  std::shared_ptr<Buffer> TakeLoan();
 
   bool CheckProof(const LinkFrame& frame, bus::TrustRole role, const bus::Introduction& about, size_t* secret) const;
   void PutProof(bus::TrustRole role, const bus::Introduction& about, size_t secret);
@@ -73,11 +86,19 @@ class Link : public ScheduledRelay {
  private:
   // Returns the secrets that the two ends have in common, or null.
   bus::SecretsPtr SecretsFor(const bus::Introduction& about) const;
-  bool has_room() const;
   void List();
+  Buffer TakeSealed();
+  void TransmitLocally();
+  // Whether the session's output buffer can take the oldest frames.
+  bool session_has_room() const;
 
   Link* other_end_ = nullptr;
+  // The frames to be sent. All channels depend on these buffers, so none may need more than 1 MiB, whose allocation
+  // could fail. When `pending_` is full, it moves to the end of `sealed_`.
+  Fifo<Buffer> sealed_;
+  size_t sealed_bytes_ = 0;
   Buffer pending_;
+  Fifo<std::shared_ptr<Buffer>> loans_;  // one for each kLoan frame that is on its way to this end
   // If the last frame of pending_ is data: its channel, and where it begins.
   std::optional<uint64_t> last_data_channel_;
   size_t last_data_at_ = 0;

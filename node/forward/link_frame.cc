@@ -59,6 +59,7 @@ void AppendIdentity(const ChannelIdentity& identity, Buffer* out) {
     AppendNumber(static_cast<uint16_t>(text.size()), out);
     out->Append(text);
   }
+  if (identity.muted) out->Append('\1');
 }
 
 std::optional<ChannelIdentity> ParseIdentity(std::string_view payload) {
@@ -73,6 +74,7 @@ std::optional<ChannelIdentity> ParseIdentity(std::string_view payload) {
     *text = payload.substr(0, size);
     payload.remove_prefix(size);
   }
+  identity.muted = payload.starts_with('\1');
   return identity;  // later releases may add fields
 }
 

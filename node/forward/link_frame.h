@@ -25,6 +25,7 @@ enum class LinkFrameType : uint8_t {
   kAbort = 10,
   kGoodbye = 11,
   kFence = 12,
+  kLoan = 255,  // only on the link of a loop to its own node: see Link::Lend
 };
 
 struct LinkFrame {
@@ -72,6 +73,7 @@ struct ChannelIdentity {
   uint32_t db = 0;
   uint8_t resp = 2;
   uint8_t flags = 0;
+  bool muted = false;  // the client has said CLIENT REPLY OFF or SKIP; nodes of 0.4.0 ignore this
 
   bool has(Flag flag) const { return (flags & flag) != 0; }
   bool operator==(const ChannelIdentity&) const = default;

@@ -12,22 +12,24 @@ namespace skein::node {
 
 // ---- Channels
 
-void ForwardChannel::Send(std::string_view commands) {
-  if (unsent_.empty()) {
-    const size_t allowed = link_->Allowance(commands.size());
-    link_->PutData(id_, commands.substr(0, allowed));
-    commands.remove_prefix(allowed);
-    if (!commands.empty()) link_->AwaitTurn(id_);
-  }
-  unsent_.Append(commands);
+size_t ForwardChannel::awaited() const { return std::max(announced(), link_->UnsentByOtherEnd(id_)); }
+
+size_t ForwardChannel::Send(std::string_view commands, bool bulky) {
+  if (awaits_turn_) return 0;
+  const size_t allowed = bulky && !link_->has_room() ? 0 : link_->Allowance(commands.size());
+  link_->PutData(id_, commands.substr(0, allowed));
+  awaits_turn_ = allowed < commands.size();
+  if (awaits_turn_) link_->AwaitTurn(id_);
+  return allowed;
 }
 
+void ForwardChannel::SendAll(std::string_view commands) { link_->PutData(id_, commands); }
+
+void ForwardChannel::Lend(std::shared_ptr<Buffer> command) { link_->Lend(id_, std::move(command)); }
+
 void ForwardChannel::Continue() {
-  const size_t allowed = link_->Allowance(unsent_.size() - unsent_done_);
-  link_->PutData(id_, unsent_.view().substr(unsent_done_, allowed));
-  unsent_done_ += allowed;
-  if (unsent_done_ >= unsent_.size() - unsent_done_) unsent_.Consume(std::exchange(unsent_done_, 0));
-  unsent_.empty() ? unsent_.Release() : link_->AwaitTurn(id_);
+  awaits_turn_ = false;
+  user_->OnTurn();
 }
 
 void ForwardChannel::SetIdentity(const ChannelIdentity& identity) {
@@ -41,7 +43,6 @@ void ForwardChannel::GiveCredit() {
 }
 
 void ForwardChannel::Close() {
-  link_->PutData(id_, unsent_.view().substr(unsent_done_));
   link_->Put(LinkFrameType::kClose, id_);
   link_->channels_.erase(uint64_t{id_});
 }
@@ -49,20 +50,13 @@ void ForwardChannel::Close() {
 bool ForwardChannel::OnData(std::string_view bytes) {
   received_ += bytes.size();
   while (!bytes.empty()) {
-    std::string_view reply = bytes.substr(0, scanner_.Scan(bytes));
-    bytes.remove_prefix(reply.size());
-    const bool assembled = !scanner_.complete() || !reply_.empty();
-    if (assembled) {
-      reply_.Append(reply);
-      if (!scanner_.complete()) break;
-      reply = reply_.view();
-    }
-    const bool refusal = reply.starts_with(kRefusalMark);
-    user_->OnReply(reply, assembled ? &reply_ : nullptr);
-    reply_.Release();
-    if (refusal) return false;
+    if (scanner_.complete()) refused_ = bytes.front() == kRefusalMark;
+    const size_t size = scanner_.Scan(bytes);
+    user_->OnReplyBytes(bytes.substr(0, size), scanner_.complete());
+    if (refused_ && scanner_.complete()) return false;
+    bytes.remove_prefix(size);
   }
-  if (needs_credit() || !reply_.empty()) user_->OnBacklog();
+  if (needs_credit() || !scanner_.complete()) user_->OnBacklog();
   return true;
 }
 

@@ -30,10 +30,12 @@ enum class ChannelEnd : uint8_t {
 // (see Relay).
 class ChannelUser {
  public:
-  // If `storage` is not null, it holds exactly this reply, and the callee may move from it.
-  virtual void OnReply(std::string_view reply, Buffer* storage) = 0;
-  // After the replies of a frame, if the channel needs credit or holds a part of a reply.
+  // The next bytes of a reply. `last` says whether they end it.
+  virtual void OnReplyBytes(std::string_view bytes, bool last) = 0;
+  // After the replies of a frame, if the channel needs credit or a reply is incomplete.
   virtual void OnBacklog() = 0;
+  // ForwardChannel::Send may take more now.
+  virtual void OnTurn() {}
   // The channel no longer exists.
   virtual void OnEnd(ChannelEnd end) = 0;
 
@@ -46,9 +48,18 @@ class ForwardChannel {
   ForwardChannel(OutboundLink* link, uint64_t id, ChannelUser* user) : link_(link), id_(id), user_(user) {}
 
   OutboundLink* link() const { return link_; }
-  size_t memory() const { return unsent_.size() + reply_.size(); }
+  // The bytes that are missing of the string that is being received.
+  size_t announced() const { return scanner_.announced(); }
+  // The bytes of replies that the owner is known to have for this channel.
+  size_t awaited() const;
 
-  void Send(std::string_view commands);
+  // Returns how many bytes the link has taken. If these are not all, OnTurn follows. Small commands are always taken,
+  // unless they are `bulky`: a few of very many.
+  size_t Send(std::string_view commands, bool bulky);
+  // Sends the commands whatever the link's backlog is.
+  void SendAll(std::string_view commands);
+  // See Link::Lend.
+  void Lend(std::shared_ptr<Buffer> command);
   // Only while all its commands have been answered.
   void SetIdentity(const ChannelIdentity& identity);
   void Unblock(bool with_error);
@@ -68,11 +79,10 @@ class ForwardChannel {
   OutboundLink* const link_;
   const uint64_t id_;
   ChannelUser* const user_;
-  Buffer unsent_;
-  size_t unsent_done_ = 0;
+  bool awaits_turn_ = false;
   ReplyScanner scanner_;
-  Buffer reply_;         // an incomplete reply
-  size_t received_ = 0;  // reply bytes for which no credit has been returned yet
+  bool refused_ = false;  // the current reply is a refusal
+  size_t received_ = 0;   // reply bytes for which no credit has been returned yet
 };
 
 class OutboundLink final : public Link {

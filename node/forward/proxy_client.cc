@@ -14,7 +14,7 @@
 namespace skein::node {
 
 std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::string_view input) {
-  if (s_.output_bytes() > SessionLimits::kMinOutputMark && context_->connections->limits().Postpones(s_, input.size()))
+  if (s_.unsent_bytes() > SessionLimits::kMinOutputMark && context_->connections->limits().Postpones(s_, input.size()))
       [[unlikely]] {
     context_->connections->Park(s_, Park::kOutput);
     return Outcome::kAgain;
@@ -65,15 +65,16 @@ Outcome ProxyClient::Await(bool until_empty) {
 }
 
 Outcome ProxyClient::Refuse(const Command& c, std::string_view error) {
-  Buffer reply;
+  std::string_view prefix;
   if (transaction_ != nullptr && c.p.info->word == TransactionWord::kExec) {
     if (watching() && !queue_.empty()) return Await(/*until_empty=*/true);
     Discard();
-    ReplyWriter(&reply, 2).Error(std::string("EXECABORT Transaction discarded because of: ").append(error));
-  } else {
-    if (transaction_ != nullptr) transaction_->broken = true;
-    ReplyWriter(&reply, 2).Error(error);
+    prefix = "EXECABORT Transaction discarded because of: ";
+  } else if (transaction_ != nullptr) {
+    transaction_->broken = true;
   }
+  Buffer reply;
+  s_.Write(&reply, [&](ReplyWriter& writer) { writer.Error(std::string(prefix).append(error)); });
   ++c.p.info->stats.rejected_calls;
   queue_.Answer(reply.view());
   return Outcome::kDone;
@@ -165,14 +166,17 @@ Outcome ProxyClient::SendToSlot(const Command& c) {
     queue_.RunAlone();
     s_.st.blocked = blocks;
   }
-  RequestPart& part = queue_.AddPart(c.text);
+  Buffer taken = c.text.size() >= RequestTexts::kLarge ? s_.TakeQuery(c.text) : Buffer();
+  RequestPart& part = taken.empty() ? queue_.AddPart(c.text) : queue_.AddPart(std::move(taken));
   part.slot = slot;
   part.write = HasEffect(c.spec);
   part.publishes = inspection.publishes;
   part.runs_script = c.p.info->script;
   if (inspection.script != nullptr) part.scripts.push_back(std::move(inspection.script));
   queue_.Submit();
-  return Outcome::kDone;
+  if (!s_.query_taken) return Outcome::kDone;
+  context_->connections->Park(s_, Park::kTurn);  // the rest of the input has moved
+  return Outcome::kStop;
 }
 
 Outcome ProxyClient::SendSplit(const Command& c) {
@@ -242,8 +246,7 @@ bool ProxyClient::movable() const {
 }
 
 size_t ProxyClient::memory() const {
-  return queue_.memory() + (transaction_ != nullptr ? transaction_->memory() : 0) +
-         (feeds_ != nullptr ? feeds_->memory() : 0);
+  return queue_.memory() + queued_memory() + (feeds_ != nullptr ? feeds_->memory() : 0);
 }
 
 void ProxyClient::OnClose() {

@@ -34,6 +34,8 @@ class ProxyClient final : public ScheduledRelay {
   bool movable() const override;
   bool owes_replies() const override { return !queue_.empty(); }
   size_t memory() const override;
+  size_t queued_memory() const override { return transaction_ != nullptr ? transaction_->memory() : 0; }
+  size_t awaited_output() const override { return queue_.awaited_output(); }
   void OnSent() override { queue_.Pace(); }
   void OnClose() override;
   void OnLeave() override { queue_.CloseChannels(); }

@@ -23,7 +23,7 @@ Outcome ProxyClient::OnTransactionCommand(const Command& c) {
   switch (c.p.info->word) {
     case TransactionWord::kMulti:
       if (queuing) return answer("-ERR MULTI calls can not be nested\r\n");
-      transaction_ = std::make_unique<ProxyTransaction>(c.text, s_.st.db, watched_slot_);
+      transaction_ = std::make_unique<ProxyTransaction>(&s_, c.text, watched_slot_);
       s_.st.queued = 0;
       return answer("+OK\r\n");
     case TransactionWord::kExec:

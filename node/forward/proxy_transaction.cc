@@ -36,7 +36,7 @@ uint32_t ProxyTransaction::GroupFor(uint16_t slot) {
 uint32_t ProxyTransaction::Append(uint16_t slot, std::string_view text, bool write) {
   last_ = GroupFor(slot);
   Group& group = groups_[last_];
-  group.text.Append(text);
+  s_.Append(&group.text, text);
   ++group.commands;
   group.write |= write;
   plan_.write |= write;
@@ -65,7 +65,7 @@ void ProxyTransaction::AddSplit(Args argv, size_t arguments_per_key, Merge merge
   Buffer text;
   const auto add = [&](uint16_t slot, Args words) {
     text.Clear();
-    AppendCommand(words, &text);
+    if (s_.Reserve(&text, RoomForCommand(words))) AppendCommand(words, &text);
     return Append(slot, text.view(), write);
   };
   SplitBySlot(argv, arguments_per_key, add, &command);
@@ -74,9 +74,8 @@ void ProxyTransaction::AddSplit(Args argv, size_t arguments_per_key, Merge merge
 void ProxyTransaction::Submit(std::string_view exec, RequestQueue* queue) {
   GroupFor(storage::kNoSlot);
   for (Group& group : groups_) {
-    group.text.Append(exec);
-    RequestPart& part = queue->AddPart(group.text.view());
-    group.text.Release();
+    s_.Append(&group.text, exec);
+    RequestPart& part = queue->AddPart(std::move(group.text));
     const bool watched = watched_slot_ != storage::kNoSlot;
     part.kind = watched ? RequestPart::Kind::kWatched : RequestPart::Kind::kSlot;
     part.slot = SlotOf(group);

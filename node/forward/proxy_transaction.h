@@ -16,8 +16,8 @@ namespace skein::node {
 class ProxyTransaction {
  public:
   // `multi`: the command as the client has sent it. `watched_slot` may be kNoSlot.
-  ProxyTransaction(std::string_view multi, uint32_t its_db, uint16_t watched_slot)
-      : db(its_db), multi_(multi), watched_slot_(watched_slot) {}
+  ProxyTransaction(ClientSession* session, std::string_view multi, uint16_t watched_slot)
+      : db(session->st.db), s_(*session), multi_(multi), watched_slot_(watched_slot) {}
 
   // Whether the transaction would still use a single slot after a command on `slot` is added.
   bool Fits(uint16_t slot) const;
@@ -51,6 +51,7 @@ class ProxyTransaction {
   uint32_t GroupFor(uint16_t slot);
   uint32_t Append(uint16_t slot, std::string_view text, bool write);
 
+  ClientSession& s_;  // is dropped if the system has no memory for a command
   const std::string multi_;
   const uint16_t watched_slot_;
   std::vector<Group> groups_;

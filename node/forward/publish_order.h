@@ -38,7 +38,7 @@ class PublishOrder final : public ChannelUser {
   // False: the node cannot be reached.
   bool AskForConfirmation(std::string_view node_id);
 
-  void OnReply(std::string_view, Buffer*) override {}
+  void OnReplyBytes(std::string_view, bool) override {}
   void OnBacklog() override {}
   void OnEnd(ChannelEnd end) override;
 

@@ -110,6 +110,13 @@ void AppendCommand(Args words, Buffer* out) {
   for (const std::string_view word : words) writer.Bulk(word);
 }
 
+size_t RoomForCommand(Args words) {
+  constexpr size_t kFraming = 32;
+  size_t room = kFraming;
+  for (const std::string_view word : words) room += kFraming + word.size();
+  return room;
+}
+
 void MergeReplies(const ReplyPlan& plan, std::span<std::string_view> replies, ReplyWriter* out) {
   if (!plan.transaction) {
     const auto end = std::remove(replies.begin(), replies.end(), std::string_view());

@@ -44,6 +44,8 @@ void SplitBySlot(Args argv, size_t step, absl::FunctionRef<uint32_t(uint16_t slo
                  ReplyPlan::Command* command);
 
 void AppendCommand(Args words, Buffer* out);
+// The capacity with which AppendCommand does not have to grow its buffer.
+size_t RoomForCommand(Args words);
 
 // Consumes `replies`, which has one element for each part. Empty replies are ignored.
 void MergeReplies(const ReplyPlan& plan, std::span<std::string_view> replies, ReplyWriter* out);

@@ -14,6 +14,8 @@ class ReplyScanner {
   size_t Scan(std::string_view bytes);
   // After Scan: the reply has ended. The next Scan begins another.
   bool complete() const { return values_ == 0; }
+  // After Scan: the bytes that are missing of the string in which the input has ended.
+  uint64_t announced() const { return state_ == State::kString ? number_ : 0; }
 
  private:
   enum class State : uint8_t { kType, kLine, kLength, kString };

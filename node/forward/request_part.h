@@ -46,12 +46,13 @@ struct RequestPart {
   bool redirected = false, asking = false;  // the next attempt goes to the node `target`
   uint32_t skipped = 0;                     // preamble replies received so far
   uint32_t index = 0;                       // in its request
-  uint64_t text_begin = 0;
+  uint64_t text_begin = 0;                  // see RequestTexts
   size_t text_size = 0;
+  std::shared_ptr<Buffer>
+      own_text;  // null if the text is small; empty while it is lent, or if the owner has used it up
   Buffer reply;
 
   // ---- Of the whole request, in its first part
-  bool muted = false;
   uint32_t count = 1, unfinished = 1;
   std::unique_ptr<ReplyPlan> plan;  // null: the reply is that of its only part
 };

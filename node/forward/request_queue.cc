@@ -33,7 +33,7 @@ ChannelIdentity IdentityOf(const ClientState& client) {
 bool RequestQueue::accepts() const {
   if (empty()) return true;
   return !alone_ && waiting_ == 0 && epoch_ == context_->peers->epoch() && parts_.size() < kMostParts &&
-         text_base_ + text_.size() - parts_.front().text_begin < kMostText;
+         texts_.SizeFrom(parts_.front()) < kMostText && muted_ == s_.muted();
 }
 
 bool RequestQueue::MayPublishOn(bus::NodeIndex node) {
@@ -46,32 +46,30 @@ void RequestQueue::Await(bool until_empty) {
   context_->connections->Park(s_, Park::kForward);
 }
 
-size_t RequestQueue::memory() const {
-  size_t bytes = text_.size() + held_ + parts_.size() * sizeof(RequestPart);
-  for (const auto& lane : lanes_) bytes += lane->channel->memory();
-  return bytes;
-}
+size_t RequestQueue::memory() const { return texts_.size() + held_replies() + parts_.size() * sizeof(RequestPart); }
 
 // ---- Adding
 
-RequestPart& RequestQueue::NewPart(size_t text_begin) {
+RequestPart& RequestQueue::NewPart() {
   const auto index = static_cast<uint32_t>(end() - submitted_);
   RequestPart& part = parts_.Push();
   part.index = index;
-  part.text_begin = text_base_ + text_begin;
-  part.text_size = text_.size() - text_begin;
   return part;
 }
 
 RequestPart& RequestQueue::AddPart(std::string_view text) {
-  text_.Append(text);
-  return NewPart(text_.size() - text.size());
+  texts_.Copy(text, &NewPart());
+  return parts_.back();
+}
+
+RequestPart& RequestQueue::AddPart(Buffer text) {
+  texts_.Adopt(std::move(text), &NewPart());
+  return parts_.back();
 }
 
 RequestPart& RequestQueue::AddPart(Args words) {
-  const size_t begin = text_.size();
-  AppendCommand(words, &text_);
-  return NewPart(begin);
+  texts_.Encode(words, &NewPart());
+  return parts_.back();
 }
 
 void RequestQueue::Answer(std::string_view reply) {
@@ -79,8 +77,8 @@ void RequestQueue::Answer(std::string_view reply) {
   ApplyReplyMode(s_, s_.st.reply_mode, s_.out.size());
   if (reply.starts_with('-')) context_->meter->CountError(reply);
   if (muted) return;
-  if (empty()) return s_.out.Append(reply);
-  SetReply(NewPart(text_.size()), reply);
+  if (empty()) return static_cast<void>(s_.Append(&s_.out, reply));
+  SetReply(AddPart(std::string_view()), reply);
   Finish(submitted_++, PartState::kFinished);
 }
 
@@ -90,11 +88,15 @@ void RequestQueue::RunAlone(std::function<void(std::string_view)> on_reply) {
 }
 
 void RequestQueue::Submit(std::unique_ptr<ReplyPlan> plan) {
+  if (s_.dropped) [[unlikely]] {
+    for (; end() != submitted_; parts_.PopBack()) texts_.Release(&parts_.back());
+    return;
+  }
   const uint64_t first = std::exchange(submitted_, end());
   RequestPart& head = at(first);
   head.count = head.unfinished = static_cast<uint32_t>(end() - first);
   head.plan = std::move(plan);
-  head.muted = s_.muted();
+  if (std::exchange(muted_, s_.muted()) != s_.muted()) ForgetIdentity();
   ApplyReplyMode(s_, s_.st.reply_mode, s_.out.size());
   ++context_->loop->stats().proxy_commands;
   ++s_.st.total_commands;
@@ -161,6 +163,7 @@ bool RequestQueue::Send(uint64_t number) {
     if (lane != nullptr && !lane->sent.empty()) return false;
     ChannelIdentity identity = IdentityOf(s_.st);
     identity.flags |= flags;
+    identity.muted = muted_;
     if (lane == nullptr) {
       lane = lanes_.emplace_back(std::make_unique<Lane>(this)).get();
       lane->channel = link->Open(identity, lane);
@@ -170,8 +173,8 @@ bool RequestQueue::Send(uint64_t number) {
     lane->identity = identity_;
   }
   for (const std::shared_ptr<Script>& script : part.scripts) link->Supply(script);
-  lane->channel->Send(text_.view().substr(part.text_begin - text_base_, part.text_size));
   lane->sent.Push(number);
+  Transmit(*lane);
   lane->used = true;
   part.state = PartState::kSent;
   part.skipped = 0;
@@ -206,7 +209,7 @@ void RequestQueue::Unblock(bool with_error) {
 void RequestQueue::CloseIdleChannels() {
   CloseLanes([](Lane& lane) { return !std::exchange(lane.used, false) && lane.sent.empty() && !lane.watching; });
   parts_.Release();
-  if (lanes_.empty() && empty()) text_.Release();
+  if (lanes_.empty() && empty()) texts_.ReleaseSpare();
 }
 
 void RequestQueue::CloseChannels() {
@@ -236,16 +239,12 @@ void RequestQueue::OnReply(Lane& lane, std::string_view reply, Buffer* storage) 
     ++part.skipped;
     return;
   }
-  lane.sent.Pop();
-  --in_flight_;
-  if (part.publishes) order_.OnAnswered();
-  if (waiting_ != 0 && in_flight_ == 0) context_->agenda->Schedule(s_);
+  TakeAnswered(lane);
   if ((reply.front() == '-' || reply.front() == kRefusalMark) && TakeRefusal(number, reply)) [[unlikely]]
     return Deliver();
-  rounds_ = 0;
-  if ((part.write && !lane.wrote) || part.kind == PartKind::kWatch) NoteSuccess(lane, part);
+  NoteSuccess(lane, part);
   if (number == first_ && part.plan == nullptr && storage == nullptr && on_reply_ == nullptr) [[likely]] {
-    if (!part.muted) s_.out.Append(reply);
+    if (!muted_) s_.Append(&s_.out, reply);
     PopRequest();
   } else {
     SetReply(part, storage != nullptr || part.kind == PartKind::kOptional ? "" : reply);
@@ -259,46 +258,50 @@ void RequestQueue::OnReply(Lane& lane, std::string_view reply, Buffer* storage) 
 }
 
 void RequestQueue::NoteSuccess(Lane& lane, const RequestPart& part) {
+  rounds_ = 0;
   if (part.kind == PartKind::kWatch) {
     watching_lanes_ += std::exchange(lane.watching, true) ? 0 : 1;
     return;
   }
+  if (!part.write || lane.wrote) return;
   const OutboundLink& link = *lane.channel->link();
   written_.Add(link.local() ? context_->peers->topology().me().id() : link.node_id());
   lane.wrote = true;
 }
 
 void RequestQueue::SetReply(RequestPart& part, std::string_view reply) {
-  held_ += reply.size() - part.reply.size();
+  held_ -= part.reply.size();
   part.reply.Clear();
-  part.reply.Append(reply);
+  if (s_.Append(&part.reply, reply)) held_ += reply.size();
 }
 
 void RequestQueue::Finish(uint64_t number, PartState state) {
   RequestPart& part = at(number);
   part.state = state;
+  texts_.Release(&part);
   --at(number - part.index).unfinished;
 }
 
 void RequestQueue::WriteReply() {
   RequestPart& head = parts_.front();
-  if (head.plan == nullptr && on_reply_ == nullptr && !head.muted && s_.out.empty() &&
-      head.reply.size() > kMaxLinkData) {
+  if (s_.dropped || (muted_ && on_reply_ == nullptr)) return;
+  if (head.plan == nullptr && on_reply_ == nullptr && s_.out.empty() && head.reply.size() > kMaxLinkData) {
     held_ -= head.reply.size();
     s_.out = std::move(head.reply);
     return head.reply.Release();
   }
   const size_t start = s_.out.size();
   if (head.plan == nullptr) {
-    s_.out.Append(head.reply.view());
+    s_.Append(&s_.out, head.reply.view());
   } else {
     absl::InlinedVector<std::string_view, 32> replies;
     for (uint32_t i = 0; i < head.count; ++i) replies.push_back(parts_[i].reply.view());
-    ReplyWriter writer(&s_.out, s_.st.resp);
-    MergeReplies(*head.plan, {replies.data(), replies.size()}, &writer);
+    s_.Write(&s_.out, [&](ReplyWriter& writer) {
+      MergeReplies(*head.plan, {replies.data(), replies.size()}, &writer);
+    });
   }
   if (on_reply_ != nullptr) std::exchange(on_reply_, nullptr)(s_.out.view().substr(start));
-  if (head.muted) s_.out.Truncate(start);
+  if (muted_) s_.out.Truncate(start);
 }
 
 void RequestQueue::PopRequest() {
@@ -307,13 +310,10 @@ void RequestQueue::PopRequest() {
     held_ -= part.reply.size();
     part.reply.Release();
     part.plan.reset();
+    texts_.Release(&part);
     parts_.Pop();
   }
-  const size_t done = empty() ? text_.size() : parts_.front().text_begin - text_base_;
-  if (done < text_.size() - done) return;
-  text_.Consume(done);
-  text_base_ += done;
-  if (text_.capacity() > kMaxLinkData) text_.empty() ? text_.Release() : text_.Shrink();
+  texts_.ReleaseBefore(empty() ? nullptr : &parts_.front());
 }
 
 void RequestQueue::CountBlocked() {
@@ -335,7 +335,7 @@ void RequestQueue::Deliver() {
     rested_ = false;
   }
   CountBlocked();
-  if (held_ + s_.output_bytes() > ReplyLimit::kStep) context_->connections->limits().Check(s_);
+  if (held_ + s_.unsent_bytes() > ReplyLimit::kStep) context_->connections->limits().Check(s_);
   context_->connections->io().Touch(s_);
   if (s_.park != Park::kForward) return;
   if (empty() || (!awaits_empty_ && parts_.size() <= kMostParts / 2 && accepts()))
@@ -344,7 +344,7 @@ void RequestQueue::Deliver() {
 
 void RequestQueue::OnBacklog() {
   starved_ = true;
-  if (context_->connections->limits().CheckMemory(s_)) Pace();
+  if (context_->connections->limits().Check(s_)) Pace();
 }
 
 void RequestQueue::Pace() {
@@ -357,11 +357,12 @@ void RequestQueue::Pace() {
     return context_->connections->io().Touch(s_);
   }
   starved_ = false;
+  const size_t held = held_replies();
   for (const auto& lane : lanes_) {
     if (!lane->channel->needs_credit()) continue;
     // Parts are sent again only when all others have been answered.
     const bool needed = lane->sent.empty() || waiting_ != 0 || lane->sent.front() < first_ + parts_.front().count;
-    if (needed || held_ < kMostHeld) {
+    if (needed || held < kMostHeld) {
       lane->channel->GiveCredit();
     } else {
       starved_ = true;

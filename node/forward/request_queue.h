@@ -16,6 +16,7 @@
 #include "node/forward/outbound_link.h"
 #include "node/forward/publish_order.h"
 #include "node/forward/request_part.h"
+#include "node/forward/request_texts.h"
 #include "node/forward/written_shards.h"
 #include "node/util/fifo.h"
 
@@ -28,7 +29,7 @@ int64_t ForwardTimeoutMs(const Config& config);
 class RequestQueue {
  public:
   RequestQueue(const ForwardContext* context, ClientSession* session)
-      : context_(context), s_(*session), order_(context, session) {}
+      : context_(context), s_(*session), texts_(session), order_(context, session) {}
 
   bool empty() const { return parts_.empty(); }
   // Whether another request may be added.
@@ -37,17 +38,20 @@ class RequestQueue {
   bool MayPublishOn(bus::NodeIndex node);
   // Parks the session until the queue accepts requests, or until it is empty.
   void Await(bool until_empty);
+  // See Relay.
   size_t memory() const;
+  size_t awaited_output() const;
 
   // ---- Adding a request
   // Adds a request whose reply is already known.
   void Answer(std::string_view reply);
-  // The result is valid until the next call. The second form encodes a command.
+  // The result is valid until the next call. The form with `words` encodes a command.
   RequestPart& AddPart(std::string_view text);
+  RequestPart& AddPart(Buffer text);
   RequestPart& AddPart(Args words);
   // Blocks further requests until this one is answered. Call before Submit, with no earlier request in the queue.
   void RunAlone(std::function<void(std::string_view reply)> on_reply = nullptr);
-  // Sends the parts that have been added.
+  // Sends the parts that have been added, unless the client has been dropped because one did not fit in memory.
   void Submit(std::unique_ptr<ReplyPlan> plan = nullptr);
 
   // ---- Channels
@@ -76,13 +80,19 @@ class RequestQueue {
   // The client's channel to one node.
   struct Lane final : ChannelUser {
     explicit Lane(RequestQueue* its_queue) : queue(its_queue) {}
-    void OnReply(std::string_view reply, Buffer* storage) override { queue->OnReply(*this, reply, storage); }
+    void OnReplyBytes(std::string_view bytes, bool last) override { queue->OnReplyBytes(*this, bytes, last); }
+    void OnTurn() override { queue->Transmit(*this); }
     void OnBacklog() override { queue->OnBacklog(); }
     void OnEnd(ChannelEnd end) override { queue->OnEnd(*this, end); }
 
     RequestQueue* const queue;
     ForwardChannel* channel = nullptr;
     Fifo<uint64_t> sent;  // numbers of parts
+    // The link has taken the first `transmitted` of these parts, and `offset` bytes of the next one.
+    size_t transmitted = 0, offset = 0;
+    bool paused = false;  // nothing more is transmitted before the next reply
+    Buffer reply;         // an incomplete reply
+    size_t passed = 0;    // or else, its bytes that have been passed on to the client
     uint64_t identity = 0;
     bool used = true, watching = false;
     bool wrote = false;  // a write on this channel is recorded in written_
@@ -90,7 +100,7 @@ class RequestQueue {
 
   RequestPart& at(uint64_t number) { return parts_[number - first_]; }
   uint64_t end() const { return first_ + parts_.size(); }
-  RequestPart& NewPart(size_t text_begin);
+  RequestPart& NewPart();
 
   // ---- Sending
   bus::NodeIndex NodeFor(const RequestPart& part) const;
@@ -104,7 +114,22 @@ class RequestQueue {
   bool CanBegin(uint64_t first);
   void CloseLanes(absl::FunctionRef<bool(Lane&)> which);
 
+  // ---- Transferring bytes (request_transfer.cc)
+  // Gives the link as much of the lane's parts as it takes.
+  void Transmit(Lane& lane);
+  // Whether the owner gets the part's buffer instead of a copy.
+  bool IsLent(const Lane& lane, const RequestPart& part) const;
+  // Removes the lane's first part, and returns its number.
+  uint64_t TakeAnswered(Lane& lane);
+  void OnReplyBytes(Lane& lane, std::string_view bytes, bool last);
+  // Whether the lane's incomplete reply goes to the client while it arrives.
+  bool MayPassOn(const Lane& lane) const;
+  void PassOn(Lane& lane, std::string_view bytes, bool last);
+  // The bytes of complete and incomplete replies that have not reached the client's output buffer.
+  size_t held_replies() const;
+
   // ---- Receiving
+  // If `storage` is not null, it holds exactly this reply, and may be moved from.
   void OnReply(Lane& lane, std::string_view reply, Buffer* storage);
   void OnBacklog();
   void NoteSuccess(Lane& lane, const RequestPart& part);
@@ -133,9 +158,9 @@ class RequestQueue {
   Fifo<RequestPart> parts_;
   uint64_t first_ = 0;      // sequence number of the first part
   uint64_t submitted_ = 0;  // one past the number of the last submitted part
-  Buffer text_;             // of the parts
-  uint64_t text_base_ = 0;
-  size_t held_ = 0;  // bytes of the parts' replies
+  RequestTexts texts_;
+  bool muted_ = false;  // the client wants no replies to the parts
+  size_t held_ = 0;     // bytes of the parts' replies
   uint32_t in_flight_ = 0, waiting_ = 0;
   uint64_t epoch_ = 0;  // Peers::epoch() when the parts in flight were routed
 

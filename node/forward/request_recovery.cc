@@ -3,6 +3,7 @@
 #include <bitset>
 #include <string>
 
+#include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/forward/peers.h"
 #include "node/forward/request_queue.h"
@@ -87,6 +88,10 @@ void RequestQueue::OnEnd(Lane& lane, ChannelEnd end) {
   const OutboundLink& link = *lane.channel->link();
   if (end == ChannelEnd::kLost) written_.OnLost(link.node_id());
   if (end == ChannelEnd::kAborted) s_.Close(/*after_replies=*/false);
+  if (lane.passed != 0 && !muted_ && !s_.dropped) {
+    LOG(INFO) << "closing client " << s_.st.addr << " of proxy-port: the primary has sent only a part of a large reply";
+    s_.Drop();
+  }
   for (; !lane.sent.empty(); lane.sent.Pop()) {
     RequestPart& part = at(lane.sent.front());
     --in_flight_;
@@ -163,6 +168,9 @@ void RequestQueue::FailUnrepeatable() {
     } else if (part.slot != storage::kNoSlot && overtaken[part.slot]) {
       ++context_->loop->stats().proxy_failures;
       Fail(number, ErrorReply(std::string(kPipelineInDoubt) + " the primary of its slot has failed"));
+    } else if (part.own_text != nullptr && part.own_text->empty()) {
+      ++context_->loop->stats().proxy_failures;  // the owner has used up the text that it was lent
+      Fail(number, FinalError(part.reply.view()));
     }
   }
 }

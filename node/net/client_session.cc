@@ -7,6 +7,14 @@
 #include "node/net/connections.h"
 
 namespace skein::node {
+namespace {
+
+// Under this limit, a reply fails only if its buffer cannot grow.
+class AllocationLimit final : public ReplyLimit {
+  Overflow Check(size_t) override { return Overflow::kNone; }
+};
+
+}  // namespace
 
 ClientSession::~ClientSession() {
   tls.reset();
@@ -26,20 +34,25 @@ ClientState& ClientSession::state() {
   return st;
 }
 
+size_t ClientSession::queued_memory() const {
+  return transaction != nullptr ? transaction->queued.bytes() : relay != nullptr ? relay->queued_memory() : 0;
+}
+
 size_t ClientSession::memory_usage() const {
   return sizeof(*this) + sizeof(*poll) + buffered_bytes() + query_buffer_free() + (out.capacity() - out.size()) +
          barriers.memory();
 }
 
 size_t ClientSession::buffered_bytes() const {
-  size_t bytes = query.size() + out.size() + pushes.size();
+  size_t bytes = out.size() + pushes.size();
   bytes += st.name.size() + st.lib_name.size() + st.lib_ver.size();
   if (subscriber != nullptr) bytes += sizeof(Subscriber) + subscriber->memory();
-  if (transaction != nullptr) bytes += transaction->queued.memory() + transaction->watched_bytes;
+  if (transaction != nullptr) bytes += transaction->watched_bytes;
   if (exec != nullptr) bytes += exec->reply.size() + exec->made.size() + exec->queued.memory();
   if (partial != nullptr) bytes += sizeof(PartialCommand) + partial->args.capacity() * sizeof(PartialCommand::Range);
-  if (relay != nullptr) bytes += relay->memory();
-  return bytes;
+  if (relay != nullptr && relay->input_is_counted_elsewhere()) return bytes;
+  if (transaction != nullptr) bytes += transaction->queued.memory();
+  return bytes + query.size() + (relay != nullptr ? relay->memory() : 0);
 }
 
 bool ClientSession::movable() const {
@@ -60,6 +73,21 @@ void ClientSession::Drop() {
   if (exec == nullptr) Close(/*after_replies=*/false);  // otherwise at the end of the transaction
 }
 
+bool ClientSession::DropForLackOfMemory() {
+  owner->limits().Drop(*this, Overflow::kClientMemory);
+  return false;
+}
+
+bool ClientSession::Write(Buffer* buffer, absl::FunctionRef<void(ReplyWriter&)> write) {
+  if (buffer == replies() && !MakeRoomForReply()) return false;
+  AllocationLimit limit;
+  ReplyWriter writer(buffer, st.resp, &limit);
+  write(writer);
+  if (!writer.overflowed()) return true;
+  writer.Discard();
+  return DropForLackOfMemory();
+}
+
 void ClientSession::ReleaseBuffers() {
   ConsumeQuery(query_buffer_used());
   out.Release();
@@ -78,6 +106,19 @@ void ClientSession::ConsumeQuery(size_t n) {
     query.Consume(std::exchange(query_done, 0));
     query.Shrink();
   }
+}
+
+Buffer ClientSession::TakeQuery(std::string_view command) {
+  const size_t begin = reinterpret_cast<uintptr_t>(command.data()) - reinterpret_cast<uintptr_t>(query.data());
+  if (begin >= query.size() || command.size() < query.size() / 2) return {};
+  Buffer taken;
+  if (!Append(&taken, query.view().substr(begin + command.size()))) return {};
+  std::swap(taken, query);
+  taken.Truncate(begin + command.size());
+  taken.Consume(begin);
+  query_done = 0;
+  query_taken = true;
+  return taken;
 }
 
 std::string_view ClientSession::Outgoing() {

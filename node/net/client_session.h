@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "bus/tls/tls.h"
 #include "node/api/loop.h"
 #include "node/api/replconf_options.h"
@@ -22,6 +23,7 @@
 #include "node/net/relay.h"
 #include "node/net/transaction_state.h"
 #include "node/pubsub/registry.h"
+#include "node/resp/reply.h"
 #include "node/resp/resp.h"
 #include "node/shards/blocked_clients.h"
 #include "node/stats/deferred_call.h"
@@ -95,6 +97,8 @@ enum class Park : uint8_t {
 // What a script takes before it starts, because its last attempt had to be given up without that.
 enum class ScriptRetry : uint8_t { kNo, kCrossShardLock, kAllShards };
 
+inline constexpr std::string_view kUnwantedReply = "*0\r\n";
+
 class ClientSession final : public Session {
  public:
   ClientSession(int fd, Admission admission) : fd(fd), admission(std::move(admission)) {}
@@ -104,8 +108,8 @@ class ClientSession final : public Session {
   ClientState& state() override;
   size_t query_buffer_used() const override { return query.size() - query_done; }
   size_t query_buffer_free() const override { return query.capacity() - query.size(); }
-  size_t output_bytes() const override { return out.size() - sent; }
-  size_t queued_memory() const override { return transaction != nullptr ? transaction->queued.bytes() : 0; }
+  size_t output_bytes() const override { return unsent_bytes() + (relay != nullptr ? relay->awaited_output() : 0); }
+  size_t queued_memory() const override;
   size_t memory_usage() const override;
   const Subscriber* subscriptions() const override { return subscriber.get(); }
   size_t watched_keys() const override { return transaction != nullptr ? transaction->watched_keys : 0; }
@@ -123,7 +127,7 @@ class ClientSession final : public Session {
             .tls = st.tls,
             .no_evict = st.no_evict,
             .listens = st.listens(),
-            .muted = muted(),
+            .muted = muted() || replies_unwanted,
             .tracks = st.tracking.tracks_reads(),
             .ipv6 = st.ipv6};
   }
@@ -141,11 +145,32 @@ class ClientSession final : public Session {
   void Drop();
   void ReleaseBuffers();
 
+  // ---- Buffering
+  // Every buffer whose size a client controls grows through these, or under a ReplyBudget. If the system has no memory,
+  // they drop this client and return false.
+  bool Reserve(Buffer* buffer, size_t bytes) { return buffer->TryReserve(bytes) || DropForLackOfMemory(); }
+  bool Append(Buffer* buffer, std::string_view bytes) {
+    if (!Reserve(buffer, bytes.size())) return false;
+    buffer->Append(bytes);
+    return true;
+  }
+  // A ReplyWriter writes its first ReplyLimit::kStep bytes without asking, so a large buffer must have room for them.
+  bool MakeRoomForReply() {
+    constexpr size_t kLeastAtRisk = size_t{512} << 10;
+    return replies()->size() < kLeastAtRisk || Reserve(replies(), 2 * ReplyLimit::kStep);
+  }
+  // Appends what `write` writes to `buffer`, or nothing. SessionLimits applies the limits afterwards.
+  bool Write(Buffer* buffer, absl::FunctionRef<void(ReplyWriter&)> write);
+
   // ---- Input
   // The first `n` bytes of the unexecuted part of `query` are no longer needed.
   void ConsumeQuery(size_t n);
+  // Takes the command that is being executed out of `query` without copying it. The input behind it stays, and must be
+  // parsed again. Returns an empty buffer if the command lies elsewhere, or is the smaller part of `query`.
+  Buffer TakeQuery(std::string_view command);
 
   // ---- Output
+  size_t unsent_bytes() const { return out.size() - sent; }
   // Where the next reply goes.
   Buffer* replies() { return exec != nullptr ? &exec->reply : &out; }
   // What may leave now. It may have gaps, unless `references` is empty.
@@ -153,10 +178,12 @@ class ClientSession final : public Session {
   // Nothing is owed and nothing is left to send.
   bool Quiet() const { return out.size() == sent && park != Park::kDeferred && exec == nullptr && !awaits_forwarded(); }
   bool awaits_forwarded() const { return relay != nullptr && relay->owes_replies(); }
+  // Whether a reply has been begun, so that push messages must wait.
+  bool inside_reply() const { return executing || exec != nullptr || reply_open; }
   // Appends the push messages that waited for the end of a reply.
   void TakePushes() {
-    if (pushes.empty() || exec != nullptr) return;
-    out.Append(pushes.view());
+    if (pushes.empty() || exec != nullptr || reply_open) return;
+    Append(&out, pushes.view());
     pushes.Release();
   }
 
@@ -177,6 +204,7 @@ class ClientSession final : public Session {
   std::unique_ptr<PartialCommand> partial;
   int low_water = 1;  // see SessionIo::SetLowWater
   bool end_of_input = false;
+  bool query_taken = false;  // by TakeQuery, while the current input was executed
 
   // output
   Buffer out;
@@ -186,6 +214,9 @@ class ClientSession final : public Session {
   size_t counted_output = 0;   // what the loop's sum holds of this session
   size_t counted_memory = 0;   // likewise, of its other memory
   Buffer pushes;               // what goes out behind the reply of the command that runs
+  bool reply_open = false;     // `out` ends inside a large forwarded reply, whose rest is still to arrive
+  // It is a channel whose client has said CLIENT REPLY OFF or SKIP. A large reply is replaced by kUnwantedReply.
+  bool replies_unwanted = false;
   Fifo<Barrier> barriers;
   // While one of them is a refusal: how many of those behind it may still keep it waiting.
   std::optional<uint32_t> refusal_awaits;
@@ -227,6 +258,10 @@ class ClientSession final : public Session {
   bool stop_reading = false;
   bool closing = false;
   bool internal = false;  // the node itself, for probes and metrics
+
+ private:
+  // Returns false.
+  bool DropForLackOfMemory();
 };
 
 }  // namespace skein::node

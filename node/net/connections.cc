@@ -160,11 +160,10 @@ void Connections::ResumeSessions() {
 void Connections::Push(ClientSession& s, std::string_view bytes) {
   if (s.closing || s.st.close_after_reply || s.st.close_now) return;
   // Before the copy: one message may go to thousands of clients.
-  const size_t pending = s.output_bytes() + s.pushes.size() + bytes.size();
+  const size_t pending = s.unsent_bytes() + s.pushes.size() + bytes.size();
   if (pending >= ClientMemory::kUnit && !limits_.Check(s, bytes.size())) return;
-  if (s.executing || s.exec != nullptr) return s.pushes.Append(bytes);
-  s.out.Append(bytes);
-  io_.Touch(s);
+  const bool waits = s.inside_reply();
+  if (s.Append(waits ? &s.pushes : &s.out, bytes) && !waits) io_.Touch(s);
 }
 
 void Connections::FlushPending() {
@@ -230,10 +229,10 @@ void Connections::Tick() {
 
 void Connections::Measure(ClientSession& s) {
   LoopStats& stats = loop_->stats();
-  const size_t memory = s.memory_usage() - s.output_bytes();
+  const size_t memory = s.memory_usage() - s.unsent_bytes();
   stats.session_bytes += memory - std::exchange(s.counted_memory, memory);
   stats.largest_input = std::max<uint64_t>(stats.largest_input, s.query_buffer_used());
-  stats.largest_output = std::max<uint64_t>(stats.largest_output, s.output_bytes());
+  stats.largest_output = std::max<uint64_t>(stats.largest_output, s.unsent_bytes());
 }
 
 void Connections::ScanSessions() {
@@ -249,8 +248,9 @@ void Connections::ScanSessions() {
     s.barriers.Release();
     Measure(s);
     const bool serves_others = s.st.forwarded || s.is_link();
-    const bool waits_for_client =
-        !serves_others && (s.park == Park::kOutput || (s.park == Park::kNo && !s.awaits_forwarded()));
+    // Forwarded replies stop arriving when the client does not read.
+    const bool stalled = s.awaits_forwarded() ? s.want_write && !s.st.blocked : s.park == Park::kNo;
+    const bool waits_for_client = !serves_others && (s.park == Park::kOutput || stalled);
     if (secure_.HandshakeOverdue(s)) {
       ++loop_->stats().tls_handshake_timeouts;
       Close(s);

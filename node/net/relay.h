@@ -27,8 +27,14 @@ class Relay {
   virtual bool hidden() const { return false; }
   virtual bool movable() const { return false; }
   virtual bool owes_replies() const { return false; }
-  // Counts towards the session's limits.
+  // The memory that the relay holds for the session. It counts towards maxmemory-clients.
   virtual size_t memory() const { return 0; }
+  // The part of it that holds the commands of an open transaction.
+  virtual size_t queued_memory() const { return 0; }
+  // The bytes of replies that are known to be on their way. They count towards client-output-buffer-limit.
+  virtual size_t awaited_output() const { return 0; }
+  // Whether another session of this node is charged for the commands of this one.
+  virtual bool input_is_counted_elsewhere() const { return false; }
 
   // The session has sent what it could.
   virtual void OnSent() = 0;

@@ -222,7 +222,7 @@ void SessionIo::Read(ClientSession& s) {
     if (s.partial != nullptr && s.partial->needed() > have) {
       room = std::min(s.partial->needed() - have, std::max(kGrowStep, have));
     }
-    if (!s.query.TryReserve(room)) return connections_->limits().Drop(s, Overflow::kClientMemory);
+    if (!s.Reserve(&s.query, room)) return;
     data = s.query.data() + s.query_done;
   } else if (have != 0) {
     std::memcpy(data, s.query.data() + s.query_done, have);
@@ -276,10 +276,10 @@ void SessionIo::Process(ClientSession& s, char* data, size_t size, bool own) {
   if (s.park == Park::kOutput && !limits.Postpones(s, size)) s.park = Park::kNo;
   const size_t done = BuffersInput(s) ? 0 : handler_->OnInput(s, data, size);
   if (s.closing) return;
-  s.ConsumeQuery(own ? done : s.query_buffer_used());
+  if (!std::exchange(s.query_taken, false)) s.ConsumeQuery(own ? done : s.query_buffer_used());
   if (!own) s.query.Append({data + done, size - done});
   // Smaller amounts are counted after the send, when they are usually gone.
-  if (s.query.size() + s.output_bytes() > ReplyLimit::kStep && limits.CheckInput(s)) limits.Check(s);
+  if (s.query.size() + s.unsent_bytes() > ReplyLimit::kStep && limits.CheckInput(s)) limits.Check(s);
   if (s.dropped && s.exec == nullptr) return connections_->Close(s);
   // One whom it has woken has waited longer, and has work to do: that reply leaves first.
   ClientSession* const woken = connections_->NextToResume();
@@ -403,7 +403,7 @@ void SessionIo::Sent(ClientSession& s, size_t offered, ssize_t result) {
   ++stats.writes;
   const bool remainder = (s.armed & UV_WRITABLE) != 0;
   if (offered < kSendSlice && !remainder) small_reply_ms_ = loop_->now_mono_ms();
-  stats.largest_output = std::max<uint64_t>(stats.largest_output, s.output_bytes());
+  stats.largest_output = std::max<uint64_t>(stats.largest_output, s.unsent_bytes());
   if (result >= 0) {
     s.sent += result;
     s.st.net_out += result;
@@ -421,7 +421,7 @@ void SessionIo::Sent(ClientSession& s, size_t offered, ssize_t result) {
 }
 
 void SessionIo::AfterSend(ClientSession& s) {
-  const size_t held = s.output_bytes();
+  const size_t held = s.unsent_bytes();
   if (!s.references.empty()) s.references.Release(s.sent);
   if (held == 0) {
     s.out_base += std::exchange(s.sent, 0);

@@ -11,8 +11,8 @@ bool SessionLimits::Check(ClientSession& s, size_t more) { return CheckOutput(s,
 
 bool SessionLimits::CheckOutput(ClientSession& s, size_t more) {
   if (s.is_link()) return true;  // its channels have the limits
-  const OutputLimit& limit = s.st.listens() ? loop_->config().output_pubsub : loop_->config().output_normal;
-  const size_t used = s.output_bytes() + s.pushes.size() + more;
+  const OutputLimit& limit = OutputLimitOf(s);
+  const size_t used = (limit.hard | limit.soft) == 0 ? 0 : s.output_bytes() + s.pushes.size() + more;
   bool over = limit.hard != 0 && used > limit.hard;
   if (limit.soft != 0 && used > limit.soft) {
     const int64_t now = loop_->now_mono_ms();
@@ -25,6 +25,11 @@ bool SessionLimits::CheckOutput(ClientSession& s, size_t more) {
   return !s.dropped;
 }
 
+bool SessionLimits::CheckReply(ClientSession& s, size_t bytes) {
+  if (const size_t hard = OutputLimitOf(s).hard; hard != 0 && bytes > hard) Drop(s, Overflow::kOutputLimit);
+  return !s.dropped;
+}
+
 bool SessionLimits::CheckMemory(ClientSession& s, size_t more) {
   if (s.dropped || s.closing) return false;
   if (!memory_->Update(&s.memory, s.st.no_evict ? 0 : s.buffered_bytes() + more)) Drop(s, Overflow::kClientMemory);
@@ -33,6 +38,8 @@ bool SessionLimits::CheckMemory(ClientSession& s, size_t more) {
 
 bool SessionLimits::CheckInput(ClientSession& s) {
   constexpr size_t kUnauthenticatedLimit = 1u << 20;
+  // A channel cannot stop reading while it waits, as a socket does. Its entry node limits that backlog.
+  if (s.st.forwarded && s.park != Park::kNo) return true;
   const size_t used = s.query_buffer_used();
   if (used <= (s.was_authenticated ? loop_->config().client_query_buffer_limit : kUnauthenticatedLimit)) return true;
   LOG(WARNING) << "closing client " << s.st.addr << ": its query buffer has reached " << used << " bytes ("
@@ -64,7 +71,7 @@ void SessionLimits::Forget(ClientSession& s) {
 }
 
 bool SessionLimits::Postpones(const ClientSession& s, size_t input) const {
-  const size_t output = s.output_bytes();
+  const size_t output = s.unsent_bytes();
   // The backlog of a subscriber may never drain unless its UNSUBSCRIBE runs.
   if (output <= OutputMark(s) || s.st.listens()) return false;
   // Waiting saves memory only while the commands are smaller than the replies.
@@ -73,7 +80,8 @@ bool SessionLimits::Postpones(const ClientSession& s, size_t input) const {
 
 size_t SessionLimits::OutputMark(const ClientSession& s) const {
   constexpr size_t kMaxOutputMark = 64u << 20;
-  if (OutputIsScarce() || !s.was_authenticated) return kMinOutputMark;
+  // The rest of a forwarded reply can wait on its owner, where a large string takes no copy.
+  if (OutputIsScarce() || !s.was_authenticated || s.reply_open) return kMinOutputMark;
   return std::clamp(memory_->limit() / 8, kMinOutputMark, kMaxOutputMark);
 }
 

@@ -27,13 +27,16 @@ class SessionLimits {
   void Settle(ClientSession& s, const ReplyBudget& budget, ReplyWriter& reply) {
     if (budget.overflow() == Overflow::kNone) return;
     reply.Discard();
-    if (!s.muted()) Drop(s, budget.overflow());
+    if (s.muted()) return;
+    s.replies_unwanted ? static_cast<void>(s.Append(s.replies(), kUnwantedReply)) : Drop(s, budget.overflow());
   }
   // Whether the session is within its limits with `more` bytes of output added. If not, it is dropped.
   bool Check(ClientSession& s, size_t more = 0);
   bool CheckOutput(ClientSession& s, size_t more = 0);
   bool CheckMemory(ClientSession& s, size_t more = 0);
   bool CheckInput(ClientSession& s);
+  // The same for one reply of `bytes` that is sent while it arrives, and so is never buffered as a whole.
+  bool CheckReply(ClientSession& s, size_t bytes);
   // Sends nothing more to the client, and closes it once its current command or transaction has finished.
   void Drop(ClientSession& s, Overflow why);
   // The session is closing.
@@ -47,6 +50,10 @@ class SessionLimits {
   bool OutputIsScarce() const;
 
  private:
+  const OutputLimit& OutputLimitOf(const ClientSession& s) const {
+    return s.st.listens() ? loop_->config().output_pubsub : loop_->config().output_normal;
+  }
+
   EventLoop* const loop_;
   ClientMemory* const memory_;
 };

@@ -31,6 +31,8 @@ class QueuedCommands {
     uint16_t slot;         // selects the storage shard; kNoSlot if it needs none
   };
 
+  // The buffer of the arguments, in which the caller reserves room before Add.
+  Buffer* buffer() { return &bytes_; }
   void Add(CommandInfo* info, Args argv, int32_t key_index, uint16_t slot) {
     commands_.push_back({info->stats.spec, info, static_cast<uint32_t>(sizes_.size()),
                          static_cast<uint32_t>(argv.size()), key_index, slot});

@@ -107,7 +107,8 @@ LoopSet Broker::Enqueue(const ListedMessage& message) {
     if ((message.loops & LoopBit(loop)) == 0) continue;
     Audience& audience = audiences_[loop];
     const size_t before = audience.inbox.messages.bytes();
-    if ((message.for_subscribers() ? audience.subscriber_bytes : before) > kMaxInboxBytes) {
+    if ((message.for_subscribers() ? audience.subscriber_bytes : before) > kMaxInboxBytes ||
+        !audience.inbox.messages.TryReserve(message)) {
       if (message.kind == ListedMessage::Kind::kMonitorLine) {
         audience.inbox.lost_monitor_lines = true;
       } else if (message.invalidates()) {
@@ -118,6 +119,10 @@ LoopSet Broker::Enqueue(const ListedMessage& message) {
           audience.inbox.overrun.insert(&subscriber);
         };
         audience.registry.ForEachReceiver(message.sharded(), message.channel, note);
+      }
+      if (before == 0) {
+        sizes_[loop].bytes.store(1, std::memory_order_release);  // a loop looks only at an inbox that has a size
+        wake |= LoopBit(loop);
       }
       continue;
     }
@@ -140,6 +145,12 @@ LoopSet Broker::Commit(const MessageList& messages, uint32_t loop, Inbox* earlie
     if (message.for_peers) AddForPeers({message.sharded(), message.channel, message.text});
   });
   return wake;
+}
+
+LoopSet Broker::Commit(const ListedMessage& message) {
+  const MutexLock lock(&mutex_);
+  if (message.for_peers) AddForPeers({message.sharded(), message.channel, message.text});
+  return Enqueue(message);
 }
 
 void Broker::AddForPeers(const bus::PublishedMessage& message) {

@@ -76,6 +76,8 @@ class Broker {
   // Appends the messages to the inboxes, and returns the loops to wake. If `earlier` is given, first moves the inbox of
   // `loop` there.
   LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr);
+  // The same for one message that is in no list.
+  LoopSet Commit(const ListedMessage& message);
   // The same for the messages that have arrived from other nodes, until they exceed kReceivedBytes.
   static constexpr size_t kReceivedBytes = 4 * bus::kBatchBytes;
   LoopSet Receive();

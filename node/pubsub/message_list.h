@@ -51,6 +51,10 @@ class MessageList {
   bool empty() const { return bytes_.empty(); }
   size_t bytes() const { return bytes_.size(); }
 
+  // Returns false if the system has no memory for adding the message.
+  bool TryReserve(const ListedMessage& message) {
+    return bytes_.TryReserve(sizeof(Header) + message.channel.size() + message.text.size());
+  }
   void Add(const ListedMessage& message) {
     const Header header{message.channel.size(), message.text.size(), message.loops, message.kind, message.for_peers};
     bytes_.Append({reinterpret_cast<const char*>(&header), sizeof(header)});

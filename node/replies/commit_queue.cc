@@ -374,7 +374,15 @@ void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::Functi
   ReplyWriter(&error, s.st.resp)
       .Error(why.retryable && beside_writes ? InDoubt(why.error, kPipelineInDoubt) : no_effect);
   ReplyWriter(&in_doubt, s.st.resp).Error(InDoubt(why.error));
+  constexpr size_t kErrorRoom = 512;  // more than any of these errors adds to `why.error`
+  size_t errors = 0;
+  for (size_t i = 0; i < s.barriers.size(); ++i) errors += s.barriers[i].replies + 1;
   Buffer out;
+  if (!s.Reserve(&out, s.unsent_bytes() + errors * (why.error.size() + kErrorRoom))) {
+    // The client has been dropped, so none of its replies will be sent.
+    s.barriers.Clear();
+    return s.refusal_awaits.reset();
+  }
   out.Append({s.out.data() + s.sent, static_cast<size_t>(s.barriers.front().begin - s.out_base) - s.sent});
   const uint64_t base = s.out_base + s.sent;
   uint64_t at = s.barriers.front().begin;  // of the old stream

@@ -38,8 +38,7 @@ ClientSession* DeferredReplies::Complete(uint64_t client, uint64_t ticket, absl:
   if (s->st.receives_pushes()) publisher_->Deliver();
   Buffer& out = *s->replies();
   const size_t start = out.size();
-  ReplyWriter reply(&out, s->st.resp);
-  write(reply);
+  s->Write(&out, write);
   meter_->CountDeferredReply(s->st, s->deferred_call, out.view().substr(start));
   ApplyReplyMode(*s, s->st.reply_mode, start);
   for (const LogPoint& point : points) {

@@ -8,8 +8,8 @@
 namespace skein::node {
 namespace {
 
-void EncodeInvalidation(Args keys, int resp, Buffer* out) {
-  ReplyWriter push(out, resp);
+void EncodeInvalidation(Args keys, ReplyWriter& push) {
+  const int resp = push.resp();
   push.Push(resp == 3 ? 2 : 3);
   if (resp == 2) push.Bulk("message");
   push.Bulk(resp == 3 ? "invalidate" : "__redis__:invalidate");
@@ -41,8 +41,7 @@ ClientSession* InvalidationSender::Resolve(const Trackers::Recipient& recipient)
 
 void InvalidationSender::Write(ClientSession& s, Args keys) {
   Buffer text;
-  EncodeInvalidation(keys, s.st.resp, &text);
-  connections_->Push(s, text.view());
+  if (s.Write(&text, [keys](ReplyWriter& push) { EncodeInvalidation(keys, push); })) connections_->Push(s, text.view());
 }
 
 void InvalidationSender::Send(const ListedMessage& message) {
@@ -94,7 +93,7 @@ void InvalidationSender::Finish() {
     Buffer encoded[2];  // RESP2, RESP3
     for (ClientSession* s : receivers) {
       Buffer& text = encoded[s->st.resp == 3 ? 1 : 0];
-      if (text.empty()) EncodeInvalidation(keys, s->st.resp, &text);
+      if (text.empty()) s->Write(&text, [&keys](ReplyWriter& push) { EncodeInvalidation(keys, push); });
       connections_->Push(*s, text.view());
     }
   }

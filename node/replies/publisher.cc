@@ -24,8 +24,7 @@ void CountSubscriptions(ClientSession& s, LoopStats& stats) {
   stats.subscribers += s.st.subscribed() ? 1 : 0;
 }
 
-void EncodeMessage(const ListedMessage& message, const Channel* pattern, int resp, Buffer* out) {
-  ReplyWriter reply(out, resp);
+void EncodeMessage(const ListedMessage& message, const Channel* pattern, ReplyWriter& reply) {
   reply.Push(pattern != nullptr ? 4 : 3);
   reply.Bulk(pattern != nullptr ? "pmessage" : message.sharded() ? "smessage" : "message");
   if (pattern != nullptr) reply.Bulk(pattern->name);
@@ -82,13 +81,15 @@ void Publisher::CatchUp(ClientSession& s) {
 void Publisher::Confirm(ClientSession& s, std::string_view what, SubscriptionKind kind, const std::string_view* name) {
   CountSubscriptions(s, loop_->stats());
   Buffer text;
-  ReplyWriter reply(&text, s.st.resp);
-  reply.Push(3);
-  reply.Bulk(what);
-  name != nullptr ? reply.Bulk(*name) : reply.Null();
-  reply.Integer(kind == SubscriptionKind::kShardChannel ? s.st.shard_channels : s.st.channels + s.st.patterns);
+  s.Write(&text, [&](ReplyWriter& reply) {
+    reply.Push(3);
+    reply.Bulk(what);
+    name != nullptr ? reply.Bulk(*name) : reply.Null();
+    reply.Integer(kind == SubscriptionKind::kShardChannel ? s.st.shard_channels : s.st.channels + s.st.patterns);
+  });
   // It stands for the command's reply, but CLIENT REPLY does not suppress it.
-  s.executing && !s.muted() ? s.replies()->Append(text.view()) : connections_->Push(s, text.view());
+  s.executing && !s.muted() ? static_cast<void>(s.Append(s.replies(), text.view()))
+                            : connections_->Push(s, text.view());
 }
 
 void Publisher::Subscribe(ClientSession& s, SubscriptionKind kind, Args names) {
@@ -185,16 +186,16 @@ size_t Publisher::CommitBehindReply(ClientSession& s, size_t start) {
   Buffer later = std::exchange(s.pushes, {});
   Deliver(&taken_);
   if (s.exec != nullptr || s.pushes.empty()) {
-    later.Append(s.pushes.view());
+    s.Append(&later, s.pushes.view());
     s.pushes = std::move(later);
     return start;
   }
   const size_t earlier = s.pushes.size();
-  s.pushes.Append(s.out.view().substr(start));
+  s.Append(&s.pushes, s.out.view().substr(start));
   s.out.Truncate(start);
   s.TakePushes();
   s.pushes = std::move(later);
-  return start + earlier;
+  return s.dropped ? start : start + earlier;
 }
 
 void Publisher::ReceiveAll() {
@@ -285,7 +286,7 @@ void Publisher::DeliverOne(const ListedMessage& message) {
       for (Buffer& text : encoded_) text.Clear();
     }
     Buffer& text = encoded_[s.st.resp == 3 ? 1 : 0];
-    if (text.empty()) EncodeMessage(message, pattern, s.st.resp, &text);
+    if (text.empty()) s.Write(&text, [&](ReplyWriter& reply) { EncodeMessage(message, pattern, reply); });
     connections_->Push(s, text.view());
   };
   broker_.registry(loop_->index()).ForEachReceiver(message.sharded(), message.channel, send);
@@ -306,15 +307,22 @@ void Publisher::FlushRun() {
   const ListedMessage& first = run_.front();
   for (Buffer& text : encoded_) text.Clear();
   if (first.kind == Kind::kMonitorLine) {
-    for (const ListedMessage& line : run_) encoded_[0].Append(line.text);
-    for (ClientSession* s : monitors_) connections_->Push(*s, encoded_[0].view());
+    const auto join = [this](ReplyWriter& reply) {
+      for (const ListedMessage& line : run_) reply.Raw(line.text);
+    };
+    for (ClientSession* s : monitors_) {
+      if (encoded_[0].empty()) s->Write(&encoded_[0], join);
+      connections_->Push(*s, encoded_[0].view());
+    }
   } else {
     const auto send = [&](Subscriber& subscriber, const Channel*) {
       auto& s = *static_cast<ClientSession*>(subscriber.owner);
       if (ComesAnotherWay(s, first, *home_)) return;
       Buffer& text = encoded_[s.st.resp == 3 ? 1 : 0];
       if (text.empty()) {
-        for (const ListedMessage& message : run_) EncodeMessage(message, nullptr, s.st.resp, &text);
+        s.Write(&text, [this](ReplyWriter& reply) {
+          for (const ListedMessage& message : run_) EncodeMessage(message, nullptr, reply);
+        });
       }
       connections_->Push(s, text.view());
     };

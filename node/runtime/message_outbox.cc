@@ -58,11 +58,11 @@ void MessageOutbox::Swap(MessageOutbox* other) {
 
 void MessageOutbox::Add(const ListedMessage& message) {
   constexpr size_t kMaxBytes = size_t{32} << 20;
-  if (messages_.bytes() > kMaxBytes) {
-    Commit();
-    ++spills_;
-  }
-  messages_.Add(message);
+  if (messages_.bytes() <= kMaxBytes && messages_.TryReserve(message)) return messages_.Add(message);
+  Commit();
+  ++spills_;
+  // An inbox that has no memory for the message disconnects its receivers.
+  messages_.TryReserve(message) ? messages_.Add(message) : loop_->WakeLater(broker_->Commit(message));
 }
 
 void MessageOutbox::Commit(Broker::Inbox* earlier) {

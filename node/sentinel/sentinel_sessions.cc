@@ -98,14 +98,13 @@ void SentinelSessions::Execute(ClientSession& s, Args argv) {
   if (!view.knows_primary() && !ServedWithoutPrimary(s, argv)) return s.Close(/*after_replies=*/true);
   const ClientReplyMode mode = s.st.reply_mode;
   const size_t start = s.out.size();
-  Run(s, argv, view);
+  s.Write(&s.out, [&](ReplyWriter& reply) { Run(s, argv, view, reply); });
   if (s.park != Park::kDeferred) ApplyReplyMode(s, mode, start);
   // CLIENT NO-EVICT is accepted without permission, so it must not lift a limit.
   s.st.no_evict = false;
 }
 
-void SentinelSessions::Run(ClientSession& s, Args argv, const SentinelView& view) {
-  ReplyWriter reply(&s.out, s.st.resp);
+void SentinelSessions::Run(ClientSession& s, Args argv, const SentinelView& view, ReplyWriter& reply) {
   const CommandSpec* const spec = Find(argv);
   if (spec == nullptr) {
     // As on the data port, the body of an HTTP request must not run as commands.

@@ -44,7 +44,7 @@ class SentinelSessions final : public SentinelHandler {
   const CommandSpec* Find(Args argv) const;
   // Returns the error, if the command is refused.
   std::optional<std::string> Authorize(ClientSession& s, const CommandSpec& spec, Args argv) const;
-  void Run(ClientSession& s, Args argv, const SentinelView& view);
+  void Run(ClientSession& s, Args argv, const SentinelView& view, ReplyWriter& reply);
   void ChangeSubscriptions(ClientSession& s, std::string_view command, Args names, ReplyWriter* reply);
   void CloseSubscribers();
   void Deliver(const SentinelEvent& event, const AddressChoice& choice);

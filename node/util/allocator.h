@@ -32,6 +32,10 @@ std::string AllocatorReport();
 // Gives unused pages back to the operating system. False if the allocator refuses.
 bool PurgeAllocator();
 
+// For tests: makes the `nth` growth of a Buffer above 1 MiB from now on fail, as if the system had no memory. 0 makes
+// none fail. Returns what was left of the previous count, which is 0 once that growth has failed.
+uint64_t FailBufferGrowth(uint64_t nth);
+
 // Bytes of the process in physical memory; 0 if unknown.
 uint64_t ResidentBytes();
 

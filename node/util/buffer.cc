@@ -3,7 +3,10 @@
 #include <sys/mman.h>
 
 #include <algorithm>
+#include <atomic>
 #include <new>
+
+#include "node/util/allocator.h"
 
 namespace skein::node {
 namespace {
@@ -38,7 +41,18 @@ void* Map(void* old, size_t old_capacity, size_t size, size_t capacity) {
   return p;
 }
 
+std::atomic<uint64_t> growths_until_failure{0};
+
+bool IsGrowthMadeToFail() {
+  uint64_t left = growths_until_failure.load(std::memory_order_relaxed);
+  while (left != 0 && !growths_until_failure.compare_exchange_weak(left, left - 1)) {
+  }
+  return left == 1;
+}
+
 }  // namespace
+
+uint64_t FailBufferGrowth(uint64_t nth) { return growths_until_failure.exchange(nth); }
 
 void Buffer::Grow(size_t n) {
   if (!TryGrow(n)) throw std::bad_alloc();
@@ -49,6 +63,9 @@ bool Buffer::TryGrow(size_t n) {
   const size_t need = size_ + n;
   const size_t step = capacity_ <= kDoubling ? capacity_ : capacity_ / 2;
   size_t capacity = std::max<size_t>(256, std::max(need, capacity_ + step));
+  // Only a buffer that may hold more than 1 MiB has to grow with TryReserve.
+  if (need <= kDoubling) capacity = std::min(capacity, kDoubling);
+  if (need > kDoubling && IsGrowthMadeToFail()) return false;
   void* p;
   if (IsMapped(capacity)) {
     capacity = (capacity + kPage - 1) & ~(kPage - 1);

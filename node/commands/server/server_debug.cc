@@ -19,6 +19,7 @@
 #include "node/commands/server/server.h"
 #include "node/config/check.h"
 #include "node/config/config.h"
+#include "node/util/allocator.h"
 #include "node/util/glob.h"
 #include "storage/keyspace/entry_ops.h"
 #include "storage/keyspace/keyspace.h"
@@ -40,6 +41,8 @@ void DebugHelp(Call& call) {
       "    Hash the value of each key.",
       "ERROR <string>",
       "    Fail with <string> as the error text.",
+      "FAIL-BUFFER-GROWTH <n>",
+      "    Make the <n>th growth of a buffer above 1 MiB fail, or none with 0. Return what was left of the last <n>.",
       "LOADAOF",
       "    Sync the append-only files and load the data from them.",
       "OBJECT <key>",
@@ -172,6 +175,12 @@ void DebugSetActiveExpire(Call& call) {
   call.reply->Ok();
 }
 
+void DebugFailBufferGrowth(Call& call) {
+  int64_t nth = 0;
+  if (!ParseInt64(call.argv[2], &nth) || nth < 0) return call.reply->NotAnInteger();
+  call.reply->Integer(static_cast<int64_t>(FailBufferGrowth(static_cast<uint64_t>(nth))));
+}
+
 void DebugStringmatchLen(Call& call) {
   int64_t length;
   if (!ParseInt64(call.argv[2], &length) || length < 0 || length > 1 << 20) return call.reply->NotAnInteger();
@@ -266,6 +275,7 @@ struct Subcommand {
 constexpr Subcommand kDebugSubcommands[] = {
     {"digest", 2, DebugDigest},
     {"digest-value", 0, DebugDigestValue},
+    {"fail-buffer-growth", 3, DebugFailBufferGrowth},
     {"help", 2, DebugHelp},
     {"loadaof", 2, DebugLoadAof},
     {"object", 3, DebugObject},

@@ -1,4 +1,4 @@
-"""Huge replies, long pipelines and clients that do not read cost at most their own connection."""
+"""Huge replies, long pipelines and clients that do not read cost at most their own connection, on every port."""
 
 import contextlib
 import resource
@@ -8,11 +8,10 @@ from collections.abc import Callable, Iterator
 import pytest
 
 import resp
-from support import harness
+from support.client_ports import Serve, Service, core_on_one_node
 from support.memory_use import memory
 from support.waits import poll_until
 
-MakeNode = Callable[..., harness.Node]
 MB = 1 << 20
 VALUE = "v" * MB
 TAGS = ("{a}", "{b}")  # in different storage shards
@@ -33,9 +32,8 @@ HUGE = {
 
 
 @pytest.fixture
-def node(make_node: MakeNode) -> harness.Node:
-    made = make_node(cluster_bootstrap="yes", client_loops=2, storage_shards=2).start()
-    made.await_state("ok")
+def service(serve: Serve) -> Service:
+    made = serve(client_loops=2, storage_shards=2)
     for tag in TAGS:
         made.call("SET", tag + "string", VALUE)
         made.call("HSET", tag + "hash", "field", VALUE)
@@ -47,94 +45,101 @@ def node(make_node: MakeNode) -> harness.Node:
 
 
 @pytest.fixture
-def connect(node: harness.Node) -> Iterator[Callable[[], resp.Client]]:
+def connect(service: Service) -> Iterator[Callable[[], resp.Client]]:
     with contextlib.ExitStack() as stack:
-        yield lambda: stack.enter_context(node.client(timeout=60))
+        yield lambda: stack.enter_context(service.client())
 
 
-def leave_little_memory(node: harness.Node) -> None:
-    limit = memory(node, "VmData") + 200 * MB
-    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (limit, limit))
+def leave_little_memory(service: Service) -> None:
+    for node in service.nodes:
+        limit = memory(node, "VmData") + 200 * MB
+        resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (limit, limit))
 
 
-def await_stat(node: harness.Node, name: str, value: int) -> None:
-    poll_until(lambda: node.info()[name] == str(value), 30, lambda: node.info()[name])
+def await_stat(service: Service, name: str, value: int) -> None:
+    poll_until(lambda: service.total(name) == value, 30, lambda: service.total(name))
 
 
-def ask_for_huge_replies(node: harness.Node, counter: str) -> None:
-    for name, text in HUGE.items():
+def ask_for_huge_replies(service: Service, counter: str) -> None:
+    huge = {name: text for name, text in HUGE.items() if not (service.proxied and "CONFIG" in text)}
+    for name, text in huge.items():
         for tag in TAGS:
-            with node.client(timeout=60) as client, pytest.raises(ConnectionError):
+            with service.client() as client, pytest.raises(ConnectionError):
                 client.pipeline([command.split(" ") for command in text.replace("@", tag).split("|")])
-            assert node.is_running(), name
-    await_stat(node, counter, len(HUGE) * len(TAGS))
+            assert all(node.is_running() for node in service.nodes), name
+    await_stat(service, counter, len(huge) * len(TAGS))
     # The transactions have run to their end.
-    assert [node.call("GET", tag + "ran") for tag in TAGS] == [b"2", b"2"]
-    assert node.call("CONFIG", "GET", "hz")[1] == b"11"
+    assert [service.call("GET", tag + "ran") for tag in TAGS] == [b"1" if service.proxied else b"2"] * 2
+    assert service.proxied or service.call("CONFIG", "GET", "hz")[1] == b"11"
 
 
-@pytest.mark.core
+@core_on_one_node
 @pytest.mark.parametrize("directive, value, counter", [
     ("client-output-buffer-limit", "normal 2mb 0 0", "client_output_buffer_limit_disconnections"),
     ("maxmemory-clients", "2mb", "evicted_clients")])
-def test_limits_apply_while_a_reply_is_built(node: harness.Node, directive: str, value: str, counter: str) -> None:
-    node.call("CONFIG", "SET", directive, value)
-    before = memory(node, "VmHWM")
-    ask_for_huge_replies(node, counter)
-    assert memory(node, "VmHWM") - before < 600 * MB  # sanitizers keep freed memory
+def test_limits_apply_while_a_reply_is_built(service: Service, directive: str, value: str, counter: str) -> None:
+    service.configure(directive, value)
+    before = [memory(node, "VmHWM") for node in service.nodes]
+    ask_for_huge_replies(service, counter)
+    for node, peak in zip(service.nodes, before):
+        assert memory(node, "VmHWM") - peak < 600 * MB  # sanitizers keep freed memory
 
 
-@pytest.mark.core
+@core_on_one_node
 @pytest.mark.parametrize("shards", [1, 2])
-def test_replies_assembled_from_parts_are_limited(make_node: MakeNode, shards: int) -> None:
-    node = make_node(cluster_bootstrap="yes", client_loops=2, storage_shards=shards,
-                     client_output_buffer_limit="normal 500kb 0 0").start()
-    node.await_state("ok")
-    node.call("SET", VALUE, 1)
-    node.call("SADD", "set", VALUE)
-    for command in (("KEYS", "*"), ("SSCAN", "set", 0)):
-        for batch in ([command], [("MULTI",), command, ("DBSIZE",), ("INCR", "{set}ran"), ("EXEC",)]):
-            with node.client() as client, pytest.raises(ConnectionError):
-                client.pipeline(batch)
-    assert node.call("GET", "{set}ran") == b"2"
+def test_replies_assembled_from_parts_are_limited(serve: Serve, shards: int) -> None:
+    service = serve(client_loops=2, storage_shards=shards, client_output_buffer_limit="normal 500kb 0 0")
+    service.call("SET", VALUE, 1)
+    service.call("SADD", "set", VALUE)
+    keys, scan, count = ("KEYS", "*"), ("SSCAN", "set", 0), ("INCR", "{set}ran")
+    if service.proxied:  # Its transactions cannot span all shards, but its MGET can span slots.
+        for number in range(100):
+            service.call("SET", number, bytes(10000))
+        batches = [[("MULTI",), scan, count, ("EXEC",)]] * 2 + [[("MGET", *range(100))]]
+    else:
+        batches = [[("MULTI",), command, ("DBSIZE",), count, ("EXEC",)] for command in (keys, scan)]
+    for batch in [keys], [scan], *batches:
+        with service.client() as client, pytest.raises(ConnectionError):
+            client.pipeline(batch)
+    assert service.call("GET", "{set}ran") == b"2"
 
 
 @pytest.mark.slow
 @pytest.mark.unsanitized
-def test_default_settings_survive_huge_replies(node: harness.Node) -> None:
-    leave_little_memory(node)
-    ask_for_huge_replies(node, "evicted_clients")
+def test_default_settings_survive_huge_replies(service: Service) -> None:
+    leave_little_memory(service)
+    ask_for_huge_replies(service, "evicted_clients")
     with pytest.raises(resp.Error, match="available memory"):
-        node.call("EVAL", "return #redis.call('SRANDMEMBER', KEYS[1], -5000000)", 1, "{a}set")
+        service.call("EVAL", "return #redis.call('SRANDMEMBER', KEYS[1], -5000000)", 1, "{a}set")
     with pytest.raises(resp.Error, match="available memory"):
-        node.call("SORT", "{a}list", *["GET", "{a}string*"] * 1000, "STORE", "{a}sorted")
+        service.call("SORT", "{a}list", *["GET", "{a}string*"] * 1000, "STORE", "{a}sorted")
     with pytest.raises(resp.Error, match="available memory"):
-        node.call("SETRANGE", "sparse", 500 * MB, "x")
-    with node.client() as client, pytest.raises(ConnectionError):
+        service.call("SETRANGE", "sparse", 500 * MB, "x")
+    with service.client() as client, pytest.raises(ConnectionError):
         client.pipeline([("CLIENT", "NO-EVICT", "ON"), ("SRANDMEMBER", "{a}set", -5000000)])
-    assert len(node.call("SRANDMEMBER", "{a}set", -10)) == 10
+    assert len(service.call("SRANDMEMBER", "{a}set", -10)) == 10
 
 
 @pytest.mark.unsanitized
 @pytest.mark.parametrize("wait, wake", [("SUBSCRIBE news", "PUBLISH news"),
                                         ("XREAD BLOCK 0 STREAMS news 0", "XADD news * field")])
-def test_default_settings_survive_a_fan_out(node: harness.Node, connect: Callable[[], resp.Client], wait: str,
+def test_default_settings_survive_a_fan_out(service: Service, connect: Callable[[], resp.Client], wait: str,
                                             wake: str) -> None:
     for _ in range(100):
         connect().send(*wait.split())
     shown = "cmd=" + wait.split()[0].lower()
-    poll_until(lambda: node.call("CLIENT", "LIST").decode().count(shown) == 100, 30)
-    leave_little_memory(node)
+    poll_until(lambda: service.call("CLIENT", "LIST").decode().count(shown) == 100, 30)
+    leave_little_memory(service)
     with contextlib.suppress(ConnectionError):  # The sender is as large as a receiver, so it may be evicted too.
-        node.call(*wake.split(), VALUE * 7)
-    poll_until(lambda: node.info()["evicted_clients"] != "0", 30)
+        service.call(*wake.split(), VALUE * 7)
+    poll_until(lambda: service.total("evicted_clients") != 0, 30)
 
 
-@pytest.mark.core
-def test_replies_that_are_not_sent_close_nobody(node: harness.Node) -> None:
-    node.call("CONFIG", "SET", "client-output-buffer-limit", "normal 1mb 0 0", "maxmemory-clients", "1mb",
-              "script-memory-limit", "8mb")
-    with node.client() as client:
+@core_on_one_node
+def test_replies_that_are_not_sent_close_nobody(service: Service) -> None:
+    service.configure("client-output-buffer-limit", "normal 1mb 0 0", "maxmemory-clients", "1mb",
+                      "script-memory-limit", "8mb")
+    with service.client() as client:
         for tag in TAGS:
             client.send_raw(resp.encode("CLIENT", "REPLY", "SKIP") + resp.encode("SRANDMEMBER", tag + "set", -1000))
             script = ("EVAL", "return #redis.call('SRANDMEMBER', KEYS[1], ARGV[1])", 1, tag + "set")
@@ -142,70 +147,102 @@ def test_replies_that_are_not_sent_close_nobody(node: harness.Node) -> None:
             assert small == 3 and "reply exceeds script-memory-limit" in str(huge)
 
 
-@pytest.mark.core
-def test_the_largest_evictable_client_goes_first(node: harness.Node, connect: Callable[[], resp.Client]) -> None:
-    node.call("CONFIG", "SET", "maxmemory", "1000mb", "maxmemory-clients", "1%")
-    assert node.call("CONFIG", "GET", "maxmemory-clients")[1] == b"1%"
+@core_on_one_node
+def test_the_largest_evictable_client_goes_first(service: Service, connect: Callable[[], resp.Client]) -> None:
+    service.configure("maxmemory", "1000mb", "maxmemory-clients", "1%")
+    assert service.call("CONFIG", "GET", "maxmemory-clients")[1] == b"1%"
     protected, large, small, tiny = (connect() for _ in range(4))
     protected.call("CLIENT", "NO-EVICT", "ON")
     for client, megabytes in ((protected, 12), (large, 7), (small, 4), (tiny, 0)):
         client.pipeline([("MULTI",), *[("ECHO", VALUE)] * megabytes])
     assert large.at_end() and small.call("PING") == b"QUEUED"
-    node.call("CONFIG", "SET", "maxmemory", "200mb")
+    service.configure("maxmemory", "200mb")
     assert small.at_end() and tiny.call("EXEC") == [] and len(protected.call("EXEC")) == 12
     with pytest.raises(ConnectionError):
         tiny.call("SET", "key", VALUE * 3)
-    await_stat(node, "evicted_clients", 3)
+    await_stat(service, "evicted_clients", 3)
 
 
-@pytest.mark.core
+@core_on_one_node
 @pytest.mark.parametrize("query_limit", ["1gb", "1mb"])
-def test_a_client_may_write_everything_before_it_reads(node: harness.Node, query_limit: str) -> None:
-    node.call("CONFIG", "SET", "client-query-buffer-limit", query_limit)
+def test_a_client_may_write_everything_before_it_reads(service: Service, query_limit: str) -> None:
+    service.configure("client-query-buffer-limit", query_limit)
     values = [b"%05d" % i * 20000 for i in range(1000)]
-    with node.client(timeout=60) as client:
+    with service.client() as client:
         replies = client.pipeline([("SET", TAGS[i % 2], value, "GET") for i, value in enumerate(values)])
     assert all(reply == value for reply, value in zip(replies[2:], values))
 
 
-@pytest.mark.core
-def test_a_backlog_of_small_commands_runs_in_order(node: harness.Node) -> None:
-    node.call("CONFIG", "SET", "maxmemory-clients", "32mb")
-    with node.client(timeout=60) as client:
+@core_on_one_node
+def test_a_backlog_of_small_commands_runs_in_order(service: Service) -> None:
+    service.configure("maxmemory-clients", "32mb")
+    with service.client() as client:
         client.send_raw(resp.encode("GET", "{a}string") * 20 + resp.encode("INCR", "{b}") * 20000)
         client.socket.shutdown(socket.SHUT_WR)
         assert [client.reply() for _ in range(20020)][20:] == list(range(1, 20001))
         assert client.at_end()
 
 
-@pytest.mark.core
-def test_a_client_that_never_reads_times_out(node: harness.Node, connect: Callable[[], resp.Client]) -> None:
+@core_on_one_node
+def test_a_client_that_never_reads_times_out(service: Service, connect: Callable[[], resp.Client]) -> None:
     for tag in TAGS:
         client = connect()
         client.send_raw(resp.encode("GET", tag + "string") * 1000)
         client.socket.recv(1, socket.MSG_PEEK)
-    node.call("CONFIG", "SET", "timeout", 1)
-    await_stat(node, "connected_clients", 1)
+    service.configure("timeout", 1)
+    poll_until(lambda: service.entry.info()["connected_clients"] == "1", 30)
 
 
 @pytest.mark.slow
-def test_clients_that_never_read_hold_up_nobody(node: harness.Node, connect: Callable[[], resp.Client]) -> None:
+def test_clients_that_never_read_hold_up_nobody(service: Service, connect: Callable[[], resp.Client]) -> None:
     for tag in TAGS * 5:
         connect().send_raw(resp.encode("GET", tag + "string") * 1000)
-    poll_until(lambda: int(node.info()["mem_clients_normal"]) > 400 * MB, 60)
+    poll_until(lambda: service.total("mem_clients_normal") > 400 * MB, 60)
     assert len(connect().pipeline([("ECHO", VALUE)] * 40)) == 40
 
 
 @pytest.mark.slow
-def test_a_client_that_only_writes_is_closed_at_the_limit(node: harness.Node) -> None:
-    node.call("CONFIG", "SET", "maxmemory-clients", "8mb")
-    with node.client(timeout=60) as client, pytest.raises(ConnectionError):
+def test_a_client_that_only_writes_is_closed_at_the_limit(service: Service) -> None:
+    service.configure("maxmemory-clients", "8mb")
+    with service.client() as client, pytest.raises(ConnectionError):
         client.send_raw(resp.encode("ECHO", VALUE) * 100)
-    await_stat(node, "evicted_clients", 1)
+    await_stat(service, "evicted_clients", 1)
 
 
-def test_little_is_buffered_before_authentication(node: harness.Node, connect: Callable[[], resp.Client]) -> None:
-    node.call("CONFIG", "SET", "requirepass", "word")
+def listed(service: Service, name: str, field: str) -> int:
+    lines = [dict(word.split("=") for word in line.split())
+             for line in service.entry.call("CLIENT", "LIST").decode().splitlines()]
+    return max(int(line[field]) for line in lines if line["name"] == name)
+
+
+def test_client_list_shows_what_a_client_holds(service: Service, connect: Callable[[], resp.Client]) -> None:
+    service.call("SET", "{a}large", VALUE * 20)
+    queuing, stalled = connect(), connect()
+    queuing.pipeline([("CLIENT", "SETNAME", "queuing"), ("MULTI",), *[("SET", "{a}", VALUE)] * 3])
+    assert 3 * MB < listed(service, "queuing", "multi-mem") < listed(service, "queuing", "tot-mem") < 8 * MB
+    stalled.call("CLIENT", "SETNAME", "stalled")
+    stalled.send("GET", "{a}large")
+    poll_until(lambda: 8 * MB < listed(service, "stalled", "omem") < 21 * MB, 30)
+    poll_until(lambda: 11 * MB < service.total("mem_clients_normal") < 36 * MB, 30)
+
+
+def test_a_stalled_reader_is_closed_at_the_soft_limit(service: Service, connect: Callable[[], resp.Client]) -> None:
+    service.call("SET", "{a}large", VALUE * 20)
+    service.entry.call("CONFIG", "SET", "client-output-buffer-limit", "normal 0 4mb 1")
+    connect().send("GET", "{a}large")
+    poll_until(lambda: service.entry.info()["connected_clients"] == "1", 30)
+    assert service.total("client_output_buffer_limit_disconnections") > 0
+
+
+def test_a_request_may_take_most_of_the_limit(service: Service) -> None:
+    for megabytes in 3, 9:
+        service.configure("maxmemory-clients", (megabytes + 2) * MB)
+        assert service.call("SET", "{a}large", VALUE * megabytes) == b"OK"
+        assert len(service.call("GET", "{a}large")) == megabytes * MB
+
+
+def test_little_is_buffered_before_authentication(service: Service, connect: Callable[[], resp.Client]) -> None:
+    service.configure("requirepass", "word")
     with pytest.raises(ConnectionError):
         connect().send_raw(b"HELLO\r\n" * (8 * MB))
-    poll_until(lambda: "the limit before authentication" in node.log_text(), 30)
+    poll_until(lambda: "the limit before authentication" in service.entry.log_text(), 30)

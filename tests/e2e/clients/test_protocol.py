@@ -120,16 +120,16 @@ def test_large_values_pass_whole(single):
         assert client.call("DEL", "{large}") == 1
 
 
-def test_bulk_length_is_refused_before_it_is_sent(make_node):
-    node = make_node(cluster_bootstrap="yes", proto_max_bulk_len="1mb").start()
-    with node.client() as client:
+def test_bulk_length_is_refused_before_it_is_sent(serve):
+    service = serve(proto_max_bulk_len="1mb")
+    with service.client() as client:
         assert client.call("SET", "a", b"x" * MEBIBYTE) == b"OK"
         client.send_raw(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n" % (MEBIBYTE + 1))
         with pytest.raises(resp.Error) as caught:
             client.reply()
         assert str(caught.value) == "ERR Protocol error: invalid bulk length"
         assert client.at_end()
-    with node.client() as client:
+    with service.client() as client:
         with pytest.raises(resp.Error) as caught:
             client.call("SETRANGE", "a", MEBIBYTE, "x")
         assert str(caught.value) == "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
@@ -176,10 +176,11 @@ def test_unauthenticated_clients_have_low_limits(make_node):
     assert "secret" not in node.log_text()
 
 
-def test_a_query_larger_than_its_buffer_may_be_closes_the_connection(make_node):
-    node = make_node(cluster_bootstrap="yes", client_query_buffer_limit="1mb").start()
+def test_a_query_larger_than_its_buffer_may_be_closes_the_connection(serve):
+    service = serve(client_query_buffer_limit="1mb")
+    node = service.entry
     before = node.memory()
-    with node.client() as client:
+    with service.client() as client:
         client.send_raw(b"*2\r\n$3\r\nGET\r\n$%d\r\n" % (64 * MEBIBYTE))
         with pytest.raises((resp.Closed, ConnectionError)):
             chunk = b"x" * 65536

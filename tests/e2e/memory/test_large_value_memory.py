@@ -1,5 +1,6 @@
 """Writing, moving or replicating a value takes at most twice its size in resident memory, the value included."""
 
+import contextlib
 import functools
 import random
 import signal
@@ -9,6 +10,7 @@ import pytest
 
 from conftest import skein_only
 from support import clusters, harness
+from support.client_ports import Serve
 from support.large_values import CONSTANT, KEY, MIB, SIZE, digest, growing_at_most, store
 from support.migrations import begin, ended, jobs, move
 from support.redis_primary import attach, await_offset, start_primary
@@ -111,12 +113,34 @@ def test_a_migration_adds_one_copy_to_a_write(make_node: Make, appendonly: str) 
     expect_written("string", False, target)
 
 
-def test_get_makes_no_copy_of_a_large_string(make_node: Make) -> None:
-    node = make_node(cluster_enabled="no").start()
-    store(node, "string")
-    with node.client(timeout=60) as client:
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_one_large_write(serve: Serve, appendonly: str) -> None:
+    service = serve(cluster_enabled="no", appendonly=appendonly, auto_aof_rewrite_percentage=0)
+    with growing_at_most(TWICE, owner=service.owner, entry=service.entry), service.client() as client:
+        client.pipeline([("GET", KEY), ("SET", KEY, element()), ("STRLEN", KEY)])
+    whole = service.call("GET", KEY) == element()
+    assert whole
+
+
+def test_stalled_readers_share_a_large_string(serve: Serve) -> None:
+    service = serve(cluster_enabled="no", maxmemory_clients="2gb")
+    value = element()[:20 * MIB]
+    service.call("SET", KEY, value)
+    with contextlib.ExitStack() as stack, growing_at_most(30 * 2 * MIB, owner=service.owner, entry=service.entry):
+        readers = [stack.enter_context(service.client()) for _ in range(30)]
+        for reader in readers:
+            reader.send("GET", KEY)
+        # The others have had as many turns by the time that these replies are complete.
+        whole = [reader.reply() == value for reader in readers[-2:]]
+        assert all(whole)
+
+
+def test_get_makes_no_copy_of_a_large_string(serve: Serve) -> None:
+    service = serve(cluster_enabled="no")
+    store(service.owner, "string")
+    with service.client() as client:
         value = b"".join(client.call("GETRANGE", KEY, at, at + MIB - 1) for at in range(0, SIZE, MIB))
-        with growing_at_most(CONSTANT // 2, node=node):
+        with growing_at_most(CONSTANT // 2, owner=service.owner, entry=service.entry):
             assert client.pipeline([("GET", KEY), ("ECHO", "between"), ("GET", KEY)]) == [value, b"between", value]
 
 

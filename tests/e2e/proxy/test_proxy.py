@@ -300,7 +300,7 @@ def test_a_client_that_does_not_read_delays_nobody(nodes: Nodes, key: str) -> No
         first.call("SET", key, value)
         before = [node.memory() for node in nodes]
         slow.send_raw(resp.encode("GET", key) * 600)
-        await_that(lambda: int(nodes[0].info("memory")["mem_clients_normal"]) > 20 << 20)
+        await_that(lambda: sum(int(node.info("memory")["mem_clients_normal"]) for node in nodes) > 20 << 20)
         for number in range(300):
             assert first.call("INCR", "{%s}1" % key) == second.call("INCR", "{%s}2" % key) == number + 1
         assert sanitizers.KIND or all(node.memory() - was < 250 << 20 for node, was in zip(nodes, before))
