@@ -12,6 +12,7 @@
 #include "node/migration/target_access.h"
 #include "node/replication/loop_replication.h"
 #include "node/util/clock.h"
+#include "storage/base/copy_once.h"
 #include "storage/base/kill_point.h"
 #include "storage/shard/slot_export.h"
 
@@ -143,6 +144,7 @@ absl::Status Exporter::Flush() {
   if (body_.empty()) return absl::OkStatus();
   SKEIN_STEP(flow_.Send(urgent_ ? SlotFlow::Frame::kUrgentEffects : SlotFlow::Frame::kEffects, body_));
   worker_.board().Count(*worker_.task(), body_.size());
+  if (body_.capacity() > storage::kLeastReleased) std::string().swap(body_);
   body_.clear();
   storage::KillPoint("migrate.piece-sent");
   return absl::OkStatus();

@@ -11,6 +11,7 @@
 #include "node/migration/loop_migration.h"
 #include "node/migration/messages.h"
 #include "node/migration/step.h"
+#include "storage/base/copy_once.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {
@@ -117,6 +118,7 @@ absl::Status Importer::Follow() {
   using Frame = SlotFlow::Frame;
   std::string payload;
   for (Frame type{}; type != Frame::kLast;) {
+    if (payload.capacity() > storage::kLeastReleased) std::string().swap(payload);
     SKEIN_STEP(flow_.Receive(&type, &payload));
     if (type == Frame::kEffects || type == Frame::kUrgentEffects) {
       SKEIN_STEP(Apply(payload, type == Frame::kUrgentEffects));

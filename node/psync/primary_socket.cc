@@ -39,11 +39,14 @@ void PrimarySocket::set_reading(bool yes) {
   watch_.Arm((reading_ ? UV_READABLE : 0) | (writing ? UV_WRITABLE : 0));
 }
 
+void PrimarySocket::Compact() {
+  if (consumed_ == 0) return;
+  in_.Consume(std::exchange(consumed_, 0));
+  if (in_.capacity() > 8 * kReadSize) in_.Shrink();
+}
+
 absl::StatusOr<size_t> PrimarySocket::Read() {
-  if (consumed_ != 0) {
-    in_.Consume(std::exchange(consumed_, 0));
-    if (in_.capacity() > 8 * kReadSize) in_.Shrink();
-  }
+  Compact();
   if (!in_.TryReserve(kReadSize)) return absl::ResourceExhaustedError("no memory for the primary's command");
   size_t total = 0;
   ssize_t n = 0;

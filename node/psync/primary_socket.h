@@ -33,9 +33,11 @@ class PrimarySocket {
   absl::StatusOr<size_t> Read();
   // Whether TLS has buffered input, for which `on_input` will not be called.
   bool has_pending() const { return channel_->has_pending(); }
-  // Valid until the next Read.
+  // Valid until the next Read or Compact.
   std::string_view input() const { return in_.view().substr(consumed_); }
   void Consume(size_t size) { consumed_ += size; }
+  // Frees the memory of the input that has been consumed.
+  void Compact();
 
   // Errors are left for Read to report, after the input that preceded them.
   void Send(std::string_view bytes);

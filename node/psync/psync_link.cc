@@ -115,6 +115,7 @@ void PsyncLink::Tick() {
   // This process may have been suspended, so input may be waiting.
   if (silent()) Pump();
   if (silent()) return Fail(absl::DeadlineExceededError("nothing was received for repl-timeout"));
+  if (step_ == Step::kCommands) socket_->Compact();  // the next read may be a long time away
   if (step_ < Step::kRdb || socket_->sending()) return;
   const bool due = now - socket_->sent_ms() >= kKeepaliveMs;
   if (step_ != Step::kCommands) {

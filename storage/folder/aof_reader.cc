@@ -32,6 +32,7 @@ absl::StatusOr<std::string_view> AofReader::View(uint64_t offset, uint64_t size)
   size = std::min(size, offset < size_ ? size_ - offset : 0);
   if (size == 0) return std::string_view();
   if (offset < window_at_ || offset + size > window_at_ + window_.size()) {
+    if (size <= kWindow && window_.capacity() > 8 * kWindow) std::string().swap(window_);
     window_.resize(std::min(std::max(size, kWindow), size_ - offset));
     window_at_ = offset;
     const absl::StatusOr<size_t> got = file_->ReadAt(offset, window_.data(), window_.size());
@@ -150,6 +151,7 @@ absl::Status AofReader::Grow() {
   const absl::StatusOr<uint64_t> size = file_->Size();
   if (!size.ok()) return size.status();
   size_ = *size;
+  if (window_.capacity() > 2 * kWindow) std::string().swap(window_);  // it has held a large record
   window_.clear();
   held_back_.reset();
   return absl::OkStatus();

@@ -3,9 +3,16 @@
 #include <optional>
 #include <utility>
 
+#include "storage/base/copy_once.h"
 #include "storage/log/record.h"
 
 namespace skein::storage {
+namespace {
+
+// A feed can live for months, so it frees the buffers that a larger record has needed.
+constexpr size_t kMostKeptByFeed = size_t{2} << 20;
+
+}  // namespace
 
 LogFeed::LogFeed(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from)
     : logs_(std::move(logs)), shard_(shard), life_(logs_->log(shard).writer().life()), lsn_(from) {}
@@ -92,6 +99,7 @@ absl::Status LogFeed::ReadOne() {
 }
 
 absl::StatusOr<std::string_view> LogFeed::Next(Lsn to, size_t max_bytes) {
+  if (bytes_.capacity() > kMostKeptByFeed) std::string().swap(bytes_);
   bytes_.clear();
   if (cancelled_.load(std::memory_order_acquire)) return absl::CancelledError("cancelled");
   if (lsn_ >= to) return std::string_view();
@@ -111,8 +119,16 @@ absl::StatusOr<std::string_view> LogFeed::Next(Lsn to, size_t max_bytes) {
     char header[kRecordHeaderSize];
     EncodeRecordHeader(record, header);
     bytes_.append(header, sizeof(header));
-    bytes_.append(reader_->body());
     lsn_ = record.end();
+    const std::string_view body = reader_->body();
+    if (body.size() <= kMostKeptByFeed) {
+      bytes_.append(body);
+      continue;
+    }
+    bytes_.reserve(bytes_.size() + body.size());
+    CopyOnce(body, [this](std::string_view piece) { bytes_.append(piece); });
+    // The reader's copy is no longer intact. This frees it.
+    if (absl::Status status = reader_->Grow(); !status.ok()) return status;
   }
   return std::string_view(bytes_);
 }
@@ -122,6 +138,7 @@ absl::StatusOr<std::string_view> LogFeed::NextUnverified(Lsn to, size_t max_byte
     AofWriter& writer = logs_->log(shard_).writer();
     if (absl::Status status = writer.WaitWritten(to, life_, &cancelled_); !status.ok()) return status;
     HoldNewFiles();
+    if (bytes_.capacity() > kMostKeptByFeed) std::string().swap(bytes_);
     absl::StatusOr<std::string_view> records = reader_->NextUnverified(to, max_bytes, &bytes_);
     lsn_ = reader_->lsn();
     if (!records.ok() || !records->empty()) return records;

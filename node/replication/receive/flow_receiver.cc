@@ -110,7 +110,7 @@ void FlowReceiver::Disconnect() {
   out_sent_ = 0;
   in_.Release();
   in_done_ = 0;
-  rest_ = std::string();
+  std::string().swap(rest_);  // an assignment would keep the capacity
   rest_needs_ = 0;
   waits_ = false;
   has_position_ = false;

@@ -30,7 +30,10 @@ absl::Status RecordSplitter::Add(std::string_view bytes, OnRecord on_record) {
       if (header_->lsn != next_) return absl::DataLossError("no record starts at LSN " + std::to_string(next_));
       missing_ = header_->body_size;
     }
-    if (std::exchange(has_partial_, false)) partial_ = {};
+    if (std::exchange(has_partial_, false)) {
+      SpooledBytes empty;
+      std::swap(partial_, empty);  // an assignment would keep the capacity of a large record
+    }
   }
   return absl::OkStatus();
 }
