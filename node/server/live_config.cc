@@ -47,7 +47,7 @@ bool NeedTheSameResources(const ConfigPairs& a, const ConfigPairs& b) {
 absl::Status AofSwitchFailed(std::string_view direction, const absl::Status& why) {
   if (why.ok()) return why;
   return absl::FailedPreconditionError(
-      TextOf(SetFailed("appendonly", Cat("Unable to turn ", direction, " AOF: ", TextOf(why)))));
+      SetFailed("appendonly", Cat("Unable to turn ", direction, " AOF: ", TextOf(why))).message());
 }
 
 // Raises the limit on open files. Lowering maxclients never fails, even if the new value does not fit either.
