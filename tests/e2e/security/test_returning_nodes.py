@@ -90,7 +90,8 @@ def test_a_restored_node_does_not_help_to_undo_a_revocation(make_node: MakeNode)
     first.kill()
     restored.kill()
     restore()
-    clusters.start([restored, behind])
+    restored.start()
+    behind.start()
     with behind.client(60) as client:
         assert proxies.error_of(client, "ACL", "SETUSER", "other").startswith("TRYAGAIN")
     doctor.await_findings(behind, "shared-state", saying=":%d was restored" % restored.port)
@@ -167,14 +168,14 @@ def test_a_node_that_was_forgotten_stops_forwarding(make_node: MakeNode) -> None
 # ---- Logins with outdated users
 
 def test_catching_up_closes_exactly_the_logins_that_are_refused_by_now(make_node: MakeNode) -> None:
-    owner, stale = form(make_node, "PS", cluster_node_timeout=60000)
+    owner, third, stale = form(make_node, "PSS", cluster_node_timeout=60000)
     for name in ("app", "disabled", "demoted", "untouched"):
         owner.call("ACL", "SETUSER", name, "on", ">old", ">kept", *EVERYTHING)
     stale.kill()
     log_in_as(owner, "untouched", "old")
     for change in ("app <old", "disabled off", "demoted -@admin -@dangerous", "default >new"):
         owner.call("ACL", "SETUSER", *change.split())
-    start_with_outdated_users(stale, [owner])
+    start_with_outdated_users(stale, [owner, third])
 
     with contextlib.ExitStack() as stack:
         def connect(port: int, *login: str, sending: str = "") -> resp.Client:
@@ -194,6 +195,7 @@ def test_catching_up_closes_exactly_the_logins_that_are_refused_by_now(make_node
         kept = [connect(port, *login) for port in (stale.port, proxy)
                 for login in (("app", "kept"), ("demoted", "old"), ("untouched", "old"), ("default", "new"))]
         thaw(owner)
+        thaw(third)
         for client in refused:
             await_end(client)
         assert [client.call("PING") for client in kept] == [b"PONG"] * len(kept)
@@ -207,13 +209,13 @@ def test_catching_up_closes_exactly_the_logins_that_are_refused_by_now(make_node
 
 def test_catching_up_closes_logins_on_the_sentinel_port(make_node: MakeNode) -> None:
     nodes = [make_node(cluster_sharding="no", sentinel_port=harness.free_port(), cluster_node_timeout=60000, **SHARED)
-             for _ in range(2)]
-    primary, stale = clusters.form(nodes, "PS")
-    await_status(nodes, state="active", voters=2)
+             for _ in range(3)]
+    primary, third, stale = clusters.form(nodes, "PSS")
+    await_status(nodes, state="active", voters=3)
     primary.call("ACL", "SETUSER", "app", "on", ">old", *EVERYTHING)
     stale.kill()
     primary.call("ACL", "SETUSER", "app", "resetpass", ">new")
-    start_with_outdated_users(stale, [primary])
+    start_with_outdated_users(stale, [primary, third])
     with log_in(stale.directives["sentinel_port"], "app", "old") as client:
         thaw(primary)
         assert client.at_end()
