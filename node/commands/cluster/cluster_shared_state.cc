@@ -113,6 +113,9 @@ void SharedStateRestore(Call& call, Args words) {
   if (!MayChangeUsers(call) || !MayChangeSettings(call) || !RequireSharing(call)) return;
   CatalogEntries dump;
   for (size_t i = 0; i < words.size(); i += 2) PutEntry("", words[i], std::string(words[i + 1]), &dump);
+  ConfigPairs settings;
+  for (const auto& [name, value] : WithPrefix(dump, kSettingPrefix)) settings.emplace_back(name, *value);
+  if (!CanApplyHere(call, settings)) return;
   ChangeSharedState(
       call, RestoreEdit(std::move(dump), call.node->config(), call.node->acl()->environment(), dry_run),
       &ReplyWriter::Ok,

@@ -15,6 +15,7 @@ from support.waits import await_that
 
 pytestmark = skein_only
 Factory = Callable[..., Any]
+TOO_MANY_CLIENTS = 2 ** 31 - 1  # a valid value, for which no process gets enough descriptors
 
 
 @pytest.fixture
@@ -46,11 +47,14 @@ def test_a_failure_at_any_step_changes_no_node(nodes: list[harness.Node], tmp_pa
         ("timeout", "soon"), ("write-commit", "disk"), ("dir", str(tmp_path / "absent")), ("appendonly", "yes"),
         ("cluster-secret", "short"), ("cluster-secret", "", "cluster-secret-file", "/nonexistent"),
         ("port", free, "tls-cluster", "yes"), ("port", free, "tls-port", taken), ("port", taken),
-        ("bind", "127.0.0.1 127.0.0.2")]
+        ("bind", "127.0.0.1 127.0.0.2"), ("maxclients", TOO_MANY_CLIENTS)]
     commands = [("CONFIG", "SET", "requirepass", password, "hz", 20, *pairs)
                 for pairs in failing_pairs for password in ("new", "")]
     commands += [("CLUSTER", "SHARED-STATE", "SET", "requirepass", "new", "hz", 20, "timeout", "soon"),
                  ("CLUSTER", "SHARED-STATE", "RESTORE", "user/default", "on nopass +@all", "setting/hz", "often"),
+                 ("CLUSTER", "SHARED-STATE", "SET", "requirepass", "new", "maxclients", TOO_MANY_CLIENTS),
+                 ("CLUSTER", "SHARED-STATE", "RESTORE", "user/default", "on nopass +@all",
+                  "setting/maxclients", TOO_MANY_CLIENTS),
                  ("ACL", "SETUSER", "default", "nopass", "+no-such-command"), ("ACL", "LOAD"),
                  ("CLUSTER", "SHARED-STATE", "MERGE-ACLFILE")]
     with first.client() as client, socket.create_server(("127.0.0.1", taken)), \

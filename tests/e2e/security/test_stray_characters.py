@@ -1,4 +1,4 @@
-"""Characters that an editor has added to a secret stay part of it. Every reader names them, and none shows the secret."""
+"""Characters that an editor has added to a secret stay part of it. Every reader names them without showing it."""
 
 import pathlib
 from typing import Any, Callable
@@ -47,7 +47,7 @@ def test_a_failed_login_names_them(make_node: Factory) -> None:
     node.call("CONFIG", "SET", "requirepass", "sesame")
     admin("config", at(node), "get", "hz", password="\ufeffsesame\r")
     for password, cause in (("sesame ", "ends with spaces"), ("sesame\u00a0", NO_BREAK)):
-        said = admin("config", at(node), "get", "hz", password=password, code=2)
+        said = admin("config", at(node), "get", "hz", password=password, code=1)
         assert "WRONGPASS" in said and cause in said and "sesame" not in said
 
 
@@ -68,8 +68,8 @@ def test_the_node_warns_of_them_in_directives_and_the_secret_file(make_node: Fac
     assert "requirepass ends with blank lines or a line break" in node.log_text() and "sesame" not in node.log_text()
 
 
-@pytest.mark.parametrize("line", ["requirepass\u00a0sesame", "maxmemory 1gb\u00a0", "cluster-secret open-sesame-0123456\u00a0",
-                                  "user app on\u00a0>sesame", "\u00a0"])
+@pytest.mark.parametrize("line", ["requirepass\u00a0sesame", "maxmemory 1gb\u00a0", "\u00a0",
+                                  "cluster-secret open-sesame-0123456\u00a0", "user app on\u00a0>sesame"])
 def test_an_invalid_directive_names_a_no_break_space(tmp_path: pathlib.Path, line: str) -> None:
     code, said = check_config(tmp_path, line + "\n")
     assert code != 0 and NO_BREAK in said, said
@@ -84,7 +84,8 @@ def test_an_acl_file_names_a_no_break_space(make_node: Factory, tmp_path: pathli
         file.write_text("# users\n%s\n" % line, encoding="utf-8")
         with pytest.raises(resp.Error) as raised:
             node.call("ACL", "LOAD")
-        assert "users.acl:2" in str(raised.value) and NO_BREAK in str(raised.value) and "sesame" not in str(raised.value)
+        said = str(raised.value)
+        assert "users.acl:2" in said and NO_BREAK in said and "sesame" not in said
         file.write_text(line.replace("\u00a0", " ").replace("+no-such-command", ""))
         assert node.call("ACL", "LOAD") == b"OK"
 
