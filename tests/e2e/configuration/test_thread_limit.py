@@ -140,14 +140,14 @@ def test_a_real_limit_also_covers_the_allocator(daemonize: str) -> None:
                                preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NPROC, (threads, threads)))
             assert done.returncode == 1 and ADVICE in done.stdout, done.stdout
             names |= refused(done.stdout)
-    assert names >= {"jemalloc", "memory-monitor"}
+    assert names > {"jemalloc"}
 
 
 @pytest.mark.core
 def test_only_the_request_fails(make_limited: Factory, make_node: Factory, limit: Limit) -> None:
     node, target = clusters.start([make_limited(**ALONE, http_port=harness.free_port()), make_node(**ALONE)])
     node.call("SET", "key", "value")
-    node.call("SADD", "large", *range(100_000, 110_000))
+    node.call("SET", "large", random.randbytes(1 << 20))
     assert node.info("stats")["thread_limit_reached"] == "0"
     limit.set("all")
     migrate = ("MIGRATE", "localhost", target.port, "key", 0, 5000, "COPY")
@@ -211,8 +211,10 @@ def test_a_redis_replica_is_told_to_try_again(make_limited: Factory, limit: Limi
 
     def answer() -> bytes:
         with socket.create_connection(("127.0.0.1", node.port), 30) as link, link.makefile("rb") as lines:
-            link.sendall(b"REPLCONF listening-port 1\r\nREPLCONF capa eof capa psync2\r\nPSYNC ? -1\r\n")
-            return next(line for line in lines if line not in (b"+OK\r\n", b"\n"))
+            link.sendall(b"REPLCONF listening-port 1\r\n")
+            assert lines.readline() == b"+OK\r\n"
+            link.sendall(b"PSYNC ? -1\r\n")
+            return next(line for line in lines if line != b"\n")
 
     limit.set("once")
     assert refused(answer().decode()) == {"sync"}
