@@ -15,7 +15,6 @@ from judge import delivery
 from judge.history import Finding
 from node import Node
 
-CHANNEL_SECONDS = 0.5  # then publishers turn to a new channel, and subscribers follow a little later
 SCRIPT = "return redis.call('PUBLISH', ARGV[1], ARGV[2])"
 
 
@@ -29,6 +28,8 @@ class Messaging:
     """Subscribers keep reading after stop(), until close(), because messages may still be on their way."""
 
     interval = 0.02  # seconds between two messages of a publisher
+    channel_seconds = 0.5  # then publishers turn to a new channel, and subscribers follow a little later
+    scripts = True  # whether a script publishes every fifth message
 
     def __init__(self, fleet: Fleet, prefix: str, seed: int, spares: Sequence[Node] = ()) -> None:
         """The `spares` may join the cluster later."""
@@ -74,13 +75,13 @@ class Messaging:
             return delivery.check(self._publishers, self._subscribers)
 
     def _channel(self) -> str:
-        return "%schannel:%d" % (self._prefix, time.monotonic() / CHANNEL_SECONDS)
+        return "%schannel:%d" % (self._prefix, time.monotonic() / self.channel_seconds)
 
     def _connect(self, node: Node) -> resp.Client:
         return node.client()
 
     def _reconnecting(self, node: Node, run: Callable[[Node, resp.Client, str], None]) -> None:
-        while not self._stop.wait(0.05):
+        while not self._stop.wait(max(self.interval, 0.05)):
             with contextlib.suppress(*NO_ANSWER), self._connect(node) as client:
                 # A node that has lost its identity is not a member for a while.
                 if node.call("CLUSTER", "MYID").decode() == self._ids[node]:
@@ -102,7 +103,7 @@ class Messaging:
             channel = topic = self._channel()
             if number % 3 == 0:
                 channel, topic = "%spattern:%d" % (self._prefix, number), self._prefix + "pattern:*"
-            command = ("EVAL", SCRIPT, 0) if number % 5 == 0 else ("PUBLISH",)
+            command = ("EVAL", SCRIPT, 0) if self.scripts and number % 5 == 0 else ("PUBLISH",)
             began, promised = time.monotonic(), False
             try:
                 with contextlib.suppress(resp.Error):  # a node that cannot serve keys may refuse scripts
@@ -122,8 +123,8 @@ class Messaging:
             while not self._closed.is_set():
                 if time.monotonic() > due and not self._stop.is_set():
                     client.send("SUBSCRIBE", self._channel())
-                    due = time.monotonic() + CHANNEL_SECONDS * chance.uniform(0.5, 1.5)
-                if client.readable(0.05):
+                    due = time.monotonic() + self.channel_seconds * chance.uniform(0.5, 1.5)
+                if client.readable(max(self.interval, 0.05)):
                     self._note(record, client.reply())
         finally:
             del self._connected[node]

@@ -1,4 +1,4 @@
-"""Records metrics once a second, and lets promtool evaluate the real alert rules on them afterwards."""
+"""Records the nodes' metrics, and lets promtool evaluate the real alert rules on them afterwards."""
 
 import collections
 import json

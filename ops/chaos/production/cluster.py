@@ -159,4 +159,4 @@ class Cluster(Fleet):
         return super().why_not_well()
 
     def await_well(self) -> float:
-        return await_none(self.why_not_well, self.patience, 0.1)
+        return await_none(self.why_not_well, self.patience, 0.25)

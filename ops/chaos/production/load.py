@@ -9,20 +9,29 @@ from judge.linear import SharedKey
 from meter import Meter
 from node import Node
 from production.cluster import Cluster
-from shared import Record, SharedLoad
+from shared import KEYS, Record, SharedLoad
+from slots import slot_of
 
 PREFIX = "app:"
-RATE = 40  # calls a second of the clients that have their own keys
+RATE = 8  # calls a second of the clients that have their own keys
 
 
 class BothPorts(SharedLoad):
     """Every machine has pinned clients on both ports, also while it is not a member."""
 
-    gap = 0.15
+    gap = 0.6
 
     def __init__(self, fleet: Fleet, prefix: str, neighbours: Sequence[str], seed: int, meter: Meter) -> None:
         super().__init__(fleet, prefix, neighbours, seed, meter)
         self.in_doubt: list[tuple[SharedKey, Write]] = []  # the writes that were answered with INDOUBT
+
+    def groups(self) -> list[list[SharedKey]]:
+        """The keys of each shard, as the shards were at the start."""
+        return [self.keys[first:first + KEYS] for first in range(0, len(self.keys), KEYS)]
+
+    def written(self, slots: set[int], since: float) -> bool:
+        """A shard that was added later may have none of the keys."""
+        return super().written(slots, since) or not any(slot_of(key.key) in slots for key in self.keys)
 
     def _pins(self) -> list[tuple[Node, bool]]:
         assert isinstance(self._fleet, Cluster)

@@ -172,9 +172,9 @@ def _recover(stage: Stage) -> bool:
 
 
 def _await_writes(stage: Stage) -> None:
-    began = time.monotonic()
-    await_true(lambda: not stage.load.shared.unwritten(began), stage.fleet.patience,
-               "some keys cannot be written in a healthy cluster", 0.1)
+    began, shards = time.monotonic(), [primary.slots() for primary in stage.fleet.roles()]
+    await_true(lambda: all(stage.load.shared.written(slots, began) for slots in shards), stage.fleet.patience,
+               "a shard of a healthy cluster accepts no writes", 0.1)
 
 
 def _collect(stage: Stage, check: Check, look: Callable[[], list[Finding]]) -> None:

@@ -39,11 +39,13 @@ static void Record(int fd, int64_t size, int raise) {
 
 /* Skein writes its records into zeros at the end of a log, which therefore do not count. */
 static off_t UsedSize(int fd, off_t size) {
-  char block[4096];
+  static const char zeros[16384];
+  char block[sizeof(zeros)];
   if (pread(fd, block, 8, 0) != 8 || memcmp(block, "SKEINAOF", 8) != 0) return size;
   while (size > 0) {
     const off_t from = size > (off_t)sizeof(block) ? size - (off_t)sizeof(block) : 0;
     ssize_t length = pread(fd, block, (size_t)(size - from), from);
+    if (length > 0 && memcmp(block, zeros, (size_t)length) == 0) length = 0;
     while (length > 0 && block[length - 1] == 0) --length;
     if (length > 0) return from + length;
     size = from;

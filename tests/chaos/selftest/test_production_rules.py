@@ -84,9 +84,9 @@ def test_a_write_in_doubt_does_not_overtake_a_later_one(final: list[int], late: 
 
 def test_an_outage_needs_failed_writes_and_a_report_while_it_lasts() -> None:
     failed = [(at, math.inf, REFUSED) for at in (3, 5, 7)]
-    assert not monitoring.outages([key_with((1, 2, ACKNOWLEDGED), (9, 10, ACKNOWLEDGED))], 11, 6)
-    assert monitoring.outages([key_with((1, 2, ACKNOWLEDGED), *failed)], 11, 6) == {(2, 11): "key"}
-    spans = monitoring.outages([key_with((1, 2, ACKNOWLEDGED), *failed, (9, 10, ACKNOWLEDGED))], 11, 6)
+    assert not monitoring.outages([[key_with((1, 2, ACKNOWLEDGED), (9, 10, ACKNOWLEDGED))]], 11, 6)
+    assert monitoring.outages([[key_with((1, 2, ACKNOWLEDGED), *failed)]], 11, 6) == {(2, 11): "the shard of key"}
+    spans = monitoring.outages([[key_with((1, 2, ACKNOWLEDGED), *failed), key_with((9, 10, ACKNOWLEDGED))]], 11, 6)
     assert not monitoring.unreported(spans, [(6, "shard-down")], "silent")
     assert monitoring.unreported(spans, [(1, "shard-down"), (11, "shard-down")], "silent")
 

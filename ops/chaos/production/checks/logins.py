@@ -20,7 +20,8 @@ from targets import net
 from trials import lasting
 
 WORKS, LASTS = "revoked login works", "revoked session lasts"
-_INTERVAL = 0.2
+_INTERVAL = 0.3  # between two looks for a process that has started
+_RETRY_SECONDS = 1
 _TIMEOUT = 10
 
 
@@ -93,7 +94,7 @@ class Logins(Check):
     def _keep_trying(self, node: Machine, port: int) -> None:
         """Keeps the first session that each revoked login gets from each process."""
         stage, got = self.stage, set()
-        while not self._closed.wait(_INTERVAL / 4):
+        while not self._closed.wait(_INTERVAL):
             pid = node.pid
             if not pid or all((login, pid) in got for login in list(stage.revoked)):
                 continue
@@ -107,4 +108,4 @@ class Logins(Check):
                         got.add((login, pid))
                         stack.pop_all()
                         break
-                    self._closed.wait(_INTERVAL)
+                    self._closed.wait(_RETRY_SECONDS)

@@ -25,23 +25,25 @@ from trials import lasting
 UNREPORTED, FALSE_ALARM = "unreported outage", "false alarm"
 Span = tuple[float, float]
 Said = Sequence[tuple[float, str]]  # when something was reported, and its name or code
+_SCRAPE_SECONDS = 2
 _PROBLEM = re.compile(r'skein_doctor_findings\{(?=.*severity="problem").*?code="([^"]+)"')
 
 
-def outages(keys: Iterable[SharedKey], until: float, seconds: float) -> dict[Span, str]:
-    """The spans of at least so many seconds in which clients tried to write a key, and none succeeded."""
+def outages(groups: Iterable[Sequence[SharedKey]], until: float, seconds: float) -> dict[Span, str]:
+    """The spans of at least so many seconds in which clients tried to write a group of keys, and none succeeded."""
     found = {}
-    for key in keys:
-        done = sorted(write.ended for write in key.writes if write.outcome is Outcome.ACKNOWLEDGED)
+    for keys in groups:
+        writes = [write for key in keys for write in key.writes]
+        done = sorted(write.ended for write in writes if write.outcome is Outcome.ACKNOWLEDGED)
         for first, last in zip(done, [*done[1:], until]):
-            if last - first >= seconds and sum(first < write.began < last for write in key.writes) >= 3:
-                found[first, last] = key.key
+            if last - first >= seconds and sum(first < write.began < last for write in writes) >= 3:
+                found[first, last] = "the shard of " + keys[0].key
     return found
 
 
 def unreported(spans: dict[Span, str], said: Said, silence: str) -> list[Finding]:
-    return [Finding(UNREPORTED, silence, "no write to %s succeeded for %.1f s" % (key, last - first))
-            for (first, last), key in spans.items() if not any(first <= at <= last for at, _ in said)]
+    return [Finding(UNREPORTED, silence, "no write to %s succeeded for %.1f s" % (shard, last - first))
+            for (first, last), shard in spans.items() if not any(first <= at <= last for at, _ in said)]
 
 
 class Monitoring(Check):
@@ -63,9 +65,9 @@ class Monitoring(Check):
         for node in stage.cluster.machines:
             with contextlib.closing(https.Client(node, 10)) as client:
                 self._record(node, client, end)
-        spans = outages(stage.load.shared.keys, stage.trial.ended, 2 * stage.fleet.timeout + 2)
-        for (first, last), key in spans.items():
-            stage.trial.events.append((first, "outage of %s for %.1f s" % (key, last - first)))
+        spans = outages(stage.load.shared.groups(), stage.trial.ended, 2 * stage.fleet.timeout + 2)
+        for (first, last), shard in spans.items():
+            stage.trial.events.append((first, "outage of %s for %.1f s" % (shard, last - first)))
         doctor = [(second, match[1]) for second, name in recording.positive() if (match := _PROBLEM.match(name))]
         found += unreported(spans, self._on_timeline("the doctor reports", doctor), "the doctor saw no problem")
         if shutil.which("promtool"):
@@ -84,8 +86,8 @@ class Monitoring(Check):
     def _on_timeline(self, source: str, reports: Sequence[tuple[int, str]]) -> Said:
         """Converts the seconds of the recording to times, and notes where each report begins."""
         seen, events = set(reports), self.stage.trial.events
-        events += [(self._began + second, "%s %s" % (source, name))
-                   for second, name in seen if (second - 1, name) not in seen]
+        events += [(self._began + second, "%s %s" % (source, name)) for second, name in seen
+                   if not any((second - earlier, name) in seen for earlier in range(1, _SCRAPE_SECONDS + 1))]
         events.sort()
         return [(self._began + second, name) for second, name in seen]
 
@@ -96,7 +98,7 @@ class Monitoring(Check):
 
     def _scrape(self, node: Machine) -> None:
         with contextlib.closing(https.Client(node, self.stage.fleet.timeout)) as client:
-            while not self._stop.wait(1 - (time.monotonic() - self._began) % 1):
+            while not self._stop.wait(_SCRAPE_SECONDS - (time.monotonic() - self._began) % _SCRAPE_SECONDS):
                 self._record(node, client, round(time.monotonic() - self._began))
 
     def _record(self, node: Machine, client: https.Client, second: int) -> None:

@@ -10,7 +10,9 @@ from trials import lasting
 
 
 class _OnBothPorts(Messaging):
-    interval = 0.12
+    interval = 0.5
+    scripts = False  # On proxy-port they publish on another node, whose failure loses messages without notice.
+    channel_seconds = 3
 
     def _connect(self, node: Node) -> resp.Client:
         return self._fleet.connect(node, 10, self._fleet.through_proxy())

@@ -73,7 +73,7 @@ def _one_node_down(stage: Stage) -> Iterator[Machine]:
     stage.isolate(node)
     stage.note("start %s" % node)
     node.start()
-    stage.last(0.6)
+    stage.last(0.8)
     stage.heal()
     stage.start(node)
 
