@@ -1,6 +1,7 @@
 """A node reaches its limit of threads, memory or file descriptors. Requests may fail, but the node must live."""
 
 import contextlib
+import itertools
 import pathlib
 import re
 import resource
@@ -15,7 +16,8 @@ from production.plugins import LASTING, step
 from production.stage import Stage
 
 MIB = 1 << 20
-_SPARE_MEMORY, _LARGE_VALUE = 48 * MIB, 96 * MIB
+_SPARE_MEMORY = 48 * MIB
+_LARGE_VALUES = (96 * MIB, 32 * MIB)  # The second fits once, but not twice.
 _DESCRIPTORS = 256
 
 
@@ -48,19 +50,19 @@ def thread_limit(stage: Stage) -> str:
 
 @step(LASTING)
 def memory_limit(stage: Stage) -> str:
-    """Limits the address space of a primary, and sends it a value that does not fit, directly and by proxy-port."""
+    """Limits the address space of a primary, and sends it values that may not fit, directly and by proxy-port."""
     owner = machine(stage.primary())
     key, entry = "%s{%s}large" % (stage.load.prefix, tags_of(owner)[0]), stage.random.choice(stage.fleet.others(owner))
     mapped = int(re.findall(r"VmSize:\s+(\d+)", pathlib.Path("/proc/%d/status" % owner.pid).read_text())[0]) << 10
     with _limited(stage, owner, "as", resource.RLIMIT_AS, mapped + _SPARE_MEMORY):
-        for node in (owner, entry):
+        for size, node in itertools.product(_LARGE_VALUES, (entry, owner)):
             try:
                 with stage.fleet.connect(node, 20, proxy=node is entry) as client:
                     # The key never exists, so a request that fits after all stores nothing.
-                    reply = client.call("SET", key, bytes(_LARGE_VALUE), "XX")
+                    reply = client.call("SET", key, bytes(size), "XX")
             except NO_ANSWER as error:
                 reply = error
-            stage.note("a large SET through %s: %s" % (node, reply))
+            stage.note("SET of %d MiB through %s: %s" % (size // MIB, node, reply))
     return "%s had %d MiB to spare" % (owner, _SPARE_MEMORY // MIB)
 
 
