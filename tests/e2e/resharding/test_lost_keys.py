@@ -1,9 +1,9 @@
 """Keys whose slot another shard has taken are deleted only after they have been saved in a file."""
 
 import errno
-import itertools
 import pathlib
 import shutil
+import uuid
 from collections.abc import Callable
 from typing import Any
 
@@ -124,16 +124,18 @@ def test_a_slot_that_was_written_during_the_save_is_saved_again(make_node: Facto
     assert winner.call("MGET", "{b}early", "{b}late") == [b"1", b"2"]
 
 
-def write_until_evicted(node: harness.Node, count: int) -> None:
-    """Writes new keys to a slot that the node has kept, until it has evicted that many."""
-    numbers = itertools.count()
-
-    def evicted() -> bool:
+def write_until(node: harness.Node, condition: Callable[[], bool]) -> None:
+    """Writes new keys to a slot that the node has kept."""
+    def written() -> bool:
         with node.client() as client:
-            client.pipeline([("SET", "{b}new:%d" % next(numbers), b"n" * 1000) for _ in range(200)])
-        return int(node.info("stats")["evicted_keys"]) >= count
+            client.pipeline([("SET", "{b}" + uuid.uuid4().hex, b"n" * 1000) for _ in range(200)])
+        return condition()
 
-    await_that(evicted, node.log_text)
+    await_that(written, node.log_text)
+
+
+def evicted(node: harness.Node) -> int:
+    return int(node.info("stats")["evicted_keys"])
 
 
 @pytest.mark.core
@@ -157,10 +159,10 @@ def test_a_cache_evicts_the_keys_only_after_saving_them(make_node: Factory, faul
     memory = loser.info("memory")
     loser.call("CONFIG", "SET", "maxmemory", int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"]) +
                (1 << 20))
-    write_until_evicted(loser, 1000)
+    write_until(loser, lambda: evicted(loser) >= 1000)
     assert migrations.stored(loser, SLOTS) == KEYS
     disk.set()
-    await_that(lambda: write_until_evicted(loser, 0) or migrations.stored(loser, SLOTS) < KEYS, loser.log_text)
+    write_until(loser, lambda: migrations.stored(loser, SLOTS) < KEYS)
     await_that(lambda: not list(loser.folder.glob("temp-lost-keys-*")) and len(lost_slots.files(loser)) == 2)
     restore(loser, winner)
     assert typed_keys.content(winner) == lost
@@ -169,7 +171,7 @@ def test_a_cache_evicts_the_keys_only_after_saving_them(make_node: Factory, faul
 def test_a_full_cache_writes_no_file_in_a_failover(make_node: Factory) -> None:
     primary, replica = clusters.form([make_node(maxmemory="16mb", maxmemory_policy="allkeys-lru") for _ in range(2)],
                                      "P0")
-    write_until_evicted(primary, 100)
+    write_until(primary, lambda: evicted(primary) >= 100)
     replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
     await_that(lambda: primary.info("replication").get("master_link_status") == "up", primary.log_text)
     assert not list(primary.folder.glob("*lost-keys-*"))
