@@ -114,21 +114,19 @@ def test_a_certificate_of_the_same_authority_is_not_a_member(make_member: Factor
 @pytest.mark.upgrade
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 @pytest.mark.parametrize("older", ["primary", "replica"])
-def test_the_previous_release_replicates_in_both_directions(make_member: Factory, older: str) -> None:
+def test_the_previous_release_replicates_before_an_upgrade_and_after_a_rollback(make_member: Factory, older: str) -> None:
     nodes = [make_member(name, masterauth="old", tls_replication="yes", binary=PREVIOUS if name == older else None)
              for name in ("primary", "replica")]
     primary, replica = clusters.form(nodes, "P0")
     await_sharing(nodes)
     await_copy(primary, replica, "1")
 
-    # After a rollback, the node's record still has the member key that the newer release has put there.
-    other = primary if older == "primary" else replica
-    other.terminate()
-    other.binary = harness.BINARY
-    other.start()
-    await_that(lambda: linked(replica))
-    other.terminate()
-    other.binary = str(PREVIOUS)
-    other.start()
-    await_that(lambda: all(node.cluster_info()["cluster_state"] == "ok" for node in nodes) and linked(replica))
-    await_copy(primary, replica, "2")
+    # A primary hands over to its replica when it stops, so the roles may change.
+    changed = primary if older == "primary" else replica
+    for binary in (harness.BINARY, str(PREVIOUS)):
+        changed.terminate()
+        changed.binary = binary
+        changed.start()
+        await_that(lambda: any(map(linked, nodes)))
+        primary, replica = sorted(nodes, key=linked)
+        await_copy(primary, replica, binary)

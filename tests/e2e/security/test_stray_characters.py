@@ -18,8 +18,7 @@ NO_BREAK = "a no-break space (U+00A0)"
 FILES = [("sesame\n", "sesame", ""), ("\ufeffsesame\r\n", "sesame", ""),
          ("sesame\n\n", "sesame\n", "blank lines"), ("sesame\r\n\r\n", "sesame\r\n", "blank lines"),
          ("sesame \n", "sesame ", "ends with spaces"), (" sesame\n", " sesame", "begins with spaces"),
-         ("sesame\u00a0\n", "sesame\u00a0", NO_BREAK), ("sesame\u200b\n", "sesame\u200b", "zero-width"),
-         ("s\0e\0", "s\0e\0", "UTF-16")]
+         ("sesame\u00a0\n", "sesame\u00a0", NO_BREAK), ("sesame\u200b\n", "sesame\u200b", "zero-width")]
 
 
 def check_config(folder: pathlib.Path, text: str, *flags: Any) -> tuple[int, str]:
@@ -40,6 +39,7 @@ def test_skein_admin_keeps_them_and_warns(make_node: Factory) -> None:
         # The same file removes the password again, as a rotation requires.
         admin("acl", at(node), "setuser", "app", "-x", answer=ruled.replace(">", "<"))
         assert not accepts(node, "app", password)
+    assert "UTF-16" in admin("config", at(node), "set", "masterauth", "-x", answer="s\0e\0", code=2)
 
 
 def test_a_failed_login_names_them(make_node: Factory) -> None:
