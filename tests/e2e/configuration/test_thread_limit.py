@@ -173,7 +173,7 @@ def test_only_the_request_fails(make_limited: Factory, make_node: Factory, limit
     limit.set("once")
     for thread in ("log-switch", "log-0", "log-aside-0"):
         expect_error(node, thread, "CONFIG", "SET", "appendonly", "yes")
-        assert node.info("persistence")["aof_enabled"] == "0" and not list(node.folder.glob("appendonlydir*"))
+        assert node.info("persistence")["aof_enabled"] == "0" and not list(node.folder.glob("*/"))
     expect_error(node, "migrate", *migrate)
     with pytest.raises(resp.Error):
         node.call(*migrate)
