@@ -251,8 +251,9 @@ def test_a_node_that_has_lost_its_file_accepts_no_login_until_it_has_the_users(m
     for _ in range(2):  # the second start finds a file without a state
         node.kill()
         node.launch()
-        await_that(lambda: (node.folder / "nodes.conf.shared").exists())
-        assert reply_to(node.port, "DBSIZE").startswith("NOAUTH") and not is_ready(node)
+        await_that(lambda: (node.folder / "nodes.conf.shared").exists() and
+                   "shared users" in http_port.get(node.directives["http_port"], "/readyz")[2])
+        assert reply_to(node.port, "DBSIZE").startswith("NOAUTH")
         assert reply_to(node.port, "AUTH", "own", "own").startswith("LOADING")
     thaw(other)
     await_that(lambda: is_ready(node))
