@@ -207,7 +207,7 @@ absl::Status LiveConfig::BindSockets(Prepared* change) {
   // Also after an error, because sockets have paused.
   hooks_.rebound();
   change->moves_sockets = status.ok();
-  if (status.ok()) return status;
+  if (status.ok()) return absl::OkStatus();
   return SetFailed(next.bind != before.bind ? "bind" : next.port != before.port ? "port" : "tls-port", TextOf(status));
 }
 

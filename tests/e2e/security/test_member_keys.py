@@ -114,7 +114,7 @@ def test_a_certificate_of_the_same_authority_is_not_a_member(make_member: Factor
 @pytest.mark.upgrade
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 @pytest.mark.parametrize("older", ["primary", "replica"])
-def test_the_previous_release_replicates_before_an_upgrade_and_after_a_rollback(make_member: Factory, older: str) -> None:
+def test_the_previous_release_replicates_through_an_upgrade_and_a_rollback(make_member: Factory, older: str) -> None:
     nodes = [make_member(name, masterauth="old", tls_replication="yes", binary=PREVIOUS if name == older else None)
              for name in ("primary", "replica")]
     primary, replica = clusters.form(nodes, "P0")
