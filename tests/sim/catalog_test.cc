@@ -15,6 +15,7 @@
 
 #include "bus/catalog/host_testing.h"
 #include "bus/catalog/protocol.h"
+#include "proto/node_state.pb.h"
 #include "tests/sanitized.h"
 #include "tests/sim/world.h"
 

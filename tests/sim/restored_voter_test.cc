@@ -4,6 +4,7 @@
 #include <initializer_list>
 #include <string>
 
+#include "proto/node_state.pb.h"
 #include "tests/sim/world.h"
 
 namespace skein::sim {

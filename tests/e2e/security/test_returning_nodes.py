@@ -19,6 +19,7 @@ from support.waits import await_that
 
 pytestmark = skein_only
 MakeNode = Callable[..., harness.Node]
+PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 
 
 def make(make_node: MakeNode, **directives: Any) -> harness.Node:
@@ -280,3 +281,25 @@ def test_the_only_copy_is_not_replaced_by_a_state_without_a_password(make_node: 
     node.directives.update(cluster_shared_state="yes")
     await_status([node.start()], state="active")
     assert status(node)["users"] == "1" and is_ready(node)
+
+
+# ---- The previous release
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
+def test_nodes_of_the_previous_release_admit_a_restored_node_and_take_it_back(make_node: MakeNode) -> None:
+    first, second, restored = nodes = clusters.form(
+        [make(make_node, binary=binary) for binary in (PREVIOUS, PREVIOUS, None)])
+    await_status(nodes, state="active", voters=3)
+    restore = back_up(restored)
+    await_that(lambda: first.call("ACL", "SETUSER", "app", "on", ">one"))
+    restored.kill()
+    restore()
+    restored.start()
+    restored.await_state("ok")
+    await_that(lambda: accepts(restored, "app", "one") and restored.call("ACL", "SETUSER", "app", ">two"))
+
+    restored.terminate()
+    restored.binary = first.binary
+    restored.start()
+    await_that(lambda: restored.call("ACL", "SETUSER", "app", ">three") and accepts(second, "app", "three"))
