@@ -45,10 +45,14 @@ absl::Status Acceptor::Accept(const proto::CatalogUpdate& update, bool fetched) 
   return absl::OkStatus();
 }
 
-// A version that is not in the history has been fetched, and was reported as late then.
 void Acceptor::OnMissed(Ballot version) {
   if (std::exchange(reviewed_, version) == version) return;
   std::vector<std::string> keys;
+  if (history_.empty() || version <= Ballot::Of(history_.front().base())) {
+    // It is no longer known which entries have changed since that version.
+    for (const auto& [key, value] : state().entries) keys.push_back(key);
+    return host_->OnLate(keys);
+  }
   for (const proto::CatalogUpdate& update : history_) {
     if (Ballot::Of(update.version()) < version) continue;
     for (const auto& entry : update.entries()) keys.push_back(entry.key());

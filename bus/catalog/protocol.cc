@@ -162,7 +162,8 @@ bool Protocol::Informed() const {
     owners += peer.owner ? 1 : 0;
     heard += peer.owner && (peer.heard || !peer.capable) ? 1 : 0;
   }
-  return 2 * heard >= owners;
+  // One of two owners would otherwise rely on nothing but its own saved state.
+  return state.empty() ? 2 * heard >= owners : 2 * heard > owners || owners == 0;
 }
 
 bool Protocol::Forgotten() const {

@@ -57,7 +57,7 @@ class Protocol {
   std::string WaitingFor() const;
   // Whether other members have reported a state that this node has to take, and it has none.
   bool LacksState() const;
-  // Whether half of the slot owners have reported, and no reachable member is ahead. Otherwise the users of this node
+  // Whether most of the slot owners have reported, and no reachable member is ahead. Otherwise the users of this node
   // may be outdated without its knowledge. A node that has a state does not wait for owners that are failing.
   bool Informed() const;
   // Whether most slot owners have removed this node, so that changes no longer reach it.

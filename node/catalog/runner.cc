@@ -185,13 +185,17 @@ void CatalogRunner::Report() {
       << "shared state: " << waiting_for
       << (stage == Stage::kBlocked ? "; until that is resolved, commands change only this node" : "");
   informed_ = informed_ || (running ? protocol_->Informed() : !enabled_ && !topology_->cluster_id.empty());
-  const bool lacks_state = running && (protocol_->LacksState() || protocol_->Forgotten());
+  const bool forgotten = running && protocol_->Forgotten();
+  const bool lacks_state = forgotten || (running && protocol_->LacksState());
+  // A cluster that serves without ever having assigned all slots has no ID, and therefore no shared state.
+  const bool never_forms = !running && !report_.locked && topology_->slots_assigned != 0 &&
+                           !parts_.node->config()->cluster_require_full_coverage;
   report_.state = !enabled_ ? "off" : running ? StageName(stage) : "unformed";
   report_.waiting_for = waiting_for;
   report_.waits_long = waits_long;
   report_.blocked = stage == Stage::kBlocked;
-  report_.vouches = informed_ && !lacks_state;
-  report_.joining = enabled_ && !report_.active && !report_.vouches;
+  report_.vouches = (informed_ || never_forms) && !lacks_state;
+  report_.joining = enabled_ && (forgotten || !report_.active) && !report_.vouches;
   publish_(report_);
 }
 

@@ -99,7 +99,7 @@ bool HasAclFile(Call& call) {
 void AclLoad(Call& call) { LoadAclFile(call, /*merge=*/false); }
 
 void AclSave(Call& call) {
-  if (!HasAclFile(call)) return;
+  if (!HasAclFile(call) || !MaySaveUsers(call)) return;
   const absl::Status status = call.node->acl()->Save(AclFilePath(*call.config));
   if (status.ok() && SharesState(call)) {
     call.node->catalog()->acl_file_baseline().RecordFile(*call.config, call.node->acl()->environment());

@@ -110,6 +110,7 @@ void ConfigSetCommand(Call& call) {
 }
 
 void ConfigRewriteCommand(Call& call) {
+  if (!MaySaveUsers(call)) return;
   Config config = *call.node->config();
   call.node->acl()->Export(&config);
   const absl::Status status = ConfigRewrite(config);

@@ -37,6 +37,12 @@ bool SharesUser(const Call& call, std::string_view name) {
   return call.node->catalog() != nullptr && call.node->catalog()->SharesUser(name);
 }
 
+bool MaySaveUsers(Call& call) {
+  const bool locked = call.node->catalog() != nullptr && call.node->catalog()->report().locked;
+  if (locked) call.reply->Error(kAwaitsSharedUsers);
+  return !locked;
+}
+
 void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write, ChangeNote note) {
   const auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   const auto done = [owed, write = std::move(write), note = std::move(note)](const absl::Status& status) {

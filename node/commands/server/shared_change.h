@@ -13,6 +13,9 @@ namespace skein::node {
 
 bool SharesState(const Call& call);
 bool SharesUser(const Call& call, std::string_view name);
+// Replies with an error and returns false while the node has lost its users, so that no file is overwritten without
+// them.
+bool MaySaveUsers(Call& call);
 
 // Replies once the cluster has made the change: by `write`, on the client's loop, or with the error.
 void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write = &ReplyWriter::Ok,

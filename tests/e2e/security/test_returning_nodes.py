@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import pathlib
 import shutil
 import signal
 from collections.abc import Callable, Sequence
@@ -159,12 +160,20 @@ def test_a_node_that_does_not_take_the_state_is_not_ready_and_forwards_nothing(m
     assert not is_ready(entry) and is_ready(owner)
 
 
+def test_a_cluster_that_has_never_assigned_all_slots_forwards(make_node: MakeNode) -> None:
+    node = make(make_node, cluster_require_full_coverage="no").start()
+    node.call("CLUSTER", "ADDSLOTS", harness.key_slot(b"key"))
+    await_that(lambda: reply_to(node.directives["proxy_port"], "DEL", "key") == "0")
+
+
 def test_a_node_that_was_forgotten_stops_forwarding(make_node: MakeNode) -> None:
     owner, entry = form(make_node, "PS")
+    await_that(lambda: is_ready(entry))
     with proxies.connect(entry) as client:
         await_that(lambda: client.call("GET", "key") is None)
         owner.call("CLUSTER", "FORGET", entry.node_id())
         await_that(lambda: str(client.pipeline([("GET", "key")])[0]).startswith("LOADING"))
+    assert not is_ready(entry)
 
 
 # ---- Logins with outdated users
@@ -207,6 +216,16 @@ def test_catching_up_closes_exactly_the_logins_that_are_refused_by_now(make_node
         await_that(lambda: kept[4].call("GET", "secret") is None)
         stale.call("ACL", "SETUSER", "app", "resetpass")
         assert kept[0].call("PING") == b"PONG" and kept[4].call("GET", "secret") is None
+
+
+def test_one_of_two_primaries_forwards_nothing_before_it_has_heard_the_other(make_node: MakeNode) -> None:
+    restarted, other = form(make_node, "PP", cluster_node_timeout=60000)
+    restarted.kill()
+    start_with_outdated_users(restarted, [other])
+    await_status([restarted], state="active")
+    assert reply_to(restarted.directives["proxy_port"], "DEL", "b").startswith("LOADING")
+    thaw(other)
+    await_that(lambda: reply_to(restarted.directives["proxy_port"], "DEL", "a") == "0")
 
 
 def test_catching_up_closes_logins_on_the_sentinel_port(make_node: MakeNode) -> None:
@@ -259,6 +278,23 @@ def test_a_node_that_has_lost_its_file_accepts_no_login_until_it_has_the_users(m
     thaw(other)
     await_that(lambda: is_ready(node))
     assert accepts(node, "default", "secret") and reply_to(node.port, "DBSIZE").startswith("NOAUTH")
+
+
+def test_a_node_that_has_lost_its_file_does_not_overwrite_its_own_users(make_node: MakeNode,
+                                                                        tmp_path: pathlib.Path) -> None:
+    users = tmp_path / "users.acl"
+    users.write_text(text := "user own on >own +@all\nuser rescue on >rescue +@all\n")
+    node, = form(make_node, "P", aclfile=users, cluster_local_state="user/rescue")
+    await_saved_password([node])
+    node.kill()
+    (node.folder / "nodes.conf.shared").unlink()
+    users.write_text(text)
+    node.launch()
+    with await_that(lambda: log_in(node.port, "rescue", "rescue")) as client:
+        await_that(lambda: client.call("DBSIZE") == 0)
+        for command in ("ACL SAVE", "CONFIG REWRITE"):
+            assert proxies.error_of(client, *command.split()).startswith("LOADING")
+    assert users.read_text() == text
 
 
 def test_the_only_copy_is_not_replaced_by_a_state_without_a_password(make_node: MakeNode) -> None:
