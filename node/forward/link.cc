@@ -120,6 +120,8 @@ void Link::TransmitLocally() {
   if (!turns_.empty()) List();
 }
 
+bool Link::owes_replies() const { return session_ != nullptr && session_->st.close_after_reply && !pending_.empty(); }
+
 void Link::OnSent() {
   if ((!turns_.empty() && has_room()) || (!pending_.empty() && session_has_room())) List();
 }

@@ -56,6 +56,8 @@ class Link : public ScheduledRelay {
   // ---- Relay
   bool hidden() const override { return proven_; }
   size_t memory() const override { return sealed_bytes_ + pending_.size(); }
+  // A link that is closing first sends the frames that have not fitted into its session's output.
+  bool owes_replies() const override;
   size_t OnInput(std::string_view input) override;
   void OnSent() override;
   void OnClose() override;
