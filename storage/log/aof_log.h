@@ -103,9 +103,9 @@ class AofLog final : public RecordLog {
   LogTail tail_;
   bool replicated_ = false;
   std::unique_ptr<Backlog> backlog_;
-  LogTail::Mark copied_;               // how far the tail is in the backlog
+  LogTail::Mark copied_;                 // how far the tail is in the backlog
   AofWriter::Threads reserved_threads_;  // until Start
-  std::unique_ptr<AofWriter> writer_;  // ends before the tail goes
+  std::unique_ptr<AofWriter> writer_;    // ends before the tail goes
 };
 
 }  // namespace skein::storage
