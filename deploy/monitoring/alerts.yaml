@@ -27,7 +27,8 @@ groups:
       summary: skein has the problem {{ $labels.code }}
       description: Clients are affected. CLUSTER DOCTOR and the console show the cause and the fix.
   - alert: SkeinDoctorRisk
-    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit"}) > 0
+    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit"})
+      > 0
     for: 10m
     labels:
       severity: warning
