@@ -27,7 +27,8 @@ _RECONNECT_SECONDS = 0.3
 # The limit on threads does not apply to root. The nodes may still read programs and files in root's folders.
 _USER = 65534
 _UNPRIVILEGED = ["setpriv", "--reuid=%d" % _USER, "--regid=%d" % _USER, "--clear-groups",
-                 "--securebits=+no_setuid_fixup", "--inh-caps=+dac_override", "--ambient-caps=+dac_override"]
+                 "--securebits=+no_setuid_fixup", "--inh-caps=+dac_override", "--ambient-caps=+dac_override",
+                 "--pdeathsig=KILL"]
 
 
 def new_password() -> str:
@@ -43,7 +44,8 @@ class Machine(LocalNode):
         super().__init__(setup, index, setup.first_binary)
         self.access = Access((ADMIN, password), tls)
         self.directives = {"port": setup.directives["port"]}
-        self.wrapper = list(_UNPRIVILEGED)
+        # Linux divides the CPUs among sessions, so a node with its own does not queue behind the whole harness.
+        self.wrapper = ["setsid", *_UNPRIVILEGED]
         self._idle: list[resp.Client] = []  # Any thread appends and pops.
 
     @property

@@ -56,7 +56,7 @@ def prepare(options: argparse.Namespace) -> None:
     manual.read()
     if not namespaces.possible():
         raise CannotRun("the production campaign needs root, iproute2 and the right to create network namespaces")
-    for program in ("cc", "openssl", "prlimit", "setpriv"):
+    for program in ("cc", "openssl", "prlimit", "setpriv", "setsid"):
         if not shutil.which(program):
             raise CannotRun("the production campaign needs the program %s" % program)
     options.node = local.find_program(options.node)

@@ -160,9 +160,11 @@ def _take(stage: Stage, step: Step, checks: Sequence[Check]) -> bool:
 
 
 def _recover(stage: Stage) -> bool:
-    """Ends the faults of a step that broke off. Returns whether the cluster is healthy."""
+    """Ends the faults of a step that broke off, and restarts crashed nodes. Returns whether the cluster is healthy."""
     stage.undo.run()
-    stage.fleet.patience = 3 * stage.fleet.timeout
+    for node in stage.cluster.members:
+        node.start()
+    stage.fleet.patience = 5 * stage.fleet.timeout
     try:
         stage.fleet.await_well()
     except Unexpected as error:

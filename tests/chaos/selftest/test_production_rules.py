@@ -91,6 +91,11 @@ def test_an_outage_needs_failed_writes_and_a_report_while_it_lasts() -> None:
     assert monitoring.unreported(spans, [(1, "shard-down"), (11, "shard-down")], "silent")
 
 
+@pytest.mark.parametrize("severity, alarms", [(b"problem", 1), (b"risk", 0)])
+def test_the_doctor_may_see_no_problem_in_a_healthy_cluster(severity: bytes, alarms: int) -> None:
+    assert len(monitoring.false_problems([[b"severity", severity, b"code", b"shard-down", b"text", b"x"]])) == alarms
+
+
 @pytest.mark.extras
 @pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is missing: run ops/install deploy")
 def test_the_real_rules_are_evaluated_for_each_second(tmp_path: pathlib.Path) -> None:

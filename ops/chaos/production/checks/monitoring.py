@@ -10,7 +10,7 @@ import re
 import shutil
 import threading
 import time
-from typing import Iterable, Sequence
+from typing import Any, Iterable, Sequence
 
 import resp
 from errors import NO_ANSWER
@@ -44,6 +44,12 @@ def outages(groups: Iterable[Sequence[SharedKey]], until: float, seconds: float)
 def unreported(spans: dict[Span, str], said: Said, silence: str) -> list[Finding]:
     return [Finding(UNREPORTED, silence, "no write to %s succeeded for %.1f s" % (shard, last - first))
             for (first, last), shard in spans.items() if not any(first <= at <= last for at, _ in said)]
+
+
+def false_problems(reply: list[Any]) -> list[Finding]:
+    """Takes the reply to CLUSTER DOCTOR in a healthy cluster."""
+    return [Finding(FALSE_ALARM, one["code"].decode(), "in a healthy cluster, the doctor says: " + one["text"].decode())
+            for one in map(resp.as_map, reply) if one["severity"] == b"problem"]
 
 
 class Monitoring(Check):
@@ -92,9 +98,7 @@ class Monitoring(Check):
         return [(self._began + second, name) for second, name in seen]
 
     def _problems(self) -> list[Finding]:
-        reports = [resp.as_map(one) for node in self.stage.fleet.nodes for one in node.call("CLUSTER", "DOCTOR")]
-        return [Finding(FALSE_ALARM, one["code"].decode(), "in a healthy cluster, the doctor says: %s" % (
-            one["text"].decode())) for one in reports if one["severity"] == b"problem"]
+        return [found for node in self.stage.fleet.nodes for found in false_problems(node.call("CLUSTER", "DOCTOR"))]
 
     def _scrape(self, node: Machine) -> None:
         with contextlib.closing(https.Client(node, self.stage.fleet.timeout)) as client:
