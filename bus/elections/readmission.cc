@@ -11,6 +11,7 @@ namespace skein::bus {
 
 void Readmission::Begin() {
   started_ms_ = since_ms_ = now();
+  dirty_.vote |= pending_;  // the sign of the restore may be gone at the next start
   if (table_.size() == 1) pending_ = false;
   if (!pending_) return;
   Note(EventKind::kElection,

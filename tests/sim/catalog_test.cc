@@ -350,20 +350,20 @@ TEST(Catalog, ARestoredNodeDoesNotHelpToUndoARevocation) {
     World& world = cluster.world;
     ASSERT_TRUE(cluster.Converge());
     const std::function<void()> restore = cluster.BackUp(1);
-    world.Crash(2);
-    cluster.Run(1000);
-    ASSERT_EQ(cluster.RevokeAndWait(0), absl::OkStatus());
-    const std::string first = world.id(0);
     world.Crash(0);
-    restore();
-    world.Restart(2);
     cluster.Run(1000);
-    for (const int n : {1, 2}) {
+    ASSERT_EQ(cluster.RevokeAndWait(2), absl::OkStatus());
+    const std::string holder = world.id(2);
+    world.Crash(2);
+    restore();
+    world.Restart(0);
+    cluster.Run(1000);
+    for (const int n : {0, 1}) {
       EXPECT_TRUE(absl::IsUnavailable(cluster.RevokeAndWait(n)));
       EXPECT_NE(cluster.protocol(n).WaitingFor().find("was restored"), std::string::npos);
     }
-    returns ? world.Restart(0) : cluster.ForgetEverywhere(first);
-    ASSERT_TRUE(cluster.Converge());
+    returns ? world.Restart(2) : cluster.ForgetEverywhere(holder);
+    ASSERT_TRUE(cluster.Converge()) << returns << world.failure() << cluster.protocol(0).WaitingFor();
     if (returns) cluster.CheckResults();
   }
 }
