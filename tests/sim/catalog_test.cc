@@ -133,6 +133,8 @@ class SharingCluster {
   void ForgetEverywhere(const std::string& id) {
     for (int n = 0; n < world.size(); ++n) world.Command(n, bus::ForgetCommand{id});
   }
+  // The operator gives up the only node that has them.
+  void AcceptLossOfChanges() { acknowledged_.clear(); }
   int CountUp() const {
     int up = 0;
     for (int n = 0; n < world.size(); ++n) up += world.up(n) ? 1 : 0;
@@ -362,7 +364,12 @@ TEST(Catalog, ARestoredNodeDoesNotHelpToUndoARevocation) {
       EXPECT_TRUE(absl::IsUnavailable(cluster.RevokeAndWait(n)));
       EXPECT_NE(cluster.protocol(n).WaitingFor().find("was restored"), std::string::npos);
     }
-    returns ? world.Restart(2) : cluster.ForgetEverywhere(holder);
+    if (returns) {
+      world.Restart(2);
+    } else {
+      cluster.AcceptLossOfChanges();
+      cluster.ForgetEverywhere(holder);
+    }
     ASSERT_TRUE(cluster.Converge()) << returns << world.failure() << cluster.protocol(0).WaitingFor();
     if (returns) cluster.CheckResults();
   }
