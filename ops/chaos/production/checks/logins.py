@@ -76,7 +76,8 @@ class Logins(Check):
                 found += [Finding(WORKS, reason, place + " accepts it") for place in self._accepting(node, login)]
         return found + [
             Finding(LASTS, stage.revoked[one.login], "a client of %s is still logged in" % _place(one.node, one.port))
-            for one in list(stage.sessions) if one.login in stage.revoked and _is_logged_in(one)]
+            for one in list(stage.sessions)
+            if one.login in stage.revoked and one.node in stage.fleet.nodes and _is_logged_in(one)]
 
     @staticmethod
     def _accepting(node: Machine, login: Login) -> list[str]:

@@ -1,7 +1,6 @@
 """A node reaches its limit of threads, memory or file descriptors. Requests may fail, but the node must live."""
 
 import contextlib
-import itertools
 import pathlib
 import re
 import resource
@@ -17,7 +16,7 @@ from production.stage import Stage
 
 MIB = 1 << 20
 _SPARE_MEMORY = 48 * MIB
-_LARGE_VALUES = (96 * MIB, 32 * MIB)  # The second fits once, but not twice.
+_LARGE_VALUES = (24 * MIB, 48 * MIB, 96 * MIB)  # One of them fits once, but not twice.
 _DESCRIPTORS = 256
 
 
@@ -55,7 +54,7 @@ def memory_limit(stage: Stage) -> str:
     key, entry = "%s{%s}large" % (stage.load.prefix, tags_of(owner)[0]), stage.random.choice(stage.fleet.others(owner))
     mapped = int(re.findall(r"VmSize:\s+(\d+)", pathlib.Path("/proc/%d/status" % owner.pid).read_text())[0]) << 10
     with _limited(stage, owner, "as", resource.RLIMIT_AS, mapped + _SPARE_MEMORY):
-        for size, node in itertools.product(_LARGE_VALUES, (entry, owner)):
+        for size, node in [*((size, entry) for size in _LARGE_VALUES), (_LARGE_VALUES[-1], owner)]:
             try:
                 with stage.fleet.connect(node, 20, proxy=node is entry) as client:
                     # The key never exists, so a request that fits after all stores nothing.
@@ -96,4 +95,6 @@ def descriptor_limit(stage: Stage) -> str:
             if isinstance(reply, resp.Error):
                 stage.report("files not saved", "%s of %s, which is full: %s" % (" ".join(command), node, reply))
         stage.last(0.5)
+    stop_cleanly(stage, node)  # Later steps need more connections.
+    stage.start(node)
     return "%s took %d more clients with %d descriptors" % (node, count, _DESCRIPTORS)

@@ -26,6 +26,8 @@ def _add_shard(stage: Stage, nodes: Sequence[Machine], introduce: bool = False) 
     _set_primaries(stage, member, count)
     stage.note("add " + names(nodes))
     for node in nodes:
+        if node.pid:
+            stage.terminate(node)
         node.id = ""
         node.start()
     fleet.nodes = [*fleet.nodes, *nodes]
@@ -43,7 +45,10 @@ def _add_shard(stage: Stage, nodes: Sequence[Machine], introduce: bool = False) 
 def _remove_node(stage: Stage, node: Node) -> None:
     """Does what redis-cli --cluster del-node does, or resets the node completely as the Helm chart does."""
     fleet = stage.fleet
-    stage.note("remove %s%s" % ("the follower's node " * (node is stage.site.follower.node), node))
+    followed = node is stage.site.follower.node
+    stage.note("remove %s%s" % ("the follower's node " * followed, node))
+    if followed:  # It keeps running, so that the follower still gets answers from it. It must not join again.
+        node.call("CONFIG", "SET", "cluster-seeds", "")
 
     def forgotten() -> bool:
         knowing = [other for other in fleet.others(node) if node.id in other.view()]
@@ -58,8 +63,9 @@ def _remove_node(stage: Stage, node: Node) -> None:
     fleet.nodes = fleet.others(node)
     await_true(lambda: node.call("CLUSTER", "RESET", stage.random.choice(("SOFT", "HARD"))), fleet.patience,
                "%s cannot be reset" % node, 0.1)
-    node.end(clean=True)
-    node.await_end(clean=True)
+    if not followed:
+        node.end(clean=True)
+        node.await_end(clean=True)
     stage.retired.append(machine(node))
 
 
