@@ -6,7 +6,7 @@ from typing import Iterator
 
 import resp
 from errors import Unexpected, await_true
-from production.cluster import ADMIN, APP, ARCHIVE, HTTPS_PORT, Login, Machine, new_password
+from production.cluster import ADMIN, APP, ARCHIVE, Login, Machine, new_password
 from production.plugins import OPERATOR, step
 from production.stage import Stage
 from targets import net
@@ -98,14 +98,14 @@ def revoke_while_node_is_down(stage: Stage) -> str:
 
 @step(OPERATOR)
 def fail_to_change_password(stage: Stage) -> str:
-    """Sends a CONFIG SET with a new password and a port that is in use; the password must not change."""
+    """Sends a CONFIG SET with a new password and a port that the node may not open; the password must not change."""
     node, password = stage.member(), new_password()
     try:
-        node.call("CONFIG", "SET", "requirepass", password, "port", HTTPS_PORT)
+        node.call("CONFIG", "SET", "requirepass", password, "port", 1)
     except resp.Error:
         stage.revoke((ADMIN, password), "the password of a CONFIG SET that failed")
     else:
-        raise Unexpected("%s accepts a port that is in use" % node)
+        raise Unexpected("%s opens a privileged port" % node)
     for member in stage.cluster.members:
         member.hang_up()
     return "CONFIG SET failed at %s" % node
