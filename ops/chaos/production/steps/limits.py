@@ -10,13 +10,14 @@ import resp
 from ballast import tags_of
 from errors import NO_ANSWER, Unexpected
 from faults.processes import stop_cleanly
-from production.cluster import APP, CLIENT_PORTS, Machine, machine
+from production.cluster import ADMIN, APP, CLIENT_PORTS, Machine, machine
 from production.plugins import LASTING, step
 from production.stage import Stage
+from targets import net
 
 MIB = 1 << 20
 _SPARE_MEMORY = 48 * MIB
-_LARGE_VALUES = (24 * MIB, 48 * MIB, 96 * MIB)  # One of them fits once, but not twice.
+_LARGE_VALUE = 96 * MIB
 _DESCRIPTORS = 256
 
 
@@ -49,19 +50,20 @@ def thread_limit(stage: Stage) -> str:
 
 @step(LASTING)
 def memory_limit(stage: Stage) -> str:
-    """Limits the address space of a primary, and sends it values that may not fit, directly and by proxy-port."""
+    """Limits the address space of a primary, and sends it a value that does not fit, directly and by proxy-port."""
     owner = machine(stage.primary())
     key, entry = "%s{%s}large" % (stage.load.prefix, tags_of(owner)[0]), stage.random.choice(stage.fleet.others(owner))
     mapped = int(re.findall(r"VmSize:\s+(\d+)", pathlib.Path("/proc/%d/status" % owner.pid).read_text())[0]) << 10
     with _limited(stage, owner, "as", resource.RLIMIT_AS, mapped + _SPARE_MEMORY):
-        for size, node in [*((size, entry) for size in _LARGE_VALUES), (_LARGE_VALUES[-1], owner)]:
+        for node, port in ((machine(entry), net.PROXY_PORT), (owner, net.PORT)):
             try:
-                with stage.fleet.connect(node, 20, proxy=node is entry) as client:
+                with node.connect(port, 20, (ADMIN, stage.cluster.passwords[ADMIN])) as client:
+                    client.call("CLIENT", "NO-EVICT", "ON")  # Otherwise eviction would hide a failed allocation.
                     # The key never exists, so a request that fits after all stores nothing.
-                    reply = client.call("SET", key, bytes(size), "XX")
+                    reply = client.call("SET", key, bytes(_LARGE_VALUE), "XX")
             except NO_ANSWER as error:
                 reply = error
-            stage.note("SET of %d MiB through %s: %s" % (size // MIB, node, reply))
+            stage.note("a large SET through %s: %s" % (node, reply))
     return "%s had %d MiB to spare" % (owner, _SPARE_MEMORY // MIB)
 
 
