@@ -23,7 +23,7 @@ void PushRound(Acceptor* acceptor, uint64_t round) {
   ASSERT_EQ(acceptor->Accept(update), absl::OkStatus());
 }
 
-TEST(AcceptorTest, AMissedVersionIsLateTogetherWithAllThatFollow) {
+TEST(CatalogAcceptorTest, AMissedVersionIsLateTogetherWithAllThatFollow) {
   MemoryHost host;
   Acceptor acceptor({}, &host);
   for (uint64_t round = 1; round <= 4; ++round) PushRound(&acceptor, round);
@@ -32,7 +32,7 @@ TEST(AcceptorTest, AMissedVersionIsLateTogetherWithAllThatFollow) {
   EXPECT_EQ(host.late, (std::set<std::string>{"user 3", "user 4"}));
 }
 
-TEST(AcceptorTest, AMissedVersionIsLateAlsoAfterItHasLeftTheHistory) {
+TEST(CatalogAcceptorTest, AMissedVersionIsLateAlsoAfterItHasLeftTheHistory) {
   MemoryHost host;
   Acceptor acceptor({}, &host);
   for (uint64_t round = 1; round <= 100; ++round) PushRound(&acceptor, round);

@@ -54,7 +54,8 @@ def await_copy(primary: harness.Node, replica: harness.Node, value: str) -> None
         await_that(lambda: client.call("GET", "b") == value.encode())
 
 
-@pytest.mark.parametrize("tls_replication", ["yes", pytest.param("no", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("tls_replication", ["yes", "no"])
 def test_replicas_migrations_and_proxies_outlast_new_passwords_and_keys(
         make_member: Factory, site: Site, tls_replication: str) -> None:
     nodes = [make_member(name, masterauth="old", tls_replication=tls_replication, proxy_port=harness.free_port())

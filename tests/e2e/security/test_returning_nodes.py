@@ -211,9 +211,12 @@ def test_catching_up_closes_exactly_the_logins_that_are_refused_by_now(make_node
             await_end(client)
         assert [client.call("PING") for client in kept] == [b"PONG"] * len(kept)
 
-        # As in Redis, a change that arrives in time only prevents new logins.
         log_in_as(stale, "untouched", "old")
         await_that(lambda: kept[4].call("GET", "secret") is None)
+        # The owner's answers deliver its two notices of missed changes, each of which also covers later changes.
+        for name in ("first", "second", "third"):
+            stale.call("ACL", "SETUSER", name)
+        # As in Redis, a change that arrives in time only prevents new logins.
         stale.call("ACL", "SETUSER", "app", "resetpass")
         assert kept[0].call("PING") == b"PONG" and kept[4].call("GET", "secret") is None
 
