@@ -137,6 +137,13 @@ Login PasswordLogin(std::string_view password) {
   return login;
 }
 
+uint64_t PasswordTag(const Login& login) { return Digest64(HashOf(login)); }
+
+bool User::AcceptsTag(uint64_t tag) const {
+  return rules_.nopass ||
+         std::ranges::any_of(rules_.passwords, [tag](const std::string& hash) { return Digest64(hash) == tag; });
+}
+
 bool User::AcceptsPassword(std::string_view password) const { return Accepts(PasswordLogin(password)); }
 
 bool User::Accepts(const Login& login) const {

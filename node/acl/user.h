@@ -69,6 +69,8 @@ class User {
 
   bool AcceptsPassword(std::string_view password) const;
   bool Accepts(const Login& login) const;
+  // Whether the user needs no password, or has one with this PasswordTag.
+  bool AcceptsTag(uint64_t tag) const;
   Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   // Checks only the key and database permissions, not the allowed commands.
@@ -96,6 +98,8 @@ class User {
 using UserPtr = std::shared_ptr<const User>;
 
 Login PasswordLogin(std::string_view password);
+// Tells another node which of a user's passwords the login has used. It is no substitute for the password.
+uint64_t PasswordTag(const Login& login);
 
 }  // namespace skein::node
 

@@ -6,6 +6,7 @@
 
 #include "fmt/format.h"
 #include "node/acl/access_control.h"
+#include "node/catalog/catalog_service.h"
 #include "node/forward/inbound_link.h"
 #include "node/util/numbers.h"
 
@@ -47,6 +48,11 @@ std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
     return fmt::format("NOPERM User {} {} on the node that owns the key: give all nodes the same users", identity.user,
                        fault);
   }
+  if (identity.password_tag != 0 && !user->AcceptsTag(identity.password_tag) &&
+      context_->node->catalog()->SharesUser(identity.user)) {
+    return "LOADING the node that owns the key does not accept this password, so one of the two nodes has outdated "
+           "users: see CLUSTER DOCTOR";
+  }
   if (identity.db >= UsableDatabases(context_->loop->config()))
     return "ERR DB index is out of range on the node that owns the key: give all nodes the same cluster-databases";
   const Login::Kind kind = identity.has(ChannelIdentity::kDisabled)     ? Login::Kind::kNone
@@ -60,7 +66,7 @@ void ChannelSession::SetIdentity(const ChannelIdentity& identity) {
   s_.st.addr = identity.address;
   if (const std::string error = LogIn(identity); !error.empty()) {
     const size_t start = s_.out.size();
-    ReplyWriter(&s_.out, 2).Error(fmt::format("{} {}", kDoNotRetry, error));
+    ReplyWriter(&s_.out, 2).Error(fmt::format("{} {}", IsTemporary(error) ? kRetryLater : kDoNotRetry, error));
     s_.out.data()[start] = kRefusalMark;
     return s_.Close(/*after_replies=*/true);
   }

@@ -81,7 +81,7 @@ bool Feeds::SubscribeOn(bus::NodeIndex node, const Name& name) {
   }
   Feed& feed = feeds_.try_emplace(link->node_id(), this, link->node_id()).first->second;
   if (feed.channel == nullptr) {
-    ChannelIdentity identity = IdentityOf(s_.st);
+    ChannelIdentity identity = IdentityOf(*context_, s_.st);
     identity.resp = 3;
     feed.channel = link->Open(identity, &feed);
   }

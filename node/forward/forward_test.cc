@@ -71,6 +71,17 @@ TEST(LinkFrame, RefusesWhatIsCutShortOrTooLarge) {
   EXPECT_EQ(ParseIdentity(frame.payload), identity);
 }
 
+TEST(LinkFrame, CarriesTheOptionalFieldsOfAnIdentity) {
+  for (const bool muted : {false, true}) {
+    for (const uint64_t tag : {uint64_t{0}, uint64_t{1}, UINT64_MAX}) {
+      const ChannelIdentity identity{"app", "", "", 0, 2, 0, muted, tag};
+      Buffer payload;
+      AppendIdentity(identity, &payload);
+      EXPECT_EQ(ParseIdentity(payload.view()), identity);
+    }
+  }
+}
+
 TEST(WrittenShards, ReportsUnconfirmedWritesOnce) {
   bus::Topology topology;
   topology.nodes.emplace_back().SetIdentity({.id = "new"});

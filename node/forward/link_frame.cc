@@ -59,7 +59,8 @@ void AppendIdentity(const ChannelIdentity& identity, Buffer* out) {
     AppendNumber(static_cast<uint16_t>(text.size()), out);
     out->Append(text);
   }
-  if (identity.muted) out->Append('\1');
+  if (identity.muted || identity.password_tag != 0) out->Append(identity.muted ? '\1' : '\0');
+  if (identity.password_tag != 0) AppendNumber(identity.password_tag, out);
 }
 
 std::optional<ChannelIdentity> ParseIdentity(std::string_view payload) {
@@ -74,7 +75,9 @@ std::optional<ChannelIdentity> ParseIdentity(std::string_view payload) {
     *text = payload.substr(0, size);
     payload.remove_prefix(size);
   }
-  identity.muted = payload.starts_with('\1');
+  uint8_t muted = 0;
+  if (TakeNumber(&payload, &muted) && muted <= 1) TakeNumber(&payload, &identity.password_tag);
+  identity.muted = muted == 1;
   return identity;  // later releases may add fields
 }
 

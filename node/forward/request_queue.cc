@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/acl/access_control.h"
 #include "node/acl/user.h"
+#include "node/catalog/catalog_service.h"
 #include "node/forward/peers.h"
 #include "node/net/reply_mode.h"
 
@@ -20,14 +22,25 @@ constexpr size_t kMostHeld = size_t{1} << 20;
 
 }  // namespace
 
-ChannelIdentity IdentityOf(const ClientState& client) {
+ChannelIdentity IdentityOf(const ForwardContext& context, const ClientState& client) {
   const UserRules& rules = client.account->rules();
   const int flags =
       (rules.nopass ? ChannelIdentity::kNoPassword : 0) | (rules.enabled ? 0 : ChannelIdentity::kDisabled) |
       (client.no_touch ? ChannelIdentity::kNoTouch : 0) | (client.no_evict ? ChannelIdentity::kNoEvict : 0) |
       (client.local_reads == true ? ChannelIdentity::kLocalReads : 0) |
       (client.local_reads == false ? ChannelIdentity::kLinearizableReads : 0);
-  return {client.account->name(), client.addr, client.name, client.db, client.resp, static_cast<uint8_t>(flags)};
+  ChannelIdentity identity{client.account->name(),     client.addr, client.name, client.db, client.resp,
+                           static_cast<uint8_t>(flags)};
+  if (client.login.kind != Login::Kind::kPassword || !context.loop->config().cluster_shared_state || rules.nopass)
+    return identity;
+  // A login outlasts the removal of its password, as in Redis. The owner must notice only a removal that this node has
+  // missed.
+  UserPtr user = client.account;
+  context.loop->loops().acl().Refresh(&user);
+  if (user->Accepts(client.login) && context.node->catalog()->SharesUser(identity.user)) {
+    identity.password_tag = PasswordTag(client.login);
+  }
+  return identity;
 }
 
 bool RequestQueue::accepts() const {
@@ -161,7 +174,7 @@ bool RequestQueue::Send(uint64_t number) {
                                                        : 0;
   if (lane == nullptr || lane->identity != identity_ || flags != 0) [[unlikely]] {
     if (lane != nullptr && !lane->sent.empty()) return false;
-    ChannelIdentity identity = IdentityOf(s_.st);
+    ChannelIdentity identity = IdentityOf(*context_, s_.st);
     identity.flags |= flags;
     identity.muted = muted_;
     if (lane == nullptr) {

@@ -22,7 +22,7 @@
 
 namespace skein::node {
 
-ChannelIdentity IdentityOf(const ClientState& client);
+ChannelIdentity IdentityOf(const ForwardContext& context, const ClientState& client);
 // How long a command waits for a node that can run it.
 int64_t ForwardTimeoutMs(const Config& config);
 
