@@ -285,6 +285,12 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
         "and slot migrations may fail. The node needs no restart.",
         "INFO stats");
   }
+  if (account.address_space_limit_reached()) {
+    add(kRisk, "address-space-limit", "could not allocate memory in the last five minutes",
+        "Raise or remove the limit: ulimit -v and -d, LimitAS and LimitDATA in systemd, or vm.overcommit_memory=2. "
+        "Until then, writes, large requests and replication may fail. The node needs no restart.",
+        "INFO stats");
+  }
   if (NearLimit(account.data(), account.max_memory())) {
     add(kRisk, "memory-limit", "uses at least 90% of maxmemory",
         "Unless eviction is intended, add a shard, or raise the limit if the machine has room.",

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/bus.pb.h"
+#include "storage/base/address_space.h"
 
 namespace skein::bus {
 
@@ -12,7 +13,7 @@ void Assembly::Begin(std::string head, uint64_t missing) {
   Take();
   missing_ = missing;
   const size_t room = parts_->options.partial_limit - parts_->partial_bytes;
-  if (missing > room || head.size() > room - missing) return;
+  if (missing > room || head.size() > room - missing || !storage::CanAllocate(head.size() + missing)) return;
   reserved_ = head.size() + missing;
   parts_->partial_bytes += reserved_;
   bytes_ = std::move(head);

@@ -2,12 +2,14 @@
 #ifndef SKEIN_NODE_COMMANDS_DRAW_H_
 #define SKEIN_NODE_COMMANDS_DRAW_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string_view>
 #include <unordered_set>
 #include <vector>
 
+#include "node/api/allocation_check.h"
 #include "node/api/call.h"
 #include "node/resp/reply.h"
 #include "node/util/numbers.h"
@@ -59,6 +61,11 @@ inline std::vector<uint64_t> DrawDifferent(uint64_t size, uint64_t count) {
     drawn.insert(places.back());
   }
   return places;
+}
+
+// Returns false, and writes the error, if there is no memory to draw `count` of `size` positions.
+inline bool CheckDrawMemory(Call& call, uint64_t size, int64_t count) {
+  return count <= 0 || CheckAddressSpace(call, std::min<uint64_t>(size, count) * kMemoryPerElement);
 }
 
 // Selects `count` distinct positions, or, for a negative count, positions that may repeat. The latter are drawn on

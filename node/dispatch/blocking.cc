@@ -89,20 +89,21 @@ void Blocking::TakeReply(const PendingAnswer& answer) {
   if (s == nullptr || s->closing || s->deferred_ticket != answer.ticket) return;
   const bool replaced = answer.overflow != Overflow::kNone && s->replies_unwanted;
   if (answer.overflow != Overflow::kNone && !s->muted() && !replaced) connections_->limits().Drop(*s, answer.overflow);
-  if (answer.reply.empty() && answer.overflow == Overflow::kNone) s->st.close_after_reply = true;  // see Disconnect
+  if (answer.reply->empty() && answer.overflow == Overflow::kNone) s->st.close_after_reply = true;  // see Disconnect
   End(*s);
-  const std::string_view reply = replaced ? kUnwantedReply : answer.reply;
+  const std::string_view reply = replaced ? kUnwantedReply : answer.reply->view();
   deferred_->Complete(answer.client, answer.ticket, [&](ReplyWriter& writer) { writer.Raw(reply); },
                       {&answer.point, 1});
 }
 
 // ---- Any loop's clients
 
-void Blocking::Answer(const BlockedClient& client, std::string_view reply, const LogPoint& point, ReplyBudget budget) {
+void Blocking::Answer(const BlockedClient& client, Buffer reply, const LogPoint& point, ReplyBudget budget) {
   const Overflow overflow = budget.overflow();
-  if (overflow != Overflow::kNone) reply = {};
-  answers_.push_back({client.home, client.client(), client.ticket, std::string(reply), point, overflow,
-                      reply.size() > ReplyLimit::kStep ? std::make_shared<ReplyBudget>(std::move(budget)) : nullptr});
+  if (overflow != Overflow::kNone) reply.Release();
+  auto counted = reply.size() > ReplyLimit::kStep ? std::make_shared<ReplyBudget>(std::move(budget)) : nullptr;
+  answers_.push_back({client.home, client.client(), client.ticket, std::make_shared<Buffer>(std::move(reply)), point,
+                      overflow, std::move(counted)});
 }
 
 void Blocking::DeliverAnswers() {
@@ -125,7 +126,7 @@ void Blocking::GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(R
   Buffer out;
   ReplyWriter reply(&out, taken->work().caller.resp);
   write(reply);
-  Answer(*taken, out.view(), point, connections_->limits().Budget(taken->work().caller));
+  Answer(*taken, std::move(out), point, connections_->limits().Budget(taken->work().caller));
 }
 
 bool Blocking::Authorize(ShardHost& host, BlockedClient* client) {
@@ -173,7 +174,7 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
   if (done.how == WorkResult::kWaits) retries_.Schedule(host, client->client(), *waiting.awaited);
   // A reader of a stream may want a later entry than the readers behind it.
   if (done.how != WorkResult::kWaits)
-    Answer(*clients.Take(client->client()), out.view(), done.point, std::move(budget));
+    Answer(*clients.Take(client->client()), std::move(out), done.point, std::move(budget));
   return true;
 }
 

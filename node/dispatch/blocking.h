@@ -67,7 +67,7 @@ class Blocking {
   struct PendingAnswer {
     uint32_t home;
     uint64_t client, ticket;
-    std::string reply;
+    std::shared_ptr<const Buffer> reply;  // shared, because a message to another loop must be copyable
     LogPoint point;
     Overflow overflow;
     std::shared_ptr<ReplyBudget> counted;  // a large reply stays counted until it has arrived
@@ -82,7 +82,7 @@ class Blocking {
   bool Authorize(ShardHost& host, BlockedClient* client);
   void GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write,
               const LogPoint& point = {});
-  void Answer(const BlockedClient& client, std::string_view reply, const LogPoint& point, ReplyBudget budget);
+  void Answer(const BlockedClient& client, Buffer reply, const LogPoint& point, ReplyBudget budget);
   // On the client's loop.
   void TakeReply(const PendingAnswer& answer);
   void End(ClientSession& s);

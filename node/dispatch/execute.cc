@@ -3,6 +3,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "glog/logging.h"
+#include "node/api/allocation_check.h"
 #include "node/api/refusals.h"
 #include "node/dispatch/dispatcher.h"
 #include "storage/base/copy_once.h"
@@ -38,6 +39,12 @@ Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   if (!s.st.account->needs_no_check() && p.recognized() && !debugging) [[unlikely]] {
     if (!Authorize(s, p, argv, s.queuing() && IsQueued(p) ? AclContext::kQueued : AclContext::kTopLevel))
       return Outcome::kDone;
+  }
+  if (storage::IsAddressSpaceLimited()) [[unlikely]] {
+    if (const size_t bytes = MemoryToWrite(argv); !FitsAddressSpace(bytes)) {
+      Reject(s, p, [bytes](ReplyWriter& reply) { reply.Error(AllocationError(bytes)); });
+      return Outcome::kDone;
+    }
   }
   if (p.kind == Prepared::Kind::kShard && !p.info->script && !s.st.subscribed() && !s.queuing() && !debugging)
       [[likely]]

@@ -127,6 +127,8 @@ constexpr Row kMetricRows[] = {
     {"lost_records", "skein_lost_records_total", Kind::kCounter,
      "Log records set aside because the primary did not have them."},
     {"lost_bytes", "skein_lost_bytes_total", Kind::kCounter, "Bytes of log records set aside."},
+    {"allocations_refused", "skein_allocations_refused_total", Kind::kCounter,
+     "Allocations that were refused near the limit of the address space."},
     {"thread_start_failures", "skein_thread_start_failures_total", Kind::kCounter, "Threads that the system refused."},
     {"thread_limit_reached", "skein_thread_limit_reached", Kind::kGauge,
      "1 if the system refused a thread in the last five minutes."},

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/api/allocation_check.h"
 #include "node/util/clock.h"
 #include "node/util/numbers.h"
 #include "storage/base/resp_array.h"
@@ -39,6 +40,11 @@ bool Delivery::Ask(const std::vector<std::string_view>& words) {
 
 void Delivery::Restore(const storage::RdbItem& item) {
   if (!writing_.ok() || !reading_.ok()) return;
+  if (const size_t bytes = item.entry == nullptr ? 0 : MemoryToSerialize(*item.entry); !FitsAddressSpace(bytes)) {
+    ReadOutstanding();  // the receipt lists the keys in order
+    if (reading_.ok()) receipt_->taken.push_back(false);
+    return Note(AllocationError(bytes));
+  }
   const std::string payload = storage::EncodeDumpPayload(item, parcel_.encoding);
   // The time is relative, as the target's clock may differ. 0 means that the key stays for ever.
   const std::string ttl = std::to_string(

@@ -119,7 +119,7 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
   for (const storage::SlotExport::Piece& piece : *pieces) {
     size_t before = body_.size(), unconfirmed = 0;
     absl::Status sent;
-    storage::EncodePiece(piece, &body_, [&] {
+    const absl::Status encoded = storage::EncodePiece(piece, &body_, [&] {
       key_bytes_ += body_.size() - std::exchange(before, 0);
       unconfirmed += body_.size();
       if (sent.ok()) sent = Flush();
@@ -130,6 +130,7 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
       body_.clear();
     });
     SKEIN_STEP(sent);
+    SKEIN_STEP(encoded);
     key_bytes_ += body_.size() - before - piece.effects.size();
     if (body_.size() >= kUsualFrame) SKEIN_STEP(Flush());
   }

@@ -11,6 +11,7 @@
 #include "node/migration/loop_migration.h"
 #include "node/migration/messages.h"
 #include "node/migration/step.h"
+#include "storage/base/address_space.h"
 #include "storage/base/copy_once.h"
 #include "storage/base/kill_point.h"
 
@@ -185,6 +186,7 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
     size_t next = effects_.NextOf(shard, worker_.shards(), 0);
     const MigrationWorker::ShardStep slice = [&](const MigrationParts& parts, ShardHost& host) {
       SKEIN_STEP(CheckRoom(parts, std::max(expected_, unapplied)));
+      SKEIN_STEP(storage::CheckAllocation(storage::kCopiesOfWrite * unapplied));
       // This evicts only where the guard has allowed it.
       if (!parts.memory->HasRoom(host)) {
         return absl::ResourceExhaustedError("the target " + std::string(kNoRoom) +

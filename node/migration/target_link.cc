@@ -16,6 +16,7 @@
 #include "node/resp/client.h"
 #include "node/util/clock.h"
 #include "node/util/numbers.h"
+#include "storage/base/address_space.h"
 #include "storage/base/thread.h"
 
 namespace skein::node {
@@ -135,6 +136,7 @@ absl::Status TargetLink::Read(size_t size, Patience patience, std::string* bytes
   constexpr size_t kAhead = size_t{1} << 20;
   // Reserved pages are not resident until they are written, and growing would leave copies behind.
   constexpr size_t kMostReserved = size_t{1} << 30;
+  if (absl::Status room = storage::CheckAllocation(2 * std::min(size, kMostReserved)); !room.ok()) return room;
   bytes->assign(in_, 0, size);
   bytes->reserve(std::min(size, kMostReserved));
   in_.erase(0, size);

@@ -9,6 +9,7 @@
 #include "node/psync/handshake.h"
 #include "node/replication/loop_replication.h"
 #include "node/resp/client.h"
+#include "storage/base/address_space.h"
 
 namespace skein::node {
 namespace {
@@ -270,6 +271,9 @@ void PsyncLink::ApplyCommands() {
     if (paused_) break;
     const absl::StatusOr<size_t> size = reader_.Next(socket_->input());
     if (size.ok() && *size == 0) break;
+    if (const absl::Status room = storage::CheckAllocation(storage::kCopiesOfWrite * size.value_or(0)); !room.ok()) {
+      return Fail(room);
+    }
     // A lone command has no other whose cache misses could overlap with its own.
     if (prefetched == 0 && size.ok() && *size < socket_->input().size())
       prefetched = applier_->Prefetch(socket_->input());

@@ -4,6 +4,8 @@
 #include <climits>
 #include <cstring>
 
+#include "storage/base/address_space.h"
+
 namespace skein::node {
 namespace {
 
@@ -270,6 +272,13 @@ ParseResult RequestParser::Parse(std::string_view in, const RespLimits& limits, 
     }
     const size_t len = static_cast<size_t>(c.bulk_len);
     if (in.size() < c.pos || in.size() - c.pos < len + 2) return ParseResult::kIncomplete;
+    if (c.args.size() == c.args.capacity()) [[unlikely]] {
+      // This vector doubles, and `args` will be as large.
+      const size_t bytes = 4 * c.args.size() * sizeof(PartialCommand::Range);
+      if (bytes >= storage::kLargeAllocation && !storage::CanAllocate(bytes)) {
+        return Fail("too many arguments for the available memory");
+      }
+    }
     c.args.push_back({c.pos, len});
     c.pos += len + 2;
     c.bulk_len = -1;

@@ -76,7 +76,7 @@ void MessageOutbox::Commit(Broker::Inbox* earlier) {
 void MessageOutbox::CommitPublished() {
   MessageList lines;
   std::exchange(messages_, {}).ForEach([&](const ListedMessage& message) {
-    (message.kind == ListedMessage::Kind::kMonitorLine ? lines : messages_).Add(message);
+    message.kind == ListedMessage::Kind::kMonitorLine&& lines.TryReserve(message) ? lines.Add(message) : Add(message);
   });
   Commit();
   messages_ = std::move(lines);
@@ -84,7 +84,7 @@ void MessageOutbox::CommitPublished() {
 
 void MessageOutbox::Retract() {
   std::exchange(messages_, {}).ForEach([this](const ListedMessage& message) {
-    if (message.kind == ListedMessage::Kind::kKeyspaceEvent || message.invalidates()) messages_.Add(message);
+    if (message.kind == ListedMessage::Kind::kKeyspaceEvent || message.invalidates()) Add(message);
   });
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "node/api/allocation_check.h"
 #include "node/api/node.h"
 #include "node/api/refusals.h"
 #include "node/runtime/loops.h"
@@ -101,6 +102,13 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
   }
   if ((flags_ & kScriptNoWrites) != 0 && ((spec.flags & kFlagWrite) != 0 || info.publishes)) {
     return Refuse(reply, "ERR Write commands are not allowed from read-only scripts.");
+  }
+  // Unlike maxmemory, this also stops a script that has begun to write, because the process would not survive it.
+  if (storage::IsAddressSpaceLimited()) [[unlikely]] {
+    const size_t bytes = MemoryToWrite(command);
+    if (!((spec.flags & kFlagDenyOom) != 0 ? storage::CanAllocate(bytes) : FitsAddressSpace(bytes))) {
+      return Refuse(reply, AllocationError(bytes));
+    }
   }
   if (spec.scope == Scope::kSession) return true;
   return spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply);

@@ -15,6 +15,7 @@
 #include "node/replication/replication_service.h"
 #include "node/sync/sync_clients.h"
 #include "node/util/random_id.h"
+#include "storage/base/address_space.h"
 #include "storage/base/thread.h"
 #include "storage/save/saver.h"
 
@@ -116,6 +117,7 @@ void NodeImpl::ResetStats() {
   FlowSender::Counts& syncs = replication_->counts();
   syncs.full = syncs.partial = syncs.partial_refused = 0;
   storage::ResetThreadFailures();
+  storage::ResetMemoryRefusals();
   loops_.ResetStats();
 }
 

@@ -26,6 +26,7 @@
 #include "node/util/allocator.h"
 #include "node/util/version.h"
 #include "proto/bus.pb.h"
+#include "storage/base/address_space.h"
 #include "storage/base/thread.h"
 #include "storage/base/wall_clock.h"
 
@@ -245,6 +246,7 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   getrusage(RUSAGE_SELF, &usage);
   status.set_cpu_ms(Millis(usage.ru_utime) + Millis(usage.ru_stime));
   status.set_thread_limit_reached(storage::ReadThreadFailures().recent);
+  status.set_address_space_limit_reached(storage::ReadMemoryRefusals().recent);
   status.set_loops(node_->loop_count());
   status.set_storage_shards(node_->shard_count());
   if (const absl::Status ready = CheckReady(); !ready.ok()) status.set_not_ready(std::string(ready.message()));

@@ -5,6 +5,7 @@
 #include <iterator>
 #include <string_view>
 
+#include "node/api/allocation_check.h"
 #include "node/api/confine.h"
 #include "node/api/database_arguments.h"
 #include "node/api/refusals.h"
@@ -39,6 +40,14 @@ void TrackReads(const Call& call, ShardHost& host) {
 bool MayWriteToSeveral(const ShardWork& work, size_t hosts) {
   const auto is_script = [](const QueuedCall& call) { return RunsScript(*call.spec); };
   return work.may_write() && (hosts > 1 || RunsScript(*work.spec) || std::ranges::any_of(work.queued, is_script));
+}
+
+// Checks a write that may add data, even a small one. The dispatcher has seen only single commands of a transaction.
+absl::Status CheckAddressSpaceFor(const ShardWork& work) {
+  if (!storage::IsAddressSpaceLimited()) return absl::OkStatus();
+  size_t bytes = MemoryToWrite(work.argv);
+  for (const QueuedCall& call : work.queued) bytes += MemoryToWrite(call.argv);
+  return storage::CanAllocate(bytes) ? absl::OkStatus() : absl::ResourceExhaustedError(AllocationError(bytes));
 }
 
 // Makes the open records of these storage shards survive a crash or failover together.
@@ -218,7 +227,8 @@ inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWr
   // What the checks would find of nearly every command.
   const bool usual = EnterShard(host) && work.slot != storage::kNoSlot && home_->gate().Open(work.slot) &&
                      host.state().gate.routing->Plain(work.slot) && !AwaitsRoomForExpiry(work, host) &&
-                     (!work.may_write() || (memory_->HasSpareRoom(host) && TakesWrite(host)));
+                     (!work.may_write() || (memory_->HasSpareRoom(host) && TakesWrite(host) &&
+                                            (work.queued.empty() || !storage::IsAddressSpaceLimited())));
   return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
 }
 
@@ -243,6 +253,7 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
   if (room.ok() && (flags & kFlagDenyOom) != 0 && !memory_->HasRoom(host)) {
     room = absl::ResourceExhaustedError(kOutOfMemory);
   }
+  if (room.ok() && (flags & kFlagDenyOom) != 0) room = CheckAddressSpaceFor(work);
   if (const RefusalKind why = CheckServes(work, host, reply); IsRefusal(why)) {
     // ASK waits until the key's deletion is committed, or a crash could bring it back over the client's next write.
     return {WorkResult::kRefused, why,

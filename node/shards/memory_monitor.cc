@@ -6,6 +6,7 @@
 
 #include "node/util/allocator.h"
 #include "node/util/clock.h"
+#include "storage/base/address_space.h"
 
 namespace skein::node {
 
@@ -61,6 +62,7 @@ void MemoryMonitor::Run() {
 
 void MemoryMonitor::TakeMeasurement(uint64_t resident) {
   constexpr uint64_t kMiB = uint64_t{1} << 20;
+  storage::MeasureAddressSpace();  // an operator may have changed its limit
   const AllocatorFigures figures = ReadAllocator().value_or(AllocatorFigures());
   Publish(figures.allocated, figures.active - std::min(figures.active, figures.allocated));
   // Otherwise the allocator keeps free pages for up to ten seconds.

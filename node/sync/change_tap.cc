@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/api/allocation_check.h"
 #include "node/sync/effect_commands.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/rdb/encoder.h"
@@ -33,6 +34,11 @@ void ChangeTap::OnEffect(uint32_t db, storage::Verb verb, std::string_view event
   if (shard_.loading()) return feed_->End(absl::AbortedError(kDataReplaced));
   words_.assign(words.begin(), words.end());
   words_.insert(words_.end(), rest.begin(), rest.end());
+  if (storage::IsAddressSpaceLimited()) {
+    // The write itself has yet to allocate its memory, and must not fail.
+    const size_t bytes = 2 * MemoryToWrite(words_);
+    if (!FitsAddressSpace(bytes)) return feed_->End(storage::AllocationRefusal(bytes));
+  }
   const absl::Status status = storage::RowOf(verb).keys == 0 ? AddNodeEffect(db, verb) : AddKeyEffect(db, verb, event);
   if (!status.ok()) return feed_->End(status);
   joiner_->OnEffect(shard_.index());
@@ -79,6 +85,8 @@ absl::Status ChangeTap::AddOutdatedKey() {
   item.key = key;
   storage::SetValue(*entry, &scratch, &item);
   if (absl::Status status = dialect_.Require(item); !status.ok()) return status;
+  if (const size_t bytes = 2 * MemoryToSerialize(*entry); !FitsAddressSpace(bytes))
+    return storage::AllocationRefusal(bytes);
   const std::string payload =
       storage::EncodeDumpPayload(item, {.valkey = dialect_.valkey,
                                         .effort = effort,

@@ -1,6 +1,5 @@
 #include "node/util/available_memory.h"
 
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include <string_view>
 
 #include "node/util/cgroup.h"
+#include "storage/base/address_space.h"
 
 namespace skein::node {
 namespace {
@@ -52,16 +52,11 @@ size_t SystemMemory() {
 
 size_t AvailableMemory(const std::string& root) {
   size_t available = ReadKilobyteField(root + "/proc/meminfo", "MemAvailable:").value_or(PhysicalMemory());
-  const auto apply = [&](size_t limit, std::string_view usage) {
-    if (limit == SIZE_MAX) return;
-    const size_t used = ReadKilobyteField(root + "/proc/self/status", usage).value_or(0);
+  if (const size_t limit = CgroupMemoryLimit(root); limit != SIZE_MAX) {
+    const size_t used = ReadKilobyteField(root + "/proc/self/status", "VmRSS:").value_or(0);
     available = std::min(available, limit - std::min(limit, used));
-  };
-  apply(CgroupMemoryLimit(root), "VmRSS:");
-  rlimit limit{};
-  if (getrlimit(RLIMIT_DATA, &limit) == 0) apply(limit.rlim_cur, "VmData:");
-  if (getrlimit(RLIMIT_AS, &limit) == 0) apply(limit.rlim_cur, "VmSize:");
-  return available;
+  }
+  return std::min(available, storage::MeasureAddressSpace());
 }
 
 }  // namespace skein::node

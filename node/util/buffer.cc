@@ -7,6 +7,7 @@
 #include <new>
 
 #include "node/util/allocator.h"
+#include "storage/base/address_space.h"
 
 namespace skein::node {
 namespace {
@@ -55,10 +56,10 @@ bool IsGrowthMadeToFail() {
 uint64_t FailBufferGrowth(uint64_t nth) { return growths_until_failure.exchange(nth); }
 
 void Buffer::Grow(size_t n) {
-  if (!TryGrow(n)) throw std::bad_alloc();
+  if (!TryGrow(n, /*keeps_margin=*/false)) throw std::bad_alloc();
 }
 
-bool Buffer::TryGrow(size_t n) {
+bool Buffer::TryGrow(size_t n, bool keeps_margin) {
   constexpr size_t kDoubling = 1u << 20;
   const size_t need = size_ + n;
   const size_t step = capacity_ <= kDoubling ? capacity_ : capacity_ / 2;
@@ -66,6 +67,10 @@ bool Buffer::TryGrow(size_t n) {
   // Only a buffer that may hold more than 1 MiB has to grow with TryReserve.
   if (need <= kDoubling) capacity = std::min(capacity, kDoubling);
   if (need > kDoubling && IsGrowthMadeToFail()) return false;
+  if (keeps_margin && need > kDoubling &&
+      !(IsMapped(capacity) ? storage::CanMap(capacity - capacity_) : storage::CanAllocate(capacity))) {
+    return false;
+  }
   void* p;
   if (IsMapped(capacity)) {
     capacity = (capacity + kPage - 1) & ~(kPage - 1);

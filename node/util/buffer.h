@@ -69,8 +69,8 @@ class Buffer {
   }
 
  private:
-  void Grow(size_t n);  // to at least size + n: doubling up to 1 MiB, by a half past that
-  bool TryGrow(size_t n);
+  void Grow(size_t n);                               // to at least size + n: doubling up to 1 MiB, by a half past that
+  bool TryGrow(size_t n, bool keeps_margin = true);  // see storage/base/address_space.h
   void Free();
 
   char* data_ = nullptr;

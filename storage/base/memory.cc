@@ -16,6 +16,7 @@
 #include <string>
 
 #include "glog/logging.h"
+#include "storage/base/address_space.h"
 #include "storage/base/memory_threads.h"
 #include "storage/base/mutex.h"
 #include "storage/base/page_reserve.h"
@@ -209,7 +210,9 @@ bool AllocateFromReserve(uint32_t index) {
     if (arenas[index] == 0) arenas[index] = NewArena();
     arena = arenas[index];
   }
-  return arena > 0 && Control<unsigned>("thread.arena", static_cast<unsigned>(arena));
+  if (arena <= 0 || !Control<unsigned>("thread.arena", static_cast<unsigned>(arena))) return false;
+  NoteOwnArena(static_cast<unsigned>(arena));
+  return true;
 }
 
 ReserveFigures ReadReserve() {

@@ -1,13 +1,14 @@
 #include "storage/base/page_reserve.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
-#include <cstring>
+
+#include "storage/base/address_space.h"
+#include "storage/base/system_file.h"
 
 namespace skein::storage {
 namespace {
@@ -29,29 +30,12 @@ constexpr uint64_t kMargin = 256 << 20;
 
 size_t SystemPageSize() { return static_cast<size_t>(sysconf(_SC_PAGESIZE)); }
 
-// The first number after `name` in a file of the system; false if there is none.
-bool ReadNumber(const char* path, const char* name, uint64_t* value) {
-  char text[8192];
-  const int fd = open(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
-  const ssize_t n = read(fd, text, sizeof(text) - 1);
-  close(fd);
-  if (n <= 0) return false;
-  text[n] = 0;
-  const char* at = std::strstr(text, name);
-  if (at == nullptr) return false;
-  at += std::strlen(name);
-  char* end = nullptr;
-  *value = std::strtoull(at, &end, 10);
-  return end != at;
-}
-
 // Whether a control group has room for `bytes`. Its cache of files counts as used but gives way.
 bool GroupHasRoom(const char* limit_path, const char* usage_path, const char* stat_path, const char* cache_name,
                   uint64_t bytes) {
   uint64_t limit, usage, cache = 0;
-  if (!ReadNumber(limit_path, "", &limit) || !ReadNumber(usage_path, "", &usage)) return true;
-  ReadNumber(stat_path, cache_name, &cache);
+  if (!ReadSystemNumber(limit_path, "", &limit) || !ReadSystemNumber(usage_path, "", &usage)) return true;
+  ReadSystemNumber(stat_path, cache_name, &cache);
   usage -= std::min(usage, cache);
   return limit > usage && limit - usage >= bytes + std::min(kMargin, limit / 8);
 }
@@ -120,7 +104,7 @@ bool PageReserve::PopulatePages(void* begin, size_t size) {
 
 bool PageReserve::SystemHasRoom(size_t bytes) {
   uint64_t available_kb;
-  if (ReadNumber("/proc/meminfo", "MemAvailable:", &available_kb) && available_kb * 1024 < bytes + kMargin)
+  if (ReadSystemNumber("/proc/meminfo", "MemAvailable:", &available_kb) && available_kb * 1024 < bytes + kMargin)
     return false;
   return GroupHasRoom("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory.current", "/sys/fs/cgroup/memory.stat",
                       "\ninactive_file ", bytes) &&
@@ -190,7 +174,11 @@ void PageReserve::Put(void* piece) {
 uintptr_t PageReserve::Carve(size_t size, size_t alignment) {
   const std::lock_guard lock(mutex_);
   if (const uintptr_t at = unused_.Carve(size, alignment)) return at;
-  const size_t wanted = (size + kRegion - 1) / kRegion * kRegion;
+  const size_t left = MeasureAddressSpace();
+  // Near a limit, a whole region would take the margin of the other threads.
+  const size_t unit = left >= size + kRegion + 2 * kAddressSpaceMargin ? kRegion : kRegionAlignment;
+  const size_t wanted = (size + unit - 1) / unit * unit;
+  if (IsProbing() && left < wanted + kAddressSpaceMargin) return 0;
   const size_t step = std::max(alignment, kRegionAlignment);
   const size_t mapped = wanted + step - SystemPageSize();
   void* const p = mmap(nullptr, mapped, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -200,6 +188,7 @@ uintptr_t PageReserve::Carve(size_t size, size_t alignment) {
   if (at != begin) munmap(p, at - begin);
   if (at + wanted != begin + mapped) munmap(reinterpret_cast<void*>(at + wanted), begin + mapped - (at + wanted));
   if (wanted != size) unused_.Add(at + size, wanted - size);
+  MeasureAddressSpace();
   return at;
 }
 
@@ -242,7 +231,7 @@ void PageReserve::Refill() {
     room_until_ = now + kRoomHolds;
   }
   if (!has_room_) return;
-  while (ready() < wanted) {
+  while (ready() < wanted && !IsAddressSpaceLow()) {
     void* const piece = Map(kPiece, piece_alignment_);
     if (piece == nullptr) return;
     if (!populate_(piece, kPiece)) {

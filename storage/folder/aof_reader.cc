@@ -5,6 +5,8 @@
 #include <optional>
 #include <utility>
 
+#include "storage/base/address_space.h"
+
 namespace skein::storage {
 namespace {
 
@@ -33,6 +35,10 @@ absl::StatusOr<std::string_view> AofReader::View(uint64_t offset, uint64_t size)
   if (size == 0) return std::string_view();
   if (offset < window_at_ || offset + size > window_at_ + window_.size()) {
     if (size <= kWindow && window_.capacity() > 8 * kWindow) std::string().swap(window_);
+    if (size > std::max<uint64_t>(kWindow, window_.capacity())) {
+      std::string().swap(window_);  // growing it could double its capacity
+      if (absl::Status room = CheckAllocation(size); !room.ok()) return room;
+    }
     window_.resize(std::min(std::max(size, kWindow), size_ - offset));
     window_at_ = offset;
     const absl::StatusOr<size_t> got = file_->ReadAt(offset, window_.data(), window_.size());

@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "storage/base/address_space.h"
 #include "storage/base/copy_once.h"
 #include "storage/log/record.h"
 
@@ -116,6 +117,7 @@ absl::StatusOr<std::string_view> LogFeed::Next(Lsn to, size_t max_bytes) {
       return absl::InvalidArgumentError("no record of shard " + std::to_string(shard_) + " starts at LSN " +
                                         std::to_string(record.lsn != lsn_ ? lsn_ : to));
     }
+    if (absl::Status room = CheckAllocation(bytes_.size() + record.body_size); !room.ok()) return room;
     char header[kRecordHeaderSize];
     EncodeRecordHeader(record, header);
     bytes_.append(header, sizeof(header));

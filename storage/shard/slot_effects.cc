@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/base/address_space.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/module_entry.h"
@@ -81,12 +82,16 @@ class LargeValueWriter {
     if (item_.type == ValueType::kModule) AsModule();
     if (item_.expire_at != kNoExpiry) Write(Verb::kPexpireAt, std::array{item_.key, Decimal(item_.expire_at).text()});
   }
+  // An error means that an element was too large for the memory, and the output is incomplete.
+  const absl::Status& status() const { return status_; }
 
  private:
   static constexpr size_t kPartBytes = size_t{64} << 10;
   static constexpr size_t kBatchBytes = size_t{16} << 10, kBatchWords = 1024;
 
   void Write(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {}) {
+    if (status_.ok()) status_ = CheckEffectMemory(words, rest, /*copies=*/3);  // the output may double afterwards
+    if (!status_.ok()) return;
     if (out_->size() >= part_begin_ + kPartBytes) {
       if (item_.db != 0) WriteSelect(0, out_);
       send_();
@@ -204,6 +209,7 @@ class LargeValueWriter {
   }
 
   const RdbItem& item_;
+  absl::Status status_;
   std::string* const out_;
   const absl::FunctionRef<void()> send_;
   size_t part_begin_ = 0;  // in *out_, of what has been written since the last send_
@@ -223,8 +229,23 @@ void WriteEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest,
 
 void WriteSelect(uint32_t db, std::string* out) { AppendResp({"SELECT", Decimal(db).text()}, out); }
 
-void WriteKey(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send) {
-  IsLarge(item) ? LargeValueWriter(item, out, send).Run() : WriteItem(item, out);
+absl::Status CheckEffectMemory(LoggedEffect::Words words, LoggedEffect::Words rest, size_t copies) {
+  if (!IsAddressSpaceLimited()) return absl::OkStatus();
+  size_t bytes = 0;
+  for (const LoggedEffect::Words part : {words, rest}) {
+    for (const std::string_view word : part) bytes += copies * word.size();
+  }
+  return bytes < kLargeAllocation ? absl::OkStatus() : CheckAllocation(bytes);
+}
+
+absl::Status WriteKey(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send) {
+  if (IsLarge(item)) {
+    LargeValueWriter writer(item, out, send);
+    writer.Run();
+    return writer.status();
+  }
+  WriteItem(item, out);
+  return absl::OkStatus();
 }
 
 }  // namespace skein::storage

@@ -6,17 +6,21 @@
 #include <string>
 
 #include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
 #include "storage/log/effect.h"
 #include "storage/rdb/item.h"
 #include "storage/shard/effect_rows.h"
 
 namespace skein::storage {
 
+// Returns an error if the system would refuse the memory for so many copies of a large effect.
+absl::Status CheckEffectMemory(LoggedEffect::Words words, LoggedEffect::Words rest, size_t copies);
+
 // All three append to *out in the form of a record's body.
 void WriteEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest, std::string* out);
 void WriteSelect(uint32_t db, std::string* out);
 // The effects that create the key in the selected database, which is item.db. For `send`, see EncodePiece.
-void WriteKey(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send);
+absl::Status WriteKey(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send);
 
 }  // namespace skein::storage
 

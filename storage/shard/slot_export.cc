@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "storage/base/address_space.h"
 #include "storage/base/copy_once.h"
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/hash.h"
@@ -133,6 +134,9 @@ void SlotExport::AddValue(uint32_t db, const Entry& entry) {
 
 void SlotExport::AddEffect(uint32_t db, Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest) {
   Require(db);
+  // The write itself has yet to allocate its memory, and must not fail.
+  status_.Update(CheckEffectMemory(words, rest, 2 * kCopiesOfWrite));
+  if (!status_.ok()) return;
   // A string that went on growing would be copied on the loop.
   if (pieces_.empty() || pieces_.back().effects.size() >= PackedChunk::kBytes) pieces_.emplace_back();
   std::string& out = pieces_.back().effects;
@@ -143,17 +147,21 @@ void SlotExport::AddEffect(uint32_t db, Verb verb, LoggedEffect::Words words, Lo
   bytes_ += out.size() - before;
 }
 
-void EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send) {
+absl::Status EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send) {
+  absl::Status status;
   uint32_t db = 0;
   if (piece.values != nullptr) {
     piece.values->ForEach([&](const RdbItem& item) {
       if (std::exchange(db, item.db) != item.db) WriteSelect(db, body);
-      WriteKey(item, body, send);
+      if (status.ok()) status = WriteKey(item, body, send);
     });
   }
+  if (status.ok()) status = CheckAllocation(piece.effects.size());
+  if (!status.ok()) return status;
   if (db != 0) WriteSelect(0, body);
   if (piece.effects.size() >= kLeastReleased) body->reserve(body->size() + piece.effects.size());
   CopyOnce(piece.effects, [body](std::string_view part) { body->append(part); });
+  return absl::OkStatus();
 }
 
 }  // namespace skein::storage

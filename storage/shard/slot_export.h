@@ -75,8 +75,8 @@ class SlotExport {
 
 // Appends it in the form of a record's body. Every piece starts and ends in database 0, so pieces can be concatenated.
 // Within a large value it calls `send` now and then, in database 0 too, which may take the content of *body away.
-// The effects of the piece are read with CopyOnce.
-void EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send);
+// The effects of the piece are read with CopyOnce. If memory is refused, it returns an error and *body is incomplete.
+absl::Status EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send);
 
 }  // namespace skein::storage
 

@@ -83,7 +83,7 @@ struct Move {
     absl::Status status;
     for (const SlotExport::Piece& piece : *pieces) {
       std::string body;
-      EncodePiece(piece, &body, [] {});
+      EXPECT_TRUE(EncodePiece(piece, &body, [] {}).ok());
       SlotImport effects;
       status.Update(effects.Read(body, slots, databases));
       target.Begin(now + 3'600'000);
@@ -170,7 +170,7 @@ TEST(SlotExport, ALongStreamIsSentAsSmallEffects) {
     }
     body.clear();
   };
-  EncodePiece(pieces->front(), &body, send);
+  EXPECT_TRUE(EncodePiece(pieces->front(), &body, send).ok());
   send();
   EXPECT_EQ(DigestOf(move.target), DigestOf(move.source));
   EXPECT_EQ(
@@ -217,7 +217,7 @@ TEST(SlotExport, LargeValuesAreSentAsSmallEffectsWithTheirExpiryTimes) {
     const auto pieces =
         move.source.migration().running_export()->Take(move.source.keyspace(), move.source.access(), 10);
     ASSERT_TRUE(pieces.ok());
-    for (const SlotExport::Piece& piece : *pieces) EncodePiece(piece, &body, send);
+    for (const SlotExport::Piece& piece : *pieces) EXPECT_TRUE(EncodePiece(piece, &body, send).ok());
     send();
   }
   EXPECT_EQ(move.target.KeyCount(db), keys.size());

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "absl/container/inlined_vector.h"
+#include "node/api/allocation_check.h"
 #include "node/api/node.h"
 #include "node/commands/bloom/bloom.h"
 #include "node/commands/bloom/bloom_options.h"
@@ -90,7 +91,7 @@ class BloomWriter {
   bool HasMemory(uint64_t present, uint64_t more) const {
     if (IsImported(call_)) return true;
     if (call_.config->maxmemory != 0 && present + more > call_.config->maxmemory) return false;
-    return call_.node == nullptr || call_.node->HasWorkingMemory(more);
+    return call_.node == nullptr || (call_.node->HasWorkingMemory(more) && FitsAddressSpace(more));
   }
 
   const char* Apply(storage::BloomEffect effect, Args words) {

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
+#include "node/api/allocation_check.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/commands/families.h"
@@ -111,6 +112,7 @@ storage::CompressionEffort DumpEffort(const Entry& entry) {
 void RunDump(Call& call) {
   const Entry* entry = FindToRead(call, call.key(1));
   if (entry == nullptr) return call.reply->Null();
+  if (!CheckAddressSpace(call, MemoryToSerialize(*entry))) return;
   IntText scratch;
   RdbItem item;
   storage::SetValue(*entry, &scratch, &item);
@@ -153,6 +155,15 @@ bool HasRoomToImport(Call& call, const Key& key, const RdbItem& item) {
   return room.ok();
 }
 
+// Decompressing a payload must not exhaust the address space.
+uint64_t LongestDecodedString(std::string_view payload) {
+  constexpr size_t kBestLzfRatio = 88;
+  if (payload.size() * kBestLzfRatio < storage::kLargeAllocation || !storage::IsAddressSpaceLimited())
+    return UINT64_MAX;
+  return std::max(
+      {payload.size(), storage::kLargeAllocation, storage::MeasureAddressSpace() / storage::kCopiesOfWrite});
+}
+
 void RunRestore(Call& call) {
   Options o;
   if (!ParseOptions(call, &o)) return;
@@ -165,10 +176,12 @@ void RunRestore(Call& call) {
   if (!ParseTtl(call, o.absolute, &expire_at)) return;
   storage::PayloadStorage decoded;
   const uint64_t most = std::clamp(call.config->proto_max_bulk_len, kLeastRestored, storage::kMaxString);
+  const uint64_t fitting = std::min(most, LongestDecodedString(call.argv[3]));
   if (call.loop != nullptr) ++call.loop->stats().payloads_checked;
   const absl::StatusOr<RdbItem> item =
-      storage::DecodeDumpPayload(call.argv[3], &decoded, most, call.shard->effect_log().IsDisposable(call.argv[3]));
+      storage::DecodeDumpPayload(call.argv[3], &decoded, fitting, call.shard->effect_log().IsDisposable(call.argv[3]));
   if (absl::IsOutOfRange(item.status())) {
+    if (fitting < most) return call.reply->Error(AllocationError(MemoryToWrite(fitting, 1)));
     return call.reply->Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
   if (absl::IsUnimplemented(item.status())) {
@@ -185,6 +198,10 @@ void RunRestore(Call& call) {
     return call.reply->Ok();
   }
   if (!HasRoomToImport(call, key, *item)) return;
+  // A compressed payload can be far smaller than its value.
+  if (!CheckAddressSpace(
+          call, item->entry != nullptr ? MemoryToSerialize(*item->entry) : MemoryToWrite(item->string.size(), 1)))
+    return;
   Store(call, key, *item, &decoded, expire_at);
   const bool lfu = UsesLfu(*call.config);
   if (lfu ? o.frequency >= 0 : o.idle_seconds >= 0) {

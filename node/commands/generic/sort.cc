@@ -13,6 +13,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "node/api/allocation_check.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/hash/hash_lookup.h"
 #include "node/commands/lookup.h"
@@ -33,6 +34,7 @@ using storage::ValueType;
 
 // Texts that stand nowhere else, such as those of numbers.
 struct Texts {
+  size_t refused_bytes = 0;  // not 0 if a value was left out because there was no memory to copy it
   storage::KeptTexts elements;
   std::unordered_map<const Entry*, std::string> values;  // one copy of each, however often a pattern names it
   std::unordered_set<std::string> numbers;               // of hash fields, likewise
@@ -77,6 +79,10 @@ class Pattern {
       return *texts->numbers.emplace(found.value).first;
     }
     if (const auto it = texts->values.find(entry); it != texts->values.end()) return it->second;
+    if (const size_t bytes = 2 * entry->string_size(); entry->in_pieces() && !storage::CanAllocate(bytes)) {
+      texts->refused_bytes = bytes;
+      return std::nullopt;
+    }
     IntText scratch;
     const std::string_view value = entry->string(&scratch);
     const bool stands = scratch.whole == nullptr && entry->encoding() != storage::Encoding::kInt;
@@ -175,8 +181,9 @@ void Store(Call& call, const SortOptions& o, size_t first, std::span<const SortI
       elements.push_back(pattern.LookUp(call, item.element, texts).value_or(std::string_view()));
     }
   }
+  if (texts->refused_bytes != 0) return call.reply->Error(AllocationError(texts->refused_bytes));
   for (const std::string_view element : elements) bytes += element.size();
-  if (!CheckWorkingMemory(call, bytes)) return;
+  if (!CheckWorkingMemory(call, bytes) || !CheckAddressSpace(call, MemoryToWrite(bytes, 0))) return;
   // Patterns name keys that may expire, and equal weights leave the order open.
   const storage::SortedRange range{call.argv[1], o.order, first};
   const bool plain = !o.by.has_value() && o.get.empty();
@@ -207,12 +214,14 @@ void RunSort(Call& call) {
   // An order that stays needs only the elements within the limit.
   const bool slices = !sorts && entry != nullptr && entry->type() != ValueType::kSet;
   const size_t first = !slices ? 0 : o.order.descending ? size - end : begin;
+  if (!CheckAddressSpace(call, (slices ? end - begin : size) * kMemoryPerElement)) return;
   std::vector<SortItem> items =
       storage::ReadSortItems(entry, first, slices ? first + end - begin : size, &texts.elements);
   if (slices && o.order.descending) std::reverse(items.begin(), items.end());
   if (sorts && !Sort(call, o, begin, end, &texts, &items)) {
     return call.reply->Error("ERR One or more scores can't be converted into double");
   }
+  if (texts.refused_bytes != 0) return call.reply->Error(AllocationError(texts.refused_bytes));
   const std::span<const SortItem> chosen(items.data() + (slices ? 0 : begin), end - begin);
   if (stores) return Store(call, o, begin, chosen, &texts);
   call.reply->Array(chosen.size() * std::max<size_t>(o.get.size(), 1));
@@ -223,6 +232,8 @@ void RunSort(Call& call) {
       const std::optional<std::string_view> value = pattern.LookUp(call, item.element, &texts);
       if (value.has_value()) {
         call.reply->Bulk(*value);
+      } else if (texts.refused_bytes != 0) {
+        call.reply->Error(AllocationError(std::exchange(texts.refused_bytes, 0)));
       } else {
         call.reply->Null();
       }

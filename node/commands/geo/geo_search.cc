@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
+#include "node/api/allocation_check.h"
 #include "node/commands/geo/geo.h"
 #include "node/commands/geo/geo_area.h"
 #include "node/commands/geo/geo_query.h"
@@ -52,6 +53,16 @@ void FindGeoMatches(const SortedSet& set, const geo::Area& area, size_t limit, s
   }
 }
 
+// An upper bound on the number of matches.
+uint64_t CountGeoCandidates(const SortedSet& set, const geo::Area& area) {
+  uint64_t count = 0;
+  for (const geo::Cell& cell : area.Cells()) {
+    count +=
+        set.CountBefore(SortedBound::Before(cell.end_score())) - set.CountBefore(SortedBound::Before(cell.min_score()));
+  }
+  return count;
+}
+
 // Applies ASC, DESC and COUNT.
 void OrderGeoMatches(const GeoQuery& query, GeoMatches* matches) {
   if (query.order == GeoQuery::Order::kNone) return;
@@ -79,7 +90,9 @@ void ReplyGeoMatches(ReplyWriter& reply, const GeoQuery& query, const GeoMatches
 }
 
 void StoreGeoMatches(Call& call, GeoSyntax syntax, const GeoQuery& query, const GeoMatches& matches) {
-  if (!MayLogNew(call)) return;
+  size_t bytes = 0;
+  for (const GeoMatch& match : matches) bytes += match.member.member.size();
+  if (!MayLogNew(call) || !CheckAddressSpace(call, MemoryToWrite(bytes, matches.size()))) return;
   std::vector<ScoredMember> members;
   members.reserve(matches.size());
   for (const GeoMatch& match : matches) {
@@ -101,7 +114,13 @@ void RunGeoQuery(Call& call, GeoSyntax syntax) {
   if (!query) return;
   storage::KeptTexts texts;
   GeoMatches matches;
-  if (set) FindGeoMatches(*set, AreaOfQuery(*query), query->any ? query->count : SIZE_MAX, &texts, &matches);
+  if (set) {
+    const geo::Area area = AreaOfQuery(*query);
+    const size_t limit = query->any ? query->count : SIZE_MAX;
+    const size_t most = storage::IsAddressSpaceLimited() ? std::min(limit, CountGeoCandidates(*set, area)) : 0;
+    if (!CheckAddressSpace(call, 2 * most * kMemoryPerElement)) return;
+    FindGeoMatches(*set, area, limit, &texts, &matches);
+  }
   OrderGeoMatches(*query, &matches);
   if (query->destination == 0) return ReplyGeoMatches(*call.reply, *query, matches);
   StoreGeoMatches(call, syntax, *query, matches);

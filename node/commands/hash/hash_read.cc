@@ -138,6 +138,7 @@ void RunHrandfield(Call& call) {
     read(RandomBelow(size));
     return call.reply->Bulk(pair.field);
   }
+  if (!CheckDrawMemory(call, size, count)) return;
   const Draw places(size, count);
   const bool in_pairs = with_values && call.reply->resp() > 2;
   call.reply->Array(places.size() * (with_values && !in_pairs ? 2 : 1));

@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "node/api/allocation_check.h"
+
 namespace skein::node {
 
 void ReplyJsonText(ReplyWriter& reply, const json::Value& value) {
@@ -30,7 +32,10 @@ void ReplyJsonTree(ReplyWriter& reply, const json::Value& value, JsonShape shape
   if (type == json::Type::kBoolean)
     return shape == JsonShape::kTagged ? reply.Status(value.text()) : reply.Bool(value.boolean());
   if (type == json::Type::kNumber) return ReplyJsonNumber(reply, value.text());
-  if (type == json::Type::kString) return reply.Bulk(value.string(&buffer));
+  if (type == json::Type::kString) {
+    const size_t bytes = 4 * value.text_size();  // the buffer grows by doubling
+    return FitsAddressSpace(bytes) ? reply.Bulk(value.string(&buffer)) : reply.Error(AllocationError(bytes));
+  }
   const bool object = type == json::Type::kObject;
   if (shape == JsonShape::kTagged) {
     reply.Array(1 + value.size() * (object ? 2 : 1));

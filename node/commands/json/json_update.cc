@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "node/api/allocation_check.h"
 #include "node/commands/json/json.h"
 #include "node/commands/json/json_reply.h"
 #include "node/commands/json/json_writer.h"
@@ -237,10 +238,12 @@ void RunJsonArrinsert(Call& call) {
 void RunJsonArrpop(Call& call) {
   int64_t index = -1;
   if (!CheckJsonArity(call, call.argv.size() <= 4) || !ParseJsonInteger(call, 3, &index)) return;
-  const auto pop = [index](JsonWriter& writer, const json::Match& array, JsonResult* result) {
+  const auto pop = [&call, index](JsonWriter& writer, const json::Match& array, JsonResult* result) {
     if (const uint32_t size = array.value.size(); size > 0) {
       const uint32_t position = NearestJsonElement(index, size);
-      result->text = array.value.At(position)->ToText();
+      const json::Value element = *array.value.At(position);
+      if (!CheckAddressSpace(call, 2 * element.text_size())) return false;
+      result->text = element.ToText();
       writer.Erase(array.location, position, 1);
     }
     return true;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 
+#include "node/api/allocation_check.h"
 #include "node/commands/await.h"
 #include "node/commands/list/list.h"
 #include "node/commands/list/list_lookup.h"
@@ -107,8 +108,11 @@ void Move(Call& call, ListEnd from_end, ListEnd to_end, std::optional<int64_t> t
   AsList(call, FindToWrite(call, to), &refused);
   if (refused || !MayLogNew(call)) return;
   ListElement::Scratch scratch;
-  // Of its own: the list may be the one that it is put into.
-  const std::string element(list->At(from_end == ListEnd::kLeft ? 0 : list->size() - 1).text(&scratch));
+  const ListElement outermost = list->At(from_end == ListEnd::kLeft ? 0 : list->size() - 1);
+  const std::string_view stored = outermost.text(&scratch);
+  if (!CheckAddressSpace(call, stored.size() + MemoryToWrite(stored.size(), 1))) return;
+  // This is a copy, because the destination may be the same list.
+  const std::string element(stored);
   call.reply->Bulk(element);
   // In this order: a list that is its own destination is never empty, and Redis announces it so.
   const std::string_view moved = element;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/allocation_check.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
@@ -147,25 +148,24 @@ size_t SerializedLength(const storage::Entry& entry) {
   return size + (size < 64 ? 1 : size < 16384 ? 2 : 5);
 }
 
-// The line about a key, or nothing. Only looks: an expired key stays for others to remove.
-std::string Describe(storage::Shard& shard, uint32_t db, const std::string& name, int64_t unix_seconds) {
-  const storage::Entry* const entry = shard.keyspace().db(db).Find(storage::Key(name));
-  if (entry == nullptr || shard.context().clock().IsExpired(*entry)) return "";
+// Replies with the line about a key. An expired key is not deleted.
+void Describe(Call& call, storage::Shard& shard, const storage::Key& key) {
+  const storage::Entry* const entry = shard.keyspace().db(call.caller.db).Find(key);
+  if (entry == nullptr || shard.context().clock().IsExpired(*entry)) return call.reply->NoSuchKey();
+  if (entry->type() != storage::ValueType::kString && !CheckAddressSpace(call, MemoryToSerialize(*entry))) return;
   constexpr uint32_t kClockMask = 0xffffff;
-  return fmt::format("Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
-                     static_cast<const void*>(entry), storage::EncodingName(entry->encoding()),
-                     SerializedLength(*entry), entry->access(),
-                     (static_cast<uint32_t>(unix_seconds) - entry->access()) & kClockMask);
+  const auto unix_seconds = static_cast<uint32_t>(call.loop->now_unix_ms() / 1000);
+  call.reply->Status(fmt::format("Value at:{} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
+                                 static_cast<const void*>(entry), storage::EncodingName(entry->encoding()),
+                                 SerializedLength(*entry), entry->access(),
+                                 (unix_seconds - entry->access()) & kClockMask));
 }
 
 void DebugObject(Call& call) {
-  const std::string name(call.argv[2]);
-  const uint32_t owner = storage::KeySlot(name) % call.node->shard_count();
-  std::string line;
+  const storage::Key key(call.argv[2]);
   call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
-    if (shard.index() == owner) line = Describe(shard, call.caller.db, name, call.loop->now_unix_ms() / 1000);
+    if (shard.index() == key.slot % call.node->shard_count()) Describe(call, shard, key);
   });
-  line.empty() ? call.reply->NoSuchKey() : call.reply->Status(line);
 }
 
 void DebugSetActiveExpire(Call& call) {

@@ -5,6 +5,7 @@
 #include "node/acl/access_control.h"
 #include "node/commands/server/info_view.h"
 #include "node/pubsub/trackers.h"
+#include "storage/base/address_space.h"
 #include "storage/base/thread.h"
 
 namespace skein::node {
@@ -30,6 +31,9 @@ void TrafficStats(const InfoView& v, const RecentFigures& recent) {
   const storage::ThreadFailures threads = storage::ReadThreadFailures();
   v.Line("thread_start_failures", threads.count);
   v.Line("thread_limit_reached", threads.recent ? 1 : 0);
+  const storage::MemoryRefusals refusals = storage::ReadMemoryRefusals();
+  v.Line("allocations_refused", refusals.count);
+  v.Line("address_space_limit_reached", refusals.recent ? 1 : 0);
 }
 
 void KeyStats(const InfoView& v) {

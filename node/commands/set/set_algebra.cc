@@ -6,6 +6,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/set/set.h"
 #include "node/commands/set/set_lookup.h"
+#include "node/commands/working_memory.h"
 #include "storage/algebra/set_combination.h"
 #include "storage/shard/formulas.h"
 
@@ -29,6 +30,7 @@ bool FindSets(Call& call, Args keys, Sets* sets) {
 void Reply(Call& call, SetOperation operation) {
   Sets sets;
   if (!FindSets(call, call.argv.subspan(1), &sets)) return;
+  if (!CheckCombinationMemory(call, operation, sets, /*stores=*/false)) return;
   const storage::SetCombination result(operation, sets);
   call.reply->Set(result.members().size());
   for (const std::string_view member : result.members()) call.reply->Bulk(member);
@@ -38,6 +40,7 @@ void Store(Call& call, SetOperation operation) {
   const Args keys = call.argv.subspan(2);
   Sets sets;
   if (!FindSets(call, keys, &sets) || !MayLogNew(call)) return;
+  if (!CheckCombinationMemory(call, operation, sets, /*stores=*/true)) return;
   const uint64_t size =
       storage::StoreSetCombination(*call.shard, {call.caller.db, call.key(1)}, operation, {keys, sets});
   call.reply->Integer(static_cast<int64_t>(size));

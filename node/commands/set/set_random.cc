@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "node/api/allocation_check.h"
 #include "node/commands/draw.h"
 #include "node/commands/parse.h"
 #include "node/commands/set/set.h"
@@ -33,14 +34,21 @@ void PopSeveral(Call& call) {
   const std::optional<Set> set = AsSet(call, FindToWrite(call, key), &refused);
   if (refused) return;
   if (!set || count == 0) return call.reply->Set(0);
-  if (!MayLogNew(call)) return;
-  std::vector<std::string> members;
-  if (static_cast<uint64_t>(count) >= set->size()) {
-    set->ForEach([&](std::string_view member) { members.emplace_back(member); });
-  } else {
+  if (!MayLogNew(call) || !CheckDrawMemory(call, set->size(), count)) return;
+  const bool all = static_cast<uint64_t>(count) >= set->size();
+  const std::vector<uint64_t> places = DrawDifferent(set->size(), all ? 0 : count);
+  const auto for_each_chosen = [&](const auto& visit) {
+    if (all) set->ForEach(visit);
     IntText scratch;
-    for (const uint64_t place : DrawDifferent(set->size(), count)) members.emplace_back(set->At(place, &scratch));
+    for (const uint64_t place : places) visit(set->At(place, &scratch));
+  };
+  if (storage::IsAddressSpaceLimited()) {
+    size_t bytes = 0;
+    for_each_chosen([&](std::string_view member) { bytes += MemoryToWrite(member.size(), 1); });
+    if (!CheckAddressSpace(call, bytes)) return;
   }
+  std::vector<std::string> members;
+  for_each_chosen([&](std::string_view member) { members.emplace_back(member); });
   Pop(call, key, members);
   call.reply->Set(members.size());
   for (const std::string& member : members) call.reply->Bulk(member);
@@ -58,7 +66,9 @@ void RunSpop(Call& call) {
   if (!set) return call.reply->Null();
   if (!MayLogNew(call)) return;
   IntText scratch;
-  const std::vector<std::string> member{std::string(set->At(RandomBelow(set->size()), &scratch))};
+  const std::string_view chosen = set->At(RandomBelow(set->size()), &scratch);
+  if (!CheckAddressSpace(call, MemoryToWrite(chosen.size(), 1))) return;
+  const std::vector<std::string> member(&chosen, &chosen + 1);
   Pop(call, key, member);
   call.reply->Bulk(member[0]);
 }
@@ -81,6 +91,7 @@ void RunSrandmember(Call& call) {
     if (!set) return call.reply->Null();
     return call.reply->Bulk(set->At(RandomBelow(set->size()), &scratch));
   }
+  if (set && !CheckDrawMemory(call, set->size(), count)) return;
   const Draw places(set ? set->size() : 0, count);
   call.reply->Array(places.size());
   places.ForEach(*call.reply, [&](uint64_t place) { call.reply->Bulk(set->At(place, &scratch)); });

@@ -8,6 +8,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
+#include "node/commands/working_memory.h"
 #include "storage/algebra/sorted_set_combination.h"
 #include "storage/shard/formulas.h"
 
@@ -105,6 +106,7 @@ class CombinationQuery {
 void ReplyCombination(Call& call, SetOperation operation) {
   CombinationQuery query;
   if (!query.Read(call, operation, /*counted=*/1, /*stores=*/false, /*counts=*/false)) return;
+  if (!CheckCombinationMemory(call, operation, query.operands().values, /*stores=*/false)) return;
   const storage::SortedSetCombination result(operation, query.operands().values, query.scoring());
   MembersHead(call, result.members().size(), query.with_scores());
   for (const storage::ScoredMember& member : result.members()) ReplyMember(call, member, query.with_scores());
@@ -113,6 +115,7 @@ void ReplyCombination(Call& call, SetOperation operation) {
 void StoreCombination(Call& call, SetOperation operation) {
   CombinationQuery query;
   if (!query.Read(call, operation, /*counted=*/2, /*stores=*/true, /*counts=*/false) || !MayLogNew(call)) return;
+  if (!CheckCombinationMemory(call, operation, query.operands().values, /*stores=*/true)) return;
   const uint64_t size = storage::StoreSortedSetCombination(*call.shard, {call.caller.db, call.key(1)}, operation,
                                                            query.operands(), query.scoring());
   call.reply->Integer(static_cast<int64_t>(size));

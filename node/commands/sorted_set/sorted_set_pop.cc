@@ -124,6 +124,7 @@ void RunZrandmember(Call& call) {
     if (!set) return call.reply->Null();
     return call.reply->Bulk(set->At(RandomBelow(set->size()), &scratch).member);
   }
+  if (set && !CheckDrawMemory(call, set->size(), count)) return;
   const Draw places(set ? set->size() : 0, count);
   MembersHead(call, places.size(), with_scores);
   places.ForEach(*call.reply, [&](uint64_t place) { ReplyMember(call, set->At(place, &scratch), with_scores); });

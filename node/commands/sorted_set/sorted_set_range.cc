@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "node/api/allocation_check.h"
 #include "node/commands/parse.h"
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
@@ -218,8 +219,14 @@ void RunZrangestore(Call& call) {
   bool refused;
   const std::optional<SortedSet> set = AsSortedSet(call, source, &refused);
   if (refused || !MayLogNew(call)) return;
-  const uint64_t size = storage::StoreSortedSetRange(*call.shard, {call.caller.db, call.key(1)}, call.argv[2], source,
-                                                     set ? query.In(*set) : RankRange());
+  const RankRange ranks = set ? query.In(*set) : RankRange();
+  if (ranks.size() != 0 && storage::IsAddressSpaceLimited()) {
+    size_t bytes = 0;
+    set->ForEach(ranks, /*backwards=*/false, [&](const storage::ScoredMember& one) { bytes += one.member.size(); });
+    if (!CheckAddressSpace(call, MemoryToWrite(bytes, ranks.size()))) return;
+  }
+  const uint64_t size =
+      storage::StoreSortedSetRange(*call.shard, {call.caller.db, call.key(1)}, call.argv[2], source, ranks);
   call.reply->Integer(static_cast<int64_t>(size));
 }
 

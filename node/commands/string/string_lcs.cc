@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "node/api/allocation_check.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/string/string.h"
@@ -149,6 +150,8 @@ void RunLcs(Call& call) {
   }
   Options o;
   if (!ParseOptions(call, &o)) return;
+  const auto size_of = [](const storage::Entry* entry) { return entry == nullptr ? 0 : entry->string_size(); };
+  if (!CheckAddressSpace(call, 2 * (size_of(first) + size_of(second)))) return;
   IntText first_scratch, second_scratch;
   const std::string_view a = first == nullptr ? std::string_view() : first->string(&first_scratch);
   const std::string_view b = second == nullptr ? std::string_view() : second->string(&second_scratch);

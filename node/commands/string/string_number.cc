@@ -20,6 +20,12 @@ using storage::Entry;
 using storage::IntText;
 using storage::Key;
 
+// Returns an empty text for a string that is too long to be a number, instead of copying it.
+std::string_view NumberTextOf(const Entry& entry, IntText* scratch) {
+  constexpr size_t kLongerThanAnyNumber = size_t{64} << 10;
+  return entry.string_size() > kLongerThanAnyNumber ? "" : entry.string(scratch);
+}
+
 void IncrementBy(Call& call, int64_t by) {
   const Key key = call.key(1);
   const Entry* entry = FindToWrite(call, key);
@@ -27,7 +33,8 @@ void IncrementBy(Call& call, int64_t by) {
   if (entry != nullptr) {
     if (!CheckString(call, *entry)) return;
     IntText scratch;
-    if (!entry->integer(&value) && !ParseInt64(entry->string(&scratch), &value)) return call.reply->NotAnInteger();
+    if (!entry->integer(&value) && !ParseInt64(NumberTextOf(*entry, &scratch), &value))
+      return call.reply->NotAnInteger();
   }
   if (__builtin_add_overflow(value, by, &value)) {
     return call.reply->Error("ERR increment or decrement would overflow");
@@ -62,7 +69,8 @@ void RunIncrbyfloat(Call& call) {
   if (entry != nullptr) {
     if (!CheckString(call, *entry)) return;
     IntText scratch;
-    if (!ParseLongDouble(entry->string(&scratch), &value)) return call.reply->Error("ERR value is not a valid float");
+    if (!ParseLongDouble(NumberTextOf(*entry, &scratch), &value))
+      return call.reply->Error("ERR value is not a valid float");
   }
   if (!ParseLongDouble(call.argv[2], &by)) return call.reply->Error("ERR value is not a valid float");
   value += by;
@@ -142,7 +150,7 @@ void IncrementWithin(Call& call, const NumberOptions& n, const SetOptions& o) {
   if (entry != nullptr && !CheckString(call, *entry)) return;
   IntText scratch;
   T value;
-  if (!ReadNumber(call, entry != nullptr ? entry->string(&scratch) : std::string_view(), T{0}, &value)) return;
+  if (!ReadNumber(call, entry != nullptr ? NumberTextOf(*entry, &scratch) : std::string_view(), T{0}, &value)) return;
   if constexpr (!std::is_integral_v<T>) {
     if (std::isinf(value) || std::isinf(by)) {
       return call.reply->Error("ERR value or increment would produce Infinity");

@@ -10,6 +10,7 @@
 #include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
+#include "storage/base/address_space.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/limits.h"
 #include "storage/follow/flows.h"
@@ -201,7 +202,14 @@ bool FlowReceiver::OnRecords(storage::Lsn lsn, std::string_view bytes) {
     rest_ = bytes.substr(whole);
   }
   // Reserved pages are not resident until they are written, and growing would leave copies behind.
-  if (rest_needs_ > kMaxFramePayload) rest_.reserve(std::min(rest_needs_, kMostReservedBytes) + kMaxFramePayload);
+  if (rest_needs_ > kMaxFramePayload) {
+    const size_t reserved = std::min(rest_needs_, kMostReservedBytes) + kMaxFramePayload;
+    if (const absl::Status room = storage::CheckAllocation(reserved); !room.ok()) {
+      Fail(TextOf(room));
+      return false;
+    }
+    rest_.reserve(reserved);
+  }
   // What is appended is always taken; more of it waits for room.
   if (!host_->shard()->MayWrite().ok()) waits_ = true;
   return true;
@@ -225,6 +233,10 @@ void FlowReceiver::OnBadRecord(const absl::Status& status) {
 }
 
 bool FlowReceiver::Apply(std::string_view records) {
+  if (const absl::Status room = storage::CheckAllocation(storage::kCopiesOfWrite * records.size()); !room.ok()) {
+    Fail(TextOf(room));
+    return false;
+  }
   const size_t independent = units().IndependentBytes(records);
   if (const absl::Status status = ApplyTo(*host_, records.substr(0, independent)); !status.ok()) {
     OnBadRecord(status);

@@ -16,8 +16,9 @@ from production.stage import Stage
 from targets import net
 
 MIB = 1 << 20
-_SPARE_MEMORY = 48 * MIB
-_LARGE_VALUE = 96 * MIB
+_SPARE_MEMORY = 80 * MIB
+# The node cannot receive the first value. It can receive the second, but not store and log it.
+_LARGE_VALUES = (96 * MIB, 30 * MIB)
 _DESCRIPTORS = 256
 
 
@@ -50,20 +51,20 @@ def thread_limit(stage: Stage) -> str:
 
 @step(LASTING)
 def memory_limit(stage: Stage) -> str:
-    """Limits the address space of a primary, and sends it a value that does not fit, directly and by proxy-port."""
+    """Limits the address space of a primary, and sends it values that do not fit, directly and by proxy-port."""
     owner = machine(stage.primary())
     key, entry = "%s{%s}large" % (stage.load.prefix, tags_of(owner)[0]), stage.random.choice(stage.fleet.others(owner))
     mapped = int(re.findall(r"VmSize:\s+(\d+)", pathlib.Path("/proc/%d/status" % owner.pid).read_text())[0]) << 10
     with _limited(stage, owner, "as", resource.RLIMIT_AS, mapped + _SPARE_MEMORY):
-        for node, port in ((machine(entry), net.PROXY_PORT), (owner, net.PORT)):
+        ports = ((machine(entry), net.PROXY_PORT), (owner, net.PORT))
+        for (node, port), size in zip(ports, stage.random.sample(_LARGE_VALUES, 2)):
             try:
                 with node.connect(port, 20, (ADMIN, stage.cluster.passwords[ADMIN])) as client:
                     client.call("CLIENT", "NO-EVICT", "ON")  # Otherwise eviction would hide a failed allocation.
-                    # The key never exists, so a request that fits after all stores nothing.
-                    reply = client.call("SET", key, bytes(_LARGE_VALUE), "XX")
+                    reply = client.pipeline([("SET", key, bytes(size)), ("DEL", key)])[0]
             except NO_ANSWER as error:
                 reply = error
-            stage.note("a large SET through %s: %s" % (node, reply))
+            stage.note("SET of %d MiB through %s: %s" % (size // MIB, node, reply))
     return "%s had %d MiB to spare" % (owner, _SPARE_MEMORY // MIB)
 
 

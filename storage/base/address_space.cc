@@ -1,0 +1,133 @@
+#include "storage/base/address_space.h"
+
+#include <jemalloc/jemalloc.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <string>
+
+#include "storage/base/system_file.h"
+
+// Present when jemalloc is linked.
+extern "C" decltype(mallctl) mallctl __attribute__((weak));
+
+namespace skein::storage {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+// A smaller probe could be served from the thread's cache, which says nothing about other sizes.
+constexpr size_t kSmallestProbe = size_t{64} << 10;
+// With room for so many requests of the same size, threads that ask at once cannot exhaust the limit.
+constexpr size_t kAmpleFactor = 16;
+
+std::atomic<uint64_t> refusal_count{0};
+std::atomic<Clock::time_point> last_refusal{Clock::time_point()};
+
+thread_local unsigned own_arena = 0;  // 0: the thread shares the allocator's default arenas
+// Volatile, because the compiler assumes that malloc reads no variable.
+thread_local volatile bool probing = false;
+
+size_t Remaining(uint64_t limit, const char* path, const char* usage) {
+  uint64_t kilobytes = 0;
+  ReadSystemNumber(path, usage, &kilobytes);
+  return limit - std::min(limit, kilobytes << 10);
+}
+
+size_t LeftUnderRlimit(int resource, const char* usage) {
+  rlimit limit{};
+  if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return SIZE_MAX;
+  return Remaining(limit.rlim_cur, "/proc/self/status", usage);
+}
+
+size_t LeftUnderCommitLimit() {
+  static const bool strict = [] {
+    uint64_t mode = 0;
+    return ReadSystemNumber("/proc/sys/vm/overcommit_memory", "", &mode) && mode == 2;
+  }();
+  uint64_t kilobytes = 0;
+  if (!strict || !ReadSystemNumber("/proc/meminfo", "CommitLimit:", &kilobytes)) return SIZE_MAX;
+  return Remaining(kilobytes << 10, "/proc/meminfo", "Committed_AS:");
+}
+
+bool AllocateAndFree(size_t bytes) {
+  probing = true;
+  void* volatile const block = std::malloc(bytes);  // volatile, or the compiler would remove the pair of calls
+  probing = false;
+  const bool allocated = block != nullptr;
+  std::free(block);
+  return allocated;
+}
+
+// Until free extents are purged, jemalloc neither merges small ones nor splits a large one for small requests.
+void PurgeOwnArena() {
+  mallctl(("arena." + std::to_string(own_arena) + ".purge").c_str(), nullptr, nullptr, nullptr, 0);
+}
+
+bool ProbeOwnArena(size_t bytes) {
+  if (bytes < kLargeAllocation && AllocateAndFree(bytes)) return true;
+  PurgeOwnArena();
+  if (!AllocateAndFree(bytes)) return false;
+  PurgeOwnArena();
+  return true;
+}
+
+// No hook keeps the margin here, so a new mapping must either leave some of it or be impossible.
+bool ProbeSharedArena(size_t bytes, size_t left) {
+  return (left < bytes || left - bytes >= kAddressSpaceMargin / 2) && AllocateAndFree(bytes);
+}
+
+bool Refuse() {
+  last_refusal.store(Clock::now());
+  refusal_count.fetch_add(1);
+  return false;
+}
+
+}  // namespace
+
+namespace address_space_internal {
+
+// Every write reads this, so it does not share a cache line with a variable that changes often.
+alignas(64) std::atomic<size_t> measured{SIZE_MAX};
+
+bool Probe(size_t bytes) {
+  if (bytes < kLargeAllocation) return own_arena == 0 || ProbeOwnArena(std::max(bytes, kSmallestProbe)) || Refuse();
+  const size_t left = MeasureAddressSpace();
+  if (left == SIZE_MAX || (left - std::min(left, kAddressSpaceMargin)) / kAmpleFactor >= bytes) return true;
+  return (own_arena != 0 ? ProbeOwnArena(bytes) : ProbeSharedArena(bytes, left)) || Refuse();
+}
+
+}  // namespace address_space_internal
+
+size_t MeasureAddressSpace() {
+  const size_t left = std::min(
+      {LeftUnderRlimit(RLIMIT_AS, "VmSize:"), LeftUnderRlimit(RLIMIT_DATA, "VmData:"), LeftUnderCommitLimit()});
+  std::atomic<size_t>& measured = address_space_internal::measured;
+  if (measured.load(std::memory_order_relaxed) != left) measured.store(left, std::memory_order_relaxed);
+  return left;
+}
+
+absl::Status AllocationRefusal(size_t bytes) {
+  return absl::ResourceExhaustedError("cannot allocate " + std::to_string(std::max(bytes, kSmallestProbe)) +
+                                      " bytes: the process is near the limit of its address space; raise ulimit -v, "
+                                      "ulimit -d or the system's commit limit");
+}
+
+absl::Status CheckAllocation(size_t bytes) { return CanAllocate(bytes) ? absl::OkStatus() : AllocationRefusal(bytes); }
+
+bool CanMap(size_t bytes) { return MeasureAddressSpace() >= bytes + kAddressSpaceMargin / 2 || Refuse(); }
+
+void NoteOwnArena(unsigned arena) { own_arena = arena; }
+
+bool IsProbing() { return probing; }
+
+MemoryRefusals ReadMemoryRefusals() {
+  const uint64_t count = refusal_count.load();
+  return {.count = count, .recent = count != 0 && Clock::now() - last_refusal.load() < std::chrono::minutes(5)};
+}
+
+void ResetMemoryRefusals() { refusal_count.store(0); }
+
+}  // namespace skein::storage
