@@ -89,6 +89,20 @@ absl::StatusOr<bus::catalog::Saved> CatalogFile::Load(uint64_t least_round) cons
 }
 
 absl::Status CatalogFile::Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) {
+  if (absl::Status status = Write(saved, added); !status.ok() || saved.state.empty()) return status;
+  if (!IsMarkedOff()) return absl::OkStatus();
+  absl::Status status = fs_->RemoveFile(OffPath());
+  if (status.ok()) status = fs_->SyncDir(storage::DirName(path_));
+  if (!status.ok()) file_.reset();  // the caller does not count the record as saved, so nothing may be appended to it
+  return status;
+}
+
+void CatalogFile::MarkOff() {
+  const absl::Status status = fs_->ReplaceFile(OffPath(), "");
+  LOG_IF(WARNING, !status.ok()) << "shared state: cannot record that sharing is off: " << status.message();
+}
+
+absl::Status CatalogFile::Write(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) {
   if (added == nullptr || file_ == nullptr ||
       size_ - rewritten_size_ > std::max(rewritten_size_, kLeastAppendedBytes)) {
     return Rewrite(saved);

@@ -38,8 +38,14 @@ class CatalogFile {
   bool WasSetAside(std::string_view cluster) const;
   // The node has left its cluster. Renames the file that was set aside, if there is one, so that it no longer counts.
   absl::Status RetireSetAside();
+  // Records that sharing has been turned off, so that a missing file does not count as lost. Call it before SetAside.
+  // The mark lasts until a state is saved again. A failure is only logged, because it can at worst lock the logins.
+  void MarkOff();
+  bool IsMarkedOff() const { return fs_->Exists(OffPath()).value_or(false); }
 
  private:
+  std::string OffPath() const { return path_ + ".off"; }
+  absl::Status Write(const bus::catalog::Saved& saved, const proto::CatalogRecord* added);
   absl::Status Rewrite(const bus::catalog::Saved& saved);
 
   storage::FileSystem* const fs_;

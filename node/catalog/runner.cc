@@ -43,12 +43,16 @@ CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier,
 
 absl::Status CatalogRunner::Open(uint64_t noted_round) {
   noted_round_ = noted_round;
-  // Users may change while sharing is off, and an old catalog would then undo that.
-  if (!parts_.node->config()->cluster_shared_state) return file_.SetAside("cluster-shared-state is off");
+  if (!parts_.node->config()->cluster_shared_state) {
+    // Only the bus can clear the round in nodes.conf, and it starts after the data has been loaded.
+    if (noted_round != 0) file_.MarkOff();
+    // Users may change while sharing is off, and an old catalog would then undo that.
+    return file_.SetAside("cluster-shared-state is off");
+  }
   absl::StatusOr<bus::catalog::Saved> saved = file_.Load(noted_round);
   if (!saved.ok()) return saved.status();
   loaded_ = *std::move(saved);
-  if (loaded_.state.empty() && noted_round != 0) {
+  if (loaded_.state.empty() && noted_round != 0 && !file_.IsMarkedOff()) {
     LOG(WARNING) << "shared state: this node has lost " << CatalogPath(*parts_.node->config())
                  << ". It accepts no logins until it has received the users from another node";
     applier_->LockUsers();
@@ -74,6 +78,7 @@ void CatalogRunner::Follow() {
     const absl::Status status = file_.RetireSetAside();
     LOG_IF(ERROR, !status.ok()) << "shared state: delete the file of the former cluster: " << status.message();
   } else if (!enabled_ && (saved.token != 0 || noted_round_ != 0)) {
+    if (noted_round_ != 0) file_.MarkOff();
     Discard("cluster-shared-state is off");
   } else if (protocol_.has_value() && saved.restore_token != topology->restore_token) {
     protocol_->Stop("this node has noticed that its directory was restored");
@@ -95,6 +100,8 @@ void CatalogRunner::Begin(const bus::Topology& topology) {
   } else if (loaded_.state.empty() && file_.WasSetAside(topology.cluster_id)) {
     past = Past::kWasOff;
   }
+  // The round may be left over from before sharing was turned off, and a new state can have a lower one.
+  if (!report_.locked && loaded_.state.empty()) NoteRound(0);
   std::random_device random;
   protocol_.emplace(std::exchange(loaded_, {}), topology, uint64_t{random()} << 32 | random(), static_cast<Host*>(this),
                     past);

@@ -322,6 +322,31 @@ def test_the_only_copy_is_not_replaced_by_a_state_without_a_password(make_node: 
     assert status(node)["users"] == "1" and is_ready(node)
 
 
+@pytest.mark.parametrize("lost", [False, True])
+def test_a_start_without_sharing_counts_even_if_it_is_killed(make_node: MakeNode, lost: bool) -> None:
+    node, = form(make_node, "P", appendonly="yes")
+    await_saved_password([node])
+    node.kill()
+    file = node.folder / "nodes.conf.shared"
+    if lost:
+        file.unlink()
+    node.directives.update(cluster_shared_state="no")
+    node.environment["SKEIN_KILL_AT"] = "open.reign-written"
+    node.launch()
+    await_that(lambda: not node.is_running())
+    node.kill()
+    del node.environment["SKEIN_KILL_AT"]
+    node.directives.update(cluster_shared_state="yes")
+    await_status([node.start()], state="active")
+
+    # A later loss is still noticed.
+    node.call("CLUSTER", "SAVECONFIG")
+    node.kill()
+    file.unlink()
+    node.launch()
+    assert await_that(lambda: reply_to(node.port, "DBSIZE")).startswith("NOAUTH")
+
+
 # ---- The previous release
 
 @pytest.mark.upgrade
