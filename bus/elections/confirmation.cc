@@ -14,7 +14,8 @@ namespace skein::bus {
 void Confirmer::LeaseRound() {
   // Of a majority some are to spare, all of a small cluster.
   const size_t enough = electorate_.Quorum(self()) - 1 + electorate_.Quorum(self()) / 16 + 8;
-  if (status_.must_sync && self()->owner() && now() >= next_fast_sync_ms_) {
+  // While this node abstains, Readmission asks for the views, with back-off.
+  if (status_.must_sync && self()->owner() && now() >= next_fast_sync_ms_ && !rules_.Abstains(*self())) {
     next_fast_sync_ms_ = now() + 200;
     size_t left = enough;
     for (size_t i = 0; i < electorate_.own_voters().size() && left > 0; ++i) {

@@ -21,6 +21,7 @@ void Readmission::Begin() {
 void Readmission::OnRestored() {
   // An agreement earlier in this millisecond does not count either.
   since_ms_ = now() + 1;
+  next_ask_ms_ = fruitless_rounds_ = 0;
   pending_ = dirty_.state = dirty_.lease = dirty_.check_state = true;
 }
 
@@ -30,7 +31,7 @@ void Readmission::OnTick() {
       static_cast<size_t>(std::ranges::count_if(table_.all(), [this](const auto& node) { return Agrees(*node); }));
   // Every node that could rely on a forgotten promise has shown its role.
   if (agreeing + 1 == table_.size()) return Admit();
-  AskMembers();
+  AskMembers(agreeing);
   if (!EarlierPromisesExpired()) return;
   const Node* const primary = FindUnheardElectorate();
   if (primary == nullptr && agreeing != 0) return Admit();
@@ -72,17 +73,25 @@ std::string Readmission::DescribeWait(const Node& primary) const {
   return names.empty() ? "a voter that it does not know" : absl::StrJoin(names, ", ");
 }
 
-void Readmission::AskMembers() {
+// The ordinary pings compare views too, so these only speed the admission up. They become rare while they do not help.
+void Readmission::AskMembers(size_t agreeing) {
   constexpr int64_t kAskEveryMs = 200;
   constexpr int kMostAtOnce = 64;
+  constexpr int kQuickRounds = 10, kMostDoublings = 7;
+  if (std::exchange(agreeing_, agreeing) != agreeing) {
+    fruitless_rounds_ = 0;
+    next_ask_ms_ = std::min(next_ask_ms_, now() + kAskEveryMs);
+  }
   if (now() < next_ask_ms_) return;
-  next_ask_ms_ = now() + kAskEveryMs;
   int left = kMostAtOnce;
   for (const auto& node : table_.all()) {
     if (node->self || Agrees(*node) || node->out.state != OutLink::kBound || node->ping_sent_ms != 0) continue;
     pinger_.Ping(node.get(), Tell::kDigest);
-    if (--left == 0) return;
+    if (--left == 0) break;
   }
+  // Waiting for members that are down does not count, so they are asked promptly when they return.
+  if (left != kMostAtOnce) fruitless_rounds_ = std::min(fruitless_rounds_ + 1, kQuickRounds + kMostDoublings);
+  next_ask_ms_ = now() + (kAskEveryMs << std::max(0, fruitless_rounds_ - kQuickRounds));
 }
 
 // The write that clears the flag also saves the records that this node has learned.

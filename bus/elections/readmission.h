@@ -3,6 +3,7 @@
 #ifndef SKEIN_BUS_ELECTIONS_READMISSION_H_
 #define SKEIN_BUS_ELECTIONS_READMISSION_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -51,13 +52,15 @@ class Readmission : private ReadmissionParts {
   // Returns a primary of whose voters too few have been heard, or null.
   const Node* FindUnheardElectorate() const;
   std::string DescribeWait(const Node& primary) const;
-  void AskMembers();
+  void AskMembers(size_t agreeing);
   void Admit();
 
   bool pending_ = false;
   int64_t started_ms_ = 0;  // of this process
   int64_t since_ms_ = 0;    // when the restore was noticed
   int64_t next_ask_ms_ = 0;
+  size_t agreeing_ = 0;       // members, at the last tick
+  int fruitless_rounds_ = 0;  // of pings, since that number has changed
   std::string waiting_for_;
 };
 

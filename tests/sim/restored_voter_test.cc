@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <initializer_list>
+#include <memory>
 #include <string>
 
 #include "proto/node_state.pb.h"
@@ -93,6 +94,51 @@ TEST_F(RestoredVoter, CountsAsLostUntilAnOperatorReplacesTheMissingVoter) {
   Settle();
   EXPECT_TRUE(world_.Accepts(1) && world_.Accepts(2) && world_.Accepts(3));
   EXPECT_EQ(world_.topology(1)->readmission_waits_for, "");
+}
+
+TEST_F(RestoredVoter, BacksOffWhileTheMembersDisagree) {
+  const proto::NodeState backup = BackUp(3);
+  int pings = 0;
+  world_.on_send = [&pings](int from, int to, bus::MessagePtr message) -> bus::MessagePtr {
+    pings += from == 3 && message->has_ping() ? 1 : 0;
+    if (to != 3) return message;
+    auto changed = std::make_shared<proto::BusMessage>(*message);
+    if (changed->ping().has_view()) changed->mutable_ping()->mutable_view()->set_digest(1);
+    if (changed->pong().has_view()) changed->mutable_pong()->mutable_view()->set_digest(1);
+    return changed;
+  };
+  const auto pings_in_a_minute = [&] {
+    Settle();
+    pings = 0;
+    world_.Run(60'000);
+    return pings;
+  };
+  world_.Crash(3);
+  world_.Restart(3);
+  const int usual = pings_in_a_minute();
+  Restore(3, backup);
+  EXPECT_LT(pings_in_a_minute(), usual + 100);
+  EXPECT_NE(world_.topology(3)->readmission_waits_for, "");
+
+  world_.on_send = nullptr;
+  world_.Run(kRestoreTimeoutMs);
+  EXPECT_EQ(world_.topology(3)->readmission_waits_for, "");
+}
+
+TEST_F(RestoredVoter, AWaitingPrimaryDoesNotKeepAskingTheVotersThatAgree) {
+  const proto::NodeState backup = BackUp(1);
+  world_.Crash(0);
+  Restore(1, backup);
+  Settle();
+  int views = 0;
+  world_.on_send = [&views](int from, int, bus::MessagePtr message) {
+    views += from == 1 && message->ping().has_view() ? 1 : 0;
+    return message;
+  };
+  world_.Run(60'000);
+  world_.on_send = nullptr;
+  EXPECT_LT(views, 650);  // the ordinary pings are 100 ms apart
+  EXPECT_NE(world_.topology(1)->readmission_waits_for, "");
 }
 
 TEST_F(RestoredVoter, AClusterThatWasCopiedAsAWholeDoesNotWaitForALease) {
