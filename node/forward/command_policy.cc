@@ -111,6 +111,8 @@ bool MayBlock(const CommandSpec& spec, Args argv) {
   return (spec.acl & kAclStream) == 0 || std::ranges::any_of(argv, [](auto word) { return IsWord(word, "block"); });
 }
 
+// None of these defers its reply in a transaction. The owner relies on that: it would send nothing for a deferred EXEC
+// whose large reply is unwanted (PendingExec::muted), and the entry would wait for ever.
 bool JoinsTransaction(const CommandSpec& spec) {
   constexpr std::string_view kNames[] = {"echo", "info",    "ping", "publish", "select",
                                          "time", "unwatch", "wait", "waitaof"};

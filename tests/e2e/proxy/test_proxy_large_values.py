@@ -62,3 +62,18 @@ def test_a_client_is_closed_when_its_large_reply_breaks_off(make_node: MakeNode)
         received = b"".join(iter(lambda: client.socket.recv(MIB), b""))
     is_prefix = (b"$%d\r\n" % len(VALUE) + VALUE).startswith(received)
     assert is_prefix
+
+
+def test_a_muted_transaction_with_a_large_reply_does_not_stall_its_client(make_node: MakeNode) -> None:
+    entry, _, _ = proxies.form(make_node, appendonly="yes")
+    # Outside a transaction, the first three defer their replies.
+    without_keys = ["INFO everything", "WAIT 9 0", "WAITAOF 1 9 0", "ECHO x", "PING", "PUBLISH news x", "SELECT 0",
+                    "TIME", "UNWATCH"]
+    with connect(entry) as client:
+        for tag in proxies.TAGS:
+            client.call("SET", tag, VALUE[:4 * MIB])
+            # CONFIG SET can defer its reply even in a transaction, but the entry refuses it.
+            for queued in ([*without_keys, f"BLPOP {{{tag}}}list 0", f"SPUBLISH {tag} x"], ["CONFIG SET hz 20"]):
+                for line in ("CLIENT REPLY OFF", "MULTI", f"GET {tag}", *queued, f"INCR {{{tag}}}runs", "EXEC"):
+                    client.send(*line.split())
+                assert client.pipeline([["CLIENT", "REPLY", "ON"], ["GET", f"{{{tag}}}runs"]]) == [b"OK", b"1"]
