@@ -9,14 +9,15 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from conftest import skein_only
-from support import clusters, harness, sync_stream
+from support import clusters, harness, slot_flows, sync_stream
 from support.client_ports import Serve
 from support.followers import Follower
 from support.large_values import KEY, MIB
 from support.migrations import begin, ended, jobs
 from support.redis_primary import attach, await_offset, start_primary
-from support.replicas import caught_up, follow as replicate
+from support.replicas import caught_up, follow as replicate, linked
 from support.waits import await_that, poll_until
+from support.wire import Wire
 
 pytestmark = [skein_only, pytest.mark.unsanitized, pytest.mark.slow]
 Make = Callable[..., harness.Node]
@@ -81,6 +82,19 @@ def test_a_replica_and_its_primary(make: Make) -> None:
         primary.call("DEL", KEY)
 
 
+def test_a_replica_whose_flow_breaks_within_a_record(make: Make) -> None:
+    primary, replica = make(), make()
+    wire = Wire(primary.port)
+    replica.call("REPLICAOF", "127.0.0.1", wire.port)
+    await_that(lambda: linked(replica))
+    wire.limit = SIZE - MIB
+    before = resident(replica.process.pid)
+    with giving_back(replica):
+        write(primary)
+        await_that(lambda: wire.has_held.is_set() and resident(replica.process.pid) - before > SIZE * 7 // 8)
+        wire.cut()
+
+
 @pytest.mark.extras
 def test_a_replica_of_redis(make: Make, make_node: Make) -> None:
     primary, replica = start_primary(make_node, repl_ping_replica_period=3000), make()
@@ -104,6 +118,35 @@ def test_both_ends_of_a_migration(make_node: Make) -> None:
         replica.process.send_signal(signal.SIGCONT)
         assert ended(source)["state"] == "success"
         target.call("DEL", KEY)
+
+
+def test_a_migration_that_is_still_running(make_cluster: Callable[..., list[harness.Node]]) -> None:
+    """The test carries the frames between the nodes, and stops before the cutover."""
+    source, target = make_cluster(2, client_loops=1, cluster_node_timeout=60000, repl_timeout=3600)
+    with (source.client(60) as exporter, exporter.socket.makefile("rb") as frames,
+          target.client(60) as importer, importer.socket.makefile("rb") as answers):
+        def carry_until(last: int) -> int:
+            """Returns the size of the largest frame. The source gets no answer to the last one."""
+            largest = 0
+            while True:
+                kind, frame = slot_flows.read_frame(frames)
+                largest = max(largest, len(frame))
+                importer.send_raw(frame)
+                unanswered = kind in (slot_flows.EFFECTS, slot_flows.URGENT_EFFECTS)
+                answer = b"" if unanswered else slot_flows.read_frame(answers)[1]
+                if kind == last:
+                    return largest
+                exporter.send_raw(answer)
+
+        with giving_back(source, target):
+            write(source)  # the snapshot sends this in small frames, and waits for the target in between
+            slot_flows.open_flow(exporter, "EXPORT", target.node_id(), source.node_id(), harness.key_slot(KEY))
+            slot_flows.open_flow(importer, "IMPORT", source.node_id(), target.node_id(), harness.key_slot(KEY))
+            carry_until(slot_flows.EFFECTS)
+            write(source)
+            source.call("DEL", KEY)
+            assert carry_until(slot_flows.PREPARE) > SIZE
+        assert jobs(source)[0]["message"] == jobs(target)[0]["message"] == ""
 
 
 def test_the_links_of_proxy_port(serve: Serve) -> None:

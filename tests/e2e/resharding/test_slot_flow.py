@@ -4,7 +4,6 @@ import contextlib
 import random
 import socket
 import struct
-import sys
 import uuid
 from collections.abc import Callable
 
@@ -14,19 +13,11 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.migrations import ended, move, stored, tags_of
+from support.slot_flows import BEGIN, EFFECTS, END, ERROR, LAST, OK, PREPARE, RECORD_LEVEL, SYNC, frame
 from support.waits import await_that
 
-sys.path.append(str(harness.ROOT / "storage"))
-from format_reader import crc32c  # noqa: E402
-
 pytestmark = [skein_only, pytest.mark.slow]
-OK, ERROR, BEGIN, EFFECTS, SYNC, PREPARE, LAST, END = 1, 2, 4, 6, 7, 8, 9, 10
-RECORD_LEVEL = b"\x05"
 MOVING, STAYING = tags_of([0, harness.SLOTS - 1])
-
-
-def frame(kind: int, payload: bytes = b"") -> bytes:
-    return struct.pack("<IIQ", kind, crc32c(payload, kind), len(payload)) + payload
 
 
 @pytest.fixture
