@@ -30,6 +30,7 @@ class BalancerTest : public testing::Test, public SlotMigrations {
   absl::Status ExportAll(const std::vector<ExportOrder>&) override { std::abort(); }
   absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>&) override { std::abort(); }
   void Accept(Call&, SlotFlowRequest) override { std::abort(); }
+  void ReviewLogins() override { std::abort(); }
   void CopyFunctions(const std::string&, std::function<void(const absl::Status&)>) override { std::abort(); }
   void CheckOtherDatabases(const std::string&, uint16_t, std::function<void(const absl::Status&)>) override {}
   void PrepareImport(const std::string&, uint16_t, std::function<void(const absl::Status&)>) override { std::abort(); }

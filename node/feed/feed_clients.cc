@@ -27,7 +27,7 @@ void FeedClients::Begin(Call& call) {
   if (const absl::Status reserved = thread.Reserve("changefeed"); !reserved.ok()) {
     return call.reply->Error("TRYAGAIN " + std::string(reserved.message()));
   }
-  clients_.push_back(std::make_unique<FeedClient>(node_, DetachFlow(session), *std::move(request), std::move(thread)));
+  clients_.push_back(std::make_unique<FeedClient>(node_, DetachFlow(call), *std::move(request), std::move(thread)));
 }
 
 void FeedClients::List(std::vector<FlowClient>* clients) const {

@@ -124,6 +124,12 @@ bool JobBoard::Cancel(std::string_view name) {
   return false;
 }
 
+void JobBoard::Fail(Task& task, std::string_view why) {
+  const storage::MutexLock lock(&mutex_);
+  if (task.job_.name.empty()) return task.Interrupt();
+  Stop(task, MigrationState::kFailed, why);
+}
+
 bool JobBoard::SetState(Task& task, MigrationState state, std::string_view message) {
   const storage::MutexLock lock(&mutex_);
   return Change(task, state, message);

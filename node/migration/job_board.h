@@ -56,6 +56,8 @@ class JobBoard {
   MigrationJob JobOf(const Task& task) const;
   JobSummary Summary() const;
   bool Cancel(std::string_view name);
+  // Interrupts the task, and fails its job if it has one. Does nothing from kHandingOver on.
+  void Fail(Task& task, std::string_view why);
   // Returns false if the job has already ended. From kHandingOver on, only its own thread can end it.
   bool SetState(Task& task, MigrationState state, std::string_view message = {});
   // Counts bytes sent or received, and updates the time of the last activity.

@@ -8,6 +8,7 @@
 #include "bus/state/slots.h"
 #include "bus/timeline/service.h"
 #include "glog/logging.h"
+#include "node/acl/access_control.h"
 #include "node/migration/exporter.h"
 #include "node/migration/function_copy.h"
 #include "node/migration/importer.h"
@@ -176,31 +177,40 @@ void MigrationControl::Accept(Call& call, SlotFlowRequest request) {
   const absl::StatusOr<bus::SecretsPtr> secrets =
       node_->credentials().SecretsToDemand(*call.session->state().account, &topology, request.from_id);
   if (!secrets.ok()) return call.reply->Error(std::string(secrets.status().message()));
-  const auto accepted = std::make_shared<NewFlow>(DetachFlow(*call.session));
-  const absl::Status started =
-      Start(NewTask(), [this, accepted, secrets = *secrets, request = std::move(request)](MigrationWorker& worker) {
-        SlotFlow flow(&worker);
-        const absl::Status proven = flow.Accept(std::move(accepted->channel), request, secrets.get());
-        if (!proven.ok()) {
-          LOG(WARNING) << "a slot flow from " << accepted->addr << " is refused: " << proven.message();
-          return;
-        }
-        if (request.kind == Kind::kFunctions)
-          return flow.Send(SlotFlow::Frame::kFunctions, FunctionsPayload(worker)).IgnoreError();
-        if (request.kind == Kind::kDatabases) return ReportOtherDatabases(worker, flow, request.slots.front().first);
-        if (request.kind == Kind::kSize) return ReportSize(worker, flow, request.slots);
-        MigrationJob job =
-            JobBetween(request.name, request.kind == Kind::kImport, request.to_id, request.from_id, request.slots);
-        if (job.import) job.state = MigrationState::kConnecting;
-        const absl::Status listed = List({{worker.task(), std::move(job)}});
-        listed.ok() ? RunJob(worker, flow, guard_, 0) : flow.Abort(std::string(listed.message()));
-      });
+  const auto accepted = std::make_shared<NewFlow>(DetachFlow(call));
+  const auto serve = [this, accepted, secrets = *secrets, request = std::move(request)](MigrationWorker& worker) {
+    SlotFlow flow(&worker);
+    const absl::Status proven = flow.Accept(std::move(accepted->channel), request, secrets.get());
+    if (!proven.ok()) {
+      LOG(WARNING) << "a slot flow from " << accepted->addr << " is refused: " << proven.message();
+      return;
+    }
+    if (request.kind == Kind::kFunctions)
+      return flow.Send(SlotFlow::Frame::kFunctions, FunctionsPayload(worker)).IgnoreError();
+    if (request.kind == Kind::kDatabases) return ReportOtherDatabases(worker, flow, request.slots.front().first);
+    if (request.kind == Kind::kSize) return ReportSize(worker, flow, request.slots);
+    MigrationJob job =
+        JobBetween(request.name, request.kind == Kind::kImport, request.to_id, request.from_id, request.slots);
+    if (job.import) job.state = MigrationState::kConnecting;
+    const absl::Status listed = List({{worker.task(), std::move(job)}});
+    listed.ok() ? RunJob(worker, flow, guard_, 0) : flow.Abort(std::string(listed.message()));
+  };
+  const absl::Status started = Start(NewTask(), serve, accepted->Describe());
   if (started.ok()) return;
   LOG(WARNING) << "a slot flow is refused: " << started.message();
   // Nothing else has been sent, so the socket has room for the line.
   std::string error = "-TRYAGAIN " + std::string(started.message()) + "\r\n";
   const iovec piece{error.data(), error.size()};
   accepted->channel->Write(&piece, 1);
+}
+
+void MigrationControl::ReviewLogins() {
+  const storage::MutexLock lock(&mutex_);
+  for (const Running& one : threads_) {
+    const FlowClient& client = one.client;
+    if (client.account != nullptr && node_->acl()->Revokes(client.account, client.login, client.command))
+      board_.Fail(*one.task, "the login of the migration's connection has been revoked");
+  }
 }
 
 void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) {
@@ -315,7 +325,8 @@ void MigrationControl::TendLeftOvers() {
   if (!started.ok()) sweeping_.store(false);
 }
 
-absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work) {
+absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work,
+                                     FlowClient client) {
   const storage::MutexLock lock(&mutex_);
   if (stopped_) return absl::CancelledError("this node is shutting down");
   threads_.remove_if([](const Running& one) { return one.thread.finished(); });
@@ -327,7 +338,7 @@ absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(
     MigrationWorker worker(node_, &loops_, &board_, task);
     std::exchange(work, nullptr)(worker);
   });
-  threads_.push_back({std::move(task), std::move(thread)});
+  threads_.push_back({std::move(task), std::move(client), std::move(thread)});
   return absl::OkStatus();
 }
 

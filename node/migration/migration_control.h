@@ -14,6 +14,7 @@
 #include "node/migration/memory_guard.h"
 #include "node/migration/slot_migrations.h"
 #include "node/replication/host.h"
+#include "node/replication/replication.h"
 #include "storage/base/mutex.h"
 #include "storage/base/thread.h"
 
@@ -38,6 +39,7 @@ class MigrationControl final : public SlotMigrations {
   }
   bool Cancel(std::string_view name) override { return board_.Cancel(name); }
   void Accept(Call& call, SlotFlowRequest request) override;
+  void ReviewLogins() override;
   void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) override;
   void PrepareImport(const std::string& peer_id, uint16_t slot, std::function<void(const absl::Status&)> done) override;
   absl::Status AdmitKey(const bus::Topology& topology, const Config& config, uint16_t slot, uint64_t bytes) override;
@@ -58,6 +60,7 @@ class MigrationControl final : public SlotMigrations {
  private:
   struct Running {
     JobBoard::TaskPtr task;
+    FlowClient client;  // has an account if the thread serves an accepted connection
     storage::Thread thread;
   };
 
@@ -65,7 +68,7 @@ class MigrationControl final : public SlotMigrations {
   absl::StatusOr<std::string> BeginExports(const std::vector<ExportOrder>& orders);
   absl::Status List(const std::vector<JobBoard::Listing>& listings);
   void StartJob(const JobBoard::TaskPtr& task, uint64_t bytes_per_second);
-  absl::Status Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work);
+  absl::Status Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work, FlowClient client = {});
   void TendLeftOvers();
   void AddToTimeline(const MigrationJob& job);
 

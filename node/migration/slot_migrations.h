@@ -100,6 +100,8 @@ class SlotMigrations {
   virtual bool Cancel(std::string_view name) = 0;
   // Takes the connection of the running command, or writes an error.
   virtual void Accept(Call& call, SlotFlowRequest request) = 0;
+  // Ends the accepted connections that AccessControl::Revokes, and fails their jobs unless the cutover has begun.
+  virtual void ReviewLogins() = 0;
   // Copies missing function libraries from another primary. `done` is called once, on any thread. An unreachable peer
   // is not an error, so that the slots of a lost node can be taken over.
   virtual void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) = 0;

@@ -87,7 +87,7 @@ void ReplicationService::BeginFlow(Call& call) {
     AckBoard::Seat seat;
   };
   auto moving = std::make_shared<Moving>();
-  moving->flow = DetachFlow(session);
+  moving->flow = DetachFlow(call);
   moving->flow.request = *std::move(request);
   moving->flow.proof = std::move(proof);
   moving->seat = std::move(seat);
@@ -127,7 +127,11 @@ void ReplicationService::RefuseShape(Call& call, const LogsyncRequest& request, 
 void ReplicationService::BeginSync(Call& call) {
   if (stopping_.load() || node_->data().flows() == nullptr) return call.reply->Error("LOADING the node is stopping");
   if (role_.get()->reshaping) return call.reply->Error(kReshaping);
+  const UserPtr account = call.session->state().account;
+  const Login login = call.session->state().login;
   if (node_->sync_clients().Begin(call)) ++counts_.full;
+  // Only loop 0 reviews these clients, and it may have done so since this loop authorized the command.
+  if (node_->acl()->Revokes(account, login, call.spec)) node_->sync_clients().Kill(call.caller.client_id);
 }
 
 void ReplicationService::Replconf(Call& call) {

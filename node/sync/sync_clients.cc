@@ -67,8 +67,8 @@ bool SyncClients::Begin(Call& call) {
     call.reply->Error(request.dialect.RetryCode() + std::string(reserved.message()));
     return false;
   }
-  clients_.push_back(std::make_unique<SyncClient>(node_, DetachFlow(session), std::move(request), &saving_, &notes_,
-                                                  std::move(thread)));
+  clients_.push_back(
+      std::make_unique<SyncClient>(node_, DetachFlow(call), std::move(request), &saving_, &notes_, std::move(thread)));
   return true;
 }
 

@@ -24,6 +24,7 @@
 #include "node/commands/server/shared_change.h"
 #include "node/commands/table.h"
 #include "node/config/text.h"
+#include "node/migration/slot_migrations.h"
 #include "node/replication/replication.h"
 
 namespace skein::node {
@@ -313,6 +314,8 @@ void ReviewClients(Node& node, Loop& loop, std::span<const uint64_t> waiting) {
     WarnIfReplicaUserRevoked(node, *flow.account);
     if (node.acl()->Revokes(flow.account, flow.login, flow.command)) node.replication()->CloseFlow(loop, flow.id);
   }
+  // Every loop does this, because it may have accepted a migration after another loop's review.
+  if (node.migrations() != nullptr) node.migrations()->ReviewLogins();
 }
 
 void LoadAclFile(Call& call, bool merge) {

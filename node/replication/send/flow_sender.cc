@@ -26,8 +26,8 @@ constexpr std::string_view kLogReplaced = "the log has been replaced";
 
 }  // namespace
 
-NewFlow DetachFlow(Session& session) {
-  auto& s = static_cast<ClientSession&>(session);
+NewFlow DetachFlow(const Call& call) {
+  auto& s = static_cast<ClientSession&>(*call.session);
   NewFlow flow;
   flow.channel =
       std::make_unique<FlowChannel>(std::exchange(s.fd, -1), s.tls != nullptr ? std::move(s.tls->stream) : nullptr);
@@ -36,7 +36,7 @@ NewFlow DetachFlow(Session& session) {
   flow.client_id = s.st.id;
   flow.account = s.st.account;
   flow.login = s.st.login;
-  flow.command = s.last_spec;
+  flow.command = call.spec;
   flow.created_ms = s.st.created_ms;
   s.tls.reset();
   s.owner->Close(s);

@@ -50,7 +50,7 @@ struct NewFlow {
 };
 
 // Ends the session of the running command, and keeps its connection.
-NewFlow DetachFlow(Session& session);
+NewFlow DetachFlow(const Call& call);
 
 class FlowSender {
  public:
