@@ -218,8 +218,8 @@ std::vector<Group> ProcessGroups() {
        {{"crash-memcheck-enabled", "", "yes", Type::kBool}, {"use-exit-on-panic", "", "no", Type::kBool}}},
       {Role::kKept, "warnings never prevent startup", {{"ignore-warnings", "", "", Type::kString}}},
       {Role::kKept,
-       "the routing table chooses the source address, except that the cluster bus uses the bind address if there is "
-       "only one",
+       "the routing table chooses the source address, except that the bus, replication and proxy links of a cluster "
+       "use the bind address if there is only one",
        {{"bind-source-addr", "", "", Type::kString}}},
       {Role::kFixed, "socket marks are not supported", {{"socket-mark-id", "", "0", Type::kInteger, 0, UINT32_MAX}}},
       {Role::kKept,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "bus/link/socket.h"
 #include "bus/state/slots.h"
 #include "fmt/format.h"
 #include "glog/logging.h"
@@ -93,7 +94,9 @@ OutboundLink* Peers::Dial(bus::NodeIndex node) {
     Fail(peer, to.has_value() ? "it needs TLS, and this node has no certificates" : "its address is unknown");
     return nullptr;
   }
-  peer.dialer = std::make_unique<Dialer>(to->host, to->host, std::to_string(to->port), std::move(tls));
+  // A node at maxclients recognizes the other nodes by their addresses.
+  peer.dialer = std::make_unique<Dialer>(to->host, to->host, std::to_string(to->port), std::move(tls),
+                                         bus::SourceFor(loop.config().bind, to->host));
   Advance(member.id(), peer);
   return nullptr;
 }

@@ -19,6 +19,16 @@ absl::Status Unreachable(int error) {
   return absl::UnavailableError(std::string("it cannot be reached: ") + std::strerror(error));
 }
 
+void BindSource(int fd, const std::string& source, const addrinfo& hints) {
+  addrinfo* from = nullptr;
+  if (source.empty() || getaddrinfo(source.c_str(), "0", &hints, &from) != 0) return;
+  // The port is chosen by connect, so that connections to different nodes can share one.
+  const int on = 1;
+  setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+  [[maybe_unused]] const int result = ::bind(fd, from->ai_addr, from->ai_addrlen);
+  freeaddrinfo(from);
+}
+
 }  // namespace
 
 bool Dialer::IsAddress(const std::string& host) {
@@ -44,6 +54,7 @@ absl::StatusOr<Dialer::Next> Dialer::Connect() {
   channel_ = std::make_unique<FlowChannel>(fd, nullptr);
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  BindSource(fd, source_, hints);
   if (connect(fd, to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS) return Unreachable(errno);
   return Next::kWritable;
 }

@@ -21,9 +21,14 @@ class Dialer {
 
   static bool IsAddress(const std::string& host);
 
-  // `ip` is the numeric address of `host`, and `tls` null for plain TCP.
-  Dialer(std::string host, std::string ip, std::string port, bus::TlsContextPtr tls)
-      : host_(std::move(host)), ip_(std::move(ip)), port_(std::move(port)), tls_(std::move(tls)) {}
+  // `ip` is the numeric address of `host`, and `tls` null for plain TCP. `source` is the local address to connect
+  // from. If it is empty or cannot be used, the routing table chooses one.
+  Dialer(std::string host, std::string ip, std::string port, bus::TlsContextPtr tls, std::string source = {})
+      : host_(std::move(host)),
+        ip_(std::move(ip)),
+        port_(std::move(port)),
+        source_(std::move(source)),
+        tls_(std::move(tls)) {}
 
   // Unavailable: the address cannot be reached, or refuses the connection.
   absl::StatusOr<Next> Advance();
@@ -35,7 +40,7 @@ class Dialer {
  private:
   absl::StatusOr<Next> Connect();
 
-  const std::string host_, ip_, port_;
+  const std::string host_, ip_, port_, source_;
   const bus::TlsContextPtr tls_;
   std::unique_ptr<FlowChannel> channel_;
 };

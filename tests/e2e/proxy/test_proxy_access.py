@@ -128,6 +128,23 @@ def test_a_primary_at_maxclients_accepts_links(make_node: MakeNode) -> None:
             assert "max number of clients" in error_of(refused, "GET", "a")
 
 
+@pytest.mark.parametrize("caller", ["proxy", "replica"])
+def test_a_primary_at_maxclients_recognizes_a_bind_address(make_node: MakeNode, caller: str) -> None:
+    """The routing table would choose 127.0.0.1 as the source, which no node announces."""
+    primary, other = clusters.form([make_node(bind=["127.0.0.1", host], cluster_announce_ip=host,
+                                              proxy_port=harness.free_port(), **proxies.SETTINGS)
+                                    for host in ("127.0.0.2", "127.0.0.3")], "PS")
+    with primary.client() as only, other.client() as operator, connect(other) as client:
+        operator.call("CONFIG", "SET", "bind", other.announced)
+        only.call("CONFIG", "SET", "maxclients", 1)
+        only.call("SET", "a", 1)
+        if caller == "proxy":
+            assert client.call("INCR", "a") == 2
+        else:
+            operator.call("CLUSTER", "REPLICATE", only.call("CLUSTER", "MYID"))
+            await_that(lambda: operator.call("DBSIZE") == 1, other.log_text)
+
+
 def ping_from_afar(folder: str) -> str:
     with private_network.link(0, 0), harness.Node(folder, bind=["127.0.0.1", private_network.NEAR], proxy_port=7100,
                                                   cluster_secret=proxies.SECRET, protected_mode="yes"):
