@@ -84,6 +84,11 @@ absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::v
   return absl::OkStatus();
 }
 
+// ">$(cat FILE)" gives such a rule if the file is missing, or has only white space or a byte order mark.
+bool AddsBlankPassword(std::string_view rule) {
+  return rule.starts_with('>') && rule.find_first_not_of(" \t\r\n\xef\xbb\xbf", 1) == std::string_view::npos;
+}
+
 absl::Status RunAcl(const Arguments& arguments, Output& output) {
   const std::string action = ActionOf(arguments);
   ASSIGN_OR_RETURN(const std::vector<std::string> operands, ActionOperands(arguments));
@@ -91,6 +96,10 @@ absl::Status RunAcl(const Arguments& arguments, Output& output) {
     // Such a name is a password rule after a forgotten name, and would be shown by every listing.
     if (operands[0].starts_with('>') || operands[0].starts_with('<')) {
       return absl::InvalidArgumentError("the user's name must come before the rules");
+    }
+    // On the command line, "<" remains the way to remove an empty password.
+    if (std::ranges::any_of(operands, AddsBlankPassword) || (arguments.Has("-x") && operands.back() == "<")) {
+      return absl::InvalidArgumentError("the password is empty; check the file or variable that it comes from");
     }
     for (const std::string_view word : operands) {
       const bool password = word.starts_with('>') || word.starts_with('<');
