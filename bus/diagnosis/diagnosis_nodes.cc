@@ -298,7 +298,10 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   }
   if (NearLimit(account.clients(), account.max_clients())) {
     add(kRisk, "client-limit", absl::StrCat("has ", account.clients(), " of ", account.max_clients(), " clients"),
-        "Close unused connections, or raise the limit.", "CONFIG SET maxclients NEW_LIMIT");
+        "Close unused connections, or raise the limit. If the node refuses new connections, use an open one or stop a "
+        "client first. With cluster-shared-state, you can instead raise it on all nodes through another node: "
+        "skein-admin config OTHER_HOST:PORT set maxclients NEW_LIMIT.",
+        "CONFIG SET maxclients NEW_LIMIT");
   }
   CheckDescriptors(cluster, node, out);
   if (cluster.topology().ok && account.linked() + 1 < account.members()) {

@@ -20,6 +20,7 @@ class Admission;
 class ClientLimiter {
  public:
   static constexpr uint64_t kReserve = 256;
+  static constexpr uint64_t kRefusals = 32;
 
   explicit ClientLimiter(uint64_t limit) : limit_(limit) {}
   ClientLimiter(const ClientLimiter&) = delete;
@@ -27,16 +28,17 @@ class ClientLimiter {
 
   // An empty admission if the house is full (counted as a refusal).
   Admission Admit();
-  // A place beyond the limit, which is only for replication. Empty if those are taken too.
+  // A place beyond the limit, which is only for replication and proxy links. Empty if those are taken too.
   Admission AdmitToReserve();
+  // A place in which a refused client finishes its TLS handshake, so that it can read the error. Empty if all are
+  // taken.
+  Admission AdmitToRefuse();
   void set_limit(uint64_t limit) { limit_.store(limit, std::memory_order_relaxed); }
   uint64_t count() const { return count_.load(std::memory_order_relaxed); }
   uint64_t refused() const { return refused_.load(std::memory_order_relaxed); }
 
  private:
-  friend class Admission;
-
-  std::atomic<uint64_t> count_{0}, reserved_{0};
+  std::atomic<uint64_t> count_{0}, reserved_{0}, refusing_{0};
   std::atomic<uint64_t> limit_;
   std::atomic<uint64_t> refused_{0};
 };
@@ -45,29 +47,32 @@ class ClientLimiter {
 class Admission {
  public:
   Admission() = default;
-  Admission(Admission&& o) noexcept : limiter_(std::exchange(o.limiter_, nullptr)), reserved_(o.reserved_) {}
+  Admission(Admission&& o) noexcept : count_(std::exchange(o.count_, nullptr)), kind_(o.kind_) {}
   Admission& operator=(Admission&& o) noexcept {
     if (this != &o) {
       Release();
-      limiter_ = std::exchange(o.limiter_, nullptr);
-      reserved_ = o.reserved_;
+      count_ = std::exchange(o.count_, nullptr);
+      kind_ = o.kind_;
     }
     return *this;
   }
   ~Admission() { Release(); }
-  explicit operator bool() const { return limiter_ != nullptr; }
-  bool reserved() const { return reserved_; }
+  explicit operator bool() const { return count_ != nullptr; }
+  bool reserved() const { return kind_ == Kind::kReserved; }
+  bool refusing() const { return kind_ == Kind::kRefusing; }
 
  private:
   friend class ClientLimiter;
-  explicit Admission(ClientLimiter* limiter, bool reserved = false) : limiter_(limiter), reserved_(reserved) {}
+  enum class Kind : uint8_t { kClient, kReserved, kRefusing };
+
+  Admission(std::atomic<uint64_t>* count, Kind kind) : count_(count), kind_(kind) {}
   void Release() {
-    ClientLimiter* const limiter = std::exchange(limiter_, nullptr);
-    if (limiter != nullptr) (reserved_ ? limiter->reserved_ : limiter->count_).fetch_sub(1, std::memory_order_relaxed);
+    std::atomic<uint64_t>* const count = std::exchange(count_, nullptr);
+    if (count != nullptr) count->fetch_sub(1, std::memory_order_relaxed);
   }
 
-  ClientLimiter* limiter_ = nullptr;
-  bool reserved_ = false;
+  std::atomic<uint64_t>* count_ = nullptr;  // the counter of the limiter that includes this place
+  Kind kind_ = Kind::kClient;
 };
 
 inline Admission ClientLimiter::Admit() {
@@ -78,12 +83,18 @@ inline Admission ClientLimiter::Admit() {
       return Admission();
     }
   } while (!count_.compare_exchange_weak(n, n + 1, std::memory_order_relaxed));
-  return Admission(this);
+  return Admission(&count_, Admission::Kind::kClient);
 }
 
 inline Admission ClientLimiter::AdmitToReserve() {
   const bool fits = reserved_.fetch_add(1, std::memory_order_relaxed) < kReserve;
-  Admission admission(this, /*reserved=*/true);
+  Admission admission(&reserved_, Admission::Kind::kReserved);
+  return fits ? std::move(admission) : Admission();
+}
+
+inline Admission ClientLimiter::AdmitToRefuse() {
+  const bool fits = refusing_.fetch_add(1, std::memory_order_relaxed) < kRefusals;
+  Admission admission(&refusing_, Admission::Kind::kRefusing);
   return fits ? std::move(admission) : Admission();
 }
 

@@ -63,6 +63,7 @@ DescriptorNeeds DescriptorNeeds::Of(const Config& config, ClusterSize cluster) {
   needs.links += 64 + 16;    // the cached connections of MIGRATE; SYNC and CHANGEFEED
   // An HTTPS connection is relayed through a pair of sockets.
   needs.links += config.https_port != 0 ? 3 * 64 : config.http_port != 0 ? 64 : 0;
+  if (config.tls_port != 0) needs.links += ClientLimiter::kRefusals;
   if (!config.cluster_enabled) return needs;
   needs.links += ClientLimiter::kReserve;
   needs.links += 5 * peers;  // the bus and Pub/Sub in both directions, and a slot migration
@@ -131,7 +132,7 @@ void DescriptorBudget::Review(absl::FunctionRef<ConfigPtr()> newest_config, Clus
   LOG_IF(INFO, was_short && !is_short) << "this node has enough file descriptors again";
 }
 
-Admission DescriptorBudget::Admit(int* fd, absl::FunctionRef<bool()> is_member) {
+Admission DescriptorBudget::Admit(int* fd, bool tls, absl::FunctionRef<bool()> is_member) {
   // Read first: a client that leaves in the meantime must not be mistaken for a link.
   const uint64_t clients = clients_->count();
   if (!bus::LeaveFileReserve(fd)) {
@@ -140,12 +141,14 @@ Admission DescriptorBudget::Admit(int* fd, absl::FunctionRef<bool()> is_member) 
   }
   // The connection has got the lowest free number, so all numbers between the file reserve and it are in use.
   const auto used = static_cast<uint64_t>(*fd);
-  if (clients >= kFewestClients && used + kLinkHeadroom >= limit_.load(std::memory_order_relaxed)) {
+  const bool in_headroom = used + kLinkHeadroom >= limit_.load(std::memory_order_relaxed);
+  if (clients >= kFewestClients && in_headroom) {
     NoteExhaustion(used, clients);
   } else if (Admission admission = clients_->Admit()) {
     return admission;
   }
-  return is_member() ? clients_->AdmitToReserve() : Admission();
+  if (is_member()) return clients_->AdmitToReserve();
+  return tls && !in_headroom ? clients_->AdmitToRefuse() : Admission();
 }
 
 void DescriptorBudget::NoteExhaustion(uint64_t used, uint64_t clients) {

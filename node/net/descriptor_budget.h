@@ -56,7 +56,8 @@ class DescriptorBudget {
   void Review(absl::FunctionRef<ConfigPtr()> newest_config, ClusterSize cluster);
   // Moves a newly accepted connection out of the file reserve, which may change `*fd`. Returns an empty admission if
   // there is no room for another client. `is_member` is asked only then, and says whether another node may be calling.
-  Admission Admit(int* fd, absl::FunctionRef<bool()> is_member);
+  // With `tls`, a refused client may get an admission that is `refusing()` instead.
+  Admission Admit(int* fd, bool tls, absl::FunctionRef<bool()> is_member);
   // As of the last review.
   DescriptorFigures figures() const;
 

@@ -24,6 +24,9 @@ namespace {
 constexpr int kAcceptsPerEvent = 128;
 constexpr uint64_t kOutOfDescriptorsPauseMs = 100;
 
+constexpr std::string_view kMaxClientsReply = "-ERR max number of clients reached\r\n";
+static_assert(kMaxClientsReply.substr(1).starts_with(kMaxClientsReached));
+
 // The words that redis-server 7 sends.
 constexpr std::string_view kProtectedMode =
     "-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the "
@@ -162,14 +165,14 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
   LoopStats& stats = loop_->stats();
   const Config& config = loop_->config();
   const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.proxy() ? ProxyUsesTls(config) : socket.tls();
-  Admission admission = budget_->Admit(&fd, [&] {
+  Admission admission = budget_->Admit(&fd, tls, [&] {
     const bus::TopologyPtr topology = socket.sentinel() || socket.proxy() ? nullptr : topology_();
     return topology != nullptr && IsOfMember(peer, *topology, /*any_shard=*/config.proxy_port != 0);
   });
   if (!admission) {
     ++stats.rejected;
-    // One that speaks TLS could not read it: it sees the end, as in Redis.
-    Refuse(fd, tls ? std::string() : "-" + std::string(kMaxClientsReached) + "\r\n");
+    // There is no room for a handshake, without which a TLS client cannot read the error.
+    Refuse(fd, tls ? std::string_view() : kMaxClientsReply);
     return;
   }
   std::string own = watch.address.empty() ? LocalAddress(fd) : watch.address;
@@ -178,7 +181,10 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
     return;
   }
   std::string_view denial;
-  if (config.protected_mode && loop_->loops().acl().open() && !IsLoopback(peer)) {
+  if (admission.refusing()) {
+    ++stats.rejected;
+    denial = kMaxClientsReply;
+  } else if (config.protected_mode && loop_->loops().acl().open() && !IsLoopback(peer)) {
     ++stats.rejected;
     if (!tls) return Refuse(fd, kProtectedMode);
     denial = kProtectedMode;
@@ -186,7 +192,7 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
   bus::TlsContextPtr certificates = tls ? tls_context_() : nullptr;
   if (tls && certificates == nullptr) return Refuse(fd, {});  // CONFIG SET has just closed the TLS port
   const bool unix_socket = peer.ss_family == AF_UNIX;
-  ++stats.connections;
+  if (!admission.refusing()) ++stats.connections;
 
   auto session = std::make_unique<ClientSession>(fd, std::move(admission));
   session->st.addr = unix_socket ? own : AddressText(peer);

@@ -281,7 +281,7 @@ TEST_F(SessionTls, L03_FullHouse) {
     const int waiting = Connect(node.tls_port());  // counts from the accept on
     ASSERT_TRUE(Await([&] { return node.node().connected_clients() == 2; }));
     SecureClient third(node.tls_port(), &site_);
-    EXPECT_FALSE(third.ok) << "it sees the end, as in Redis";
+    EXPECT_EQ(third.ReadLine(), "-ERR max number of clients reached");
     TestClient plain(node);
     EXPECT_EQ(plain.ReadToEnd(), "-ERR max number of clients reached\r\n");
     close(waiting);

@@ -57,7 +57,7 @@ absl::Status Authenticate(Connection& connection, const Access& access) {
   while (auth.pending()) {
     connection.QueueRaw(auth.command());
     RETURN_IF_ERROR(connection.Flush());
-    ASSIGN_OR_RETURN(reply, connection.Receive());
+    ASSIGN_OR_RETURN(reply, connection.ReceiveUnlessFull());
     auth.OnReply(!reply.is_error());
   }
   // As in redis-cli, a password that the server does not need is no obstacle.
@@ -184,7 +184,9 @@ absl::Status Connection::AwaitRetry(long result, int events) {
   }
   if (error != 0 && error != ECONNRESET && error != EPIPE) return Fail(std::strerror(error));
   if (consumed() + buffered() > 0) return Fail("it has closed the connection");
-  return Fail("it has closed the connection before its first reply; check the TLS options");
+  return Fail(
+      "it has closed the connection before its first reply; either it has too many clients, or the TLS options do not "
+      "match");
 }
 
 absl::StatusOr<size_t> Connection::Fill(char* to, size_t room) {
@@ -236,7 +238,13 @@ absl::StatusOr<bool> Connection::Readable(milliseconds wait) {
 absl::StatusOr<Reply> Connection::Try(const Words& words) {
   Queue(words);
   RETURN_IF_ERROR(Flush());
-  return Receive();
+  return ReceiveUnlessFull();
+}
+
+absl::StatusOr<Reply> Connection::ReceiveUnlessFull() {
+  ASSIGN_OR_RETURN(Reply reply, Receive());
+  if (reply.is_error() && reply.text.starts_with("ERR max number of clients")) return Fail(reply.text);
+  return reply;
 }
 
 absl::StatusOr<Reply> Connection::Call(const Words& words) {

@@ -47,6 +47,8 @@ class Connection final : public ReplyReader {
   void QueueRaw(std::string_view bytes) { output_.append(bytes); }
   size_t queued() const { return output_.size(); }
   absl::Status Flush();
+  // Like Receive, but Unavailable if the server has refused this connection because it has too many clients.
+  absl::StatusOr<Reply> ReceiveUnlessFull();
 
   // Whether input is available within `wait`, which may be zero. Running out of time is not an error.
   absl::StatusOr<bool> Readable(std::chrono::milliseconds wait);

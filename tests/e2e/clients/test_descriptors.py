@@ -13,7 +13,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import clusters, doctor, harness, http_port, proxies
+from support import admin_tool, clusters, doctor, harness, http_port, proxies
 from support.proxies import MakeNode
 from support.replicas import linked
 from support.tls_site import Site
@@ -170,6 +170,47 @@ def test_links_beyond_their_share_take_from_clients_and_not_from_files(make_node
     poll_until(exhausted)
     assert fill(held, node.port, 400) < 400
     expect_files_are_written(admin)
+
+
+@pytest.mark.parametrize("shortage", ["maxclients", "descriptors"])
+def test_a_bounded_number_of_tls_clients_get_the_error(make_node: MakeNode, held: contextlib.ExitStack,
+                                                       tmp_path: pathlib.Path, shortage: str) -> None:
+    site, port = Site(tmp_path / "tls"), harness.free_port()
+    node = make_node(cluster_bootstrap="yes", tls_handshake_timeout=300, **SMALL, **site.directives(port)).start()
+    admin = held.enter_context(node.client())
+    poll_until(lambda: figure(admin, "connected_clients") == 1)
+    if shortage == "maxclients":
+        admin.call("CONFIG", "SET", "maxclients", 1)
+    else:
+        set_soft_limit(node, 600)
+        poll_until(lambda: figure(admin, "descriptor_limit") == 600)
+    served = fill(held, node.port, 600)
+
+    def complaint() -> str:
+        return harness.run([harness.admin_binary(), "doctor", "127.0.0.1:%d" % port, "--tls", "--cacert",
+                            site.path("ca.crt"), "--cert", site.path("client.crt"), "--key", site.path("client.key")],
+                           check=False).stdout
+
+    waiting = [held.enter_context(socket.create_connection(("127.0.0.1", port), 60)) for _ in range(33)]
+    assert waiting.pop().recv(1) == b""
+    assert figure(admin, "connected_clients") == served + 1
+    assert "too many clients" in complaint()
+    for connection in waiting:
+        with site.context().wrap_socket(connection) as secure:
+            assert secure.recv(100).decode() == "-%s\r\n" % FULL
+    assert "does not answer: " + FULL in complaint()
+
+
+def test_the_limit_of_a_full_node_is_raised_through_another(make_node: MakeNode) -> None:
+    full, other, _ = proxies.form(make_node, cluster_shared_state="yes")
+    for node in (full, other):
+        poll_until(lambda: b"state:active" in node.call("CLUSTER", "SHARED-STATE", "STATUS"))  # noqa: B023
+    with full.client() as only:
+        only.call("CONFIG", "SET", "maxclients", 1)
+        (finding,) = doctor.await_findings(other, "client-limit")
+        admin_tool.admin("config", admin_tool.at(other), "set", "maxclients", 100)
+        await_that(lambda: full.call("PING"))
+    assert b"skein-admin config OTHER_HOST:PORT set maxclients NEW_LIMIT" in finding[b"fix"]
 
 
 def cpu_seconds(node: harness.Node) -> float:

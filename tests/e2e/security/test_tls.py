@@ -265,8 +265,8 @@ def test_L03_a_full_house_is_refused_and_counted(make_tls, site):
     with resp.Client(node.tls_port, context=site.context()) as first, node.client() as second:
         assert first.call("PING") == second.call("PING") == b"PONG"
         before = resp.fields(second.call("INFO", "stats"))["rejected_connections"]
-        with pytest.raises((ssl.SSLError, OSError)):
-            resp.Client(node.tls_port, context=site.context())
+        with resp.Client(node.tls_port, context=site.context()) as refused:
+            assert b"-ERR max number of clients reached" in refused.raw_reply()
         after = resp.fields(second.call("INFO", "stats"))["rejected_connections"]
         assert int(after) == int(before) + 1
     poll_until(lambda: clients(node) == 1, 10)
