@@ -77,10 +77,13 @@ FindingGroup Summarize(const Cluster& cluster, const std::vector<LostDomain>& do
   std::string text = absl::StrCat(Enumeration(subjects), domains.size() == 1 ? " is" : " are", " unreachable");
   text[0] = absl::ascii_toupper(static_cast<unsigned char>(text[0]));
   if (nodes.size() > domains.size()) absl::StrAppend(&text, ": ", Enumeration(names));
-  const std::string fix =
+  std::string fix =
       absl::StrCat("Restore the network, or restart ",
                    nodes.size() == 1 ? "the node with its data directory" : "the nodes with their data directories",
                    ". Otherwise fix each consequence.");
+  if (const proto::NodeStatus* const own = cluster.answer(0); own != nullptr && !own->certificate_directive().empty()) {
+    fix += " With tls-cluster, first check the logs for rejected TLS certificates, which also make nodes unreachable.";
+  }
   const std::string may_lose = "Depends on the fix; see each consequence.";
   return {{kRisk, domains[0].level + "-unreachable", text, fix, {}, may_lose, "ops/runbooks/lost-node.md"}, nodes};
 }

@@ -12,6 +12,7 @@
 #include "bus/runtime/seeds.h"
 #include "bus/tls/validity.h"
 #include "node/config/check.h"
+#include "node/config/peer_certificates.h"
 #include "node/config/saved_role.h"
 #include "node/config/text.h"
 #include "node/util/version.h"
@@ -192,9 +193,12 @@ absl::StatusOr<bus::TlsContextPtr> TlsContextOf(const Config& config) {
   return bus::TlsContext::Create(options);
 }
 
-absl::StatusOr<bus::TlsContextPtr> NextTlsContext(const Config& config, const bus::TlsContextPtr& current) {
+absl::StatusOr<bus::TlsContextPtr> NextTlsContext(const Config& before, const Config& config,
+                                                  const bus::TlsContextPtr& current) {
   absl::StatusOr<bus::TlsContextPtr> next = TlsContextOf(config);
-  if (!next.ok() || *next == nullptr || current == nullptr) return next;
+  if (!next.ok() || *next == nullptr) return next;
+  if (absl::Status status = CheckPeerCertificates(before, current, config, **next); !status.ok()) return status;
+  if (current == nullptr) return next;
   if (absl::Status status = bus::CheckReplacement(*current, **next); !status.ok()) return status;
   return next;
 }

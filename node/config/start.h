@@ -33,8 +33,10 @@ bus::BusOptions BusOptionsOf(const Config& config);
 bus::TlsOptions TlsOptionsOf(const Config& config);
 // The certificates, if anything needs them (TlsInUse); else null.
 absl::StatusOr<bus::TlsContextPtr> TlsContextOf(const Config& config);
-// The same to replace `current`, which may be null. See bus::CheckReplacement.
-absl::StatusOr<bus::TlsContextPtr> NextTlsContext(const Config& config, const bus::TlsContextPtr& current);
+// The same to replace `current`, which belongs to `before` and may be null. See bus::CheckReplacement and
+// CheckPeerCertificates.
+absl::StatusOr<bus::TlsContextPtr> NextTlsContext(const Config& before, const Config& config,
+                                                  const bus::TlsContextPtr& current);
 
 struct UnixSocketOptions {
   std::string path;   // absolute; empty: no socket

@@ -10,6 +10,7 @@
 #include "node/api/refusals.h"
 #include "node/config/check.h"
 #include "node/config/directives.h"
+#include "node/config/peer_certificates.h"
 #include "node/config/secret_warnings.h"
 #include "node/config/start.h"
 #include "node/config/text.h"
@@ -105,7 +106,7 @@ absl::Status LiveConfig::LoadCredentials() {
 absl::Status LiveConfig::ReloadCertificates() {
   const storage::MutexLock one_at_a_time(&change_mutex_);
   const ConfigPtr now = config();
-  const absl::StatusOr<bus::TlsContextPtr> made = NextTlsContext(*now, credentials_.tls());
+  const absl::StatusOr<bus::TlsContextPtr> made = NextTlsContext(*now, *now, credentials_.tls());
   if (!made.ok()) return made.status();
   UseCertificates(*now, *made);
   return absl::OkStatus();
@@ -113,6 +114,7 @@ absl::Status LiveConfig::ReloadCertificates() {
 
 void LiveConfig::UseCertificates(const Config& config, const bus::TlsContextPtr& tls) {
   for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(config))) LOG(WARNING) << warning;
+  for (const std::string& warning : PeerCertificateWarnings(config, tls)) LOG(WARNING) << warning;
   credentials_.set_tls(tls);
   const bool concerns_bus = config.tls_cluster || loops_->config()->tls_cluster;
   if (bus::Bus* const b = bus_->get(); b != nullptr && concerns_bus) b->SetTls(config.tls_cluster ? tls : nullptr);
@@ -193,7 +195,7 @@ absl::Status LiveConfig::ReadCredentials(Prepared* change) const {
   }
   // Setting any tls- directive reloads all certificate files, even if its value is unchanged.
   if (const std::string* const name = FindNameOf(change->pairs, "tls-")) {
-    absl::StatusOr<bus::TlsContextPtr> tls = NextTlsContext(*change->next, credentials_.tls());
+    absl::StatusOr<bus::TlsContextPtr> tls = NextTlsContext(*change->base, *change->next, credentials_.tls());
     if (!tls.ok()) return SetFailed(*name, TextOf(tls.status()));
     change->tls = *std::move(tls);
   }

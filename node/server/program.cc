@@ -24,6 +24,7 @@
 #include "node/config/check.h"
 #include "node/config/command_line.h"
 #include "node/config/load.h"
+#include "node/config/peer_certificates.h"
 #include "node/config/secret_warnings.h"
 #include "node/config/start.h"
 #include "node/log/crash_report.h"
@@ -75,6 +76,9 @@ std::string PidPath(const Config& config, bool background) {
 std::vector<std::string> StartupWarnings(const Config& config) {
   std::vector<std::string> warnings;
   if (TlsInUse(config)) warnings = bus::CertificatesOutOfTime(TlsOptionsOf(config));
+  if (const absl::StatusOr<bus::TlsContextPtr> tls = TlsContextOf(config); tls.ok()) {
+    for (std::string& warning : PeerCertificateWarnings(config, *tls)) warnings.push_back(std::move(warning));
+  }
   for (std::string& warning : SecretWarnings(config)) warnings.push_back(std::move(warning));
   if (AloneWithoutSlots(config)) warnings.push_back(kAlone);
   return warnings;

@@ -19,10 +19,11 @@ class Site:
     def path(self, name):
         return str(self.folder / name)
 
-    def issue(self, name, days=2, alternative_names=None):
+    def issue(self, name, days=2, alternative_names=None, usage=None):
         """Makes NAME.crt and NAME.key, in place of those that there may be; with 0 days it has expired at once."""
         self._openssl("req", "-newkey", "rsa:2048", "-nodes", "-keyout", self.path(name + ".key"), "-out",
                       self.path(name + ".csr"), "-subj", "/CN=" + name,
+                      *(["-addext", "extendedKeyUsage=" + usage] if usage else []),
                       *(["-addext", "subjectAltName=" + alternative_names] if alternative_names else []))
         self._openssl("x509", "-req", "-in", self.path(name + ".csr"), "-CA", self.path("ca.crt"), "-CAkey",
                       self.path("ca.key"), "-CAcreateserial", "-out", self.path(name + ".crt"), "-days", str(days),
