@@ -14,17 +14,6 @@ constexpr int64_t kYieldMs = 200;
 // How long a reply waits for reachable members beyond the quorum.
 constexpr int64_t kSpreadMs = 2000;
 constexpr storage::Backoff<uint64_t> kProposalBackoffMs{4, 256};
-
-// Repeating a large request that is in doubt then sends next to nothing.
-Changes WithoutUnchanged(const Changes& changes, const Entries& entries) {
-  Changes result;
-  for (const auto& [key, value] : changes) {
-    const auto old = entries.find(key);
-    const bool same = old == entries.end() ? value == nullptr : value != nullptr && *value == *old->second;
-    if (!same) result.emplace_hint(result.end(), key, value);
-  }
-  return result;
-}
 }  // namespace
 
 void Proposer::Submit(Request request) {
@@ -147,6 +136,7 @@ void Proposer::AddRequest(proto::CatalogUpdate* update) {
   }
   const bool repeated = std::ranges::count(state.receipts, pending.request.fingerprint, &Receipt::fingerprint) != 0;
   const absl::StatusOr<Changes> changes = pending.request.change(state.entries, repeated);
+  // Repeating a large request that is in doubt then sends next to nothing.
   if (changes.ok()) WriteChanges(WithoutUnchanged(*changes, state.entries), update);
   result_ = changes.ok() ? state.Check(*update) : changes.status();
   if (!result_.ok()) return update->clear_entries();

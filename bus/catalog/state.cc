@@ -150,4 +150,14 @@ absl::Status Saved::Replay(const proto::CatalogRecord& record) {
   return absl::OkStatus();
 }
 
+Changes WithoutUnchanged(const Changes& changes, const Entries& entries) {
+  Changes result;
+  for (const auto& [key, value] : changes) {
+    const auto old = entries.find(key);
+    const bool same = old == entries.end() ? value == nullptr : value != nullptr && *value == *old->second;
+    if (!same) result.emplace_hint(result.end(), key, value);
+  }
+  return result;
+}
+
 }  // namespace skein::bus::catalog

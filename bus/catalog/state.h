@@ -79,6 +79,9 @@ struct Saved {
   State state;
 };
 
+// Returns those of `changes` that would make a difference to `entries`.
+Changes WithoutUnchanged(const Changes& changes, const Entries& entries);
+
 }  // namespace skein::bus::catalog
 
 #endif  // SKEIN_BUS_CATALOG_STATE_H_

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "node/acl/access_control.h"
 #include "node/config/common_directives.h"
 #include "node/config/text.h"
 #include "node/util/random_id.h"
@@ -68,9 +69,34 @@ absl::Status PutSettings(const ConfigPairs& pairs, const Config& base, CatalogEn
   return absl::OkStatus();
 }
 
+bool KeepsRights(const AccessControl& acl, const UserPtr& before, const Login& login) {
+  UserPtr now = before;
+  if (!acl.Refresh(&now) || acl.Revokes(before, login)) return false;
+  // As in Redis, a login outlasts a password that was removed before the command arrived.
+  if (before->Accepts(login) && !now->Accepts(login)) return false;
+  return now->allows_all() || now->digests().permissions == before->digests().permissions;
+}
+
+// An edit without changes does not count, because it may read the state.
+bool IsInEffect(const CatalogEntries& changes, const CatalogEntries& entries) {
+  return !changes.empty() && bus::catalog::WithoutUnchanged(changes, entries).empty();
+}
+
 }  // namespace
 
 // ---- Users
+
+CatalogEdit AuthorizedEdit(CatalogEdit edit, const AccessControl* acl, const ClientState& client) {
+  return [edit = std::move(edit), acl, user = client.account, login = client.login](
+             const CatalogEntries& entries, bool repeated) -> absl::StatusOr<CatalogEntries> {
+    absl::StatusOr<CatalogEntries> changes = edit(entries, repeated);
+    // A cluster client that changes its own password sends the same command to every node at once.
+    if (KeepsRights(*acl, user, login) || (changes.ok() && IsInEffect(*changes, entries))) return changes;
+    return absl::PermissionDeniedError(
+        "NOPERM The shared state has not been changed, because this connection's user has been changed or deleted "
+        "meanwhile: log in again");
+  };
+}
 
 CatalogEdit SetUserEdit(std::string name, std::vector<std::string> rules, AclEnvironment env) {
   return [name = std::move(name), rules = std::move(rules), env](const CatalogEntries& entries,

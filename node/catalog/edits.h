@@ -20,9 +20,16 @@
 
 namespace skein::node {
 
+class AccessControl;
+struct ClientState;
+
 // Returns the changes. `repeated`: an identical command has recently succeeded, as when a client sends it to every
 // node.
 using CatalogEdit = std::function<absl::StatusOr<CatalogEntries>(const CatalogEntries& entries, bool repeated)>;
+
+// Fails if the client's user has lost the login or changed its permissions by the time that `edit` runs. The node
+// authorized the command with the users that it had then, which may have been outdated.
+CatalogEdit AuthorizedEdit(CatalogEdit edit, const AccessControl* acl, const ClientState& client);
 
 CatalogEdit SetUserEdit(std::string name, std::vector<std::string> rules, AclEnvironment env);
 CatalogEdit DeleteUsersEdit(std::vector<std::string> names, std::shared_ptr<int64_t> deleted);

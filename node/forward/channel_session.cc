@@ -49,7 +49,7 @@ std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
                        fault);
   }
   if (identity.password_tag != 0 && !user->AcceptsTag(identity.password_tag) &&
-      context_->node->catalog()->SharesUser(identity.user)) {
+      context_->node->catalog()->SharesUser(identity.user) && context_->node->catalog()->report().active) {
     return "LOADING the node that owns the key does not accept this password, so one of the two nodes has outdated "
            "users: see CLUSTER DOCTOR";
   }

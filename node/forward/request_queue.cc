@@ -5,7 +5,7 @@
 
 #include "node/acl/access_control.h"
 #include "node/acl/user.h"
-#include "node/catalog/catalog_service.h"
+#include "node/catalog/entries.h"
 #include "node/forward/peers.h"
 #include "node/net/reply_mode.h"
 
@@ -31,13 +31,12 @@ ChannelIdentity IdentityOf(const ForwardContext& context, const ClientState& cli
       (client.local_reads == false ? ChannelIdentity::kLinearizableReads : 0);
   ChannelIdentity identity{client.account->name(),     client.addr, client.name, client.db, client.resp,
                            static_cast<uint8_t>(flags)};
-  if (client.login.kind != Login::Kind::kPassword || !context.loop->config().cluster_shared_state || rules.nopass)
-    return identity;
+  if (client.login.kind != Login::Kind::kPassword || rules.nopass) return identity;
   // A login outlasts the removal of its password, as in Redis. The owner must notice only a removal that this node has
   // missed.
   UserPtr user = client.account;
   context.loop->loops().acl().Refresh(&user);
-  if (user->Accepts(client.login) && context.node->catalog()->SharesUser(identity.user)) {
+  if (user->Accepts(client.login) && !IsLocalEntry(context.loop->config(), kUserPrefix, identity.user)) {
     identity.password_tag = PasswordTag(client.login);
   }
   return identity;

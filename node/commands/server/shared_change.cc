@@ -7,6 +7,7 @@
 #include "node/acl/digest.h"
 #include "node/api/command.h"
 #include "node/api/node.h"
+#include "node/api/session.h"
 #include "node/catalog/catalog_service.h"
 #include "node/config/text.h"
 
@@ -17,7 +18,7 @@ std::string SharedStateError(const absl::Status& status) {
   const std::string why(status.message());
   if (absl::IsUnavailable(status)) return "TRYAGAIN The shared state has not been changed: " + why;
   if (absl::IsDeadlineExceeded(status)) return "INDOUBT The change may or may not take effect; repeat it: " + why;
-  return why.starts_with("ERR ") ? why : "ERR " + why;
+  return why.starts_with("ERR ") || why.starts_with("NOPERM ") ? why : "ERR " + why;
 }
 
 uint64_t FingerprintOf(const Call& call) {
@@ -60,7 +61,7 @@ void SubmitSharedChange(const Call& call, CatalogEdit edit, std::function<void(c
   call.node->catalog()->Submit({.client_id = call.caller.client_id,
                                 .fingerprint = FingerprintOf(call),
                                 .changes_libraries = (call.spec->acl & kAclScripting) != 0,
-                                .edit = std::move(edit),
+                                .edit = AuthorizedEdit(std::move(edit), call.node->acl(), call.session->state()),
                                 .done = report});
 }
 

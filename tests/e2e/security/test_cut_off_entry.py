@@ -58,3 +58,16 @@ def test_an_earlier_login_outlasts_its_password_when_both_nodes_know_of_that(mak
         entry.call("ACL", "SETUSER", "app", "<old", ">new")
         assert client.call("SET", "key", "value") == b"OK"
     assert owner.call("GET", "key") == b"value"
+
+
+@pytest.mark.slow
+def test_an_entry_without_sharing_cannot_forward_the_password_of_its_file(make_node: proxies.MakeNode) -> None:
+    owner, _, entry = nodes = clusters.form(
+        [make_node(proxy_port=harness.free_port(), user="app on >old ~* +@all", **SHARED) for _ in range(3)], "PSS")
+    await_status(nodes, state="active", voters=3)
+    owner.call("ACL", "SETUSER", "app", "<old", ">new")
+    entry.terminate()
+    entry.directives["cluster_shared_state"] = "no"
+    entry.start().await_state("ok")
+    with log_in(entry, "old") as client:
+        assert "does not accept this password" in proxies.error_of(client, "SET", "key", "value")

@@ -367,3 +367,24 @@ def test_nodes_of_the_previous_release_admit_a_restored_node_and_take_it_back(ma
     restored.binary = first.binary
     restored.start()
     await_that(lambda: restored.call("ACL", "SETUSER", "app", ">three") and accepts(second, "app", "three"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("revocation", ["DELUSER ops", "SETUSER ops <old >new", "SETUSER ops -acl"])
+def test_a_user_cannot_undo_its_revocation_on_a_node_that_has_missed_it(make_node: MakeNode, revocation: str) -> None:
+    *others, late = form(make_node, "PPP")
+    grant = ("ACL", "SETUSER", "ops", "on", ">old", *EVERYTHING)
+    late.call(*grant)
+    late.terminate()
+    others[0].call("ACL", *revocation.split())
+    users = others[0].call("ACL", "LIST")
+    start_with_outdated_users(late, others)
+    with log_in(late.port, "ops", "old") as client:
+        client.send(*grant)
+        await_that(lambda: b"cmd=acl|setuser" in late.call("CLIENT", "LIST"))
+        for node in others:
+            thaw(node)
+        with contextlib.suppress(ConnectionError):
+            assert str(client.reply()).startswith(("NOPERM ", "TRYAGAIN "))
+    late.call("CLUSTER", "SHARED-STATE", "DUMP")  # This request is decided after the other one.
+    assert others[0].call("ACL", "LIST") == users
