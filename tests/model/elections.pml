@@ -22,6 +22,17 @@
 #define PAST      15  /* a primary that dismisses all voters obeys them until they have saved that */
 #define JOIN      16  /* that also holds for a winner from outside a named electorate of even size */
 #define SETTLE    17  /* until then, it names no others and consents to no failover */
+#define ABSTAIN   18  /* a restored node neither votes nor confirms until it is admitted again */
+#define DIGEST    19  /* only a view that equals its own counts towards that */
+#define EVERY     20  /* it is admitted at once only if every other member has sent such a view */
+#define OVERLAP   21  /* otherwise it needs n - Q + 1 other voters */
+#define EXPIRE    22  /* and waits for one lease duration */
+#define PERSIST   23  /* it still abstains after a restart */
+/* The code lacks the following rules, which -DPROPOSED adds. See "Restored voters" in README.md. */
+#define UNDECIDED 24  /* a view does not count while its sender stands for election or has an undecided vote */
+#define CURRENT   25  /* nor does it count once the restored node has learned a newer record */
+#define AFTER     26  /* the n - Q + 1 views must have been sent after the wait */
+#define ADMITTED  27  /* and their senders must not be abstaining themselves */
 #ifndef OFF
 #define OFF 0
 #endif
@@ -73,6 +84,30 @@ byte i, j, rival, live_rival, writers, support, leased;  /* all zero between ste
 #define NEWER(a, b) (epoch[a] > epoch[b] || (epoch[a] == epoch[b] && a > b))
 #define OLD(e) owner[replaces[e]]
 
+#ifdef RESTORES
+#ifndef BACKUPS
+#define BACKUPS 255  /* the set of nodes that may be restored, each of them once */
+#endif
+#ifdef PROPOSED
+#define ADDED(rule) ON(rule)
+#else
+#define ADDED(rule) false
+#endif
+byte restores, backups = BACKUPS;
+byte abstaining;
+byte recent;                    /* the nodes that were restored less than a lease duration ago */
+byte agreed[NODES];             /* who has sent an equal view to an abstaining node */
+byte vouched[NODES];            /* those of them that count towards n - Q + 1 */
+byte lost_promises[NODES];      /* forgotten, but their holders still rely on them */
+byte lost_votes[ELECTIONS + 1]; /* forgotten, but the candidate still counts them */
+#define RECALLS_VOTE(v, e) HAS(votes[e] & ~lost_votes[e], v)
+#define ABSTAINS(v, r) (HAS(abstaining, v) && SIZE(electorate[r]) > 1)
+/* After any start, only a coordinated election gets a vote that counts within the first lease duration. */
+#define MAY_VOTE(v, r, how) (!ABSTAINS(v, r) && (how == coordinated || !HAS(recent, v)))
+#else
+#define RECALLS_VOTE(v, e) HAS(votes[e], v)
+#endif
+
 inline save(v) {
   saved_view[v] = view[v];
   saved_promised[v] = (RESTARTS > restarts -> promised[v] & ~BIT(owner[view[v]]) : 0)
@@ -97,6 +132,9 @@ inline learn(v, r) {
   if
   :: NEWER(r, view[v]) ->
      view[v] = r;
+#ifdef RESTORES
+     if :: ADDED(CURRENT) -> agreed[v] = 0; vouched[v] = 0 :: else fi;
+#endif
      if :: v < GROUP -> confirmed[v] = 0; early[v] = 0 :: else fi;
      if :: RESTARTS == restarts || owner[saved_view[v]] == v -> save(v) :: else fi
   :: else
@@ -109,7 +147,7 @@ inline find_rival(v, r) {
   rival = false; live_rival = false;
   for (i : epoch[r] + 1 .. ELECTIONS) {
     if
-    :: ON(RIVAL) && HAS(votes[i], v) && owner[i] != owner[r] ->
+    :: ON(RIVAL) && RECALLS_VOTE(v, i) && owner[i] != owner[r] ->
        rival = true;
        live_rival = live_rival || electorate[i] == 0 || !MAJORITY(~(BIT(owner[r]) | BIT(owner[i])), electorate[r])
     :: else
@@ -156,7 +194,11 @@ inline acknowledge(v, r) {
 inline confirm(v, p) {
   find_rival(v, view[v]);
   if
-  :: !live_rival && (!ON(SAVED) || owner[saved_view[v]] == p || HAS(promised[v], p)) ->
+  :: !live_rival &&
+#ifdef RESTORES
+     !ABSTAINS(v, view[v]) &&
+#endif
+     (!ON(SAVED) || owner[saved_view[v]] == p || HAS(promised[v], p)) ->
      printf("node %d confirms node %d\n", v, p);
      j = epoch[view[p]];
      if :: !ON(KEEP) && kind[j] == coordinated && HAS(votes[j], v) -> REMOVE(promised[v], OLD(j)) :: else fi;
@@ -189,9 +231,13 @@ inline vote(v, e) {
 
 inline stand(c, e, how) {
   rival = false;
-  for (i : e .. ELECTIONS) { rival = rival || HAS(votes[i], c) };
+  for (i : e .. ELECTIONS) { rival = rival || RECALLS_VOTE(c, i) };
   if
-  :: !rival ->
+  ::
+#ifdef RESTORES
+     (MAY_VOTE(c, view[c], how) || !HAS(electorate[view[c]], c)) &&
+#endif
+     !rival ->
      printf("node %d stands in epoch %d (%e) to replace record %d\n", c, e, how, view[c]);
      owner[e] = c; kind[e] = how; replaces[e] = view[c]; standing[c] = e; vote(c, e)
   :: else
@@ -227,10 +273,75 @@ inline change(p, set) {
 inline restart(v) {
   printf("node %d restarts\n", v);
   restarts++; view[v] = saved_view[v];
+#ifdef RESTORES
+  agreed[v] = 0; vouched[v] = 0;
+  if :: !ON(PERSIST) -> REMOVE(abstaining, v) :: else fi;
+#endif
   promised[v] = (ON(RECALL) -> saved_promised[v] | BIT(owner[view[v]]) : 0);
   if :: v < GROUP -> confirmed[v] = 0; early[v] = 0 :: else fi;
   if :: RESTARTS == restarts -> for (i : 0 .. NODES - 1) { save(i) } :: else fi
 }
+
+#ifdef RESTORES
+/* Node v returns to its initial state, unless it has written a record since. With -DDECIDED,
+ * every node that has ever voted must also have saved the result of the latest election. */
+inline restore(v) {
+  support = true;
+  for (i : 1 .. RECORDS - 1) { support = support && !(owner[i] == v && electorate[i] != 0) };
+#ifdef DECIDED
+  for (i : 1 .. ELECTIONS) { if :: kind[i] != 0 -> x = i; j = j | votes[i] :: else fi };
+  for (i : 0 .. NODES - 1) { support = support && !(HAS(j, i) && epoch[saved_view[i]] < x) };
+#endif
+  if
+  :: support ->
+     printf("node %d is restored\n", v);
+     restores++; backups = (restores < RESTORES -> backups & ~BIT(v) : 0); ADD(recent, v);
+     if :: ON(ABSTAIN) -> ADD(abstaining, v) :: else fi;
+     for (i : 1 .. ELECTIONS) { lost_votes[i] = lost_votes[i] | (votes[i] & BIT(v)) };
+     lost_promises[v] = promised[v] & ~1; promised[v] = 1; view[v] = 0; save(v);
+     if :: v == 0 -> confirmed[0] = 0; early[0] = 0; REMOVE(yielded, 0) :: else fi
+  :: else
+  fi
+}
+
+/* No election lasts longer than a lease, so the votes that v has forgotten can no longer decide one. */
+inline outlast_lease(v) {
+  printf("node %d has run for one lease duration\n", v);
+  j = promised[v]; promised[v] = j | lost_promises[v]; wait_out(v, j);
+  lost_promises[v] = 0; REMOVE(recent, v);
+  for (i : 1 .. ELECTIONS) {
+    if :: HAS(lost_votes[i], v) -> REMOVE(votes[i], v); REMOVE(lost_votes[i], v) :: else fi
+  };
+  skip
+}
+
+/* The digest of a view covers records, but not votes. */
+inline compare_views(v, peer) {
+  find_rival(peer, view[peer]);
+  if
+  :: (view[peer] == view[v] || !ON(DIGEST)) && !(ADDED(UNDECIDED) && rival) ->
+     printf("node %d gets an equal view from node %d\n", v, peer);
+     ADD(agreed[v], peer);
+     if
+     :: !(ADDED(AFTER) && ON(EXPIRE) && HAS(recent, v)) && !(ADDED(ADMITTED) && HAS(abstaining, peer)) ->
+        ADD(vouched[v], peer)
+     :: else
+     fi
+  :: else
+  fi
+}
+
+inline admit(v) {
+  j = electorate[view[v]];
+  support = SIZE(vouched[v] & j) + !ON(OVERLAP) > (SIZE(j) - 1) / 2 || SIZE(j) == 1;
+  if
+  :: SIZE(agreed[v]) + !ON(EVERY) >= NODES - 1 || (support && agreed[v] != 0 && !(ON(EXPIRE) && HAS(recent, v))) ->
+     printf("node %d is admitted again\n", v);
+     REMOVE(abstaining, v); agreed[v] = 0; vouched[v] = 0; save(v)
+  :: else
+  fi
+}
+#endif
 
 #define IS_EPOCH (x >= 1 && x <= ELECTIONS)
 #define MAY_STAND (IS_EPOCH && n < GROUP && kind[x] == 0 && !PRIMARY(n) && standing[n] == 0 && x > epoch[view[n]])
@@ -263,6 +374,9 @@ active proctype cluster() {
        :: d_step { MAY_STAND -> stand(n, x, forced) }
 #endif
        :: d_step { IS_EPOCH && kind[x] != 0 && HAS(electorate[replaces[x]] & ~votes[x], n) && standing[n] == 0 &&
+#ifdef RESTORES
+                   MAY_VOTE(n, replaces[x], kind[x]) &&
+#endif
                    !(ON(STALE) && NEWER(view[n], replaces[x])) && (n != OLD(x) || (kind[x] == coordinated && SETTLED)) ->
             vote(n, x) }
        :: d_step { IS_EPOCH && standing[n] == x && MAJORITY(votes[x], OWN) &&
@@ -272,6 +386,12 @@ active proctype cluster() {
        :: d_step { MAY_CHANGE && (!ON(SINGLE) || OWN == BIT(n)) && n != NODES - 1 && x != NODES - 1 ->
             x = OWN ^ BIT(x) ^ BIT(NODES - 1); change(n, x) }
        :: d_step { x == 0 && restarts < RESTARTS && standing[n] == 0 -> restart(n) }
+#ifdef RESTORES
+       :: d_step { x == 0 && HAS(backups, n) && standing[n] == 0 -> restore(n) }
+       :: d_step { x == 0 && HAS(recent, n) -> outlast_lease(n) }
+       :: d_step { x < NODES && x != n && HAS(abstaining, n) -> compare_views(n, x); admit(n) }
+       :: d_step { x == 0 && HAS(abstaining, n) -> admit(n) }
+#endif
        :: else
        fi;
        d_step {
