@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import subprocess
 import time
+from unittest import mock
 
 import pytest
 
@@ -13,7 +14,7 @@ from judge.history import Finding, Outcome
 from judge.linear import SharedKey
 from packages import package_chaos
 from production import alerts, command, known, manual, plugins, rounds, site
-from production.checks import archive, data, monitoring
+from production.checks import archive, data, monitoring, proxy
 from record import Trial
 
 ACKNOWLEDGED, UNKNOWN, REFUSED = Outcome.ACKNOWLEDGED, Outcome.UNKNOWN, Outcome.REFUSED
@@ -124,3 +125,11 @@ def test_a_known_fault_needs_its_whole_signature_and_fails_only_with_strict(monk
 def test_overload_excuses_only_a_missed_deadline(kind: str, code: int) -> None:
     assert command.exit_code([sorted_findings(Finding(kind, "", "x"), overload="overloaded")], strict=False) == code
     assert command.exit_code([sorted_findings(Finding(kind, "", "x"))], strict=False) == 1
+
+
+def test_a_proxy_port_that_serves_nothing_is_found() -> None:
+    stage = mock.MagicMock()
+    stage.cluster.members, stage.load.shared.keys = ["node-0"], [key_with()]
+    assert not proxy.Proxy(stage).judge(0.01)
+    stage.cluster.connect().__enter__().call.side_effect = TimeoutError("no answer")
+    assert proxy.Proxy(stage).judge(0.01) == [Finding(proxy.FAILS, "node-0", "no answer")]
