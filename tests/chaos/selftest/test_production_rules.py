@@ -133,3 +133,10 @@ def test_a_proxy_port_that_serves_nothing_is_found() -> None:
     assert not proxy.Proxy(stage).judge(0.01)
     stage.cluster.connect().__enter__().call.side_effect = TimeoutError("no answer")
     assert proxy.Proxy(stage).judge(0.01) == [Finding(proxy.FAILS, "node-0", "no answer")]
+
+
+def test_a_false_alarm_does_not_report_an_outage() -> None:
+    spans, said = {(2.0, 10.0): "the shard"}, [(6, "SkeinWritesLost")]
+    assert not monitoring.wrong_alerts(spans, said, [])
+    assert [one.kind for one in monitoring.wrong_alerts(spans, said, ["SkeinWritesLost"])] == [
+        monitoring.UNREPORTED, monitoring.FALSE_ALARM]

@@ -46,6 +46,12 @@ def unreported(spans: dict[Span, str], said: Said, silence: str) -> list[Finding
             for (first, last), shard in spans.items() if not any(first <= at <= last for at, _ in said)]
 
 
+def wrong_alerts(spans: dict[Span, str], said: Said, false_alarms: Sequence[str]) -> list[Finding]:
+    """An alert that stays raised in a healthy cluster does not count as the report of an outage."""
+    return [*unreported(spans, [(at, name) for at, name in said if name not in false_alarms], "no critical alert"),
+            *(Finding(FALSE_ALARM, name, "it is raised in a healthy cluster") for name in false_alarms)]
+
+
 def false_problems(reply: list[Any]) -> list[Finding]:
     """Takes the reply to CLUSTER DOCTOR in a healthy cluster."""
     return [Finding(FALSE_ALARM, one["code"].decode(), "in a healthy cluster, the doctor says: " + one["text"].decode())
@@ -78,9 +84,8 @@ class Monitoring(Check):
         found += unreported(spans, self._on_timeline("the doctor reports", doctor), "the doctor saw no problem")
         if shutil.which("promtool"):
             critical = recording.critical_alerts(stage.site.setup.folder, end)
-            found += unreported(spans, self._on_timeline("alert", critical), "no critical alert")
-            found += [Finding(FALSE_ALARM, name, "it is raised in a healthy cluster")
-                      for second, name in critical if second == end and patience]
+            false_alarms = [name for second, name in critical if second == end and patience]
+            found += wrong_alerts(spans, self._on_timeline("alert", critical), false_alarms)
         return found
 
     def close(self) -> None:
