@@ -1,5 +1,6 @@
 """The parts of the production campaign that need no cluster."""
 
+import contextlib
 import math
 import pathlib
 import shutil
@@ -9,12 +10,12 @@ from unittest import mock
 
 import pytest
 
-from errors import CannotRun
+from errors import CannotRun, Unexpected
 from judge.history import Finding, Outcome
 from judge.linear import SharedKey
 from packages import package_chaos
 from production import alerts, command, known, manual, plugins, rounds, site
-from production.checks import archive, data, monitoring, proxy
+from production.checks import archive, data, logins, monitoring, proxy
 from record import Trial
 
 ACKNOWLEDGED, UNKNOWN, REFUSED = Outcome.ACKNOWLEDGED, Outcome.UNKNOWN, Outcome.REFUSED
@@ -140,3 +141,21 @@ def test_a_false_alarm_does_not_report_an_outage() -> None:
     assert not monitoring.wrong_alerts(spans, said, [])
     assert [one.kind for one in monitoring.wrong_alerts(spans, said, ["SkeinWritesLost"])] == [
         monitoring.UNREPORTED, monitoring.FALSE_ALARM]
+
+
+def test_a_silent_node_hides_no_revoked_login(monkeypatch: pytest.MonkeyPatch) -> None:
+    stage = mock.MagicMock(revoked={("app", "old"): "replaced"})
+    stage.cluster.machines, stage.cluster.members = [mock.Mock(pid=0)], [mock.Mock(), mock.Mock()]
+    monkeypatch.setattr(logins, "lasting", lambda look, seconds: look())
+    monkeypatch.setattr(logins.Logins, "_accepting", mock.Mock(side_effect=[[], TimeoutError, ["port"], TimeoutError]))
+    with contextlib.closing(logins.Logins(stage)) as check:
+        assert [one.kind for one in check.after_step()] == ["unreadable"]
+        assert [one.kind for one in check.after_step()] == [logins.WORKS, "unreadable"]
+
+
+def test_an_unreadable_key_hides_no_lost_write(monkeypatch: pytest.MonkeyPatch) -> None:
+    stage, verdict = mock.MagicMock(), mock.Mock()
+    verdict.unexplained.return_value = [Finding("lost", "key", "a write")]
+    monkeypatch.setattr(data.history, "judge", lambda *unused: verdict)
+    stage.load.shared.judge.side_effect = Unexpected("no answer")
+    assert [one.kind for one in data.Data(stage).judge(0)] == ["lost", "unreadable"]

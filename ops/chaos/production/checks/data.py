@@ -10,7 +10,7 @@ from production.plugins import Check
 from production.stage import Stage
 from shared import values_of
 from slots import slot_of
-from trials import lasting
+from trials import BROKEN, lasting
 
 
 def final_values(stage: Stage) -> dict[str, list[int]]:
@@ -40,7 +40,10 @@ class Data(Check):
     def judge(self, patience: float) -> list[Finding]:
         stage, fleet, load = self.stage, self.stage.fleet, self.stage.load
         verdict = stage.trial.verdict = history.judge(load.keys, load.reads, load.final(patience + 2))
-        load.shared.judge(verdict, patience + 2)
+        try:
+            load.shared.judge(verdict, patience + 2)
+        except BROKEN as error:
+            return [*verdict.unexplained(may_lose=False), Finding("unreadable", "", str(error))]
         found = verdict.unexplained(may_lose=False)
         if patience:
             used = set(map(slot_of, load.names() + stage.ballast.keys))

@@ -8,6 +8,7 @@ import base64
 import concurrent.futures
 import contextlib
 import threading
+from typing import Iterator
 
 import resp
 from errors import NO_ANSWER
@@ -55,7 +56,7 @@ class Logins(Check):
         if self._failed or not self.stage.revoked:
             return []
         found = lasting(self._look, 2 * self.stage.fleet.timeout + 2)
-        self._failed = bool(found)
+        self._failed = any(one.kind in (WORKS, LASTS) for one in found)
         return found
 
     def judge(self, patience: float) -> list[Finding]:
@@ -72,25 +73,27 @@ class Logins(Check):
     def _look(self) -> list[Finding]:
         stage, found = self.stage, []
         for node in (node for node in stage.cluster.members if node.pid):
-            for login, reason in stage.revoked.items():
-                found += [Finding(WORKS, reason, place + " accepts it") for place in self._accepting(node, login)]
+            try:
+                for login, reason in stage.revoked.items():
+                    for place in self._accepting(node, login):
+                        found.append(Finding(WORKS, reason, place + " accepts it"))
+            except NO_ANSWER as error:
+                found.append(Finding("unreadable", str(node), str(error)))
         return found + [
             Finding(LASTS, stage.revoked[one.login], "a client of %s is still logged in" % _place(one.node, one.port))
             for one in list(stage.sessions)
             if one.login in stage.revoked and one.node in stage.fleet.nodes and _is_logged_in(one)]
 
     @staticmethod
-    def _accepting(node: Machine, login: Login) -> list[str]:
-        places = []
+    def _accepting(node: Machine, login: Login) -> Iterator[str]:
         for port in CLIENT_PORTS:
             with node.connect(port, _TIMEOUT) as client:
                 if _logs_in(client, login):
-                    places.append(_place(node, port))
+                    yield _place(node, port)
         header = {"Authorization": "Basic " + base64.b64encode(":".join(login).encode()).decode()}
         with contextlib.closing(https.Client(node, _TIMEOUT)) as console:
             if console.get("/", header)[0] == 200:
-                places.append("the console of %s" % node)
-        return places
+                yield "the console of %s" % node
 
     def _keep_trying(self, node: Machine, port: int) -> None:
         """Keeps the first session that each revoked login gets from each process."""
