@@ -16,7 +16,7 @@ from errors import CannotRun, Unexpected, await_true, describe
 from judge.history import Finding
 from needs import Need
 from production import known, manual, plugins
-from production.checks.crashes import ABORTED
+from production.checks.crashes import ABORTED, aborts
 from production.load import PREFIX, RATE, ProductionLoad
 from production.overload import LoadMeter
 from production.plugins import Check, Step
@@ -74,7 +74,8 @@ class Job:
         if self._libraries is None:
             self._libraries = local.build_libraries(options, self._folder, {Need.CLOCK, Need.POWER, Need.DISK})
         folder = pathlib.Path(tempfile.mkdtemp(prefix="skein-chaos-seed-%d-" % one.seed)).resolve()
-        trial, undo, meter = Trial("production", one.seed), Undo([]), LoadMeter()
+        left: list[str] = []
+        trial, undo, meter = Trial("production", one.seed), Undo(left), LoadMeter()
         first = options.upgrade_from if options.upgrade_from and UPGRADE in one.steps else options.node
         try:
             site = open_site(manual.read(), options, first, self._libraries, folder, random.Random(one.seed), undo)
@@ -90,7 +91,11 @@ class Job:
         finally:
             meter.close()
             undo.run()
+        if not any(finding.kind == ABORTED for finding in trial.findings):
+            trial.findings += aborts(folder, "during the checks" if trial.judged else "before the round broke off")
         sort_findings(trial, meter.problem(), result)
+        for words in left:
+            result.inconclusive = ("%s\n      NOT UNDONE: %s" % (result.inconclusive, words)).lstrip()
         result.seconds, result.words = time.monotonic() - trial.began, trial.verdict.words() if trial.verdict else ""
         if result.findings or result.inconclusive or options.keep or options.strict and result.known:
             result.logs = str(folder)

@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import subprocess
 import time
+from typing import Any
 from unittest import mock
 
 import pytest
@@ -159,3 +160,19 @@ def test_an_unreadable_key_hides_no_lost_write(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(data.history, "judge", lambda *unused: verdict)
     stage.load.shared.judge.side_effect = Unexpected("no answer")
     assert [one.kind for one in data.Data(stage).judge(0)] == ["lost", "unreadable"]
+
+
+def test_a_round_that_breaks_off_reports_aborts_and_leaks(monkeypatch: pytest.MonkeyPatch,
+                                                          tmp_path: pathlib.Path) -> None:
+    def break_off(*arguments: Any) -> None:
+        *_, folder, _, undo = arguments
+        (folder / "node-0").mkdir()
+        (folder / "node-0" / "node.log").write_text("=== CRASH REPORT")
+        undo.add("remove the network", mock.Mock(side_effect=OSError("busy")))
+        raise CannotRun("node-0 does not start")
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.setattr(rounds.local, "build_libraries", lambda *unused: {})
+    monkeypatch.setattr(rounds, "open_site", break_off)
+    result = rounds.Job(command.parse([])).run(rounds.Round(1, ()))
+    assert [kind for kind, _ in result.findings] == ["node aborted"]
+    assert "NOT UNDONE: remove the network: busy" in result.inconclusive

@@ -1,5 +1,6 @@
 """No node aborts."""
 
+import pathlib
 import re
 
 import launcher
@@ -10,14 +11,18 @@ ABORTED = "node aborted"
 _CAUSE = re.compile(r"^.*(?:what\(\)|terminate called|Check failed|out of memory|=== CRASH REPORT).*", re.MULTILINE)
 
 
+def aborts(folder: pathlib.Path, when: str) -> list[Finding]:
+    """Looks at every server in the folder of a round. One that a fault killed while it was writing its crash report
+    is found by its log."""
+    found, signals = [], "\n".join(launcher.take_crashes())
+    for path in sorted(folder.glob("*/node.log")):
+        log = path.read_text(encoding="utf-8", errors="replace")
+        if "=== CRASH REPORT" in log or "%s crashed" % path.parent in signals:
+            cause = " ".join(" ".join(_CAUSE.findall(log)[:2]).split())
+            found.append(Finding(ABORTED, path.parent.name, "%s: %s" % (when, cause or "see its log")))
+    return found
+
+
 class Crashes(Check):
     def judge(self, patience: float) -> list[Finding]:
-        """A node that a fault killed while it was writing its crash report is found by its log."""
-        stage, found = self.stage, []
-        signals = "\n".join(launcher.take_crashes())
-        for node in stage.cluster.machines:
-            log = node.log_text()
-            if "=== CRASH REPORT" in log or "%s crashed" % node.folder in signals:
-                cause = " ".join(" ".join(_CAUSE.findall(log)[:2]).split())
-                found.append(Finding(ABORTED, str(node), "in or before %s: %s" % (stage.step, cause or "see its log")))
-        return found
+        return aborts(self.stage.site.setup.folder, "in or before " + self.stage.step)
