@@ -8,6 +8,7 @@ import subprocess
 import threading
 from typing import Sequence
 
+import launcher
 from errors import Unexpected
 from production.cluster import ADMIN, ARCHIVE, Machine
 
@@ -57,8 +58,11 @@ class Follower:
     def __init__(self, admin: Admin, node: Machine, folder: pathlib.Path, options: Sequence[str]) -> None:
         self.node, self.archive = node, folder / "archive"
         self.exits: list[str] = []  # the last words of each run that ended by itself
+        self.crashes: list[str] = []  # the same for each run that crashed, even while it was being stopped
         self._admin, self._log = admin, folder / "follower.log"
-        self._command = [admin.program, "backup", node.endpoint, str(self.archive), *admin.tls, *options]
+        # It has its own session, and would otherwise outlive a harness that is killed.
+        self._command = ["setpriv", "--pdeathsig=KILL",
+                         admin.program, "backup", node.endpoint, str(self.archive), *admin.tls, *options]
         self._stop = threading.Event()
         self._thread: threading.Thread | None = None
         self._log.touch()
@@ -85,10 +89,14 @@ class Follower:
                     env=self._admin.environment(password), start_new_session=True) as run:
                 while run.poll() is None and not self._stop.wait(0.2):
                     pass
-                if run.returncode is not None:
-                    self.exits.append("exit code %d: %s" % (run.returncode, last_line(self.output())))
+                exited = run.returncode is not None
                 run.terminate()
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     run.wait(_STOP_SECONDS)
                 run.kill()
+            words = "exit code %d: %s" % (run.returncode, last_line(self.output()))
+            if -run.returncode in launcher.CRASH_SIGNALS:
+                self.crashes.append(words)
+            elif exited:
+                self.exits.append(words)
             self._stop.wait(_RESTART_SECONDS)

@@ -11,11 +11,11 @@ from unittest import mock
 
 import pytest
 
-from errors import CannotRun, Unexpected
+from errors import CannotRun, Unexpected, await_true
 from judge.history import Finding, Outcome
 from judge.linear import SharedKey
 from packages import package_chaos
-from production import alerts, command, known, manual, plugins, rounds, site
+from production import admin, alerts, command, known, manual, plugins, rounds, site
 from production.checks import archive, data, logins, monitoring, proxy
 from record import Trial
 
@@ -176,3 +176,18 @@ def test_a_round_that_breaks_off_reports_aborts_and_leaks(monkeypatch: pytest.Mo
     result = rounds.Job(command.parse([])).run(rounds.Round(1, ()))
     assert [kind for kind, _ in result.findings] == ["node aborted"]
     assert "NOT UNDONE: remove the network: busy" in result.inconclusive
+
+
+@pytest.mark.parametrize("on_stop, crashes", [("exit 0", 0), ("kill -ABRT $$", 1)])
+def test_a_follower_must_not_crash_when_it_is_stopped(on_stop: str, crashes: int, tmp_path: pathlib.Path) -> None:
+    program = tmp_path / "skein-admin"
+    program.write_text("#!/bin/sh\nulimit -c 0; trap '%s' TERM; echo Following; while sleep 0.05; do :; done" % on_stop)
+    program.chmod(0o755)
+    tool = admin.Admin(str(program), tmp_path, tmp_path, {"archive": "secret"})
+    follower = admin.Follower(tool, mock.Mock(endpoint="unused"), tmp_path, [])
+    follower.start()
+    try:
+        await_true(follower.output, 60, "the follower does not start")
+    finally:
+        follower.stop()
+    assert len(follower.crashes) == crashes and not follower.exits

@@ -51,6 +51,7 @@ class Archive(Check):
         said = last_line(follower.output())
         follower.stop()
         found += [Finding(EXITED, "", words) for words in follower.exits]
+        found += [Finding("follower aborted", "", words) for words in follower.crashes]
         if not patience:
             return found
         periods = self._periods()
