@@ -20,13 +20,18 @@ class Known:
 
 KNOWN = (
     Known("an unfit replica wins the election and keeps its shard down",
-          r"writes do not resume: replica-then-primary: .* (has a closed client port|has a hung disk|is stuck in a)"),
+          r"writes do not resume: replica-then-primary: (\S+) restarted while its replica \S+ "
+          r"(has a closed client port|has a hung disk|is stuck in a command); the replica won, and the shard of \1 "),
     Known("a quorum failover that lost nothing raises the alert for lost writes", r"false alarm: SkeinWritesLost:"),
-    Known("a write that proxy-port answered with INDOUBT runs after a later one", r"late write: "),
-    Known("a clock step makes the archive restore the wrong data", r"(restore differs|archive behind): ", r"^clocks: "),
+    Known("a write that proxy-port answered with INDOUBT runs after a later one",
+          r"late write: .* the connection to the primary of its slot was lost$"),
+    Known("a clock step makes the archive restore the data of another time",
+          r"archive behind: |restore differs: .*(: it (has|lacks) write |\((stale read|value from the future)\)$)",
+          r"^clocks: "),
     Known("the follower stops archiving when the node that it was given leaves",
           r"(archive behind|follower exited): ", r"^remove the follower's node"),
-    Known("the follower exits when a node is at its client limit", r"follower exited: .*max number of clients"),
+    Known("the follower exits when a node is at its client limit", r"follower exited: .*max number of clients",
+          r"^step descriptor-limit"),
 )
 
 

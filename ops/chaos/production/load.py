@@ -23,7 +23,7 @@ class BothPorts(SharedLoad):
 
     def __init__(self, fleet: Fleet, prefix: str, neighbours: Sequence[str], seed: int, meter: Meter) -> None:
         super().__init__(fleet, prefix, neighbours, seed, meter)
-        self.in_doubt: list[tuple[SharedKey, Write]] = []  # the writes that were answered with INDOUBT
+        self.in_doubt: list[tuple[SharedKey, Write, str]] = []  # each write that got INDOUBT, with that reply
 
     def groups(self) -> list[list[SharedKey]]:
         """The keys of each shard, as the shards were at the start."""
@@ -43,7 +43,7 @@ class BothPorts(SharedLoad):
         def note_doubt(reply: Any, outcome: Outcome) -> None:
             record(reply, outcome)
             if outcome is Outcome.UNKNOWN and reply.startswith("INDOUBT"):
-                self.in_doubt.append((key, key.writes[int(words[-1]) - 1]))
+                self.in_doubt.append((key, key.writes[int(words[-1]) - 1], reply))
         return words, note_doubt if writes else record
 
 

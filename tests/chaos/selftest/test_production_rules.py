@@ -82,7 +82,7 @@ def test_a_restore_has_exactly_the_writes_of_its_time(restored: list[int], words
 @pytest.mark.parametrize("final, late", [([1, 2, 3], False), ([2, 1, 3], False), ([2, 3], False), ([2, 3, 1], True)])
 def test_a_write_in_doubt_does_not_overtake_a_later_one(final: list[int], late: bool) -> None:
     key = key_with((1, 5, UNKNOWN), (4, 6, ACKNOWLEDGED), (7, 8, ACKNOWLEDGED))
-    assert bool(data.late_writes([(key, key.writes[0])], {"key": final})) == late
+    assert bool(data.late_writes([(key, key.writes[0], "INDOUBT")], {"key": final})) == late
 
 
 def test_an_outage_needs_failed_writes_and_a_report_while_it_lasts() -> None:
@@ -191,3 +191,23 @@ def test_a_follower_must_not_crash_when_it_is_stopped(on_stop: str, crashes: int
     finally:
         follower.stop()
     assert len(follower.crashes) == crashes and not follower.exits
+
+
+UNFIT = "writes do not resume: replica-then-primary: node-0 restarted while its replica node-3 has a hung disk; "
+
+
+@pytest.mark.parametrize("finding, event, excused", [
+    (UNFIT + "the replica won, and the shard of node-0 accepts no writes", "", True),
+    (UNFIT + "the replica won, and the shard of node-1 accepts no writes", "", False),
+    (UNFIT + "the replica did not win, and the shard of node-0 accepts no writes", "", False),
+    ("late write: key: INDOUBT the connection to the primary of its slot was lost", "", True),
+    ("late write: key: INDOUBT this node is no longer the primary", "", False),
+    ("restore differs: key: it lacks write 1", "clocks: node-1 +60 s", True),
+    ("restore differs: key: write 1 (value from the future)", "clocks: node-1 +60 s", True),
+    ("restore differs: key: its value is not a prefix of the final one", "clocks: node-1 +60 s", False),
+    ("restore differs: key: writes 1 and 2 (partial transaction)", "clocks: node-1 +60 s", False),
+    ("follower exited: max number of clients", "step descriptor-limit", True),
+    ("follower exited: max number of clients", "step grow", False)])
+def test_a_known_fault_excuses_no_similar_one(finding: str, event: str, excused: bool) -> None:
+    kind, words = finding.split(": ", 1)
+    assert bool(known.match(Finding(kind, "", words), [event])) == excused

@@ -78,7 +78,7 @@ class Archive(Check):
         first, last = (int((at + self._epoch) * 1000) for at in (stage.trial.struck, stage.trial.ended))
         listed = [millis for low, high in periods for millis in range(max(low, first), min(high, last) + 1)]
         if not listed:
-            return []
+            return [Finding(BEHIND, "", "no time of the round is listed, so none was restored")]
         final, found = final_values(stage), []
         target = launcher.Server(setup.binary, setup.folder / "restored", 7000, cluster_enabled="no", client_loops=1)
         with contextlib.ExitStack() as stack:
@@ -87,7 +87,7 @@ class Archive(Check):
             except launcher.NotReady as error:
                 raise Unexpected(str(error)) from None
             for millis in (*stage.random.choices(listed, k=_RESTORES - 1), listed[-1]):
-                found += self._restore(target, millis, final)[:1]
+                found += self._restore(target, millis, final)
         return found
 
     def _restore(self, target: launcher.Server, millis: int, final: dict[str, list[int]]) -> list[Finding]:

@@ -19,18 +19,18 @@ def final_values(stage: Stage) -> dict[str, list[int]]:
     return {command[1]: values_of(reply) for command, reply in replies.items()}
 
 
-def late_writes(in_doubt: Iterable[tuple[SharedKey, Write]], final: dict[str, Sequence[int]]) -> list[Finding]:
+def late_writes(in_doubt: Iterable[tuple[SharedKey, Write, str]], final: dict[str, Sequence[int]]) -> list[Finding]:
     """A write that was answered with INDOUBT has run by then, or never does. So no write that was sent after that
     answer comes before it."""
     found = []
-    for key, write in in_doubt:
+    for key, write, reply in in_doubt:
         values = final[key.key]
         before = set(values[:values.index(write.number)]) if write.number in values else set()
         later = [one for one in key.writes
                  if one.number in before and one.began > write.ended and one.outcome is Outcome.ACKNOWLEDGED]
         if later:
-            found.append(Finding("late write", key.key, "write %d ran after one that was sent %.1f s after its INDOUBT"
-                                 % (write.number, later[-1].began - write.ended)))
+            found.append(Finding("late write", key.key, "write %d ran after one that was sent %.1f s after its %s"
+                                 % (write.number, later[-1].began - write.ended, reply)))
     return found
 
 

@@ -10,6 +10,7 @@ from faults.victims import Victims
 from fleet import names
 from needs import Need
 from node import Node
+from production.cluster import machine
 from production.plugins import LASTING, step
 from production.stage import Stage
 
@@ -86,6 +87,7 @@ def replica_then_primary(stage: Stage) -> str:
     victims = Victims(stage, stage.primary())
     replica, state = victims.pick(primary=False), stage.random.choice(list(_REPLICA_FAULTS))
     words = "%s restarted while its replica %s %s" % (victims.primary, replica, state)
+    logged = {node: len(node.log_text()) for node in map(machine, stage.group(victims.primary))}
     with _REPLICA_FAULTS[state](victims, replica):
         stage.last(stage.random.uniform(0, 1))
         stage.kill(victims.primary)
@@ -93,6 +95,9 @@ def replica_then_primary(stage: Stage) -> str:
         stage.start(victims.primary)
         try:
             victims.require_writes(time.monotonic())
-        except Unexpected:
-            stage.report("writes do not resume", "%s, and no write succeeded for %.0f s" % (words, victims.deadline))
+        except Unexpected as error:
+            # The replica cannot be asked, but both nodes log each configuration of their shard.
+            won = any(": primary %s," % replica.id[:8] in node.log_text()[start:] for node, start in logged.items())
+            stage.report("writes do not resume", "%s; the replica %s, and %s" % (
+                words, "won" if won else "did not win", error))
     return words
