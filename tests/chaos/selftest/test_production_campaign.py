@@ -14,9 +14,11 @@ import pytest
 
 from ballast import at_owners
 from driver import rounds
-from errors import Unexpected
+from errors import Unexpected, await_true
+from judge.linear import SharedKey
 from messaging import Messaging
 from production import command, manual
+from production.checks.monitoring import outages
 from production.cluster import ADMIN, APP
 from production.plugins import BASIC, Step
 from production.rounds import play
@@ -64,7 +66,11 @@ def plant_faults(stage: Stage) -> str:
 
     # The doctor knows nothing of this outage.
     node.call("ACL", "SETUSER", APP, "-append")
-    time.sleep(2 * cluster.timeout + 3)
+
+    def is_out(keys: list[SharedKey]) -> bool:
+        now = time.monotonic()
+        return any(last == now for _, last in outages([keys], now, 2 * cluster.timeout + 2))
+    await_true(lambda: all(map(is_out, stage.load.shared.groups())), 60, "the clients see no outage", 0.2)
     stage.site.follower.stop()
     node.call("ACL", "SETUSER", APP, "+append")
     node.call("CONFIG", "SET", "maxmemory", ODD_LIMIT)

@@ -12,6 +12,7 @@ from typing import Callable, Iterator
 
 import pytest
 
+from clients import KEYS, WRITERS
 from driver import chaos, local_fleet, output, started
 from errors import await_true
 from fleet import Fleet
@@ -125,8 +126,11 @@ def test_servers_that_lose_synced_writes_fail(fault: str, damage: str, tmp_path:
                 node.freeze(False)
 
         def copy_files_under_load() -> None:
-            await_true(lambda: all(node.key_counts() for node in own.roles()), 60, "the load does not begin")
-            threading.Timer(3, copy_files).start()  # The nodes then sync for several more seconds.
+            """The copy has several writes to each key, and the nodes go on syncing for the rest of the calm."""
+            def changes() -> int:
+                return sum(int(node.info("persistence")["rdb_changes_since_last_save"]) for node in own.roles())
+            await_true(lambda: changes() >= 10 * WRITERS * KEYS, 60, "the load does not begin")
+            copy_files()
 
         calm = 10 if damage == "files from the calm" else 0
         if calm:
