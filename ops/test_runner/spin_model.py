@@ -67,6 +67,8 @@ SEARCHES = {
     **_lease("restore", "NODES=3 ELECTIONS=2 RESTARTS=1 RESTORES=1 DECIDED", "ABSTAIN DIGEST EVERY PERSIST"),
     **_lease("restore-owners", _THREE_OWNERS + " RESTORES=1 DECIDED", "OVERLAP"),
     "lease-restore-gap": Search("NODES=3 ELECTIONS=1 RESTORES=1", model=ELECTIONS, gap=True),
+    "lease-changes-gap": Search("NODES=3 ELECTIONS=1 CHANGES=2 RESTORES=1 DECIDED", model=ELECTIONS, gap=True),
+    **_lease("proposed-changes", "NODES=3 ELECTIONS=1 CHANGES=2 RESTORES=1 PROPOSED", "SHARD DISMISSED"),
     **_lease("proposed", "NODES=3 ELECTIONS=2 RESTORES=1 FORCE PROPOSED", "UNDECIDED CURRENT"),
     **_lease("proposed-owners", _THREE_OWNERS + " RESTORES=2 BACKUPS=12 PROPOSED", "EXPIRE AFTER ADMITTED"),
 }

@@ -33,6 +33,8 @@
 #define CURRENT   25  /* nor does it count once the restored node has learned a newer record */
 #define AFTER     26  /* the n - Q + 1 views must have been sent after the wait */
 #define ADMITTED  27  /* and their senders must not be abstaining themselves */
+#define SHARD     28  /* with a named electorate, every node of the replica group must also have sent a view */
+#define DISMISSED 29  /* a restored node does not confirm another primary even if that is its own electorate */
 #ifndef OFF
 #define OFF 0
 #endif
@@ -101,7 +103,7 @@ byte vouched[NODES];            /* those of them that count towards n - Q + 1 */
 byte lost_promises[NODES];      /* forgotten, but their holders still rely on them */
 byte lost_votes[ELECTIONS + 1]; /* forgotten, but the candidate still counts them */
 #define RECALLS_VOTE(v, e) HAS(votes[e] & ~lost_votes[e], v)
-#define ABSTAINS(v, r) (HAS(abstaining, v) && SIZE(electorate[r]) > 1)
+#define ABSTAINS(v, r) (HAS(abstaining, v) && (SIZE(electorate[r]) > 1 || (ADDED(DISMISSED) && owner[r] != v)))
 /* After any start, only a coordinated election gets a vote that counts within the first lease duration. */
 #define MAY_VOTE(v, r, how) (!ABSTAINS(v, r) && (how == coordinated || !HAS(recent, v)))
 #else
@@ -334,6 +336,9 @@ inline compare_views(v, peer) {
 inline admit(v) {
   j = electorate[view[v]];
   support = SIZE(vouched[v] & j) + !ON(OVERLAP) > (SIZE(j) - 1) / 2 || SIZE(j) == 1;
+#ifndef OWNERS
+  support = support && (!ADDED(SHARD) || (agreed[v] | BIT(v) | OUTSIDE) == BIT(NODES) - 1);
+#endif
   if
   :: SIZE(agreed[v]) + !ON(EVERY) >= NODES - 1 || (support && agreed[v] != 0 && !(ON(EXPIRE) && HAS(recent, v))) ->
      printf("node %d is admitted again\n", v);
