@@ -155,7 +155,7 @@ void CheckRestoredVoter(const Cluster& cluster, NodeIndex node, Findings* out) {
   out->push_back({cluster[node].slot_count != 0 ? kProblem : kRisk, "restored-voter",
                   absl::StrCat(cluster.Name(node),
                                " was restored or copied, and may have forgotten votes. It does not vote in elections, "
-                               "or serve as a primary, until it has heard from more of these voters: ",
+                               "or serve as a primary, until it has heard from more of these nodes: ",
                                voters),
                   "Start those nodes, or repair the network. If one is gone for good, replace it with CLUSTER FAILOVER "
                   "TAKEOVER on its replica if it owns slots, and otherwise send CLUSTER FORGET with its ID to every "

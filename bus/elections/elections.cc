@@ -94,6 +94,11 @@ void Elections::Publish(Topology* topology) const {
   topology->readmission_waits_for = readmission_.waiting_for();
 }
 
+void Elections::FillView(proto::View* view) const {
+  view->set_election_undecided(candidacy_.open() || promotion_.pending() || promises_.HasUndecidedVote());
+  view->set_awaits_readmission(readmission_.pending());
+}
+
 void Elections::OnOwnersChanged() {
   commit_.FindTransferring();
   transfers_.RepeatVerdictsNow();

@@ -103,6 +103,8 @@ class Elections final : public OwnershipProtocol,
   void OnLeaseLengthened();
 
   // ---- Status
+  // Adds what a restored voter needs to know about this node.
+  void FillView(proto::View* view) const;
   bool FailoverInProgress() const { return promotion_.pending() || candidacy_.active() || failover_.requested(); }
   // The epoch of an election that this node may still win, or 0.
   uint64_t open_epoch() const { return candidacy_.open() ? candidacy_.epoch() : 0; }

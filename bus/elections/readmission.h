@@ -47,12 +47,15 @@ class Readmission : private ReadmissionParts {
 
  private:
   bool HasElections(const Node& primary) const;
-  bool Agrees(const Node& node) const { return !node.self && node.synced_ms >= since_ms_; }
-  bool EarlierPromisesExpired() const;
-  // Returns a primary of whose voters too few have been heard, or null.
-  const Node* FindUnheardElectorate() const;
-  std::string DescribeWait(const Node& primary) const;
-  void AskMembers(size_t agreeing);
+  // Whether `node` has this node's present view, according to its reply to a ping that was sent at `since_ms` or later.
+  bool Agrees(const Node& node, int64_t since_ms) const;
+  size_t CountAgreeing(int64_t since_ms) const;
+  // Returns the time at which every lease and election that could rely on a forgotten promise has ended.
+  int64_t PromisesExpireAt() const;
+  // Both return whom this node has to hear from, or an empty string. The first covers all primaries.
+  std::string FindUnheard(int64_t since_ms) const;
+  std::string FindUnheardOf(const Node& primary, int64_t since_ms) const;
+  void AskMembers(int64_t since_ms);
   void Admit();
 
   bool pending_ = false;

@@ -304,6 +304,7 @@ uint64_t EngineCore::StalledMs() const {
 void EngineCore::FillOwnStatus(proto::View* view) const {
   view->set_version(promotion_.pending() ? own_.record().version() : table_.self()->record().version);
   view->set_decided_epoch(persistence_.DecidedEpoch());
+  elections_.FillView(view);
 }
 
 }  // namespace skein::bus

@@ -56,7 +56,7 @@ class OwnStatus {
  public:
   // Heartbeat.stalled_ms.
   virtual uint64_t StalledMs() const = 0;
-  // Sets View.version and View.decided_epoch.
+  // Sets View.version and the fields that describe this node's elections.
   virtual void FillOwnStatus(proto::View* view) const = 0;
 
  protected:

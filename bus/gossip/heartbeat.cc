@@ -133,7 +133,13 @@ void Heartbeats::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   TakeLoading(from, pong.loading());
   TakeDiskFaults(from, pong);
   if (link == from->out.id) NoteAnswer(&from->out, now());
-  if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) confirmations_.Answered(from, pong);
+  if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) {
+    if (const proto::View& view = pong.view();
+        pong.has_view() && view.digest() == table_.digest() && !view.election_undecided()) {
+      from->agreement = {from->ping_sent_ms, view.digest(), view.awaits_readmission()};
+    }
+    confirmations_.Answered(from, pong);
+  }
   if (pong.ask() != 0) {
     auto m = std::make_shared<proto::BusMessage>();
     confirmations_.Answer(from, link, pong.ask(), m->mutable_pong());

@@ -95,6 +95,7 @@ void Promises::ForgetVotes() {
 void Promises::AddVote(CastVote vote) {
   last_vote_epoch_ = std::max(last_vote_epoch_, vote.epoch);
   ++rivals_version_;
+  all_votes_decided_ = false;
   votes_.push_back(std::move(vote));
   while (votes_.size() > kMaxVotes) {
     vote_floor_ = std::max(vote_floor_, votes_.front().epoch);
@@ -163,6 +164,19 @@ bool Promises::RivalMayLive(const Node& primary) const {
     if (clock_.now() <= vote.until_ms || dead < electorate_->Quorum(&primary)) return true;
   }
   return false;
+}
+
+bool Promises::HasUndecidedVote() const {
+  if (std::exchange(all_votes_decided_, true)) return false;
+  return std::any_of(votes_.rbegin(), votes_.rend(), [this](const CastVote& vote) {
+    const Node* const candidate = table_->Find(vote.candidate);
+    if (candidate == nullptr || candidate->self) return false;
+    if (std::max(candidate->decided_epoch, candidate->record().elected_epoch) >= vote.epoch) return false;
+    all_votes_decided_ = false;
+    const Node* primary = table_->Find(vote.primary);
+    if (primary != nullptr && !primary->record().primary()) primary = table_->Find(primary->record().primary_id);
+    return primary != nullptr && RivalMayLive(*primary);
+  });
 }
 
 // Whether the candidate has not won that election and never will, or has won and lost since. It says so itself: how

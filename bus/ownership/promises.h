@@ -69,6 +69,8 @@ class Promises {
   bool VotedForRival(const Node& primary) const;
   // The same, ignoring rivals whose election has timed out and that a majority reports as failed.
   bool RivalMayLive(const Node& primary) const;
+  // Whether this node has voted for such a rival of any primary, and its records do not show the outcome.
+  bool HasUndecidedVote() const;
 
   // `to` is a member.
   void Add(const Node& to, Promise promise);
@@ -102,6 +104,7 @@ class Promises {
   const Clock clock_;
   std::deque<CastVote> votes_;  // by time
   uint64_t vote_floor_ = 0, last_vote_epoch_ = 0;
+  mutable bool all_votes_decided_ = false;  // spares HasUndecidedVote its search until the next vote
   bool heartbeat_ = false;
   // Invalidates Node::no_rival_version. It increases with every vote and every step except heartbeats, which cannot
   // create a rival.

@@ -184,6 +184,12 @@ struct Node {
 
   int64_t synced_ms = 0;  // when it last believed what we believe
   uint64_t members = 0;   // its NodeTable::members(), as last reported
+  // Its latest reply that had this node's view and no undecided election. Readmission counts these.
+  struct {
+    int64_t asked_ms = -1;
+    uint64_t digest = 0;
+    bool restored = false;  // it was waiting for readmission itself
+  } agreement;
   int64_t last_sync_ms = -1000;
   uint64_t decided_epoch = 0;  // its elections up to this epoch are over, and we know what it has won
   uint64_t offset = 0;         // sum of its log positions

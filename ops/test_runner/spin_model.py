@@ -22,11 +22,6 @@ class Search:
     bounds: str  # macros of the model
     removed: str = ""  # the rule that is left out
     model: str = QUORUM
-    gap: bool = False  # the rules are known to be insufficient within these bounds
-
-    @property
-    def must_fail(self) -> bool:
-        return self.gap or bool(self.removed)
 
     @property
     def macros(self) -> list[str]:
@@ -43,7 +38,6 @@ def _lease(name: str, bounds: str, rules: str = "") -> dict[str, Search]:
             for rule in ["", *rules.split()]}
 
 
-_THREE_OWNERS = "OWNERS NODES=4 GROUP=2 ELECTIONS=1"
 SEARCHES = {
     "voters": Search("VOTERS"),
     "two-nodes": Search("WRITES=2 CHANGES=3"),
@@ -64,13 +58,11 @@ SEARCHES = {
     **_lease("replace", "NODES=4 ELECTIONS=1 CHANGES=3", "LASTING PAST SETTLE"),
     **_lease("owners", "OWNERS NODES=5 GROUP=3 ELECTIONS=2", "ESTABLISH YIELD KEEP"),
     **_lease("five", "OWNERS NODES=6 GROUP=2 ELECTIONS=1 RESTARTS=1", "RECALL SAVED"),
-    **_lease("restore", "NODES=3 ELECTIONS=2 RESTARTS=1 RESTORES=1 DECIDED", "ABSTAIN DIGEST EVERY PERSIST"),
-    **_lease("restore-owners", _THREE_OWNERS + " RESTORES=1 DECIDED", "OVERLAP"),
-    "lease-restore-gap": Search("NODES=3 ELECTIONS=1 RESTORES=1", model=ELECTIONS, gap=True),
-    "lease-changes-gap": Search("NODES=3 ELECTIONS=1 CHANGES=2 RESTORES=1 DECIDED", model=ELECTIONS, gap=True),
-    **_lease("proposed-changes", "NODES=3 ELECTIONS=1 CHANGES=2 RESTORES=1 PROPOSED", "SHARD DISMISSED"),
-    **_lease("proposed", "NODES=3 ELECTIONS=2 RESTORES=1 FORCE PROPOSED", "UNDECIDED CURRENT"),
-    **_lease("proposed-owners", _THREE_OWNERS + " RESTORES=2 BACKUPS=12 PROPOSED", "EXPIRE AFTER ADMITTED"),
+    **_lease("restore", "NODES=3 ELECTIONS=2 RESTORES=1 FORCE", "ABSTAIN DIGEST EVERY UNDECIDED CURRENT"),
+    **_lease("restore-restart", "NODES=3 ELECTIONS=1 RESTARTS=1 RESTORES=1", "PERSIST"),
+    **_lease("restore-changes", "NODES=3 ELECTIONS=1 CHANGES=2 RESTORES=1", "SHARD DISMISSED"),
+    **_lease("restore-owners", "OWNERS NODES=4 GROUP=2 ELECTIONS=1 RESTORES=2 BACKUPS=12",
+             "OVERLAP EXPIRE AFTER ADMITTED"),
 }
 
 
@@ -85,21 +77,21 @@ def _tool(folder: str, *words: str) -> str:
 def _search(search: Search) -> tuple[bool, str, str]:
     """Whether the outcome is the expected one, that outcome in words, and the steps that violate an assertion."""
     # Breadth first finds the shortest counterexample. That of NUMBER is too deep for it.
-    shortest = search.gap or search.model == QUORUM and search.removed not in ("", "NUMBER")
+    shortest = search.model == QUORUM and search.removed not in ("", "NUMBER")
     with tempfile.TemporaryDirectory(prefix="skein-model-") as folder:
         shutil.copy(MODELS / search.model, folder)
         _tool(folder, "spin", "-a", *search.macros, search.model)
         _tool(folder, "cc", "-w", *(["-O0", "-DBFS"] if shortest else ["-O1"]), "-DSAFETY", "-DNOREDUCE",
               "-DMEMLIM=%d" % MEMORY_MIB, "-o", "pan", "pan.c")
-        report = _tool(folder, "./pan", "-E", "-n", "-w22" if search.must_fail else "-w24")
+        report = _tool(folder, "./pan", "-E", "-n", "-w22" if search.removed else "-w24")
         if re.search(r"^pan:\d+: assertion violated", report, re.MULTILINE):
             trail = _tool(folder, "spin", "-t", "-T", "-B", *search.macros, search.model).splitlines()
             steps = [line for line in trail if not line.startswith("spin")]
-            return search.must_fail, "an assertion fails after %d steps" % len(steps), "\n".join(steps)
+            return bool(search.removed), "an assertion fails after %d steps" % len(steps), "\n".join(steps)
     states = re.search(r"(\S+) states, stored", report)
     if not states or "errors: 0" not in report or re.search("not completed|too small", report):
         return False, "the search is incomplete:\n" + report, ""
-    return not search.must_fail, "no assertion fails in %s states" % terminal.count(float(states[1])), ""
+    return not search.removed, "no assertion fails in %s states" % terminal.count(float(states[1])), ""
 
 
 def run(names: list[str] | None = None) -> bazel.Counts:

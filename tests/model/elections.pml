@@ -28,12 +28,11 @@
 #define OVERLAP   21  /* otherwise it needs n - Q + 1 other voters */
 #define EXPIRE    22  /* and waits for one lease duration */
 #define PERSIST   23  /* it still abstains after a restart */
-/* The code lacks the following rules, which -DPROPOSED adds. See "Restored voters" in README.md. */
 #define UNDECIDED 24  /* a view does not count while its sender stands for election or has an undecided vote */
 #define CURRENT   25  /* nor does it count once the restored node has learned a newer record */
 #define AFTER     26  /* the n - Q + 1 views must have been sent after the wait */
 #define ADMITTED  27  /* and their senders must not be abstaining themselves */
-#define SHARD     28  /* with a named electorate, every node of the replica group must also have sent a view */
+#define SHARD     28  /* with a named electorate, every replica must also have sent a view */
 #define DISMISSED 29  /* a restored node does not confirm another primary even if that is its own electorate */
 #ifndef OFF
 #define OFF 0
@@ -90,11 +89,6 @@ byte i, j, rival, live_rival, writers, support, leased;  /* all zero between ste
 #ifndef BACKUPS
 #define BACKUPS 255  /* the set of nodes that may be restored, each of them once */
 #endif
-#ifdef PROPOSED
-#define ADDED(rule) ON(rule)
-#else
-#define ADDED(rule) false
-#endif
 byte restores, backups = BACKUPS;
 byte abstaining;
 byte recent;                    /* the nodes that were restored less than a lease duration ago */
@@ -103,7 +97,7 @@ byte vouched[NODES];            /* those of them that count towards n - Q + 1 */
 byte lost_promises[NODES];      /* forgotten, but their holders still rely on them */
 byte lost_votes[ELECTIONS + 1]; /* forgotten, but the candidate still counts them */
 #define RECALLS_VOTE(v, e) HAS(votes[e] & ~lost_votes[e], v)
-#define ABSTAINS(v, r) (HAS(abstaining, v) && (SIZE(electorate[r]) > 1 || (ADDED(DISMISSED) && owner[r] != v)))
+#define ABSTAINS(v, r) (HAS(abstaining, v) && (SIZE(electorate[r]) > 1 || (ON(DISMISSED) && owner[r] != v)))
 /* After any start, only a coordinated election gets a vote that counts within the first lease duration. */
 #define MAY_VOTE(v, r, how) (!ABSTAINS(v, r) && (how == coordinated || !HAS(recent, v)))
 #else
@@ -135,7 +129,7 @@ inline learn(v, r) {
   :: NEWER(r, view[v]) ->
      view[v] = r;
 #ifdef RESTORES
-     if :: ADDED(CURRENT) -> agreed[v] = 0; vouched[v] = 0 :: else fi;
+     if :: ON(CURRENT) -> agreed[v] = 0; vouched[v] = 0 :: else fi;
 #endif
      if :: v < GROUP -> confirmed[v] = 0; early[v] = 0 :: else fi;
      if :: RESTARTS == restarts || owner[saved_view[v]] == v -> save(v) :: else fi
@@ -285,15 +279,10 @@ inline restart(v) {
 }
 
 #ifdef RESTORES
-/* Node v returns to its initial state, unless it has written a record since. With -DDECIDED,
- * every node that has ever voted must also have saved the result of the latest election. */
+/* Node v returns to its initial state, unless it has written a record since. */
 inline restore(v) {
   support = true;
   for (i : 1 .. RECORDS - 1) { support = support && !(owner[i] == v && electorate[i] != 0) };
-#ifdef DECIDED
-  for (i : 1 .. ELECTIONS) { if :: kind[i] != 0 -> x = i; j = j | votes[i] :: else fi };
-  for (i : 0 .. NODES - 1) { support = support && !(HAS(j, i) && epoch[saved_view[i]] < x) };
-#endif
   if
   :: support ->
      printf("node %d is restored\n", v);
@@ -321,11 +310,11 @@ inline outlast_lease(v) {
 inline compare_views(v, peer) {
   find_rival(peer, view[peer]);
   if
-  :: (view[peer] == view[v] || !ON(DIGEST)) && !(ADDED(UNDECIDED) && rival) ->
+  :: (view[peer] == view[v] || !ON(DIGEST)) && !(ON(UNDECIDED) && live_rival) ->
      printf("node %d gets an equal view from node %d\n", v, peer);
      ADD(agreed[v], peer);
      if
-     :: !(ADDED(AFTER) && ON(EXPIRE) && HAS(recent, v)) && !(ADDED(ADMITTED) && HAS(abstaining, peer)) ->
+     :: !(ON(AFTER) && ON(EXPIRE) && HAS(recent, v)) && !(ON(ADMITTED) && HAS(abstaining, peer)) ->
         ADD(vouched[v], peer)
      :: else
      fi
@@ -337,7 +326,7 @@ inline admit(v) {
   j = electorate[view[v]];
   support = SIZE(vouched[v] & j) + !ON(OVERLAP) > (SIZE(j) - 1) / 2 || SIZE(j) == 1;
 #ifndef OWNERS
-  support = support && (!ADDED(SHARD) || (agreed[v] | BIT(v) | OUTSIDE) == BIT(NODES) - 1);
+  support = support && (!ON(SHARD) || (agreed[v] | BIT(v) | BIT(owner[view[v]]) | OUTSIDE) == BIT(NODES) - 1);
 #endif
   if
   :: SIZE(agreed[v]) + !ON(EVERY) >= NODES - 1 || (support && agreed[v] != 0 && !(ON(EXPIRE) && HAS(recent, v))) ->

@@ -16,9 +16,9 @@ constexpr int64_t kRestoreTimeoutMs = 2000;
 // Nodes 0 to 2 own the slots, and node 3 is the replica of node 0.
 class RestoredVoter : public testing::Test {
  protected:
-  RestoredVoter() {
+  explicit RestoredVoter(int primaries = 3, int replicas = 1) {
     world_.quiet = true;
-    world_.AddCluster(3, 1);
+    world_.AddCluster(primaries, replicas);
     Settle();
   }
   void TearDown() override { EXPECT_EQ(world_.failure(), ""); }
@@ -82,6 +82,68 @@ TEST_F(RestoredVoter, DoesNotConfirmThePrimaryThatItHasHelpedToReplace) {
   world_.Crash(3);  // the election needs its vote
   Settle();
   EXPECT_TRUE(world_.Accepts(0));
+}
+
+TEST_F(RestoredVoter, DoesNotTrustAVoterThatHasNotHeardTheOutcomeOfItsVote) {
+  const proto::NodeState backup = BackUp(1);
+  // Node 2 votes for node 3, but hears nothing more of it.
+  bool voted = false;
+  world_.on_send = [&voted](int from, int to, bus::MessagePtr message) -> bus::MessagePtr {
+    voted |= from == 2 && message->vote_reply().granted();
+    if (!voted || to != 2) return message;
+    auto harmless = std::make_shared<proto::BusMessage>();
+    harmless->mutable_pong();
+    return harmless;
+  };
+  Separate({0}, {1, 2, 3});
+  ASSERT_TRUE(world_.RunUntil(6 * kRestoreTimeoutMs, [&] { return world_.Accepts(3); }));
+  world_.Crash(3);
+  Restore(1, backup);
+  world_.Run(100);
+  world_.on_send = nullptr;
+  world_.Heal();
+  // The election counts as open for two node timeouts, which is longer than the restored node's wait.
+  EXPECT_FALSE(world_.RunUntil(kRestoreTimeoutMs * 3 / 2, [&] { return world_.Accepts(0); }));
+  world_.Restart(3);
+  Settle();
+  EXPECT_TRUE(world_.Accepts(1) && world_.Accepts(3) && world_.Follows(0, 3));
+}
+
+TEST_F(RestoredVoter, PrimariesThatWereRestoredTogetherServeWithoutTheirReplicas) {
+  const proto::NodeState backups[] = {BackUp(0), BackUp(1), BackUp(2)};
+  world_.Crash(3);
+  for (int n = 0; n < 3; ++n) Restore(n, backups[n]);
+  Settle();
+  EXPECT_TRUE(world_.Accepts(0) && world_.Accepts(1) && world_.Accepts(2));
+}
+
+// Nodes 0 to 3 own the slots, and node 4 is the replica of node 0.
+class RestoredVoterOfFour : public RestoredVoter {
+ protected:
+  RestoredVoterOfFour() : RestoredVoter(4, 1) {}
+};
+
+TEST_F(RestoredVoterOfFour, IsAdmittedBetweenTheElectionsThatNeedItsVote) {
+  const proto::NodeState backup = BackUp(1);
+  world_.Crash(0);
+  Restore(1, backup);
+  EXPECT_TRUE(world_.RunUntil(12 * kRestoreTimeoutMs, [&] { return world_.Accepts(1) && world_.Accepts(4); }));
+}
+
+TEST_F(RestoredVoterOfFour, DoesNotCountAnotherRestoredVoter) {
+  const proto::NodeState backups[] = {BackUp(1), BackUp(2)};
+  Separate({0}, {1, 2, 3, 4});
+  Settle();
+  ASSERT_TRUE(world_.Accepts(4));
+  world_.Heal();
+  Separate({0, 1, 2}, {3, 4});
+  Restore(1, backups[0]);
+  Restore(2, backups[1]);
+  Settle();
+  EXPECT_FALSE(world_.Accepts(0));
+  world_.Heal();
+  Settle();
+  EXPECT_TRUE(world_.Accepts(1) && world_.Accepts(2) && world_.Follows(0, 4));
 }
 
 TEST_F(RestoredVoter, CountsAsLostUntilAnOperatorReplacesTheMissingVoter) {
