@@ -30,11 +30,19 @@ absl::Status WithoutPasswords(const absl::Status& status) { return {status.code(
 
 // ACL SETUSER checks its rules in order and applies all or none. So with an invalid rule at the end, the node validates
 // the others against its own commands and users, and changes nothing.
-absl::Status ValidateRules(Connection& connection, Words command) {
+absl::Status ValidateRules(Connection& connection, Words command, bool last_is_secret) {
+  const std::string last(command.back());
   command.emplace_back("skein-admin-validation");
   ASSIGN_OR_RETURN(const Reply reply, connection.Try(command));
   if (!reply.is_error()) return absl::InternalError(connection.address().Text() + " has accepted an invalid rule");
   const bool only_the_probe_failed = reply.text.find("modifier 'skein-admin-validation'") != std::string::npos;
+  const bool is_password_rule = last.find_first_of("<>#!") == 0;
+  if (last_is_secret && !is_password_rule &&
+      reply.text.find("modifier '" + last.substr(0, last.find_first_of("\r\n"))) != std::string::npos &&
+      !only_the_probe_failed) {
+    return absl::AbortedError(connection.address().Text() +
+                              ": standard input is not a valid ACL rule; put > before a password");
+  }
   return only_the_probe_failed ? absl::OkStatus() : WithoutPasswords(connection.Check(reply));
 }
 
@@ -66,21 +74,30 @@ absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::v
   std::map<Address, bool> has_acl_file;
   Change change;
   change.validate = [&](Connection& connection) -> absl::Status {
-    RETURN_IF_ERROR(deleting ? ValidateDeletion(connection, operands) : ValidateRules(connection, command));
+    RETURN_IF_ERROR(deleting ? ValidateDeletion(connection, operands)
+                             : ValidateRules(connection, command, arguments.Has("-x")));
     if (!save) return absl::OkStatus();
     ASSIGN_OR_RETURN(has_acl_file[connection.address()], HasAclFile(connection));
     return has_acl_file[connection.address()] ? absl::OkStatus() : CheckHasConfigFile(connection);
   };
-  change.apply = [&command](Connection& connection) { return WithoutPasswords(connection.Call(command).status()); };
-  if (shared) return nodes.ApplyShared(change, arguments.dry_run(), output);
+  int64_t most_deleted = 0;
+  change.apply = [&](Connection& connection) {
+    const absl::StatusOr<Reply> reply = connection.Call(command);
+    if (reply.ok() && deleting) most_deleted = std::max(most_deleted, reply->integer);
+    return WithoutPasswords(reply.status());
+  };
   if (save) {
     change.save = [&has_acl_file](Connection& connection) {
       return connection.Call(has_acl_file[connection.address()] ? Words{"ACL", "SAVE"} : Words{"CONFIG", "REWRITE"})
           .status();
     };
   }
-  RETURN_IF_ERROR(nodes.Apply(change, arguments.dry_run(), output));
-  if (!arguments.dry_run()) nodes.WarnOfReplicaLockout({}, output);
+  const bool dry_run = arguments.dry_run();
+  RETURN_IF_ERROR(shared ? nodes.ApplyShared(change, dry_run, output) : nodes.Apply(change, dry_run, output));
+  if (!dry_run && deleting && most_deleted < std::ssize(operands)) {
+    output.Warn("warning: not all of these users existed; check their names with the action list");
+  }
+  if (!dry_run && !shared) nodes.WarnOfReplicaLockout({}, output);
   return absl::OkStatus();
 }
 
