@@ -30,8 +30,6 @@ KNOWN = (
           r"^clocks: "),
     Known("the follower stops archiving when the node that it was given leaves",
           r"(archive behind|follower exited): ", r"^remove the follower's node"),
-    Known("the follower exits when a node is at its client limit", r"follower exited: .*max number of clients",
-          r"^step descriptor-limit"),
 )
 
 

@@ -206,8 +206,7 @@ UNFIT = "writes do not resume: replica-then-primary: node-0 restarted while its 
     ("restore differs: key: write 1 (value from the future)", "clocks: node-1 +60 s", True),
     ("restore differs: key: its value is not a prefix of the final one", "clocks: node-1 +60 s", False),
     ("restore differs: key: writes 1 and 2 (partial transaction)", "clocks: node-1 +60 s", False),
-    ("follower exited: max number of clients", "step descriptor-limit", True),
-    ("follower exited: max number of clients", "step grow", False)])
+    ("follower exited: max number of clients", "step descriptor-limit", False)])
 def test_a_known_fault_excuses_no_similar_one(finding: str, event: str, excused: bool) -> None:
     kind, words = finding.split(": ", 1)
     assert bool(known.match(Finding(kind, "", words), [event])) == excused
