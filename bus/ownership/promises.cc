@@ -166,17 +166,17 @@ bool Promises::RivalMayLive(const Node& primary) const {
   return false;
 }
 
+// A candidate that seems to have failed counts too, because it may have won and may return.
 bool Promises::HasUndecidedVote() const {
-  if (std::exchange(all_votes_decided_, true)) return false;
-  return std::any_of(votes_.rbegin(), votes_.rend(), [this](const CastVote& vote) {
+  const auto undecided = [this](const CastVote& vote) {
     const Node* const candidate = table_->Find(vote.candidate);
-    if (candidate == nullptr || candidate->self) return false;
-    if (std::max(candidate->decided_epoch, candidate->record().elected_epoch) >= vote.epoch) return false;
-    all_votes_decided_ = false;
-    const Node* primary = table_->Find(vote.primary);
-    if (primary != nullptr && !primary->record().primary()) primary = table_->Find(primary->record().primary_id);
-    return primary != nullptr && RivalMayLive(*primary);
-  });
+    if (candidate == nullptr || candidate->self || candidate->decided_epoch >= vote.epoch) return false;
+    return std::ranges::none_of(table_->all(), [&](const auto& node) {
+      return node->record().elected_epoch >= vote.epoch && node->record().shard_id == candidate->record().shard_id;
+    });
+  };
+  all_votes_decided_ = all_votes_decided_ || std::none_of(votes_.rbegin(), votes_.rend(), undecided);
+  return !all_votes_decided_;
 }
 
 // Whether the candidate has not won that election and never will, or has won and lost since. It says so itself: how

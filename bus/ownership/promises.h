@@ -69,7 +69,7 @@ class Promises {
   bool VotedForRival(const Node& primary) const;
   // The same, ignoring rivals whose election has timed out and that a majority reports as failed.
   bool RivalMayLive(const Node& primary) const;
-  // Whether this node has voted for such a rival of any primary, and its records do not show the outcome.
+  // Whether this node has voted in an election, and knows neither its outcome nor that of a later one in the shard.
   bool HasUndecidedVote() const;
 
   // `to` is a member.

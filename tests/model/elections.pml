@@ -310,7 +310,7 @@ inline outlast_lease(v) {
 inline compare_views(v, peer) {
   find_rival(peer, view[peer]);
   if
-  :: (view[peer] == view[v] || !ON(DIGEST)) && !(ON(UNDECIDED) && live_rival) ->
+  :: (view[peer] == view[v] || !ON(DIGEST)) && !(ON(UNDECIDED) && rival) ->
      printf("node %d gets an equal view from node %d\n", v, peer);
      ADD(agreed[v], peer);
      if
