@@ -8,11 +8,11 @@ import subprocess
 class Site:
     """An authority and what it has issued, as files; made by the openssl command."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, authority="authority"):
         self.folder = pathlib.Path(folder)
         self.folder.mkdir(parents=True, exist_ok=True)
         self._openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", self.path("ca.key"), "-out",
-                      self.path("ca.crt"), "-subj", "/CN=authority", "-days", "2")
+                      self.path("ca.crt"), "-subj", "/CN=" + authority, "-days", "2")
         self.issue("node")
         self.issue("client")
 

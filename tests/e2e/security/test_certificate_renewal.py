@@ -20,7 +20,7 @@ FAULTS = {"serverAuth": "not valid for a TLS client", "clientAuth": "not valid f
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Site:
-    own, other = Site(tmp_path_factory.mktemp("own")), Site(tmp_path_factory.mktemp("other"))
+    own, other = Site(tmp_path_factory.mktemp("own")), Site(tmp_path_factory.mktemp("other"), authority="other")
     for usage in ("serverAuth", "clientAuth"):
         own.issue(usage, usage=usage)
     for suffix in (".crt", ".key"):
@@ -101,3 +101,9 @@ def test_the_doctor_mentions_certificates(start: Factory, site: Site) -> None:
     configure(nodes[2], tls_ca_cert_file=site.path("foreign-ca.crt"), **pair(site, "foreign"))
     await_that(lambda: b"master,fail " in nodes[0].call("CLUSTER", "NODES"))
     assert "rejected TLS certificates" in " ".join(admin("doctor", at(nodes[0]), code=1).split())
+
+
+def test_the_ca_file_cannot_be_removed(start: Factory) -> None:
+    node = start(tls_cluster="yes", tls_auth_clients="no")
+    with pytest.raises(resp.Error, match="tls-ca-cert-file"):
+        configure(node, tls_ca_cert_file="")

@@ -10,9 +10,9 @@ from support import clusters, harness, proxies
 from support.shared_state import EVERYTHING, SHARED, await_status
 from support.waits import await_that
 from targets.partitions import Partitions
+from targets.tcp_proxy import TcpProxy
 
 pytestmark = skein_only
-ANNOUNCED = "127.0.0.2"
 
 
 def log_in(node: harness.Node, password: str) -> resp.Client:
@@ -21,18 +21,20 @@ def log_in(node: harness.Node, password: str) -> resp.Client:
     return client
 
 
-def new_partitions() -> contextlib.closing[Partitions[harness.Node]]:
-    return contextlib.closing(Partitions(lambda node: node.process.pid if node.process else 0))
+def route_bus(node: harness.Node, partitions: Partitions[harness.Node]) -> TcpProxy:
+    """Announces another port, because nodes bypass an announced IP address that does not work."""
+    port = node.directives["cluster_announce_bus_port"] = harness.free_port()
+    partitions.serve(node, "127.0.0.2", "127.0.0.1", [port])
+    return TcpProxy(("127.0.0.1", node.port + 10000), listen=("127.0.0.2", port))
 
 
 @pytest.mark.slow
 def test_a_primary_refuses_a_password_that_the_entry_does_not_know_to_be_revoked(make_node: proxies.MakeNode) -> None:
-    with new_partitions() as bus, new_partitions() as ordinary_ports:
-        nodes = [make_node(proxy_port=harness.free_port(), bind="127.0.0.1", cluster_announce_ip=ANNOUNCED, **SHARED)
-                 for _ in range(3)]
+    bus: Partitions[harness.Node] = Partitions(lambda node: node.process.pid if node.process else 0)
+    with contextlib.closing(bus), contextlib.ExitStack() as stack:
+        nodes = [make_node(proxy_port=harness.free_port(), **SHARED) for _ in range(3)]
         for node in nodes:
-            bus.serve(node, "127.0.0.1", ANNOUNCED, [node.port + 10000])
-            ordinary_ports.serve(node, "127.0.0.1", ANNOUNCED, [node.port])
+            stack.enter_context(route_bus(node, bus))
         owner, other, entry = clusters.form(nodes, "PSS")
         await_status(nodes, state="active", voters=3)
         owner.call("ACL", "SETUSER", "app", "on", ">revoked", ">valid", *EVERYTHING)

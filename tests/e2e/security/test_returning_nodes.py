@@ -384,7 +384,7 @@ def test_a_user_cannot_undo_its_revocation_on_a_node_that_has_missed_it(make_nod
         await_that(lambda: b"cmd=acl|setuser" in late.call("CLIENT", "LIST"))
         for node in others:
             thaw(node)
-        with contextlib.suppress(ConnectionError):
-            assert str(client.reply()).startswith(("NOPERM ", "TRYAGAIN "))
+        with contextlib.suppress(ConnectionError), pytest.raises(resp.Error, match="^(NOPERM|TRYAGAIN) "):
+            client.reply()
     late.call("CLUSTER", "SHARED-STATE", "DUMP")  # This request is decided after the other one.
     assert others[0].call("ACL", "LIST") == users
