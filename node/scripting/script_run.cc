@@ -1,6 +1,7 @@
 #include "node/scripting/script_run.h"
 
 #include <algorithm>
+#include <bit>
 #include <string>
 
 #include "node/api/allocation_check.h"
@@ -103,15 +104,22 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
   if ((flags_ & kScriptNoWrites) != 0 && ((spec.flags & kFlagWrite) != 0 || info.publishes)) {
     return Refuse(reply, "ERR Write commands are not allowed from read-only scripts.");
   }
-  // Unlike maxmemory, this also stops a script that has begun to write, because the process would not survive it.
-  if (storage::IsAddressSpaceLimited()) [[unlikely]] {
-    const size_t bytes = MemoryToWrite(command);
-    if (!((spec.flags & kFlagDenyOom) != 0 ? storage::CanAllocate(bytes) : FitsAddressSpace(bytes))) {
-      return Refuse(reply, AllocationError(bytes));
-    }
-  }
+  if (storage::IsAddressSpaceLimited() && !HasAddressSpace(spec, command, reply)) return false;
   if (spec.scope == Scope::kSession) return true;
   return spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply);
+}
+
+// Unlike maxmemory, this also stops a script that has begun to write, because the process would not survive it.
+bool ScriptRun::HasAddressSpace(const CommandSpec& spec, Words command, ReplyWriter* reply) {
+  size_t bytes = MemoryToWrite(command);
+  // All its writes form one log record, whose buffer grows by doubling.
+  const size_t record = record_memory_ + ((spec.flags & kFlagWrite) != 0 ? bytes : 0);
+  if (std::bit_width(record) != std::bit_width(record_memory_)) bytes = record + record_memory_;
+  if (!((spec.flags & kFlagDenyOom) != 0 ? storage::CanAllocate(bytes) : FitsAddressSpace(bytes))) {
+    return Refuse(reply, AllocationError(bytes));
+  }
+  record_memory_ = record;
+  return true;
 }
 
 // A failed log stops a script only before its first write, because one that has begun to write must be able to finish.

@@ -58,6 +58,7 @@ class ScriptRun final : public ScriptHost {
   bool MayRun(const CommandInfo& info, Words command, ReplyWriter* reply);
   bool MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply);
   bool MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter* reply);
+  bool HasAddressSpace(const CommandSpec& spec, Words command, ReplyWriter* reply);
   bool MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter* reply);
   bool MayTouch(const CommandSpec& spec, std::string_view key, uint16_t slot, ReplyWriter* reply);
   // Selects the storage shard for the next command, and locks it if necessary.
@@ -82,6 +83,7 @@ class ScriptRun final : public ScriptHost {
   storage::Shard* scratch_ = nullptr;
   bool written_ = false;
   absl::InlinedVector<ShardHost*, 2> writable_;  // the shards that have admitted its writes
+  size_t record_memory_ = 0;                     // an estimate for its writes so far, if the address space is limited
   ScriptRetry retry_ = ScriptRetry::kNo;
   LongScript long_;
 };

@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdlib>
 #include <string>
@@ -20,6 +21,7 @@ using Clock = std::chrono::steady_clock;
 
 // A smaller probe could be served from the thread's cache, which says nothing about other sizes.
 constexpr size_t kSmallestProbe = size_t{64} << 10;
+constexpr size_t kMostProbeBlocks = (kAddressSpaceMargin + 2 * kLargeAllocation) / kSmallestProbe;
 // With room for so many requests of the same size, threads that ask at once cannot exhaust the limit.
 constexpr size_t kAmpleFactor = 16;
 
@@ -27,6 +29,9 @@ std::atomic<uint64_t> refusal_count{0};
 std::atomic<Clock::time_point> last_refusal{Clock::time_point()};
 
 thread_local unsigned own_arena = 0;  // 0: the thread shares the allocator's default arenas
+// The allocator's count of all bytes that the thread has ever allocated, and the value up to which a probe holds.
+thread_local const uint64_t* allocated_by_thread = nullptr;
+thread_local uint64_t probed_until = 0;
 // Volatile, because the compiler assumes that malloc reads no variable.
 thread_local volatile bool probing = false;
 
@@ -52,13 +57,19 @@ size_t LeftUnderCommitLimit() {
   return Remaining(kilobytes << 10, "/proc/meminfo", "Committed_AS:");
 }
 
-bool AllocateAndFree(size_t bytes) {
+// Returns whether `count` blocks of `bytes` each can exist at once.
+bool AllocateAndFree(size_t bytes, size_t count = 1) {
+  std::array<void* volatile, kMostProbeBlocks> blocks{};  // volatile, or the compiler would remove the calls
+  size_t allocated = 0;
   probing = true;
-  void* volatile const block = std::malloc(bytes);  // volatile, or the compiler would remove the pair of calls
+  while (allocated < count) {
+    void* const block = std::malloc(bytes);
+    if (block == nullptr) break;
+    blocks.at(allocated++) = block;
+  }
   probing = false;
-  const bool allocated = block != nullptr;
-  std::free(block);
-  return allocated;
+  for (size_t i = 0; i < allocated; ++i) std::free(blocks[i]);
+  return allocated == count;
 }
 
 // Until free extents are purged, jemalloc neither merges small ones nor splits a large one for small requests.
@@ -67,10 +78,24 @@ void PurgeOwnArena() {
 }
 
 bool ProbeOwnArena(size_t bytes) {
-  if (bytes < kLargeAllocation && AllocateAndFree(bytes)) return true;
   PurgeOwnArena();
   if (!AllocateAndFree(bytes)) return false;
   PurgeOwnArena();
+  return true;
+}
+
+// What work that cannot fail has taken from the margin stays in the arena when it is freed. Data must leave that much
+// unused, or the same work would take more of the margin next time.
+bool ProbeForSmallWork() {
+  if (*allocated_by_thread < probed_until) return true;
+  const size_t taken = kAddressSpaceMargin - std::min(kAddressSpaceMargin, MeasureAddressSpace());
+  const size_t count = (taken + 2 * kLargeAllocation) / kSmallestProbe;
+  if (!AllocateAndFree(kSmallestProbe, count)) {
+    PurgeOwnArena();
+    if (!AllocateAndFree(kSmallestProbe, count)) return false;
+  }
+  PurgeOwnArena();
+  probed_until = *allocated_by_thread + kLargeAllocation;
   return true;
 }
 
@@ -93,7 +118,7 @@ namespace address_space_internal {
 alignas(64) std::atomic<size_t> measured{SIZE_MAX};
 
 bool Probe(size_t bytes) {
-  if (bytes < kLargeAllocation) return own_arena == 0 || ProbeOwnArena(std::max(bytes, kSmallestProbe)) || Refuse();
+  if (bytes < kLargeAllocation) return own_arena == 0 || ProbeForSmallWork() || Refuse();
   const size_t left = MeasureAddressSpace();
   if (left == SIZE_MAX || (left - std::min(left, kAddressSpaceMargin)) / kAmpleFactor >= bytes) return true;
   return (own_arena != 0 ? ProbeOwnArena(bytes) : ProbeSharedArena(bytes, left)) || Refuse();
@@ -119,7 +144,10 @@ absl::Status CheckAllocation(size_t bytes) { return CanAllocate(bytes) ? absl::O
 
 bool CanMap(size_t bytes) { return MeasureAddressSpace() >= bytes + kAddressSpaceMargin / 2 || Refuse(); }
 
-void NoteOwnArena(unsigned arena) { own_arena = arena; }
+void NoteOwnArena(unsigned arena) {
+  size_t size = sizeof(allocated_by_thread);
+  if (mallctl("thread.allocatedp", &allocated_by_thread, &size, nullptr, 0) == 0) own_arena = arena;
+}
 
 bool IsProbing() { return probing; }
 

@@ -90,10 +90,12 @@ def test_a_transaction_is_refused_as_a_whole(alone: Make) -> None:
     assert node.call("DBSIZE") == 0
 
 
-def test_a_script_that_keeps_writing(alone: Make) -> None:
-    node = alone(appendonly="no")
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+def test_a_script_that_keeps_writing(alone: Make, appendonly: str) -> None:
+    node = alone(appendonly=appendonly)
+    replicas.follow(alone(), node)
     script = "for i = 1, 1e6 do redis.call('SET', i, ARGV[1]) end"
-    with limited(node, SIZE):
+    with limited(node, 4 * SIZE):
         assert_refused(last_reply(node, ["EVAL", script, 0, bytes(4000)]))
 
 
@@ -169,6 +171,16 @@ def test_a_node_that_fills_up_serves_reads_and_takes_writes_again_after_a_flush(
         assert node.call("GETDEL", 0) == bytes(3000)
         node.call("FLUSHALL", "SYNC")
         assert fill(node) > count / 2
+
+
+@pytest.mark.slow
+def test_writes_do_not_take_what_other_work_has_freed_of_the_margin(alone: Make) -> None:
+    node = alone(appendonly="no")
+    with limited(node, SIZE), node.client(timeout=60) as client:
+        for turn in range(100):
+            client.pipeline([["ECHO", bytes(300_000)]] * 3)
+            replies = client.pipeline([["SET", "%d:%d" % (turn, number), bytes(3000)] for number in range(1000)])
+        assert_refused(replies[-1])
 
 
 @doctor.remedy("address-space-limit", "INFO stats")
