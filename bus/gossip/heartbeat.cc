@@ -160,6 +160,7 @@ void Heartbeats::OnView(Node* from, const proto::View& view, bool may_sync) {
     from->decided_epoch = std::max(from->decided_epoch, view.decided_epoch());
   }
   from->members = view.members();
+  from->awaits_readmission = view.awaits_readmission();
   if (view.members() == table_.members()) TakeAges(from, view);
   if (view.suspects_size() <= kMaxSuspectsInView) {
     for (const std::string& id : view.suspects()) reports_.TakeReport(from, id);

@@ -158,7 +158,9 @@ bool Promises::RivalMayLive(const Node& primary) const {
     uint32_t dead = electorate_->Decides(*table_->self(), &primary) && candidate->pfail && !primary.self ? 1 : 0;
     for (const auto& [id, at_ms] : candidate->trouble().reports) {
       Node* reporter = table_->Find(id);
-      dead += reporter != nullptr && reporter != &primary && electorate_->Decides(*reporter, &primary) &&
+      // A restored voter may have forgotten that the candidate won.
+      if (reporter == nullptr || reporter->awaits_readmission) continue;
+      dead += reporter != &primary && electorate_->Decides(*reporter, &primary) &&
               clock_.now() - at_ms <= 2 * clock_.timeout();
     }
     if (clock_.now() <= vote.until_ms || dead < electorate_->Quorum(&primary)) return true;

@@ -190,6 +190,7 @@ struct Node {
     uint64_t digest = 0;
     bool restored = false;  // it was waiting for readmission itself
   } agreement;
+  bool awaits_readmission = false;  // according to its latest view
   int64_t last_sync_ms = -1000;
   uint64_t decided_epoch = 0;  // its elections up to this epoch are over, and we know what it has won
   uint64_t offset = 0;         // sum of its log positions

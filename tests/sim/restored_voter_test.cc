@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 #include "tests/sim/world.h"
 
@@ -102,8 +103,7 @@ TEST_F(RestoredVoter, DoesNotTrustAVoterThatHasNotHeardTheOutcomeOfItsVote) {
   world_.Run(100);
   world_.on_send = nullptr;
   world_.Heal();
-  // The election counts as open for two node timeouts, which is longer than the restored node's wait.
-  EXPECT_FALSE(world_.RunUntil(kRestoreTimeoutMs * 3 / 2, [&] { return world_.Accepts(0); }));
+  EXPECT_FALSE(world_.RunUntil(6 * kRestoreTimeoutMs, [&] { return world_.Accepts(0); }));
   world_.Restart(3);
   Settle();
   EXPECT_TRUE(world_.Accepts(1) && world_.Accepts(3) && world_.Follows(0, 3));
