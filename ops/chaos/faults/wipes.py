@@ -74,7 +74,11 @@ def rejoin(scene: Scene, node: Node, lost_id: str, primary: Node) -> str:
     primary.call("CLUSTER", "MEET", node.announced, PORT)
     if node.witness:
         return "joined as a new witness, " + scene.well()
-    await_true(lambda: node.call("CLUSTER", "REPLICATE", primary.id), fleet.patience, "%s does not join" % node, 0.1)
+
+    def joined() -> bool:
+        # The cluster may have placed the node by itself, and promoted it during another fault.
+        return primary.myself().primary == node.id or bool(node.call("CLUSTER", "REPLICATE", primary.id))
+    await_true(joined, fleet.patience, "%s does not join" % node, 0.1)
     return "joined as a new replica, " + scene.well()
 
 
