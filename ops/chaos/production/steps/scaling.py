@@ -20,6 +20,14 @@ def _set_primaries(stage: Stage, node: Machine, count: int) -> None:
     stage.site.setup.directives["cluster-primaries"] = count
 
 
+def _introduce(member: Node, node: Node) -> bool:
+    """Returns whether the member knows the node. A handshake expires if the node starts slowly, so MEET is repeated."""
+    rows = [row for row in member.view().values() if row.address[0] == node.announced]
+    if not rows:
+        member.call("CLUSTER", "MEET", node.announced, net.PORT)
+    return any("handshake" not in row.flags for row in rows)
+
+
 def _add_shard(stage: Stage, nodes: Sequence[Machine], introduce: bool = False) -> str:
     fleet, count = stage.fleet, len(stage.fleet.roles()) + 1
     member = stage.member()
@@ -32,7 +40,7 @@ def _add_shard(stage: Stage, nodes: Sequence[Machine], introduce: bool = False) 
         node.start()
     fleet.nodes = [*fleet.nodes, *nodes]
     for node in nodes if introduce else ():
-        member.call("CLUSTER", "MEET", node.announced, net.PORT)
+        await_true(lambda: _introduce(member, node), fleet.patience, "%s is not met" % node, 0.2)
     for node in nodes:
         node.await_start()
     write_hosts(fleet.nodes)
