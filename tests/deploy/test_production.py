@@ -113,7 +113,7 @@ def lose_a_primarys_host(hosts: dict[str, Machine], network: Network) -> None:
 
 def check_archive(host: Machine) -> None:
     def reaches_past(moment: float) -> bool:
-        listing = json.loads(shell(host, "skein-admin backups /var/backups/skein --json || true"))
+        listing = json.loads(shell(host, "skein-admin backups /var/backups/skein --json 2>/dev/null || true"))
         return any(datetime.datetime.fromisoformat(period["until"]).timestamp() > moment
                    for changes in listing.get("changes", ()) for period in changes["restorable"])
 
