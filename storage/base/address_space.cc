@@ -37,7 +37,10 @@ thread_local volatile bool probing = false;
 
 size_t Remaining(uint64_t limit, const char* path, const char* usage) {
   uint64_t kilobytes = 0;
-  ReadSystemNumber(path, usage, &kilobytes);
+  // A process without a free descriptor cannot open the file, and relies on its previous measurement.
+  if (!ReadSystemNumber(path, usage, &kilobytes)) {
+    return std::min<uint64_t>(limit, address_space_internal::measured.load(std::memory_order_relaxed));
+  }
   return limit - std::min(limit, kilobytes << 10);
 }
 
