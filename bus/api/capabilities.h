@@ -30,6 +30,7 @@ enum class Capability : uint32_t {
   kRecordLevel5 = 4,    // It reads log records up to level 5.
 
   kMemberKeys = 5,  // With tls-cluster, it proves its membership on client ports without a cluster-secret.
+  kFitness = 5,     // It reports its handicaps, tries the client ports of others, and notices stalled flows.
 };
 
 class Capabilities {

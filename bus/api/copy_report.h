@@ -8,6 +8,9 @@
 
 namespace skein::bus {
 
+// An idle replica acknowledges once a second, so a longer silence is unusual.
+inline constexpr int64_t kReplicaUnheardMs = 1300;
+
 // A replica that has connected to this node in some term.
 struct ReplicaReport {
   std::string node_id;  // 40 hex digits
@@ -17,6 +20,7 @@ struct ReplicaReport {
   int64_t silent_ms = 0;          // for how long it has owed an answer without making progress
   std::vector<uint64_t> durable;  // the LSN that it has synced, by storage shard
   uint64_t probe = 0;             // the highest read probe that it has answered
+  int64_t unheard_ms = 0;         // the time since anything has arrived on any of its flows
 };
 
 // Where the log of a storage shard ends. Of two logs with the same last reign (replication ID), one is a prefix of the
@@ -38,6 +42,8 @@ struct CopyReport {
   bool replies_wait = false;  // for the confirmation of replicas
   uint64_t probe = 0;         // the highest read probe that replicas have to answer
   int64_t unread_ms = 0;      // answers of this age may not have been read yet, because a loop is busy
+  // By storage shard, a value that changes whenever anything arrives from the primary.
+  std::vector<uint64_t> input = {};
 };
 
 }  // namespace skein::bus

@@ -207,7 +207,7 @@ struct NoteEffect {
 // new reign of that epoch in every shard, then feed Promoted(epoch). Slots are published as its own only after that.
 struct PromoteEffect {
   uint64_t epoch;
-  bool in_sync = false;  // its copy is known to have every acknowledged write, so the other replicas need not be asked
+  bool in_sync = false;  // its copy is known to have every acknowledged write
 };
 // Failover by hand: no shard may accept writes until `until_mono_ms` (or until a topology without the slots, or Freeze
 // with 0 lifts it); then feed DataPlane with the positions, which no longer move.

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "bus/api/capabilities.h"
+#include "bus/api/handicaps.h"
 #include "bus/api/location.h"
 
 namespace skein::bus {
@@ -202,6 +203,11 @@ struct QuorumStatus {
   // By storage shard, the node from which it must fetch records before an election. Empty: from none.
   std::vector<RepairSource> repair_from;
   std::vector<std::string> slow;  // while leading: the IDs of replicas that have recently delayed replies
+  // While leading: the IDs and handicaps of the in-sync replicas that could not take over.
+  std::vector<std::pair<std::string, Handicaps>> unfit;
+  bool isolated = false;    // it has stopped because it is cut off, so waiting replies must fail
+  uint64_t reconnects = 0;  // whenever this grows, a replica replaces its connections to the primary
+  int64_t timeout_ms = 0;   // cluster-quorum-timeout, or its default
 };
 
 // A node of another cluster that expects one of its members at this node's address (engine/bootstrap_guard.h).

@@ -186,6 +186,29 @@ bool CheckMinReplicas(const Cluster& cluster, const Shard& shard, Findings* out)
 
 // ---- Redundancy
 
+void CheckFitness(const Cluster& cluster, const proto::NodeStatus& primary, NodeIndex replica, Findings* out) {
+  const auto unfit =
+      std::ranges::find(primary.unfit_replica(), cluster[replica].id(), &proto::NodeStatus::UnfitReplica::id);
+  if (unfit == primary.unfit_replica().end()) return;
+  const auto add = [&](const char* cause, const char* fix, const char* command) {
+    out->push_back({kRisk,
+                    "unfit-replica",
+                    absl::StrCat("Replica ", cluster.Name(replica), " is in sync, but could not take over: ", cause),
+                    fix,
+                    {cluster.Command(replica, command)}});
+  };
+  if ((unfit->handicaps() & kPortUnreachable) != 0) {
+    add("other nodes cannot connect to its client port",
+        "Open the port in the firewall, or correct the address that the node announces. Then try it from another host.",
+        "PING");
+  } else if ((unfit->handicaps() & kCannotSync) != 0) {
+    add("it cannot write to its disk", "Free space on the disk, or repair it.", "INFO persistence");
+  } else {
+    add("a command keeps one of its loops busy",
+        "Find the command once it has ended. If it does not end, restart the replica.", "SLOWLOG GET");
+  }
+}
+
 void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
   if (std::ranges::count_if(shard.configuration.members, [](NodeIndex node) { return node != kNobody; }) == 1) {
     out->push_back({kRisk, "one-in-sync-copy", shard.name + " has only one in-sync copy, and stops if that fails",
@@ -208,6 +231,7 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
            {cluster.Command(replica, "INFO replication persistence")}});
       continue;
     }
+    if (primary != nullptr) CheckFitness(cluster, *primary, replica, out);
     if (member) continue;
     out->push_back({kRisk,
                     "replica-not-in-sync",

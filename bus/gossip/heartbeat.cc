@@ -84,7 +84,9 @@ int64_t Heartbeats::TendNode(Node* node) {
   return pace_.Together(heard + pace_.Unheard());
 }
 
-void Heartbeats::TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
+void Heartbeats::TakeFaults(Node* from, const proto::Heartbeat& heartbeat) {
+  from->handicaps = static_cast<Handicaps>(heartbeat.handicaps());
+  from->seeks_successor = heartbeat.seeks_successor();
   const bool could_not_save = from->has_disk_fault(kStateFileFails);
   from->disk_faults.reset();
   if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
@@ -116,11 +118,11 @@ void Heartbeats::AnnounceLoading() {
 void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
   TakeStall(from, ping.stalled_ms());
   TakeLoading(from, ping.loading());
-  TakeDiskFaults(from, ping);
+  TakeFaults(from, ping);
   auto m = std::make_shared<proto::BusMessage>();
   proto::Heartbeat* pong = m->mutable_pong();
   confirmations_.Answer(from, link, ping.seq(), pong);
-  pinger_.FillDiskFaults(*from, pong);
+  pinger_.FillFaults(*from, pong);
   if (ping.has_view())
     pinger_.FillView(pong->mutable_view(), ping.view().age_count() == 0 ? Tell::kDigest : Tell::kAll);
   confirmations_.AskBack(from, pong);
@@ -131,7 +133,7 @@ void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
 void Heartbeats::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   TakeStall(from, pong.stalled_ms());
   TakeLoading(from, pong.loading());
-  TakeDiskFaults(from, pong);
+  TakeFaults(from, pong);
   if (link == from->out.id) NoteAnswer(&from->out, now());
   if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) {
     if (const proto::View& view = pong.view();
@@ -143,7 +145,7 @@ void Heartbeats::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   if (pong.ask() != 0) {
     auto m = std::make_shared<proto::BusMessage>();
     confirmations_.Answer(from, link, pong.ask(), m->mutable_pong());
-    pinger_.FillDiskFaults(*from, m->mutable_pong());
+    pinger_.FillFaults(*from, m->mutable_pong());
     Send(link, std::move(m));
   }
   if (pong.has_view()) OnView(from, pong.view(), false);

@@ -53,7 +53,7 @@ class Heartbeats : private HeartbeatsParts {
 
  private:
   int64_t TendNode(Node* node);
-  void TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat);
+  void TakeFaults(Node* from, const proto::Heartbeat& heartbeat);
   void TakeStall(Node* from, uint64_t ms);
   void TakeLoading(Node* from, bool loading);
   void OnView(Node* from, const proto::View& view, bool may_sync);

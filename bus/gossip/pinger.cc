@@ -28,7 +28,7 @@ void Pinger::SendPing(Node* node, uint64_t seq, Tell tell) {
   ping->set_seq(seq);
   ping->set_stalled_ms(own_status_.StalledMs());
   ping->set_loading(self()->loading);
-  FillDiskFaults(*node, ping);
+  FillFaults(*node, ping);
   if (tell != Tell::kNothing) FillView(ping->mutable_view(), tell);
   Send(node->out.id, std::move(m));
 }
@@ -99,7 +99,9 @@ void Pinger::FillAges(proto::View* view) {
   pulse_cursor_ = (pulse_cursor_ + count) % heard.size();
 }
 
-void Pinger::FillDiskFaults(const Node& to, proto::Heartbeat* heartbeat) const {
+void Pinger::FillFaults(const Node& to, proto::Heartbeat* heartbeat) const {
+  heartbeat->set_handicaps(self()->handicaps);
+  heartbeat->set_seeks_successor(self()->seeks_successor);
   if (to.record().shard_id == self()->record().shard_id || self()->has_disk_fault(kStateFileFails)) {
     heartbeat->set_disk_faults(self()->disk_faults.value_or(0));
   }

@@ -51,7 +51,7 @@ class Pinger : private PingerParts {
 
   uint64_t StalledMs() const { return own_status_.StalledMs(); }
   void FillView(proto::View* view, Tell tell);
-  void FillDiskFaults(const Node& to, proto::Heartbeat* heartbeat) const;
+  void FillFaults(const Node& to, proto::Heartbeat* heartbeat) const;
 
  private:
   void SendPing(Node* node, uint64_t seq, Tell tell);

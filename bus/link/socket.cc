@@ -180,7 +180,9 @@ std::string SourceFor(const std::vector<std::string>& bind, const std::string& i
   return source;
 }
 
-Fd Connect(const std::string& ip, uint16_t port, int* error, const std::string& source) {
+namespace {
+
+Fd BeginConnect(const std::string& ip, uint16_t port, int* error, const std::string& source, bool briefly) {
   Address address;
   if (!MakeAddress(ip, port, &address)) {
     *error = -EINVAL;
@@ -200,12 +202,28 @@ Fd Connect(const std::string& ip, uint16_t port, int* error, const std::string& 
       return Fd();
     }
   }
+  if (briefly) {
+    // Linux then delays the last packet of the handshake, and closing sends a reset instead.
+    SetOption(fd.get(), IPPROTO_TCP, TCP_DEFER_ACCEPT, 1);
+    const linger reset{.l_onoff = 1, .l_linger = 0};
+    setsockopt(fd.get(), SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+  }
   if (connect(fd.get(), address.get(), address.length) != 0 && errno != EINPROGRESS) {
     *error = -errno;
     return Fd();
   }
   *error = 0;
   return fd;
+}
+
+}  // namespace
+
+Fd Connect(const std::string& ip, uint16_t port, int* error, const std::string& source) {
+  return BeginConnect(ip, port, error, source, /*briefly=*/false);
+}
+
+Fd ConnectBriefly(const std::string& ip, uint16_t port, int* error, const std::string& source) {
+  return BeginConnect(ip, port, error, source, /*briefly=*/true);
 }
 
 int ConnectResult(int fd) {

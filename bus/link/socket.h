@@ -102,6 +102,9 @@ std::string SourceFor(const std::vector<std::string>& bind, const std::string& i
 // Starts to connect; completion shows as writability, see ConnectResult. `error`: 0, or the negative errno. `source`:
 // where from; may be empty.
 Fd Connect(const std::string& ip, uint16_t port, int* error, const std::string& source = "");
+// The same for a connection that only shows whether the port is open. If it is closed within 200 ms, the handshake is
+// never completed, so the server does not see a client.
+Fd ConnectBriefly(const std::string& ip, uint16_t port, int* error, const std::string& source);
 // 0 if connected, -EINPROGRESS if not yet, else the negative errno.
 int ConnectResult(int fd);
 

@@ -39,7 +39,9 @@ bool Accusations::Hold(const NodeId& from, const Message& request, const Accepto
 std::vector<Accusations::Request> Accusations::TakeUpheld(const Acceptor& groups) {
   std::vector<Request> upheld;
   std::erase_if(held_, [&](const Request& request) {
-    if (!Upheld(request.message, groups)) return Refuted(request);
+    const NodeId& primary = request.message.configuration->primary;
+    const bool admitted = cluster_->SeeksSuccessor(primary) && cluster_->AnsweredSince(primary, request.since_ms);
+    if (!admitted && !Upheld(request.message, groups)) return Refuted(request);
     upheld.push_back(request);
     return true;
   });

@@ -13,12 +13,24 @@ namespace {
 
 // Members stand one after the other, so that they rarely compete.
 constexpr int64_t kRankStepMs = 150;
-// A winner saves its victory, begins its reigns and lists them before it announces itself.
-constexpr int64_t kWritesPerPromotion = 8;
 // A member with a better replica-priority must win even if it notices the failure later, or has to verify its copy.
 constexpr int64_t kPriorityStepMs = 1000;
 
 }  // namespace
+
+bool Candidate::IsRunning(const NodeId& node) const {
+  return !cluster_->Suspected(node) && cluster_->ResponseOf(node) != Response::kNone;
+}
+
+bool Candidate::IsLastResort(const Configuration& newest, const NodeId& self) const {
+  const Handicaps handicaps = cluster_->HandicapsOf(self);
+  if (handicaps == 0 || forced(newest.term)) return false;
+  // Clients may reach a port that the voters cannot, so that alone is no reason to leave the shard without a primary.
+  if (handicaps != kPortUnreachable && newest.primary != self) return true;
+  return std::ranges::any_of(newest.members, [&](const Member& member) {
+    return member.node != self && IsRunning(member.node) && cluster_->PromotionOrder(member.node) != kLastInOrder;
+  });
+}
 
 Candidate::Turn Candidate::TurnOf(const Configuration& newest, const Member& self) const {
   Turn turn;
@@ -26,7 +38,7 @@ Candidate::Turn Candidate::TurnOf(const Configuration& newest, const Member& sel
   for (const Member& member : newest.members) {
     const uint32_t order = cluster_->PromotionOrder(member.node);
     if (member.node == newest.primary || std::pair(order, member.node) >= std::pair(own_order, self.node) ||
-        cluster_->Suspected(member.node) || cluster_->ResponseOf(member.node) == Response::kNone) {
+        !IsRunning(member.node)) {
       continue;
     }
     ++turn.rank;
@@ -56,8 +68,13 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   // It asks early, so that the voters' probes run at the same time as its own. They decide.
   const bool stranded = standing.stranded && standing.automatic && newest->HasMember(standing.self);
   const bool announced = cluster_->Announced(*newest);
-  const bool probes = (stands && standing.verified && announced) || stranded;
-  const bool doubts = probes && (standing.cut_off || cluster_->ResponseOf(newest->primary) != Response::kPrompt);
+  // A primary that only compares its logs after a restart keeps its role against replicas that have restarted too.
+  const bool unfit_primary = cluster_->HandicapsOf(newest->primary) != 0;
+  const bool sought =
+      cluster_->SeeksSuccessor(newest->primary) && !(unfit_primary && cluster_->HandicapsOf(standing.self.node) != 0);
+  const bool probes = (stands && ((standing.verified && announced) || (sought && unfit_primary))) || stranded;
+  const bool doubts =
+      probes && (sought || standing.cut_off || cluster_->ResponseOf(newest->primary) != Response::kPrompt);
   if (!entitled && !doubts && !IsGone(*newest)) {
     gone_ms_ = -1;
     // A proposal that voters may have accepted would otherwise cause a late failover.
@@ -70,6 +87,7 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   // A node that cannot stand may have become a member by a proposal that the primary did not complete.
   Turn turn{Stance::kLastRank, cluster_->timeout_ms() / 8};
   if (stands) turn = entitled ? Turn() : TurnOf(*newest, standing.self);
+  if (stands && IsLastResort(*newest, standing.self.node)) turn.delay_ms += cluster_->timeout_ms();
   if (now - gone_ms_ < turn.delay_ms) return consensus_->Withdraw();
 
   const bool suspects = !(stands && entitled);

@@ -11,6 +11,9 @@
 
 namespace skein::bus::quorum {
 
+// A winner saves its victory, begins its reigns and lists them before it announces itself.
+inline constexpr int64_t kWritesPerPromotion = 8;
+
 class Candidate {
  public:
   // The pointers must outlive this.
@@ -50,6 +53,9 @@ class Candidate {
   };
 
   Turn TurnOf(const Configuration& newest, const Member& self) const;
+  // Whether this node is unfit, and therefore stands only if no other member has been elected for a node timeout.
+  bool IsLastResort(const Configuration& newest, const NodeId& self) const;
+  bool IsRunning(const NodeId& node) const;
   bool IsGone(const Configuration& newest) const;
 
   const ClusterView* cluster_;

@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "bus/api/handicaps.h"
 #include "bus/quorum/voters.h"
 #include "bus/state/configuration.h"
 #include "bus/state/ids.h"
@@ -19,6 +20,8 @@ enum class Response : uint8_t {
   kLate,  // it is time for other nodes to start probing too
   kNone,  // it refuses connections, or has not answered for cluster-quorum-timeout
 };
+
+inline constexpr uint32_t kLastInOrder = UINT32_MAX;
 
 class ClusterView {
  public:
@@ -36,11 +39,17 @@ class ClusterView {
   virtual bool Loading(const NodeId& node) const = 0;
   // Whether it says that writes to its log fail.
   virtual bool LogFails(const NodeId& node) const = 0;
+  // Why it says that it could not serve as a primary.
+  virtual Handicaps HandicapsOf(const NodeId& node) const = 0;
+  // Whether it says that it is the primary of its configuration, but cannot serve.
+  virtual bool SeeksSuccessor(const NodeId& node) const = 0;
+  // For how long it may be silent: cluster-quorum-timeout, or more on a slow link.
+  virtual int64_t QuorumTimeoutMs(const NodeId& node) const = 0;
   // By how much its copy may trail another before it counts as slow.
   virtual int64_t LagLimitMs(const NodeId& node) const = 0;
   // Whether another node has recently reported that it suspects `node`.
   virtual bool Reported(const NodeId& node) const = 0;
-  // Members with a lower one stand first (a working disk, then replica-priority).
+  // Members with a lower one stand first (replica-priority). It is kLastInOrder for an unfit one.
   virtual uint32_t PromotionOrder(const NodeId& node) const = 0;
   // Whether `node` is known and says that it belongs to `group`.
   virtual bool InGroup(const NodeId& node, const NodeId& group) const = 0;

@@ -49,6 +49,7 @@ std::optional<CopyState> Decode(const proto::CopyState& in) {
 
 void CopyCheck::OnReport(const CopyReport& report) {
   if (started_ms_ < 0) started_ms_ = cluster_->now_ms();
+  if (report.logs.empty() || OffsetOf(report.logs) != OffsetOf(logs_)) progress_ms_ = cluster_->now_ms();
   if (!report.logs.empty()) logs_ = report.logs;
   lost_synced_ = report.shortened;
 }
@@ -90,7 +91,8 @@ std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& s
   if (verdict_ == Verdict::kVerified) return {};
 
   const bool unreachable = (cut_off && now - term_ms_ > cluster_->timeout_ms() / 2) ||
-                           cluster_->ResponseOf(newest.primary) == Response::kNone;
+                           cluster_->ResponseOf(newest.primary) == Response::kNone ||
+                           cluster_->SeeksSuccessor(newest.primary);
   stranded_ = unreachable && verified_in_ == group_ && newest.primary != self;
   const bool queries = now >= next_query_ms_;
   if (queries) {
@@ -103,8 +105,13 @@ std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& s
   });
   sources_.clear();
   const auto primary = answers_.find(newest.primary);
-  const bool led = primary != answers_.end() && primary->second.state.leads_term == term_ && !HasFailed(newest.primary);
-  if (!led) ChooseSources(newest);
+  const bool led = primary != answers_.end() && primary->second.state.leads_term == term_ &&
+                   !HasFailed(newest.primary) && !cluster_->SeeksSuccessor(newest.primary);
+  if (led) {
+    progress_ms_ = now;
+  } else {
+    ChooseSources(newest);
+  }
   if (led || !sources_.empty() ||
       std::ranges::any_of(peers_, [&](const NodeId& peer) { return Awaits(newest, peer); })) {
     verdict_ = Verdict::kComparing;
@@ -112,6 +119,13 @@ std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& s
     verdict_ = shortened() ? Verdict::kShortened : Verdict::kBest;
   }
   return queries ? peers_ : std::vector<NodeId>();
+}
+
+// An unfit node may be unable to send what it has. It gets a node timeout for that, like a node that is down.
+bool CopyCheck::IsPassedOver(const NodeId& peer) const {
+  const bool unfit = cluster_->HandicapsOf(peer) != 0;
+  if (stranded_) return unfit || cluster_->ResponseOf(peer) == Response::kNone;
+  return unfit && !shortened() && cluster_->now_ms() - progress_ms_ >= cluster_->timeout_ms();
 }
 
 bool CopyCheck::Awaits(const Configuration& newest, const NodeId& peer) const {

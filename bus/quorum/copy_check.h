@@ -52,7 +52,8 @@ class CopyCheck {
   Verdict verdict() const { return verdict_; }
   bool may_stand() const { return verdict_ == Verdict::kVerified || verdict_ == Verdict::kBest; }
   // It was verified in an earlier term, and the present primary has become unreachable before the copy could catch up.
-  // The verdict then leaves out that primary and all unresponsive nodes. The voters decide whether it has failed.
+  // The verdict then leaves out that primary and all unresponsive or unfit nodes. The voters decide whether it has
+  // failed.
   bool stranded() const { return stranded_; }
   // Whether it is known to have lost records, also by what the voters have said since the last Tend.
   bool shortened() const;
@@ -68,7 +69,7 @@ class CopyCheck {
   };
 
   bool HasFailed(const NodeId& primary) const { return stranded_ || cluster_->Suspected(primary); }
-  bool IsPassedOver(const NodeId& peer) const { return stranded_ && cluster_->ResponseOf(peer) == Response::kNone; }
+  bool IsPassedOver(const NodeId& peer) const;
   bool Awaits(const Configuration& newest, const NodeId& peer) const;
   void ChooseSources(const Configuration& newest);
 
@@ -77,6 +78,7 @@ class CopyCheck {
   std::vector<LogTip> logs_;  // when the data was last whole
   bool lost_synced_ = false;  // CopyReport::shortened
   int64_t started_ms_ = -1;
+  int64_t progress_ms_ = 0;  // when the logs last changed, or a primary was last there to supply records
   NodeId group_;
   NodeId verified_in_;  // the group in which this process has last been verified
 

@@ -22,6 +22,10 @@ constexpr int64_t kOwedTimeouts = 2;
 constexpr int64_t kProbationTimeouts = 4;
 // A copy that owes an answer for this long is probed, and for this long is reported as slow.
 constexpr int64_t kProbeAfterMs = 40, kReportAfterMs = 500;
+// A starved replica reconnects after one quorum timeout, and has another for that.
+constexpr int64_t kStarvedTimeouts = 2;
+// It repeats its complaint about every 100 ms.
+constexpr int64_t kStarvedReportMs = 350;
 
 int64_t SilenceLimitMs(const ClusterView& cluster, const NodeId& node) {
   return cluster.Suspected(node) ? kSuspectSilenceMs : cluster.timeout_ms();
@@ -88,6 +92,7 @@ void InSyncSet::OnReport(const CopyReport& own, const std::vector<uint64_t>& end
   }
   for (Copy& copy : copies_) {
     copy.left |= copy.stopped && needed;
+    if (now - copy.starved.last_ms > kStarvedReportMs) copy.starved = {};
     Advance(&copy, ends);
     if (copy.stage != Stage::kBehind)
       copy.owed.Update(ProgressOf(copy.report.durable, copy.report.probe), ProgressOf(ends, own.probe), now);
@@ -128,7 +133,9 @@ bool InSyncSet::IsDown(const Copy& copy) const {
   const NodeId& node = copy.member.node;
   if (!needed_ || copy.stage == Stage::kBehind || reported_ms_ - seen_ms_ > cluster_->LagLimitMs(node)) return false;
   const bool unresponsive = cluster_->ResponseOf(node) == Response::kNone;
-  if (!copy.report.connected) return unresponsive || cluster_->Loading(node);
+  if (reach_.since_starvation && copy.starved.ms >= kStarvedTimeouts * cluster_->QuorumTimeoutMs(node)) return true;
+  const bool cannot_connect = (cluster_->HandicapsOf(node) & (kLoopStuck | kCannotSync)) != 0;
+  if (!copy.report.connected) return unresponsive || cannot_connect || cluster_->Loading(node);
   return (unresponsive || cluster_->LogFails(node)) && AgeMs(copy.owed) >= kSuspectSilenceMs;
 }
 
@@ -175,9 +182,31 @@ std::vector<NodeId> InSyncSet::stopped() const {
   return nodes;
 }
 
+void InSyncSet::OnStarved(const Member& member, int64_t ms) {
+  Copy* const copy = Find(member);
+  if (copy == nullptr || copy->stage == Stage::kBehind) return;
+  const int64_t now = cluster_->now_ms();
+  copy->starved = {ms, copy->starved.ms == 0 ? now : copy->starved.first_ms, now};
+}
+
+int64_t InSyncSet::starved_since_ms() const {
+  int64_t latest = INT64_MIN;
+  for (const Copy& copy : copies_) {
+    if (copy.starved.ms != 0) latest = std::max(latest, copy.starved.first_ms);
+  }
+  return latest;
+}
+
+bool InSyncSet::IsSpared(const Copy& copy) const {
+  if (reach_.in_term || copy.stage < Stage::kProposed) return false;
+  // A member that has restarted needs more than one node timeout to take over.
+  return !needed_ ||
+         (!cluster_->Suspected(copy.member.node) && AgeMs(copy.owed) < kOwedTimeouts * cluster_->timeout_ms());
+}
+
 bool InSyncSet::HasFailed(const Copy& copy) const {
   if (copy.left || !cluster_->InGroup(copy.member.node, group_)) return true;
-  if (copy.stage == Stage::kBehind) return false;
+  if (copy.stage == Stage::kBehind || IsSpared(copy)) return false;
   const bool suspected = cluster_->Suspected(copy.member.node);
   const int64_t observed_ms = seen_ms_ - std::max(awake_ms_, copy.since_ms);
   if (!copy.report.connected) {
@@ -242,6 +271,15 @@ std::vector<NodeId> InSyncSet::overdue() const {
   for (const Copy& copy : copies_) {
     const bool owes = needed_ && (!copy.report.connected || copy.owed.AgeMs(reported_ms_) >= kProbeAfterMs);
     if (copy.stage != Stage::kBehind && owes) nodes.push_back(copy.member.node);
+  }
+  return nodes;
+}
+
+std::vector<NodeId> InSyncSet::unheard() const {
+  std::vector<NodeId> nodes;
+  for (const Copy& copy : copies_) {
+    const bool silent = !copy.report.connected || copy.report.unheard_ms >= kReplicaUnheardMs;
+    if (copy.stage >= Stage::kProposed && silent) nodes.push_back(copy.member.node);
   }
   return nodes;
 }

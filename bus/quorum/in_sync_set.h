@@ -32,6 +32,17 @@ class InSyncSet {
   void OnStopped(const NodeId& node);
   std::vector<NodeId> stopped() const;
 
+  // The copy says that nothing has arrived for so long, although the primary waits for it.
+  void OnStarved(const Member& member, int64_t ms);
+  // When the latest starvation that still lasts was reported; INT64_MIN if there is none.
+  int64_t starved_since_ms() const;
+  // What is known about the primary's client port. A primary that nobody can reach must not blame its replicas.
+  struct Reach {
+    bool in_term = true;           // it has been open in this term, and has not been found closed since
+    bool since_starvation = true;  // it has also been open after starved_since_ms()
+  };
+  void SetReach(Reach reach) { reach_ = reach; }
+
   // The data plane must wait for these. The list has a version, and OnApplied says which one all loops use.
   std::vector<uint64_t> awaited() const;
   uint64_t version() const { return version_; }
@@ -48,6 +59,8 @@ class InSyncSet {
 
   // The nodes whose copies keep a reply waiting, and must be probed.
   std::vector<NodeId> overdue() const;
+  // The nodes of the members from which nothing arrives on any flow.
+  std::vector<NodeId> unheard() const;
   // The nodes of connected, awaited copies that have not answered this probe.
   std::vector<NodeId> Unanswered(uint64_t probe) const;
   // The running nodes that have recently delayed replies.
@@ -87,6 +100,10 @@ class InSyncSet {
     Lag behind = {};           // behind the best of the other members
     int64_t allowance_ms = 0;  // how long they needed for the goal of `behind`
     int64_t slow_until_ms = 0;
+    struct {
+      int64_t ms = 0;                     // as it has last said; 0: it is not starved
+      int64_t first_ms = 0, last_ms = 0;  // when it has said so
+    } starved = {};
 
     bool responds() const { return failed_ms < 0 && !stopped; }
   };
@@ -96,9 +113,11 @@ class InSyncSet {
   void MeasureLag(Copy* copy, const CopyReport& own);
   // How long `lag` has lasted while this node could have noticed its end.
   int64_t AgeMs(const Lag& lag) const;
+  // Whether it stays because the primary may be unreachable, and then needs it as a successor.
+  bool IsSpared(const Copy& copy) const;
   // Whether it has failed by the node timeout. If it cannot be removed, the primary stops.
   bool HasFailed(const Copy& copy) const;
-  // Whether a reply waits for it, and its node does not answer or its data is gone.
+  // Whether a reply waits for it, and its node does not answer, its data is gone, or records do not reach it.
   bool IsDown(const Copy& copy) const;
   // Whether a reply waits for it, and other members have long confirmed.
   bool IsSlow(const Copy& copy) const;
@@ -116,6 +135,7 @@ class InSyncSet {
   bool idle_ = false;           // the logs have not grown between the last two reports, and nothing waited
   bool needed_ = false;
   Health health_ = Health::kWell;
+  Reach reach_;
   int64_t reported_ms_ = 0;
   int64_t seen_ms_ = 0;   // the data plane has read all answers that arrived before
   int64_t awake_ms_ = 0;  // since when reports have come without a gap; silence during a gap may have been this node's

@@ -19,6 +19,8 @@ constexpr int64_t kSettleMsPerNode = 25;
 constexpr int64_t kUnusedMs = 1000;
 // A decision takes a few writes to disk. It is overdue after a quarter of the node timeout, but at least this.
 constexpr int64_t kLeastOverdueMs = 300;
+// The quorum timeouts for which an isolated primary keeps its clients waiting, in case the others have only paused.
+constexpr int64_t kIsolatedTimeouts = 2;
 
 }  // namespace
 
@@ -36,6 +38,7 @@ void Leader::OnSaved(ConfigurationPtr saved) {
   CHECK(saved_ == nullptr || saved->term == saved_->term) << "a leader outlives its term";
   saved_ = std::move(saved);
   proposed_ = false;
+  isolated_ms_ = -1;
   removals_.clear();
   in_sync_.OnSaved(*saved_);
   slots_.OnSaved(*saved_);
@@ -44,6 +47,16 @@ void Leader::OnSaved(ConfigurationPtr saved) {
 size_t Leader::RunningVoters() const {
   const auto runs = [&](const NodeId& voter) { return !cluster_->Suspected(voter); };
   return static_cast<size_t>(std::ranges::count_if(saved_->voters, runs));
+}
+
+void Leader::NoteIsolation() {
+  const auto answers = [&](const NodeId& node) { return cluster_->ResponseOf(node) != Response::kNone; };
+  if (std::ranges::all_of(in_sync_.unheard(), answers) ||
+      std::cmp_greater_equal(std::ranges::count_if(saved_->voters, answers), saved_->majority())) {
+    isolated_ms_ = -1;
+  } else if (isolated_ms_ < 0) {
+    isolated_ms_ = cluster_->now_ms();
+  }
 }
 
 // Every group loses a shared voter at the same moment. While enough others remain, its replacement waits for a node
@@ -97,6 +110,7 @@ void Leader::ReviewRemovals(uint32_t min_replicas) {
 }
 
 std::vector<InSyncSet::Removal> Leader::Tend(const Wishes& wishes) {
+  NoteIsolation();
   ReviewRemovals(wishes.min_replicas);
   if (proposed_ || saved_->ended) return {};
   const int64_t now = cluster_->now_ms();
@@ -127,13 +141,15 @@ std::vector<InSyncSet::Removal> Leader::Tend(const Wishes& wishes) {
 }
 
 Leader::Stop Leader::stop(uint32_t min_replicas) const {
+  const int64_t limit_ms = kIsolatedTimeouts * cluster_->QuorumTimeoutMs(saved_->primary);
+  const Stop early = isolated_ms_ >= 0 && cluster_->now_ms() - isolated_ms_ >= limit_ms ? Stop::kIsolated : Stop::kNone;
   const int64_t failed_ms = in_sync_.FailedForMs();
-  if (failed_ms < std::max(cluster_->timeout_ms() / 4, kLeastOverdueMs)) return Stop::kNone;
+  if (failed_ms < std::max(cluster_->timeout_ms() / 4, kLeastOverdueMs)) return early;
   if (in_sync_.good_replicas().size() < min_replicas && saved_->members.size() <= size_t{min_replicas} + 1) {
     return Stop::kTooFewReplicas;
   }
   // Running voters may be busy with other groups. A primary that stops is flagged as failing, which adds to their work.
-  return RunningVoters() >= saved_->majority() && failed_ms < cluster_->timeout_ms() ? Stop::kNone : Stop::kNoMajority;
+  return RunningVoters() >= saved_->majority() && failed_ms < cluster_->timeout_ms() ? early : Stop::kNoMajority;
 }
 
 }  // namespace skein::bus::quorum

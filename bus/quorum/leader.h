@@ -37,12 +37,14 @@ class Leader {
   // It has proposed the last configuration, so it takes no further requests.
   bool ending() const { return ending_; }
 
-  enum class Stop : uint8_t { kNone, kTooFewReplicas, kNoMajority };
-  // Why nothing can be committed: a failed member cannot be removed.
+  enum class Stop : uint8_t { kNone, kTooFewReplicas, kNoMajority, kIsolated };
+  // Why nothing can be committed: a failed member cannot be removed. kIsolated is known long before the node timeout:
+  // that member and most voters do not answer probes, so they may have elected another primary.
   Stop stop(uint32_t min_replicas) const;
 
  private:
   size_t RunningVoters() const;
+  void NoteIsolation();
   bool PostponesVoters();
   bool AwaitsSettledCluster(const std::vector<EligibleNode>& nodes);
   void ProposeVoters(Configuration* next);
@@ -56,6 +58,7 @@ class Leader {
   bool proposed_ = false;                     // a successor of `saved_`
   std::vector<InSyncSet::Removal> removals_;  // in that proposal
   bool ending_ = false;
+  int64_t isolated_ms_ = -1;  // since when a member and most voters have not answered
   int64_t next_voters_ms_ = 0;
   int64_t voter_lost_ms_ = -1;  // since when some voter is suspected
   int64_t most_connected_ = 0;

@@ -57,6 +57,9 @@ struct FakeCluster final : ClusterView {
   std::optional<bool> PortIsOpen(const NodeId&) const override { return port_open; }
   bool Loading(const NodeId&) const override { return false; }
   bool LogFails(const NodeId&) const override { return false; }
+  Handicaps HandicapsOf(const NodeId& node) const override { return stuck.contains(node) ? kLoopStuck : 0; }
+  bool SeeksSuccessor(const NodeId&) const override { return false; }
+  int64_t QuorumTimeoutMs(const NodeId&) const override { return 200; }
   int64_t LagLimitMs(const NodeId&) const override { return 150; }
   bool Reported(const NodeId&) const override { return false; }
   uint32_t PromotionOrder(const NodeId&) const override { return 0; }
@@ -75,7 +78,7 @@ struct FakeCluster final : ClusterView {
   int64_t now = 1000;
   int64_t answered_ms = 0;
   std::optional<bool> port_open;
-  std::set<NodeId> suspected, silent;
+  std::set<NodeId> suspected, silent, stuck;
   std::vector<EligibleNode> eligible;
 };
 

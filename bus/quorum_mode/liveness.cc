@@ -19,9 +19,18 @@ int64_t Liveness::timeout_ms() const {
   return options_->quorum_timeout_ms == 0 ? clock_.timeout() : std::min(options_->quorum_timeout_ms, clock_.timeout());
 }
 
-int64_t Liveness::LagLimitMs(const Node& node) const {
-  const int64_t timeout = options_->quorum_timeout_ms == 0 ? kDefaultQuorumTimeoutMs : options_->quorum_timeout_ms;
-  return timeout * 3 / 8 + node.out.round_trip_ms;
+int64_t Liveness::quorum_timeout_ms() const {
+  return options_->quorum_timeout_ms == 0 ? kDefaultQuorumTimeoutMs : options_->quorum_timeout_ms;
+}
+
+int64_t Liveness::LagLimitMs(const Node& node) const { return quorum_timeout_ms() * 3 / 8 + node.out.round_trip_ms; }
+
+int64_t Liveness::SilenceLimitMs(const Node& node) const {
+  return std::max(timeout_ms(), kSilentRoundTrips * node.out.round_trip_ms);
+}
+
+int64_t Liveness::ConnectLimitMs(const Node& node) const {
+  return std::min(clock_.timeout() / 4, SilenceLimitMs(node));
 }
 
 void Liveness::NoteStep() {
@@ -42,7 +51,7 @@ quorum::Response Liveness::ResponseOf(const Node& node) const {
   if (asked_ms == 0 || now - step_ms_ > kPauseMs) return Response::kPrompt;
   // While the link is being renewed, any message counts as an answer.
   const int64_t owed_ms = now - std::max({asked_ms, awake_ms_, linked ? 0 : node.direct_ms});
-  const int64_t limit_ms = std::max(timeout_ms(), kSilentRoundTrips * node.out.round_trip_ms);
+  const int64_t limit_ms = SilenceLimitMs(node);
   // Ticks are not exact, and the next would come too late.
   constexpr int64_t kSlackMs = 10;
   if (owed_ms >= limit_ms - kSlackMs) return Response::kNone;
@@ -69,18 +78,28 @@ void Liveness::CheckPort(const NodeId& id) {
   if (node == nullptr || ports_.size() >= kMaxPortChecks) return;
   // A primary checks itself too, because the majority may need its vote.
   if (node->self ? node->record().ip.empty() : node->out.state != OutLink::kBound) return;
-  // A lost SYN is repeated after a second.
-  constexpr int64_t kConnectMs = 1500;
-  const int64_t limit_ms = std::min(clock_.timeout() / 4, kConnectMs + kSilentRoundTrips * node->out.round_trip_ms);
-  if (!ports_.emplace(id, PortCheck{port_checks_ + 1, clock_.now() + 2 * limit_ms + kPauseMs}).second) return;
+  const int64_t limit_ms = ConnectLimitMs(*node);
+  const auto [entry, added] = ports_.emplace(id, PortCheck{port_checks_ + 1, clock_.now() + 2 * limit_ms + kPauseMs});
+  if (!added) return;
+  ++port_checks_;
   const Record& record = node->record();
-  out_->Add(CheckPortEffect{++port_checks_, node->self ? record.ip : node->out.ip.str(),
-                            record.port != 0 ? record.port : record.tls_port, limit_ms});
+  for (const uint16_t port : {record.port, record.tls_port}) {
+    if (port == 0) continue;
+    ++entry->second.attempts;
+    out_->Add(CheckPortEffect{port_checks_, node->self ? record.ip : node->out.ip.str(), port, limit_ms});
+  }
+}
+
+bool Liveness::CheckPortAgain(const NodeId& id) {
+  if (PortIsOpen(id).has_value()) ports_.erase(id);
+  CheckPort(id);
+  return ports_.contains(id);
 }
 
 void Liveness::OnPortChecked(const PortCheckedEvent& event) {
   for (auto& [node, check] : ports_) {
-    if (check.id == event.id) check.open = event.open;
+    if (check.id == event.id && !check.open.has_value() && (--check.attempts == 0 || event.open))
+      check.open = event.open;
   }
 }
 

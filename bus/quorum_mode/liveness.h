@@ -28,23 +28,34 @@ class Liveness {
   // in every tick.
   void Watch(const NodeId& id);
   void Probe(const NodeId& id);
+  // The same, once in two timeouts, for voters, which all groups share.
+  void WatchVoter(const NodeId& id) { ProbeEvery(id, 2 * timeout_ms()); }
   // Tries its client port, unless there is a recent result.
   void CheckPort(const NodeId& id);
+  // The same, but an earlier result does not count. Returns whether an attempt is running.
+  bool CheckPortAgain(const NodeId& id);
   void OnPortChecked(const PortCheckedEvent& event);
 
   // See ClusterView.
   quorum::Response ResponseOf(const Node& node) const;
   std::optional<bool> PortIsOpen(const NodeId& id) const;
   int64_t LagLimitMs(const Node& node) const;
+  int64_t SilenceLimitMs(const Node& node) const;
+  // How long an attempt to connect to its client port may take.
+  int64_t ConnectLimitMs(const Node& node) const;
+  // The timeout by which silence is judged. That is the node timeout if only that has been set.
+  int64_t timeout_ms() const;
+  // cluster-quorum-timeout, or its default.
+  int64_t quorum_timeout_ms() const;
 
  private:
   struct PortCheck {
     uint64_t id;
     int64_t expires_ms;
     std::optional<bool> open = {};
+    int attempts = 0;  // that are running; a node may have a port with TLS and one without
   };
 
-  int64_t timeout_ms() const;
   void ProbeEvery(const NodeId& id, int64_t interval_ms);
 
   const NodeTable* table_;

@@ -114,7 +114,9 @@ void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
   std::vector<NodeId> successors = leader->in_sync().good_replicas();
   std::ranges::stable_sort(successors, {}, [&](const NodeId& id) {
     const Node* const node = table_->Find(id);
-    return node == nullptr ? UINT32_MAX : node->traits.order();
+    const bool last =
+        node == nullptr || node->handicaps != 0 || liveness_->ResponseOf(*node) == quorum::Response::kNone;
+    return last ? quorum::kLastInOrder : node->traits.order();
   });
   for (const NodeId& id : successors) {
     const Node* const node = table_->Find(id);
@@ -193,9 +195,11 @@ void QuorumFailover::TendFreeze() {
   const quorum::Leader* const leader = group_->leader();
   const Node* const successor = table_->Find(freeze_.successor);
   const bool leads = leader != nullptr && leader->saved().term == freeze_.term;
+  liveness_->Watch(freeze_.successor);
+  const bool silent = leads && successor != nullptr && liveness_->ResponseOf(*successor) == quorum::Response::kNone;
   // Without a link it is stopping too, for example: when all nodes do, none waits for another.
   if (own_->slots().claimed().none() || clock_.now() >= freeze_.until_ms || successor == nullptr ||
-      successor->link() == 0 || (leader != nullptr && !leads) || !group_->governed()) {
+      successor->link() == 0 || silent || (leader != nullptr && !leads) || !group_->governed()) {
     if (leads) out_->Note(EventKind::kRole, "commands resume: no replica has taken over");
     out_->Add(FreezeWritesEffect{0});
     freeze_ = {};

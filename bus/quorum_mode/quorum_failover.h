@@ -22,12 +22,13 @@ class QuorumFailover {
  public:
   // The pointers must outlive this object.
   QuorumFailover(const NodeTable* table, const OwnState* own, const SlotMap* slots, const Epochs* epochs,
-                 QuorumGroup* group, Random* random, Clock clock, Outbox* out)
+                 QuorumGroup* group, Liveness* liveness, Random* random, Clock clock, Outbox* out)
       : table_(table),
         own_(own),
         slots_(slots),
         epochs_(epochs),
         group_(group),
+        liveness_(liveness),
         random_(random),
         clock_(clock),
         out_(out) {}
@@ -84,6 +85,7 @@ class QuorumFailover {
   const SlotMap* slots_;
   const Epochs* epochs_;
   QuorumGroup* group_;
+  Liveness* liveness_;
   Random* random_;
   const Clock clock_;
   Outbox* out_;

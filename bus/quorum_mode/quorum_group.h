@@ -54,7 +54,7 @@ class QuorumGroup {
   void OnReport(const DataPlaneEvent& event);
   // A query is answered with the next report, so that the answer is not older than the sender's process.
   void OnQuery(const Node& from);
-  void AnswerQueries(const CopyReport& report);
+  void AnswerQueries(const CopyReport& report, bool healthy);
   // Forgets all about the former group if the node has joined another.
   void NoteGroup();
   // Brings the node's record, role and slots in line with the newest configuration.

@@ -27,10 +27,14 @@ QuorumMode::QuorumMode(const Parts& parts)
       consensus_(&view_, parts.random),
       group_({parts.table, parts.own, parts.slots, parts.dirty, parts.epochs, parts.promotion, parts.right,
               parts.membership, parts.options, &view_, &liveness_, &consensus_, parts.random, parts.out}),
-      failover_(parts.table, parts.own, parts.slots, parts.epochs, &group_, parts.random, parts.clock, parts.out),
+      failover_(parts.table, parts.own, parts.slots, parts.epochs, &group_, &liveness_, parts.random, parts.clock,
+                parts.out),
       commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.dirty, parts.clock,
                 parts.out),
-      read_probes_(parts.table, &group_, parts.clock, parts.out) {}
+      read_probes_(parts.table, &group_, parts.clock, parts.out),
+      reachability_(parts.table, &liveness_, parts.clock, parts.out),
+      fitness_({parts.table, &group_, &consensus_, &reachability_, &liveness_, parts.clock, parts.out}),
+      stalled_flows_(parts.table, &group_, &liveness_, parts.clock, parts.out) {}
 
 // ---- Persistence
 
@@ -82,8 +86,7 @@ bool QuorumMode::OnMessage(Node* from, const proto::BusMessage& message) {
       failover_.OnMessage(*from, message.resignation());
       return true;
     case proto::BusMessage::kCopyQuery:
-      message.copy_query().probe() != 0 ? read_probes_.OnQuery(*from, message.copy_query(), shown_)
-                                        : group_.OnQuery(*from);
+      OnMessage(*from, message.copy_query());
       return true;
     case proto::BusMessage::kCopyState:
       OnMessage(*from, message.copy_state());
@@ -111,8 +114,17 @@ void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
   parts_.dirty->publish |= groups().Newest(message->configuration->group) != before;
 }
 
+void QuorumMode::OnMessage(const Node& from, const proto::CopyQuery& in) {
+  if (in.probe() != 0) return read_probes_.OnQuery(from, in, shown_);
+  if (in.port_round() != 0) return reachability_.OnQuery(from, in.port_round());
+  if (!in.awaited_shards().empty()) return stalled_flows_.OnQuery(from, in, shown_);
+  group_.OnQuery(from);
+}
+
 void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
   if (in.probe() != 0) return read_probes_.OnAnswer(in);
+  if (in.port_round() != 0) return reachability_.OnAnswer(from.id(), in.port_round(), in.port_open());
+  if (in.starved_ms() != 0) return stalled_flows_.OnAnswer(from, in);
   if (std::optional<quorum::CopyState> state = quorum::Decode(in)) {
     group_.check().OnAnswer(from.id(), *std::move(state));
   } else {
@@ -124,8 +136,9 @@ void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
   failover_.OnDataPlane(event);
   group_.OnReport(event);
   read_probes_.OnReport(event.copies);
-  // Nobody must wait for records that a stalled data plane cannot send.
-  if (event.healthy) group_.AnswerQueries(event.copies);
+  fitness_.OnReport(event);
+  stalled_flows_.OnReport(event);
+  group_.AnswerQueries(event.copies, event.healthy);
 }
 
 void QuorumMode::OnFenced(uint64_t topology) {
@@ -203,6 +216,7 @@ void QuorumMode::Tend(Phase phase) {
   TendFounding();
   SendPaxos();
   group_.Obey();
+  fitness_.Tend();
   failover_.Tend();
   // The lease decides again afterwards, so clients would see errors without it.
   const bool has_lease = !parts_.table->self()->owner() || !parts_.lease->over();
@@ -233,8 +247,15 @@ void QuorumMode::SendPaxos() {
 void QuorumMode::ProbeGroup() {
   if (const quorum::Leader* const leader = group_.leader()) {
     for (const NodeId& node : leader->in_sync().overdue()) liveness_.Probe(node);
+    const std::vector<NodeId> unheard = leader->in_sync().unheard();
+    for (const NodeId& node : unheard) liveness_.Watch(node);
+    const auto prompt = [&](const NodeId& node) { return view_.ResponseOf(node) == quorum::Response::kPrompt; };
+    if (std::ranges::all_of(unheard, prompt)) return;
+    for (const NodeId& voter : leader->saved().voters) liveness_.WatchVoter(voter);
   } else if (group_.governed() && group_.newest()->HasMember(group_.self())) {
     liveness_.Watch(group_.newest()->primary);
+    if (!group_.candidate().election_due()) return;
+    for (const quorum::Member& rival : group_.newest()->members) liveness_.Watch(rival.node);
   }
 }
 
@@ -308,6 +329,7 @@ std::string QuorumMode::WhyStopped() const {
       case quorum::Leader::Stop::kTooFewReplicas:
         return reasons::kTooFewReplicas;
       case quorum::Leader::Stop::kNoMajority:
+      case quorum::Leader::Stop::kIsolated:
         return reasons::kNoMajority;
     }
   }
@@ -339,10 +361,16 @@ void QuorumMode::UpdateStatus() {
     CHECK(std::ranges::none_of(leader->saved().members, not_awaited)) << "replies do not wait for every member";
     shown_.good_replicas = leader->in_sync().responsive();
     for (const NodeId& node : leader->in_sync().slow()) shown_.slow.push_back(node.Hex());
+    for (const NodeId& node : leader->in_sync().good_replicas()) {
+      if (const Handicaps handicaps = view_.HandicapsOf(node)) shown_.unfit.emplace_back(node.Hex(), handicaps);
+    }
+    shown_.isolated = leader->stop(parts_.options->min_replicas) == quorum::Leader::Stop::kIsolated;
   }
   shown_.stopped = WhyStopped();
   shown_.verified = group_.check().verdict() == quorum::CopyCheck::Verdict::kVerified;
   shown_.repair_from = group_.RepairSources();
+  shown_.reconnects = stalled_flows_.reconnects();
+  shown_.timeout_ms = liveness_.quorum_timeout_ms();
 
   const bool replaceable =
       !shown_.stopped.empty() &&
@@ -354,7 +382,7 @@ void QuorumMode::UpdateStatus() {
   }
   const auto fields = [](const QuorumStatus& s) {
     return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
-                    s.stopped, s.verified, s.repair_from, s.slow);
+                    s.stopped, s.verified, s.repair_from, s.slow, s.unfit, s.isolated, s.reconnects, s.timeout_ms);
   };
   Dirty& dirty = *parts_.dirty;
   if (fields(shown_) != fields(before)) dirty.publish = dirty.urgent = dirty.check_state = true;

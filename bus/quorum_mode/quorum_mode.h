@@ -13,6 +13,7 @@
 #include "bus/ownership/ownership_protocol.h"
 #include "bus/placement/formation.h"
 #include "bus/quorum/consensus.h"
+#include "bus/quorum_mode/fitness.h"
 #include "bus/quorum_mode/liveness.h"
 #include "bus/quorum_mode/quorum_admission.h"
 #include "bus/quorum_mode/quorum_census.h"
@@ -20,7 +21,9 @@
 #include "bus/quorum_mode/quorum_failover.h"
 #include "bus/quorum_mode/quorum_group.h"
 #include "bus/quorum_mode/quorum_view.h"
+#include "bus/quorum_mode/reachability.h"
 #include "bus/quorum_mode/read_probes.h"
+#include "bus/quorum_mode/stalled_flows.h"
 
 namespace skein::bus {
 
@@ -75,7 +78,10 @@ class QuorumMode final : public OwnershipProtocol {
   void OnRestored();
   void OnDataPlane(const DataPlaneEvent& event);
   void OnFenced(uint64_t topology);
-  void OnPortChecked(const PortCheckedEvent& event) { liveness_.OnPortChecked(event); }
+  void OnPortChecked(const PortCheckedEvent& event) {
+    liveness_.OnPortChecked(event);
+    reachability_.SendAnswers();
+  }
 
   // ---- What the rest of the engine asks.
   const quorum::Acceptor& groups() const { return consensus_.groups(); }
@@ -101,6 +107,7 @@ class QuorumMode final : public OwnershipProtocol {
 
  private:
   void OnMessage(const Node& from, const proto::Paxos& message);
+  void OnMessage(const Node& from, const proto::CopyQuery& message);
   void OnMessage(const Node& from, const proto::CopyState& message);
   bool OnFailover(uint64_t request, const FailoverCommand& c);
   bool ReadyToFound() const;
@@ -122,6 +129,9 @@ class QuorumMode final : public OwnershipProtocol {
   QuorumFailover failover_;
   QuorumCommands commands_;
   ReadProbes read_probes_;
+  Reachability reachability_;
+  Fitness fitness_;
+  StalledFlows stalled_flows_;
   QuorumStatus shown_;  // without its groups
   bool replaced_lease_ = false;
   bool restored_ = false;    // OnRestored has been called

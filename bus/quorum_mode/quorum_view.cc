@@ -31,6 +31,21 @@ bool QuorumView::LogFails(const NodeId& id) const {
   return node != nullptr && node->has_disk_fault(kLogFails);
 }
 
+Handicaps QuorumView::HandicapsOf(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node == nullptr ? 0 : node->handicaps;
+}
+
+bool QuorumView::SeeksSuccessor(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr && node->seeks_successor;
+}
+
+int64_t QuorumView::QuorumTimeoutMs(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node == nullptr ? liveness_->timeout_ms() : liveness_->SilenceLimitMs(*node);
+}
+
 int64_t QuorumView::LagLimitMs(const NodeId& id) const {
   const Node* const node = table_->Find(id);
   return node == nullptr ? timeout_ms() : liveness_->LagLimitMs(*node);
@@ -44,9 +59,9 @@ bool QuorumView::Reported(const NodeId& id) const {
 
 uint32_t QuorumView::PromotionOrder(const NodeId& id) const {
   const Node* const node = table_->Find(id);
-  const bool last =
-      node == nullptr || node->record().no_failover || node->has_disk_fault(kPreventsWrites | kPreventsPromotion);
-  return last ? UINT32_MAX : node->traits.order();
+  const bool last = node == nullptr || node->record().no_failover || node->handicaps != 0 ||
+                    node->has_disk_fault(kPreventsWrites | kPreventsPromotion);
+  return last ? quorum::kLastInOrder : node->traits.order();
 }
 
 bool QuorumView::InGroup(const NodeId& id, const NodeId& group) const {

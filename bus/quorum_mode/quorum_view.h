@@ -30,6 +30,9 @@ class QuorumView final : public quorum::ClusterView {
   std::optional<bool> PortIsOpen(const NodeId& node) const override { return liveness_->PortIsOpen(node); }
   bool Loading(const NodeId& node) const override;
   bool LogFails(const NodeId& node) const override;
+  Handicaps HandicapsOf(const NodeId& node) const override;
+  bool SeeksSuccessor(const NodeId& node) const override;
+  int64_t QuorumTimeoutMs(const NodeId& node) const override;
   int64_t LagLimitMs(const NodeId& node) const override;
   bool Reported(const NodeId& node) const override;
   uint32_t PromotionOrder(const NodeId& node) const override;

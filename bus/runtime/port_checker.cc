@@ -7,7 +7,7 @@ namespace skein::bus {
 
 void PortChecker::Begin(const CheckPortEffect& check, const std::string& source, int64_t now_ms) {
   int error = 0;
-  Fd fd = Connect(check.ip, check.port, &error, source);
+  Fd fd = ConnectBriefly(check.ip, check.port, &error, source);
   checks_.push_back({check.id, now_ms + check.timeout_ms, std::move(fd), error});
 }
 
@@ -19,7 +19,8 @@ std::vector<PortCheckedEvent> PortChecker::Poll(int64_t now_ms) {
     // A shortage on this node says nothing about the other.
     const bool shortage =
         result == -EMFILE || result == -ENFILE || result == -ENOBUFS || result == -ENOMEM || result == -EADDRNOTAVAIL;
-    ended.push_back({check.id, result == 0 || shortage});
+    // A server that has too many clients accepts the connection and resets it.
+    ended.push_back({check.id, result == 0 || result == -ECONNRESET || result == -EPIPE || shortage});
     return true;
   });
   return ended;

@@ -14,6 +14,7 @@
 #include "bus/api/capabilities.h"
 #include "bus/api/disk_report.h"
 #include "bus/api/engine.h"
+#include "bus/api/handicaps.h"
 #include "bus/api/location.h"
 #include "bus/api/topology.h"
 #include "bus/state/announced.h"
@@ -206,6 +207,9 @@ struct Node {
   int64_t unanswered_unix_ms = 0;
   // Known of this node, of the nodes of its shard that report them, and of any node with kStateFileFails.
   std::optional<DiskFaults> disk_faults;
+  // As its last heartbeat has said; see bus/quorum_mode/fitness.h.
+  Handicaps handicaps = 0;
+  bool seeks_successor = false;
   ReplicaTraits traits;
   int64_t link_down_unix_ms = 0;  // when traits.link_down became known
   Text seen_ip;                   // where it was reached, or came from

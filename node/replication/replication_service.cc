@@ -67,6 +67,10 @@ void ReplicationService::Describe(bus::DataPlane* data_plane) {
   const ConfigPtr config = node_->config();
   data_plane->traits = {config->replica_priority, config->replica_announced, role->following() && !copy_.linked()};
   data_plane->copies = files_.Report(role->restarted);
+  for (uint32_t i = 0; i < data_plane->copies.logs.size(); ++i) {
+    const FlowStatus& flow = *copy_.flow_status(i);
+    data_plane->copies.input.push_back(static_cast<uint64_t>(flow.heard_ms.load()) + flow.synced_bytes.load());
+  }
   // The replica that is ahead may as well take over.
   if (role->restarted && role->fetching) data_plane->healthy = false;
 }

@@ -40,9 +40,11 @@ std::vector<bus::ReplicaReport> CopyBoard::Report(int64_t now_ms) const {
     report.probe = progress->probe.load();
     report.left = progress->left.load();
     report.connected = !report.left;
+    report.unheard_ms = now_ms;
     for (const CopyProgress::Shard& shard : progress->shards) {
       report.durable.push_back(shard.durable.load());
       report.connected = report.connected && shard.connected.load();
+      report.unheard_ms = std::clamp<int64_t>(now_ms - shard.heard_ms.load(), 0, report.unheard_ms);
       const int64_t since = shard.owes_since_ms.load();
       if (since >= 0) report.silent_ms = std::max(report.silent_ms, now_ms - since);
     }

@@ -20,6 +20,7 @@ struct CopyProgress {
     std::atomic<storage::Lsn> durable{0};
     std::atomic<bool> connected{false};
     std::atomic<int64_t> owes_since_ms{-1};  // since when an answer is due and there is no progress; -1: none is due
+    std::atomic<int64_t> heard_ms{0};        // when anything has last arrived
   };
 
   CopyProgress(uint64_t term, uint64_t copy, uint32_t shards) : term(term), copy(copy), shards(shards) {}

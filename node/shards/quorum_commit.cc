@@ -30,7 +30,8 @@ CommitFailure TermFence::Apply(const bus::Topology& topology, uint32_t shards) {
   if (awaited != awaited_) synced_.assign(shards, 0);
   awaited_ = std::move(awaited);
   // Sentinel clients cannot look for a new primary while they wait here.
-  return topology.unsharded && active_ && !deposed_ && !status.stopped.empty() ? kCopySilent : CommitFailure();
+  const bool gives_up = status.isolated || (topology.unsharded && !status.stopped.empty());
+  return active_ && !deposed_ && gives_up ? kCopySilent : CommitFailure();
 }
 
 storage::Lsn TermFence::Synced(uint32_t shard) {

@@ -176,7 +176,9 @@ void World::Arrive(Happening& h) {
 void World::CheckPort(int n, const bus::CheckPortEffect& check) {
   const auto found = by_address_.find(check.ip);
   const int peer = found == by_address_.end() ? -1 : found->second;
-  const bool dropped = peer >= 0 && (IsCut(n, peer) || IsCut(peer, n) || nodes_[peer]->ailments.port_closed);
+  // A firewall in front of a host does not see the connections within it.
+  const bool dropped =
+      peer >= 0 && peer != n && (IsCut(n, peer) || IsCut(peer, n) || nodes_[peer]->ailments.port_closed);
   const bus::PortCheckedEvent result{check.id, peer >= 0 && !dropped};
   const int64_t at = now_ + (dropped ? check.timeout_ms : 2 * Delay());
   At(at, [this, n, life = nodes_[n]->life, result] { Feed(n, life, result); });

@@ -201,7 +201,9 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
     const uint64_t reign = plant_ == QuorumPlant::kComparesNothing ? node.folder : last.reign;
     event->copies.logs.push_back({last.epoch, reign, log.end()});
     event->copies.durable.push_back(log.durable);
+    event->copies.input.push_back(log.end());
   }
+  event->traits.link_down = following(n) && !connected(n);
   event->copies.probe = node.probe;
   event->copies.replies_wait = !Probed(n, node.last_read);
   for (int p = 0; p < kParts; ++p) event->copies.replies_wait |= Committed(n, ShardOf(p)) < node.last_write[p];
@@ -216,6 +218,7 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
     report.copy = progress->copy;
     report.term = progress->term;
     report.left = progress->left;
+    report.unheard_ms = world_.now() - progress->heard_ms;
     report.probe = progress->probe;
     report.connected = progress->connected[0] && progress->connected[1];
     report.durable.assign(progress->durable.begin(), progress->durable.end());
@@ -318,6 +321,7 @@ void QuorumPlane::Send(int n, int shard) {
   Progress& progress = *flow.progress;
   progress.connected[shard] = true;
   progress.left = false;
+  if (world_.Runs(n) && Reaches(n, flow.primary, shard)) progress.heard_ms = world_.now();
   int64_t& owes_since = progress.owes_since_ms[shard];
   for (; !flow.up.empty() && flow.up.front().at_ms <= world_.now() && !world_.IsCut(n, flow.primary);
        flow.up.pop_front()) {

@@ -102,6 +102,7 @@ class QuorumPlane final : public DataPlane {
     std::string node_id;
     Lsns durable{};
     bool left = false;
+    int64_t heard_ms = 0;
     std::array<bool, kStorageShards> connected{};
     std::array<int64_t, kStorageShards> owes_since_ms{-1, -1};
   };

@@ -6,68 +6,13 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <utility>
+#include <vector>
 
-#include "tests/sim/quorum_cluster.h"
+#include "tests/sim/faulty_cluster.h"
 
-namespace skein::sim {
+namespace skein::sim::outages {
 namespace {
-
-constexpr int64_t kNodeTimeoutMs = 5000;
-constexpr int64_t kSlowSyncMs = 1000;
-
-struct Layout {
-  int shards, copies;
-};
-
-class FaultyCluster {
- public:
-  FaultyCluster(uint64_t seed, Layout layout, int64_t quorum_timeout_ms = bus::kDefaultQuorumTimeoutMs)
-      : cluster_(seed, Options(quorum_timeout_ms), layout.shards * layout.copies, QuorumPlant::kNone) {
-    world().AddCluster(layout.shards, layout.shards * (layout.copies - 1));
-    cluster_.Await("not formed", [&] { return cluster_.Unsettled(); });
-    cluster_.Pass(1000 + static_cast<int64_t>(world().random().Below(200)));
-  }
-
-  World& world() { return cluster_.world(); }
-  QuorumCluster& cluster() { return cluster_; }
-  std::string Describe() { return world().failure() + "\n" + world().Trace() + cluster_.Describe(); }
-  size_t InSync(int n) {
-    const bus::Topology& t = *world().applied(n);
-    return std::ranges::find(t.quorum.groups, t.me().shard_id(), &bus::ShardConfiguration::shard_id)->members.size();
-  }
-
-  // The time until every key has taken a new write, or a little more than `limit_ms`.
-  int64_t Outage(int64_t limit_ms) {
-    const int64_t since = world().now();
-    QuorumClients& clients = cluster_.clients();
-    clients.Mark();
-    while (!clients.written().all() && world().now() - since <= limit_ms && world().failure().empty()) {
-      for (int part = 0; part < kParts; ++part) {
-        if (!clients.written()[part]) clients.Send(part, /*write=*/true);
-      }
-      cluster_.Pass(std::max<int64_t>(20, (world().now() - since) / 50));
-    }
-    return world().failure().empty() ? world().now() - since : INT64_MAX;
-  }
-  int64_t LongestOutage(int64_t during_ms, int64_t limit_ms) {
-    int64_t longest = 0;
-    for (const int64_t end = world().now() + during_ms; world().now() < end && longest <= limit_ms;) {
-      longest = std::max(longest, Outage(limit_ms));
-    }
-    return longest;
-  }
-
- private:
-  static bus::EngineOptions Options(int64_t quorum_timeout_ms) {
-    bus::EngineOptions options;
-    options.node_timeout_ms = kNodeTimeoutMs;
-    options.quorum_timeout_ms = quorum_timeout_ms;
-    options.quorum = true;
-    return options;
-  }
-
-  QuorumCluster cluster_;
-};
 
 struct Fault {
   const char* name;
@@ -75,13 +20,6 @@ struct Fault {
   // If it strikes a primary, one of two replicas, and the only replica.
   int64_t primary_ms, spare_ms, only_ms;
 };
-
-void CutAll(World& world, int n, bool out, bool in) {
-  for (int other = 0; other < world.size(); ++other) {
-    if (out) world.Cut(n, other);
-    if (in) world.Cut(other, n);
-  }
-}
 
 constexpr int64_t kByNodeTimeout = kNodeTimeoutMs + 1000;
 constexpr Fault kFaults[] = {
@@ -92,7 +30,7 @@ constexpr Fault kFaults[] = {
     {"ReceivesNothing", [](QuorumCluster& c, int n) { CutAll(c.world(), n, false, true); }, 1500, 500, 900},
     {"StuckLoops", [](QuorumCluster& c, int n) { c.world().SetHealthy(n, false); }, kByNodeTimeout, 500,
      kByNodeTimeout},
-    {"ClosedPort", [](QuorumCluster& c, int n) { c.world().ailments(n).port_closed = true; }, kNodeTimeoutMs, 100, 100},
+    {"ClosedPort", [](QuorumCluster& c, int n) { c.world().ailments(n).port_closed = true; }, 2500, 100, 100},
     {"SlowDisk", [](QuorumCluster& c, int n) { c.world().ailments(n).sync_ms = kSlowSyncMs; }, 2 * kSlowSyncMs + 200,
      500, 2 * kSlowSyncMs + 200},
 };
@@ -131,13 +69,13 @@ TEST(FastFailover, ElectionsFinishAtAnyDiskSpeed) {
 TEST(FastFailover, AStuckPrimaryKeepsTheReplicaThatOwesItAnAnswer) {
   FaultyCluster faulty(1, {3, 2});
   faulty.cluster().plane().Stall(3, 0, 0, 2000);
-  faulty.cluster().Pass(1000);
+  faulty.cluster().Pass(500);
   faulty.world().SetHealthy(0, false);
   EXPECT_LE(faulty.Outage(kByNodeTimeout), kByNodeTimeout) << faulty.Describe();
   EXPECT_TRUE(faulty.world().Owns(3));
 }
 
-// A replica's closed port shows only once it has been elected, when no other copy has caught up with it yet.
+// The port closes too late for anybody to know that before the election.
 TEST(FastFailover, AWinnerWithAClosedPortIsReplaced) {
   for (uint64_t seed = 0; seed < 4; ++seed) {
     FaultyCluster faulty(seed, {1, 3});
@@ -145,7 +83,7 @@ TEST(FastFailover, AWinnerWithAClosedPortIsReplaced) {
     const int first = world.id(1) < world.id(2) ? 1 : 2;
     world.ailments(first).port_closed = true;
     world.Crash(0);
-    EXPECT_LE(faulty.Outage(kByNodeTimeout), kByNodeTimeout) << faulty.Describe();
+    EXPECT_LE(faulty.Outage(2500), 2500) << faulty.Describe();
     EXPECT_TRUE(world.Owns(3 - first));
     EXPECT_EQ(world.data().promotions, 2u);
   }
@@ -162,6 +100,106 @@ TEST(FastFailover, AWinnerThatFreezesIsReplaced) {
     world.Freeze(first);
     ASSERT_LE(faulty.Outage(2500), 2500) << after_ms << " ms" << faulty.Describe();
   }
+}
+
+TEST(FastFailover, AReplicaWithAClosedPortIsNamedAndNotElected) {
+  FaultyCluster faulty(1, {1, 3});
+  World& world = faulty.world();
+  const int first = world.id(1) < world.id(2) ? 1 : 2;
+  world.ailments(first).port_closed = true;
+  faulty.cluster().Pass(3000);
+  EXPECT_EQ(world.applied(0)->quorum.unfit, (std::vector{std::pair(world.id(first), bus::kPortUnreachable)}));
+  world.Crash(0);
+  EXPECT_LE(faulty.Outage(1000), 1000) << faulty.Describe();
+  EXPECT_EQ(world.data().promotions, 1u);
+}
+
+TEST(FastFailover, AWinnerThatNobodyReachesKeepsThePrimaryThatIsDown) {
+  FaultyCluster faulty(1, {3, 2});
+  faulty.world().ailments(3).port_closed = true;
+  faulty.world().Crash(0);
+  faulty.cluster().Pass(4 * kNodeTimeoutMs);
+  EXPECT_EQ(faulty.InSync(3), 2u);
+  faulty.world().Restart(0);
+  EXPECT_LE(faulty.Outage(kByNodeTimeout), kByNodeTimeout) << faulty.Describe();
+}
+
+TEST(FastFailover, CopiesThatNobodyReachesDoNotReplaceEachOther) {
+  FaultyCluster faulty(1, {3, 2});
+  faulty.world().ailments(3).port_closed = true;
+  faulty.cluster().Pass(3000);
+  faulty.world().ailments(0).port_closed = true;
+  faulty.cluster().Pass(kNodeTimeoutMs);
+  EXPECT_EQ(faulty.world().data().promotions, 0u) << faulty.Describe();
+}
+
+TEST(FastFailover, TheWinnerKeepsTheWritesOfAReplicaThatIsAhead) {
+  FaultyCluster faulty(1, {1, 3});
+  QuorumPlane& plane = faulty.cluster().plane();
+  const int first = faulty.world().id(1) < faulty.world().id(2) ? 1 : 2;
+  faulty.cluster().clients().SetIdle(true);
+  plane.Stall(first, 0, ShardOf(0), kNodeTimeoutMs);
+  faulty.cluster().clients().Send(0, /*write=*/true);
+  faulty.cluster().Pass(60);
+  const Value unconfirmed = plane.Read(3 - first, 0);
+  ASSERT_NE(plane.Read(first, 0), unconfirmed);
+  faulty.world().Crash(0);
+  faulty.cluster().Pass(1000);
+  ASSERT_TRUE(faulty.world().Owns(first)) << faulty.Describe();
+  EXPECT_EQ(plane.Read(first, 0), unconfirmed);
+  EXPECT_EQ(plane.Read(3 - first, 0), unconfirmed);
+}
+
+TEST(FastFailover, AStarvedReplicaReconnectsBeforeItIsRemoved) {
+  FaultyCluster faulty(1, {3, 2});
+  faulty.cluster().plane().Stall(3, 0, 1, 10 * kNodeTimeoutMs);
+  EXPECT_LE(faulty.Outage(1500), 1500) << faulty.Describe();
+  EXPECT_EQ(faulty.world().applied(3)->quorum.reconnects, 1u);
+  EXPECT_EQ(faulty.world().data().promotions, 0u);
+}
+
+TEST(FastFailover, AReplicaWithASlowDiskIsNotStarved) {
+  FaultyCluster faulty(1, {3, 2});
+  faulty.world().ailments(3).sync_ms = 1500;
+  faulty.cluster().Pass(2 * kNodeTimeoutMs);
+  EXPECT_EQ(faulty.world().applied(3)->quorum.reconnects, 0u);
+  EXPECT_EQ(faulty.InSync(0), 2u);
+}
+
+TEST(FastFailover, ASuccessorThatFreezesHoldsNoWrites) {
+  for (int64_t after_ms = 0; after_ms < 240; after_ms += 8) {
+    FaultyCluster faulty(static_cast<uint64_t>(after_ms), {1, 3});
+    faulty.world().Command(1, bus::FailoverCommand{bus::FailoverKind::kAgreed});
+    faulty.cluster().Pass(after_ms);
+    faulty.world().Freeze(1);
+    ASSERT_LE(faulty.LongestOutage(1000, 2500), 2500) << after_ms << " ms" << faulty.Describe();
+  }
+}
+
+TEST(FastFailover, ACutOffPrimaryStopsWithinThreeSeconds) {
+  for (const bool idle : {false, true}) {
+    for (const Layout layout : {Layout{1, 3}, Layout{3, 2}}) {
+      FaultyCluster faulty(1, layout);
+      faulty.cluster().clients().SetIdle(idle);
+      faulty.cluster().Pass(100);
+      CutAll(faulty.world(), 0, true, true);
+      faulty.cluster().Pass(2900);
+      for (int64_t ms = 0; ms < 2 * kNodeTimeoutMs; ms += 100) {
+        ASSERT_FALSE(faulty.world().applied(0)->ok) << ms << " ms later" << faulty.Describe();
+        faulty.cluster().Pass(100);
+      }
+    }
+  }
+}
+
+TEST(FastFailover, APrimaryResumesWhenAllOtherNodesDo) {
+  FaultyCluster faulty(1, {1, 3});
+  for (const int n : {1, 2}) faulty.world().Freeze(n);
+  faulty.cluster().Pass(3000);
+  EXPECT_TRUE(faulty.world().applied(0)->quorum.isolated);
+  for (const int n : {1, 2}) faulty.world().Thaw(n);
+  EXPECT_LE(faulty.Outage(500), 500) << faulty.Describe();
+  EXPECT_EQ(faulty.world().data().promotions, 0u);
 }
 
 TEST(FastFailover, APauseOfAllNodesChangesNothing) {
@@ -235,4 +273,4 @@ TEST(FastFailover, ReadsDoNotWaitForTheLoopsOfTheOnlyReplica) {
 }
 
 }  // namespace
-}  // namespace skein::sim
+}  // namespace skein::sim::outages

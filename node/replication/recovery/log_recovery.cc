@@ -10,7 +10,7 @@ namespace {
 
 using bus::copies::Relation;
 
-constexpr int64_t kMaxFailoverTimeouts = 10;
+constexpr int64_t kMaxFailoverTimeouts = 10, kMaxInSyncTimeouts = 3;
 
 // Null unless that node is in this node's shard.
 const bus::TopologyNode* FindMember(const bus::Topology& topology, const std::string& id) {
@@ -18,18 +18,31 @@ const bus::TopologyNode* FindMember(const bus::Topology& topology, const std::st
   return node != topology.nodes.end() && node->shard_id() == topology.me().shard_id() ? &*node : nullptr;
 }
 
+bool IsInSyncCopy(const bus::Topology& topology, const bus::TopologyNode& node) {
+  const auto& groups = topology.quorum.groups;
+  const auto group = std::ranges::find(groups, node.shard_id(), &bus::ShardConfiguration::shard_id);
+  return group != groups.end() && std::ranges::count(group->members, &node - topology.nodes.data()) != 0;
+}
+
 }  // namespace
 
 LogRecovery::LogRecovery(Occasion occasion, std::string predecessor, uint64_t* turn, const Step& step)
-    : failover_(occasion == Occasion::kFailover),
+    : failover_(occasion != Occasion::kRestart),
+      in_sync_(occasion == Occasion::kQuorumElection),
       predecessor_(std::move(predecessor)),
       turn_(turn),
       began_ms_(step.now_ms) {
-  if (!failover_ || step.copy->holds_last_copy()) return;
+  if (!failover_ || in_sync_ || step.copy->holds_last_copy()) return;
   const std::vector<LocalLog> logs = step.copy->Logs();
   for (uint32_t shard = 0; shard < logs.size(); ++shard) {
     if (!logs[shard].confirmed) truncatable_.insert(shard);
   }
+}
+
+int64_t LogRecovery::TimeoutMs(const bus::Topology& topology, const Step& step) const {
+  const int64_t node_timeout = step.settings.node_timeout_ms;
+  // The other copies replace a winner that has not announced itself within a node timeout.
+  return in_sync_ ? std::min(2 * topology.quorum.timeout_ms, node_timeout / (kMaxInSyncTimeouts + 1)) : node_timeout;
 }
 
 void LogRecovery::Start(const bus::Topology& topology, Step& step) {
@@ -39,10 +52,11 @@ void LogRecovery::Start(const bus::Topology& topology, Step& step) {
 }
 
 bool LogRecovery::Advance(const bus::Topology& topology, Step& step) {
-  const int64_t timeout = step.settings.node_timeout_ms;
+  const int64_t timeout = TimeoutMs(topology, step);
   const bool complete = step.copy->CheckComplete().ok();
   if (failover_ && complete &&
-      step.now_ms >= std::min(received_ms_ + timeout, began_ms_ + kMaxFailoverTimeouts * timeout)) {
+      step.now_ms >= std::min(received_ms_ + timeout,
+                              began_ms_ + (in_sync_ ? kMaxInSyncTimeouts : kMaxFailoverTimeouts) * timeout)) {
     step.Log(Note::Level::kWarning,
              "the other replicas' writes could not be fetched in time: continuing without the rest");
     return true;
@@ -90,7 +104,7 @@ std::vector<Upstream> LogRecovery::PeersIn(const bus::Topology& topology, const 
   std::vector<Upstream> peers;
   for (const bus::TopologyNode& node : topology.nodes) {
     const bool peer = failover_ ? &node != &me && node.shard_id() == me.shard_id() : node.primary_index == 0;
-    if (!peer || node.primary) continue;
+    if (!peer || node.primary || (in_sync_ && !IsInSyncCopy(topology, node))) continue;
     if (std::optional<Upstream> address = UpstreamOf(node, step.settings.tls_replication))
       peers.push_back(*std::move(address));
   }
@@ -150,8 +164,10 @@ std::optional<Source> LogRecovery::ChooseSource(uint32_t shard, const LocalLog& 
   for (const bool stalled : {false, true}) {
     std::vector<bus::copies::Offer> offers(peers_.size());
     for (size_t peer = 0; peer < peers_.size(); ++peer) {
-      if (stalled == stalled_.contains({shard, peers_[peer].id}))
-        offers[peer] = {replies_[shard][peer].log, truncatable};
+      // A node that was an in-sync copy may have been reset since, which appends a flush in a reign of its own.
+      const bus::copies::LogVersion& log = replies_[shard][peer].log;
+      if (in_sync_ && (log.empty() || own.version.empty() || log.reigns[0].id != own.version.reigns[0].id)) continue;
+      if (stalled == stalled_.contains({shard, peers_[peer].id})) offers[peer] = {log, truncatable};
     }
     if (const std::optional<size_t> best = bus::copies::ChooseSource(own.version, offers)) {
       had_live_source_ |= !replies_[shard][*best].from_snapshot;
@@ -190,13 +206,13 @@ void LogRecovery::CheckProgress(const bus::Topology& topology, const std::vector
   }
   if (progress_ != 0 && progress > progress_) received_ms_ = step.now_ms;
   if (std::exchange(progress_, progress) != progress || (connected && !failover_)) progress_ms_ = step.now_ms;
-  if (step.now_ms - progress_ms_ < step.settings.node_timeout_ms / (failover_ ? 4 : 1)) return;
+  if (step.now_ms - progress_ms_ < TimeoutMs(topology, step) / (failover_ ? 4 : 1)) return;
   step.Log(Note::Level::kWarning, "the replica that was ahead has stopped responding: querying the replicas again");
   for (uint32_t shard = 0; shard < logs.size(); ++shard) {
     if (const std::optional<Source>& source = sources_[shard]) stalled_.emplace(shard, source->peer.id);
   }
   // In a failover, a silent peer has had its time, and what is left of the limit is needed for fetching.
-  asked_ms_ = step.now_ms - (failover_ ? step.settings.node_timeout_ms / 4 : 0);
+  asked_ms_ = step.now_ms - (failover_ ? TimeoutMs(topology, step) / 4 : 0);
   had_live_source_ = false;
   AskPeers(topology, step);
 }

@@ -24,6 +24,9 @@ class LogRecovery {
     // The shard is down until this ends. Only running replicas are awaited, and it ends after a node timeout without
     // progress, or ten in total.
     kFailover,
+    // The winner has every acknowledged write. It fetches the predecessor's other writes from the in-sync replicas only
+    // because these would have to load all their data again to remove them. The limits are a few quorum timeouts.
+    kQuorumElection,
   };
 
   // `predecessor` is the ID of the replaced primary. `turn` must outlive this, and is raised for
@@ -51,6 +54,7 @@ class LogRecovery {
     bool from_snapshot = false;
   };
 
+  int64_t TimeoutMs(const bus::Topology& topology, const Step& step) const;
   std::vector<Upstream> PeersIn(const bus::Topology& topology, const Step& step) const;
   void AskPeers(const bus::Topology& topology, Step& step);
   bool AwaitsReplies(const bus::Topology& topology, const std::vector<LocalLog>& logs) const;
@@ -60,7 +64,8 @@ class LogRecovery {
   // Asks again if a source has stopped sending.
   void CheckProgress(const bus::Topology& topology, const std::vector<LocalLog>& logs, Step& step);
 
-  const bool failover_;
+  const bool failover_;  // also after a quorum election
+  const bool in_sync_;   // only then
   const std::string predecessor_;
   uint64_t* const turn_;
   const int64_t began_ms_;

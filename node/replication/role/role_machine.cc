@@ -60,6 +60,8 @@ void RoleMachine::Enter(Phase phase) {
 // ---- The topology
 
 void RoleMachine::On(const TopologyChanged& event, Step& step) {
+  const bool reconnects = topology_ != nullptr && topology_->quorum.reconnects != event.topology->quorum.reconnects;
+  if (reconnects && role_.primary.has_value()) On(Follow{*role_.primary, /*restart=*/true}, step);
   // An election that was won before a restart has waited for the addresses of the other replicas.
   if (std::exchange(topology_, event.topology) == nullptr && retry_.has_value()) On(Promote(*retry_), step);
   ObeyTopology(step);
@@ -164,8 +166,10 @@ void RoleMachine::On(const Promote& event, Step& step) {
     return;
   }
   // The agreement of a primary that has lost its data says nothing about the other replicas.
+  const bool elected = event.cause == Cause::kElection;
+  const bool may_lack_writes = event.recover || (elected && step.copy->holds_last_copy());
   const bool recover =
-      role_.following() && (event.recover || (event.cause == Cause::kElection && step.copy->holds_last_copy()));
+      role_.following() && (may_lack_writes || (elected && topology_ != nullptr && topology_->quorum.governed));
   const bool repeated = promotion_.has_value() && promotion_->epoch == event.epoch;
   const bool continues = recovery_.has_value() ? recover : repeated;
   if (!continues) {
@@ -181,8 +185,9 @@ void RoleMachine::On(const Promote& event, Step& step) {
   if (const bus::TopologyNode* const primary = PrimaryInTopology()) role_.predecessor = primary->id();
   if (!recover) return OpenReigns(step);
   Enter(Phase::kRecovering);
-  recovery_.emplace(role_.restarted ? LogRecovery::Occasion::kRestart : LogRecovery::Occasion::kFailover,
-                    role_.predecessor, &turn_, step);
+  using Occasion = LogRecovery::Occasion;
+  const Occasion occasion = role_.restarted ? Occasion::kRestart : Occasion::kFailover;
+  recovery_.emplace(may_lack_writes ? occasion : Occasion::kQuorumElection, role_.predecessor, &turn_, step);
   if (!recovery_->HasPeers(*topology_, step)) return OpenReigns(step);
   step.effects.emplace_back(Detach{.turn = turn_, .drain = true});
 }

@@ -42,6 +42,7 @@ void FlowSender::Read() {
     }
     loop_->stats().CountReplicationInput(static_cast<uint64_t>(n));
     heard_ms_ = loop_->now_mono_ms();
+    if (quorum_.has_value()) quorum_->OnInput(heard_ms_);
     in_.append(buffer, static_cast<size_t>(n));
     size_t at = 0;
     while (true) {

@@ -19,6 +19,7 @@ class QuorumFlow {
   // Whether records are sent from memory, so that the replica's answers are read.
   void SetConnected(bool connected);
   void OnLeft() { progress_->left.store(true); }
+  void OnInput(int64_t now_ms) { shard_.heard_ms.store(now_ms, std::memory_order_relaxed); }
   void OnDurable(storage::Lsn lsn);
   // False if no such probe was sent.
   bool OnProbeAnswer(uint64_t probe);
