@@ -254,6 +254,8 @@ struct Topology {
   std::string readmission_waits_for;  // the voters without which this restored node cannot vote in elections, or ""
   // If set, this node serves no keys, even with cluster-allow-reads-when-down.
   std::optional<BootstrapConflict> bootstrap_conflict;
+  // The ip:port of a node of another cluster that cluster-seeds connects with this one, or "".
+  std::string second_cluster_node;
 
   const TopologyNode& me() const { return nodes[0]; }
   bool Owns(uint16_t slot) const { return owner[slot] == 0; }

@@ -21,6 +21,25 @@ void CheckSeeds(const Cluster& cluster, Findings* out) {
                   "the client port plus 10000. All nodes need the same cluster-secret or CA."});
 }
 
+void CheckSecondCluster(const Cluster& cluster, Findings* out) {
+  for (const NodeIndex node : cluster.members()) {
+    const proto::NodeStatus* const status = cluster.answer(node);
+    if (status == nullptr || !IsPlainWord(status->second_cluster_node())) continue;
+    out->push_back({kProblem,
+                    "second-cluster",
+                    absl::StrCat("cluster-seeds connects this cluster with a second one that also has slots, so "
+                                 "clients may write to either. The other cluster includes ",
+                                 status->second_cluster_node(), " (seen by ", cluster.Name(node), ")"),
+                    "Choose the cluster to keep, and send all clients to it. Back up the other one, stop all its "
+                    "nodes, and start them with empty data directories. If the clusters are meant to be separate, "
+                    "correct cluster-seeds in both instead.",
+                    {},
+                    "The writes to the cluster that you give up, unless you restore them from its backup.",
+                    "ops/runbooks/second-cluster.md"});
+    return;
+  }
+}
+
 // Running nodes without a role.
 Nodes IdleNodes(const Cluster& cluster) {
   return Where(cluster.Up(cluster.members()), [&](NodeIndex index) {
@@ -109,6 +128,7 @@ bool CheckFormation(const Cluster& cluster, Findings* out) {
 
 void CheckPlacement(const Cluster& cluster, Findings* out) {
   CheckSeeds(cluster, out);
+  CheckSecondCluster(cluster, out);
   if (cluster.topology().slots_assigned != kSlots) return;
   CheckSpares(cluster, out);
   CheckSpread(cluster, out);

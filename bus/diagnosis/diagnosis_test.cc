@@ -453,6 +453,13 @@ TEST_F(Diagnosis, RecognizesAStoppedPrimaryThatReportsAnotherOutage) {
   EXPECT_EQ(All().at(1).commands, Lines{On(1, kTakeover)});
 }
 
+TEST_F(Diagnosis, ReportsOnceASecondClusterThatOtherMembersHaveSeen) {
+  Make(3, 6);
+  for (const size_t node : {4u, 5u}) accounts_[node].set_second_cluster_node("10.0.0.9:7000");
+  EXPECT_EQ(Codes(), Lines{"second-cluster"});
+  EXPECT_TRUE(First().text.ends_with("10.0.0.9:7000 (seen by h:7004)")) << First().text;
+}
+
 TEST_F(Diagnosis, GivesUpNoCopyBeforeItHasBeenSilentForANodeTimeout) {
   for (const auto& lost : std::vector<std::vector<size_t>>{{1}, {1, 3}}) {
     Make(2, 4);

@@ -22,6 +22,7 @@
 #include "bus/gossip/relay.h"
 #include "bus/gossip/reports.h"
 #include "bus/gossip/seed_search.h"
+#include "bus/gossip/seed_watch.h"
 #include "bus/gossip/seeds.h"
 #include "bus/ownership/held_commands.h"
 #include "bus/ownership/key_migrations.h"
@@ -132,6 +133,7 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   ClusterIdentity identity_{{base_, random_, electorate_, own_, slots_, status_, dirty_, epochs_, bootstrap_, links_,
                              records_, quorum_.admission(), *this}};
   Discovery discovery_{{base_, options_, stats_, own_, slots_, seeds_, links_, identity_}};
+  SeedWatch seed_watch_{{base_, options_, own_, slots_, dirty_, seeds_, links_}, Mix(~options_.seed)};
   ServiceRelay relay_{base_};
 
   // Roles and slots.
@@ -169,9 +171,9 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   Persistence persistence_{{base_, options_, pace_, electorate_, own_, slots_, disk_, dirty_, epochs_, bootstrap_,
                             promises_, right_, lease_, promotion_, formation_, elections_, quorum_, records_,
                             set_slot_replies_}};
-  TopologyBuilder builder_{{base_,      options_,    pace_,        electorate_, own_,       slots_, data_,
-                            disk_,      status_,     dirty_,       epochs_,     bootstrap_, lease_, protocol_,
-                            formation_, successors_, lost_shards_, elections_,  quorum_,    links_, seeds_}};
+  TopologyBuilder builder_{{base_,        options_,   pace_,   electorate_, own_,   slots_,     data_,      disk_,
+                            status_,      dirty_,     epochs_, bootstrap_,  lease_, protocol_,  formation_, successors_,
+                            lost_shards_, elections_, quorum_, links_,      seeds_, seed_watch_}};
   SlotCommands slot_commands_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), ownership_, held_, protocol_}};
   EngineSettings settings_{{base_, options_, pace_, own_, dirty_, lease_, pinger_, heartbeats_}};
   NodeReset reset_{{base_, options_, random_, own_, slots_, status_, epochs_, failures_, promises_, promotion_, pinger_,

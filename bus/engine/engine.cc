@@ -75,8 +75,11 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     EngineCore* e;
     void operator()(const MessageEvent& v) { e->OnMessage(v); }
     void operator()(const TickEvent&) { e->OnTick(); }
-    void operator()(const LinkUpEvent& v) { e->links_.OnLinkUp(v.link); }
+    void operator()(const LinkUpEvent& v) {
+      if (!e->seed_watch_.OnLinkUp(v.link)) e->links_.OnLinkUp(v.link);
+    }
     void operator()(const LinkDownEvent& v) {
+      e->seed_watch_.OnLinkDown(v.link);
       if (v.refused) return e->links_.OnRefused(v.link);
       v.self ? e->links_.ReachedSelf(v.link) : e->links_.OnLinkDown(v.link);
     }
@@ -91,7 +94,9 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const PromotedEvent& v) {
       e->promotion_.OnPromoted(v.epoch, [this](auto record) { e->persistence_.TakeDurable(std::move(record)); });
     }
-    void operator()(const ResolvedEvent& v) { e->discovery_.OnResolved(v.id, v.ips); }
+    void operator()(const ResolvedEvent& v) {
+      if (!e->seed_watch_.OnResolved(v)) e->discovery_.OnResolved(v.id, v.ips);
+    }
     void operator()(const DescribedEvent& v) { e->inquiries_.OnDescribed(v); }
     void operator()(const DataPlaneEvent& v) {
       e->data_.age_ms = v.data_age_ms;
@@ -133,6 +138,7 @@ void EngineCore::OnTick() {
   inquiries_.Tend();
   access_check_.Tend();
   discovery_.TendSeeds();
+  seed_watch_.Tend();
   heartbeats_.TendMembers();
   failures_.CheckWatched();
   failures_.SendFailed(true);
@@ -223,8 +229,14 @@ void EngineCore::OnMessage(const MessageEvent& event) {
     if (event.link % 2 == 0) links_.Close(event.link, "starting");
     return;
   }
-  if (m.body_case() == Body::kHello) return links_.OnHello(event, m.hello());
-  if (m.body_case() == Body::kWelcome) return links_.OnWelcome(event, m.welcome());
+  if (m.body_case() == Body::kHello) {
+    seed_watch_.OnHello(m.hello(), event.remote_ip);
+    return links_.OnHello(event, m.hello());
+  }
+  if (m.body_case() == Body::kWelcome) {
+    if (!seed_watch_.OnWelcome(event.link, m.welcome())) links_.OnWelcome(event, m.welcome());
+    return;
+  }
   if (from == nullptr) {
     ++stats_.messages_from_strangers;
     return;

@@ -185,6 +185,7 @@ void TopologyBuilder::Publish() {
   t->restore_token = quorum_.groups().token();
   if (!own_.cluster().empty()) t->cluster_id = own_.cluster().id.Hex();
   t->bootstrap_conflict = bootstrap_.conflict();
+  t->second_cluster_node = seed_watch_.second_cluster_node();
   elections_.Publish(t.get());
   quorum_.Publish(place, t.get());
   formation_.Publish(&t->placement);

@@ -10,6 +10,7 @@
 #include "bus/gossip/bootstrap_guard.h"
 #include "bus/gossip/links.h"
 #include "bus/gossip/seed_search.h"
+#include "bus/gossip/seed_watch.h"
 #include "bus/ownership/lease.h"
 #include "bus/ownership/ownership_protocol.h"
 #include "bus/placement/formation.h"
@@ -46,6 +47,7 @@ struct TopologyBuilderParts : Component {
   QuorumMode& quorum_;
   const PeerLinks& links_;
   const SeedSearch& seeds_;
+  const SeedWatch& seed_watch_;
 };
 
 class TopologyBuilder : private TopologyBuilderParts {

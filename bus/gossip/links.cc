@@ -50,8 +50,7 @@ void PeerLinks::Close(LinkId link, const char* reason) {
 }
 
 void PeerLinks::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
-  out->id = next_link_;
-  next_link_ += 2;
+  out->id = NewLinkId();
   out->state = OutLink::kDialing;
   out->since_ms = now();
   outbound_[out->id] = whom;

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -65,6 +66,8 @@ class PeerLinks : private PeerLinksParts {
   Node* Sender(LinkId link);
   bool IsGone(LinkId link) const { return gone_links_.Has(link, now()); }
   void Close(LinkId link, const char* reason);
+  // An unused ID for an outbound link.
+  LinkId NewLinkId() { return std::exchange(next_link_, next_link_ + 2); }
 
   void On(uint64_t request, const MeetCommand& c);
   // False if the address is invalid or too many handshakes are in progress.

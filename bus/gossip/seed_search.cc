@@ -19,12 +19,12 @@ constexpr int64_t kLookMs = 1000;          // how often to look whether they are
 constexpr int64_t kLookupMs = 30000;       // after which an answer is not awaited any more
 constexpr int64_t kOwnAddressMs = 60000;   // for so long this node does not call itself there again
 constexpr uint32_t kRoundsToFail = 4;      // about three seconds
+}  // namespace
 
-bool IsNumeric(const std::string& host) {
+bool SeedSearch::IsNumeric(const std::string& host) {
   unsigned char address[sizeof(in6_addr)];
   return inet_pton(AF_INET, host.c_str(), address) == 1 || inet_pton(AF_INET6, host.c_str(), address) == 1;
 }
-}  // namespace
 
 void SeedSearch::Restart() {
   left_.clear();

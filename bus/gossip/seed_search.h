@@ -44,6 +44,10 @@ class SeedSearch {
 
   // The seeds that lead to no member, while this node has been looking for its cluster for a while; or "".
   std::string Failing(bool no_slots) const;
+  // Whether the address belongs neither to this node nor to a connected member.
+  bool Unknown(const std::string& ip, uint16_t bus_port) const;
+  // Whether a host is an IP address, which needs no lookup.
+  static bool IsNumeric(const std::string& host);
 
   size_t lookups() const { return lookups_.size(); }
   size_t own_addresses() const { return own_addresses_.size(); }
@@ -55,8 +59,6 @@ class SeedSearch {
   };
 
   size_t CountLinked() const;
-  // Whether the address belongs neither to this node nor to a connected member.
-  bool Unknown(const std::string& ip, uint16_t bus_port) const;
 
   const NodeTable* table_;
   const EngineOptions* options_;

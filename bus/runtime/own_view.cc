@@ -30,6 +30,7 @@ std::string OwnView(const Topology& topology, const ClusterEvents& events, bool 
     linked += node.link_up && !node.myself;
   }
   account.set_slots_assigned(topology.slots_assigned);
+  account.set_second_cluster_node(topology.second_cluster_node);
   account.set_members(members);
   account.set_linked(linked);
   if (details) {

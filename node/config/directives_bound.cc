@@ -277,7 +277,7 @@ void AddCluster(std::vector<Directive>* rows) {
            .type = Type::kWords,
            .field = &Config::cluster_seeds,
            .help = "Names or addresses of cluster nodes, as host[:bus-port]; the default is this node's own bus port. "
-                   "They are resolved repeatedly while no known address responds."},
+                   "They are resolved repeatedly to find members and to detect a second cluster."},
           Integer("cluster-announce-port", &Config::cluster_announce_port, 0, 65535, 0,
                   "Client port announced to other nodes and to clients; 0: port."),
           Integer("cluster-announce-bus-port", &Config::cluster_announce_bus_port, 0, 65535, 0,

@@ -32,6 +32,35 @@ TEST(Formation, ANodeAloneTakesAllSlots) {
   EXPECT_TRUE(world.RunUntil(3000, [&] { return NotFormed(world, 1, 0).empty(); })) << NotFormed(world, 1, 0);
 }
 
+TEST(Formation, ASecondClusterIsReportedUntilItsNodesHaveJoinedTheFirst) {
+  World world(1, FormOptions(1, 2));
+  world.closed_slots = [](int) { return bus::SlotSet().set(); };  // exempts them from the rule of a single writer
+  const auto reports = [&](int n) { return !world.topology(n)->second_cluster_node.empty(); };
+  for (int n = 0; n < 3; ++n) world.AddNode();
+  ASSERT_TRUE(world.RunUntil(15000, [&] { return NotFormed(world, 1, 2).empty(); }));
+  for (int n = 3; n < 6; ++n) {
+    world.AddNode();
+    for (int old = 0; old < 3; ++old) {
+      world.Cut(n, old);
+      world.Cut(old, n);
+    }
+  }
+  world.Run(30000);
+  world.Heal();
+  world.Run(90000);
+  for (int n = 0; n < 6; ++n) {
+    EXPECT_TRUE(reports(n)) << n;
+    EXPECT_EQ(world.topology(n)->nodes.size(), 3u);
+  }
+  for (int n = 3; n < 6; ++n) world.Crash(n);
+  for (int n = 3; n < 6; ++n) {
+    world.Restart(n, /*new_ip=*/false, /*lose_disk=*/true);
+    world.Run(15000);
+  }
+  EXPECT_EQ(NotFormed(world, 1, 2) + world.failure(), "");
+  for (int n = 0; n < 6; ++n) EXPECT_FALSE(reports(n)) << n;
+}
+
 TEST(Formation, NothingIsGivenBeforeAllAreThere) {
   World world(1, FormOptions(3, 1));
   for (int i = 0; i < 5; ++i) world.AddNode();
