@@ -159,6 +159,13 @@ void CheckSharedState(const Cluster& cluster, Findings* out) {
          "libraries. After that, a change needs a majority of the nodes. See docs/shared-state.md."});
     // Nodes report only a text. The two about members that do not answer both advise forgetting them.
     if (problem.find("gone for good") != std::string::npos) out->back().caused_by = cluster.Lost(cluster.members());
+    if (problem.starts_with("this node cannot save it")) {
+      out->back().fix = "Free space or repair the disk there. The node then saves the shared state without a restart.";
+      out->back().runbook = "ops/runbooks/disk-full.md";
+    } else if (problem.starts_with("cannot apply ")) {
+      out->back().fix =
+          "Remove the cause on that node and repeat the change, or choose a value that every node accepts.";
+    }
   }
 }
 
