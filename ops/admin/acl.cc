@@ -73,6 +73,7 @@ absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::v
   const bool save = !shared && arguments.Has("--save");
   std::map<Address, bool> has_acl_file;
   Change change;
+  change.users.insert(operands.begin(), deleting ? operands.end() : operands.begin() + 1);
   change.validate = [&](Connection& connection) -> absl::Status {
     RETURN_IF_ERROR(deleting ? ValidateDeletion(connection, operands)
                              : ValidateRules(connection, command, arguments.Has("-x")));

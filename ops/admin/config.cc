@@ -133,6 +133,7 @@ absl::Status SetShared(NodeSet& nodes, const Arguments& arguments, const std::ve
   command.insert(command.end(), shared.begin(), shared.end());
   Change change;
   change.validate = [&](Connection& connection) { return ValidateDirectives(connection, probe); };
+  if (std::ranges::count(shared, "requirepass") != 0) change.users.insert("default");
   change.apply = [&](Connection& connection) { return connection.Call(command).status(); };
   if (!own.empty()) {
     if (output.json())

@@ -239,6 +239,12 @@ absl::Status NodeSet::ValidateOnEntry(const Change& change) {
 
 absl::Status NodeSet::ApplyShared(const Change& change, bool dry_run, Output& output) {
   absl::Status status = Run(change.validate, cluster_.entry());
+  const std::string& user = cluster_.access().user;
+  if (status.ok() && !dry_run && change.users.contains(user.empty() ? "default" : user)) {
+    // This login may not work after the change, but open connections stay authenticated. SortBySharedState uses them,
+    // and reports the nodes that do not answer.
+    for (const Address& node : nodes_) cluster_.Try(node, {"PING"}).IgnoreError();
+  }
   DeferInterrupts();
   const bool sent = status.ok() && !dry_run;
   if (sent) status = Run(change.apply, cluster_.entry());

@@ -20,9 +20,10 @@ using Settings = std::map<std::string, std::string>;
 // Each function is called for one node at a time. Their errors must not contain secrets.
 struct Change {
   using Step = std::function<absl::Status(Connection&)>;
-  Step validate;  // changes nothing; Aborted if the node would refuse the change
-  Step apply;     // atomic; Aborted or Unauthenticated means that nothing has changed
-  Step save;      // null: the change is not persisted
+  Step validate;                // changes nothing; Aborted if the node would refuse the change
+  Step apply;                   // atomic; Aborted or Unauthenticated means that nothing has changed
+  Step save;                    // null: the change is not persisted
+  std::set<std::string> users;  // whose passwords or rules a shared change affects
 };
 
 class NodeSet {
