@@ -1,7 +1,9 @@
 """cluster-shared-state: users, settings and functions belong to the cluster."""
 
 import concurrent.futures
+import errno
 import hashlib
+import json
 import logging
 import pathlib
 import threading
@@ -10,6 +12,7 @@ from typing import Any, Callable
 import pytest
 from redis.cluster import RedisCluster
 
+import faulty_disk
 import launcher
 import resp
 from conftest import skein_only
@@ -228,6 +231,32 @@ def test_a_minority_refuses_changes_until_the_lost_nodes_are_forgotten(make_shar
     for node_id in ids:
         survivor.call("CLUSTER", "FORGET", node_id)
     assert survivor.call("ACL", "SETUSER", "app") == b"OK"
+
+
+def test_a_new_password_is_confirmed_on_every_node(make_sharing: Factory) -> None:
+    nodes = make_sharing()
+    for command, *words in (("config", "set", "requirepass", "one"),
+                            ("config", "set", "requirepass", "two", "-a", "one"),
+                            ("acl", "setuser", "default", "resetpass", ">three", "-a", "two")):
+        outcome = json.loads(admin(command, nodes[0], *words, "--json").stdout)
+        assert (len(outcome["changed"]), outcome["unknown"]) == (3, []), words
+
+
+def test_a_node_that_cannot_save_the_state_is_told_to_repair_its_disk(
+        make_sharing: Factory, faulty_calls: pathlib.Path, tmp_path: pathlib.Path) -> None:
+    first, _, full = nodes = make_sharing()
+    disk = faulty_disk.Disk(faulty_calls, full.folder / "nodes.conf.shared", tmp_path / "faults")
+    full.terminate()
+    full.environment.update(disk.environment())
+    full.start()
+    await_status(nodes, state="active", voters=3)
+    disk.set(*("%s fail %d" % (call, errno.ENOSPC) for call in ("write", "pwrite", "fsync", "fdatasync")))
+    await_that(lambda: first.call("ACL", "SETUSER", "app", "on", ">one", *EVERYTHING))
+    (finding,) = doctor.await_findings(first, "shared-state", saying="No space left")
+    assert b"Free space" in finding[b"fix"] and finding[b"runbook"] == b"ops/runbooks/disk-full.md", finding[b"text"]
+    disk.set()
+    doctor.await_findings(first, "shared-state", 0)
+    await_that(lambda: accepts(full, "app", "one"))
 
 
 def test_the_way_back_after_a_lock_out(make_sharing: Factory) -> None:
