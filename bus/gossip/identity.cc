@@ -235,16 +235,32 @@ void ClusterIdentity::Forget(Node* node, const std::string& why) {
   ForgetNode(node, kForgetMs, why.c_str());
 }
 
+const Node* ClusterIdentity::DependentReplica(const Node& primary) const {
+  const Record& record = primary.record();
+  // With write-commit quorum, the voters need only the shard's configuration.
+  if (record.configuration != nullptr && !record.configuration->ended) return nullptr;
+  if (!primary.owner() && (!record.imports() || primary.reachable())) return nullptr;
+  for (const auto& node : table_.all()) {
+    if (node->record().primary_id != primary.id() || !node->reachable() || node->forgot_us) continue;
+    if (!node->record().no_failover && !node->loading) return node.get();
+  }
+  return nullptr;
+}
+
 void ClusterIdentity::OnForgotten(Node* from, const proto::Forgotten& message) {
   auto id = NodeId::FromBytes(message.id());
   Node* node = id ? table_.Find(*id) : nullptr;
   if (!id || *id == self()->id() || node == from || self()->record().primary_id == *id) return;
   int64_t ms = std::min<int64_t>(message.ttl_ms(), kForgetMs);
   if (ms == 0) return forgotten_.Expire(*id);
-  if (node != nullptr) {
-    ForgetNode(node, ms, "forgotten by another node");
-  } else {
+  if (node == nullptr) {
     forgotten_.Add(*id, now() + ms);
+  } else if (const Node* const replica = DependentReplica(*node)) {
+    // The sender cannot reach the replica, or runs a release that does not refuse the command.
+    Note(EventKind::kElection, absl::StrCat(Name(*from), " has forgotten ", Name(*node),
+                                            ", but this node keeps it so that ", Name(*replica), " can be elected"));
+  } else {
+    ForgetNode(node, ms, "forgotten by another node");
   }
 }
 
@@ -265,6 +281,11 @@ void ClusterIdentity::On(uint64_t request, const ForgetCommand& c) {
   }
   if (node->self) return out_.Fail(request, "ERR I tried hard but I can't forget myself...");
   if (self()->record().primary_id == node->id()) return out_.Fail(request, "ERR Can't forget my master!");
+  if (const Node* const replica = DependentReplica(*node)) {
+    return out_.Fail(request, absl::StrCat("ERR Can't forget a primary before its replica ", Name(*replica),
+                                           " has taken over. Wait for the failover, or see CLUSTER DOCTOR if none "
+                                           "happens. To give up the shard's data, forget its replicas first"));
+  }
   Forget(node, "CLUSTER FORGET");
   own_.WaitDurable(request);
 }

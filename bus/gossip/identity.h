@@ -92,6 +92,8 @@ class ClusterIdentity : private ClusterIdentityParts {
   void Stray(const Node& node);
   // Tells all other members to ignore the node for `ms`. With 0, they accept it again.
   void AnnounceForgotten(const NodeId& id, int64_t ms);
+  // A running replica that may be elected in place of `primary`, but only by voters that still know `primary`; or null.
+  const Node* DependentReplica(const Node& primary) const;
   void ForgetNode(Node* node, int64_t ms, const char* reason);
 
   GoneMemory<NodeId> forgotten_{kMaxForgotten};

@@ -166,6 +166,10 @@ TEST(Transfers, ForgettingTheLastOfTheTargetsGroupReturnsTheSlots) {
   Side t;
   t.Voters();
   ASSERT_EQ(t.GiveToA(), "OK");
+  for (Peer* replica : {&t.r, &t.s}) {
+    replica->record.set_no_failover(true);  // so that their primary can be forgotten first
+    t.Tell(replica);
+  }
   for (const Peer* peer : {&t.a, &t.r, &t.s}) {
     EXPECT_EQ(t.Stage(), TransferStage::kGiven);
     ASSERT_EQ(t.rig.Do(ForgetCommand{peer->hex()}), "OK");

@@ -302,13 +302,19 @@ class Life {
           !me.primary && (me.primary_index == bus::kNobody || !alive.contains(t->nodes[me.primary_index].id()));
       if (orphan) world_.Command(i, bus::ResetCommand{false, false});
     }
-    for (int i = 0; i < n_; ++i) {
+    const auto forget_the_gone = [&](int i) {
       bus::TopologyPtr t = world_.topology(i);
       for (const bus::TopologyNode& member : t->nodes) {
         if (!member.handshake && !alive.contains(member.id())) world_.Command(i, bus::ForgetCommand{member.id()});
       }
+    };
+    for (int i = 0; i < n_; ++i) {
+      forget_the_gone(i);
       if (i > 0) world_.Command(i, bus::MeetCommand{world_.ip(0), 7000, 17000});
     }
+    // A node refuses to forget a primary until it has noticed that the replicas were reset.
+    if (world_.RunUntil(2 * world_.node_timeout_ms(), [&] { return world_.Disagreement(false).empty(); })) return;
+    for (int i = 0; i < n_ && world_.failure().empty(); ++i) forget_the_gone(i);
     // Those who were told to forget a node do so for a minute.
     world_.RunUntil(65000 + world_.node_timeout_ms(), [&] { return world_.Disagreement(false).empty(); });
   }
