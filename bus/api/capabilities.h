@@ -31,6 +31,8 @@ enum class Capability : uint32_t {
 
   kMemberKeys = 5,  // With tls-cluster, it proves its membership on client ports without a cluster-secret.
   kFitness = 5,     // It reports its handicaps, tries the client ports of others, and notices stalled flows.
+
+  kSlotsAssigned = 5,  // It claims an imported slot when the source reports that it has assigned the slot to it.
 };
 
 class Capabilities {

@@ -151,6 +151,7 @@ void EngineCore::OnTick() {
   promises_.Purge();
   held_.Expire();
   ownership_.ExpireOverrides();
+  key_migrations_.ReportAssignedSlots();
   dirty_.lease |= lease_.Due();
   persistence_.OnTick();
   builder_.OnTick();
@@ -259,6 +260,9 @@ void EngineCore::OnMessage(const MessageEvent& event) {
       return reports_.OnFailed(from, m.failed());
     case Body::kForgotten:
       return identity_.OnForgotten(from, m.forgotten());
+    case Body::kSlotsAssigned:
+      if (quorum_.governed() || elections_.freezing()) return;  // CLUSTER SETSLOT would be refused too
+      return key_migrations_.OnSlotsAssigned(*from, m.slots_assigned());
     case Body::kFormation:
       return formation_.OnMessage(from, m.formation());
     case Body::kReplaceShard:

@@ -2,7 +2,9 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -60,6 +62,50 @@ void KeyMigrations::FinishImportsOfPredecessor() {
        absl::StrCat("claiming ", finished.size(), " slots whose import the previous primary had finished"));
   for (const uint16_t slot : finished) ownership_.Take(slot);
   ownership_.RebuildOwners();
+}
+
+SlotSet KeyMigrations::AssignedTo(const Node& target) const {
+  SlotSet assigned;
+  for (const auto& [source, ranges] : target.record().importing) {
+    if (source != self()->id()) continue;
+    const SlotSet released = ToSet(ranges) & ~own_.slots().claimed() & ~own_.slots().durable();
+    for (const auto& [slot, assignment] : slots_.overrides) {
+      const Node* const named = released[slot] ? table_.Find(assignment.target) : nullptr;
+      if (named != nullptr && named->record().shard_id == target.record().shard_id) assigned.set(slot);
+    }
+  }
+  return assigned;
+}
+
+void KeyMigrations::ReportAssignedSlots() {
+  if (slots_.overrides.empty()) return;
+  for (const auto& node : table_.all()) {
+    const Record& record = node->record();
+    if (node->self || record.importing.empty() || !record.capabilities.Has(Capability::kSlotsAssigned)) continue;
+    const SlotSet assigned = AssignedTo(*node);
+    if (assigned.none()) continue;
+    auto message = std::make_shared<proto::BusMessage>();
+    WriteSlots(assigned, message->mutable_slots_assigned()->mutable_slots());
+    message->mutable_slots_assigned()->set_version(self()->record().version);
+    SendTo(*node, std::move(message));
+  }
+}
+
+// The source's record alone would not justify the claim. The source also releases a slot when its successor or a third
+// primary has taken it, and that node's record may arrive later.
+void KeyMigrations::OnSlotsAssigned(const Node& source, const proto::SlotsAssigned& report) {
+  std::vector<SlotRange> ranges;
+  if (report.version() != source.record().version || !ReadSlots(report.slots(), &ranges)) return;
+  if (!self()->record().primary() || own_.standing_down() || own_.slots().closing().any()) return;
+  const SlotSet assigned = ToSet(ranges) & slots_.Unassigned();
+  std::vector<uint16_t> finished;
+  for (const auto& [slot, peer] : own_.importing()) {
+    if (peer == source.id() && assigned[slot]) finished.push_back(slot);
+  }
+  if (finished.empty()) return;
+  Note(EventKind::kSlots,
+       absl::StrCat("claiming ", finished.size(), " imported slots that ", Name(source), " has assigned to this node"));
+  for (const uint16_t slot : finished) ownership_.Take(slot);
 }
 
 }  // namespace skein::bus

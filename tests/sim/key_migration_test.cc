@@ -177,6 +177,36 @@ TEST_P(KeyMigration, TheSuccessorTakesASlotThatItsPredecessorClaimedUnheard) {
   ExpectClosed(kTargetReplica);
 }
 
+TEST_P(KeyMigration, EndsWhenOnlyTheSourceIsTold) {
+  Open();
+  EXPECT_EQ(SetSlot(kSource, SetSlotKind::kNode, kTarget), "OK");
+  world_.Run(1000);
+  ExpectClosed(kTarget);
+}
+
+TEST_P(KeyMigration, TheSuccessorTakesASlotThatWasAssignedToItsPredecessor) {
+  if (GetParam()) GTEST_SKIP() << "a target without slots is replaced only while the slot that it imports has an owner";
+  Open();
+  world_.Crash(kTarget);
+  EXPECT_EQ(SetSlot(kSource, SetSlotKind::kNode, kTarget), "OK");
+  AwaitRole(kTargetReplica, true);
+  ExpectClosed(kTargetReplica);
+}
+
+TEST_P(KeyMigration, TheTargetLeavesASlotThatWasAssignedToAThirdNode) {
+  Open();
+  EXPECT_EQ(SetSlot(kSource, SetSlotKind::kNode, 1), "OK");
+  world_.Run(3000);
+  EXPECT_EQ(Marks(), "3<0");
+}
+
+TEST_P(KeyMigration, TheTargetLeavesASlotThatWasDeleted) {
+  Open();
+  EXPECT_EQ(Do(kSource, bus::DelSlotsCommand{{{kSlot, kSlot}}}), "OK");
+  world_.Run(3000);
+  EXPECT_EQ(Marks(), "3<0");
+}
+
 TEST_P(KeyMigration, TheReplyWaitsForTheReplica) {
   world_.Freeze(kTargetReplica);
   for (int attempt = 0; attempt < 2; ++attempt) {

@@ -175,6 +175,22 @@ def test_a_target_without_slots_restarts_without_its_data(make_node: Make) -> No
     reshard.check_open()
 
 
+@pytest.mark.parametrize("replicas", ["up", "down"])
+def test_the_target_claims_a_slot_that_only_the_source_was_told_to_assign(make_node: Make, replicas: str) -> None:
+    reshard = Reshard(make_node)
+    source, target = reshard.source[0], reshard.target[0]
+    reshard.move_half()
+    if replicas == "down":
+        for _, replica in (reshard.source, reshard.target):
+            replica.kill()
+            reshard.nodes.remove(replica)
+    source.call("MIGRATE", "127.0.0.1", target.port, "", 0, 5000, "KEYS", *KEYS[1::2])
+    source.call("CLUSTER", "SETSLOT", 0, "NODE", target.node_id(), "TIMEOUT", 0)
+    await_that(lambda: not any(map(marks, reshard.nodes)), lambda: [marks(node) for node in reshard.nodes])
+    await_that(lambda: target.call("EXISTS", *KEYS) == len(KEYS))
+    await_that(lambda: target.call("SET", KEYS[0], "new"))
+
+
 def test_setslot_waits_for_a_connected_replica(make_node: Make) -> None:
     source, target = nodes = [make_node(cluster_node_timeout=60000) for _ in range(2)]
     clusters.form(nodes)
