@@ -3,6 +3,8 @@
 A writer is a program in tests/apps. Its arguments are the library, the mode (`cluster` or `sentinel`), the settings
 (`default`, or `tuned` as docs/clients.md advises) and the ports. It sets the key `b`, which is in the first shard,
 waits 50 ms and repeats. It prints `written` for each acknowledged write, and errors on standard error.
+
+ioredis, node-redis and redis-py also have the mode `standalone`, which takes one port and uses the default settings.
 """
 
 import pathlib

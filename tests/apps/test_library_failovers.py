@@ -2,16 +2,19 @@
 
 import contextlib
 import pathlib
+import re
 import signal
+import subprocess
 from collections.abc import Iterator
 
 import pytest
 
 import drivers
+import resp
 from benchmarks import bench_failover, library_writers
 from benchmarks.library_writers import Writer
 from conftest import skein_only
-from support import harness, sentinels, unsharded
+from support import harness, http_port, proxies, sentinels, unsharded
 from support.quorum import MakeNode
 from support.waits import await_that
 
@@ -75,3 +78,52 @@ def test_cluster_mode(fault: str, tmp_path: pathlib.Path, monkeypatch: pytest.Mo
             "cluster", "tuned", [node.port for node in nodes], tmp_path) as writers:
         getattr(nodes[0], fault)()
         await_writes(writers)
+
+
+@contextlib.contextmanager
+def balancing(entries: list[harness.Node], folder: pathlib.Path) -> Iterator[int]:
+    """Runs HAProxy with the configuration of the manual, in which only the addresses are replaced. Yields its port."""
+    port = harness.free_port()
+    text, = re.findall(r"```haproxy\n(.*?)```", (harness.ROOT / "docs" / "clients.md").read_text(), re.DOTALL)
+    text = text.replace("bind :6379", "bind 127.0.0.1:%d" % port)
+    for number, node in enumerate(entries, 1):
+        text = text.replace("10.0.0.%d:6380 check port 8080" % number,
+                            "127.0.0.1:%(proxy_port)d check port %(http_port)d" % node.directives)
+    assert re.findall(r"(?:bind|server \w+) (\S*):", text) == ["127.0.0.1"] * (1 + len(entries))
+    (folder / "haproxy.cfg").write_text(text)
+    await_that(lambda: all(http_port.get(node.directives["http_port"], "/readyz")[0] == 200 for node in entries))
+    with subprocess.Popen(["/usr/sbin/haproxy", "-db", "-f", folder / "haproxy.cfg"]) as haproxy:
+        try:
+            await_that(lambda: resp.Client(port)).close()
+            yield port
+        finally:
+            haproxy.kill()
+
+
+def proxied_writers(node: harness.Node) -> set[bytes]:
+    """The IDs of the clients that write through the node's proxy-port."""
+    return set(re.findall(rb"(?m)^id=(\d+) .* laddr=\S+:%d .* cmd=set " % node.directives["proxy_port"],
+                          node.call("CLIENT", "LIST")))
+
+
+@pytest.mark.parametrize("frozen", ["primary", "entry"])
+@pytest.mark.extras
+@pytest.mark.slow
+def test_default_settings_behind_the_load_balancer(make_node: MakeNode, frozen: str, tmp_path: pathlib.Path) -> None:
+    """The node timeout is longer than the test, so a client that has to wait for it fails the test."""
+    primary, _, bystander, _, entry = proxies.form(
+        lambda **directives: make_node(http_port=harness.free_port(), **directives), replica_of=[0, 1],
+        cluster_node_timeout=3_600_000, **proxies.QUORUM)
+    entries = [primary, bystander, entry]
+    with balancing(entries, tmp_path) as port, contextlib.ExitStack() as stack:
+        writers: list[Writer] = []
+        for count, library in enumerate(("ioredis", "node-redis", "redis-py"), 1):
+            for node in entries:  # HAProxy takes turns, so each node gets one writer of each library.
+                writer = Writer(library, "standalone", "default", [port], node.folder)
+                writers.append(stack.enter_context(contextlib.closing(writer)))
+                await_writes([writer])
+            assert [len(proxied_writers(node)) for node in entries] == [count] * len(entries)
+        undisturbed = proxied_writers(bystander)
+        (primary if frozen == "primary" else entry).freeze()
+        await_writes(writers)
+        assert undisturbed <= proxied_writers(bystander)

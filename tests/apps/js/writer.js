@@ -34,6 +34,14 @@ function replaceOnError(open, close) {
 }
 
 const clients = {
+  'ioredis standalone'() {
+    const { Redis } = require('ioredis');
+    return new Redis(addresses[0]).on('error', report);
+  },
+  'node-redis standalone'() {
+    const { createClient } = require('redis');
+    return createClient({ socket: addresses[0] }).on('error', report).connect();
+  },
   'ioredis cluster'() {
     const { Cluster } = require('ioredis');
     const options = { slotsRefreshTimeout: timeout, redisOptions: { connectTimeout: timeout, socketTimeout: timeout } };

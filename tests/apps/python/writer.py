@@ -14,6 +14,8 @@ addresses = [("127.0.0.1", int(port)) for port in ports]
 
 def connect() -> Any:
     options: dict[str, Any] = {"socket_timeout": 0.5} if tuned else {}
+    if mode == "standalone":
+        return redis.Redis(*addresses[0])
     if mode == "sentinel":
         return redis.sentinel.Sentinel(addresses, **options).master_for("mymaster")
     if tuned:
