@@ -13,6 +13,8 @@ SETTINGS = {"appendonly": "yes", "write_commit": "quorum", "client_loops": 2, "s
 SAFE_NODE_TIMEOUT = 5000
 # For tests in which a paused replica must stay in sync, although another confirms.
 PATIENT = {"cluster_node_timeout": 600000, "cluster_quorum_timeout": 600000}
+# For tests that must fail if anything waits for the node timeout.
+QUORUM_TIMEOUT_ONLY = {"cluster_node_timeout": 3_600_000, "cluster_quorum_timeout": 400}
 
 
 def field(node: harness.Node, name: str) -> str:

@@ -1,5 +1,6 @@
 """Cuts and stalls the connections to one node, usually those of its replicas."""
 
+import contextlib
 import functools
 import socket
 import threading
@@ -18,6 +19,7 @@ class Wire(TcpProxy):
         self.limit: int | None = None  # bytes that a connection carries each way before it stalls
         self.held: bytes | None = None  # data that contains this waits
         self.stalled: list[tuple[str, int]] = []  # the flows, by node ID and storage shard, that carry nothing
+        self.dead: list[Link] = []  # connections that carry nothing, not even the news that one end has closed
         self.holds_replies = False  # all data from the node waits
         self.has_held = threading.Event()  # set when a connection first has to wait
         self._closed = threading.Event()
@@ -43,7 +45,7 @@ class Wire(TcpProxy):
 
     def _carry(self, link: Link, handshake: bytearray, source: socket.socket) -> Chunks:
         carried = 0
-        for data in chunks(source):
+        for data in self._receive(link, source):
             if b"LOGSYNC" in data:
                 handshake += data[:1000 - len(handshake)]
             self._hold_while(lambda: any(node.encode() in handshake and b"\n%d/" % shard in handshake
@@ -53,6 +55,13 @@ class Wire(TcpProxy):
             yield data
             carried += len(data)
             self._hold_while(lambda: (limit := self.limit) is not None and carried > limit)
+
+    def _receive(self, link: Link, source: socket.socket) -> Chunks:
+        with contextlib.suppress(ConnectionError):
+            for data in chunks(source):
+                self._hold_while(lambda: link in self.dead)
+                yield data
+        self._hold_while(lambda: link in self.dead)
 
     def _hold_while(self, condition: Callable[[], bool]) -> None:
         while condition() and not self._closed.is_set():

@@ -10,11 +10,11 @@ import signal
 import pytest
 
 import faulty_disk
-import ports
 import process
 import resp
 from conftest import skein_only
 from support import doctor, harness, sentinels
+from support.node_faults import with_disks, with_wires
 from support.quorum import MakeNode, await_in_sync, await_value, await_verified, await_writable, field, form, logs
 from support.replicas import replication
 from support.waits import await_that
@@ -38,25 +38,6 @@ def await_primary(candidates: list[harness.Node]) -> harness.Node:
         return [node for node in candidates if replication(node)["role"] == "master"]
     await_that(primaries, lambda: logs(candidates))
     return primaries()[0]
-
-
-def with_disks(make_node: MakeNode, library: pathlib.Path, disks: list[faulty_disk.Disk]) -> MakeNode:
-    """Like make_node, and appends the disk of each node to `disks`."""
-    def make(**directives: object) -> harness.Node:
-        node = make_node(**directives)
-        disks.append(faulty_disk.Disk(library, node.folder, node.folder.with_name(node.folder.name + ".faults")))
-        node.environment = disks[-1].environment()
-        return node
-    return make
-
-
-def with_wires(make_node: MakeNode, wires: list[Wire]) -> MakeNode:
-    """Like make_node. Other nodes reach each client port through a wire, which is appended to `wires`."""
-    def make(**directives: object) -> harness.Node:
-        port = ports.reserve()
-        wires.append(Wire(port))
-        return make_node(port=port, cluster_announce_port=wires[-1].port, **directives)
-    return make
 
 
 @pytest.mark.parametrize("replicas", [1, pytest.param(2, marks=pytest.mark.core)])
