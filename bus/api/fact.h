@@ -22,9 +22,14 @@ enum class FailoverCause : uint8_t {
   kRefused = 10,  // connections to the primary
   kSilent = 11,
   kUnusable = 12,  // the primary answers on the bus, but does not serve
+  kRestarted = 13,
+  kPortUnreachable = 14,  // its client port
+  kNoMajority = 15,       // it cannot reach a majority of the voters
+  kOtherNode = 16,        // answers at its address
+  kForgotten = 17,
 };
 inline FailoverCause ToFailoverCause(uint32_t number) {
-  return static_cast<FailoverCause>(number <= static_cast<uint32_t>(FailoverCause::kUnusable) ? number : 0);
+  return static_cast<FailoverCause>(number <= static_cast<uint32_t>(FailoverCause::kForgotten) ? number : 0);
 }
 
 struct Fact {
@@ -38,6 +43,7 @@ struct Fact {
   std::string node = "";  // 40 hex digits
   int64_t since_ms = 0;   // monotonic
   std::string reason = "";
+  bool responsive = false;  // kElected: `node` answers on the bus at this moment
 };
 
 }  // namespace skein::bus

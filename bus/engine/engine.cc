@@ -101,6 +101,8 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const DataPlaneEvent& v) {
       e->data_.age_ms = v.data_age_ms;
       e->data_.age_at_ms = e->now();
+      e->promotion_.watch().OnDataAge(v.data_age_ms, e->now());
+      e->data_.only_disk_stalls = v.disk.only_stall;
       e->data_.unserved_keys = v.unserved_keys;
       e->data_.positions = v.positions;
       if (e->data_.positions.size() > kMaxPositions) e->data_.positions.resize(kMaxPositions);
@@ -176,6 +178,8 @@ void EngineCore::Finish() {
     elections_.AdvanceFailovers();
     migration_.TendMigration(MayChangeShard());
     elections_.ReviewElectorate();
+    promotion_.watch().Observe(own_.PrimaryIn(table_), now());
+    table_.self()->stop_cause = data_.only_disk_stalls ? FailoverCause::kDisk : quorum_.StopCause();
   }
   elections_.ReviewVoteRequests();
   persistence_.PersistIfDue();

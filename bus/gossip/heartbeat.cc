@@ -91,6 +91,8 @@ void Heartbeats::TakeFaults(Node* from, const proto::Heartbeat& heartbeat) {
   from->disk_faults.reset();
   if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
   dirty_.publish |= from->has_disk_fault(kStateFileFails) != could_not_save;
+  const FailoverCause cause = ToFailoverCause(heartbeat.stop_cause());
+  from->stop_cause = cause == FailoverCause::kHandedOver ? std::nullopt : std::optional(cause);
 }
 
 void Heartbeats::TakeStall(Node* from, uint64_t ms) {

@@ -104,6 +104,7 @@ void Pinger::FillFaults(const Node& to, proto::Heartbeat* heartbeat) const {
   heartbeat->set_seeks_successor(self()->seeks_successor);
   if (to.record().shard_id == self()->record().shard_id || self()->has_disk_fault(kStateFileFails)) {
     heartbeat->set_disk_faults(self()->disk_faults.value_or(0));
+    if (const auto cause = self()->stop_cause) heartbeat->set_stop_cause(static_cast<uint32_t>(*cause));
   }
 }
 

@@ -10,28 +10,6 @@ namespace skein::bus {
 namespace {
 // Clients wait so long for the first confirmations, if the old primary has agreed.
 constexpr int64_t kFirstLeaseMs = 5000;
-// A primary that takes part in its own failover has spoken more recently.
-constexpr int64_t kSilentPrimaryMs = 200;
-
-// What is wrong with the primary that this node replaces, and since when.
-Fact ElectionFact(const Node& primary, const Clock& clock) {
-  const auto fact = [&](FailoverCause cause, int64_t since_ms) {
-    return Fact{Fact::Type::kElected, cause, primary.id().Hex(), since_ms};
-  };
-  const int64_t now = clock.now();
-  if (primary.self) return fact(FailoverCause::kUnusable, now);
-  if (primary.link() == 0 || (primary.unanswered_ms != 0 && now - primary.direct_ms >= kSilentPrimaryMs)) {
-    // A process that ends closes its links at once, whereas silence may have begun right after the last message.
-    if (!primary.out.refused) return fact(FailoverCause::kSilent, primary.direct_ms);
-    return fact(FailoverCause::kRefused, std::max(primary.direct_ms, primary.unanswered_ms));
-  }
-  if (primary.stalled_ms != 0) {
-    return fact(primary.has_disk_fault(kPreventsWrites) ? FailoverCause::kDisk : FailoverCause::kStalled,
-                now - static_cast<int64_t>(std::min<uint64_t>(primary.stalled_ms, INT32_MAX)));
-  }
-  if (primary.fail) return fact(FailoverCause::kSilent, primary.trouble().fail_ms - clock.timeout());  // back too late
-  return fact(FailoverCause::kUnusable, now);
-}
 }  // namespace
 
 Promotion::Promotion(NodeTable* table, Promises* promises, VotingRight* right, const Lease* lease, OwnState* own,
@@ -65,7 +43,7 @@ void Promotion::Win(const Victory& victory, const Node& primary, const std::stri
   epoch_ = epoch;
   asked_epoch_ = 0;
   dirty_->owners = dirty_->publish = true;
-  out_->Add(ElectionFact(primary, clock_));
+  out_->Add(watch_.Conclude(primary, clock_.now()));
   out_->Note(EventKind::kElection,
              absl::StrCat("takes the place of ", Name(primary), " with epoch ", epoch, ": ", why));
 }

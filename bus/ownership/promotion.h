@@ -11,6 +11,7 @@
 #include "absl/functional/function_ref.h"
 #include "bus/api/engine.h"
 #include "bus/ownership/lease.h"
+#include "bus/ownership/primary_watch.h"
 #include "bus/ownership/promises.h"
 #include "bus/ownership/voting_right.h"
 #include "bus/state/clock.h"
@@ -50,6 +51,8 @@ class Promotion {
   using Announce = absl::FunctionRef<void(std::shared_ptr<const proto::NodeRecord>)>;
   void OnPromoted(uint64_t epoch, Announce announce);
   void Cancel();
+  // Supplies the cause that Win reports to the timeline.
+  PrimaryWatch& watch() { return watch_; }
 
   // From Win until OnPromoted; else epoch() is 0.
   bool pending() const { return epoch_ != 0; }
@@ -89,6 +92,7 @@ class Promotion {
   EngineStats* stats_;
   const Clock clock_;
   Outbox* out_;
+  PrimaryWatch watch_;
   Won won_;
   uint64_t epoch_ = 0;
   uint64_t asked_epoch_ = 0;  // for which the data plane has been asked

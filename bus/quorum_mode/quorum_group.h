@@ -74,6 +74,8 @@ class QuorumGroup {
   // The data plane has reported data that is not a member of the newest configuration, or that has lost records which
   // no running node can supply.
   bool lost_copy() const;
+  // Whether this process has ever been the elected primary.
+  bool has_led() const { return promoted_term_ != 0; }
   quorum::CopyCheck& check() { return check_; }
   const quorum::CopyCheck& check() const { return check_; }
   // See QuorumStatus::repair_from.

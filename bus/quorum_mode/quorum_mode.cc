@@ -399,6 +399,13 @@ uint64_t QuorumMode::StalledMs() const {
   return static_cast<uint64_t>(group_.lost_copy() || group_.leader() != nullptr ? ms + parts_.clock.timeout() : ms);
 }
 
+std::optional<FailoverCause> QuorumMode::StopCause() const {
+  if (stalled_since_ms_ < 0) return std::nullopt;
+  if (group_.leader() != nullptr) return FailoverCause::kNoMajority;
+  if (group_.has_led()) return std::nullopt;
+  return group_.lost_copy() || group_.check().shortened() ? FailoverCause::kLostData : FailoverCause::kRestarted;
+}
+
 bool QuorumMode::MayLeaveGroup() const {
   if (!governed()) return true;
   const quorum::ConfigurationPtr configuration = group_.newest();

@@ -99,6 +99,8 @@ class QuorumMode final : public OwnershipProtocol {
   const std::string& stopped() const { return shown_.stopped; }
   // For how long other nodes are to believe that this primary has stalled, so that they replace it.
   uint64_t StalledMs() const;
+  // The reason for StalledMs, if it is known.
+  std::optional<FailoverCause> StopCause() const;
   // Whether this replica may move to another group unasked.
   bool MayLeaveGroup() const;
   size_t waiting() const { return commands_.waiting() + failover_.handing_over(); }

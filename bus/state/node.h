@@ -15,6 +15,7 @@
 #include "bus/api/disk_report.h"
 #include "bus/api/engine.h"
 #include "bus/api/handicaps.h"
+#include "bus/api/fact.h"
 #include "bus/api/location.h"
 #include "bus/api/topology.h"
 #include "bus/state/announced.h"
@@ -210,6 +211,7 @@ struct Node {
   // As its last heartbeat has said; see bus/quorum_mode/fitness.h.
   Handicaps handicaps = 0;
   bool seeks_successor = false;
+  std::optional<FailoverCause> stop_cause;  // see Heartbeat.stop_cause
   ReplicaTraits traits;
   int64_t link_down_unix_ms = 0;  // when traits.link_down became known
   Text seen_ip;                   // where it was reached, or came from

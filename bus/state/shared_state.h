@@ -68,6 +68,7 @@ struct DataState {
   int64_t age_ms = -1;            // negative: the data is not complete
   int64_t age_at_ms = 0;          // when the age was reported
   int64_t stalled_since_ms = -1;  // negative: it makes progress
+  bool only_disk_stalls = false;  // see DiskReport::only_stall
   bool unserved_keys = false;
 };
 

@@ -43,6 +43,16 @@ Explanation Explain(FailoverCause cause, const std::string& old) {
       return {"because " + old + " no longer accepted connections"};
     case FailoverCause::kSilent:
       return {"because " + old + " had stopped responding"};
+    case FailoverCause::kRestarted:
+      return {"because " + old + " had restarted"};
+    case FailoverCause::kPortUnreachable:
+      return {"because " + old + " could not be reached on its client port"};
+    case FailoverCause::kNoMajority:
+      return {"because " + old + " had lost contact with most voters"};
+    case FailoverCause::kOtherNode:
+      return {"because " + old + " was gone, and a node with another ID answered at its address"};
+    case FailoverCause::kForgotten:
+      return {"because " + old + " had been removed from the cluster"};
     case FailoverCause::kUnusable:
       break;
   }
@@ -102,10 +112,12 @@ void ShardEvents::OnFact(const Fact& fact, int64_t now_ms) {
       const std::optional<Request> request = std::exchange(request_, std::nullopt);
       if (!request.has_value()) break;
       // A primary can fail in the middle of a planned failover.
+      const bool planned = Explain(request->cause, "").planned;
       const bool gone = fact.cause == FailoverCause::kRefused || fact.cause == FailoverCause::kSilent;
-      if (gone && Explain(request->cause, "").planned) break;
+      if (planned && gone && !fact.responsive) break;
       elected_->cause = request->cause;
-      elected_->since_ms = request->first_ms;
+      // Any other request is the response to a fault, which may have stopped the shard much earlier.
+      elected_->since_ms = planned ? request->first_ms : std::min(request->first_ms, fact.since_ms);
       break;
     }
     case Fact::Type::kRemoving:

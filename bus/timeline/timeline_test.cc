@@ -213,6 +213,22 @@ TEST(Timeline, AFailoverHasTheCauseOfItsRequestUnlessThatIsOver) {
   EXPECT_EQ(text(9000, FailoverCause::kStalled), start + "had stalled. The failover took 2.1 s.");
 }
 
+TEST(Timeline, OnlyAnUnplannedRequestCountsFromAnEarlierFault) {
+  const auto text = [](FailoverCause asked) {
+    TestCluster cluster(2);
+    const Now now = cluster.now(1);
+    cluster.at(1).OnFact({Fact::Type::kFailoverAsked, asked}, now);
+    cluster.at(1).OnFact({Fact::Type::kElected, FailoverCause::kSilent, TestId(0), now.mono_ms - 2000, "", true}, now);
+    cluster.Change(1, [](Topology& t) { t.nodes[0].primary = false; });
+    cluster.Run(100);
+    cluster.Change(1, [](Topology& t) { t.nodes[0].primary = true; });
+    return cluster.Texts(1, {.kinds = {"failover"}}).at(0);
+  };
+  const std::string start = "kv-1 replaced kv-0 as primary ";
+  EXPECT_EQ(text(FailoverCause::kForced), start + "by CLUSTER FAILOVER FORCE. The failover took 2.1 s.");
+  EXPECT_EQ(text(FailoverCause::kRequested), start + "in a manual failover. The failover took 100 ms.");
+}
+
 TEST(Timeline, AResetNodeForgetsItsClusterAndIgnoresTheOldFile) {
   TestCluster cluster(2);
   const proto::TimelineFile file = DecodeFile(EncodeFile("cluster", cluster.at(0).entries().List())).value();
