@@ -15,6 +15,7 @@
 
 #include "bus/api/capabilities.h"
 #include "bus/api/handicaps.h"
+#include "bus/api/intact_history.h"
 #include "bus/api/location.h"
 
 namespace skein::bus {
@@ -208,6 +209,7 @@ struct QuorumStatus {
   bool isolated = false;    // it has stopped because it is cut off, so waiting replies must fail
   uint64_t reconnects = 0;  // whenever this grows, a replica replaces its connections to the primary
   int64_t timeout_ms = 0;   // cluster-quorum-timeout, or its default
+  IntactHistory intact_history = {};  // of its primary
 };
 
 // A node of another cluster that expects one of its members at this node's address (engine/bootstrap_guard.h).

@@ -58,6 +58,7 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
   whole_ = report.whole;
   reported_ = true;
   check_.OnReport(report);
+  intact_.OnReport(report);
   if (!governed()) return;
   // Restarts before the mode was switched on may have raised the epochs of the logs. The next reign must outrank them.
   for (const LogTip& log : report.logs) {
@@ -95,6 +96,9 @@ void QuorumGroup::CheckCopy(const quorum::Configuration& configuration, bool cut
     auto message = std::make_shared<proto::BusMessage>();
     message->mutable_copy_query();
     if (const Node* to = parts_.table->Find(id); to != nullptr && to->link() != 0) parts_.out->SendTo(*to, message);
+  }
+  if (check_.verdict() == quorum::CopyCheck::Verdict::kVerified) {
+    intact_.OnVerified(parts_.table->Find(configuration.primary));
   }
   if (lost == lost_copy()) return;
   parts_.dirty->publish = true;
@@ -136,6 +140,7 @@ void QuorumGroup::Obey() {
   if (configuration == nullptr) return;
   if (configuration != recorded_) WriteRecord(*configuration);
   recorded_ = configuration;
+  intact_.OnConfiguration(configuration, self());
 
   const bool primary = parts_.own->record().primary_id().empty();
   const bool promoted = promoted_term_ == configuration->term;
@@ -182,6 +187,7 @@ void QuorumGroup::Promote(const quorum::Configuration& configuration) {
   OwnState& own = *parts_.own;
   own.CancelRelease(slots_);
   own.set_standing_down(false);
+  own.SetIntactHistory(intact_.own());
   // A primary may hold slots that its group has given away since.
   const SlotSet stale = own.slots().kept() & ~slots_;
   const Node* const predecessor = own.PrimaryIn(*parts_.table);

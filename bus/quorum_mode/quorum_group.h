@@ -15,6 +15,7 @@
 #include "bus/quorum/consensus.h"
 #include "bus/quorum/copy_check.h"
 #include "bus/quorum/leader.h"
+#include "bus/quorum_mode/intact_tracker.h"
 #include "bus/quorum_mode/liveness.h"
 #include "bus/quorum_mode/quorum_view.h"
 #include "bus/state/epochs.h"
@@ -86,6 +87,8 @@ class QuorumGroup {
   quorum::Candidate& candidate() { return candidate_; }
   // The transfers that the data plane of this primary must obey.
   Transfers ShownTransfers() const;
+  // See QuorumStatus::intact_history.
+  IntactHistory intact_history() const { return intact_.Of(parts_.own->PrimaryIn(*parts_.table)); }
 
  private:
   void WriteRecord(const quorum::Configuration& configuration);
@@ -100,6 +103,7 @@ class QuorumGroup {
   const Parts parts_;
   quorum::Candidate candidate_;
   quorum::CopyCheck check_;
+  IntactTracker intact_;
   std::vector<NodeId> querying_;  // distinct nodes of this group
   std::optional<quorum::Leader> leader_;
   NodeId group_;                       // the shard ID to which the other members refer

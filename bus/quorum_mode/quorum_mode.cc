@@ -418,6 +418,7 @@ bool QuorumMode::MayLeaveGroup() const {
 void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology) {
   topology->quorum = shown_;
   if (!in_use()) return;
+  topology->quorum.intact_history = group_.intact_history();
   const auto index = [&](const NodeId& id) {
     const Node* const node = parts_.table->Find(id);
     return node == nullptr ? kNobody : place[node->index];

@@ -41,6 +41,12 @@ bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
   const bool checks_copies = Capabilities::Of(in.software()).Has(Capability::kCopyChecks);
   out->voter_token = checks_copies ? in.voter_token() : 0;
   out->witness = checks_copies && in.witness();
+  if (std::cmp_less_equal(in.intact_from_size(), IntactHistory::kMaxLogs) &&
+      std::cmp_less_equal(in.intact_epochs_size(), IntactHistory::kMaxEpochs)) {
+    out->intact_history = {in.intact_term(),
+                           {in.intact_from().begin(), in.intact_from().end()},
+                           {in.intact_epochs().begin(), in.intact_epochs().end()}};
+  }
   if (!in.has_configuration()) return true;
   out->configuration = quorum::Decode(in.configuration());
   if (out->configuration == nullptr) return false;

@@ -68,6 +68,7 @@ struct Record {
   uint32_t lease_ms = 0;  // see NodeRecord
   bool knows_quorum = false, wants_quorum = false, founding = false;
   Capabilities capabilities = Capabilities::Of("");
+  IntactHistory intact_history;
   uint64_t voter_token = 0;
   quorum::ConfigurationPtr configuration;  // null: none
   std::vector<NodeId> predecessors;        // see successors.h

@@ -127,6 +127,11 @@ class OwnState {
   void SetVoterToken(uint64_t token) { Edit().set_voter_token(token); }
   void SetConfiguration(proto::GroupConfiguration encoded) { *Edit().mutable_configuration() = std::move(encoded); }
   void DropConfiguration() { record_.clear_configuration(); }  // lazy
+  void SetIntactHistory(const IntactHistory& intact) {
+    Edit().set_intact_term(intact.term);
+    *record_.mutable_intact_from() = {intact.from.begin(), intact.from.end()};
+    *record_.mutable_intact_epochs() = {intact.epochs.begin(), intact.epochs.end()};
+  }
 
   // ---- Saving
 

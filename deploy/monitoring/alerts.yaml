@@ -149,8 +149,8 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.instance }} has set aside {{ $value | humanize }} records that its new primary does not have'
-      description: They were acknowledged before a failover, and no replica had them. They are kept in its data folder. With
-        write-commit quorum, no failover loses a write.
+      description: They may have been acknowledged before a failover, and are kept in its data folder. With write-commit quorum,
+        check the timeline for a takeover, or for a primary that was elected after a restart.
   - alert: SkeinClientsRefused
     expr: increase(redis_rejected_connections_total{job="skein"}[5m]) > 0
     for: 5m

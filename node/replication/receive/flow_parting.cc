@@ -6,6 +6,7 @@
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
 #include "node/replication/recovery/discard_policy.h"
+#include "node/replication/recovery/dropped_records.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/thread.h"
 #include "storage/follow/flows.h"
@@ -48,6 +49,8 @@ void FlowReceiver::OnSetAside(uint64_t attempt, storage::Lsn lsn, const absl::St
   if (!lost.ok()) return Fail("cannot save the divergent records: " + std::string(TextOf(lost.status())));
   if (lost->records == 0 && lost->bytes_gone == 0) {
     LOG(INFO) << "shard " << host_->index << ": no data is among these " << lost->bytes << " bytes";
+  } else if (NeverAcknowledged({upstream_.term, host_->index, lsn}, host_->log(), loop_->node().topology().get())) {
+    LOG(INFO) << "shard " << host_->index << ": these records were never acknowledged, so no write is lost";
   } else {
     status_->lost_records.fetch_add(lost->records);
     status_->lost_bytes.fetch_add(lost->bytes);

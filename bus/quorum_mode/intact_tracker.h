@@ -1,0 +1,43 @@
+// Maintains the IntactHistory of this node's copy.
+//
+// A process that has caught up with its primary holds every write that is acknowledged for as long as it stays in sync.
+// If it is elected, whatever other copies have beyond its logs was therefore never acknowledged. A copy that has
+// restarted cannot claim that, because its files may have been damaged unnoticed, so this state is not saved.
+#ifndef SKEIN_BUS_QUORUM_MODE_INTACT_TRACKER_H_
+#define SKEIN_BUS_QUORUM_MODE_INTACT_TRACKER_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "bus/api/copy_report.h"
+#include "bus/api/intact_history.h"
+#include "bus/state/configuration.h"
+#include "bus/state/node.h"
+
+namespace skein::bus {
+
+class IntactTracker {
+ public:
+  // Call with each configuration of this node's group, beginning with the saved one.
+  void OnConfiguration(const quorum::ConfigurationPtr& next, const quorum::Member& self);
+  void OnReport(const CopyReport& report);
+  // This replica has caught up with the primary of the newest configuration, which is null if it is unknown.
+  void OnVerified(const Node* primary);
+
+  // What this node announces when it is promoted.
+  const IntactHistory& own() const { return own_; }
+  // What `primary` announces, unless that is outdated or this node has a reason to doubt it.
+  IntactHistory Of(const Node* primary) const;
+
+ private:
+  quorum::ConfigurationPtr newest_;
+  uint64_t elected_epoch_ = 0;  // of the first known configuration of the newest term
+  std::vector<uint64_t> ends_;  // of the local logs
+  IntactHistory own_;
+  bool verified_ = false;  // in the newest term
+  bool doubts_ = false;    // since this copy last caught up, a primary was chosen that it did not know to be in sync
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_QUORUM_MODE_INTACT_TRACKER_H_
