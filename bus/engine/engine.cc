@@ -178,7 +178,7 @@ void EngineCore::Finish() {
     elections_.AdvanceFailovers();
     migration_.TendMigration(MayChangeShard());
     elections_.ReviewElectorate();
-    promotion_.watch().Observe(own_.PrimaryIn(table_), now());
+    promotion_.watch().Observe(own_.record().primary_id().empty() ? table_.self() : own_.PrimaryIn(table_), now());
     table_.self()->stop_cause = data_.only_disk_stalls ? FailoverCause::kDisk : quorum_.StopCause();
   }
   elections_.ReviewVoteRequests();

@@ -61,6 +61,7 @@ void PrimaryWatch::Observe(const Node* primary, int64_t now_ms) {
     primary_ = primary->id();
     followed_ms_ = now_ms;
   }
+  if (primary->self) return;
   std::optional<Fault> fault = PresentFault(*primary, now_ms);
   if (!fault.has_value()) {
     if (!recovered_ms_.has_value()) recovered_ms_ = now_ms;

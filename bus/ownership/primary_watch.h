@@ -19,7 +19,7 @@ class PrimaryWatch {
   void OnDataAge(int64_t age_ms, int64_t now_ms);
   // Whether this replica stands for election because it cannot replicate from the primary's client port.
   void SetCutOff(bool cut_off) { cut_off_ = cut_off; }
-  // Call at least in every tick. `primary` is null if this node has no primary, or has forgotten it.
+  // Call at least in every tick. `primary` is this node while it is a primary, and null if it is unknown.
   void Observe(const Node* primary, int64_t now_ms);
   // Returns the kElected fact, and ends the observation. `primary` is this node if it does not know its predecessor.
   Fact Conclude(const Node& primary, int64_t now_ms);

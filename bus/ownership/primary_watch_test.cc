@@ -122,6 +122,14 @@ TEST_F(PrimaryWatchTest, AForgottenPrimaryKeepsItsFault) {
   EXPECT_EQ(Elect(15000), Told(kRefused, 10300));
 }
 
+TEST_F(PrimaryWatchTest, APrimaryForgetsTheFaultOfItsPredecessor) {
+  Disconnect(10300);
+  primary_ = MakeNode('b');
+  primary_.self = true;
+  watch_.Observe(&primary_, 10400);
+  EXPECT_EQ(Elect(15000).second, 15000);
+}
+
 TEST_F(PrimaryWatchTest, ANewPrimaryInheritsNoFault) {
   Disconnect(10300);
   primary_ = MakeNode('b');

@@ -12,7 +12,7 @@ import ports
 from conftest import skein_only
 from support import harness, migrations, quorum, unsharded
 from support.quorum import MakeNode
-from support.replicas import caught_up
+from support.replicas import caught_up, frozen
 from support.waits import await_that, happens_within
 from support.wire import Wire
 
@@ -109,8 +109,14 @@ def test_a_restart_without_the_data(make_node: MakeNode, mode: str) -> None:
     primary, *replicas = form(make_node, mode, 10000)
     down_ms = kill_and_stay_down(primary, replicas)
     shutil.rmtree(primary.folder / "appendonlydir")
-    primary.start()
-    if mode == "quorum":
+    if mode == "memory":
+        # The primary would otherwise fetch the data from a replica, and keep its role.
+        with frozen(replicas[0]), frozen(replicas[1]):
+            primary.start()
+            await_that(lambda: "becoming a primary" in primary.log_text().rpartition("created a data set")[2])
+        await_that(lambda: all("keeps its copy" in replica.log_text() for replica in replicas))
+    else:
+        primary.start()
         await_that(lambda: all(b"master,fail" in replica.call("CLUSTER", "NODES") for replica in replicas))
     allow_failover(replicas, True)
     expect_failover(replicas[0], "had restarted without all its data", down_ms)
