@@ -32,7 +32,7 @@ struct LogTip {
 };
 
 struct CopyReport {
-  uint64_t folder = 0;  // the random ID of this node's AOF directory; 0 if it has none
+  uint64_t folder = 0;  // the random ID of this node's AOF directory, or of its copy in memory; 0 if it has none
   bool whole = false;   // no storage shard is being replaced or truncated
   std::vector<ReplicaReport> replicas;
   // By storage shard; empty unless the data is whole and has a folder ID.
@@ -44,6 +44,8 @@ struct CopyReport {
   int64_t unread_ms = 0;      // answers of this age may not have been read yet, because a loop is busy
   // By storage shard, a value that changes whenever anything arrives from the primary.
   std::vector<uint64_t> input = {};
+  bool in_memory = false;     // `folder` ends with this process, and `durable` may be what it has applied
+  bool emptied = false;       // such a copy has deleted keys for a full synchronization that failed
 };
 
 }  // namespace skein::bus

@@ -191,7 +191,8 @@ struct QuorumStatus {
   bool governed = false;          // its group follows configurations
   bool leading = false;           // it is the elected primary of `term`
   uint64_t term = 0;              // only flows of this term count; 0 unless governed
-  uint64_t copy = 0;              // the ID of its data; 0 if it has none on disk
+  uint64_t copy = 0;              // the ID of its data; 0 if it has none
+  bool in_memory = false;         // see CopyReport
   std::vector<uint64_t> awaited;  // while leading: the other copies that every reply waits for
   uint32_t good_replicas = 0;     // while leading: how many of them respond
   std::string stopped;            // why it does not serve although it is a primary

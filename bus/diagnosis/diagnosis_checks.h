@@ -123,6 +123,8 @@ bool CheckFormation(const Cluster& cluster, Findings* out);
 void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, Findings* out);
 // Whether a governed primary reports that its data is not an in-sync copy.
 bool HasLostCopy(const Cluster& cluster, NodeIndex primary);
+// Some node has write-commit quorum-memory, and none has quorum.
+bool CommitsInMemory(const Cluster& cluster);
 // For a shard without a reachable node. `node` is its owner, or an orphan.
 Finding LostShard(const Cluster& cluster, NodeIndex node);
 // For a node with Topology::bootstrap_conflict.

@@ -33,13 +33,15 @@ void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings*
   }
   if (by_value.size() < 2) return;
   const std::string_view name = shared.name;
-  if (name == "write-commit" && by_value.contains("quorum")) return;  // reported as quorum-partial
+  const size_t quorum_modes = by_value.count("quorum") + by_value.count("quorum-memory");
+  if (name == "write-commit" && quorum_modes != 0 && quorum_modes < by_value.size()) return;  // see quorum-partial
   // In a tie, the value that the primaries serve with is the smaller change.
   const auto weight = [&](const auto& entry) {
     return std::pair(entry.second.size(),
                      std::ranges::count_if(entry.second, [&](NodeIndex node) { return cluster[node].primary; }));
   };
-  const bool needs_aof = name == "appendonly" && cluster.topology().quorum.state != QuorumState::kOff;
+  const bool needs_aof =
+      name == "appendonly" && cluster.topology().quorum.state != QuorumState::kOff && !CommitsInMemory(cluster);
   const std::string common = needs_aof ? "yes" : std::ranges::max_element(by_value, {}, weight)->first;
   std::vector<std::string> groups, commands;
   for (const auto& [value, nodes] : by_value) {

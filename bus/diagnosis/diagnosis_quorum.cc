@@ -91,6 +91,13 @@ Finding NoInSyncCopy(const Cluster& cluster, const Shard& shard, const std::stri
   finding.fix +=
       " A node keeps a corrupt AOF as appendonlydir.damaged-N, which is not compared here and may have more keys: "
       "check it with skein-aof export --salvage.";
+  if (CommitsInMemory(cluster)) {
+    finding.fix =
+        "With write-commit quorum-memory, a copy ends with its process. For a cache, "
+        "cluster-replace-lost-shards yes on every node starts such a shard again once all its nodes are running.";
+    if (!missing.empty())
+      absl::StrAppend(&finding.fix, " Reconnect ", cluster.Names(missing), " without a restart if you can.");
+  }
   finding.fix += " Only if no in-sync copy will return, continue with the best data that is left.";
   finding.commands = {cluster.Takeover(copies.best())};
   finding.may_lose = absl::StrCat("ACKNOWLEDGED WRITES: all that ", cluster.Name(copies.best()), " lacks.", kOtherSide);
@@ -276,7 +283,7 @@ void CheckMode(const Cluster& cluster, Findings* out) {
   }
   const Nodes without = Where(cluster.members(), [&](NodeIndex node) {
     const std::string level = cluster.Setting(node, "write-commit");
-    return !level.empty() && level != "quorum";
+    return !level.empty() && !level.starts_with("quorum");
   });
   const bool on = quorum.state == QuorumState::kOn;
   if (without.empty() && (on || cluster.owners().empty())) return;
@@ -287,17 +294,27 @@ void CheckMode(const Cluster& cluster, Findings* out) {
                   "instead, set another level on every node."};
   // An older release refuses the setting.
   if (!absl::StrContains(quorum.waiting_for, reasons::kOldRelease)) {
+    const bool in_memory = CommitsInMemory(cluster);
     for (const NodeIndex node : without) {
-      if (cluster.Setting(node, "appendonly") == "no") {
+      if (!in_memory && cluster.Setting(node, "appendonly") == "no") {
         finding.commands.push_back(cluster.Command(node, "CONFIG SET appendonly yes"));
       }
-      finding.commands.push_back(cluster.Command(node, "CONFIG SET write-commit quorum"));
+      finding.commands.push_back(cluster.Command(
+          node, in_memory ? "CONFIG SET write-commit quorum-memory" : "CONFIG SET write-commit quorum"));
     }
   }
   out->push_back(std::move(finding));
 }
 
 }  // namespace
+
+bool CommitsInMemory(const Cluster& cluster) {
+  const auto any_has = [&](const char* level) {
+    return std::ranges::any_of(cluster.members(),
+                               [&](NodeIndex n) { return cluster.Setting(n, "write-commit") == level; });
+  };
+  return any_has("quorum-memory") && !any_has("quorum");
+}
 
 bool HasLostCopy(const Cluster& cluster, NodeIndex primary) {
   return absl::StrContains(StopReason(cluster.topology(), primary, cluster.account(primary)), reasons::kLostCopy);
@@ -353,6 +370,7 @@ void CheckQuorum(const Cluster& cluster, Findings* out) {
     out->push_back({kNote,
                     "past-takeover",
                     absl::StrCat(shard.name, " may have lost acknowledged writes to CLUSTER FAILOVER TAKEOVER ",
+                                 CommitsInMemory(cluster) ? "or cluster-replace-lost-shards " : "",
                                  "(takeovers: ", shard.configuration.takeovers, ")"),
                     "Check the data against your application's records. Writes since the takeover are protected.",
                     {cluster.Command(cluster.IsUp(owner) ? owner : 0, "CLUSTER EVENTS")},

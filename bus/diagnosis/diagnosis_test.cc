@@ -372,6 +372,17 @@ TEST_F(Diagnosis, CompletesTheSwitchOfMode) {
   EXPECT_EQ(First().code, "quorum-stopping");
 }
 
+TEST_F(Diagnosis, TellsTheQuorumModesApart) {
+  MakeGoverned(1, 3, 3);
+  for (const size_t node : {0u, 1u}) Set(node, "write-commit", "quorum-memory");
+  Set(2, "write-commit", "quorum");
+  EXPECT_EQ(Codes(), Lines{"unequal-setting"});
+  accounts_[2].clear_setting();
+  Set(2, "write-commit", "memory");
+  EXPECT_EQ(Codes(), Lines{"quorum-partial"});
+  EXPECT_EQ(First().commands, Lines{On(2, "CONFIG SET write-commit quorum-memory")});
+}
+
 TEST_F(Diagnosis, DoesNotCountARestoredVoter) {
   MakeGoverned(1, 3, 3);
   Shard(0).abstaining = {2};

@@ -120,7 +120,7 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
 
   // It comes first, because others refer to its parts.
   QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_, &elections_,
-                      &formation_, &roles_, &links_, &options_, &stats_, &random_, clock_, &out_}};
+                      &formation_, &roles_, &links_, &options_, &stats_, &random_, clock_, &out_, &successors_}};
 
   // Gossip.
   BootstrapGuard bootstrap_{&table_, &own_, &dirty_, clock_, &out_};

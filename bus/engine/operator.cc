@@ -36,6 +36,7 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
                  [&](const SeedsCommand& c) { discovery_.On(request, c); },
                  [&](const ScaleCommand& c) {
                    lost_shards_.set_automatic(c.replace_lost_shards);
+                   quorum_.set_replace_lost_shards(c.replace_lost_shards);
                    scaling_.On(request, c);
                  },
                  [&](const ReplaceLostShardsCommand& c) { lost_shards_.On(request, c); },

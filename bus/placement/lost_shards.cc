@@ -45,7 +45,9 @@ void LostShards::Assess() {
     Shard shard{owner->record().shard_id, owner->id(), heir != nullptr ? heir->id() : NodeId(), Obstacle(*owner)};
     if (heir == nullptr && shard.obstacle.empty()) shard.obstacle = "no spare node is running";
     // A governed shard may still be serving behind a partition, and a node that started with keys may have the shard's.
-    shard.needs_command = Governed(*parts_.groups, shard.id) || (heir != nullptr && !MayTakePart(*heir));
+    // The directive accepts the first risk under quorum-memory, which is the only quorum mode that allows it.
+    const bool cache = automatic_ && parts_.own->record().wants_quorum();
+    shard.needs_command = (Governed(*parts_.groups, shard.id) && !cache) || (heir != nullptr && !MayTakePart(*heir));
     if (std::ranges::count(lost_, shard.id, &Shard::id) == 0) {
       parts_.out->Note(EventKind::kFail,
                        absl::StrCat("the shard of ", Name(*owner), " is lost: new nodes have replaced all its nodes",

@@ -36,8 +36,8 @@ bool Acceptor::Learn(const ConfigurationPtr& configuration) {
     }
     if (configuration->version <= known.version) return false;
     // Logs can shrink in a takeover and while the mode is off, and a gap in the numbers may hide the latter.
-    const bool continues =
-        !configuration->ended && (configuration->IsSuccessorOf(known) || configuration->term == known.term);
+    const bool continues = !configuration->ended && configuration->takeovers == known.takeovers &&
+                           (configuration->IsSuccessorOf(known) || configuration->term == known.term);
     group = {.newest = configuration,
              .voted = group.voted,
              .committed = continues ? group.committed : 0,
@@ -62,6 +62,7 @@ bool Acceptor::LearnCommitted(const Configuration& configuration, uint64_t offse
   if (found == groups_.end()) return false;
   Group& group = found->second;
   const bool applies = group.newest->term == configuration.term || group.newest->IsSuccessorOf(configuration);
+  if (group.newest->takeovers != configuration.takeovers) return false;
   if (!applies || group.newest->ended || offset <= group.committed) return false;
   group.committed = offset;
   return true;

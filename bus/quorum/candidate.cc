@@ -111,6 +111,20 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   consensus_->Propose(newest, std::make_shared<const Configuration>(std::move(next)), stance);
 }
 
+void Candidate::ProposeRestart(const ConfigurationPtr& newest, const Member& self) {
+  const Proposer* const running = consensus_->proposer();
+  if (running != nullptr && running->wanted() != nullptr && running->wanted()->takeovers != newest->takeovers) return;
+  if (term_ == 0 || against_ != newest->version) term_ = random_->Next() | 1;
+  against_ = newest->version;
+  Configuration next = newest->Successor();
+  next.primary = self.node;
+  next.members = {self};
+  next.term = term_;
+  next.epoch = cluster_->DistinctEpoch(next.group, std::max(next.epoch, cluster_->MaxEpoch()) + 1);
+  ++next.takeovers;
+  consensus_->Propose(newest, std::make_shared<const Configuration>(std::move(next)), Stance());
+}
+
 void Candidate::Found(Configuration first, const Member& self) {
   CHECK_NE(self.copy, 0u) << "the primary has no copy";
   CHECK_LE(first.version.generation, first.epoch);

@@ -39,6 +39,8 @@ class Candidate {
   // Makes `self` the only member of a configuration that nobody votes on: the first, or that of a takeover. `first`
   // gives the group, version, epoch, slots, transfers and takeovers.
   void Found(Configuration first, const Member& self);
+  // In place of Tend: proposes `self` as the primary and only member, because every member is known to be lost.
+  void ProposeRestart(const ConfigurationPtr& newest, const Member& self);
 
   // Whether this process has been elected as the primary of `configuration`, and has not resigned. A restarted process
   // has won nothing.

@@ -78,7 +78,9 @@ size_t QuorumFailover::ReachableVoters() const {
 
 void QuorumFailover::TakeOver(uint64_t request) {
   if (!group_->has_copy()) {
-    return out_->Fail(request, "ERR TAKEOVER needs appendonly yes, and a data set that is not being synchronized");
+    return out_->Fail(request,
+                      "ERR TAKEOVER needs appendonly yes or write-commit quorum-memory, and a data set that is not "
+                      "being synchronized");
   }
   quorum::Configuration first = group_->governed() ? *group_->newest() : quorum::Configuration();
   // The configuration may be outdated, and must not take slots back from another group.

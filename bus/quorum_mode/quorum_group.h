@@ -70,7 +70,7 @@ class QuorumGroup {
   quorum::ConfigurationPtr newest() const { return parts_.consensus->groups().Newest(id()); }
   bool governed() const;
   quorum::Member self() const;
-  // The data on disk has an ID, and can be served.
+  // The data has an ID, and can be served.
   bool has_copy() const { return folder_ != 0 && whole_; }
   // The data plane has reported data that is not a member of the newest configuration, or that has lost records which
   // no running node can supply.

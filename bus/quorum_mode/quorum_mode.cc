@@ -122,6 +122,7 @@ void QuorumMode::OnMessage(const Node& from, const proto::CopyQuery& in) {
 }
 
 void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
+  if (in.has_loss()) return restart_.OnMessage(from, in.loss());
   if (in.probe() != 0) return read_probes_.OnAnswer(in);
   if (in.port_round() != 0) return reachability_.OnAnswer(from.id(), in.port_round(), in.port_open());
   if (in.starved_ms() != 0) return stalled_flows_.OnAnswer(from, in);
@@ -139,6 +140,7 @@ void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
   fitness_.OnReport(event);
   stalled_flows_.OnReport(event);
   group_.AnswerQueries(event.copies, event.healthy);
+  restart_.OnReport(event.copies);
 }
 
 void QuorumMode::OnFenced(uint64_t topology) {
@@ -220,7 +222,7 @@ void QuorumMode::Tend(Phase phase) {
   failover_.Tend();
   // The lease decides again afterwards, so clients would see errors without it.
   const bool has_lease = !parts_.table->self()->owner() || !parts_.lease->over();
-  group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
+  if (!restart_.Tend()) group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
   SendPaxos();
   ProbeGroup();
   commands_.Tend();
@@ -350,6 +352,7 @@ void QuorumMode::UpdateStatus() {
   shown_.waiting_for = census_.WaitingFor();
   shown_.governed = in_force || (group_.governed() && !founding);
   shown_.leading = leader != nullptr;
+  shown_.in_memory = restart_.in_memory();
   shown_.term = in_force ? saved->term : 0;
   // While a move to another group is being saved, the new copy ID must not be offered to the former group.
   shown_.copy = in_force && saved->group == group_.id() ? group_.self().copy : 0;
@@ -382,7 +385,7 @@ void QuorumMode::UpdateStatus() {
   }
   const auto fields = [](const QuorumStatus& s) {
     return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
-                    s.stopped, s.verified, s.repair_from, s.slow, s.unfit, s.isolated, s.reconnects, s.timeout_ms);
+                    s.stopped, s.verified, s.repair_from, s.slow, s.unfit, s.isolated, s.reconnects, s.timeout_ms, s.in_memory);
   };
   Dirty& dirty = *parts_.dirty;
   if (fields(shown_) != fields(before)) dirty.publish = dirty.urgent = dirty.check_state = true;

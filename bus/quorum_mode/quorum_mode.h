@@ -24,6 +24,7 @@
 #include "bus/quorum_mode/reachability.h"
 #include "bus/quorum_mode/read_probes.h"
 #include "bus/quorum_mode/stalled_flows.h"
+#include "bus/quorum_mode/shard_restart.h"
 
 namespace skein::bus {
 
@@ -49,6 +50,7 @@ class QuorumMode final : public OwnershipProtocol {
     Random* random;
     Clock clock;
     Outbox* out;
+    const Successors* successors;
   };
   explicit QuorumMode(const Parts& parts);
 
@@ -82,6 +84,7 @@ class QuorumMode final : public OwnershipProtocol {
     liveness_.OnPortChecked(event);
     reachability_.SendAnswers();
   }
+  void set_replace_lost_shards(bool yes) { restart_.set_automatic(yes); }
 
   // ---- What the rest of the engine asks.
   const quorum::Acceptor& groups() const { return consensus_.groups(); }
@@ -134,6 +137,7 @@ class QuorumMode final : public OwnershipProtocol {
   Reachability reachability_;
   Fitness fitness_;
   StalledFlows stalled_flows_;
+  ShardRestart restart_{{parts_.table, parts_.successors, parts_.options, &view_, &group_, parts_.out}};
   QuorumStatus shown_;  // without its groups
   bool replaced_lease_ = false;
   bool restored_ = false;    // OnRestored has been called

@@ -66,7 +66,7 @@ struct Configuration {
   std::vector<SlotRange> slots;
   std::vector<Transfer> transfers;
   bool ended = false;      // the group has returned to asynchronous replication; nobody chooses a successor
-  uint32_t takeovers = 0;  // how often an operator has accepted the loss of data
+  uint32_t takeovers = 0;  // how often an operator or cluster-replace-lost-shards has accepted the loss of data
   // When the group last got slots other than by a migration. It decides between groups that were given the same slot.
   int64_t assigned_unix_ms = 0;
 

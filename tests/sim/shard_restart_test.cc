@@ -1,0 +1,111 @@
+// write-commit quorum-memory: a shard whose in-sync copies have all restarted.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "tests/sim/quorum_cluster.h"
+
+namespace skein::sim {
+namespace {
+
+// Nodes 0 to 2 own the slots, and 3 to 5 are their replicas.
+class RestartedShard : public testing::TestWithParam<int> {
+ protected:
+  static constexpr int kNodes = 6, kOwner = 0, kReplica = 3;
+  static constexpr int64_t kTimeoutMs = 2000;
+
+  static bus::EngineOptions Options() {
+    bus::EngineOptions options;
+    options.node_timeout_ms = kTimeoutMs;
+    options.quorum = true;
+    return options;
+  }
+  void SetUp() override {
+    world_.AddCluster(3, 3);
+    Settle();
+    for (int n = 0; n < kNodes; ++n) Consent(n);
+    cluster_.Pass(kTimeoutMs);
+  }
+  void TearDown() override { EXPECT_EQ(world_.failure(), "") << cluster_.Describe(); }
+
+  void Settle() {
+    cluster_.Await("not settled", [&] { return cluster_.Unsettled(); });
+  }
+  void Consent(int n) { world_.Command(n, bus::ScaleCommand{.replace_lost_shards = true}); }
+  void Restart(const std::vector<int>& nodes, bool consent = true) {
+    for (const int n : nodes) world_.Crash(n);
+    for (const int n : nodes) {
+      cluster_.plane().LoseFolder(n);
+      world_.Restart(n);
+    }
+    cluster_.Pass(200);
+    if (!consent) return;
+    for (const int n : nodes) Consent(n);
+  }
+  void Isolate(int n) {
+    for (int other = 0; other < kNodes; ++other) {
+      if (other != n) world_.Cut(n, other), world_.Cut(other, n);
+    }
+  }
+  bool Leads(int n) const { return world_.applied(n)->quorum.leading; }
+  bus::ShardConfiguration ShardOfNode(int n) const {
+    const bus::Topology& t = *world_.applied(n);
+    const auto found = std::ranges::find(t.quorum.groups, t.me().shard_id(), &bus::ShardConfiguration::shard_id);
+    return found != t.quorum.groups.end() ? *found : bus::ShardConfiguration();
+  }
+
+  QuorumCluster cluster_{static_cast<uint64_t>(GetParam()), Options(), kNodes, QuorumPlant::kNone};
+  World& world_ = cluster_.world();
+};
+
+TEST_P(RestartedShard, WaitsForASilentCopy) {
+  Isolate(kReplica);
+  Restart({kOwner});
+  cluster_.Pass(5 * kTimeoutMs);
+  EXPECT_FALSE(Leads(kOwner));
+  world_.Heal();
+  Settle();
+  EXPECT_TRUE(Leads(kReplica));
+  EXPECT_EQ(ShardOfNode(kOwner).takeovers, 0u);
+}
+
+TEST_P(RestartedShard, StartsOnlyWhenEveryMemberHasTheDirective) {
+  cluster_.oracle().Excuse(true);
+  Restart({kOwner, kReplica}, /*consent=*/false);
+  Consent(kOwner);
+  cluster_.Pass(3 * kTimeoutMs);
+  EXPECT_FALSE(Leads(kOwner) || Leads(kReplica));
+  Consent(kReplica);
+  Settle();
+  EXPECT_EQ(ShardOfNode(kOwner).takeovers, 1u);
+}
+
+TEST_P(RestartedShard, StartsOnceAfterTheWholeClusterHasRestartedAndIsProtectedAgain) {
+  cluster_.oracle().Excuse(true);
+  Restart({0, 1, 2, 3, 4, 5});
+  Settle();
+  cluster_.oracle().Excuse(false);
+  cluster_.Pass(kTimeoutMs);
+  Restart({kOwner});
+  Settle();
+  for (int n = 0; n < kNodes; ++n) EXPECT_EQ(ShardOfNode(n).takeovers, 1u) << n;
+}
+
+TEST_P(RestartedShard, PrefersARemovedCopyThatKeptRunning) {
+  Isolate(kReplica);
+  cluster_.Await("not removed", [&] { return ShardOfNode(kOwner).members.size() == 1 ? "" : "it is in sync"; });
+  cluster_.oracle().Excuse(true);
+  Restart({kOwner}, /*consent=*/false);
+  world_.Heal();
+  cluster_.Pass(3 * kTimeoutMs);
+  Consent(kOwner);
+  Settle();
+  EXPECT_TRUE(Leads(kReplica));
+  EXPECT_EQ(ShardOfNode(kOwner).takeovers, 1u);
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, RestartedShard, testing::Values(1, 2));
+
+}  // namespace
+}  // namespace skein::sim
