@@ -262,7 +262,8 @@ void LogSwitch::DetachShards() {
 void LogSwitch::Detach(Shard* shard) {
   AofLog& aof = logs()->log(shard->index());
   if (shard->log() != &aof) return;
-  MemoryLog* const next = aof.replicated() || options_.follow ? memory_[shard->index()].get() : nullptr;
+  const bool continues = aof.replicated() || options_.follow || keeps_logs_.load();
+  MemoryLog* const next = continues ? memory_[shard->index()].get() : nullptr;
   LogContinuation rest = aof.Release();
   if (next != nullptr) next->Continue(std::move(rest));
   shard->effect_log().set_log(next);

@@ -46,6 +46,8 @@ class LogSwitch {
   ShardPlace PlaceOf(const Shard& shard) const;
   // By shard, whether or not they are in use.
   const std::vector<std::unique_ptr<MemoryLog>>& memory_logs() const { return memory_; }
+  // See Flows.
+  void KeepLogs() { keeps_logs_.store(true); }
 
   // `saver` outlives End.
   void Begin(SaverImpl* saver, DataSet::RunOnShard run_on_shard);
@@ -103,6 +105,7 @@ class LogSwitch {
   SaverImpl* saver_ = nullptr;
   DataSet::RunOnShard run_on_shard_;
   std::atomic<bool> logged_{false};
+  std::atomic<bool> keeps_logs_{false};
   std::atomic<bool> switching_{false};
   std::vector<std::unique_ptr<MemoryLog>> memory_;  // by shard
   std::vector<std::optional<LogPlace>> ended_;      // by shard: where the last log that it had was left

@@ -245,12 +245,15 @@ bool Allows(std::string_view who, std::string_view address) {
 
 absl::Status CheckCombinations(const Config& c) {
   if (c.write_commit == WriteCommit::kQuorum && !c.appendonly) {
-    return BadConfig("'write-commit quorum' with 'appendonly no': every copy must be on disk; set 'appendonly yes'");
-  }
-  if (c.write_commit == WriteCommit::kQuorum && !c.cluster_enabled) {
     return BadConfig(
-        "'write-commit quorum' with 'cluster-enabled no': the voters are cluster nodes; set 'cluster-enabled yes' "
-        "(with 'cluster-sharding no' for clients without cluster support), or use 'write-commit replica'");
+        "'write-commit quorum' with 'appendonly no': every copy must be on disk; set 'appendonly yes', or "
+        "use 'write-commit quorum-memory'");
+  }
+  if (WantsQuorum(c) && !c.cluster_enabled) {
+    return BadConfig(
+        Cat("'write-commit ", c.write_commit == WriteCommit::kQuorum ? "quorum" : "quorum-memory",
+            "' with 'cluster-enabled no': the voters are cluster nodes; set 'cluster-enabled yes' "
+            "(with 'cluster-sharding no' for clients without cluster support), or use 'write-commit replica'"));
   }
   if (c.write_commit == WriteCommit::kQuorum && c.cluster_replace_lost_shards) {
     return BadConfig(
@@ -309,9 +312,11 @@ storage::AppendFsync EffectiveFsync(const Config& c) {
   return always ? storage::AppendFsync::kAlways : c.appendfsync;
 }
 
-bool WaitsForReplicas(const Config& c) {
-  return c.write_commit == WriteCommit::kReplica || c.write_commit == WriteCommit::kQuorum;
+bool WantsQuorum(const Config& c) {
+  return c.write_commit == WriteCommit::kQuorum || c.write_commit == WriteCommit::kQuorumMemory;
 }
+
+bool WaitsForReplicas(const Config& c) { return c.write_commit == WriteCommit::kReplica || WantsQuorum(c); }
 
 uint32_t MinReplicas(const Config& c) { return c.min_replicas_max_lag != 0 ? c.min_replicas_to_write : 0; }
 

@@ -56,7 +56,9 @@ uint16_t BusPort(const Config& config);
 std::string EffectiveSave(const Config& config);
 // What a reply waits for here, disk or memory: `appendfsync always` implies disk.
 WriteCommit EffectiveCommit(const Config& config);
-// write-commit replica; also write-commit quorum, which behaves like it until the node's group is governed.
+// write-commit quorum or quorum-memory.
+bool WantsQuorum(const Config& config);
+// write-commit replica; also the quorum modes, which behave like it until the node's group is governed.
 bool WaitsForReplicas(const Config& config);
 // min-replicas-to-write, or 0 if min-replicas-max-lag disables it.
 uint32_t MinReplicas(const Config& config);

@@ -23,7 +23,7 @@
 
 namespace skein::node {
 
-enum class WriteCommit : uint8_t { kMemory, kDisk, kQuorum, kReplica };
+enum class WriteCommit : uint8_t { kMemory, kDisk, kQuorum, kReplica, kQuorumMemory };
 enum class QuorumReads : uint8_t { kLinearizable, kLocal };
 
 struct OutputLimit {  // client-output-buffer-limit <class> <hard> <soft> <seconds>

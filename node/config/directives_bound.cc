@@ -56,7 +56,7 @@ Words FormatNamed(const Config& config) {
 }
 
 constexpr std::array<std::string_view, 3> kFsyncNames = {"always", "everysec", "no"};
-constexpr std::array<std::string_view, 4> kCommitNames = {"memory", "disk", "quorum", "replica"};
+constexpr std::array<std::string_view, 5> kCommitNames = {"memory", "disk", "quorum", "replica", "quorum-memory"};
 constexpr std::array<std::string_view, 2> kQuorumReadsNames = {"linearizable", "local"};
 
 void AddNetwork(std::vector<Directive>* rows) {
@@ -189,8 +189,9 @@ void AddData(std::vector<Directive>* rows) {
           Custom("write-commit", 0, ParseNamed<&Config::write_commit, kCommitNames>,
                  FormatNamed<&Config::write_commit, kCommitNames>,
                  "When a write is acknowledged: memory (it is in the local log), disk (it is synced locally), replica "
-                 "(the replicas have it; like memory if there are none), or quorum (it is synced on every in-sync "
-                 "copy, so no failover loses it; set this on all nodes)."),
+                 "(the replicas have it; like memory if there are none), quorum (it is synced on every in-sync "
+                 "copy, so no failover loses it), or quorum-memory (every in-sync copy has applied it, which needs "
+                 "no AOF). Set a quorum mode on all nodes."),
           Custom("quorum-reads", 0, ParseNamed<&Config::quorum_reads, kQuorumReadsNames>,
                  FormatNamed<&Config::quorum_reads, kQuorumReadsNames>,
                  "How a primary answers read-only commands under write-commit quorum: linearizable (after a round trip "
@@ -245,7 +246,8 @@ void AddCluster(std::vector<Directive>* rows) {
                "hosts. Use the same value on all nodes."),
           Bool("cluster-replace-lost-shards", &Config::cluster_replace_lost_shards, 0,
                "With cluster-primaries: when empty nodes have replaced every node of a shard, one of them takes over "
-               "its slots without the keys. Use the same value on all nodes."),
+               "its slots without the keys. With write-commit quorum-memory, a shard also starts again when all its "
+               "in-sync copies have restarted. Use the same value on all nodes."),
           Integer("cluster-auto-balance-delay", &Config::cluster_auto_balance_delay, 0, kMaxInt, 0,
                   "Milliseconds that cluster-auto-balance waits after a primary has joined or an operator has moved "
                   "slots."),

@@ -194,6 +194,9 @@ TEST(Load, IncludesMayNotCircleOrBeAbsent) {
 TEST(Load, Combinations) {
   EXPECT_NE(Refusal({"--write-commit", "disk", "--appendonly", "no"}).find("'write-commit disk' with 'appendonly no'"),
             std::string::npos);
+  EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "no"}).find("'write-commit quorum-memory'"),
+            std::string::npos);
+  EXPECT_NE(Refusal({"--write-commit", "quorum-memory", "--cluster-enabled", "no"}).find("voters"), std::string::npos);
   EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "no"}).find("set 'appendonly yes'"),
             std::string::npos);
   EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "yes", "--cluster-enabled", "no"}).find("voters"),

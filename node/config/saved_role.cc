@@ -3,11 +3,25 @@
 #include <algorithm>
 
 #include "bus/runtime/state_file.h"
+#include "node/config/start.h"
 #include "node/config/text.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
+#include "storage/folder/copy_id.h"
+#include "storage/folder/layout.h"
 
 namespace skein::node {
+namespace {
+
+// Whether a start without the AOF could abandon an in-sync copy.
+bool MayHaveCopyOnDisk(const Config& config) {
+  const storage::DataSetOptions options = DataSetOptionsOf(config);
+  storage::FileSystem* const fs = storage::FileSystemOf(options);
+  if (!absl::IsNotFound(storage::ReadCopyId(fs, storage::AppendDir(options)).status())) return true;
+  return config.write_commit != WriteCommit::kQuorumMemory && !storage::IsMarkedInMemory(fs, options.dir);
+}
+
+}  // namespace
 
 absl::Status CheckSavedRole(const Config& config) {
   if (!config.cluster_enabled) return absl::OkStatus();
@@ -29,11 +43,13 @@ absl::Status CheckSavedRole(const Config& config) {
     }
   }
   // Without its AOF the node is no longer an in-sync copy, and it may be the last one.
-  if (governed && !config.appendonly) {
+  if (governed && !config.appendonly && MayHaveCopyOnDisk(config)) {
     return absl::FailedPreconditionError(
         "'appendonly no': write-commit quorum was in force for this node's shard when the node stopped. Start it with "
         "'appendonly yes'. To leave the mode, remove only 'write-commit quorum' on every node, and turn the AOF off "
-        "once CLUSTER INFO shows cluster_quorum_state:off");
+        "once CLUSTER INFO shows cluster_quorum_state:off. With 'write-commit quorum-memory', turn it off once that "
+        "shows "
+        "cluster_quorum_copy_kind:memory");
   }
   return absl::OkStatus();
 }

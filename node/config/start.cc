@@ -145,7 +145,7 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   options.no_failover = NeverPromoted(config);
   options.replica_validity_factor = config.cluster_replica_validity_factor;
   options.migration_barrier = config.cluster_migration_barrier;
-  options.quorum = config.write_commit == WriteCommit::kQuorum;
+  options.quorum = WantsQuorum(config);
   options.min_replicas = MinReplicas(config);
   options.allow_replica_migration = config.cluster_allow_replica_migration;
   options.link_buffer_limit = config.cluster_link_sendbuf_limit;

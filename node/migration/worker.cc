@@ -129,10 +129,11 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
   };
   const ShardStep look = [&](const MigrationParts& parts, ShardHost& host) {
     SKEIN_STEP(CheckTerm(parts.home->topology()));
-    if (const storage::Log* log = host.log(); log != nullptr && parts.commits->logged()) {
+    if (const storage::Log* log = host.log(); log != nullptr && parts.commits->gating()) {
       if (absl::Status room = log->MayWrite(); absl::IsFailedPrecondition(room)) return room;
       const storage::Lsn end = ends[host.index];
-      if (parts.commits->Committed(host.index, *log) < end || (safety == Safety::kDurable && log->durable() < end)) {
+      const bool syncs = safety == Safety::kDurable && parts.commits->logged();
+      if (parts.commits->Committed(host.index, *log) < end || (syncs && log->durable() < end)) {
         return absl::UnavailableError("the log has not reached its commit point");
       }
     }

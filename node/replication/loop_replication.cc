@@ -142,6 +142,13 @@ void LoopReplication::CheckWhole(const ShardHost& host) {
   copy_->flow_status(host.index)->whole.store(!host.loading() && node_->shards().units().CheckComplete(host.index));
 }
 
+bool LoopReplication::AcksInMemory() {
+  const bus::Topology* const topology = home_->topology();
+  if (!commits().confirms_applied() || topology == nullptr) return false;
+  const bus::NodeIndex primary = topology->me().primary_index;
+  return primary < topology->nodes.size() && topology->nodes[primary].capabilities.Has(bus::Capability::kMemoryCopies);
+}
+
 void LoopReplication::KeepFeeding() {
   for (const auto& sender : senders_) sender->Poll();
 }

@@ -88,6 +88,8 @@ class LoopReplication final : public LogFollowers {
   void Fetch(const role::Sources& sources);
   FlowReceiver* FindReceiver(uint64_t id);
   void OnDurable(uint32_t shard) override;
+  // Whether this replica sets AckPayload::in_memory on flows that name a term.
+  bool AcksInMemory();
   // Goes on with this receiver in the loop's next turn.
   void CallLater(uint64_t receiver);
 

@@ -100,7 +100,7 @@ void ReplicationService::Tick() {
   replicas_.Release();
   replicas_.ExpireBacklogs(!following() && copy_.flow_status(0)->keeps_backlog.load());
   if (const bus::TopologyPtr topology = node_->topology(); topology != nullptr && !stopping_.load()) {
-    files_.UpdateFolderId(topology->quorum);
+    files_.UpdateFolderId(topology->quorum, *role_.get());
     files_.UpdateSyncedOffsets(topology->quorum);
   }
 }

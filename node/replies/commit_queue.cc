@@ -37,10 +37,10 @@ void CommitQueue::Reset() {
 void CommitQueue::Configure() {
   const Config& config = loop_->config();
   logged_ = config.appendonly && node_->data().logged();
-  points_.Configure(config);
+  points_.Configure(config, logged_);
   // What waits may have to wait for something else now.
   waits_.LookAgain();
-  if (config.appendonly) return;
+  if (config.appendonly || points_.uses_memory_logs()) return;
   // The log has ended: what is not durable now will not be.
   if (has_held()) ReleaseHeld();
   ReleaseDurable();
@@ -58,7 +58,7 @@ void CommitQueue::OnTopology(const bus::Topology& topology) {
   };
   fail(fence_.Preview(topology));
   const CommitFailure stopped = fence_.Apply(topology, shards_.count());
-  points_.Configure(loop_->config());
+  points_.Configure(loop_->config(), logged_);
   fail(stopped);
   if (!waits_.empty()) waits_.LookAgain();
 }
@@ -77,7 +77,9 @@ CommitInputs CommitQueue::Inputs() const {
 LogWaits::Reached CommitQueue::ReachedOf(uint32_t shard) {
   if (shard == probe_queue()) return {.committed = fence_.AnsweredProbe(), .durable = 0};
   const storage::Log& log = *this->log(shard);
-  return {.committed = Committed(shard, log), .durable = log.durable()};
+  // Nothing stays queued for a sync that cannot come. Whoever is woken looks at the log itself.
+  const bool never_syncs = points_.uses_memory_logs() && !loop_->config().appendonly;
+  return {.committed = Committed(shard, log), .durable = never_syncs ? UINT64_MAX : log.durable()};
 }
 
 // ---- Holding and releasing

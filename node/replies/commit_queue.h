@@ -40,6 +40,10 @@ class CommitQueue {
 
   // Whether replies can rely on the durable positions of the logs. False while the initial base files are written.
   bool logged() const { return logged_; }
+  // Whether replies, exports and migrations wait for the commit point.
+  bool gating() const { return logged_ || (points_.uses_memory_logs() && awaits_replicas()); }
+  // See CopyBoard.
+  bool confirms_applied() const { return points_.confirms_applied(); }
   uint32_t shard_count() const { return shards_.count(); }
   bool awaits_replicas() const { return points_.awaits_replicas(); }
   LogWaits& waits() { return waits_; }

@@ -308,8 +308,11 @@ void LiveConfig::SetAndSwitchAof(const ConfigPairs& pairs, const Done& done) {
     done(outcome);
   };
   if (!next->appendonly) {
-    if (const bus::TopologyPtr cluster = bus_->topology(); cluster != nullptr && cluster->quorum.governed) {
-      return finish(SetFailed("appendonly", "write-commit quorum is still in force: change it on every node first"));
+    const bus::TopologyPtr cluster = bus_->topology();
+    if (cluster != nullptr && cluster->quorum.governed && !cluster->quorum.in_memory) {
+      return finish(SetFailed("appendonly",
+                              "write-commit quorum is still in force: change it on every node first, or set "
+                              "quorum-memory and wait until CLUSTER INFO shows cluster_quorum_copy_kind:memory"));
     }
     return data->TurnOff([finish](const absl::Status& status) { finish(AofSwitchFailed("off", status)); });
   }

@@ -78,7 +78,7 @@ void LoopImpl::OnConfig() {
   for (ShardHost* host : locks_.held()) host->Configure(config(), loop_.config_version());
   waits_.FailIfLogIsOff();
   commits_.Configure();
-  executor_.set_gating(commits_.logged());
+  executor_.set_gating(commits_.gating());
   waits_.ResumeIfLogged();
   meter_.Configure();
   scripts_.Configure(config());
@@ -90,7 +90,11 @@ void LoopImpl::OnGateChanged(const bus::Topology* before) {
   if (topology() != before) {
     commits_.OnTopology(*topology());
     replication_.OnTopology(*topology());
-    if (topology()->quorum.governed != (before != nullptr && before->quorum.governed)) OnConfig();
+    const bus::QuorumStatus& quorum = topology()->quorum;
+    if (quorum.governed != (before != nullptr && before->quorum.governed) ||
+        quorum.in_memory != (before != nullptr && before->quorum.in_memory)) {
+      OnConfig();
+    }
     publisher_.DropForeignChannels();
     forwarder_.OnTopology();
   }

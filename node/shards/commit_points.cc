@@ -7,9 +7,12 @@
 namespace skein::node {
 
 // While write-commit quorum is being switched on or off, the directive and the cluster differ. The stricter one counts.
-void CommitPoints::Configure(const Config& config) {
-  on_disk_ = fence_.governed() || EffectiveCommit(config) != WriteCommit::kMemory;
-  reports_doubt_ = fence_.active() || config.write_commit == WriteCommit::kQuorum;
+void CommitPoints::Configure(const Config& config, bool logged) {
+  confirms_applied_ = copies_->confirms_applied();
+  uses_memory_logs_ |= confirms_applied_ || config.write_commit == WriteCommit::kQuorumMemory;
+  const bool syncs = EffectiveCommit(config) != WriteCommit::kMemory && (logged || !uses_memory_logs_);
+  on_disk_ = syncs || (fence_.governed() && !confirms_applied_);
+  reports_doubt_ = fence_.active() || WantsQuorum(config);
   policy_ = &local_;
   if (fence_.governed() || WaitsForReplicas(config)) policy_ = &replica_;
   if (fence_.active()) policy_ = &quorum_;

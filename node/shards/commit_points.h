@@ -17,14 +17,15 @@ namespace skein::node {
 class CommitPoints {
  public:
   // `copies` must outlive this.
-  CommitPoints(CopyBoard* copies, std::function<CommitInputs()> inputs) : inputs_(std::move(inputs)), fence_(copies) {}
+  CommitPoints(CopyBoard* copies, std::function<CommitInputs()> inputs)
+      : inputs_(std::move(inputs)), copies_(copies), fence_(copies) {}
   CommitPoints(const CommitPoints&) = delete;
   CommitPoints& operator=(const CommitPoints&) = delete;
 
   // The node has a new data set.
   void Reset(uint32_t shards) { replica_.Reset(shards); }
-  // Also call it after TermFence::Apply.
-  void Configure(const Config& config);
+  // Also call it after TermFence::Apply. `logged`: see CommitQueue.
+  void Configure(const Config& config, bool logged);
   TermFence& fence() { return fence_; }
 
   // The commit point of a storage shard. Nothing else computes it.
@@ -36,6 +37,10 @@ class CommitPoints {
   CommitFailure CheckWrite(uint32_t shard, storage::Lsn lsn);
 
   bool on_disk() const { return on_disk_; }
+  // See CopyBoard.
+  bool confirms_applied() const { return confirms_applied_; }
+  // This process has used write-commit quorum-memory, so its logs count without an AOF too.
+  bool uses_memory_logs() const { return uses_memory_logs_; }
   bool awaits_replicas() const { return policy_ != &local_; }
   // Whether a write that cannot be committed is answered with INDOUBT.
   bool reports_doubt() const { return reports_doubt_; }
@@ -51,12 +56,13 @@ class CommitPoints {
   storage::Lsn Confirmed(uint32_t shard, storage::Lsn local);
 
   const std::function<CommitInputs()> inputs_;
+  const CopyBoard* const copies_;
   TermFence fence_;
   CommitPolicy local_;
   ReplicaCommit replica_;
   QuorumCommit quorum_{&fence_, &replica_};
   CommitPolicy* policy_ = &local_;
-  bool on_disk_ = false, reports_doubt_ = false;
+  bool on_disk_ = false, reports_doubt_ = false, confirms_applied_ = false, uses_memory_logs_ = false;
 };
 
 }  // namespace skein::node

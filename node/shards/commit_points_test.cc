@@ -5,6 +5,7 @@
 #include "gtest/gtest.h"
 #include "node/api/refusals.h"
 #include "node/shards/ack_board.h"
+#include "storage/log/memory_log.h"
 
 namespace skein::node {
 namespace {
@@ -66,6 +67,27 @@ TEST_F(CommitPolicies, ReplicaKeepsItsPointWhenASlowerReplicaJoins) {
   EXPECT_EQ(replica_.Confirmed(in_, 0, 200), 100u);
 }
 
+TEST_F(CommitPolicies, OnlyACopyInMemoryCommitsWhatItHasNotSynced) {
+  const auto copy = Await(1, 80);
+  const storage::MemoryLog log(100);
+  CommitPoints points(&copies_, [this] { return in_; });
+  points.Reset(1);
+  points.fence().Apply(topology_, 1);
+  Config config;
+  const auto committed = [&](WriteCommit setting, bool logged) {
+    config.write_commit = setting;
+    points.Configure(config, logged);
+    return points.Committed(0, log);
+  };
+  config.appendonly = true;
+  EXPECT_EQ(committed(WriteCommit::kQuorumMemory, true), 0u) << "its ID is still on disk";
+  copies_.SetConfirmsApplied(true);
+  EXPECT_EQ(committed(WriteCommit::kQuorumMemory, true), 80u);
+  EXPECT_EQ(committed(WriteCommit::kMemory, true), 80u);
+  EXPECT_EQ(committed(WriteCommit::kQuorum, false), 80u) << "the AOF is still being created";
+  EXPECT_EQ(committed(WriteCommit::kQuorum, true), 0u);
+}
+
 TEST_F(CommitPolicies, QuorumWaitsForTheSlowestCopy) {
   const auto first = Await(1, 80), second = Await(3, 60);
   EXPECT_EQ(quorum_.Confirmed(in_, 0, 50), 50u);
@@ -103,14 +125,14 @@ TEST_F(CommitPolicies, TheClusterOverridesAWeakerDirective) {
   points.Reset(1);
   Config config;
   in_.min_replicas = 1;
-  points.Configure(config);
+  points.Configure(config, /*logged=*/true);
   EXPECT_FALSE(points.awaits_replicas() || points.on_disk() || points.CheckWrite(0, 10));
   config.write_commit = WriteCommit::kReplica;
-  points.Configure(config);
+  points.Configure(config, /*logged=*/true);
   EXPECT_EQ(points.CheckWrite(0, 10).error, kTooFewConfirmed);
   EXPECT_EQ(points.OnDemotion().error, kReplacedUnconfirmed);
   points.fence().Apply(topology_, 1);
-  points.Configure(config);
+  points.Configure(config, /*logged=*/true);
   EXPECT_TRUE(points.on_disk() && points.reports_doubt());
   EXPECT_FALSE(points.OnDemotion());
 }

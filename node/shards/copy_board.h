@@ -17,7 +17,7 @@ namespace skein::node {
 // The confirmations of one copy of the data, in one term of this primary. They outlast a connection.
 struct CopyProgress {
   struct alignas(64) Shard {
-    std::atomic<storage::Lsn> durable{0};
+    std::atomic<storage::Lsn> durable{0};  // for a copy in memory, what it has applied
     std::atomic<bool> connected{false};
     std::atomic<int64_t> owes_since_ms{-1};  // since when an answer is due and there is no progress; -1: none is due
     std::atomic<int64_t> heard_ms{0};        // when anything has last arrived
@@ -47,6 +47,11 @@ class CopyBoard {
   uint64_t last_probe() const { return last_probe_.load(); }
   uint64_t NextProbe() { return last_probe_.fetch_add(1) + 1; }
 
+  // Whether this node's own copy confirms what it has applied, instead of what it has synced. The loops take note of a
+  // change in CommitSignals::ReviewCommitPoint. The setter returns whether there was one.
+  bool confirms_applied() const { return confirms_applied_.load(); }
+  bool SetConfirmsApplied(bool yes) { return confirms_applied_.exchange(yes) != yes; }
+
  private:
   struct Entry {
     std::weak_ptr<CopyProgress> progress;
@@ -55,6 +60,7 @@ class CopyBoard {
 
   mutable storage::Mutex mutex_;
   std::vector<Entry> entries_ ABSL_GUARDED_BY(mutex_);
+  std::atomic<bool> confirms_applied_{false};
   alignas(64) std::atomic<uint64_t> last_probe_{0};
 };
 

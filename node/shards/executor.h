@@ -161,7 +161,10 @@ inline void Executor::FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end
   storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];
   if (end != 0) last = end;
   point->fenced = state.gate.routing->governs();
-  if (gating_) point->need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
+  if (!gating_) return;
+  point->need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
+  // A key can be older than a log in memory, and reading it must be confirmed all the same.
+  if (point->fenced && point->need == 0) point->need = 1;
 }
 
 }  // namespace skein::node

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include <charconv>
+#include <memory>
 
 #include "absl/strings/str_cat.h"
 #include "glog/logging.h"
@@ -13,6 +14,7 @@ namespace skein::storage {
 namespace {
 
 constexpr char kCopyIdName[] = "copy-id";
+constexpr char kInMemoryMarkName[] = "copy-in-memory";
 constexpr size_t kCopyIdDigits = 16;
 
 // In nanoseconds; 0 if it is not known.
@@ -37,18 +39,42 @@ absl::StatusOr<uint64_t> ReadCopyId(FileSystem* fs, const std::string& append_di
   return id != 0 ? id : 1;
 }
 
-absl::Status CreateCopyId(FileSystem* fs, const std::string& append_dir) {
+uint64_t RandomCopyId() {
   uint64_t random = 0;
   PCHECK(getrandom(&random, sizeof random, 0) == static_cast<ssize_t>(sizeof random));
-  return fs->ReplaceFile(JoinPath(append_dir, kCopyIdName), absl::StrCat(absl::Hex(random, absl::kZeroPad16), "\n"));
+  return random != 0 ? random : 1;
+}
+
+// ReplaceFile cannot do this, because the content depends on the new file's creation time.
+absl::Status WriteCopyId(FileSystem* fs, const std::string& append_dir, uint64_t id) {
+  const std::string path = JoinPath(append_dir, kCopyIdName), aside = path + ".tmp";
+  const absl::StatusOr<std::unique_ptr<File>> file = fs->Open(aside, FileSystem::Mode::kReplace);
+  if (!file.ok()) return file.status();
+  absl::Status status = (*file)->WriteAt(0, absl::StrCat(absl::Hex(id - CreationTime(aside), absl::kZeroPad16), "\n"));
+  if (status.ok()) status = (*file)->Sync();
+  if (status.ok()) status = fs->Rename(aside, path);
+  return status.ok() ? fs->SyncDir(append_dir) : status;
 }
 
 absl::Status RemoveCopyId(FileSystem* fs, const std::string& append_dir) {
   const std::string path = JoinPath(append_dir, kCopyIdName);
   const absl::StatusOr<bool> exists = fs->Exists(path);
-  if (!exists.ok() || !*exists) return exists.status();
+  if (!exists.ok()) return exists.status();
+  // An earlier attempt may have removed the file without syncing the directory.
+  if (!*exists) return fs->Exists(append_dir).value_or(true) ? fs->SyncDir(append_dir) : absl::OkStatus();
   const absl::Status removed = fs->RemoveFile(path);
   return removed.ok() ? fs->SyncDir(append_dir) : removed;
+}
+
+bool IsMarkedInMemory(FileSystem* fs, const std::string& dir) {
+  return fs->Exists(JoinPath(dir, kInMemoryMarkName)).value_or(false);
+}
+
+absl::Status MarkInMemory(FileSystem* fs, const std::string& dir, bool in_memory) {
+  if (IsMarkedInMemory(fs, dir) == in_memory) return absl::OkStatus();
+  const std::string path = JoinPath(dir, kInMemoryMarkName);
+  const absl::Status changed = in_memory ? fs->Open(path, FileSystem::Mode::kReplace).status() : fs->RemoveFile(path);
+  return changed.ok() ? fs->SyncDir(dir) : changed;
 }
 
 }  // namespace skein::storage

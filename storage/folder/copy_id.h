@@ -16,10 +16,17 @@ namespace skein::storage {
 // The ID depends on the file's creation time where the file system records it, so a directory that was restored from a
 // backup has another.
 absl::StatusOr<uint64_t> ReadCopyId(FileSystem* fs, const std::string& append_dir);
-// Durably gives the data a new ID.
-absl::Status CreateCopyId(FileSystem* fs, const std::string& append_dir);
+// Durably stores `id`, which is not 0, so that ReadCopyId returns it.
+absl::Status WriteCopyId(FileSystem* fs, const std::string& append_dir, uint64_t id);
 // Durably removes the ID, if there is one. Call it before any change that may remove synced records.
 absl::Status RemoveCopyId(FileSystem* fs, const std::string& append_dir);
+// Never 0.
+uint64_t RandomCopyId();
+
+// The file `copy-in-memory` in `dir` says that the ID is missing on purpose, because the copy ends with its process.
+bool IsMarkedInMemory(FileSystem* fs, const std::string& dir);
+// Durably creates or removes that file.
+absl::Status MarkInMemory(FileSystem* fs, const std::string& dir, bool in_memory);
 
 }  // namespace skein::storage
 

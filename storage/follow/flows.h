@@ -31,6 +31,8 @@ class Flows {
   // Gives logs in memory to the shards that have none (appendonly no): with a new reign, unless `follow`. `done` comes
   // on some shard's thread once all have one. They stay until the data set ends, or a log with files takes their place.
   virtual void StartMemoryLogs(bool follow, Done done) = 0;
+  // From now on, a log in memory continues an AOF that is disabled, even if nothing has followed it.
+  virtual void KeepLogs() = 0;
   // After Log::BeginReign of every shard: makes each log durable up to ends[shard] (what BeginReign returned; 0: not
   // begun) and lists the reigns, in the background. `done` comes on another thread. With logs in memory: at once.
   virtual void ListReigns(std::vector<Lsn> ends, Done done) = 0;

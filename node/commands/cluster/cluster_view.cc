@@ -37,6 +37,7 @@ std::string QuorumInfoText(const Topology& topology) {
   });
   text += fmt::format("cluster_quorum_voters_reachable:{}\r\n", reachable);
   text += fmt::format("cluster_quorum_voters_abstaining:{}\r\n", own.abstaining.size());
+  text += fmt::format("cluster_quorum_copy_kind:{}\r\n", quorum.in_memory ? "memory" : "disk");
   text += fmt::format("cluster_quorum_slow_nodes:{}\r\n", absl::StrJoin(quorum.slow, ","));
   return text + fmt::format(
                     "cluster_quorum_waiting_for:{}\r\ncluster_quorum_configuration:{}\r\ncluster_quorum_in_sync:{}\r\n"

@@ -54,6 +54,10 @@ std::string AboutCommit(const Config& config) {
     return "Replies wait for the in-sync replicas and their disks (write-commit quorum). Check the network between the "
            "nodes, the disks of the replicas, and their lag in INFO replication.";
   }
+  if (config.write_commit == WriteCommit::kQuorumMemory) {
+    return "Replies wait for the in-sync replicas (write-commit quorum-memory). Check the network between the nodes, "
+           "and each replica's lag in INFO replication.";
+  }
   if (config.write_commit == WriteCommit::kReplica) {
     return "Replies to writes wait for the replicas (write-commit replica): check the network between the nodes, and "
            "each replica's lag in INFO replication.";

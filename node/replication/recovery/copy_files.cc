@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "node/replication/loop_replication.h"
-#include "storage/log/aof_log.h"
+#include "storage/log/record_log.h"
 
 namespace skein::node {
 namespace {
 
-bus::LogTip TipOf(const storage::AofLog& log, storage::Lsn end) {
+bus::LogTip TipOf(const storage::RecordLog& log, storage::Lsn end) {
   bus::LogTip tip{.end = end};
   for (const storage::Reign& reign : log.HistoryUpTo(end)) {
     tip.epoch = std::max(tip.epoch, reign.epoch);
@@ -31,11 +31,11 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
     }
   });
   if (!node_->config()->cluster_enabled) return;
-  if (node_->config()->write_commit == WriteCommit::kQuorum || (quorum && node_->data().logged()))
-    folder_id_.Load(options);
+  const bool wanted = node_->config()->write_commit == WriteCommit::kQuorum || (quorum && node_->data().logged());
+  if (!memory_.Load(options, quorum) && wanted) folder_id_.Load(options);
   std::vector<storage::Lsn> ends(node_->shard_count());
   for (uint32_t shard = 0; shard < ends.size(); ++shard) ends[shard] = node_->ShardEnd(shard);
-  synced_offsets_.Load(options, folder_id_.get(), ends);
+  synced_offsets_.Load(options, folder_id_.in_memory() ? 0 : folder_id_.get(), ends);
   if (node_->data().report().restored ||
       std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
     copy_->origins().SetLoadedSnapshot(snapshot_ms);
@@ -62,13 +62,14 @@ void CopyFiles::UpdateOrigins(const bus::Topology& topology) {
   origin_file_.Save(std::move(origins), std::max(kShortestPeriodMs, config->cluster_node_timeout / 2));
 }
 
-void CopyFiles::UpdateFolderId(const bus::QuorumStatus& quorum) {
+void CopyFiles::UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role) {
+  if (memory_.Tend(role, quorum.governed)) return;
   const ConfigPtr config = node_->config();
   if (!config->appendonly) return folder_id_.Clear();
   // A voter that restarts with an AOF but no ID counts as restored.
   const bool wanted =
       config->write_commit == WriteCommit::kQuorum || quorum.governed || quorum.state == bus::QuorumState::kOn;
-  if (wanted && node_->data().logged() && !node_->data().aside() && folder_id_.needs_load()) {
+  if (wanted && node_->data().logged() && !node_->data().aside() && folder_id_.Poll() && folder_id_.get() == 0) {
     folder_id_.LoadInBackground(node_->data_control().Options(*config));
   }
 }
@@ -83,7 +84,8 @@ void CopyFiles::UpdateSyncedOffsets(const bus::QuorumStatus& quorum) {
     durable.push_back(log->durable());
     ends.push_back(node_->ShardEnd(host->index));
   }
-  synced_offsets_.Tend(wanted ? folder_id_.get() : 0, durable, ends, quorum.verified || !quorum.governed);
+  synced_offsets_.Tend(wanted && !folder_id_.in_memory() ? folder_id_.get() : 0, durable, ends,
+                       quorum.verified || !quorum.governed);
 }
 
 bus::CopyReport CopyFiles::Report(bool recovering) const {
@@ -92,16 +94,20 @@ bus::CopyReport CopyFiles::Report(bool recovering) const {
                          .replicas = node_->shards().copies().Report(ReadMonoMs()),
                          .shortened = synced_offsets_.shortened(),
                          .probe = node_->shards().copies().last_probe()};
+  report.in_memory = folder_id_.in_memory();
+  report.emptied = !report.whole && memory_.emptied();
   if (report.folder == 0 || !report.whole) return report;
   for (const ShardHost* host : node_->shards().hosts()) {
-    const auto* const log = dynamic_cast<const storage::AofLog*>(host->current_log());
+    const auto* const log = dynamic_cast<const storage::RecordLog*>(host->current_log());
     if (log == nullptr) {
+      report.whole = !report.in_memory;  // without logs it cannot lead
       report.logs.clear();
       report.durable.clear();
       break;
     }
-    report.durable.push_back(log->durable());
-    report.logs.push_back(TipOf(*log, node_->ShardEnd(host->index)));
+    const storage::Lsn durable = log->durable(), end = node_->ShardEnd(host->index);
+    report.durable.push_back(node_->shards().copies().confirms_applied() ? end : durable);
+    report.logs.push_back(TipOf(*log, end));
   }
   return report;
 }

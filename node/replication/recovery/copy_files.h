@@ -9,6 +9,7 @@
 #include "node/replication/host.h"
 #include "node/replication/receive/local_copy.h"
 #include "node/replication/recovery/folder_id.h"
+#include "node/replication/recovery/memory_copy.h"
 #include "node/replication/recovery/origin_file.h"
 #include "node/replication/recovery/synced_offsets.h"
 
@@ -23,10 +24,13 @@ class CopyFiles {
   void Load(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms, bool quorum);
   // Loop 0. These write what has changed, in the background.
   void UpdateOrigins(const bus::Topology& topology);
-  void UpdateFolderId(const bus::QuorumStatus& quorum);
+  void UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role);
   void UpdateSyncedOffsets(const bus::QuorumStatus& quorum);
   // The data set has been exchanged. While all loops are paused.
-  void OnReplaced() { folder_id_.Clear(); }
+  void OnReplaced() {
+    folder_id_.Clear();
+    memory_.OnReplaced();
+  }
   void Stop() { origin_file_.Stop(); }
 
   // The writer thread of that log.
@@ -39,6 +43,7 @@ class CopyFiles {
   LocalCopy* const copy_;
   OriginFile origin_file_;
   FolderId folder_id_;
+  MemoryCopy memory_{node_, copy_, &folder_id_};
   SyncedOffsets synced_offsets_;
 };
 

@@ -13,41 +13,79 @@ namespace {
 
 constexpr int64_t kLoadAgainMs = 1000;
 
-uint64_t ReadOrCreateId(const storage::DataSetOptions& options) {
+absl::StatusOr<uint64_t> StoreIdOnDisk(const storage::DataSetOptions& options, uint64_t id) {
   storage::FileSystem* const fs = storage::FileSystemOf(options);
-  const std::string dir = storage::AppendDir(options);
-  absl::StatusOr<uint64_t> id = storage::ReadCopyId(fs, dir);
-  if (absl::IsNotFound(id.status())) {
-    const absl::Status created = storage::CreateCopyId(fs, dir);
-    id = created.ok() ? storage::ReadCopyId(fs, dir) : created;
-  }
-  LOG_IF_EVERY_N(WARNING, !id.ok(), 60) << id.status().message() << "; until then this node is not an in-sync copy";
-  return id.value_or(0);
+  absl::Status status = storage::WriteCopyId(fs, storage::AppendDir(options), id);
+  if (status.ok()) status = storage::MarkInMemory(fs, options.dir, false);
+  if (!status.ok()) return status;
+  return id;
+}
+
+absl::StatusOr<uint64_t> ReadOrCreateId(const storage::DataSetOptions& options) {
+  const absl::StatusOr<uint64_t> id = storage::ReadCopyId(storage::FileSystemOf(options), storage::AppendDir(options));
+  return absl::IsNotFound(id.status()) ? StoreIdOnDisk(options, storage::RandomCopyId()) : id;
+}
+
+// The mark comes first, because a voter whose ID is missing without it counts as restored.
+absl::StatusOr<uint64_t> TakeIdOffDisk(const storage::DataSetOptions& options, uint64_t id) {
+  storage::FileSystem* const fs = storage::FileSystemOf(options);
+  absl::Status status = storage::MarkInMemory(fs, options.dir, true);
+  if (status.ok()) status = storage::RemoveCopyId(fs, storage::AppendDir(options));
+  if (!status.ok()) return status;
+  return id != 0 ? id : storage::RandomCopyId();
 }
 
 }  // namespace
 
-void FolderId::Load(const storage::DataSetOptions& options) { id_.store(ReadOrCreateId(options)); }
+void FolderId::Load(const storage::DataSetOptions& options) { Finish(/*to_memory=*/false, ReadOrCreateId(options)); }
 
-bool FolderId::needs_load() {
-  if (loading_.joinable()) {
-    if (!loading_.finished()) return false;
-    loading_.Join();
-    if (!stale_) id_.store(loaded_);
+void FolderId::CreateInMemory(const storage::DataSetOptions& options) {
+  Finish(/*to_memory=*/true, TakeIdOffDisk(options, 0));
+}
+
+bool FolderId::Poll() {
+  if (worker_.joinable()) {
+    if (!worker_.finished()) return false;
+    worker_.Join();
+    if (!stale_) Finish(to_memory_, result_);
   }
-  return stale_ || (get() == 0 && ReadMonoMs() >= next_try_ms_);
+  return ReadMonoMs() >= next_try_ms_;
 }
 
 void FolderId::LoadInBackground(storage::DataSetOptions options) {
+  Start(/*to_memory=*/false, [options = std::move(options)] { return ReadOrCreateId(options); });
+}
+
+void FolderId::MoveToMemory(storage::DataSetOptions options) {
+  Start(/*to_memory=*/true, [options = std::move(options), id = get()] { return TakeIdOffDisk(options, id); });
+}
+
+void FolderId::MoveToDisk(storage::DataSetOptions options) {
+  only_in_memory_ = false;
+  Start(/*to_memory=*/false, [options = std::move(options), id = get()] { return StoreIdOnDisk(options, id); });
+}
+
+void FolderId::Start(bool to_memory, std::function<Result()> work) {
+  to_memory_ = to_memory;
   stale_ = false;
-  next_try_ms_ = ReadMonoMs() + kLoadAgainMs;
-  const absl::Status started =
-      loading_.Start("copy-id", [this, options = std::move(options)] { loaded_ = ReadOrCreateId(options); });
-  LOG_IF_EVERY_N(WARNING, !started.ok(), 60) << started.message() << "; until then this node is not an in-sync copy";
+  const absl::Status started = worker_.Start("copy-id", [this, work = std::move(work)] { result_ = work(); });
+  if (!started.ok()) Finish(to_memory, started);
+}
+
+void FolderId::Finish(bool to_memory, const Result& result) {
+  if (!result.ok()) {
+    next_try_ms_ = ReadMonoMs() + kLoadAgainMs;
+    LOG_EVERY_N(WARNING, 60) << result.status().message() << "; until then this node "
+                             << (get() == 0 ? "is not an in-sync copy" : "keeps its kind of copy");
+    return;
+  }
+  only_in_memory_ = to_memory;
+  in_memory_.store(to_memory);
+  id_.store(*result);
 }
 
 void FolderId::Clear() {
-  id_.store(0);
+  id_.store(in_memory() ? storage::RandomCopyId() : 0);
   stale_ = true;
 }
 

@@ -1,10 +1,13 @@
-// Caches the ID of the AOF directory (storage/folder/copy_id.h) for the bus, without blocking a loop.
+// The ID of this node's copy, for the bus. It is stored in the AOF directory (storage/folder/copy_id.h), or only in
+// memory, and moves between the two without blocking a loop.
 #ifndef SKEIN_NODE_REPLICATION_RECOVERY_FOLDER_ID_H_
 #define SKEIN_NODE_REPLICATION_RECOVERY_FOLDER_ID_H_
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 
+#include "absl/status/statusor.h"
 #include "storage/base/thread.h"
 #include "storage/folder/options.h"
 
@@ -12,24 +15,44 @@ namespace skein::node {
 
 class FolderId {
  public:
-  // Any thread. 0 while the directory has none.
-  uint64_t get() const { return id_.load(std::memory_order_relaxed); }
+  // ---- Any thread
+  // 0 while the copy has none.
+  uint64_t get() const { return id_.load(); }
+  // The ID may end with this process.
+  bool in_memory() const { return in_memory_.load(); }
 
-  // Reads the ID, and creates one if there is none. Waits for the disk.
+  // ---- At startup. These wait for the disk.
+  // Reads the ID, and creates one if there is none.
   void Load(const storage::DataSetOptions& options);
+  void CreateInMemory(const storage::DataSetOptions& options);
+
   // ---- Loop 0, or while all loops stand still
-  // Whether LoadInBackground is due.
-  bool needs_load();
+  // Takes the result of background work. Returns whether one of the next three may be called.
+  bool Poll();
   void LoadInBackground(storage::DataSetOptions options);
+  // Keeps the ID, or creates one, and removes it from the directory.
+  void MoveToMemory(storage::DataSetOptions options);
+  // Stores the ID. Everything that the copy has confirmed, or will confirm, must be synced.
+  void MoveToDisk(storage::DataSetOptions options);
+  // No later process can have this ID, so the copy may confirm records that are not synced.
+  bool only_in_memory() const { return only_in_memory_; }
   // The directory no longer holds the data, or is being replaced.
   void Clear();
 
  private:
+  using Result = absl::StatusOr<uint64_t>;
+
+  void Start(bool to_memory, std::function<Result()> work);
+  void Finish(bool to_memory, const Result& result);
+
   std::atomic<uint64_t> id_{0};
-  bool stale_ = false;  // a load that is running has read the former directory
+  std::atomic<bool> in_memory_{false};
+  bool only_in_memory_ = false;
+  bool to_memory_ = false;  // what worker_ does
+  bool stale_ = false;      // worker_ has the ID of the former data
   int64_t next_try_ms_ = 0;
-  uint64_t loaded_ = 0;  // written by loading_, and read after it has been joined
-  storage::Thread loading_;
+  Result result_;  // written by worker_, and read after it has been joined
+  storage::Thread worker_;
 };
 
 }  // namespace skein::node

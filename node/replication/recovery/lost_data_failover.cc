@@ -22,6 +22,13 @@ void LostDataFailover::Tick() {
   const int64_t now = ReadMonoMs();
   if (now < next_ms_) return;
   next_ms_ = now + kFailoverAgainMs;
+  const ConfigPtr config = node_->config();
+  // This copy cannot be elected. Only the primary that the voters have chosen accepts its flows.
+  if (config->write_commit == WriteCommit::kQuorumMemory && config->cluster_replace_lost_shards &&
+      node_->topology()->quorum.governed) {
+    LOG(WARNING) << "cluster-replace-lost-shards: discarding this replica's copy, as the shard has started without it";
+    return copy_->origins().Forget();
+  }
   if (const std::string obstacle = Obstacle(); !obstacle.empty()) return Report(obstacle);
   const bus::FailoverCommand command{bus::FailoverKind::kPrimaryLostData};
   node_->bus()->Submit(command, [this](const bus::OperatorReply& reply) {

@@ -9,7 +9,7 @@ namespace skein::node {
 
 storage::Lsn ExportGate::Limit(const ShardHost& host, storage::Lsn wanted) {
   if (host.loading()) return 0;
-  const storage::Log* const log = commits_->logged() ? host.log() : nullptr;
+  const storage::Log* const log = commits_->gating() ? host.log() : nullptr;
   storage::Lsn limit = log != nullptr ? commits_->Committed(host.index, *log) : kAll;
   if (!is_primary()) return std::min(limit, upstream_[host.index]);
   if (log == nullptr) return limit;

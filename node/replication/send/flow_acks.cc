@@ -82,15 +82,16 @@ bool FlowSender::OnFrame(const Frame& frame) {
   // What it claims to have and was never sent does not count.
   const storage::Lsn sent = rerun_ ? rerun_from_ : cursor_ != nullptr ? cursor_->lsn() : 0;
   durable_ = std::max(durable_, std::min(ack.durable, sent));
-  if (ack.durable == 0 && !quorum_.has_value()) durable_ = 0;  // it may have disabled its AOF
+  if (ack.durable == 0) durable_ = 0;  // it may have disabled its AOF
   const bool was_in_step = in_step_;
   const storage::Lsn received = std::min(ack.received, sent);
   seat_.Acknowledge(received, std::min(ack.durable, sent), heard_ms_);
   if (backlog() == source_) {
     if (quorum_.has_value()) {
-      CHECK(cursor_ == nullptr || cursor_->detached() || durable_ <= source_->end())
+      const storage::Lsn confirmed = std::min(ack.confirmed(), sent);
+      CHECK(cursor_ == nullptr || cursor_->detached() || confirmed <= source_->end())
           << "a copy confirms more than the log has";
-      quorum_->OnDurable(durable_);
+      quorum_->OnDurable(confirmed);
       quorum_->Watch(host_->end(), heard_ms_);
     }
     in_step_ |= received + kInStepBytes >= host_->end();

@@ -97,10 +97,11 @@ std::string EncodePing(const PingPayload& ping) {
 }
 
 std::string EncodeAck(FrameType type, const AckPayload& ack) {
-  char payload[16];
+  char payload[17];
   Put64(payload, ack.received);
   Put64(payload + 8, ack.durable);
-  return EncodeFrame(type, {payload, sizeof payload});
+  payload[16] = 1;
+  return EncodeFrame(type, {payload, ack.in_memory ? sizeof payload : sizeof payload - 1});
 }
 
 std::string EncodeSnapshotEnd(storage::Lsn lsn) {
@@ -138,7 +139,8 @@ bool DecodePing(std::string_view payload, PingPayload* ping) {
 }
 
 bool DecodeAck(std::string_view payload, AckPayload* ack) {
-  if (payload.size() != 16) return false;
+  ack->in_memory = payload.size() == 17 && payload[16] == 1;
+  if (payload.size() != 16 && !ack->in_memory) return false;
   ack->received = Get64(payload.data());
   ack->durable = Get64(payload.data() + 8);
   return true;

@@ -66,6 +66,9 @@ struct PingPayload {
 };
 struct AckPayload {  // kAck and kAsk
   storage::Lsn received = 0, durable = 0;
+  bool in_memory = false;  // the copy confirms what it has applied; needs Capability::kMemoryCopies of the primary
+  // What counts for a quorum commit.
+  storage::Lsn confirmed() const { return in_memory ? received : durable; }
   bool operator==(const AckPayload&) const = default;
 };
 std::string EncodePing(const PingPayload& ping);

@@ -77,6 +77,15 @@ TEST(FlowFrame, RecordsInPiecesAreOneFrame) {
   EXPECT_FALSE(DecodeRecords(frame.payload.substr(0, 8), &lsn, &body));
 }
 
+TEST(FlowFrame, OnlyACopyInMemoryConfirmsWhatIsNotDurable) {
+  AckPayload ack;
+  for (const bool in_memory : {true, false}) {
+    ASSERT_TRUE(DecodeAck(EncodeAck(FrameType::kAck, {9, 4, in_memory}).substr(kFrameHeaderSize), &ack));
+    EXPECT_EQ(ack.confirmed(), in_memory ? 9u : 4u);
+    EXPECT_EQ(ack.durable, 4u);
+  }
+}
+
 TEST(FlowFrame, FixedPayloadsHaveOneSize) {
   PingPayload ping;
   AckPayload ack;
@@ -84,7 +93,7 @@ TEST(FlowFrame, FixedPayloadsHaveOneSize) {
   for (size_t n = 0; n < 40; ++n) {
     const std::string payload(n, '\1');
     EXPECT_EQ(DecodePing(payload, &ping), n == 16);
-    EXPECT_EQ(DecodeAck(payload, &ack), n == 16);
+    EXPECT_EQ(DecodeAck(payload, &ack), n == 16 || n == 17);
     EXPECT_EQ(DecodeSnapshotEnd(payload, &lsn), n == 8);
   }
   ASSERT_TRUE(DecodeSnapshotEnd(std::string_view(EncodeSnapshotEnd(55)).substr(kFrameHeaderSize), &lsn));
