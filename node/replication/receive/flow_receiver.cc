@@ -343,7 +343,8 @@ void FlowReceiver::OnDurable() {
 
 AckPayload FlowReceiver::Position() const {
   if (!Follows() || !units().all_complete()) return {};
-  return {end_, loop_->config().appendonly && !loop_->commits().logged() ? 0 : host_->log()->durable()};
+  return {end_, loop_->config().appendonly && !loop_->commits().logged() ? 0 : host_->log()->durable(),
+          upstream_.term != 0 && loop_->AcksInMemory()};
 }
 
 void FlowReceiver::Acknowledge(bool now) {
@@ -352,7 +353,7 @@ void FlowReceiver::Acknowledge(bool now) {
   const AckPayload ack = Position();
   const bool asked = (asked_.received != 0 && ack.received >= asked_.received && acked_.received < asked_.received) ||
                      (asked_.durable != 0 && ack.durable >= asked_.durable && acked_.durable < asked_.durable);
-  const bool due = now || asked || (upstream_.term != 0 && ack.durable > acked_.durable);
+  const bool due = now || asked || (upstream_.term != 0 && ack.confirmed() > acked_.confirmed());
   // One that cannot be sent is not followed by another.
   if ((!due && probe_ == 0) || !out_.empty()) return;
   if (probe_ != 0) out_ = EncodeProbe(FrameType::kProbeAnswer, std::exchange(probe_, 0));
@@ -363,8 +364,10 @@ void FlowReceiver::Acknowledge(bool now) {
 }
 
 void FlowReceiver::AwaitDurable() {
+  if (loop_->AcksInMemory()) return;
   if (upstream_.term == 0 || !Follows() || host_->log()->durable() >= end_ || std::exchange(awaited_, end_) == end_)
     return;
+  if (loop_->commits().confirms_applied()) host_->log()->AskSync(end_);  // an older primary counts only syncs
   loop_->commits().waits().AddDisk(host_->index, end_, /*session_id=*/0, /*wait=*/false);
 }
 
