@@ -44,7 +44,7 @@ SECTIONS = [
     }),
     Section("Quorum mode", {
         "cluster_quorum_state":
-            "`on` when [`write-commit quorum`](consistency.md) holds for all slots; "
+            "`on` when [`write-commit quorum`](consistency.md) or `quorum-memory` holds for all slots; "
             "else `off`, `starting` or `stopping`",
         "cluster_quorum_waiting_for": "what keeps the state from becoming `on` or `off`",
         "cluster_quorum_in_sync cluster_quorum_in_sync_nodes":
@@ -54,7 +54,10 @@ SECTIONS = [
         "cluster_quorum_voters_abstaining":
             "voters that were [restored](consistency.md#restored-voters) and do not vote yet",
         "cluster_quorum_configuration": "the number of the shard's configuration, which grows with each change",
-        "cluster_quorum_takeovers": "how often an operator has accepted a loss of data in the shard",
+        "cluster_quorum_takeovers":
+            "how often an operator or `cluster-replace-lost-shards` has accepted a loss of data in the shard",
+        "cluster_quorum_copy_kind":
+            "`memory` if this node's copy [ends with its process](consistency.md#quorum-in-memory), else `disk`",
         "cluster_quorum_slow_nodes": "on a primary, the replicas that have recently delayed replies",
         "cluster_quorum_stopped": "why this primary does not serve",
         "cluster_quorum_copy_verified":

@@ -30,7 +30,7 @@ class Pods:
     def __init__(self, make_node: MakeNode, primaries: int = 3, zones: str = "", **directives: Any) -> None:
         self.make_node = make_node
         self.nodes = formation.make(make_node, 2 * primaries, cluster_primaries=primaries, cluster_replicas=1,
-                                    appendonly="yes", **directives)
+                                    **{"appendonly": "yes", **directives})
         for index, node in enumerate(self.nodes):
             node.directives.update(http_port=harness.free_port(), cluster_announce_human_nodename="pod-%d" % index)
             if zones:

@@ -53,7 +53,7 @@ def await_settled(nodes: Sequence[harness.Node]) -> list[harness.Node]:
     """Waits until one node is the primary and the others could replace it. Returns them, the primary first."""
     await_that(lambda: sum(map(linked, nodes)) == len(nodes) - 1, lambda: quorum.logs(nodes))
     primary = await_primary(nodes)
-    if primary.directives.get("write_commit") == "quorum":
+    if primary.directives.get("write_commit", "").startswith("quorum"):
         quorum.await_state(nodes, "on")
         quorum.await_in_sync(*nodes)
         await_that(lambda: len(nodes) < 3 or all(int(quorum.field(node, "voters")) >= 3 for node in nodes),
