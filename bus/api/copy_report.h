@@ -44,8 +44,8 @@ struct CopyReport {
   int64_t unread_ms = 0;      // answers of this age may not have been read yet, because a loop is busy
   // By storage shard, a value that changes whenever anything arrives from the primary.
   std::vector<uint64_t> input = {};
-  bool in_memory = false;     // `folder` ends with this process, and `durable` may be what it has applied
-  bool emptied = false;       // such a copy has deleted keys for a full synchronization that failed
+  bool in_memory = false;  // `folder` ends with this process, and `durable` may be what it has applied
+  bool emptied = false;    // such a copy has deleted keys for a full synchronization that failed
 };
 
 }  // namespace skein::bus

@@ -13,7 +13,7 @@ void IntactTracker::OnConfiguration(const quorum::ConfigurationPtr& next, const 
   verified_ = false;
   if (previous == nullptr) return;
   const auto sequence = [](const quorum::Configuration& c) {
-    return std::tie(c.group, c.version.generation, c.version.founder);
+    return std::tie(c.group, c.version.generation, c.version.founder, c.takeovers);
   };
   // A voter that was rolled back can elect a copy that had been removed, and that copy does not know of its removal.
   const bool ordinary = !previous->ended && sequence(*previous) == sequence(*next) &&

@@ -280,7 +280,7 @@ bool QuorumGroup::IsCutOff(const NodeId& primary) {
 
 void QuorumGroup::Stand(const quorum::ConfigurationPtr& configuration) {
   const bool cut_off = IsCutOff(configuration->primary);
-  parts_.promotion->watch().SetCutOff(cut_off);
+  parts_.promotion->watch().SetCutOff(cut_off || parts_.view->HandicapsOf(configuration->primary) == kPortUnreachable);
   CheckCopy(*configuration, cut_off);
   candidate_.Tend(configuration, {.self = self(),
                                   .whole = whole_ && check_.may_stand(),

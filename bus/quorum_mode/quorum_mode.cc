@@ -385,7 +385,8 @@ void QuorumMode::UpdateStatus() {
   }
   const auto fields = [](const QuorumStatus& s) {
     return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
-                    s.stopped, s.verified, s.repair_from, s.slow, s.unfit, s.isolated, s.reconnects, s.timeout_ms, s.in_memory);
+                    s.stopped, s.verified, s.repair_from, s.slow, s.unfit, s.isolated, s.reconnects, s.timeout_ms,
+                    s.in_memory);
   };
   Dirty& dirty = *parts_.dirty;
   if (fields(shown_) != fields(before)) dirty.publish = dirty.urgent = dirty.check_state = true;

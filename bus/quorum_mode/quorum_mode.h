@@ -23,8 +23,8 @@
 #include "bus/quorum_mode/quorum_view.h"
 #include "bus/quorum_mode/reachability.h"
 #include "bus/quorum_mode/read_probes.h"
-#include "bus/quorum_mode/stalled_flows.h"
 #include "bus/quorum_mode/shard_restart.h"
+#include "bus/quorum_mode/stalled_flows.h"
 
 namespace skein::bus {
 

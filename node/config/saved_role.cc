@@ -48,8 +48,7 @@ absl::Status CheckSavedRole(const Config& config) {
         "'appendonly no': write-commit quorum was in force for this node's shard when the node stopped. Start it with "
         "'appendonly yes'. To leave the mode, remove only 'write-commit quorum' on every node, and turn the AOF off "
         "once CLUSTER INFO shows cluster_quorum_state:off. With 'write-commit quorum-memory', turn it off once that "
-        "shows "
-        "cluster_quorum_copy_kind:memory");
+        "shows cluster_quorum_copy_kind:memory");
   }
   return absl::OkStatus();
 }
