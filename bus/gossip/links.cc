@@ -469,6 +469,13 @@ void PeerLinks::AddSizes(EngineSizes* sizes) const {
 
 void PeerLinks::Probe(Node* node) { node->out.state == OutLink::kBound ? pinger_.Probe(node) : TendLink(node); }
 
+void PeerLinks::Renew(Node* node) {
+  const int64_t asked_ms = node->out.asked_ms;
+  Close(node->out.id, "no pong");
+  node->unanswered_ms = std::min(node->unanswered_ms, asked_ms);
+  TendLink(node);
+}
+
 void PeerLinks::On(uint64_t request, const MeetCommand& c) {
   unsigned char address[sizeof(in6_addr)];
   uint32_t bus_port = c.bus_port != 0 ? c.bus_port : c.port + 10000u;

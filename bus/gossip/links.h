@@ -84,6 +84,8 @@ class PeerLinks : private PeerLinksParts {
   void TendLink(Node* node);
   // Pinger::Probe. Without a link, this dials as soon as it may.
   void Probe(Node* node);
+  // Replaces the link on which `node` owes an answer, in case only that connection is dead.
+  void Renew(Node* node);
   // Closes its links and removes it from the table.
   void DropNode(Node* node, const char* reason);
   void AddSizes(EngineSizes* sizes) const;

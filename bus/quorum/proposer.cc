@@ -56,10 +56,16 @@ Proposer::Request Proposer::Poll(int64_t now_ms, int64_t longest_pause_ms) {
   request.message.suspects_primary = stance_.suspects_primary;
   request.message.suspects_port = stance_.suspects_port;
   request.message.recent_winner = stance_.recent_winner;
-  for (const NodeId& voter : base_->voters) {
-    if (std::ranges::count(answered_, voter) == 0) request.to.push_back(voter);
-  }
+  request.to = AwaitedSince(INT64_MAX);
   return request;
+}
+
+std::vector<NodeId> Proposer::AwaitedSince(int64_t ms) const {
+  std::vector<NodeId> voters;
+  for (const NodeId& voter : base_->voters) {
+    if (phase_began_ms_ < ms && std::ranges::count(answered_, voter) == 0) voters.push_back(voter);
+  }
+  return voters;
 }
 
 int64_t Proposer::PauseAfter(const Message& rejection) {

@@ -41,6 +41,9 @@ class Proposer {
   // Takes PROMISE, ACCEPTED or REJECT. Returns the successor once it is chosen; it may be another proposer's.
   ConfigurationPtr OnAnswer(const NodeId& from, const Message& answer, int64_t now_ms);
 
+  // The voters that have not answered the present phase, if that began before `ms`.
+  std::vector<NodeId> AwaitedSince(int64_t ms) const;
+
   const Configuration& base() const { return *base_; }
   const ConfigurationPtr& wanted() const { return wanted_; }
   const Stance& stance() const { return stance_; }

@@ -73,6 +73,18 @@ void Liveness::ProbeEvery(const NodeId& id, int64_t interval_ms) {
   if (due && probed_ms_.emplace(id, clock_.now()).second) links_->Probe(node);
 }
 
+void Liveness::CheckLink(const NodeId& id) {
+  // An overloaded node must not spend its time on handshakes.
+  constexpr int64_t kYoungLinkTimeouts = 10;
+  WatchVoter(id);
+  Node* const node = table_->Find(id);
+  if (node != nullptr && node->out.state == OutLink::kBound && node->out.asked_ms != 0 &&
+      ResponseOf(*node) == quorum::Response::kNone &&
+      clock_.now() - node->out.since_ms > kYoungLinkTimeouts * timeout_ms()) {
+    links_->Renew(node);
+  }
+}
+
 void Liveness::CheckPort(const NodeId& id) {
   const Node* const node = table_->Find(id);
   if (node == nullptr || ports_.size() >= kMaxPortChecks) return;

@@ -30,6 +30,8 @@ class Liveness {
   void Probe(const NodeId& id);
   // The same, once in two timeouts, for voters, which all groups share.
   void WatchVoter(const NodeId& id) { ProbeEvery(id, 2 * timeout_ms()); }
+  // A decision waits for the link to this node. This probes it, and replaces it if no answer comes.
+  void CheckLink(const NodeId& id);
   // Tries its client port, unless there is a recent result.
   void CheckPort(const NodeId& id);
   // The same, but an earlier result does not count. Returns whether an attempt is running.

@@ -110,6 +110,7 @@ void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
   }
   const quorum::ConfigurationPtr before = groups().Newest(message->configuration->group);
   consensus_.OnMessage(from.id(), *message);
+  if (message->step == proto::Paxos::PREPARE || message->step == proto::Paxos::ACCEPT) liveness_.CheckLink(from.id());
   only_voted_ = message->configuration->group != group_.id();
   parts_.dirty->publish |= groups().Newest(message->configuration->group) != before;
 }
@@ -247,6 +248,11 @@ void QuorumMode::SendPaxos() {
 
 // Only the members of a group watch its primary, so the traffic of a node does not grow with the cluster.
 void QuorumMode::ProbeGroup() {
+  if (const quorum::Proposer* const proposer = consensus_.proposer()) {
+    // Voters hold an accusation for one timeout.
+    const int64_t overdue_ms = parts_.clock.now() - 3 * liveness_.timeout_ms() / 2;
+    for (const NodeId& voter : proposer->AwaitedSince(overdue_ms)) liveness_.CheckLink(voter);
+  }
   if (const quorum::Leader* const leader = group_.leader()) {
     for (const NodeId& node : leader->in_sync().overdue()) liveness_.Probe(node);
     const std::vector<NodeId> unheard = leader->in_sync().unheard();

@@ -124,6 +124,12 @@ void World::BreakLinks(int n) {
   node.links[1].clear();
 }
 
+void World::StallLinks(int from, int to) {
+  for (SimLink& link : links_) {
+    if (link.up && link.node[0] == from && link.node[1] == to) link.last[0] = link.last[1] = now_ + 60'000;
+  }
+}
+
 void World::Deliver(int n, const bus::SendEffect& send) {
   ++messages_;
   SimNode& node = *nodes_[n];

@@ -158,6 +158,17 @@ TEST(FastFailover, AStarvedReplicaReconnectsBeforeItIsRemoved) {
   EXPECT_EQ(faulty.world().data().promotions, 0u);
 }
 
+TEST(FastFailover, AnElectionDoesNotWaitForAStalledBusLink) {
+  for (const int directions : {1, 2, 3}) {
+    FaultyCluster faulty(1, {1, 3}, bus::kDefaultQuorumTimeoutMs, /*node_timeout_ms=*/15'000);
+    faulty.cluster().Pass(5000);
+    if ((directions & 1) != 0) faulty.world().StallLinks(1, 2);
+    if ((directions & 2) != 0) faulty.world().StallLinks(2, 1);
+    faulty.world().Crash(0);
+    ASSERT_LE(faulty.Outage(2500), 2500) << directions << faulty.Describe();
+  }
+}
+
 TEST(FastFailover, AReplicaWithASlowDiskIsNotStarved) {
   FaultyCluster faulty(1, {3, 2});
   faulty.world().ailments(3).sync_ms = 1500;

@@ -104,7 +104,7 @@ class World {
   void Freeze(int n);
   void Thaw(int n);
   void SetHealthy(int n, bool healthy);  // of the data plane: a stalled one neither writes nor applies anything
-  void SetDiskFull(int n, bool full);  // for nodes.conf
+  void SetDiskFull(int n, bool full);    // for nodes.conf
   // What its data plane reports. It still accepts writes, as it would in the storage shards that work.
   void SetDiskFaults(int n, bus::DiskFaults disk);
   Ailments& ailments(int n);
@@ -149,6 +149,8 @@ class World {
   Faults faults;
   Plant plant = Plant::kNone;  // before the first node
   void Cut(int from, int to);  // one way
+  // The open links that `from` has dialled to `to` deliver nothing for a minute. New ones work.
+  void StallLinks(int from, int to);
   bool IsCut(int from, int to) const {
     return !cuts_.empty() && cuts_.contains(static_cast<uint64_t>(from) << 32 | static_cast<uint32_t>(to));
   }

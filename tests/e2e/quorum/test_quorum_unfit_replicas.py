@@ -97,7 +97,7 @@ def test_a_restarted_primary_resumes_beside_a_stalled_replica(
 
 
 @each_firewall
-@doctor.remedy("unfit-replica")
+@doctor.remedy("unfit-replica", "PING")
 def test_the_doctor_names_an_unreachable_replica_until_its_port_opens(firewall: Firewall, drop: bool) -> None:
     primary, unfit, fit, _ = nodes = form(firewall.make_node, 1, 2, 1, **QUORUM_TIMEOUT_ONLY)
     doctor.write_keys(primary)
