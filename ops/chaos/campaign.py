@@ -20,6 +20,7 @@ import jobs
 import options as command_line
 import plan
 from faults import catalogue
+from fleet import IN_MEMORY
 from needs import Need
 from production import command as production
 from rounds import Job, Result, Round
@@ -33,6 +34,7 @@ CONFIGURATIONS = {
     "valkey": (installation.valkey, ["--fsync=always"]),
     "disk": (installation.skein_node, ["--write-commit=disk"]),
     "memory": (installation.skein_node, ["--write-commit=memory"]),
+    IN_MEMORY: (installation.skein_node, ["--write-commit=" + IN_MEMORY]),
     "no-aof": (installation.skein_node, ["--write-commit=memory", "--set=appendonly=no", "--set=save=3600 1"])}
 # Replicas stay in their groups.
 COMMON = ["--linearizable", "--timeout=1000", "--rate=100", "--calm=0.2", "--set=cluster-migration-barrier=100",
@@ -42,9 +44,11 @@ COMMON = ["--linearizable", "--timeout=1000", "--rate=100", "--calm=0.2", "--set
 def faults_of(configuration: str, unsharded: bool = False) -> list[str]:
     """The short faults count every loss as a failure, and the recovery faults need Skein."""
     short = [] if configuration in ("disk", "memory", "no-aof") else catalogue.campaign(configuration == "quorum")
+    if configuration == IN_MEMORY:
+        short = catalogue.in_memory_campaign()
     if unsharded and short:
         short = [name for name in short if Need.MOVE not in catalogue.FAULTS[name].needs] + catalogue.KINDS["witnesses"]
-    if configuration in ("redis", "valkey"):
+    if configuration in ("redis", "valkey", IN_MEMORY):
         return short
     return [*short, *catalogue.RECOVERY, *(catalogue.KINDS["partial"] if configuration == "quorum" else ())]
 
@@ -132,6 +136,10 @@ def main(arguments: list[str]) -> int:
         parser.error("--skip leaves no fault")
     if own.configuration in ("redis", "valkey") and catalogue.RECOVERY.keys() & faults:
         parser.error("the recovery faults need Skein")
+    if own.configuration == IN_MEMORY:
+        for name in faults:
+            if name in catalogue.RECOVERY and name not in faults_of(IN_MEMORY):
+                parser.error("%s may restart the last in-sync copy, which quorum-memory does not survive" % name)
     seeds = range(own.seed, own.seed + (own.rounds or len(faults)))
     results: list[Result] = []
 

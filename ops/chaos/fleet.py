@@ -10,6 +10,8 @@ from needs import Need
 from node import Node, Row
 from targets.net import Network
 
+IN_MEMORY = "quorum-memory"
+QUORUM_MODES = ("quorum", IN_MEMORY)
 Roles = dict[Node, list[Node]]  # the replicas of each primary that has slots
 
 
@@ -46,7 +48,7 @@ class Fleet:
         self.lacks = {need: need.value for need in Need if need not in offers}
         self.timeout = int(nodes[0].setting("cluster-node-timeout") or timeout_ms) / 1000  # seconds
         self.patience = max(90.0, 10 * self.timeout)  # seconds that recovery may take
-        self.quorum = self.all_set("write-commit", "quorum")
+        self.quorum = all(node.setting("write-commit") in QUORUM_MODES for node in self.data_nodes)
         self.unsharded = nodes[0].cluster_info().get("cluster_sharding") == "no"
         self.proxy_port = 0  # if set, clients send their commands to this port of any node
         self.links_churn = False  # among so many links that are made anew, one is always on its way
@@ -81,13 +83,16 @@ class Fleet:
         atomic = all(node.accepts("CLUSTER", "GETSLOTMIGRATIONS") for node in roles)
         by_key = not self.quorum and all(node.accepts("COMMAND", "GETKEYS", "MIGRATE", "host", 1, "key", 0, 1)
                                          for node in roles)
+        logs = all(node.info("persistence").get("aof_enabled") == "1" for node in self.data_nodes)
+        in_memory = any(node.setting("write-commit") == IN_MEMORY for node in self.data_nodes)
         found = {Need.REPLICAS: all(roles.values()), Need.SHARDS: len(roles) >= 3, Need.ATOMIC: atomic,
                  Need.MAJORITY: len(self.nodes if self.unsharded else roles) >= 3,
                  Need.UNSHARDED: self.unsharded, Need.WITNESS: bool(self.witnesses),
                  Need.MOVE: len(roles) >= 2 and (atomic or by_key), Need.BY_KEY: by_key, Need.LINEAR: self.quorum,
                  Need.PROMISE: self.quorum,
                  Need.QUORUM: all("cluster_quorum_state" in node.cluster_info() for node in self.nodes),
-                 Need.LOG: all(node.info("persistence").get("aof_enabled") == "1" for node in self.data_nodes)}
+                 Need.LOG: logs and not in_memory, Need.LOG_OR_IN_MEMORY: logs or in_memory,
+                 Need.IN_MEMORY: in_memory and self.quorum, Need.RESTART_ALL: not in_memory}
         self.lacks = {need: why for need, why in self.lacks.items() if not found.get(need)}
 
     def all_set(self, directive: str, value: str) -> bool:

@@ -9,6 +9,7 @@ import re
 from typing import Any, Callable
 
 from faults import catalogue
+from fleet import QUORUM_MODES
 from node import Address, parse_address
 from targets import user_commands
 
@@ -113,7 +114,8 @@ def _add_local(add: Callable[..., object]) -> None:
     add("--proxy", action="store_true", default=None, help="the clients use proxy-port, on any node")
     add("--shards", type=number(1, 1000), metavar="N", help="storage shards and client loops per node (2)")
     add("--fsync", choices=("always", "everysec", "no"), help="appendfsync (everysec)")
-    add("--write-commit", choices=("memory", "disk", "replica", "quorum"), help="the commit mode (memory)")
+    add("--write-commit", choices=("memory", "disk", "replica", *QUORUM_MODES),
+        help="the commit mode (memory); quorum-memory runs without an AOF")
     add("--set", action="append", type=directive, metavar="NAME=VALUE", help="set a directive on every node")
     for name, words in (("wires", "a proxy in front of each node: partitions and delay without root (default)"),
                         ("namespaces", "a network namespace per node: partitions; needs root and iproute2"),
@@ -184,7 +186,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         parser.error("--proxy does not work with --unsharded, --witness or --upgrade-from")
     if options.rate and options.rate < 50:
         parser.error("--rate must be 0, or at least 50")
-    options.linearizable |= options.write_commit == "quorum"
+    options.linearizable |= options.write_commit in QUORUM_MODES
     if options.linearizable and (options.zoo or options.idle):
         parser.error("--zoo and --idle do not work with --linearizable or --write-commit quorum")
     values.update({name: value for name, value in _defaults(options).items() if values[name] is None})

@@ -13,6 +13,7 @@ import page
 import plan
 from errors import describe
 from faults import catalogue
+from fleet import QUORUM_MODES
 from judge.history import LOSSES, Finding, Verdict
 from judge.linear import VANISHED
 from judge.survival import COMMON_KEY_LOST
@@ -82,7 +83,7 @@ class Job:
                         None if trial.pause is None else trial.pause / self._fleet.timeout,
                         [str(finding) for finding in trial.examples(1)],
                         any(finding.kind not in COUNTED for finding in trial.findings), problem)
-        if problem or result.other or trial.findings and self._options.write_commit == "quorum" or recovery and (
+        if problem or result.other or trial.findings and self._options.write_commit in QUORUM_MODES or recovery and (
                 trial.findings or self._keep):
             self._keep, result.logs = True, str(self._folder)
             if trial.judged:

@@ -38,7 +38,7 @@ def restart_one_by_one(scene: Scene) -> str:
     return "%d restarts at another address, healthy at most %.1f s after each" % (len(scene.fleet.nodes), worst)
 
 
-@fault(Need.SEEDS, gone=Gone.UNSYNCED)
+@fault(Need.SEEDS, Need.RESTART_ALL, gone=Gone.UNSYNCED)
 def restart_all_at_once(scene: Scene) -> str:
     """Kills all nodes, and starts them at other addresses: they must find each other through cluster-seeds."""
     scene.kill(*scene.fleet.nodes)

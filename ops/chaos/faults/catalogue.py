@@ -3,9 +3,10 @@
 from types import ModuleType
 
 from faults import (bus, clocks, commands, cuts, delay, disks, large, mixes, modes, moves, pairs, partial, processes,
-                    snapshots, upgrades, wipes, witnesses, zoo)
+                    restarts, snapshots, upgrades, wipes, witnesses, zoo)
 from faults.fault import Fault
 from faults.recovery import damage, full_syncs, outages, stalls
+from needs import Need
 
 
 def _faults(*modules: ModuleType) -> dict[str, Fault]:
@@ -14,7 +15,7 @@ def _faults(*modules: ModuleType) -> dict[str, Fault]:
 
 
 LONG = {**_faults(commands, processes, snapshots, disks, wipes, clocks, cuts, delay, bus, upgrades, moves, large, pairs,
-                  modes, witnesses), **{one.name: one for one in mixes.GENERATED}, **_faults(mixes),
+                  modes, restarts, witnesses), **{one.name: one for one in mixes.GENERATED}, **_faults(mixes),
         **{one.name: one for one in partial.GENERATED}, **_faults(partial)}
 RECOVERY = {one.name: one for one in (*full_syncs.FAULTS, *damage.FAULTS, *outages.FAULTS, *stalls.FAULTS)}
 FAULTS = {**LONG, **RECOVERY, **_faults(zoo)}
@@ -49,3 +50,10 @@ CAMPAIGN = ["move-slots", "cut-link-and-kill-primary", "move-and-another", "swit
 def campaign(quorum: bool) -> list[str]:
     """Other configurations get the same fault for each seed, but for the switch."""
     return [name if quorum or name != "switch-quorum" else "move-slots" for name in CAMPAIGN]
+
+
+def in_memory_campaign() -> list[str]:
+    """The faults that need no AOF, and leave an in-sync copy running. After a stall, the primary may be the last."""
+    names = [*CAMPAIGN, *KINDS["restarts"], *KINDS["partial"], "switch-quorum",
+             *(one.name for one in stalls.FAULTS if not one.name.endswith("kill-primary"))]
+    return [name for name in names if not {Need.RESTART_ALL, Need.DISK} & set(FAULTS[name].needs)]

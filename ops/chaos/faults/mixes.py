@@ -15,7 +15,7 @@ from needs import Need
 from node import Node
 from scene import Scene
 
-MIX = (Need.LINEAR, Need.LOCAL, Need.LOG, Need.LOAD, Need.CUT, Need.CLOCK, Need.POWER, *FAILOVER)
+MIX = (Need.LINEAR, Need.LOCAL, Need.LOG_OR_IN_MEMORY, Need.LOAD, Need.CUT, Need.CLOCK, Need.POWER, *FAILOVER)
 
 # Entering one causes it and gives its description; leaving it ends it.
 Disturbance = Callable[[Victims], ContextManager[str]]
@@ -116,6 +116,15 @@ DISTURBANCES: dict[str, tuple[str, Disturbance]] = {
 }
 # After another disturbance, a wipe could destroy the last in-sync copy.
 SECOND = [name for name in DISTURBANCES if not name.startswith("wipe")]
+# With write-commit quorum-memory, each of these destroys a copy, as a wipe does.
+RESTARTS = [name for name in DISTURBANCES if name.startswith(("kill", "unplug"))]
+WHOLE_SHARD = "unplug-group"
+
+
+def choices(in_memory: bool, second: bool) -> list[str]:
+    """The disturbances that spare the data of at least one in-sync copy."""
+    unsafe = (RESTARTS if second else [WHOLE_SHARD]) if in_memory else []
+    return [name for name in (SECOND if second else DISTURBANCES) if name not in unsafe]
 
 
 def _restart_witnesses(victims: Victims) -> str:
@@ -126,6 +135,8 @@ def _restart_witnesses(victims: Victims) -> str:
 
 def _disturb(scene: Scene, primary: Node, first: str, second: str = "", must_resume: bool = False) -> str:
     victims = Victims(scene, primary)
+    if scene.fleet.can(Need.IN_MEMORY) and first in RESTARTS:
+        wipes.await_other_copies(scene, primary)
     with contextlib.ExitStack() as stack:
         words = [stack.enter_context(DISTURBANCES[first][1](victims))]
         if second and victims.running(scene.fleet.nodes):
@@ -136,7 +147,7 @@ def _disturb(scene: Scene, primary: Node, first: str, second: str = "", must_res
             if victims.running(scene.fleet.witnesses) and scene.random.random() < 0.5:
                 words.append(_restart_witnesses(victims))
             words.append(stack.enter_context(DISTURBANCES[second][1](victims)))
-        if "unplug-group" == (second or first) or not must_resume and scene.random.random() < 0.25:
+        if WHOLE_SHARD == (second or first) or not must_resume and scene.random.random() < 0.25:
             scene.last(scene.random.random())
         else:
             victims.hold(must_resume and victims.must_resume())
@@ -148,16 +159,17 @@ def _variants(name: str) -> Iterator[Fault]:
         return _disturb(scene, scene.primary(), name, must_resume=True)
 
     def with_another(scene: Scene) -> str:
-        return _disturb(scene, scene.primary(), name, scene.random.choice(SECOND))
-    about = DISTURBANCES[name][0]
-    yield Fault(name + "-alone", "mixes", about + ".", alone, MIX)
-    yield Fault(name + "-and-another", "mixes", about + "; a second fault follows.", with_another, MIX)
+        return _disturb(scene, scene.primary(), name,
+                        scene.random.choice(choices(scene.fleet.can(Need.IN_MEMORY), second=True)))
+    about, needs = DISTURBANCES[name][0], (*MIX, Need.RESTART_ALL) if name == WHOLE_SHARD else MIX
+    yield Fault(name + "-alone", "mixes", about + ".", alone, needs)
+    yield Fault(name + "-and-another", "mixes", about + "; a second fault follows.", with_another, needs)
 
 
 GENERATED = [variant for name in DISTURBANCES for variant in _variants(name)]
 
 
-@fault(*MIX)
+@fault(*MIX, Need.RESTART_ALL)
 def cut_link_and_kill_primary(scene: Scene) -> str:
     """Cuts a primary off from its replicas until it acknowledges writes alone, and kills it."""
     victims = Victims(scene, scene.primary())
@@ -175,4 +187,4 @@ def cut_link_and_kill_primary(scene: Scene) -> str:
 def move_and_another(scene: Scene) -> str:
     """Disturbs the source shard or the target shard of a move with a random short fault."""
     return moves.during_move(scene, lambda *sides: _disturb(
-        scene, scene.random.choice(sides), scene.random.choice(list(DISTURBANCES))))
+        scene, scene.random.choice(sides), scene.random.choice(choices(scene.fleet.can(Need.IN_MEMORY), second=False))))

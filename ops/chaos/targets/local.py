@@ -12,7 +12,7 @@ import faulty_disk
 import installation
 import redis_server
 from errors import CannotRun, Unexpected, await_true
-from fleet import Fleet
+from fleet import IN_MEMORY, Fleet
 from needs import Need
 from node import Node
 from slots import SLOTS
@@ -102,8 +102,8 @@ def build_libraries(options: argparse.Namespace, folder: pathlib.Path, wanted: s
 
 def _directives(options: argparse.Namespace, skein: bool) -> dict[str, object]:
     directives = {"cluster-enabled": "yes", "cluster-node-timeout": options.timeout, "protected-mode": "no", "save": "",
-                  "appendonly": "no" if options.idle else "yes", "appendfsync": options.fsync,
-                  "enable-debug-command": "yes"}
+                  "appendonly": "no" if options.idle or options.write_commit == IN_MEMORY else "yes",
+                  "appendfsync": options.fsync, "enable-debug-command": "yes"}
     if skein:
         directives.update({"client-loops": options.shards, "storage-shards": options.shards})
         if options.unsharded:

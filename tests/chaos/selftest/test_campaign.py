@@ -10,7 +10,7 @@ import options
 import peers
 import resp
 from driver import chaos, local_fleet, rounds
-from faults import catalogue
+from faults import catalogue, mixes
 from fleet import why_not_in_sync
 from judge.history import Outcome
 from node import Row
@@ -27,6 +27,34 @@ def test_quorum_loses_nothing_in_a_short_campaign(tmp_path: pathlib.Path) -> Non
                   "kill-replica-alone move-and-another switch-quorum", 0)
     assert re.search(r"^quorum: 8 rounds, 0 with lost writes, 0 of [1-9]\d* .* 0 of [1-9]\d* reads stale", said, re.M)
     assert not list(tmp_path.glob("skein-chaos-*"))
+
+
+def test_quorum_in_memory_loses_nothing_in_a_short_campaign(tmp_path: pathlib.Path) -> None:
+    said = rounds(tmp_path, "quorum-memory --jobs=2 --timeout=2000 --only restarts kill-primary-and-another "
+                  "pause-primary-alone move-and-another switch-quorum stall-records-pause-primary", 0)
+    assert re.search(r"^quorum-memory: 8 rounds, 0 with lost writes, 0 of [1-9]\d* .* 0 of [1-9]\d* reads", said, re.M)
+
+
+def test_a_cache_that_starts_empty_counts_as_a_loss(tmp_path: pathlib.Path) -> None:
+    words = [*campaign.COMMON, "--loopback", "--write-commit=quorum-memory", "--set=cluster-replace-lost-shards=yes"]
+    with local_fleet(tmp_path, *words) as fleet:
+        fleet.offer_clients(linearizable=True)
+        fleet.survey()
+        fault = catalogue.FAULTS["kill-pair"]
+        assert not all(map(fleet.can, fault.needs))
+        trial = Trials(fleet, options.parse(words), "cache:", Run(), thorough=False).run(fault, 1)
+        assert trial.findings and trial.verdict and trial.verdict.lost
+
+
+def test_the_memory_campaign_never_restarts_the_last_copy(tmp_path: pathlib.Path) -> None:
+    for unsharded in (False, True):
+        faults = set(campaign.faults_of("quorum-memory", unsharded))
+        assert {"switch-quorum", "switch-and-unplug", "kill-primary-and-another", "closed-port-replica"} <= faults
+        assert not {"unplug-group-alone", "cut-link-and-kill-primary", "stall-acks-kill-primary"} & faults
+    assert "unplug-group" not in mixes.choices(in_memory=True, second=False)
+    assert mixes.choices(in_memory=True, second=True) == [
+        "pause-primary", "pause-replica", "mute-primary", "deafen-primary", "cut-link", "clock-jump", "failover"]
+    assert "may restart the last in-sync copy" in rounds(tmp_path, "quorum-memory --only kill-cluster", 2)
 
 
 def test_every_shard_serves_during_partial_failures(tmp_path: pathlib.Path) -> None:
