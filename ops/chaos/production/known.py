@@ -19,9 +19,6 @@ class Known:
 
 
 KNOWN = (
-    Known("an unfit replica wins the election and keeps its shard down",
-          r"writes do not resume: replica-then-primary: (\S+) restarted while its replica \S+ "
-          r"(has a closed client port|has a hung disk|is stuck in a command); the replica won, and the shard of \1 "),
     Known("a write that proxy-port answered with INDOUBT runs after a later one",
           r"late write: .* the connection to the primary of its slot was lost$"),
     Known("a clock step makes the archive restore the data of another time",

@@ -197,9 +197,7 @@ UNFIT = "writes do not resume: replica-then-primary: node-0 restarted while its 
 
 
 @pytest.mark.parametrize("finding, event, excused", [
-    (UNFIT + "the replica won, and the shard of node-0 accepts no writes", "", True),
-    (UNFIT + "the replica won, and the shard of node-1 accepts no writes", "", False),
-    (UNFIT + "the replica did not win, and the shard of node-0 accepts no writes", "", False),
+    (UNFIT + "the replica won, and the shard of node-0 accepts no writes", "", False),
     ("late write: key: INDOUBT the connection to the primary of its slot was lost", "", True),
     ("late write: key: INDOUBT this node is no longer the primary", "", False),
     ("restore differs: key: it lacks write 1", "clocks: node-1 +60 s", True),
