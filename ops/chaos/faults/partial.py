@@ -21,8 +21,9 @@ HOUR = 3600
 
 
 @contextlib.contextmanager
-def _long_command(victims: Victims, node: Node) -> Iterator[None]:
-    seconds = victims.deadline + 1
+def long_command(victims: Victims, node: Node, lead: float = 0) -> Iterator[None]:
+    """The command outlasts a deadline that begins up to `lead` node timeouts from now."""
+    seconds = lead * victims.scene.fleet.timeout + victims.deadline + 1
     victims.scene.note("%s runs a command that takes %.0f s" % (node, seconds))
     with node.client(seconds + victims.scene.fleet.patience) as client:
         client.send_raw(resp.encode("DEBUG", "SLEEP", seconds))
@@ -41,7 +42,7 @@ def _closed_port(victims: Victims, node: Node) -> Iterator[None]:
 
 Failure = Callable[[Victims, Node], ContextManager[None]]
 FAILURES: dict[str, tuple[str, Failure, tuple[Need, ...]]] = {
-    "long-command": ("Blocks a %s with a long command", _long_command, ()),
+    "long-command": ("Blocks a %s with a long command", long_command, ()),
     "closed-port": ("Drops all packets from the client port of a %s", _closed_port, (Need.FIREWALL,)),
     "slow-syncs": ("Makes each sync of a %s take a second",
                    lambda victims, node: disks.slow_syncs(victims.scene, node, 1), (Need.DISK,)),

@@ -85,6 +85,13 @@ class Namespaces(net.Blackholes, net.Loopback):
         self._ip("hub", *("rule add " + rule for rule in rules))
         self._holding_rules += rules
 
+    def stall(self, node: Node, port: int) -> None:
+        """Until heal(), drops the packets of the connection that the node has opened from this port."""
+        rules = [rule % (node.announced, port) for rule in ("from %s ipproto tcp sport %d blackhole",
+                                                            "to %s ipproto tcp dport %d blackhole")]
+        self._ip("hub", *("rule add " + rule for rule in rules))
+        self._holding_rules += rules
+
     def deliver_held(self) -> int:
         """Returns the number of packets."""
         return self._held.deliver() if self._held else 0

@@ -193,11 +193,11 @@ def test_a_follower_must_not_crash_when_it_is_stopped(on_stop: str, crashes: int
     assert len(follower.crashes) == crashes and not follower.exits
 
 
-UNFIT = "writes do not resume: replica-then-primary: node-0 restarted while its replica node-3 has a hung disk; "
+UNFIT = "writes do not resume: hung-syncs-then-primary: node-0 restarted while its replica node-3 has a hung disk, "
 
 
 @pytest.mark.parametrize("finding, event, excused", [
-    (UNFIT + "the replica won, and the shard of node-0 accepts no writes", "", False),
+    (UNFIT + "and the shard of node-0 accepts no writes", "", False),
     ("late write: key: INDOUBT the connection to the primary of its slot was lost", "", True),
     ("late write: key: INDOUBT this node is no longer the primary", "", False),
     ("restore differs: key: it lacks write 1", "clocks: node-1 +60 s", True),

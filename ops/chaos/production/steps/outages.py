@@ -1,17 +1,20 @@
 """Faults that outlast the timeouts, and then heal."""
 
 import contextlib
+import functools
+import re
 import time
-from typing import Callable, ContextManager, Iterator
+from typing import Iterator
 
-from errors import Unexpected
+from errors import Unexpected, await_true
 from faults import clocks, partial
 from faults.victims import Victims
 from fleet import names
 from needs import Need
 from node import Node
+from production import https
 from production.cluster import machine
-from production.plugins import LASTING, step
+from production.plugins import LASTING, Step, step
 from production.stage import Stage
 
 
@@ -72,32 +75,83 @@ def _cut_off(victims: Victims, node: Node) -> Iterator[None]:
     victims.scene.heal()
 
 
-_REPLICA_FAULTS: dict[str, Callable[[Victims, Node], ContextManager[None]]] = {
+def _require_writes(stage: Stage, victims: Victims, words: str) -> None:
+    try:
+        victims.require_writes(time.monotonic())
+    except Unexpected as error:
+        stage.report("writes do not resume", "%s, and %s" % (words, error))
+
+
+@step(LASTING)
+def stalled_connection(stage: Stage) -> str:
+    """Drops the packets of one replication connection; new connections work, and writes must resume."""
+    victims = Victims(stage, stage.primary())
+    replica = victims.pick(primary=False)
+    listed = victims.primary.call("CLIENT", "LIST", "TYPE", "replica").decode()
+    if not (ports := re.findall(r" addr=%s:(\d+)" % re.escape(replica.address[0]), listed)):
+        raise Unexpected("%s does not replicate from %s" % (replica, victims.primary))
+    words = "a connection from %s to %s stalled" % (replica, victims.primary)
+    stage.note(words)
+    stage.undo.add("end the stall", stage.site.network.heal)
+    stage.site.network.stall(replica, int(stage.random.choice(ports)))
+    try:
+        # A write to any other storage shard would succeed without that connection.
+        began = time.monotonic()
+        await_true(lambda: not stage.load.shared.unwritten(began), victims.deadline, "some keys cannot be written")
+    except Unexpected as error:
+        stage.report("writes do not resume", "%s, and %s" % (words, error))
+    stage.last(stage.random.uniform(0, 1))
+    stage.heal()
+    return words
+
+
+@step(LASTING)
+def cut_off_primary(stage: Stage) -> str:
+    """Cuts a primary off from all nodes, but not from its clients; it must be replaced, and fail /primary."""
+    victims = Victims(stage, stage.primary())
+    words = "%s was cut off" % victims.primary
+    with _cut_off(victims, victims.primary), contextlib.closing(https.Client(machine(victims.primary), 10)) as probe:
+        _require_writes(stage, victims, words)
+        await_true(lambda: probe.get("/primary")[0] == 503, victims.deadline,
+                   words + ", but still passes /primary", 0.1)
+        stage.last(stage.random.uniform(0, 1))
+    return words
+
+
+_UNREACHABLE: dict[str, partial.Failure] = {
     "is paused": lambda victims, node: victims.scene.frozen(node),
     "is cut off": _cut_off,
-    "has a closed client port": partial.FAILURES["closed-port"][1],
-    "has a hung disk": partial.FAILURES["hung-syncs"][1],
-    "is stuck in a command": partial.FAILURES["long-command"][1],
+}
+_UNFIT: dict[str, tuple[str, partial.Failure]] = {
+    "closed-port": ("has a closed client port", partial.FAILURES["closed-port"][1]),
+    "hung-syncs": ("has a hung disk", partial.FAILURES["hung-syncs"][1]),
+    "long-command": ("is stuck in a command", functools.partial(partial.long_command, lead=2)),
 }
 
 
-@step(LASTING, Need.DISK)
-def replica_then_primary(stage: Stage) -> str:
-    """Disables a replica, and then kills and restarts its primary, which must serve again."""
+def _replica_then_primary(stage: Stage, state: str, failure: partial.Failure) -> str:
     victims = Victims(stage, stage.primary())
-    replica, state = victims.pick(primary=False), stage.random.choice(list(_REPLICA_FAULTS))
-    words = "%s restarted while its replica %s %s" % (victims.primary, replica, state)
-    logged = {node: len(node.log_text()) for node in map(machine, stage.group(victims.primary))}
-    with _REPLICA_FAULTS[state](victims, replica):
+    replica, paused = victims.pick(primary=False), stage.random.random() < 1 / 3
+    words = "%s %s while its replica %s %s" % (victims.primary, "paused" if paused else "restarted", replica, state)
+    with failure(victims, replica):
         stage.last(stage.random.uniform(0, 1))
-        stage.kill(victims.primary)
-        stage.last(stage.random.uniform(0, 0.3))
-        stage.start(victims.primary)
-        try:
-            victims.require_writes(time.monotonic())
-        except Unexpected as error:
-            # The replica cannot be asked, but both nodes log each configuration of their shard.
-            won = any(": primary %s," % replica.id[:8] in node.log_text()[start:] for node, start in logged.items())
-            stage.report("writes do not resume", "%s; the replica %s, and %s" % (
-                words, "won" if won else "did not win", error))
+        if paused:
+            with stage.frozen(victims.primary):
+                stage.last(stage.random.uniform(0.5, 1))
+        else:
+            stage.kill(victims.primary)
+            stage.last(stage.random.uniform(0, 0.3))
+            stage.start(victims.primary)
+        _require_writes(stage, victims, words)
     return words
+
+
+@step(LASTING)
+def replica_then_primary(stage: Stage) -> str:
+    """Pauses a replica or cuts it off, and then restarts or pauses its primary, which must serve again."""
+    return _replica_then_primary(stage, *stage.random.choice(list(_UNREACHABLE.items())))
+
+
+UNFIT_STEPS = [Step(name + "-then-primary", LASTING, "Restarts or pauses a primary whose replica %s." % state,
+                    functools.partial(_replica_then_primary, state=state, failure=failure), partial.FAILURES[name][2])
+               for name, (state, failure) in _UNFIT.items()]
