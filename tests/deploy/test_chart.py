@@ -43,6 +43,8 @@ SETS: dict[str, tuple[str, ...]] = {
     "load balancers": ("external.enabled=true", "external.type=LoadBalancer", "primaries=1", "zones={a,b}",
                        "external.addresses={192.0.2.1,192.0.2.2}"),
     "quorum": ("writeCommit=quorum",),
+    "quorum in memory": ("writeCommit=quorum-memory", "sharding=false", "witness.enabled=true"),
+    "cache": ("writeCommit=quorum-memory", "persistence.enabled=false"),
     "shared state": ("sharedState=true", "backup.schedule=@daily", "backup.claimName=backups",
                      "backup.sharedState=true"),
     "monitoring": MONITORING,
@@ -117,6 +119,9 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["writeCommit=majority"], "must be one of 'memory', 'disk', 'replica', 'quorum'"),
     (["writeCommit=quorum", "persistence.enabled=false"], "quorum needs persistence.enabled=true: without volumes"),
     (["writeCommit=quorum", "config.appendonly=false"], "quorum needs the append-only file"),
+    (["writeCommit=quorum-memory", "replicasPerPrimary=0"], "quorum-memory needs a replica for each primary"),
+    (["writeCommit=quorum-memory", "primaries=1"], "at least three pods"),
+    (["writeCommit=quorum-memory", "image.tag=0.4.0"], "quorum-memory needs an image of 0.5.0 or later"),
     (["zones={a,b}", "replicasPerPrimary=2"], "zones: 2 are too few"),
     (["zones={a,b}", "updateZone=c"], "updateZone: c is none of the zones (a, b)"),
     (["config.port=7000"], "config: port is set by the chart"),
@@ -235,6 +240,19 @@ def test_quorum_is_one_value(render: Render) -> None:
     assert configuration(render("writeCommit=quorum", "config.appendonly=yes")) == configuration(
         render("config.appendonly=yes")).replace("write-commit replica\n", "write-commit quorum\n")
     assert "write-commit quorum\nappendonly yes\n" in configuration(render("writeCommit=quorum"))
+
+
+@pytest.mark.parametrize("values, aof, starts_empty", [
+    ([], "yes", False), (["persistence.enabled=false"], "no", True),
+    (["persistence.enabled=false", "sharding=false"], "no", True),
+    (["persistence.enabled=false", "config.cluster-replace-lost-shards=false"], "no", False)])
+def test_quorum_in_memory_is_a_cache_only_without_volumes(render: Render, values: list[str], aof: str,
+                                                          starts_empty: bool) -> None:
+    objects = render("writeCommit=quorum-memory", *values)
+    container = of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"][0]
+    assert "write-commit quorum-memory\nappendonly %s\n" % aof in configuration(objects)
+    assert ("--cluster-replace-lost-shards=yes" in container["args"]) is starts_empty
+    assert "--cluster-quorum-timeout=400" in container["args"]
 
 
 def test_the_quorum_timeout_reaches_only_images_that_know_it(render: Render) -> None:

@@ -74,6 +74,20 @@ def test_a_rolling_update_without_volumes_needs_no_min_ready_seconds(release: Re
     assert release.readable(KEYS) == KEYS
 
 
+@pytest.mark.parametrize("volumes", ["false", "true"])
+def test_a_rolling_update_loses_nothing_with_quorum_in_memory(release: Release, volumes: str) -> None:
+    """Only the readiness probe holds Kubernetes back."""
+    release.install("writeCommit=quorum-memory", "persistence.enabled=" + volumes, "primaries=2")
+    release.fill(KEYS)
+    before = release.incarnations()
+    release.namespace.kubectl("patch", "statefulset/kv-skein", '--patch={"spec": {"minReadySeconds": 0}}')
+    with release.writing("rolling update with quorum-memory"):
+        release.namespace.kubectl("rollout", "restart", "statefulset/kv-skein")
+        release.await_successors(before)
+        release.settle()
+    assert release.readable(KEYS) == KEYS
+
+
 def test_a_node_that_is_replaced_with_its_volume_is_forgotten(release: Release) -> None:
     release.install("writeCommit=quorum")
     with release.writing("a primary replaced with its volume"):

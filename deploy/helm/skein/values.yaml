@@ -52,7 +52,8 @@ updateZone: ""
 # What a reply to a write waits for: memory (applied on the primary), disk (durable there too), replica (every replica
 # that is in step has it). With replica, a primary continues alone while its replica restarts or after it has been away
 # for the node timeout, and a failover can lose those writes. With quorum (every in-sync copy has it on disk), no
-# failover can; it needs persistence. README.md compares them.
+# failover can; it needs persistence. With quorum-memory (every in-sync copy has applied it), no write is lost while
+# one of those copies keeps running; it works without persistence. README.md compares them.
 writeCommit: replica
 persistence:
   enabled: true        # false: files live as long as the pod, and what comes in its place gets the data from the others
@@ -119,8 +120,8 @@ imagePullSecrets: []   # names of Secrets, for all images; global.imagePullSecre
 # Milliseconds of silence after which a node is suspected: when a machine dies, writes to its slots pause a little
 # longer.
 nodeTimeout: 5000
-# With writeCommit: quorum, the milliseconds of silence after which a primary or replica is replaced: at least 100,
-# or 0 for nodeTimeout. An image before 0.4.0 needs 0, unless its tag is its version.
+# With writeCommit: quorum or quorum-memory, the milliseconds of silence after which a primary or replica is replaced:
+# at least 100, or 0 for nodeTimeout. An image before 0.4.0 needs 0, unless its tag is its version.
 quorumTimeout: 400
 # Users, function libraries and `skein-admin config set` belong to the whole cluster (cluster-shared-state). Adds the
 # container `reload`, which passes changes of the Secrets on. Needs an image of 0.4.0 or later.

@@ -30,10 +30,19 @@
 {{- end }}
 {{- if eq $values.writeCommit "quorum" }}
 {{- if not $values.persistence.enabled }}
-{{- fail "\n\nwriteCommit: quorum needs persistence.enabled=true: without volumes, a deleted pod loses the writes and votes that it has synced, and a shard stops for good if that was its last in-sync copy" }}
+{{- fail "\n\nwriteCommit: quorum needs persistence.enabled=true: without volumes, a deleted pod loses the writes and votes that it has synced, and a shard stops for good if that was its last in-sync copy. For a cache, set writeCommit=quorum-memory" }}
 {{- end }}
 {{- if ne (include "skein.word" (dig "appendonly" "yes" $values.config) | lower) "yes" }}
 {{- fail "\n\nwriteCommit: quorum needs the append-only file, to which it syncs every write: remove appendonly from config" }}
+{{- end }}
+{{- end }}
+{{- if eq $values.writeCommit "quorum-memory" }}
+{{- $pods := add (mul $values.primaries (add 1 $values.replicasPerPrimary)) ($values.witness.enabled | ternary 1 0) }}
+{{- if or (eq 0 (int $values.replicasPerPrimary)) (lt $pods 3) }}
+{{- fail "\n\nwriteCommit: quorum-memory needs a replica for each primary and at least three pods, because a shard must fail over whenever its primary restarts: raise replicasPerPrimary" }}
+{{- end }}
+{{- if regexMatch "^v?0[.][0-4][.]" (toString $values.image.tag) }}
+{{- fail (printf "\n\nwriteCommit: quorum-memory needs an image of 0.5.0 or later, but image.tag is %s. Upgrade the image first" $values.image.tag) }}
 {{- end }}
 {{- end }}
 {{- if and $values.updateZone (not (has $values.updateZone $values.zones)) (not (and $values.witness.enabled (eq $values.updateZone "witness"))) }}

@@ -40,7 +40,7 @@ cluster-auto-balance-delay 5000
 {{- end }}
 cluster-preferred-endpoint-type {{ .Values.endpointType | default (and .Values.tls.enabled (not .Values.external.enabled) | ternary "hostname" "ip") }}
 write-commit {{ .Values.writeCommit }}
-appendonly yes
+appendonly {{ and (eq .Values.writeCommit "quorum-memory") (not .Values.persistence.enabled) | ternary "no" "yes" }}
 {{- with (.Values.resources.limits).memory }}
 maxmemory {{ mulf (include "skein.bytes" (list "resources.limits.memory" .) | float64) (divf $.Values.maxmemoryPercent 100) | floor | int64 }}
 {{- end }}

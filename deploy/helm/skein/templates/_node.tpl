@@ -76,7 +76,7 @@ spec:
         {{- if not (dig "plainLogins" true .Values.https) }}
         - --http-plain-logins=no
         {{- end }}
-        {{- if and (eq .Values.writeCommit "quorum") .Values.quorumTimeout }}
+        {{- if and (hasPrefix "quorum" .Values.writeCommit) .Values.quorumTimeout }}
         - --cluster-quorum-timeout={{ int .Values.quorumTimeout }}
         {{- end }}
         {{- end }}
