@@ -31,13 +31,14 @@
   ops/bench follow     time of a full synchronization from a Redis primary, and of applying its writes
   ops/bench replica    CPU time that a replica adds to a write on its primary
   ops/bench quorum     write-commit quorum with three copies, against the peers with appendfsync always and WAIT 2, on
-                       loopback and with network and disk delays; --only near,far
+                       loopback and with network and disk delays; --only near,far. With --write-commit quorum-memory:
+                       two copies without an AOF, against the peers with WAIT 1 and with asynchronous replication
   ops/bench failover   how long writes stop when a primary or replica is killed or frozen, beside Valkey and etcd;
-                       --only quorum-3,quorum-2,default,valkey,etcd
+                       --only quorum-3,quorum-2,quorum-memory-3,quorum-memory-2,default,valkey,etcd
   ops/bench clients    how long client libraries stop writing when the primary is killed or frozen, with default and
                        with tuned settings, beside Valkey; --only cluster,sentinel
   ops/bench steady     Skein alone, for 20 minutes: failovers of a healthy shard under hard conditions;
-                       --only busy,commands,snapshots,loss,delay
+                       --only busy,commands,snapshots,loss,delay; also with --write-commit quorum-memory
   ops/bench idle       traffic and CPU time of 120 nodes without clients, beside Valkey or another build
   ops/bench pubsub     CPU time of all nodes for a published message, on 3 and 30 nodes, beside Valkey
   ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
@@ -185,8 +186,9 @@ def main() -> int:
                         help="the valkey-server to use, like SKEIN_VALKEY_SERVER")
     parser.add_argument("--clients", type=int, default=50, help="connections (50)")
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
-    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum"), default="quorum",
-                        help="with quorum and idle: the mode to measure (quorum)")
+    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", *bench_failover.QUORUM_MODES),
+                        default="quorum", help="with quorum and idle: the mode to measure; with steady: one of the two "
+                                               "quorum modes (quorum)")
     parser.add_argument("--load-pipeline", type=int, default=1, metavar="P",
                         help="with snapshot: pipeline depth of the writes (1)")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")

@@ -26,6 +26,8 @@ import terminal
 from benchmarks import bench_log, bench_peers, servers
 from benchmarks.bench_peers import Row
 
+IN_MEMORY = "quorum-memory"
+QUORUM_MODES = ("quorum", IN_MEMORY)
 FAULTS = [(victim, fault) for victim in ("primary", "replica") for fault in ("killed", "frozen")]
 WRITE_INTERVAL = 0.02
 WRITE_TIMEOUT = 0.25
@@ -51,6 +53,8 @@ class Setup:
 
 SETUPS = {"QUORUM-3": Setup("quorum, three copies", 1, 3, "quorum"),
           "QUORUM-2": Setup("quorum, two copies", 3, 2, "quorum"),
+          "QUORUM-MEMORY-3": Setup("quorum-memory, three copies", 1, 3, IN_MEMORY),
+          "QUORUM-MEMORY-2": Setup("quorum-memory, two copies", 3, 2, IN_MEMORY),
           "DEFAULT": Setup("default mode, two copies", 3, 2, "memory"),
           "VALKEY": Setup("Valkey, two copies", 3, 2),
           "ETCD": Setup("etcd, three copies", 1, 3)}
@@ -58,6 +62,10 @@ SETUPS = {"QUORUM-3": Setup("quorum, three copies", 1, 3, "quorum"),
 
 def names() -> set[str]:
     return set(SETUPS)
+
+
+def appendonly(write_commit: str | None) -> str:
+    return "no" if write_commit == IN_MEMORY else "yes"
 
 
 def copy_of(node: launcher.Server) -> Copy:
@@ -80,7 +88,7 @@ def join(nodes: list[launcher.Server], setup: Setup) -> None:
         node.await_condition(lambda: node.info()["master_link_status"] == "up", "does not synchronize")
     for node in nodes:
         node.await_state("ok")
-    if setup.write_commit == "quorum":
+    if setup.write_commit in QUORUM_MODES:
         nodes[0].await_condition(lambda: nodes[0].cluster_info().get("cluster_quorum_in_sync") == str(setup.copies),
                                  "does not have all copies in sync")
 
@@ -89,7 +97,7 @@ def join(nodes: list[launcher.Server], setup: Setup) -> None:
 def cluster(place: str, setup: Setup) -> Iterator[list[launcher.Server]]:
     """The primaries, then their replicas in the same order."""
     binary = servers.built_node() if setup.write_commit else peers.valkey()
-    directives = {"cluster-enabled": "yes", "appendonly": "yes"}
+    directives = {"cluster-enabled": "yes", "appendonly": appendonly(setup.write_commit)}
     if setup.write_commit:
         directives["write-commit"] = setup.write_commit
     with contextlib.ExitStack() as stack:
@@ -189,7 +197,7 @@ def _outage(setup: Setup, victim: str, fault: str) -> float:
 
 def failover(options: argparse.Namespace) -> Row:
     servers.built_node()
-    line = "  %-26s" + "%16s" * len(FAULTS)
+    line = "  %-28s" + "%16s" * len(FAULTS)
     if not options.json:
         terminal.say()
         terminal.say(terminal.paint(line % ("seconds", *(" ".join(fault) for fault in FAULTS)), "bold"))

@@ -23,7 +23,8 @@ def cpu_seconds(nodes: list[launcher.Server]) -> float:
 
 def measure(binary: str, write_commit: str | None, count: int) -> Row:
     """Runs in a private network. Half of the nodes are replicas."""
-    directives: Row = {"cluster-enabled": "yes", "appendonly": "yes", "repl-diskless-sync-delay": 0}
+    directives: Row = {"cluster-enabled": "yes", "appendonly": bench_failover.appendonly(write_commit),
+                       "repl-diskless-sync-delay": 0}
     if write_commit:
         directives["write-commit"] = write_commit
         directives.update(bench_peers.ONE_LOOP)

@@ -1,6 +1,7 @@
 """ops/bench quorum: a primary and two replicas with write-commit quorum, beside the peers' nearest equivalent.
 
 That is `appendfsync always`, with WAIT 2 after each pipeline that writes: such a replica syncs before it acknowledges.
+With quorum-memory, there is one replica and no AOF, and the peers run both with WAIT 1 and without it.
 All other settings are the defaults, and no process is pinned.
 """
 
@@ -19,7 +20,7 @@ import terminal
 from benchmarks import bench_failover, bench_log, bench_peers, private_network, servers
 from benchmarks.bench_peers import SKEIN, Row
 
-KEYS, VALUE, REPLICAS = 50000, 64, 2
+KEYS, VALUE = 50000, 64
 ONE_WAY_SECONDS = 0.00075  # of the slow link; ops/benchmarks/load/slow_sync.cc has the disk's delay
 PLACES = {"NEAR": "on loopback", "FAR": "1.5 ms more for a round trip to the replicas, and 1 ms more for a sync"}
 FIGURES = {"ops_per_second": "requests/s", "cpu_us_per_op": "CPU", "p50_us": "p50", "p99_us": "p99"}
@@ -30,12 +31,29 @@ class Load:
     command: str
     write_percent: int
     reads: str = "linearizable"
+    peers_wait: bool = True
 
     def title(self) -> str:
-        return self.command + (", local reads" if self.reads == "local" else "")
+        return self.command + (", local reads" if self.reads == "local" else "") + (
+            "" if self.peers_wait else ", async peers")
 
 
 LOADS = (Load("SET", 100), Load("90 % GET", 10), Load("GET", 0), Load("90 % GET", 10, "local"), Load("GET", 0, "local"))
+
+
+@dataclasses.dataclass(frozen=True)
+class Comparison:
+    replicas: int
+    persistence: str  # the appendfsync of all servers, or "no AOF"
+    loads: tuple[Load, ...]
+
+    def against(self, load: Load) -> str:
+        return "%s, %s" % (self.persistence, "WAIT %d" % self.replicas if load.peers_wait else "asynchronous")
+
+
+ON_DISK = Comparison(2, "always", LOADS)
+IN_MEMORY = Comparison(1, "no AOF", (Load("SET", 100), Load("SET", 100, peers_wait=False), Load("GET", 0),
+                                     Load("GET", 0, "local")))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,6 +67,10 @@ class Plan:
     shapes: list[list[int]]  # connections and pipeline depth
     rounds: int
     milliseconds: int
+
+    @property
+    def comparison(self) -> Comparison:
+        return IN_MEMORY if self.write_commit == bench_failover.IN_MEMORY else ON_DISK
 
 
 def names() -> set[str]:
@@ -67,7 +89,8 @@ def slow_sync() -> str:
 def _copies(place: str, name: str, plan: Plan) -> Iterator[list[servers.Server]]:
     """The primary comes first."""
     host = private_network.FAR if plan.slow_sync else "127.0.0.1"
-    directives: Row = {"appendonly": "yes", "appendfsync": "always", "auto-aof-rewrite-percentage": 0, "save": "",
+    directives: Row = {"appendonly": bench_failover.appendonly(plan.write_commit), "appendfsync": "always",
+                       "auto-aof-rewrite-percentage": 0, "save": "",
                        "bind": [private_network.NEAR, "127.0.0.1"] if plan.slow_sync else host}
     if name == SKEIN:
         directives |= {"write-commit": plan.write_commit, "cluster-announce-ip": host}
@@ -75,7 +98,7 @@ def _copies(place: str, name: str, plan: Plan) -> Iterator[list[servers.Server]]
         directives |= {"cluster-enabled": "no", "repl-diskless-sync-delay": 0}
     nodes = [servers.Server(name, os.path.join(place, name, str(index)), os.sched_getaffinity(0), directives,
                             redis=name != SKEIN, empty=True, binary=plan.binaries[name])
-             for index in range(1 + REPLICAS)]
+             for index in range(1 + plan.comparison.replicas)]
     for node in nodes:
         node.environment = {"LD_PRELOAD": plan.slow_sync}
     with bench_peers.running(nodes):
@@ -88,16 +111,25 @@ def _copies(place: str, name: str, plan: Plan) -> Iterator[list[servers.Server]]
         yield nodes
 
 
+def _await_replicas(nodes: list[servers.Server]) -> None:
+    """A replica that is still applying writes would take CPU time from the next run."""
+    end = int(nodes[0].info()["master_repl_offset"])
+    for node in nodes[1:]:
+        node.await_condition(lambda: int(node.info()["slave_repl_offset"]) >= end, "does not catch up")
+
+
 def _run(nodes: list[servers.Server], load: Load, shape: list[int], plan: Plan) -> Row:
     """Returns the FIGURES. CPU time is that of all copies."""
     primary = nodes[0]
     if not primary.redis:
         primary.call("CONFIG", "SET", "quorum-reads", load.reads)
-    words = [plan.generator, primary.port, *shape, load.write_percent, REPLICAS * primary.redis, KEYS,
-             plan.milliseconds]
+    wait_for = plan.comparison.replicas if primary.redis and load.peers_wait else 0
+    words = [plan.generator, primary.port, *shape, load.write_percent, wait_for, KEYS, plan.milliseconds]
     before = sum(node.cpu() for node in nodes)
     done = subprocess.run(list(map(str, words)), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600,
                           check=False)
+    if primary.redis and not load.peers_wait:
+        _await_replicas(nodes)
     spent = sum(node.cpu() for node in nodes) - before
     if done.returncode != 0:
         raise RuntimeError("the load on %s failed: %s" % (primary.name, done.stderr.strip()))
@@ -114,14 +146,14 @@ def measure(fields: Row) -> list[Row]:
         if plan.slow_sync:
             stack.enter_context(private_network.link(ONE_WAY_SECONDS, 0))
         sets = [stack.enter_context(_copies(place, name, plan)) for name in plan.binaries]
-        for load, shape in itertools.product(LOADS, plan.shapes):
+        for load, shape in itertools.product(plan.comparison.loads, plan.shapes):
             runs: dict[str, list[Row]] = {name: [] for name in plan.binaries}
             for _ in range(plan.rounds):
                 for nodes in order.sample(sets, len(sets)):
                     runs[nodes[0].name].append(_run(nodes, load, shape, plan))
             compared = {name: bench_peers.compare_figure(runs, name, name == "ops_per_second") for name in FIGURES}
             rows.append({"load": load.title(), "command": load.command, "clients": shape[0], "pipeline": shape[1],
-                         "against": "always, WAIT %d" % REPLICAS, **compared["ops_per_second"], "figures": compared})
+                         "against": plan.comparison.against(load), **compared["ops_per_second"], "figures": compared})
     return rows
 
 
@@ -157,8 +189,10 @@ def quorum(options: argparse.Namespace) -> Row:
             _show(place, found)
     if not options.json:
         bench_peers.show_notes(
-            "write-commit %s, three copies; medians of %d rounds, %s values of %d bytes"
-            % (options.write_commit, options.pairs, terminal.count(KEYS), VALUE),
-            "The peers have appendfsync always, and WAIT %d ends each pipeline that writes. They never confirm a read."
-            % REPLICAS)
+            "write-commit %s, %d copies; medians of %d rounds, %s values of %d bytes"
+            % (options.write_commit, 1 + plan.comparison.replicas, options.pairs, terminal.count(KEYS), VALUE),
+            "The peers have appendfsync always, and WAIT 2 ends each pipeline that writes."
+            if plan.comparison is ON_DISK else
+            "No server has an AOF. WAIT 1 ends each pipeline that writes to a peer, except in the rows marked async.",
+            "The peers never confirm a read.")
     return {"quorum": rows}

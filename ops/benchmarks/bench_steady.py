@@ -17,7 +17,7 @@ from benchmarks import bench_failover, bench_log, bench_peers, private_network, 
 from benchmarks.bench_peers import Row
 
 SECONDS, QUICK_SECONDS = 1200, 30
-SETUP = bench_failover.SETUPS["QUORUM-3"]
+SETUPS = {mode: bench_failover.SETUPS[mode.upper() + "-3"] for mode in bench_failover.QUORUM_MODES}
 BUSY_PER_CORE = 4
 DISTURBANCE_INTERVAL = 7  # in seconds; the nodes take turns
 SNAPSHOT_KEYS = 500000
@@ -29,7 +29,7 @@ def _run_long_command(node: launcher.Server, turn: int) -> None:
 
 def _save(node: launcher.Server, turn: int) -> None:
     with contextlib.suppress(resp.Error):  # The last one is still running.
-        node.call(*(("BGSAVE", "SCHEDULE") if turn % 2 else ("BGREWRITEAOF",)))
+        node.call(*(("BGSAVE", "SCHEDULE") if turn % 2 or node.directives["appendonly"] == "no" else ("BGREWRITEAOF",)))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,16 +53,17 @@ def names() -> set[str]:
     return set(CONDITIONS)
 
 
-def _start_cluster(stack: contextlib.ExitStack, binary: str, condition: Condition) -> list[launcher.Server]:
+def _start_cluster(stack: contextlib.ExitStack, binary: str, mode: str, condition: Condition) -> list[launcher.Server]:
     place = stack.enter_context(bench_log.folder())
-    directives: Row = {"appendonly": "yes", "write-commit": "quorum", "enable-debug-command": "local"}
+    directives: Row = {"appendonly": bench_failover.appendonly(mode), "write-commit": mode,
+                       "enable-debug-command": "local"}
     if condition.delay or condition.loss:
         stack.enter_context(private_network.link(condition.delay, condition.loss))
         directives |= {"bind": [private_network.NEAR, "127.0.0.1"], "protected-mode": "no",
                        "cluster-announce-ip": private_network.FAR}
     nodes = [stack.enter_context(launcher.Server(binary, os.path.join(place, str(index)), None, **directives))
-             for index in range(SETUP.copies)]
-    bench_failover.join(nodes, SETUP)
+             for index in range(SETUPS[mode].copies)]
+    bench_failover.join(nodes, SETUPS[mode])
     with nodes[0].client() as client:
         for first in range(0, condition.keys, 1000):
             client.call("MSET", *(word for key in range(first, first + 1000)
@@ -77,11 +78,11 @@ def _counters(nodes: list[launcher.Server]) -> list[int]:
     return [max(int(info[name]) for info in infos) for name in names]
 
 
-def endure(binary: str, name: str, seconds: float) -> Row:
+def endure(binary: str, mode: str, name: str, seconds: float) -> Row:
     """Runs in a private network."""
     condition = CONDITIONS[name]
     with contextlib.ExitStack() as stack:
-        nodes = _start_cluster(stack, binary, condition)
+        nodes = _start_cluster(stack, binary, mode, condition)
         nodes[0].await_condition(lambda: nodes[0].cluster_info()["cluster_quorum_voters"] == str(len(nodes)),
                                  "does not have all voters")
         for _ in range(BUSY_PER_CORE * len(os.sched_getaffinity(0)) if condition.busy else 0):
@@ -103,8 +104,9 @@ def endure(binary: str, name: str, seconds: float) -> Row:
 
 def steady(options: argparse.Namespace) -> Row:
     binary, seconds = servers.built_node(), QUICK_SECONDS if options.quick else SECONDS
+    mode = options.write_commit if options.write_commit in SETUPS else "quorum"
     with contextlib.ExitStack() as stack:
-        results = [stack.enter_context(private_network.started(endure, binary, name, seconds))
+        results = [stack.enter_context(private_network.started(endure, binary, mode, name, seconds))
                    for name in CONDITIONS if name in (options.only or CONDITIONS)]
         rows = [result() for result in results]
     if not options.json:
@@ -114,6 +116,6 @@ def steady(options: argparse.Namespace) -> Row:
         for row in rows:
             terminal.say(line % (CONDITIONS[row["name"].upper()].title, row["failovers"], row["in_sync_changes"],
                                  terminal.count(row["writes"]), "%.2f" % row["longest_pause"]))
-        bench_peers.show_notes("%s, for %d s" % (SETUP.title, seconds),
+        bench_peers.show_notes("%s, for %d s" % (SETUPS[mode].title, seconds),
                                "the conditions run side by side, so the busy processes slow all of them")
     return {"steady": rows}

@@ -260,6 +260,19 @@ def test_bench_measures_quorum_with_delays(ops: Ops) -> None:
 
 @skein_only
 @pytest.mark.extras
+def test_bench_measures_quorum_in_memory(ops: Ops) -> None:
+    bench_quorum.generator(), bench_quorum.slow_sync()  # built outside of the time limit
+    code, said = ops("bench", "quorum", "--no-install", "--quick", "--json", "--pairs", 1, "--only", "far",
+                     "--pipelines", 1, "--clients", 1, "--write-commit", "quorum-memory")
+    assert code == 0, said
+    p50 = {row["against"]: row["figures"]["p50_us"]["medians"]
+           for row in json.loads(said[said.index("{\n"):])["quorum"] if row["command"] == "SET"}
+    # The round trip to the replica is a lower bound for every server that waits for it.
+    assert min(p50["no AOF, WAIT 1"].values()) > 1500 and p50["no AOF, asynchronous"]["skein"] > 1500
+
+
+@skein_only
+@pytest.mark.extras
 def test_bench_generators_reject_wrong_replies(tmp_path: pathlib.Path) -> None:
     with servers.Server("skein", tmp_path / "node", os.sched_getaffinity(0), {}, binary=harness.BINARY) as server:
         server.fill(0, 1000, size=17)
