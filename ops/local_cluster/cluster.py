@@ -21,6 +21,7 @@ FOLDER = pathlib.Path(os.environ.get("SKEIN_CLUSTER_DIR", bazel.ROOT / ".cluster
 SLOTS = 16384
 SECRET_FILE = "cluster-secret"  # in FOLDER
 BUS_OFFSET = 10000
+QUORUM_TIMEOUT_MS = 400  # the default, which a changed cluster-node-timeout would replace
 SENTINEL_NAME = "mymaster"  # the default of sentinel-primary-name
 START_TIMEOUT = 60  # seconds until a node answers, be it that it is loading
 FORM_TIMEOUT = 60  # seconds until every node says cluster_state:ok
@@ -40,6 +41,10 @@ class Plan:
     replicas: int = 0  # of each primary
     write_commit: str = "memory"
     unsharded: bool = False
+
+    @property
+    def quorum(self) -> bool:
+        return self.write_commit in ("quorum", "quorum-memory")
 
     @property
     def primaries(self):
@@ -181,11 +186,11 @@ def _configuration(plan, port):
         *(["cluster-sharding no", "sentinel-port %d" % plan.sentinel_port(port)] if plan.unsharded else []),
         "cluster-config-file nodes.conf",
         "cluster-node-timeout 5000",
-        *(["cluster-quorum-timeout 400"] if plan.write_commit == "quorum" else []),
+        *(["cluster-quorum-timeout %d" % QUORUM_TIMEOUT_MS] if plan.quorum else []),
         *(["cluster-secret-file ../" + SECRET_FILE, "cluster-shared-state yes"] if (FOLDER / SECRET_FILE).exists() else []),
         *_proxy_directives(plan, port),
-        "appendonly yes",
-        "appendfsync everysec",
+        *(["appendonly no", 'save ""', "cluster-replace-lost-shards yes"] if plan.write_commit == "quorum-memory" else
+          ["appendonly yes", "appendfsync everysec"]),
         *(["write-commit " + plan.write_commit] if plan.write_commit != "memory" else []),
         *(["http-port %d" % http_port] if http_port else []),
         "",
@@ -305,7 +310,7 @@ def await_shared_state(plan: Plan) -> None:
 
 
 def await_quorum(plan):
-    """With write-commit quorum, waits until it is in force and every node is an in-sync copy."""
+    """In either quorum mode, waits until it is in force and every node is an in-sync copy."""
     def in_force(port):
         with contextlib.suppress(OSError, resp.Error), resp.Client(port, timeout=5) as client:
             state = resp.fields(client.call("CLUSTER", "INFO"))
@@ -313,10 +318,10 @@ def await_quorum(plan):
                     and client.call("CLUSTER", "MYID").decode() in state["cluster_quorum_in_sync_nodes"].split(","))
         return False
 
-    for port in plan.ports if plan.write_commit == "quorum" else ():
+    for port in plan.ports if plan.quorum else ():
         if not process.wait_until(lambda port=port: in_force(port), FORM_TIMEOUT, 0.05):
-            raise Problem("write-commit quorum is not in force on node %d after %d s; `redis-cli -p %d cluster doctor` "
-                          "says why" % (port, FORM_TIMEOUT, port))
+            raise Problem("write-commit %s is not in force on node %d after %d s; `redis-cli -p %d cluster doctor` "
+                          "says why" % (plan.write_commit, port, FORM_TIMEOUT, port))
 
 
 def is_ok(plan, port):

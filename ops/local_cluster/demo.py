@@ -1,6 +1,7 @@
 """ops/up --demo: a primary is killed under load; shows second by second what the clients saw, and counts what was lost."""
 
 import collections
+import contextlib
 import dataclasses
 import json
 import logging
@@ -15,6 +16,7 @@ from typing import Any
 import redis
 
 import process
+import resp
 import terminal
 from local_cluster import cluster
 from local_cluster.load import client_name, connect, disconnect
@@ -24,6 +26,8 @@ CALM = 4  # seconds before the kill, and after everything is served again
 PATIENCE = 60  # seconds until a replica must have taken over
 PREFIX = "skein-demo:"
 KEPT_SECONDS = 600
+CLIENT_ERRORS = (redis.RedisError, redis.exceptions.RedisClusterException, OSError)
+QUORUM_MODE = "quorum-memory"
 
 
 @dataclasses.dataclass
@@ -50,23 +54,35 @@ class Load:
             thread.start()
 
     def _client(self):
-        return connect(self.plan, 2)
+        client = connect(self.plan, 2)
+        if self.plan.quorum and not self.plan.unsharded:
+            # By default it retries a dead node for a second, which is longer than the failover takes.
+            client.RedisClusterRequestTTL = 1
+        return client
+
+    def _refreshed(self, client: Any) -> Any:
+        """The client with a new map of the slots, which is much faster than a new client; or None."""
+        if client and self.plan.quorum and not self.plan.unsharded:
+            with contextlib.suppress(*CLIENT_ERRORS):
+                client.nodes_manager.initialize()
+                return client
+        return None
 
     def _write(self, index):
-        client, number = None, 0
+        client, error, number = None, None, 0
         chance = random.Random(index)
         while not self._stop.is_set():
             before = time.monotonic()
             key, value = "%s%d:%d" % (PREFIX, index, chance.randrange(1 << 30)), "value-%d" % number
             number += 1
-            error = None
+            if error is not None:
+                client, error = self._refreshed(client), None
             try:
                 client = client or self._client()
                 client.set(key, value, ex=KEPT_SECONDS)
                 self.acknowledged[index][key] = value
-            except (redis.RedisError, redis.exceptions.RedisClusterException, OSError) as problem:
-                error = "%s" % problem
-                client = None
+            except CLIENT_ERRORS as problem:
+                error = str(problem).replace("TTL exhausted.", "the primary is down or has changed")
                 self._stop.wait(0.05)
             after = time.monotonic()
             with self._lock:
@@ -86,7 +102,7 @@ class Load:
 
     def missing(self):
         """How many acknowledged writes cannot be read, and how many there were."""
-        client = self._client()
+        client = connect(self.plan, 2)
         missing = total = 0
         for kept in self.acknowledged:
             for key, value in kept.items():
@@ -123,8 +139,8 @@ def _taken_over(plan, victim, slots):
                  if port != victim and any(bounds in slots for bounds in node["slots"])), None)
 
 
-def run(plan):
-    """Kills the primary of the first group, waits for its replica, restarts it. True if all went well."""
+def _fail_over(plan: cluster.Plan) -> int | None:
+    """Kills the primary of the first shard. Returns its port if a replica has taken over."""
     nodes = _nodes_up(plan)
     followed = {node["primary_id"] for node in nodes.values() if node.get("following")}
     victim = next((port for port, node in nodes.items() if node["role"] == "primary" and node["id"] in followed), None)
@@ -152,23 +168,72 @@ def run(plan):
             heir = _taken_over(plan, victim, nodes[victim]["slots"])
             if heir is not None:
                 taken = time.monotonic()
-                note[int(taken - load.begun)] = "%d has taken over. " % heir
+                second = int(taken - load.begun)
+                note[second] = note.get(second, "") + "%d has taken over. " % heir
                 end = taken + CALM
         printed = _print_seconds(load, printed, int(now - load.begun), note)
     load.end()
     terminal.say()
-    if heir is None:
+    if killed is None or taken is None:
         terminal.say("  no replica has taken over within %d s" % PATIENCE)
-        return False
-    terminal.say("  %d took over %.1f s after the kill; the last failed write came %.1f s after it"
+        return None
+    terminal.say("  %s took over %.1f s after the kill; the last failed write came %.1f s after it"
                  % (heir, taken - killed, max(0.0, load.last_error - killed)))
     missing, total = load.missing()
     terminal.say("  %s writes were acknowledged; %s of them cannot be read%s" % (
         terminal.count(total), terminal.count(missing),
         ": no replica had them yet" if missing else ""))
+    return victim
+
+
+def _restart(plan: cluster.Plan, victim: int) -> None:
     with terminal.Step("starting the killed node again, as a replica"):
         cluster.start_node(plan, victim)
         cluster.await_ok(plan)
         cluster.await_replicas(plan)
         cluster.await_quorum(plan)
+
+
+def run(plan: cluster.Plan) -> bool:
+    """Kills a primary, waits for its replica, and restarts it. Returns whether all went well."""
+    if victim := _fail_over(plan):
+        _restart(plan, victim)
+    return bool(victim)
+
+
+def _set_mode(plan: cluster.Plan) -> None:
+    for port in cluster.running(plan):
+        with resp.Client(port) as client:
+            client.call("CONFIG", "SET", "write-commit", plan.write_commit,
+                        "cluster-quorum-timeout", cluster.QUORUM_TIMEOUT_MS if plan.quorum else 0)
+
+
+def _has_left_quorum_mode(port: int) -> bool:
+    with resp.Client(port) as client:
+        return bool(resp.fields(client.call("CLUSTER", "INFO"))["cluster_quorum_state"] == "off")
+
+
+def run_in_quorum_mode(plan: cluster.Plan) -> bool:
+    """Like run(), but with QUORUM_MODE for the duration of the failover. The configuration files do not change."""
+    switched = dataclasses.replace(plan, write_commit=QUORUM_MODE)
+    try:
+        _set_mode(switched)
+    except resp.Error as error:  # The running nodes may be of an older build.
+        terminal.say("  the nodes refuse write-commit %s, so the failover takes a node timeout: %s" % (QUORUM_MODE, error))
+        _set_mode(plan)
+        return run(plan)
+    try:
+        with terminal.Step("switching to write-commit %s for the demo" % QUORUM_MODE):
+            cluster.await_quorum(switched)
+        if not (victim := _fail_over(switched)):
+            return False
+        _restart(plan, victim)
+    finally:
+        _set_mode(plan)
+    with terminal.Step("switching back to write-commit " + plan.write_commit):
+        if not process.wait_until(lambda: all(map(_has_left_quorum_mode, plan.ports)), PATIENCE, 0.05):
+            raise cluster.Problem("write-commit %s is still in force after %d s; `redis-cli -p %d cluster doctor` says why"
+                                  % (QUORUM_MODE, PATIENCE, plan.port))
+        cluster.await_ok(plan)
+        cluster.await_replicas(plan)
     return True

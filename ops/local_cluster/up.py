@@ -105,9 +105,12 @@ def main():
                         help="one primary that clients see as a standalone server, and a Sentinel port on each node")
     parser.add_argument("--port", type=lambda text: whole(text, 1, 55535), default=7000, metavar="P",
                         help="client port of the first node; the bus listens 10000 above (7000)")
-    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum"), default="memory",
-                        help="when a write is acknowledged; with quorum no failover loses one (memory)")
-    parser.add_argument("--demo", action="store_true", help="kill a primary under load, and show what the clients see")
+    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum", "quorum-memory"),
+                        help="when a write is acknowledged; with quorum no failover loses one, and quorum-memory does "
+                             "the same for a cache without an AOF (memory)")
+    parser.add_argument("--demo", action="store_true",
+                        help="kill a primary under load, and show what the clients see; without --write-commit, the "
+                             "cluster uses quorum-memory until the demo ends")
     parser.add_argument("--keep-data", action="store_true",
                         help="start a stopped cluster again with its data, instead of creating a new one")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
@@ -115,6 +118,10 @@ def main():
                         help="build with conda-forge's compiler and libraries, without root; later runs do so too, "
                              "until you delete the link .conda")
     options = parser.parse_args()
+    run_demo = demo.run if options.write_commit else demo.run_in_quorum_mode
+    options.write_commit = options.write_commit or "memory"
+    if options.keep_data and options.write_commit == "quorum-memory":
+        parser.error("with quorum-memory, a stopped cluster has no data to keep: omit --keep-data")
     if options.conda and not (bazel.ROOT / ".conda").exists():
         parser.error("conda-forge's packages are not installed: run ops/install conda")
     if options.unsharded and options.nodes not in (None, 1):
@@ -135,7 +142,7 @@ def main():
                 load.run(plan)
             if options.demo:
                 terminal.say()
-                if not demo.run(plan):
+                if not run_demo(plan):
                     return 1
     except (cluster.Problem, OSError) as problem:
         print("ops/up: %s" % problem, file=sys.stderr)

@@ -73,6 +73,37 @@ def test_the_demo_kills_a_primary_and_quorum_loses_no_write(ops: Ops) -> None:
 
 
 @skein_only
+@pytest.mark.unsanitized
+def test_the_demo_uses_quorum_in_memory_and_leaves_the_cluster_as_it_was(ops: Ops) -> None:
+    port = free_ports(8)
+    up = ("up", "--no-install", "--port", port)
+    code, said = ops(*up, "--demo")
+    assert code == 0 and "switching to write-commit quorum-memory" in said and "; 0 of them cannot" in said, said
+    for step in range(6):
+        with resp.Client(port + step) as client:
+            assert client.call("CONFIG", "GET", "write-commit")[1] == b"memory"
+    harness.run(["redis-cli", "-c", "-p", port, "SET", "mine", "1"])
+    ops("down")
+    code, said = ops(*up, "--keep-data")
+    assert code == 0, said
+    assert harness.run(["redis-cli", "-c", "-p", port, "GET", "mine"]).stdout.strip() == "1"
+
+
+@skein_only
+@pytest.mark.unsanitized
+def test_up_starts_a_cache_that_fails_over_without_an_aof(ops: Ops) -> None:
+    port = free_ports(8)
+    up = ("up", "--no-install", "--port", port, "--write-commit", "quorum-memory")
+    code, said = ops(*up, "--keep-data")
+    assert code == 2 and "no data to keep" in said, said
+    code, said = ops(*up, "--demo")
+    assert code == 0 and "; 0 of them cannot be read" in said, said
+    with resp.Client(port) as client:
+        assert resp.fields(client.call("INFO", "persistence"))["aof_enabled"] == "0"
+        assert resp.fields(client.call("CLUSTER", "INFO"))["cluster_quorum_in_sync"] == "2"
+
+
+@skein_only
 @pytest.mark.parametrize("mode", ["replica", "quorum"])
 def test_up_takes_a_commit_mode(ops: Ops, mode: str) -> None:
     port = free_ports(6)
