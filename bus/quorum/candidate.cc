@@ -68,13 +68,13 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   // It asks early, so that the voters' probes run at the same time as its own. They decide.
   const bool stranded = standing.stranded && standing.automatic && newest->HasMember(standing.self);
   const bool announced = cluster_->Announced(*newest);
+  const Handicaps theirs = cluster_->HandicapsOf(newest->primary), own = cluster_->HandicapsOf(standing.self.node);
+  const bool fitter = own == 0 || theirs == 0;
+  const bool sought = fitter && cluster_->SeeksSuccessor(newest->primary);
   // A primary that only compares its logs after a restart keeps its role against replicas that have restarted too.
-  const bool unfit_primary = cluster_->HandicapsOf(newest->primary) != 0;
-  const bool sought =
-      cluster_->SeeksSuccessor(newest->primary) && !(unfit_primary && cluster_->HandicapsOf(standing.self.node) != 0);
-  const bool probes = (stands && ((standing.verified && announced) || (sought && unfit_primary))) || stranded;
+  const bool probes = (stands && ((standing.verified && announced) || (sought && theirs != 0))) || stranded;
   const bool doubts =
-      probes && (sought || standing.cut_off || cluster_->ResponseOf(newest->primary) != Response::kPrompt);
+      probes && (sought || (fitter && standing.cut_off) || cluster_->ResponseOf(newest->primary) != Response::kPrompt);
   if (!entitled && !doubts && !IsGone(*newest)) {
     gone_ms_ = -1;
     // A proposal that voters may have accepted would otherwise cause a late failover.

@@ -13,6 +13,7 @@ constexpr int64_t kRecentContactMs = 250;
 
 void Fitness::OnReport(const DataPlaneEvent& event) {
   reported_ = 0;
+  stalled_ms_ = event.healthy ? INT64_MAX : std::min(stalled_ms_, parts_.clock.now());
   if (!event.healthy) reported_ = event.disk.only_stall ? kCannotSync : kLoopStuck;
   if (event.copies.unread_ms >= parts_.liveness->timeout_ms()) reported_ |= kLoopStuck;
   for (const ReplicaReport& replica : event.copies.replicas) {
@@ -72,11 +73,13 @@ bool Fitness::SeeksSuccessor(const quorum::Configuration& configuration, Handica
     return handicaps != 0 || !group.has_copy() || group.lost_copy() || !group.check().may_stand();
   }
   if ((handicaps & kPortUnreachable) != 0) return true;
-  // A primary that has served gets a node timeout to finish a command or a sync. A winner gets less, but more after
-  // each failed attempt, so that copies with equally slow disks do not replace each other for ever.
+  // A primary that has served gets a node timeout to finish a command or a sync.
+  if (!promoting_) return stalled_ms_ <= parts_.clock.now() - parts_.clock.timeout();
+  // A winner gets more time after each failed attempt, so that copies with equally slow disks do not replace each other
+  // for ever.
   const int64_t patience_ms = (2 * parts_.liveness->timeout_ms() << failed_promotions_) +
                               quorum::kWritesPerPromotion * parts_.consensus->SlowestWriteMs();
-  return promoting_ && parts_.clock.now() - std::max(fit_ms_, term_ms_) > patience_ms;
+  return parts_.clock.now() - std::max(fit_ms_, term_ms_) > patience_ms;
 }
 
 void Fitness::Announce(Handicaps handicaps, bool seeks_successor) {

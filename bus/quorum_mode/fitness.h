@@ -37,8 +37,9 @@ class Fitness {
   void Announce(Handicaps handicaps, bool seeks_successor);
 
   const Parts parts_;
-  Handicaps reported_ = 0;  // by the data plane
-  int64_t fit_ms_ = 0;      // when this node last had no handicap
+  Handicaps reported_ = 0;          // by the data plane
+  int64_t stalled_ms_ = INT64_MAX;  // since when that has been unhealthy
+  int64_t fit_ms_ = 0;              // when this node last had no handicap
   uint64_t term_ = 0;
   int64_t term_ms_ = 0;        // when `term_` became known
   int failed_promotions_ = 0;  // since this node has last led

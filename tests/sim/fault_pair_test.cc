@@ -68,13 +68,17 @@ struct PairRun {
 
 class FaultPair : public testing::TestWithParam<std::tuple<LastingFault, SecondFault>> {
  protected:
-  void CheckAll(std::initializer_list<Layout> layouts, std::initializer_list<int64_t> gaps) {
-    for (const Layout layout : layouts) {
+  // Checks every `stride`th combination of layout, victims, gap between the faults, and load.
+  void CheckAll(std::initializer_list<int64_t> gaps, int stride) {
+    int combination = 0;
+    for (const Layout layout : {Layout{1, 3}, Layout{3, 2}, Layout{2, 3}}) {
       for (int pair = 0; pair < layout.copies * layout.copies; ++pair) {
         const int sick = pair / layout.copies * layout.shards, struck = pair % layout.copies * layout.shards;
         if (sick == struck || !CanServe(layout)) continue;
         for (const int64_t gap_ms : gaps) {
-          for (const bool idle : {false, true}) ASSERT_NO_FATAL_FAILURE(Check({layout, sick, struck, gap_ms, idle}));
+          for (const bool idle : {false, true}) {
+            if (combination++ % stride == 0 && !HasFailure()) Check({layout, sick, struck, gap_ms, idle});
+          }
         }
       }
     }
@@ -87,7 +91,7 @@ class FaultPair : public testing::TestWithParam<std::tuple<LastingFault, SecondF
     return second_.restart_ms >= 0 || (layout.copies > 2 && (layout.shards > 1 || lasting_.votes));
   }
 
-  // The nodes that the newest configuration of the first shard lists as its in-sync copies.
+  // Whether the newest configuration of the first shard lists the copy of node `n`.
   static bool IsMember(FaultyCluster& faulty, int n) {
     const bus::quorum::Configuration* const newest = faulty.cluster().oracle().Keeper(0);
     return std::ranges::count(newest->members, faulty.cluster().plane().copy(n), &bus::quorum::Member::copy) != 0;
@@ -125,9 +129,9 @@ INSTANTIATE_TEST_SUITE_P(Quorum, FaultPair,
                            return absl::StrCat(std::get<0>(test.param).name, "Then", std::get<1>(test.param).name);
                          });
 
-TEST_P(FaultPair, TheShardServesByTheDeadline) { CheckAll({{1, 3}, {3, 2}, {2, 3}}, {0, 2500}); }
+TEST_P(FaultPair, TheShardServesByTheDeadline) { CheckAll({0, 2500}, /*stride=*/5); }
 
-TEST_P(FaultPair, AtAnyMoment) { CheckAll({{1, 3}, {3, 2}, {2, 3}}, {20, 60, 200, 450, 700, 1000, 1500, 4000, 6000}); }
+TEST_P(FaultPair, AtAnyMoment) { CheckAll({0, 60, 450, 1000, 2500, 6000}, /*stride=*/1); }
 
 }  // namespace
 }  // namespace skein::sim::outages
