@@ -91,7 +91,7 @@ std::optional<Acceptor::Answer> Acceptor::Vote(const Message& request, const Nod
   }
   group.voted = true;
   if (std::exchange(group.promised, request.ballot) != request.ballot) ++changes_;
-  CHECK(group.accepted <= group.promised) << "a promise is lower than an accepted ballot";
+  CHECK(group.accepted <= group.promised) << "rule 1: a promise is lower than an accepted ballot";
   if (request.step == proto::Paxos::PREPARE) {
     return Answer{{proto::Paxos::PROMISE, group.newest, request.ballot, group.accepted, group.value},
                   /*after_save=*/true};

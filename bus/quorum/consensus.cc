@@ -21,12 +21,29 @@ void Consensus::SetSelf(const NodeId& self) {
   const NodeId before = std::exchange(self_, self);
   if (before.empty() || before == self) return;
   acceptor_ = Acceptor();
+  assertions_ = VoteAssertions();
   accusations_ = Accusations(cluster_);
   proposer_.reset();
   outbox_.clear();
   unsaved_.clear();
   saving_.clear();
   saved_ = 0;
+}
+
+bool Consensus::Load(const proto::NodeState& state) {
+  assertions_.OnLoad(state);
+  return acceptor_.Load(state);
+}
+
+void Consensus::OnRestored() {
+  const uint64_t token = random_->Next() | 1;
+  assertions_.OnRestored(token);
+  acceptor_.OnRestored(token);
+}
+
+void Consensus::Learn(const ConfigurationPtr& configuration) {
+  assertions_.OnLearn(*configuration);
+  acceptor_.Learn(configuration);
 }
 
 void Consensus::LearnCommitted(const Configuration& configuration, uint64_t offset) {
@@ -46,6 +63,7 @@ void Consensus::ShareCommitted(const ConfigurationPtr& configuration, uint64_t o
 
 void Consensus::Propose(ConfigurationPtr base, ConfigurationPtr wanted, Stance stance) {
   if (base->version.number == kMaxNumber) return Withdraw();
+  assertions_.OnPropose();
   proposer_.emplace(std::move(base), std::move(wanted), stance, random_, cluster_->now_ms());
 }
 
@@ -56,7 +74,7 @@ const Proposer* Consensus::proposer() const {
 }
 
 void Consensus::OnMessage(const NodeId& from, const Message& message) {
-  acceptor_.Learn(message.configuration);
+  Learn(message.configuration);
   LearnCommitted(*message.configuration, message.committed);
   if (message.write_ms >= IfRecent(peer_write_) &&
       std::ranges::count(message.configuration->members, self_, &Member::node) != 0) {
@@ -67,9 +85,12 @@ void Consensus::OnMessage(const NodeId& from, const Message& message) {
     return;
   }
   if (!proposer_.has_value() || proposer() == nullptr) return;
+  assertions_.OnAnswer(proposer_->base(), from, message);
   if (const ConfigurationPtr chosen = proposer_->OnAnswer(from, message, cluster_->now_ms())) {
+    assertions_.OnChosen(proposer_->base());
+    assertions_.OnLearn(*chosen);
     const bool newest = acceptor_.Learn(chosen);
-    CHECK(newest) << "the configuration number does not rise";
+    CHECK(newest) << "rule 1: the configuration number does not rise";
     Announce(*message.configuration, chosen);
   }
 }
@@ -84,6 +105,7 @@ int64_t Consensus::SlowestWriteMs() const { return std::max(IfRecent(own_write_)
 void Consensus::Vote(const NodeId& from, const Message& request) {
   std::optional<Acceptor::Answer> answer = acceptor_.Vote(request, self_);
   if (!answer.has_value()) return;
+  assertions_.OnVote(answer->message, self_);
   if (!answer->after_save || acceptor_.changes() <= saved_) return outbox_.push_back({from, answer->message});
   if (unsaved_.size() >= kMaxUnsaved) unsaved_.pop_front();
   unsaved_.push_back({acceptor_.changes(), {from, answer->message}});
@@ -116,6 +138,7 @@ std::vector<Consensus::Outgoing> Consensus::Poll() {
         outgoing.message.committed = acceptor_.Committed(about.group);
       }
       outgoing.message.write_ms = IfRecent(own_write_);
+      assertions_.OnSend(outgoing.message);
       outgoing.to == self_ ? OnMessage(self_, outgoing.message) : for_others.push_back(std::move(outgoing));
     }
   }
@@ -123,14 +146,16 @@ std::vector<Consensus::Outgoing> Consensus::Poll() {
 
 void Consensus::Save(uint64_t write, proto::NodeState* state) {
   acceptor_.Save(state);
+  assertions_.OnSave(write);
   save_committed_ms_ = INT64_MAX;
   if (!needs_save()) return;
-  CHECK(saving_.empty() || saving_.back().id <= write) << "a vote could be sent before it is saved";
+  CHECK(saving_.empty() || saving_.back().id <= write) << "rule 1: a vote could be sent before it is saved";
   if (saving_.size() >= kMaxUnsaved) saving_.pop_front();
   saving_.push_back({write, acceptor_.changes(), cluster_->now_ms()});
 }
 
 void Consensus::OnSaved(uint64_t write) {
+  assertions_.OnSaved(write);
   for (; !saving_.empty() && saving_.front().id <= write; saving_.pop_front()) {
     saved_ = saving_.front().changes;
     own_write_ = {cluster_->now_ms() - saving_.front().began_ms, cluster_->now_ms()};

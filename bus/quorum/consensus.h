@@ -13,6 +13,7 @@
 #include "bus/quorum/accusations.h"
 #include "bus/quorum/cluster_view.h"
 #include "bus/quorum/proposer.h"
+#include "bus/quorum/vote_assertions.h"
 
 namespace skein::bus::quorum {
 
@@ -24,9 +25,9 @@ class Consensus {
   // Must be called before any other method. A node with a new ID has made no promises.
   void SetSelf(const NodeId& self);
   // For configurations that gossip has brought, and for the first of a generation.
-  void Learn(const ConfigurationPtr& configuration) { acceptor_.Learn(configuration); }
+  void Learn(const ConfigurationPtr& configuration);
   const Acceptor& groups() const { return acceptor_; }
-  void OnRestored() { acceptor_.OnRestored(random_->Next() | 1); }
+  void OnRestored();
   // For the primary of `configuration`; see Acceptor::LearnCommitted. Every message carries the offset, and the voters
   // get one soon after it has grown.
   void ShareCommitted(const ConfigurationPtr& configuration, uint64_t offset);
@@ -57,7 +58,7 @@ class Consensus {
   void Save(uint64_t write, proto::NodeState* state);
   // `write`, or a later state, is on disk.
   void OnSaved(uint64_t write);
-  bool Load(const proto::NodeState& state) { return acceptor_.Load(state); }
+  bool Load(const proto::NodeState& state);
 
  private:
   struct Write {
@@ -81,6 +82,7 @@ class Consensus {
   Random* random_;
   NodeId self_;
   Acceptor acceptor_;
+  VoteAssertions assertions_;
   Accusations accusations_;
   std::optional<Proposer> proposer_;
   std::vector<Outgoing> outbox_;

@@ -35,7 +35,7 @@ Leader::Leader(const ClusterView* cluster, Consensus* consensus, const Member& s
 
 void Leader::OnSaved(ConfigurationPtr saved) {
   if (saved_ != nullptr && saved->version <= saved_->version) return;
-  CHECK(saved_ == nullptr || saved->term == saved_->term) << "a leader outlives its term";
+  CHECK(saved_ == nullptr || saved->term == saved_->term) << "rule 4: a leader outlives its term";
   saved_ = std::move(saved);
   proposed_ = false;
   isolated_ms_ = -1;

@@ -31,7 +31,7 @@ Proposer::Proposer(ConfigurationPtr base, ConfigurationPtr wanted, Stance stance
       phase_began_ms_(now_ms),
       send_at_ms_(now_ms) {
   const char* const fault = wanted_ != nullptr ? WhyNotSuccessor(*base_, *wanted_) : nullptr;
-  CHECK(fault == nullptr) << "invalid proposal: " << fault;
+  CHECK(fault == nullptr) << "rule 3: invalid proposal: " << fault;
 }
 
 void Proposer::BeginPhase(proto::Paxos::Step phase, int64_t at_ms) {
@@ -86,7 +86,7 @@ ConfigurationPtr Proposer::OnAnswer(const NodeId& from, const Message& answer, i
   if (answer.step == proto::Paxos::REJECT) {
     if (answer.ballot <= ballot_) return nullptr;
     ballot_.round = answer.ballot.round + 1;
-    CHECK(ballot_ > answer.ballot) << "the ballot decreases";
+    CHECK(ballot_ > answer.ballot) << "rule 1: the ballot decreases";
     BeginPhase(proto::Paxos::PREPARE, now_ms + PauseAfter(answer));
     return nullptr;
   }

@@ -59,6 +59,7 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
   reported_ = true;
   check_.OnReport(report);
   intact_.OnReport(report);
+  assertions_.OnReport(event, leader());
   if (!governed()) return;
   // Restarts before the mode was switched on may have raised the epochs of the logs. The next reign must outrank them.
   for (const LogTip& log : report.logs) {
@@ -69,7 +70,9 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
   const Health stall = event.disk.only_stall ? Health::kDiskStalled : Health::kLoopsStalled;
   leader_->in_sync().OnReport(report, event.positions, report.replies_wait || !newest()->transfers.empty(),
                               event.healthy ? Health::kWell : stall);
-  parts_.consensus->ShareCommitted(newest(), leader_->in_sync().Committed(report.durable));
+  const uint64_t committed = leader_->in_sync().Committed(report.durable);
+  assertions_.OnCommitted(committed, report, leader_->saved());
+  parts_.consensus->ShareCommitted(newest(), committed);
 }
 
 void QuorumGroup::OnQuery(const Node& from) {
@@ -97,6 +100,7 @@ void QuorumGroup::CheckCopy(const quorum::Configuration& configuration, bool cut
     message->mutable_copy_query();
     if (const Node* to = parts_.table->Find(id); to != nullptr && to->link() != 0) parts_.out->SendTo(*to, message);
   }
+  assertions_.OnVerdict(configuration, check_.verdict());
   if (check_.verdict() == quorum::CopyCheck::Verdict::kVerified) {
     intact_.OnVerified(parts_.table->Find(configuration.primary));
   }
@@ -180,7 +184,8 @@ void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
 
 void QuorumGroup::Promote(const quorum::Configuration& configuration) {
   CHECK(configuration.primary == self().node && (configuration.ended || configuration.HasMember(self())))
-      << "only an elected member is promoted";
+      << "rule 3: only an elected member is promoted";
+  assertions_.OnPromote(configuration);
   promoted_term_ = configuration.term;
   check_.Verify(configuration.term);
   slots_ = ToSet(configuration.slots);
@@ -291,7 +296,9 @@ void QuorumGroup::Stand(const quorum::ConfigurationPtr& configuration) {
 }
 
 void QuorumGroup::Found(quorum::Configuration first, bool takeover) {
+  if (takeover) assertions_.OnTakeover(first);
   candidate_.Found(std::move(first), self());
+  assertions_.OnFounded(newest()->term);
   check_.Verify(newest()->term);
   if (takeover) return;
   promoted_term_ = newest()->term;

@@ -15,6 +15,7 @@
 #include "bus/quorum/consensus.h"
 #include "bus/quorum/copy_check.h"
 #include "bus/quorum/leader.h"
+#include "bus/quorum_mode/group_assertions.h"
 #include "bus/quorum_mode/intact_tracker.h"
 #include "bus/quorum_mode/liveness.h"
 #include "bus/quorum_mode/quorum_view.h"
@@ -85,6 +86,8 @@ class QuorumGroup {
   quorum::Leader* leader() { return leader_.has_value() ? &*leader_ : nullptr; }
   const quorum::Leader* leader() const { return leader_.has_value() ? &*leader_ : nullptr; }
   quorum::Candidate& candidate() { return candidate_; }
+  GroupAssertions& assertions() { return assertions_; }
+  const GroupAssertions& assertions() const { return assertions_; }
   // The transfers that the data plane of this primary must obey.
   Transfers ShownTransfers() const;
   // See QuorumStatus::intact_history.
@@ -104,6 +107,7 @@ class QuorumGroup {
   quorum::Candidate candidate_;
   quorum::CopyCheck check_;
   IntactTracker intact_;
+  GroupAssertions assertions_{parts_.table, parts_.options, parts_.view, parts_.consensus};
   std::vector<NodeId> querying_;  // distinct nodes of this group
   std::optional<quorum::Leader> leader_;
   NodeId group_;                       // the shard ID to which the other members refer

@@ -128,6 +128,7 @@ void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
   if (in.port_round() != 0) return reachability_.OnAnswer(from.id(), in.port_round(), in.port_open());
   if (in.starved_ms() != 0) return stalled_flows_.OnAnswer(from, in);
   if (std::optional<quorum::CopyState> state = quorum::Decode(in)) {
+    group_.assertions().OnCopyState(in);
     group_.check().OnAnswer(from.id(), *std::move(state));
   } else {
     ++parts_.stats->messages_refused;
@@ -145,6 +146,7 @@ void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
 }
 
 void QuorumMode::OnFenced(uint64_t topology) {
+  group_.assertions().OnFenced(group_.leader());
   quorum::Leader* const leader = group_.leader();
   if (leader != nullptr && leader->saved().term == published_.term && topology >= published_.topology) {
     leader->in_sync().OnApplied(published_.in_sync);
@@ -166,6 +168,7 @@ bool QuorumMode::OnOperator(const OperatorEvent& event) {
     parts_.out->Fail(event.request, std::move(error));
     return true;
   }
+  GroupAssertions::OnAllowed(event.command, governed());
   if (const auto* c = std::get_if<TransferCommand>(&event.command)) return commands_.On(event.request, *c);
   if (const auto* c = std::get_if<FailoverCommand>(&event.command)) return OnFailover(event.request, *c);
   const auto* const c = std::get_if<HandOverCommand>(&event.command);
@@ -194,6 +197,7 @@ bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
     return true;
   }
   if (!governed() && !(takeover && parts_.options->quorum && census_.any_governed())) return false;
+  GroupAssertions::OnFailover(c, governed());
   failover_.On(request, c, !stopped().empty());
   return true;
 }
@@ -219,15 +223,18 @@ void QuorumMode::Tend(Phase phase) {
   TendFounding();
   SendPaxos();
   group_.Obey();
+  group_.assertions().OnObeyed(group_.id(), group_.self(), group_.leader());
   fitness_.Tend();
   failover_.Tend();
   // The lease decides again afterwards, so clients would see errors without it.
   const bool has_lease = !parts_.table->self()->owner() || !parts_.lease->over();
   if (!restart_.Tend()) group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
+  group_.assertions().OnProposed(group_.leader());
   SendPaxos();
   ProbeGroup();
   commands_.Tend();
   UpdateStatus();
+  group_.assertions().OnStatus(shown_, group_.leader());
 }
 
 void QuorumMode::SendPaxos() {
@@ -364,10 +371,6 @@ void QuorumMode::UpdateStatus() {
   shown_.copy = in_force && saved->group == group_.id() ? group_.self().copy : 0;
   if (leader != nullptr && in_force) {
     shown_.awaited = leader->in_sync().awaited();
-    const auto not_awaited = [&](const quorum::Member& member) {
-      return member.node != group_.self().node && std::ranges::count(shown_.awaited, member.copy) == 0;
-    };
-    CHECK(std::ranges::none_of(leader->saved().members, not_awaited)) << "replies do not wait for every member";
     shown_.good_replicas = leader->in_sync().responsive();
     for (const NodeId& node : leader->in_sync().slow()) shown_.slow.push_back(node.Hex());
     for (const NodeId& node : leader->in_sync().good_replicas()) {

@@ -28,13 +28,16 @@ void ReadProbes::OnQuery(const Node& from, const proto::CopyQuery& query, const 
   answer->set_copy(status.copy);
   answer->set_follows_term(status.term);
   answer->set_probe(query.probe());
+  group_->assertions().OnProbeAnswered(group_->id(), from.id(), *answer);
   out_->SendTo(from, std::move(message));
 }
 
 void ReadProbes::OnAnswer(const proto::CopyState& answer) {
   const quorum::Leader* const leader = group_->leader();
   if (leader == nullptr || answer.follows_term() != leader->saved().term || answer.probe() > sent_) return;
-  out_->Add(ProbeAnsweredEffect{answer.follows_term(), answer.copy(), answer.probe()});
+  const ProbeAnsweredEffect effect{answer.follows_term(), answer.copy(), answer.probe()};
+  group_->assertions().OnProbeCounted(effect, *leader);
+  out_->Add(effect);
 }
 
 }  // namespace skein::bus

@@ -29,6 +29,7 @@ class QuorumRun {
       Settle();
       out.healed_ms = std::max(out.healed_ms, world_.now() - since);
     }
+    if (on_ && world_.failure().empty()) TrySideDoors();
     if (!world_.failure().empty()) {
       out.failure = absl::StrCat("seed ", seed_, ", ", setup_.owners + setup_.empty, " groups of ", 1 + setup_.replicas,
                                  ", at ", world_.now(), " ms: ", world_.failure());
@@ -119,6 +120,15 @@ class QuorumRun {
 
   void FailOver(bus::FailoverKind kind) {
     if (const int n = PickReplica(); n >= 0) world_.Command(n, bus::FailoverCommand{kind});
+  }
+
+  // The node asserts that it refuses these commands (rule 11).
+  void TrySideDoors() {
+    const int n = Pick([](const bus::Topology& t) { return t.quorum.leading && t.me().slot_count != 0; });
+    if (n < 0) return;
+    world_.Command(n, bus::BumpEpochCommand{});
+    world_.Command(n, bus::SetSlotCommand{0, bus::SetSlotKind::kMigrating, world_.id(0), 0});
+    world_.Command(n, bus::FailoverCommand{bus::FailoverKind::kTakeover});
   }
 
   // To another group, and perhaps back.
