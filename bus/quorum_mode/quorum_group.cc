@@ -130,7 +130,7 @@ void QuorumGroup::NoteGroup() {
   if (before.empty() || before == group_) return;
   // The data is about to be replaced, so it must not count as the same copy if the node ever returns.
   // The seed differs in each process, so a value that a crash has undone is not used again.
-  incarnation_ = Mix(incarnation_ + parts_.options->seed);
+  incarnation_ += Mix(parts_.options->seed) | 1;
   candidate_.Resign();
   parts_.consensus->Withdraw();
   leader_.reset();
