@@ -223,6 +223,7 @@ void QuorumMode::Tend(Phase phase) {
   TendFounding();
   SendPaxos();
   group_.Obey();
+  group_.NoteGroup();  // it may have followed its primary to another group
   group_.assertions().OnObeyed(group_.id(), group_.self(), group_.leader());
   fitness_.Tend();
   failover_.Tend();
