@@ -11,7 +11,8 @@ RULES = [
     ("README.md docs/* ops/runbooks/*", "lint e2e"),  # Tests run the commands on these pages.
     ("deploy/* tests/deploy/* ops/package ops/image ops/manifests ops/packages/*", "lint scripts deploy"),
     ("*.md LICENSE .clang-* .flake8 .mypy.ini", "lint"),
-    ("tests/sim/*", "lint scripts sim asan unit"),
+    ("tests/sim/*", "lint scripts sim asan unit mutations"),
+    ("ops/test_runner/mutation*", "lint scripts quick mutations"),
     ("*_fuzz.cc *_fuzz_corpus/*", "lint corpus fuzz"),
     ("*_test.cc", "lint asan tsan unit"),
     ("tests/model/* ops/test_runner/spin_model.py", "lint scripts model"),
@@ -25,7 +26,7 @@ RULES = [
     ("ops/admin/kubernetes/*", _NATIVE + " deploy"),
     ("ops/admin/*", _NATIVE + " tsan fuzz e2e deploy"),
     ("ops/aof_tool/*", _NATIVE + " e2e crash"),
-    ("bus/* proto/*", _NODE + " sim fuzz model chaos upgrade legacy legacy-0.2 legacy-0.3"),
+    ("bus/* proto/*", _NODE + " sim fuzz model mutations chaos upgrade legacy legacy-0.2 legacy-0.3"),
     ("node/config/* node/http/* node/service/* node/balance/*", _NODE + " fuzz deploy"),
     ("node/commands/* node/scripting/* node/acl/* node/pubsub/* node/stats/*", _NODE + " fuzz apps"),
     ("node/replication/*", _NODE + " sim fuzz apps crash chaos upgrade legacy legacy-0.2 legacy-0.3"),

@@ -11,8 +11,8 @@ import time
 from collections.abc import Callable
 
 import terminal
-from test_runner import (affected_stages, checkout, fuzzers, lint, passed_stages, platform_tests, releases, spin_model,
-                         system_tests, unit_tests)
+from test_runner import (affected_stages, checkout, fuzzers, lint, mutations, passed_stages, platform_tests, releases,
+                         spin_model, system_tests, unit_tests)
 from toolchain import bazel
 
 DISK_CACHE = pathlib.Path.home() / ".cache" / "skein-bazel"
@@ -54,6 +54,7 @@ STAGES = DEFAULT_STAGES | {
     "core-tsan": Stage("core system tests on the TSan node", lambda _: system_tests.sanitized_core("tsan")),
     "fuzz": Stage("live fuzzing", lambda options: fuzzers.fuzz(options.fuzz_seconds)),
     "model": Stage("Spin model of write-commit quorum", lambda _: spin_model.run(), "all"),
+    "mutations": Stage("assertions of write-commit quorum against broken rules", lambda _: mutations.run()),
     "e2e": folder_stage("end-to-end tests", "tests/e2e"),
     "apps": folder_stage("applications built on Redis", "tests/apps"),
     "crash": folder_stage("crash matrix", "tests/crash"),

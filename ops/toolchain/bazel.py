@@ -50,9 +50,9 @@ def query(*arguments, toolchain=None):
     return done.stdout.split("\n")[:-1]
 
 
-def run_client(words: list[str]) -> int:
+def run_client(words: list[str], workspace: pathlib.Path | None = None) -> int:
     """Returns the exit code. On an interrupt, the client must cancel its command, or the server would continue."""
-    with subprocess.Popen(words, cwd=ROOT, env=environment(), stdin=subprocess.DEVNULL) as client:
+    with subprocess.Popen(words, cwd=workspace or ROOT, env=environment(), stdin=subprocess.DEVNULL) as client:
         try:
             return client.wait()
         finally:
