@@ -17,13 +17,11 @@
 #include "absl/status/status.h"
 #include "node/acl/user.h"
 #include "node/api/call.h"
+#include "node/replication/wire/flow_types.h"
 #include "node/replication/wire/upstream.h"
 #include "node/resp/psync_header.h"
 
 namespace skein::node {
-
-// What a replica knows of one of its flows. A state's name is what INFO shows.
-enum class FlowState : uint8_t { kConnect, kConnecting, kHandshake, kSync, kConnected };
 
 // Until kLoading, a replica keeps its old data. From kVerifying on, all snapshots have arrived.
 enum class FullSyncPhase : uint8_t { kNone, kReceiving, kVerifying, kLoading };

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "bus/copies/log_version.h"
+#include "node/replication/recovery/discard_policy.h"
 #include "node/replication/replication.h"
 #include "storage/log/record.h"
 
@@ -25,13 +26,6 @@ struct DataOrigin {
   storage::UnixMillis changed_ms = 0;  // of the last write received, by the primary's clock; 0: unknown
 
   bool known() const { return !run_id.empty(); }
-};
-
-enum class Replacement : uint8_t {
-  kSameData,    // the primary has another version of this data
-  kOtherShard,  // the node was moved to another shard
-  kUnrelated,   // allowed, but the data may exist nowhere else
-  kLastCopy,    // the primary has lost this data
 };
 
 // Classifies a full synchronization from process `run_id` of `primary`. Returns nullopt if JudgeByHistory must decide.

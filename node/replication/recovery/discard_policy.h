@@ -6,9 +6,6 @@
 #include <cstdint>
 #include <string_view>
 
-#include "node/replication/recovery/data_origin.h"
-#include "storage/base/types.h"
-
 namespace skein::node {
 
 struct DiscardVerdict {
@@ -16,6 +13,14 @@ struct DiscardVerdict {
   bool keep_files = false;        // the data may exist nowhere else, so its files go to before-sync
 
   bool allowed() const { return refusal.empty(); }
+};
+
+// How the primary's data relates to the data that it would replace; see data_origin.h.
+enum class Replacement : uint8_t {
+  kSameData,    // the primary has another version of this data
+  kOtherShard,  // the node was moved to another shard
+  kUnrelated,   // allowed, but the data may exist nowhere else
+  kLastCopy,    // the primary has lost this data
 };
 
 // The primary offers a snapshot in place of this node's data.
@@ -28,7 +33,7 @@ DiscardVerdict JudgeFullSync(const SyncFacts& facts);
 
 // The primary's log diverges from this node's at `common`.
 struct TruncationFacts {
-  storage::Lsn common = 0, end = 0;
+  uint64_t common = 0, end = 0;  // LSNs
   bool catching_up = false;      // the other log is a replica's, and not known to supersede this one
   bool unsaved_records = false;  // a rewrite has absorbed divergent records, so lost-records-*.aof lacks them
 };

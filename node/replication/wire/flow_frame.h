@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "node/replication/wire/flow_types.h"
 #include "storage/base/types.h"
 #include "storage/log/record.h"
 
@@ -63,10 +64,6 @@ void EncodeRecordsHead(storage::Lsn lsn, const iovec* pieces, size_t count, char
 struct PingPayload {
   storage::Lsn end = 0;
   storage::UnixMillis now = 0;
-};
-struct AckPayload {  // kAck and kAsk
-  storage::Lsn received = 0, durable = 0;
-  bool operator==(const AckPayload&) const = default;
 };
 std::string EncodePing(const PingPayload& ping);
 std::string EncodeAck(FrameType type, const AckPayload& ack);

@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/api/call.h"
+#include "node/replication/wire/flow_types.h"
 #include "storage/base/types.h"
 #include "storage/log/effect.h"
 #include "storage/log/record.h"
@@ -47,12 +48,8 @@ struct LogsyncRequest {
   std::string ip;          // announced; empty: where the connection comes from
   uint16_t port = 0;       // of its clients
   uint32_t shard = 0, shards = 1, databases = 16;
-  enum class Kind : uint8_t {
-    kWhole,     // it has what its log says
-    kPart,      // what it has is a part of a snapshot, nothing of it counts
-    kAsk,       // it only wants to be told what the log here is
-    kFailover,  // it is this node's primary, and asks it to take over if its log reaches `end`
-  } kind = Kind::kWhole;
+  using Kind = LogsyncRequestKind;
+  Kind kind = Kind::kWhole;
   // Under write-commit quorum: the term of the replica's configuration, and the ID of its data. Else 0.
   uint64_t term = 0, copy = 0;
   storage::Lsn end = 0;
@@ -68,13 +65,8 @@ std::vector<std::string> EncodeLogsync(const LogsyncRequest& request);
 absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv);
 
 struct LogsyncAnswer {
-  enum class Kind : uint8_t {
-    kContinue,  // records from the replica's end on
-    kFull,      // a snapshot, then records
-    kParted,    // nothing more: the replica has records past `common` that this log has not. It comes back without them
-    kShape,     // nothing more: the data set here has other numbers of shards or databases. It comes back with these
-    kKnows,     // nothing more: where this log ends, and its history; it was asked for nothing else
-  } kind = Kind::kContinue;
+  using Kind = LogsyncAnswerKind;
+  Kind kind = Kind::kContinue;
   uint32_t version = kFlowVersion;
   storage::Lsn common = 0;             // kParted
   uint32_t shards = 0, databases = 0;  // kShape

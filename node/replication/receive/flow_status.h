@@ -1,0 +1,39 @@
+// What the rest of the node sees of an incoming flow.
+#ifndef SKEIN_NODE_REPLICATION_RECEIVE_FLOW_STATUS_H_
+#define SKEIN_NODE_REPLICATION_RECEIVE_FLOW_STATUS_H_
+
+#include <atomic>
+#include <cstdint>
+#include <mutex>
+#include <string>
+
+#include "node/replication/receive/flow_context.h"
+#include "storage/base/types.h"
+
+namespace skein::node {
+
+// What a shard's loop says of its part in replication: written there, read anywhere. All but the backlog is its
+// receiver's.
+struct FlowStatus {
+  std::atomic<FlowState> state{FlowState::kConnect};
+  std::atomic<storage::Lsn> upstream_end{0};
+  std::atomic<int64_t> heard_ms{-1}, down_since_ms{-1};  // CLOCK_MONOTONIC
+  std::atomic<bool> whole{true};
+  std::atomic<bool> cutting{false};       // the log is being truncated, which outlasts the receiver
+  std::atomic<bool> stopped{false};       // no further attempt is made until the next REPLICAOF
+  std::atomic<int64_t> sync_since_ms{0};  // Unix: when the last full synchronization began; 0: there was none
+  std::atomic<uint64_t> synced_bytes{0};  // that it has brought
+  std::atomic<int64_t> sync_io_ms{-1};    // CLOCK_MONOTONIC: when it last brought some
+  std::atomic<bool> keeps_backlog{false};
+  std::atomic<uint64_t> backlog_bytes{0};
+  std::atomic<uint64_t> lost_records{0}, lost_bytes{0};  // kept aside: what the primary it came back to had not
+  std::mutex mutex;
+  std::string error, primary_id;
+};
+
+// Writes a report of FlowMachine to the FlowStatus, the server log or the node's boards. Runs on the flow's loop.
+void PublishFlowReport(const FlowContext& context, const flow::Report& report);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECEIVE_FLOW_STATUS_H_

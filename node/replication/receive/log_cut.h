@@ -1,0 +1,14 @@
+// Carries out the steps by which a replica removes the records that its primary lacks. Runs on the flow's loop.
+#ifndef SKEIN_NODE_REPLICATION_RECEIVE_LOG_CUT_H_
+#define SKEIN_NODE_REPLICATION_RECEIVE_LOG_CUT_H_
+
+#include "node/replication/receive/flow_context.h"
+
+namespace skein::node {
+
+// The work that it starts may outlast the receiver.
+void RunCutEffect(const FlowContext& context, const flow::CutEffect& effect);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECEIVE_LOG_CUT_H_
