@@ -66,8 +66,10 @@ void FlowMachine::On(const Then& event, Step& step) {
 
 void FlowMachine::On(const Begin& event, Step& step) {
   link_.upstream = event.upstream;
-  pause_ms_ = 0;
-  Redial(step);
+  pause_ms_ = dial_ms_ = 0;
+  Disconnect(step);
+  if (shown_ != FlowState::kConnect) Show(FlowState::kConnect, step);  // dialing may have to wait
+  step.Emit(Then{Then::Stage::kDial});
 }
 
 void FlowMachine::On(const End&, Step& step) {

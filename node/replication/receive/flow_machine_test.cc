@@ -143,6 +143,27 @@ TEST(FlowMachine, DoesNotDialWhileTheLogIsBeingReplaced) {
   }
 }
 
+TEST(FlowMachine, BeginReplacesALiveConnectionAtOnce) {
+  FlowRig rig(/*term=*/1);
+  const Begin again{rig.machine.link().upstream};
+  const auto redials = [&] { return rig.On(again).Has<Close>() && rig.Has<Dial>(); };
+  EXPECT_TRUE(redials());
+  rig.Continue().Append(100, /*holds=*/true);
+  EXPECT_TRUE(redials());
+  rig.Synchronize();
+  EXPECT_TRUE(redials());
+}
+
+TEST(FlowMachine, APostponedBeginShowsTheFlowAsDownAndForgetsItsBackOff) {
+  FlowRig rig;
+  const Begin again{rig.machine.link().upstream};
+  for (int i = 0; i < 5; ++i) rig.On(Failed{"down"}).Pause();
+  rig.On(Failed{"down"}).On(again).Continue().replacing = true;
+  EXPECT_EQ(rig.On(again).machine.state(), FlowState::kConnect);
+  rig.replacing = false;
+  EXPECT_TRUE(rig.Pass(1).Has<Dial>());
+}
+
 TEST(FlowMachine, SilenceCountsOnlyWhileItReads) {
   EXPECT_THAT(FlowRig().Pass(FlowRig::kTimeoutMs + 1).error(), HasSubstr("repl-timeout"));
   FlowRig rig;
