@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/state/begins.h"
+#include "tests/sim/plane_receiver.h"
 #include "tests/sim/quorum_plane.h"
 
 namespace skein::sim {
@@ -19,10 +20,16 @@ class QuorumPlane::Copy final : public role::CopyView {
     std::ranges::transform(node_.logs, logs.begin(), [](const Log& log) {
       return role::LocalLog{.version = VersionOf(log), .confirmed = log.confirmed, .progress = log.end()};
     });
+    for (int shard = 0; shard < kStorageShards; ++shard) {
+      const Receiver* const receiver = node_.receivers[shard].get();
+      logs[shard].connected = receiver != nullptr && receiver->machine().state() >= node::FlowState::kSync;
+    }
     return logs;
   }
   // Snapshots are staged, and installed in an instant.
-  absl::Status CheckComplete() const override { return absl::OkStatus(); }
+  absl::Status CheckComplete() const override {
+    return Complete(node_) ? absl::OkStatus() : absl::FailedPreconditionError("it has part of a transaction");
+  }
   bool holds_last_copy() const override { return false; }
   int64_t snapshot_ms() const override { return 0; }
 
@@ -66,12 +73,11 @@ void QuorumPlane::Do(int n, const role::Effect& effect) {
   if (const auto* detach = std::get_if<role::Detach>(&effect)) {
     Follow(n, {});
     node.inquiries.clear();
-    node.sources.clear();
     if (detach->new_primary) node.heard_ms = -1;
     for (Log& log : node.logs) log.confirmed &= !detach->new_primary;
     node.events.emplace(world_.now(), role::Detached{detach->turn});
   } else if (const auto* connect = std::get_if<role::Connect>(&effect)) {
-    Follow(n, {n, connect->primary.id, connect->primary.term, connect->primary.copy});
+    Follow(n, connect->primary);
   } else if (const auto* ask = std::get_if<role::Ask>(&effect)) {
     node.inquiries.clear();
     for (size_t peer = 0; peer < ask->peers.size(); ++peer) {
@@ -79,11 +85,11 @@ void QuorumPlane::Do(int n, const role::Effect& effect) {
         node.inquiries.emplace_back(ask->peers[peer].id, role::Answered{ask->turn, peer, shard});
     }
   } else if (const auto* fetch = std::get_if<role::Fetch>(&effect)) {
-    node.sources = fetch->sources;
+    SetSources(n, fetch->sources);
   } else if (const auto* begin = std::get_if<role::BeginReigns>(&effect)) {
-    plant_ == QuorumPlant::kAnswersOldPrimary ? void(node.upstream = {}) : Follow(n, {});
+    if (!Complete(node)) world_.Broken(absl::StrCat(kUnsafe, "node ", n, " is promoted with part of a transaction"));
+    plant_ == QuorumPlant::kAnswersOldPrimary&& node.has_primary ? void(node.has_primary = false) : Follow(n, {});
     node.inquiries.clear();
-    node.sources.clear();
     node.last_write = {};
     node.last_read = 0;
     for (Log& log : node.logs) {
@@ -110,9 +116,6 @@ void QuorumPlane::StepRole(int n) {
     Handle(n, node.events.extract(node.events.begin()).mapped());
   for (const uint64_t epoch : std::exchange(node.opened, {})) world_.Opened(n, epoch);
   std::erase_if(node.inquiries, [&](const auto& inquiry) { return Inquire(n, inquiry.first, inquiry.second); });
-  for (int shard = 0; shard < std::ssize(node.sources); ++shard) {
-    if (const std::optional<role::Source>& source = node.sources[shard]) Fetch(n, shard, *source);
-  }
   if (world_.now() < node.tick_ms) return;
   node.tick_ms = world_.now() + kRoleTickMs;
   Handle(n, role::Tick{});
@@ -126,7 +129,8 @@ bool QuorumPlane::Inquire(int n, const std::string& peer_id, role::Answered answ
   const int peer = world_.Find(peer_id);
   if (peer >= 0 && world_.up(peer)) {
     if (!Reaches(n, peer, static_cast<int>(answer.shard))) return false;
-    if (const std::optional<std::string> follows = nodes_[peer].machine->role().FollowedId(nodes_[peer].governed)) {
+    const std::optional<std::string> follows = nodes_[peer].machine->role().FollowedId(nodes_[peer].governed);
+    if (follows && Complete(nodes_[peer])) {
       answer.log = Copy::VersionOf(nodes_[peer].logs[answer.shard]);
       answer.end = nodes_[peer].logs[answer.shard].end();
       answer.follows = *follows;
@@ -137,22 +141,6 @@ bool QuorumPlane::Inquire(int n, const std::string& peer_id, role::Answered answ
   if (at == INT64_MAX) return false;
   nodes_[n].events.emplace(at, std::move(answer));
   return answered;
-}
-
-// Fetches some records. A divergent log is truncated first, or stays as it is.
-void QuorumPlane::Fetch(int n, int shard, const role::Source& source) {
-  const int peer = world_.Find(source.peer.id);
-  if (!Reaches(n, peer, shard) || nodes_[peer].machine->role().restarted) return;
-  Log& log = nodes_[n].logs[shard];
-  const std::vector<Record>& theirs = nodes_[peer].logs[shard].records;
-  size_t common = std::min(log.end(), theirs.size());
-  while (common > 0 && log.records[common - 1].id != theirs[common - 1].id) --common;
-  if (common == theirs.size() || (common < log.end() && (common == 0 || !source.may_truncate))) return;
-  log.records.resize(common);
-  log.durable = std::min(log.durable, common);
-  log.syncing = std::min(log.syncing, common);
-  for (size_t count = world_.random().Below(theirs.size() - common + 1); count > 0 && log.end() < source.end; --count)
-    log.records.push_back(theirs[log.end()]);
 }
 
 }  // namespace skein::sim

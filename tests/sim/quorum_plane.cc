@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "tests/sim/plane_receiver.h"
+
 namespace skein::sim {
 
 QuorumPlane::QuorumPlane(World* world, int nodes, QuorumPlant plant) : world_(*world), plant_(plant), nodes_(nodes) {
   for (Node& node : nodes_) node.folder = world_.random().Next() | 1;
 }
+
+QuorumPlane::~QuorumPlane() = default;
 
 // ---- Logs
 
@@ -18,6 +22,7 @@ Value QuorumPlane::ValueAt(int n, int part, size_t lsn) const {
 QuorumPlane::Record& QuorumPlane::Append(Log* log) {
   log->records.push_back(log->records.empty() ? Record{} : log->records.back());
   log->records.back().id = next_record_++;
+  log->records.back().in_transaction = false;
   return log->records.back();
 }
 
@@ -31,6 +36,39 @@ void QuorumPlane::BeginReign(Log* log, uint64_t epoch) {
 }
 
 void QuorumPlane::Write(int n, int part, Value value) {
+  // More of them would keep the logs of a replica from drifting apart.
+  world_.random().Below(64) == 0 ? WriteTransaction(n, part, value) : AppendWrite(n, part, value);
+}
+
+void QuorumPlane::WriteTransaction(int n, int part, Value value) {
+  static_assert(kStorageShards == 2);
+  AppendWrite(n, part, value);
+  std::array<Log, kStorageShards>& logs = nodes_[n].logs;
+  Log& other = logs[1 - ShardOf(part)];
+  if (!other.reigns) BeginReign(&other, 0);
+  Append(&other);
+  for (int shard = 0; shard < kStorageShards; ++shard) {
+    Record& record = logs[shard].records.back();
+    record.in_transaction = true;
+    record.partner_end = logs[1 - shard].end();
+    record.partner_id = logs[1 - shard].records.back().id;
+  }
+}
+
+bool QuorumPlane::Complete(const Node& node) {
+  const auto& [a, b] = node.logs;
+  return (a.end() == 0 || b.HasPartnerOf(a.records.back())) && (b.end() == 0 || a.HasPartnerOf(b.records.back()));
+}
+
+void QuorumPlane::DropPartialTransactions(Node* node) {
+  for (int shard = 0; shard < kStorageShards; ++shard) {
+    Log& log = node->logs[shard];
+    while (log.end() != 0 && !node->logs[1 - shard].HasPartnerOf(log.records.back())) log.records.pop_back();
+    log.durable = log.syncing = log.inherited = log.end();
+  }
+}
+
+void QuorumPlane::AppendWrite(int n, int part, Value value) {
   Log& log = nodes_[n].logs[ShardOf(part)];
   if (!log.reigns) BeginReign(&log, 0);
   Append(&log).values[part / kStorageShards] = value;
@@ -50,12 +88,19 @@ void QuorumPlane::Sync(int n, Log* log) {
 void QuorumPlane::Crash(int n) {
   Follow(n, {});
   Node& node = nodes_[n];
+  // The real logs count a part of a transaction as durable only when the other one is.
+  for (int shard = 0; shard < kStorageShards; ++shard) {
+    const Log& log = node.logs[shard];
+    Log& other = node.logs[1 - shard];
+    if (log.durable == 0 || !other.HasPartnerOf(log.records[log.durable - 1])) continue;
+    other.durable = std::max(other.durable, log.records[log.durable - 1].partner_end);
+  }
   for (Log& log : node.logs) {
     // Recovery syncs what it keeps of the unsynced tail.
     log.records.resize(log.durable + world_.random().Below(2) * world_.random().Below(log.end() - log.durable + 1));
-    log.durable = log.syncing = log.inherited = log.end();
     log.reigns = log.confirmed = false;
   }
+  DropPartialTransactions(&node);
   Node restarted;
   restarted.folder = node.folder;
   restarted.damaged = node.damaged;
@@ -74,12 +119,16 @@ void QuorumPlane::LoseFolder(int n) {
 
 void QuorumPlane::Shorten(int n, bool rolled_back) {
   nodes_[n].damaged = true;
+  const Lsns synced = Ends(n);
   for (Log& log : nodes_[n].logs) {
     if (log.end() == 0 || world_.random().Below(3) == 0) continue;
-    if (!rolled_back && plant_ != QuorumPlant::kForgetsSynced) log.missing = log.end();
     const size_t most = world_.random().Below(2) == 0 ? std::min<size_t>(log.end(), 4) : log.end();
     log.records.resize(log.end() - world_.random().Below(most));
-    log.durable = log.syncing = log.inherited = log.end();
+  }
+  DropPartialTransactions(&nodes_[n]);
+  for (int shard = 0; shard < kStorageShards; ++shard) {
+    Log& log = nodes_[n].logs[shard];
+    if (log.end() < synced[shard] && !rolled_back && plant_ != QuorumPlant::kForgetsSynced) log.missing = synced[shard];
   }
 }
 
@@ -109,17 +158,6 @@ void QuorumPlane::Apply(int n, const bus::TopologyPtr& topology) {
   node.damaged &=
       !status.verified || std::ranges::any_of(node.logs, [](const Log& log) { return log.durable < log.end(); });
   Handle(n, role::TopologyChanged{topology});
-}
-
-void QuorumPlane::Follow(int n, Upstream upstream) {
-  Node& node = nodes_[n];
-  node.upstream = std::move(upstream);
-  for (int shard = 0; shard < kStorageShards; ++shard) {
-    Disconnect(n, shard);
-    for (size_t other = 0; other < nodes_.size() && following(n); ++other) {
-      if (nodes_[other].flows[shard].primary == n) Disconnect(static_cast<int>(other), shard);
-    }
-  }
 }
 
 // ---- The commit point
@@ -191,8 +229,8 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
   event->copies.folder = node.folder;
   const role::Role& role = node.machine->role();
   event->healthy &= !role.restarted || !role.fetching;
-  event->copies.whole =
-      !role.restarted && std::ranges::all_of(node.flows, [](const Flow& flow) { return flow.loaded_ms == 0; });
+  event->copies.whole = !role.restarted && Complete(node) &&
+                        std::ranges::all_of(node.flows, [](const Flow& flow) { return flow.loaded_ms == 0; });
   for (const Log& log : node.logs) {
     event->copies.shortened |= log.missing != 0;
     if (!event->copies.whole) continue;
@@ -225,149 +263,6 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
     }
     for (const int64_t since : progress->owes_since_ms) {
       if (since >= 0) report.silent_ms = std::max(report.silent_ms, world_.now() - since);
-    }
-  }
-}
-
-// ---- Flows. Each belongs to its replica `n`.
-
-bool QuorumPlane::connected(int n) const {
-  return std::ranges::all_of(nodes_[n].flows,
-                             [](const Flow& flow) { return flow.primary >= 0 && flow.loaded_ms == 0; });
-}
-
-bool QuorumPlane::Stalled(int n, int peer, int shard) const {
-  const auto stall = stalled_until_.find({n, peer, shard});
-  return (peer >= 0 && peer != n && world_.ailments(peer).port_closed) ||
-         (stall != stalled_until_.end() && world_.now() < stall->second);
-}
-
-void QuorumPlane::SayGoodbye(int n) {
-  for (const Flow& flow : nodes_[n].flows) {
-    if (flow.progress != nullptr && !world_.IsCut(n, flow.primary)) flow.progress->left = true;
-  }
-}
-
-void QuorumPlane::Disconnect(int n, int shard) {
-  Flow& flow = nodes_[n].flows[shard];
-  if (flow.primary < 0) return;
-  if (Progress* const progress = flow.progress.get()) {
-    // Behind a cut, the primary notices only silence. Otherwise it still reads what was sent.
-    const bool cut = world_.IsCut(n, flow.primary);
-    progress->connected[shard] &= cut;
-    progress->owes_since_ms[shard] = cut ? world_.now() : -1;
-    if (!cut && !flow.up.empty()) progress->durable[shard] = std::max(progress->durable[shard], flow.up.back().lsn);
-  }
-  flow = Flow();
-}
-
-void QuorumPlane::Connect(int n, int shard) {
-  constexpr int64_t kDialAgainMs = 20;
-  Node& node = nodes_[n];
-  Flow& flow = node.flows[shard];
-  Upstream& upstream = node.upstream;
-  if (upstream.node < 0 || world_.now() < flow.dial_ms) return;
-  // A node whose disk was wiped cannot be found; it refuses flows as this node would.
-  const int found = world_.Find(upstream.id), p = upstream.node = found >= 0 ? found : n;
-  flow.dial_ms = world_.now() + kDialAgainMs + static_cast<int64_t>(world_.random().Below(world_.faults.delay_max));
-  const bus::TopologyPtr& theirs = world_.applied(p);
-  // Only the term keeps a restarted primary that awaits its election from serving flows.
-  const bool refuses = upstream.term == 0 ? following(p) : nodes_[p].upstream.node >= 0;
-  if (!world_.Runs(p) || world_.IsCut(n, p) || world_.IsCut(p, n) || theirs == nullptr || refuses ||
-      world_.ailments(p).port_closed || !theirs->me().primary || theirs->me().id() != upstream.id) {
-    return;
-  }
-  if (upstream.term != 0) {
-    if (plant_ != QuorumPlant::kAnyTerm && (!theirs->quorum.leading || theirs->quorum.term != upstream.term)) return;
-    flow.progress = FindProgress(p, upstream.term, upstream.copy);
-    flow.progress->node_id = world_.id(n);
-    flow.progress->connected[shard] = false;
-    flow.progress->owes_since_ms[shard] = -1;
-  }
-  flow.primary = p;
-  flow.primary_life = world_.life(p);
-  Log& log = node.logs[shard];
-  const std::vector<Record>& source = nodes_[p].logs[shard].records;
-  size_t common = std::min(log.end(), source.size());
-  while (common > 0 && log.records[common - 1].id != source[common - 1].id) --common;
-  // Sometimes the backlog is too short.
-  if (common == 0 || world_.random().Below(8) == 0) {
-    ++full_syncs_;
-    flow.snapshot = source;
-    flow.loaded_ms = world_.now() + 1 + static_cast<int64_t>(world_.random().Below(world_.faults.sync_ms));
-    return;
-  }
-  log.records.resize(common);
-  log.durable = log.syncing = std::min(log.durable, common);
-  flow.sent = flow.received = common;
-  log.confirmed = true;
-}
-
-// The primary's side.
-void QuorumPlane::Send(int n, int shard) {
-  Flow& flow = nodes_[n].flows[shard];
-  const Node& primary = nodes_[flow.primary];
-  const size_t end = primary.logs[shard].end();
-  const uint64_t probe = shard == 0 && flow.progress != nullptr ? primary.probe : 0;
-  if (end > flow.sent || probe > flow.sent_probe) {
-    if (const int64_t at = world_.Arrival(flow.primary, n); at != INT64_MAX) {
-      flow.down.push_back({at, flow.sent = end, flow.sent_probe = probe});
-    }
-  }
-  if (flow.progress == nullptr) return;
-  Progress& progress = *flow.progress;
-  progress.connected[shard] = true;
-  progress.left = false;
-  int64_t& owes_since = progress.owes_since_ms[shard];
-  for (; !flow.up.empty() && flow.up.front().at_ms <= world_.now() && !world_.IsCut(n, flow.primary);
-       flow.up.pop_front()) {
-    progress.durable[shard] = std::max(progress.durable[shard], flow.up.front().lsn);
-    progress.probe = std::max(progress.probe, flow.up.front().probe);
-    owes_since = -1;
-  }
-  if (owes_since < 0 && (progress.durable[shard] < end || progress.probe < probe)) owes_since = world_.now();
-}
-
-// The replica's side.
-void QuorumPlane::Receive(int n, int shard) {
-  Node& node = nodes_[n];
-  Flow& flow = node.flows[shard];
-  Log& log = node.logs[shard];
-  const bool stores = node.upstream.node >= 0;  // false only by kAnswersOldPrimary
-  if (!world_.IsCut(flow.primary, n)) {
-    if (world_.Runs(flow.primary)) node.heard_ms = world_.now();
-    if (flow.loaded_ms != 0) {
-      if (world_.now() < flow.loaded_ms || !stores) return;
-      flow.loaded_ms = 0;
-      log.records = std::move(flow.snapshot);
-      log.confirmed = true;
-      log.durable = log.syncing = flow.sent = flow.received = log.end();
-    }
-    const std::vector<Record>& source = nodes_[flow.primary].logs[shard].records;
-    for (; !flow.down.empty() && flow.down.front().at_ms <= world_.now(); flow.down.pop_front()) {
-      flow.received = flow.down.front().lsn;
-      flow.received_probe = flow.down.front().probe;
-      while (stores && log.end() < flow.received) log.records.push_back(source[log.end()]);
-    }
-  }
-  const size_t durable = plant_ == QuorumPlant::kConfirmsUnsynced || !stores ? flow.received : log.durable;
-  if (flow.progress == nullptr || flow.loaded_ms != 0) return;
-  if (durable <= flow.confirmed && flow.received_probe <= flow.answered_probe) return;
-  if (const int64_t at = world_.Arrival(n, flow.primary); at != INT64_MAX) {
-    flow.up.push_back({at, flow.confirmed = durable, flow.answered_probe = flow.received_probe});
-  }
-}
-
-void QuorumPlane::Step() {
-  for (int n = 0; n < world_.size(); ++n) {
-    const bool runs = world_.Runs(n);
-    if (runs) StepRole(n);
-    for (int shard = 0; shard < kStorageShards; ++shard) {
-      Flow& flow = nodes_[n].flows[shard];
-      if (flow.primary >= 0 && world_.life(flow.primary) != flow.primary_life) Disconnect(n, shard);
-      if (runs) Sync(n, &nodes_[n].logs[shard]);
-      if (runs && !Stalled(n, nodes_[n].upstream.node, shard)) flow.primary < 0 ? Connect(n, shard) : Receive(n, shard);
-      if (flow.primary >= 0 && flow.loaded_ms == 0 && world_.Runs(flow.primary)) Send(n, shard);
     }
   }
 }

@@ -1,6 +1,7 @@
 // The data plane under write-commit quorum, as node/shards and node/replication implement it: logs, flows,
 // confirmations and probes. A group that is not governed replicates asynchronously over the same flows. Roles are
-// decided by the real RoleMachine, which plane_roles.cc drives.
+// decided by the real RoleMachine, which plane_roles.cc drives. The replica's end of each flow is the real
+// FlowMachine, which plane_receiver.cc drives.
 #ifndef SKEIN_TESTS_SIM_QUORUM_PLANE_H_
 #define SKEIN_TESTS_SIM_QUORUM_PLANE_H_
 
@@ -10,10 +11,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
 
+#include "node/replication/receive/flow_messages.h"
 #include "node/replication/role/role_machine.h"
 #include "tests/sim/data_plane.h"
 #include "tests/sim/quorum_oracle.h"
@@ -21,6 +24,7 @@
 
 namespace skein::sim {
 
+namespace flow = node::flow;
 namespace role = node::role;
 
 inline constexpr int kStorageShards = 2;
@@ -31,6 +35,7 @@ class QuorumPlane final : public DataPlane {
  public:
   // `world` must outlive this.
   QuorumPlane(World* world, int nodes, QuorumPlant plant);
+  ~QuorumPlane();
 
   void Apply(int n, const bus::TopologyPtr& topology) override;
   void Promote(int n, const bus::PromoteEffect& effect) override;
@@ -58,7 +63,10 @@ class QuorumPlane final : public DataPlane {
 
   Value Read(int n, int part) const { return ValueAt(n, part, nodes_[n].logs[ShardOf(part)].end()); }
   Value OnDisk(int n, int part) const { return ValueAt(n, part, nodes_[n].logs[ShardOf(part)].durable); }
+  // A few writes, chosen at random, are transactions.
   void Write(int n, int part, Value value);
+  // The write also gets a record in the other storage shard's log.
+  void WriteTransaction(int n, int part, Value value);
   // What must be committed before a reply about `part` is sent.
   size_t Needed(int n, int part) const;
   size_t Committed(int n, int shard) const;
@@ -77,6 +85,7 @@ class QuorumPlane final : public DataPlane {
   // The ID that the node's present data has had in its present group; 0: none.
   uint64_t copy(int n) const { return nodes_[n].copy; }
   uint64_t full_syncs() const { return full_syncs_; }
+  uint64_t truncations() const { return truncations_; }
 
  private:
   struct Record {
@@ -85,6 +94,10 @@ class QuorumPlane final : public DataPlane {
     uint64_t epoch, reign;                              // see bus::LogTip
     size_t reign_start;                                 // the index of the record that began the reign
     uint64_t reign_epoch;
+    bool in_transaction;
+    // The last transaction up to this record has its other part there, in the other log; 0: there is none.
+    size_t partner_end;
+    uint32_t partner_id;
   };
   struct Log {
     std::vector<Record> records;
@@ -95,6 +108,10 @@ class QuorumPlane final : public DataPlane {
     bool reigns = false;     // this process has begun a reign
     bool confirmed = false;  // see role::LocalLog
     size_t end() const { return records.size(); }
+    bool HasPartnerOf(const Record& other) const {
+      return other.partner_end == 0 ||
+             (other.partner_end <= end() && records[other.partner_end - 1].id == other.partner_id);
+    }
   };
   // See node::CopyProgress.
   struct Progress {
@@ -110,22 +127,17 @@ class QuorumPlane final : public DataPlane {
     size_t lsn;
     uint64_t probe;
   };
+  // A connection, with the primary's end of it.
   struct Flow {
     int primary = -1;  // -1: not connected
     uint32_t primary_life = 0;
-    int64_t dial_ms = 0;
     std::shared_ptr<Progress> progress;  // null: it names no term
-    std::vector<Record> snapshot;        // of a full synchronization
-    int64_t loaded_ms = 0;               // when that ends; 0: there is none
-    size_t sent = 0, received = 0, confirmed = 0;
-    uint64_t sent_probe = 0, received_probe = 0, answered_probe = 0;
+    int64_t loaded_ms = 0;               // when its snapshot arrives; 0: there is none, or it is installed
+    size_t sent = 0;
+    uint64_t sent_probe = 0;
     std::deque<Frame> down, up;
   };
-  struct Upstream {
-    int node = -1;
-    std::string id;
-    uint64_t term = 0, copy = 0;
-  };
+  class Receiver;
   struct Node {
     uint64_t folder = 0, copy = 0;
     std::string group;
@@ -135,11 +147,11 @@ class QuorumPlane final : public DataPlane {
     std::multimap<int64_t, role::Event> events;                     // by the time at which they reach the machine
     std::vector<std::pair<std::string, role::Answered>> inquiries;  // with the ID of the peer
     std::vector<uint64_t> opened;                                   // epochs that the engine has yet to hear of
-    role::Sources sources;
     int64_t tick_ms = 0;
     // As a replica.
-    Upstream upstream;
+    bool has_primary = false;
     std::array<Flow, kStorageShards> flows;
+    std::array<std::unique_ptr<Receiver>, kStorageShards> receivers;  // null unless it follows or fetches
     int64_t heard_ms = -1;
     // As a primary.
     std::array<size_t, kParts> last_write{};
@@ -154,15 +166,24 @@ class QuorumPlane final : public DataPlane {
   Value ValueAt(int n, int part, size_t lsn) const;
   Record& Append(Log* log);
   void BeginReign(Log* log, uint64_t epoch);
-  bool Stalled(int n, int peer, int shard) const;
+  void AppendWrite(int n, int part, Value value);
+  // Whether the node has both parts of each of its transactions.
+  static bool Complete(const Node& node);
+  // Shortens the logs until that holds, as a start does.
+  static void DropPartialTransactions(Node* node);
   std::shared_ptr<Progress> FindProgress(int n, uint64_t term, uint64_t copy);
   bool Awaits(int n, const Progress& progress) const;
-  void Follow(int n, Upstream upstream);
-  void Disconnect(int n, int shard);
-  void Connect(int n, int shard);
-  void Send(int n, int shard);
-  void Receive(int n, int shard);
   void Sync(int n, Log* log);
+
+  // plane_flows.cc
+  bool Stalled(int n, int peer, int shard) const;
+  void Follow(int n, const std::optional<node::Upstream>& primary);
+  void SetSources(int n, const role::Sources& sources);
+  void EndReceiver(int n, int shard);
+  void Disconnect(int n, int shard);
+  // The reply of node `p` to the handshake: Answered, without the run ID, or Failed. CONTINUE and FULL open the flow.
+  flow::Event Answer(int n, int shard, int p, const flow::Request& request);
+  void Send(int n, int shard);
 
   // plane_roles.cc
   class Copy;
@@ -172,14 +193,13 @@ class QuorumPlane final : public DataPlane {
   bool Reaches(int n, int peer, int shard) const;
   // Returns whether the peer has answered.
   bool Inquire(int n, const std::string& peer_id, role::Answered answer);
-  void Fetch(int n, int shard, const role::Source& source);
 
   World& world_;
   const QuorumPlant plant_;
   std::vector<Node> nodes_;
   std::map<std::tuple<int, int, int>, int64_t> stalled_until_;
   uint32_t next_record_ = 1;
-  uint64_t full_syncs_ = 0;
+  uint64_t full_syncs_ = 0, truncations_ = 0;
 };
 
 }  // namespace skein::sim
