@@ -184,8 +184,11 @@ TEST_P(KeyMigration, EndsWhenOnlyTheSourceIsTold) {
   ExpectClosed(kTarget);
 }
 
-TEST_P(KeyMigration, TheSuccessorTakesASlotThatWasAssignedToItsPredecessor) {
-  if (GetParam()) GTEST_SKIP() << "a target without slots is replaced only while the slot that it imports has an owner";
+// A target without slots is replaced only while the slot that it imports has an owner.
+class KeyMigrationToAnOwner : public KeyMigration {};
+INSTANTIATE_TEST_SUITE_P(EmptyTarget, KeyMigrationToAnOwner, testing::Values(false));
+
+TEST_P(KeyMigrationToAnOwner, TheSuccessorTakesASlotThatWasAssignedToItsPredecessor) {
   Open();
   world_.Crash(kTarget);
   EXPECT_EQ(SetSlot(kSource, SetSlotKind::kNode, kTarget), "OK");
