@@ -207,7 +207,7 @@ void CheckFitness(const Cluster& cluster, const proto::NodeStatus& primary, Node
   if ((unfit->handicaps() & kPortUnreachable) != 0) {
     add("other nodes cannot connect to its client port",
         "Open the port in the firewall, or correct the address that the node announces. Then try it from another host.",
-        "PING");
+        "INFO server");
   } else if ((unfit->handicaps() & kCannotSync) != 0) {
     add("it cannot write to its disk", "Free space on the disk, or repair it.", "INFO persistence");
   } else {
@@ -228,6 +228,7 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
   const proto::NodeStatus* const primary = shard.primary == kNobody ? nullptr : cluster.account(shard.primary);
   for (const NodeIndex replica : shard.replicas) {
     const bool member = std::ranges::count(shard.configuration.members, replica) != 0;
+    if (primary != nullptr) CheckFitness(cluster, *primary, replica, out);
     if (primary != nullptr && std::ranges::count(primary->slow_replica(), cluster[replica].id()) != 0) {
       out->push_back(
           {kRisk,
@@ -238,7 +239,6 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
            {cluster.Command(replica, "INFO replication persistence")}});
       continue;
     }
-    if (primary != nullptr) CheckFitness(cluster, *primary, replica, out);
     if (member) continue;
     out->push_back({kRisk,
                     "replica-not-in-sync",

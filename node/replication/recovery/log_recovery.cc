@@ -41,8 +41,11 @@ LogRecovery::LogRecovery(Occasion occasion, std::string predecessor, uint64_t* t
 
 int64_t LogRecovery::TimeoutMs(const bus::Topology& topology, const Step& step) const {
   const int64_t node_timeout = step.settings.node_timeout_ms;
+  if (!in_sync_) return node_timeout;
+  // A resigning primary holds its clients for only a few seconds.
+  constexpr int64_t kLongestMs = 1500;
   // The other copies replace a winner that has not announced itself within a node timeout.
-  return in_sync_ ? std::min(2 * topology.quorum.timeout_ms, node_timeout / (kMaxInSyncTimeouts + 1)) : node_timeout;
+  return std::min({2 * topology.quorum.timeout_ms, node_timeout / (kMaxInSyncTimeouts + 1), kLongestMs});
 }
 
 void LogRecovery::Start(const bus::Topology& topology, Step& step) {

@@ -11,7 +11,7 @@ from conftest import skein_only
 from support import doctor, harness
 from support.node_faults import Firewall, with_disks
 from support.quorum import QUORUM_TIMEOUT_ONLY, MakeNode, await_in_sync, await_value, await_writable, field, form, logs
-from support.waits import await_that, happens_within
+from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow]
 
@@ -42,7 +42,8 @@ def kill_while_a_write_waits(primary: harness.Node) -> None:
     copies = field(primary, "in_sync")
     with primary.client() as writer:
         writer.send("SET", "{b}unconfirmed", 1)
-        assert not writer.readable(2)
+        await_that(lambda: doctor.findings(primary, "unfit-replica"), lambda: doctor.findings(primary))
+        assert not writer.readable(0)
         assert field(primary, "in_sync") == copies
         primary.kill()
 
@@ -63,8 +64,7 @@ def test_an_unreachable_replica_is_not_elected(firewall: Firewall, drop: bool) -
     primary.call("SET", "b", "kept")
     await_in_sync(primary, *replicas)
     with firewall.blocking(unfit, drop):
-        # This gives the nodes time to notice. The finding has its own test.
-        happens_within(lambda: all(doctor.findings(node, "unfit-replica") for node in replicas), 10)
+        doctor.await_findings(fit, "unfit-replica")
         primary.kill()
         assert_wins(fit, unfit)
 
@@ -97,7 +97,7 @@ def test_a_restarted_primary_resumes_beside_a_stalled_replica(
 
 
 @each_firewall
-@doctor.remedy("unfit-replica", "PING")
+@doctor.remedy("unfit-replica", "INFO server")
 def test_the_doctor_names_an_unreachable_replica_until_its_port_opens(firewall: Firewall, drop: bool) -> None:
     primary, unfit, fit, _ = nodes = form(firewall.make_node, 1, 2, 1, **QUORUM_TIMEOUT_ONLY)
     doctor.write_keys(primary)
