@@ -112,6 +112,7 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
 }
 
 void Candidate::ProposeRestart(const ConfigurationPtr& newest, const Member& self) {
+  if (newest->takeovers == UINT32_MAX) return;  // only a faulty peer can have counted so far
   const Proposer* const running = consensus_->proposer();
   if (running != nullptr && running->wanted() != nullptr && running->wanted()->takeovers != newest->takeovers) return;
   if (term_ == 0 || against_ != newest->version) term_ = random_->Next() | 1;
