@@ -132,7 +132,8 @@ void EngineCore::OnTick() {
   last_tick_ms_ = now();
   links_.RenewDialBudget();
   if (gap > std::max<int64_t>(1000, clock_.timeout() / 4)) heartbeats_.ExcuseSilence();
-  failures_.CheckOwnHealth(gap, StalledMs());
+  // A primary that waits for its election is not slow, and may be waiting until it suspects a member.
+  failures_.CheckOwnHealth(gap, elections_.StalledMs());
   successors_.Tend();
   lost_shards_.Tend();
   cleanup_.Tend();

@@ -43,6 +43,8 @@ class Acceptor final : public Configurations {
   std::optional<Answer> Vote(const Message& request, const NodeId& self);
   // Grows whenever a promise or an accepted value changes.
   uint64_t changes() const { return changes_; }
+  // Counts a change without making one, so that the state is saved again. Returns changes().
+  uint64_t Touch() { return ++changes_; }
 
   // Only groups for which this node has a vote, an admission or a committed offset are saved. They are never forgotten:
   // a node that has lost a promise must not vote again.

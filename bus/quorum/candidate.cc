@@ -94,7 +94,8 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   const Stance stance{.rank = turn.rank,
                       .suspects_primary = suspects,
                       .suspects_port = suspects && probes && standing.cut_off,
-                      .recent_winner = suspects && probes && !announced && !IsGone(*newest)};
+                      .recent_winner = suspects && probes && !announced && !IsGone(*newest),
+                      .tests_disk = stands};
   const Proposer* const running = consensus_->proposer();
   // The rank may change with every slow sync of a rival, which must not restart the election.
   if (running != nullptr && running->base().group == newest->group && (running->wanted() != nullptr) == stands &&

@@ -64,6 +64,8 @@ void Consensus::ShareCommitted(const ConfigurationPtr& configuration, uint64_t o
 void Consensus::Propose(ConfigurationPtr base, ConfigurationPtr wanted, Stance stance) {
   if (base->version.number == kMaxNumber) return Withdraw();
   assertions_.OnPropose();
+  disk_test_ = stance.tests_disk ? acceptor_.Touch() : 0;
+  requested_ = false;
   proposer_.emplace(std::move(base), std::move(wanted), stance, random_, cluster_->now_ms());
 }
 
@@ -126,7 +128,7 @@ std::vector<Consensus::Outgoing> Consensus::Poll() {
   // A message to this node leads to at most one answer and one further phase, which then waits for the disk.
   while (true) {
     if (proposer() == nullptr) proposer_.reset();
-    if (proposer_.has_value()) {
+    if (proposer_.has_value() && (!std::exchange(requested_, true) || saved_ >= disk_test_)) {
       const Proposer::Request request = proposer_->Poll(cluster_->now_ms(), cluster_->timeout_ms() / 8);
       for (const NodeId& to : request.to) outbox_.push_back({to, request.message});
     }

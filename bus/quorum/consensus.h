@@ -88,7 +88,9 @@ class Consensus {
   std::vector<Outgoing> outbox_;
   std::deque<Unsaved> unsaved_;
   std::deque<Write> saving_;
-  uint64_t saved_ = 0;  // Acceptor::changes on disk
+  uint64_t saved_ = 0;      // Acceptor::changes on disk
+  uint64_t disk_test_ = 0;  // the value of `saved_` that the proposer needs after its first request
+  bool requested_ = false;
   Duration own_write_, peer_write_;
   int64_t save_committed_ms_ = INT64_MAX;
   uint64_t shared_ = 0;  // the offset that ShareCommitted last sent

@@ -136,7 +136,8 @@ std::vector<InSyncSet::Removal> Leader::Tend(const Wishes& wishes) {
     next.slots.clear();
   }
   proposed_ = true;
-  consensus_->Propose(saved_, std::make_shared<const Configuration>(std::move(next)));
+  consensus_->Propose(saved_, std::make_shared<const Configuration>(std::move(next)),
+                      {.tests_disk = !removals_.empty()});
   return removals_;
 }
 

@@ -18,6 +18,9 @@ struct Stance {
 
   uint8_t rank = kLeaderRank;  // of two proposers, the one with the higher rank yields
   bool suspects_primary = false, suspects_port = false, recent_winner = false;  // see proto::Paxos
+  // The proposal makes the shard depend on this node, so the node writes to its disk while it collects promises, and
+  // goes on only when that has succeeded. The other voters would otherwise decide for a node whose disk hangs.
+  bool tests_disk = false;
 
   bool AccusesLike(const Stance& other) const {
     return suspects_primary == other.suspects_primary && suspects_port == other.suspects_port &&

@@ -114,6 +114,16 @@ TEST(FastFailover, AReplicaWithAClosedPortIsNamedAndNotElected) {
   EXPECT_EQ(world.data().promotions, 1u);
 }
 
+TEST(FastFailover, AnIdleReplicaWithAHungDiskIsNotElected) {
+  FaultyCluster faulty(1, {1, 5});
+  World& world = faulty.world();
+  faulty.cluster().clients().SetIdle(true);
+  faulty.cluster().Pass(100);
+  world.ailments(std::ranges::min({1, 2, 3, 4}, {}, [&](int n) { return world.id(n); })).sync_ms = 1'000'000;
+  world.Crash(0);
+  EXPECT_LE(faulty.Outage(1500), 1500) << faulty.Describe();
+}
+
 TEST(FastFailover, AWinnerThatNobodyReachesKeepsThePrimaryThatIsDown) {
   FaultyCluster faulty(1, {3, 2});
   faulty.world().ailments(3).port_closed = true;
