@@ -316,6 +316,11 @@ class QuorumRun {
       world_.RewriteDisk(n, [this](proto::NodeState* state) { Tamper(plant_, state); });
       world_.SetClock(n, Below(100000), Below(20000) - 10000);
       world_.Restart(n);
+      if (healing_ && Below(2) == 0) {
+        // One storage shard reconnects long after the other.
+        const int shard = Below(kStorageShards);
+        for (int peer = 0; peer < world_.size(); ++peer) cluster_.plane().Stall(n, peer, shard, 4 * timeout());
+      }
     }
     world_.Thaw(n);
     if (!world_.Runs(n)) world_.SetHealthy(n, true);
