@@ -137,7 +137,9 @@ void SaveRun::OnBegun(Part& part, SaveQueue::Begun begun) {
     any_begun_ = any_begun_ || part.status.ok();
   } else {
     Close(part);
-    Fail(part, begun.status);
+    // A full synchronization says nothing about the disk, so it must not make the node refuse writes.
+    const bool loading = rdb() && absl::IsFailedPrecondition(begun.status);
+    Fail(part, loading ? absl::CancelledError(begun.status.message()) : begun.status);
   }
   // An RDB has one head for all; each base has its own.
   if (rdb() && waiting_ == 0 && parts_[0].status.ok()) {

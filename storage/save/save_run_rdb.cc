@@ -71,7 +71,7 @@ absl::Status SaveRun::CheckUnits() const {
   const auto saved = [this](const UnitPart& part) { return part.lsn < parts_[part_of_[part.shard]].start->lsn; };
   for (const Part& part : parts_) {
     if (part.follows && !std::ranges::all_of(part.dependencies, saved)) {
-      return absl::FailedPreconditionError("the node is still being synchronized with its primary");
+      return absl::CancelledError("the node is still being synchronized with its primary");
     }
   }
   return absl::OkStatus();

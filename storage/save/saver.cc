@@ -328,6 +328,7 @@ void SaverImpl::Finished(const Request& request, const absl::Status& result, uin
     LOG(INFO) << what << " finished successfully, " << progress_->bytes_written << " bytes";
   } else if (cancelled) {
     LOG(INFO) << what << " was cancelled";
+    if (request.kind == Kind::kRdb) rdb_back_off_.OnFailure({env_.retry, env_.retry});
   } else {
     LOG(ERROR) << what << " has failed: " << result.message();
     status_.last_error = std::string(result.message());

@@ -126,6 +126,7 @@ def test_a_part_is_no_rdb_file(make_node, how):
     parted = Parted(make_node, appendonly="no", save="3600 1000000")
     refused(parted.replica, "SAVE", match="still being loaded")
     refused(parted.replica, "BGSAVE", match="still being loaded")
+    assert parted.replica.info("persistence")["rdb_last_bgsave_status"] == "ok"
     end(parted.replica, how)
     parted.replica.start()
     assert content(parted.replica) == parted.own
