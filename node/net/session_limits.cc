@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "glog/logging.h"
+#include "storage/base/address_space.h"
 
 namespace skein::node {
 
@@ -58,7 +59,8 @@ void SessionLimits::Drop(ClientSession& s, Overflow why) {
   } else {
     LOG(WARNING) << "evicting client " << s.st.addr << " (last command: " << s.state().last_command
                  << "): client buffers are limited to " << memory_->limit()
-                 << " bytes. Use smaller requests, add memory or raise maxmemory-clients";
+                 << " bytes. Use smaller requests, add memory or raise maxmemory-clients"
+                 << (storage::IsAddressSpaceLow() ? ". The process is also near the limit of its address space" : "");
     ++loop_->stats().evicted_clients;
   }
   s.Drop();

@@ -86,7 +86,7 @@ def test_an_aof_needs_the_disk(make_node: MakeNode, make_replica: MakeNode) -> N
 def limit_memory(replica: harness.Node) -> None:
     status = pathlib.Path("/proc/%d/status" % replica.process.pid).read_text()
     limit = int(status.split("VmData:")[1].split()[0]) * 1024 + 36 * MB  # less than a second copy must leave free
-    resource.prlimit(replica.process.pid, resource.RLIMIT_DATA, (limit, limit))
+    resource.prlimit(replica.process.pid, resource.RLIMIT_DATA, (limit, resource.RLIM_INFINITY))
 
 
 @pytest.mark.slow
@@ -117,4 +117,5 @@ def test_without_memory_for_both_the_keys_stay_until_a_snapshot_is_verified(make
     assert replica.call("KEYS", "*") == [b"old"]
     wire.limit = None
     await_that(lambda: linked(replica), replica.log_text)
+    resource.prlimit(replica.process.pid, resource.RLIMIT_DATA, (resource.RLIM_INFINITY,) * 2)  # for the replies
     assert content(replica) == content(primary) and "deleting the old keys first" in replica.log_text()
