@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "bus/quorum/candidate.h"
 #include "bus/quorum/voters.h"
 #include "glog/logging.h"
 
@@ -150,7 +151,8 @@ Leader::Stop Leader::stop(uint32_t min_replicas) const {
     return Stop::kTooFewReplicas;
   }
   // Running voters may be busy with other groups. A primary that stops is flagged as failing, which adds to their work.
-  return RunningVoters() >= saved_->majority() && failed_ms < cluster_->timeout_ms() ? early : Stop::kNoMajority;
+  const int64_t patience_ms = cluster_->timeout_ms() + kWritesPerPromotion * consensus_->SlowestWriteMs();
+  return RunningVoters() >= saved_->majority() && failed_ms < patience_ms ? early : Stop::kNoMajority;
 }
 
 }  // namespace skein::bus::quorum
