@@ -8,6 +8,7 @@
 #include "node/replication/receive/log_cut.h"
 #include "node/replication/receive/redis_link.h"
 #include "node/replication/recovery/data_origin.h"
+#include "node/runtime/event_loop.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 
@@ -227,6 +228,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
 void FlowReceiver::Do(const flow::Open& open) {
   const bool watched = connection_.Open(std::move(answered_->channel), answered_->rest, [this](int events) {
     loop_->FreshenClock();
+    EventLoop::Current()->EndIdle();  // a replica that applies a long command must not appear starved of records
     if ((events & UV_WRITABLE) != 0 || connection_.tls()) Flush();
     if ((events & UV_READABLE) != 0 || connection_.tls()) Read();
   });
