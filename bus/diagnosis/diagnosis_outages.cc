@@ -319,7 +319,12 @@ Finding LostShard(const Cluster& cluster, NodeIndex node) {
       {},
       absl::StrCat("ALL KEYS in these slots.", kSplitBrain),
       kLostShard};
-  if (configuration != nullptr) {
+  if (configuration != nullptr && CommitsInMemory(cluster)) {
+    finding.fix =
+        "If one of them is still running, reconnect it. Do not restart it, because with write-commit quorum-memory a "
+        "copy ends with its process. Start those that have ended, and ask again. Only if none of them will return, "
+        "assign the slots to another primary.";
+  } else if (configuration != nullptr) {
     const Nodes copies = cluster.Down(configuration->members);
     finding.fix += copies.empty() ? " None of them is in sync, so ask again after the restart."
                                   : " Only an in-sync copy can be elected: " + cluster.Names(copies) + ".";

@@ -244,7 +244,7 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
                     "replica-not-in-sync",
                     absl::StrCat("Replica ", cluster.Name(replica), " is not in sync, so it cannot be elected"),
                     "It is added once it has caught up. If it does not, check its link, its disk, and that it has "
-                    "write-commit quorum.",
+                    "the same write-commit as its primary.",
                     {cluster.Command(replica, "INFO replication persistence")}});
   }
 }
@@ -252,17 +252,16 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
 void CheckVoters(const Cluster& cluster, const Shard& shard, Findings* out) {
   const Nodes& voters = shard.configuration.voters;
   if (voters.size() == 1) {
-    out->push_back(
-        {kRisk,
-         "too-few-voters",
-         shard.name + " has a single voter, and cannot fail over without it",
-         "Add nodes with write-commit quorum until the cluster has three. A witness (cluster-witness yes) is enough.",
-         {cluster.Command(shard.primary, kMeet)}});
+    out->push_back({kRisk,
+                    "too-few-voters",
+                    shard.name + " has a single voter, and cannot fail over without it",
+                    "Add nodes in quorum mode until the cluster has three. A witness (cluster-witness yes) is enough.",
+                    {cluster.Command(shard.primary, kMeet)}});
   } else if (cluster.Voting(shard.primary).size() == voters.size() / 2 + 1) {
     out->push_back({kRisk,
                     "voter-majority-at-risk",
                     absl::StrCat(shard.name, " loses its majority if one more voter fails: it has ", shard.votes),
-                    "Restart the voters, or add a node with write-commit quorum, which replaces one of them.",
+                    "Restart the voters, or add a node in quorum mode, which replaces one of them.",
                     {cluster.Command(shard.primary, kMeet)}});
     out->back().caused_by = cluster.Lost(voters);
   }
@@ -296,6 +295,10 @@ void CheckMode(const Cluster& cluster, Findings* out) {
   if (!absl::StrContains(quorum.waiting_for, reasons::kOldRelease)) {
     const bool in_memory = CommitsInMemory(cluster);
     for (const NodeIndex node : without) {
+      if (in_memory && !cluster[node].capabilities.Has(Capability::kMemoryCopies)) {
+        absl::StrAppend(&finding.fix, " Upgrade ", cluster.Name(node), " first.");
+        continue;
+      }
       if (!in_memory && cluster.Setting(node, "appendonly") == "no") {
         finding.commands.push_back(cluster.Command(node, "CONFIG SET appendonly yes"));
       }

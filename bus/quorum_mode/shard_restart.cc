@@ -15,8 +15,11 @@ constexpr int64_t kAnnounceLossMs = 90;
 void ShardRestart::OnReport(const CopyReport& report) {
   in_memory_ = report.in_memory;
   emptied_ = report.emptied;
-  offset_ = 0;
-  for (const LogTip& log : report.logs) offset_ += log.end;
+  offset_ = epoch_ = 0;
+  for (const LogTip& log : report.logs) {
+    offset_ += log.end;
+    epoch_ = std::max(epoch_, log.epoch);
+  }
 }
 
 void ShardRestart::OnMessage(const Node& from, const proto::CopyState::Loss& loss) {
@@ -72,6 +75,7 @@ void ShardRestart::Announce(const quorum::Configuration& newest, const std::vect
   loss.set_may_lead(parts_.group->has_copy() && (!parts_.options->no_failover || newest.primary == self.node));
   loss.set_was_in_sync(last_in_sync_ == self);
   loss.set_offset(offset_);
+  loss.set_epoch(epoch_);
   notices_[self.node] = {loss, parts_.view->now_ms()};
   for (const NodeId& id : nodes) {
     const Node& node = *parts_.table->Find(id);
@@ -98,7 +102,8 @@ NodeId ShardRestart::ChooseHeir(const quorum::Configuration& newest, const std::
     const proto::CopyState::Loss& loss = notices_.at(id).loss;
     // The data of a node that has never been a member may be another shard's.
     const bool named = std::ranges::count(newest.members, id, &quorum::Member::node) != 0;
-    return std::tuple(loss.was_in_sync(), named && loss.offset() != 0, loss.offset(), id == newest.primary, id);
+    return std::tuple((named || loss.was_in_sync()) && loss.offset() != 0, loss.epoch(), loss.offset(),
+                      id == newest.primary, id);
   });
 }
 

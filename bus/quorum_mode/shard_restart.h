@@ -51,7 +51,7 @@ class ShardRestart {
 
   const Parts parts_;
   bool automatic_ = false, in_memory_ = false, emptied_ = false;
-  uint64_t offset_ = 0;
+  uint64_t offset_ = 0, epoch_ = 0;   // see proto::CopyState::Loss
   quorum::Member last_in_sync_;       // this node's copy when it was last a member
   std::map<NodeId, Notice> notices_;  // of the group's nodes, including this one
   quorum::ConfigurationPtr lost_;     // the configuration that this node proposes to replace

@@ -202,7 +202,10 @@ void RoleMachine::OpenReigns(Step& step) {
   step.Log(Note::Level::kInfo,
            epoch == 0 ? "becoming a primary" : absl::StrCat("becoming a primary, with epoch ", epoch));
   Enter(role_.following() ? Phase::kPromoting : Phase::kPrimary);
-  const uint64_t first_epoch = role_.restarted && topology_ != nullptr ? topology_->current_epoch + 1 : 0;
+  uint64_t first_epoch = role_.restarted && topology_ != nullptr ? topology_->current_epoch + 1 : 0;
+  // A shard that starts again without data must outrank the snapshots of the history that it abandons.
+  if (topology_ != nullptr && topology_->quorum.governed && topology_->quorum.in_memory)
+    first_epoch = std::max(first_epoch, epoch);
   step.effects.emplace_back(BeginReigns{turn_, epoch, first_epoch, role_.restarted && !had_live_source_});
 }
 

@@ -9,8 +9,8 @@ import pytest
 import resp
 from conftest import skein_only
 from support import clusters, doctor, harness, migrations, scaled, unsharded
-from support.quorum import (PATIENT, SAFE_NODE_TIMEOUT, MakeNode, await_in_sync, await_state, await_value,
-                            await_verified, await_writable, field, form, logs)
+from support.quorum import (PATIENT, QUORUM_TIMEOUT_ONLY, SAFE_NODE_TIMEOUT, MakeNode, await_in_sync, await_state,
+                            await_value, await_verified, await_writable, field, form, logs)
 from support.replicas import follow, linked
 from support.stateful_set import KEYS, Pods
 from support.sync_stream import ask, read_bulk, read_change
@@ -209,3 +209,56 @@ def test_a_node_without_the_setting_stays_a_copy_in_memory(make_node: MakeNode) 
     primary.call("SET", "b", "kept")
     primary.kill()
     await_value(replica, "b", b"kept")
+
+
+def await_heir(copies: Sequence[harness.Node]) -> harness.Node:
+    await_that(lambda: any(map(linked, copies)), lambda: logs(copies))
+    await_in_sync(*copies)
+    return unsharded.await_primary(list(copies))
+
+
+def test_a_snapshot_of_an_abandoned_history_loses_to_a_newer_one(make_node: MakeNode) -> None:
+    first, second, _ = form(make_node, 1, 1, 1, **MEMORY, cluster_replace_lost_shards="yes")
+    first.call("SET", "b", "abandoned" * 1000)
+    second.call("SAVE")
+    snapshot = second.folder / "dump.rdb"
+    abandoned = snapshot.read_bytes()
+    snapshot.unlink()
+    restart(first, second)
+    await_heir([first, second]).call("SET", "b", "new")
+    first.call("SAVE")
+    snapshot.write_bytes(abandoned)
+    restart(first, second)
+    await_value(await_heir([first, second]), "b", b"new")
+
+
+def test_a_complete_snapshot_beats_an_outdated_copy_that_kept_running(make_node: MakeNode) -> None:
+    primary, outdated, _ = form(make_node, 1, 1, 1, **MEMORY, **QUORUM_TIMEOUT_ONLY, cluster_replace_lost_shards="yes")
+    outdated.freeze()
+    primary.call("SET", "b", "old")
+    primary.call("CLIENT", "KILL", "TYPE", "replica")
+    primary.call("SET", "b", "new")
+    primary.call("SAVE")
+    restart(primary)
+    outdated.process.send_signal(signal.SIGCONT)
+    await_that(lambda: all(field(node, "takeovers") == "1" for node in (primary, outdated)))
+    await_value(await_heir([primary, outdated]), "b", b"new")
+
+
+def test_the_doctor_advises_against_restarting_copies_that_may_be_running(make_node: MakeNode) -> None:
+    owner, other, _ = form(make_node, 3, 0, **MEMORY)
+    owner.call("SET", "b", "kept")
+    owner.freeze()
+    doctor.await_findings(other, "shard-down", saying="Do not restart it")
+    owner.process.send_signal(signal.SIGCONT)
+    await_value(owner, "b", b"kept")
+
+
+def test_a_replica_that_applies_a_long_command_is_not_starved(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, **MEMORY, cluster_node_timeout=600000, cluster_quorum_timeout=200)
+    with primary.client(120) as client:
+        client.pipeline([("SADD", "{b}set", *("m%d" % n for n in range(first, first + 10000)))
+                         for first in range(0, 1500000, 10000)])
+        await_in_sync(primary, replica)
+        client.call("SORT", "{b}set", "ALPHA", "STORE", "{b}sorted")
+    assert "do not arrive" not in replica.log_text()
