@@ -29,7 +29,7 @@ ReplicationInfo ReplicationService::Info() const {
       flow.last_io_ms = heard < 0 ? -1 : std::max<int64_t>(0, now - heard);
       flow.down_since_ms = down < 0 ? -1 : std::max<int64_t>(0, now - down);
       flow.whole = s.whole.load();
-      const std::lock_guard lock(s.mutex);
+      const storage::MutexLock lock(&s.mutex);
       flow.error = s.error;
       if (i == 0) info.primary_id = s.primary_id;
     }

@@ -22,7 +22,7 @@ struct FlowPublisher : FlowContext {
       loop->copy().full_sync().SetContinuing(host->index, link->fetches() ? std::string() : link->run_id);
       loop->node().shards().units().Connect(host->index, link->run_id);
       status->down_since_ms.store(-1);
-      const std::lock_guard lock(status->mutex);
+      const storage::MutexLock lock(&status->mutex);
       status->error.clear();
     }
     status->state.store(show.state);
@@ -32,7 +32,7 @@ struct FlowPublisher : FlowContext {
 
   void operator()(const flow::ShowError& error) const {
     if (error.permanent) LOG(ERROR) << "following " << link->address() << ": " << error.text;
-    const std::lock_guard lock(status->mutex);
+    const storage::MutexLock lock(&status->mutex);
     // Attempts that fail for the same reason are logged once.
     if (!error.permanent && status->error != error.text) {
       LOG(WARNING) << "shard " << host->index << ": following " << link->address() << ": " << error.text;
@@ -64,7 +64,7 @@ struct FlowPublisher : FlowContext {
       case flow::Announce::kPrimaryServes:
         return loop->copy().set_inquired(false);
       case flow::Announce::kRunId: {
-        const std::lock_guard lock(status->mutex);
+        const storage::MutexLock lock(&status->mutex);
         status->primary_id = link->run_id;
         return;
       }

@@ -4,16 +4,15 @@
 
 #include <atomic>
 #include <cstdint>
-#include <mutex>
 #include <string>
 
 #include "node/replication/receive/flow_context.h"
+#include "storage/base/mutex.h"
 #include "storage/base/types.h"
 
 namespace skein::node {
 
-// What a shard's loop says of its part in replication: written there, read anywhere. All but the backlog is its
-// receiver's.
+// The home loop of a storage shard writes this, and any thread may read it.
 struct FlowStatus {
   std::atomic<FlowState> state{FlowState::kConnect};
   std::atomic<storage::Lsn> upstream_end{0};
@@ -27,8 +26,9 @@ struct FlowStatus {
   std::atomic<bool> keeps_backlog{false};
   std::atomic<uint64_t> backlog_bytes{0};
   std::atomic<uint64_t> lost_records{0}, lost_bytes{0};  // kept aside: what the primary it came back to had not
-  std::mutex mutex;
-  std::string error, primary_id;
+  storage::Mutex mutex;
+  std::string error ABSL_GUARDED_BY(mutex);
+  std::string primary_id ABSL_GUARDED_BY(mutex);
 };
 
 // Writes a report of FlowMachine to the FlowStatus, the server log or the node's boards. Runs on the flow's loop.
