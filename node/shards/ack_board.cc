@@ -23,7 +23,9 @@ void AckBoard::Seat::Acknowledge(storage::Lsn received, storage::Lsn durable, in
   if (place == nullptr) return;
   // Read by loops that have announced that they wait (CommitQueue::NotifyAcks).
   if (received > place->received.load(std::memory_order_relaxed)) place->received.store(received);
-  if (durable > place->durable.load(std::memory_order_relaxed)) place->durable.store(durable);
+  const storage::Lsn known = place->durable.load(std::memory_order_relaxed);
+  const bool disabled_aof = durable == 0 && known != 0 && received != 0;
+  if (durable > known || disabled_aof) place->durable.store(durable);
   place->acked_ms.store(mono_ms, std::memory_order_release);
 }
 

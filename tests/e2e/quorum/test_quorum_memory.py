@@ -112,6 +112,17 @@ def test_migrated_keys_survive_a_failover(make_node: MakeNode) -> None:
     await_value(replica, "a", b"moved")
 
 
+def test_a_migration_does_not_wait_for_the_aof_that_a_replica_has_disabled(make_node: MakeNode) -> None:
+    target, source, replica = form(make_node, 2, 1, **AOF)
+    with target.client() as client:
+        client.call("SET", "b", "synced")
+        assert client.call("WAITAOF", 0, 1, 0)[1] == 1
+    replica.call("CONFIG", "SET", "appendonly", "no")
+    source.call("SET", "a", "moved")
+    migrations.move(source, target, harness.key_slot("a"), harness.key_slot("a"))
+    await_value(target, "a", b"moved")
+
+
 def test_expiry_and_eviction_reach_replicas_and_followers(make_node: MakeNode) -> None:
     primary, replica, _ = form(make_node, 1, 1, 1, **MEMORY, storage_shards=1)
     follower = make_node(cluster_enabled="no").start()
