@@ -273,3 +273,13 @@ def test_a_replica_that_applies_a_long_command_is_not_starved(make_node: MakeNod
         await_in_sync(primary, replica)
         client.call("SORT", "{b}set", "ALPHA", "STORE", "{b}sorted")
     assert "do not arrive" not in replica.log_text()
+
+
+@doctor.remedy("quorum-partial", "CONFIG SET write-commit quorum-memory")
+def test_the_doctor_completes_a_partial_switch(make_node: MakeNode) -> None:
+    primary, _, voter = form(make_node, 1, 1, 1, **MEMORY)
+    doctor.write_keys(primary)
+    voter.call("CONFIG", "SET", "write-commit", "memory")
+    doctor.follow(primary, "quorum-partial")
+    await_that(lambda: not doctor.findings(primary, "quorum-partial"))
+    doctor.expect_keys(primary)
