@@ -33,6 +33,7 @@ enum class Capability : uint32_t {
   kFitness = 5,        // It reports its handicaps, tries the client ports of others, and notices stalled flows.
   kSlotsAssigned = 5,  // It claims an imported slot when the source reports that it has assigned the slot to it.
   kMemoryCopies = 5,   // It counts what a copy in memory has applied, and knows that a shard can start again.
+  kProxySessions = 5,  // Its proxy links revoke abandoned commands, and carry client IDs and invalidations.
 };
 
 class Capabilities {
