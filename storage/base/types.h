@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "storage/base/database_id.h"
 #include "storage/base/slot.h"
 
 namespace skein::storage {

@@ -40,6 +40,7 @@ class Shard {
 
   uint32_t index() const { return context_.options().index; }
   uint32_t databases() const { return context_.options().databases; }
+  DatabaseIds database_ids() const { return DatabaseIds(databases()); }
   Log* log() const { return effect_log().log(); }
   const Libraries& libraries() const { return library_store_.all(); }
 
