@@ -23,6 +23,7 @@ ROOMS = [
     "sync",
     "migration",
     "balance",
+    "databases",
     "sentinel",
     "forward",
     "http",

@@ -30,6 +30,14 @@ namespace {
 
 // Fails if a recovered key is in a database that clients could not select.
 absl::Status CheckUsedDatabases(const DataSetOptions& options, const std::vector<std::unique_ptr<Shard>>& shards) {
+  const auto has_whole = [](const auto& shard) { return shard->NeededLevel() == kWholeDatabaseLevel; };
+  if (options.cluster_databases == 0 && std::ranges::any_of(shards, has_whole)) {
+    return absl::FailedPreconditionError(
+        AppendDir(options) +
+        ": the data has a whole database, which only a sharded cluster serves: write an RDB file with skein-aof "
+        "export, and start from that file in an empty directory" +
+        SeeRunbook("back-to-redis"));
+  }
   for (uint32_t db = options.databases; db-- > 0;) {
     if (std::ranges::all_of(shards, [db](const auto& shard) { return shard->KeyCount(db) == 0; })) continue;
     const absl::Status status = CheckImportDatabase(options, db);

@@ -95,7 +95,7 @@ def read_incr(path, shard, count, sequence, start):
             marks += 1
             continue
         kind, level, db, slot, zero, lsn_, time, size, body_crc = struct.unpack_from("<BBHHHQqQI", head, 0)
-        assert level <= 5 and (zero, lsn_) == (0, lsn) and kind in (1, 2, 3)
+        assert level <= 6 and (zero, lsn_) == (0, lsn) and kind in (1, 2, 3)
         body = data[at:at + size]
         assert len(body) == size and crc32c(body) == body_crc
         at += size

@@ -12,7 +12,7 @@ namespace {
 
 void ForEachEntryOf(const Shard& shard, const std::function<void(uint32_t db, const Entry&)>& fn) {
   constexpr size_t kStep = 1024;
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
+  for (const uint32_t db : shard.database_ids()) {
     uint64_t cursor = 0;
     do {
       cursor = shard.Scan(db, cursor, kStep, kNoSlot, [&](const Entry& entry) { fn(db, entry); });
@@ -65,7 +65,7 @@ void CopyContent(const Shard& from, Shard* to) {
 
 void ReplaceWithEqual(const Shard& from, Shard* to) {
   Keyspace& keyspace = to->keyspace();
-  for (uint32_t db = 0; db < to->databases(); ++db) keyspace.FreeLater(keyspace.Detach(db));
+  for (const uint32_t db : to->database_ids()) keyspace.FreeLater(keyspace.Detach(db));
   CopyKeys(from, to);
 }
 

@@ -48,7 +48,7 @@ class Summing : public RdbVisitor {
     return absl::OkStatus();
   }
   absl::Status OnItem(const RdbItem& item) override {
-    if (item.db >= options_.databases) return absl::CancelledError("no log has that database");
+    if (!IsDatabaseId(item.db, options_.databases)) return absl::CancelledError("no log has that database");
     part_->LoadItem(item);
     ++keys_;
     if (++held_ >= kCompared || part_->used_bytes() >= kComparedBytes) Begin();
@@ -83,7 +83,7 @@ bool HoldsTheSame(const DataSetOptions& options, const std::vector<std::unique_p
   if (!ReadRdb(file->get(), DumpPath(options), 0, decoder, &summing).ok()) return false;
   uint64_t keys = 0;
   for (const std::unique_ptr<Shard>& shard : shards) {
-    for (uint32_t db = 0; db < shard->databases(); ++db) keys += shard->KeyCount(db);
+    for (const uint32_t db : shard->database_ids()) keys += shard->KeyCount(db);
   }
   if (keys != summing.keys()) return false;
   Digest sum;

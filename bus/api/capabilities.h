@@ -29,11 +29,12 @@ enum class Capability : uint32_t {
   kSharedState = 4,     // It answers the messages of cluster-shared-state.
   kRecordLevel5 = 4,    // It reads log records up to level 5.
 
-  kMemberKeys = 5,     // With tls-cluster, it proves its membership on client ports without a cluster-secret.
-  kFitness = 5,        // It reports its handicaps, tries the client ports of others, and notices stalled flows.
-  kSlotsAssigned = 5,  // It claims an imported slot when the source reports that it has assigned the slot to it.
-  kMemoryCopies = 5,   // It counts what a copy in memory has applied, and knows that a shard can start again.
-  kProxySessions = 5,  // Its proxy links revoke abandoned commands, and carry client IDs and invalidations.
+  kMemberKeys = 5,      // With tls-cluster, it proves its membership on client ports without a cluster-secret.
+  kFitness = 5,         // It reports its handicaps, tries the client ports of others, and notices stalled flows.
+  kSlotsAssigned = 5,   // It claims an imported slot when the source reports that it has assigned the slot to it.
+  kMemoryCopies = 5,    // It counts what a copy in memory has applied, and knows that a shard can start again.
+  kWholeDatabases = 5,  // It takes part in changes of a DatabasePlacement, and reads log records up to level 6.
+  kProxySessions = 5,   // Its proxy links revoke abandoned commands, and carry client IDs and invalidations.
 };
 
 class Capabilities {

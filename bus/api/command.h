@@ -182,12 +182,27 @@ struct TransferCommand {
   uint64_t term = 0;  // QuorumStatus::term when the job began; kMayGive, kGive and kSwept fail in any other
 };
 
+// Changes the database placements in this node's record. The reply waits for the disk if anything has changed.
+struct PlaceDatabasesCommand {
+  std::vector<DatabasePlacement> entries = {};  // proposals and outcomes
+  std::vector<DatabasePlacement> votes = {};
+
+  // Returns whether anything has changed.
+  bool ApplyTo(DatabasePlacements* own) const {
+    bool changed = false;
+    for (const DatabasePlacement& entry : entries) changed |= own->Merge(entry);
+    for (const DatabasePlacement& vote : votes) changed |= own->Vote(vote);
+    return changed;
+  }
+};
+
 using OperatorCommand =
     std::variant<MeetCommand, ForgetCommand, ResetCommand, AddSlotsCommand, DelSlotsCommand, FlushSlotsCommand,
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
                  InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand,
-                 RequestFailoverCommand, CatalogCommand, TimelineCommand, NoteSharedStateCommand, MemberKeyCommand>;
+                 RequestFailoverCommand, CatalogCommand, TimelineCommand, NoteSharedStateCommand, MemberKeyCommand,
+                 PlaceDatabasesCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

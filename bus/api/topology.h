@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "bus/api/capabilities.h"
+#include "bus/api/database_placement.h"
 #include "bus/api/handicaps.h"
 #include "bus/api/intact_history.h"
 #include "bus/api/location.h"
@@ -107,7 +108,8 @@ struct TopologyNode {
     return (tls && secure != 0) || plain == 0 ? secure : plain;
   }
   uint16_t bus_port = 0;
-  uint32_t databases = 1;  // cluster-databases
+  uint32_t databases = 1;         // cluster-databases
+  DatabasePlacements placements;  // as in its record
   bool primary = true;
   NodeIndex primary_index = kNobody;  // of a replica
   NodeIndex successor = kNobody;      // the new node that has its name (engine/successors.h)
@@ -259,6 +261,7 @@ struct Topology {
   std::optional<BootstrapConflict> bootstrap_conflict;
   // The ip:port of a node of another cluster that cluster-seeds connects with this one, or "".
   std::string second_cluster_node;
+  DatabasePlacements databases;  // the newest that any member has
 
   const TopologyNode& me() const { return nodes[0]; }
   bool Owns(uint16_t slot) const { return owner[slot] == 0; }

@@ -59,6 +59,7 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
                  [&](const AnnounceCommand& c) { settings_.On(request, c); },
                  [&](const MemberKeyCommand& c) { settings_.On(request, c); },
                  [&](const SettingsCommand& c) { settings_.On(request, c); },
+                 [&](const PlaceDatabasesCommand& c) { settings_.On(request, c); },
                  [&](const SaveConfigCommand&) { own_.WaitDurable(request); },
                  [&](const ResetCommand& c) {
                    if (reset_.On(request, c)) RunHeldCommands();

@@ -83,6 +83,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.tls_port = r.tls_port;
   t.bus_port = r.bus_port;
   t.databases = r.databases;
+  t.placements = r.placements;
   t.primary = r.primary();
   t.myself = node.self;
   t.fail = node.fail;
@@ -199,6 +200,7 @@ void TopologyBuilder::Publish() {
   t->slots_assigned = kSlots - slots_.unassigned + slots_.in_transit.count();
   for (const TopologyNode& n : t->nodes) {
     (n.fail ? t->slots_fail : n.pfail ? t->slots_pfail : t->slots_ok) += n.slot_count;
+    t->databases.Merge(n.placements);
   }
   topology_ = std::move(t);
   out_.Add(PublishEffect{topology_});

@@ -34,6 +34,15 @@ void EngineSettings::On(uint64_t request, const MemberKeyCommand& c) {
   own_.WaitDurable(request);
 }
 
+void EngineSettings::On(uint64_t request, const PlaceDatabasesCommand& c) {
+  // The command may stem from a topology from before CLUSTER RESET.
+  if (own_.cluster().empty()) return out_.Fail(request, "ERR This node is not a member of a cluster");
+  DatabasePlacements placements = ReadPlacements(own_.record());
+  if (!c.ApplyTo(&placements)) return out_.Reply(request);
+  own_.SetPlacements(placements.Encode());
+  own_.WaitDurable(request);
+}
+
 void EngineSettings::On(uint64_t request, const SettingsCommand& c) {
   if (c.node_timeout_ms <= 0) return out_.Fail(request, "ERR cluster-node-timeout must be positive");
   options_.node_timeout_ms = c.node_timeout_ms;

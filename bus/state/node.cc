@@ -16,6 +16,12 @@ void ReadClientFields(const proto::NodeRecord& in, Record* out) {
   out->client = {in.client_ipv4(), in.client_ipv6(), static_cast<uint16_t>(in.client_port()),
                  static_cast<uint16_t>(in.client_tls_port()), static_cast<uint16_t>(in.sentinel_port())};
   out->databases = std::max(in.databases(), 1u);
+  out->placements = ReadPlacements(in);
+}
+
+DatabasePlacements ReadPlacements(const proto::NodeRecord& in) {
+  return DatabasePlacements::Decode(
+      {in.database_placements().data(), static_cast<size_t>(in.database_placements_size())});
 }
 
 ReplicaTraits ReadTraits(const proto::View& view) {

@@ -48,6 +48,7 @@ struct Record {
   uint16_t port = 0, tls_port = 0, bus_port = 0;
   ClientAddress client;
   uint32_t databases = 1;
+  DatabasePlacements placements;
   NodeId primary_id;  // empty: it is a primary
   uint64_t config_epoch = 0, elected_epoch = 0;
   std::vector<SlotRange> claims;
@@ -94,6 +95,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes);
 
 // Copies the fields that concern clients only, unchecked.
 void ReadClientFields(const proto::NodeRecord& in, Record* out);
+DatabasePlacements ReadPlacements(const proto::NodeRecord& in);
 // Copies the zone and the machine, unchecked.
 void ReadLocation(const proto::NodeRecord& in, Record* out);
 // Copies the fields of write-commit quorum and cluster-witness. False: the configuration is malformed, or another

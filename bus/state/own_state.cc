@@ -44,6 +44,7 @@ void OwnState::Reset(Random* random) {
   record_.clear_leaving();
   record_.clear_predecessors();
   record_.clear_replaced_shard();
+  record_.clear_database_placements();
   SuspendRecord();
 }
 

@@ -45,6 +45,9 @@ class OwnState {
   void SetIp(const std::string& ip) { Edit().set_ip(ip); }
   void SetLeaseDuration(uint32_t ms) { Edit().set_lease_ms(ms); }
   void SetFailoverPolicy(bool quorum, bool no_failover);
+  void SetPlacements(const std::vector<uint64_t>& encoded) {
+    *Edit().mutable_database_placements() = {encoded.begin(), encoded.end()};
+  }
   // An empty ID leaves the cluster.
   void JoinCluster(const ClusterId& cluster);
   const ClusterId& cluster() const { return cluster_; }

@@ -7,6 +7,7 @@
 #include "node/config/text.h"
 #include "node/util/glob.h"
 #include "node/util/words.h"
+#include "storage/base/database_id.h"
 
 namespace skein::node {
 namespace {
@@ -140,7 +141,7 @@ bool Selector::AllowsKey(std::string_view key, uint32_t key_spec_flags) const {
 }
 
 bool Selector::AllowsReading(uint32_t db, std::string_view key) const {
-  return (!databases_ || std::ranges::binary_search(*databases_, int64_t{db})) &&
+  return (!databases_ || std::ranges::binary_search(*databases_, int64_t{storage::DatabaseNumber(db)})) &&
          (all_keys_ || AllowsKey(key, KeySpec::kAccess));
 }
 
@@ -181,7 +182,9 @@ Denial Selector::CheckChannels(const CommandSpec& spec, Args argv) const {
 }
 
 Denial Selector::CheckDatabases(const CommandSpec& spec, Args argv, uint32_t db) const {
-  const auto allowed = [this](int64_t id) { return !databases_ || std::ranges::binary_search(*databases_, id); };
+  const auto allowed = [this](int64_t id) {
+    return !databases_ || std::ranges::binary_search(*databases_, id & ~int64_t{storage::kWholeDatabase});
+  };
   const std::string name = FullName(spec);
   constexpr std::string_view kOnAll[] = {"flushall", "cluster|flushslot", "cluster|migrateslots", "cluster|slotflow",
                                          "cluster|cancelslotmigrations"};

@@ -41,18 +41,19 @@ ShardFigures ShardFigures::Of(storage::Shard& shard) {
     f.durable = log->durable();
   }
   f.databases.resize(shard.databases());
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
-    DatabaseFigures& d = f.databases[db];
-    d.keys = shard.KeyCount(db);
-    if (d.keys == 0) continue;
-    d.expires = shard.ExpiringKeyCount(db);
-    d.partly_expires = shard.PartlyExpiringKeyCount(db);
-    d.ttl_weight = shard.AverageTtlMillis(db) * d.expires;
+  for (const uint32_t db : shard.database_ids()) {
+    const uint64_t keys = shard.KeyCount(db), expires = shard.ExpiringKeyCount(db);
+    if (keys == 0) continue;
+    DatabaseFigures& d = f.databases[storage::DatabaseNumber(db)];
+    d.keys += keys;
+    d.expires += expires;
+    d.partly_expires += shard.PartlyExpiringKeyCount(db);
+    d.ttl_weight += shard.AverageTtlMillis(db) * expires;
     const storage::Database& database = shard.keyspace().db(db);
-    if (d.expires != 0) d.stale = StaleFraction(database) * static_cast<double>(d.expires);
-    d.table_bytes = database.context().bytes;
-    d.expiry_index_bytes = database.index_context().bytes;
-    f.keys += d.keys;
+    if (expires != 0) d.stale += StaleFraction(database) * static_cast<double>(expires);
+    d.table_bytes += database.context().bytes;
+    d.expiry_index_bytes += database.index_context().bytes;
+    f.keys += keys;
   }
   return f;
 }

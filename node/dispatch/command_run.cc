@@ -22,7 +22,7 @@ bool NeedsOnlyReplies(const ClientSession& s) {
 
 CommandRun::Span CommandRun::Plan(const ClientSession& s, const CommandBatch& batch, size_t from) const {
   const WriteGate& gate = home_.gate();
-  if (!NeedsOnlyReplies(s) || !gate.Open()) return {batch.size, batch.size};
+  if (!NeedsOnlyReplies(s) || !gate.Open() || !gate.routing->ServesDatabase(s.st.db)) return {batch.size, batch.size};
   const User* const restricted = s.st.account->needs_no_check() ? nullptr : s.st.account.get();
   const Routing& routing = *gate.routing;
   const uint64_t quick = loop_.rate().Cycles(kQuickNanos);

@@ -197,16 +197,16 @@ ParseResult Dispatcher::Parse(ClientSession& s, const RespLimits& limits, std::s
   return result;
 }
 
-void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
+void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated, size_t from) {
   CommandBatch& batch = *batch_;
   const Config& config = parts_.loop->config();
   CommandInfos& infos = parts_.meter->commands();
   batch.further_keys.clear();
-  for (size_t i = 0; i < batch.size; ++i) {
+  for (size_t i = from; i < batch.size; ++i) {
     const Args argv = batch.argv(i);
     Prepared& p = batch.commands[i];
-    Prepare(argv, s.internal ? infos.FindOriginal(argv) : infos.Find(argv), authenticated, config, shards_.count(),
-            &positions_, &p);
+    Prepare(argv, s.internal ? infos.FindOriginal(argv) : infos.Find(argv), authenticated, s.st.db, config,
+            shards_.count(), &positions_, &p);
     if (!p.multiple_keys || p.kind != Prepared::Kind::kShard) continue;
     const size_t first = batch.further_keys.size();
     for (size_t k = 1; k < positions_.size() && batch.further_keys.size() < CommandBatch::kMaxFurtherKeys; ++k) {
@@ -293,7 +293,11 @@ std::optional<size_t> Dispatcher::ExecuteEach(ClientSession& s, const RespLimits
 
     if (p.info != nullptr) s.last_spec = p.info->stats.spec;
     const uint64_t began = meter.Begin();
+    const uint32_t db = s.st.db;
     const Outcome outcome = Execute(s, p, batch.argv(i));
+    // The slots of the following commands depend on the database.
+    if (s.st.db != db && storage::IsWhole(s.st.db | db)) [[unlikely]]
+      PrepareBatch(s, limits.authenticated, i + 1);
     if (p.info != nullptr && outcome != Outcome::kAgain) [[likely]] {
       if (outcome == Outcome::kStop) s.deferred_call.Keep(p.info, batch.argv(i), s.st.blocked);
       if (!meter.End(s.st, *p.info, batch.argv(i), p.end - p.begin, began)) p.info = nullptr;

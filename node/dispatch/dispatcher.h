@@ -82,7 +82,7 @@ class Dispatcher final : public ConnectionHandler {
   size_t ExecuteInput(ClientSession& s, char* data, size_t size);
   // Reads commands from `*position` on into the batch. Returns why it stopped.
   ParseResult Parse(ClientSession& s, const RespLimits& limits, std::string_view input, size_t* position);
-  void PrepareBatch(const ClientSession& s, bool authenticated);
+  void PrepareBatch(const ClientSession& s, bool authenticated, size_t from = 0);
   void LockShardsOf(std::span<const Prepared> commands);
   // Returns the number of input bytes consumed if the session must stop, or nullopt to continue with the next batch.
   std::optional<size_t> ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size);

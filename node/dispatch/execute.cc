@@ -191,7 +191,7 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
 Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   const CommandSpec& spec = p.spec();
   // A script that declares no keys may use any.
-  const bool all = p.key_index < 0 || s.script_retry == ScriptRetry::kAllShards;
+  const bool all = !p.routed || p.kind == Prepared::Kind::kAllShards || s.script_retry == ScriptRetry::kAllShards;
   const std::span<ShardHost* const> hosts = all ? shards_.hosts() : shards_.hosts().subspan(p.shard, 1);
   const bool cross_shard = s.script_retry == ScriptRetry::kCrossShardLock;
   if (parts_.loop->in_script() && !p.info->runs_in_script) {

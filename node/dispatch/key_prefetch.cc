@@ -34,7 +34,7 @@ void KeyPrefetch::GuessKeys(std::span<const ConnectionHandler::Input> inputs) {
   for (const auto& [session, bytes] : inputs) {
     const std::string_view word = PeekFirstArgument(bytes);
     if (word.empty()) continue;
-    const storage::Key key(word);
+    const storage::Key key(word, storage::KeySlot(session->st.db, word));
     if (const storage::Database* const database = shards_.OfSlot(key.slot).PeekDatabase(session->st.db, section))
       prefetcher_.Add(*database, key, {.whole = true, .writes = false});
   }

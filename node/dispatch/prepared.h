@@ -39,7 +39,7 @@ struct Prepared {
             .caller = caller,
             .argv = argv,
             .first_key = key_index >= 0 ? &*key : nullptr,
-            .slot = key_index >= 0 ? slot : storage::kNoSlot,
+            .slot = routed ? slot : storage::kNoSlot,
             .multiple_keys = multiple_keys,
             .further_keys = further_keys};
   }
@@ -49,6 +49,7 @@ struct Prepared {
   size_t begin, end;  // bytes of the input
   Kind kind;
   bool multiple_keys;
+  bool routed;    // Only the owner of `slot` serves it, because it has keys or works on a whole database.
   uint16_t slot;  // selects the storage shard; may be kNoSlot
   uint32_t shard;
   int32_t key_index;  // of its first key; -1: none
@@ -57,7 +58,7 @@ struct Prepared {
 };
 
 // Fills in all but the positions in the input. `info` null: the command is unknown. `positions` is scratch space.
-void Prepare(Args argv, CommandInfo* info, bool authenticated, const Config& config, uint32_t shards,
+void Prepare(Args argv, CommandInfo* info, bool authenticated, uint32_t db, const Config& config, uint32_t shards,
              std::vector<uint32_t>* positions, Prepared* p);
 
 // Whether a replica sends this command to begin a flow.

@@ -120,8 +120,8 @@ Outcome Transactions::Execute(ClientSession& s, Prepared& p, Args argv) {
 Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
   const Config& config = loop_->config();
   const Args keys = argv.subspan(1);
-  const uint16_t slot = storage::KeySlot(keys.front());
-  if (Sharded(config) && std::ranges::any_of(keys, [slot](auto key) { return storage::KeySlot(key) != slot; })) {
+  const uint16_t slot = storage::KeySlot(s.st.db, keys.front());
+  if (Sharded(config) && std::ranges::any_of(keys, [&](auto key) { return storage::KeySlot(s.st.db, key) != slot; })) {
     return responder_->Reject(s, p, kCrossSlot);
   }
   if (s.transaction != nullptr && s.transaction->watched_bytes > config.client_query_buffer_limit) {
@@ -175,8 +175,10 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
     refusal.Error(busy);
   } else if ((spec.flags & kFlagNoMulti) != 0) {
     refusal.Error("ERR Command not allowed inside a transaction");
+  } else if (const char* const crosses = CheckQueuedSelect(home_->topology(), t.db, spec, argv)) {
+    refusal.Error(crosses);
   } else if (gate.Redirects(spec.flags, s.caller(), config, &refusal) ||
-             (p.key_index >= 0 && IsRefusal(gate.CheckRouting(p.slot, spec, s.caller(), config, &refusal))) ||
+             (p.routed && IsRefusal(gate.CheckRouting(p.slot, spec, s.caller(), config, &refusal))) ||
              (!channels.empty() && !gate.ServesChannels(storage::KeySlot(channels[0]), s.caller(), config, &refusal)) ||
              (gate.guard.any() && IsRefusal(gate.CheckGuard(spec, WriteGate::Target::kNoShard, &refusal)))) {
     // They have written the error.
@@ -237,10 +239,11 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
     }
     // MIGRATE finishes after the unit, so this would overtake it.
     if (migrates) return kBehindMigrate;
-    if (c.key_index >= 0) {
+    if (c.key_index >= 0 || (storage::IsWhole(t.db) && c.slot == storage::WholeSlot(t.db))) {
       if (crosses(c.slot)) return kCrossSlot;
       plan->slot = c.slot;
-    } else {
+    }
+    if (c.key_index < 0) {
       plan->whole = true;
       all_shards = all_shards || spec.scope == Scope::kAllShards || c.info->script;
     }

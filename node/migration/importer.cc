@@ -181,7 +181,8 @@ absl::Status Importer::AwaitReplicaLimits() {
 absl::Status Importer::Apply(std::string_view body, bool urgent) {
   has_keys_ = true;
   uint64_t unapplied = body.size();
-  SKEIN_STEP(effects_.Read(body, slots_, worker_.node().config()->cluster_databases));
+  const ConfigPtr config = worker_.node().config();
+  SKEIN_STEP(effects_.Read(body, slots_, config->cluster_databases, config->databases));
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     size_t next = effects_.NextOf(shard, worker_.shards(), 0);
     const MigrationWorker::ShardStep slice = [&](const MigrationParts& parts, ShardHost& host) {

@@ -35,7 +35,8 @@ struct SlotScan {
 // Copies about `count` further keys of the slot. Large values are shared with the chunk.
 std::unique_ptr<storage::PackedChunk> CopyNextKeys(const storage::Shard& shard, size_t count, SlotScan* scan) {
   const auto skip_empty_databases = [&] {
-    for (; scan->db < shard.databases() && shard.KeyCountInSlot(scan->db, scan->slot) == 0; ++scan->db)
+    for (; scan->db != shard.databases() && shard.KeyCountInSlot(scan->db, scan->slot) == 0;
+         scan->db = storage::NextDatabase(scan->db))
       scan->cursor = 0;
     scan->done = scan->db == shard.databases();
   };
@@ -52,7 +53,7 @@ std::unique_ptr<storage::PackedChunk> CopyNextKeys(const storage::Shard& shard, 
   });
   auto chunk = std::make_unique<storage::PackedChunk>(bytes);
   for (const storage::Entry* const entry : entries) CHECK(chunk->Add(scan->db, entry));
-  if (scan->cursor == 0) ++scan->db;
+  if (scan->cursor == 0) scan->db = storage::NextDatabase(scan->db);
   skip_empty_databases();
   return chunk;
 }
@@ -83,7 +84,7 @@ absl::Status WriteLostKeys(MigrationWorker& worker, const bus::SlotSet& slots) {
   bool timed_fields = false;
   for (uint32_t index = 0; index < worker.shards(); ++index) {
     SKEIN_STEP(ReadAsPrimary(worker, index, [&](const storage::Shard& shard) {
-      for (uint32_t db = 0; db < shard.databases(); ++db) timed_fields |= shard.PartlyExpiringKeyCount(db) != 0;
+      for (const uint32_t db : shard.database_ids()) timed_fields |= shard.PartlyExpiringKeyCount(db) != 0;
     }));
   }
   const ConfigPtr config = worker.node().config();

@@ -67,7 +67,7 @@ absl::StatusOr<uint64_t> MeasureSlots(MigrationWorker& worker, const storage::Sl
   const MigrationWorker::ShardStep measure = [&](const MigrationParts&, ShardHost& host) {
     storage::Shard& shard = *host.shard();
     uint64_t entries = 0;
-    for (uint32_t db = 0; db < shard.databases(); ++db) {
+    for (const uint32_t db : shard.database_ids()) {
       if (shard.KeyCount(db) == 0) continue;
       for (uint32_t slot = host.index; slot < bus::kSlots; slot += worker.shards()) {
         if (slots[slot]) entries += shard.keyspace().db(db).bytes_in_slot(static_cast<uint16_t>(slot));

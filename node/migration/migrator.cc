@@ -122,8 +122,8 @@ void Migrator::Begin(Call& call) {
   const MigrateWords words(call.argv);
   const Args keys = call.argv.subspan(words.first_key, words.keys);
   auto job = std::make_shared<Job>();
-  job->slot = keys.empty() ? 0 : storage::KeySlot(keys.front());
-  const auto elsewhere = [&job](std::string_view key) { return storage::KeySlot(key) != job->slot; };
+  job->slot = keys.empty() ? 0 : storage::KeySlot(call.caller.db, keys.front());
+  const auto elsewhere = [&](std::string_view key) { return storage::KeySlot(call.caller.db, key) != job->slot; };
   if (Sharded(*call.config) && std::ranges::any_of(keys, elsewhere)) {
     return parts_.home->routing().WriteRedirect(Verdict::kCrossSlot, job->slot, *call.config, call.caller, call.reply);
   }
@@ -278,7 +278,7 @@ ShardDone Migrator::DeleteTaken(const Job& job, ShardHost& host) {
   storage::Shard& shard = *host.shard();
   shard.Begin(loop_->now_unix_ms());
   // SWAPDB and FLUSHDB are not held, so the database may have another number by now, or be gone.
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
+  for (const uint32_t db : shard.database_ids()) {
     if (&shard.keyspace().db(db) != job.database) continue;
     for (size_t i = 0; i < taken.size(); ++i) {
       if (taken[i]) shard.Delete(db, storage::Key(job.flying[i]), "del", /*lazy=*/true);

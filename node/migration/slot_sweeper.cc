@@ -208,7 +208,8 @@ bool SlotSweeper::DeleteSome(uint16_t slot) {
   ShardHost& host = HostOf(slot);
   std::vector<std::string> keys;
   uint32_t db = 0;
-  while (db + 1 < host.shard()->databases() && host.shard()->KeyCountInSlot(db, slot) == 0) ++db;
+  while (storage::NextDatabase(db) != host.shard()->databases() && host.shard()->KeyCountInSlot(db, slot) == 0)
+    db = storage::NextDatabase(db);
   host.shard()->KeysInSlot(db, slot, kKeysPerSlice, [&keys](std::string_view key) { keys.emplace_back(key); });
   host.shard()->Begin(loop_->now_unix_ms());
   for (const std::string& key : keys) host.shard()->Delete(db, storage::Key(key, slot), "del", /*lazy=*/true);

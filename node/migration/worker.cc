@@ -193,7 +193,8 @@ absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
         if (cursor == 0) slot += shards_;
         if (slot < bus::kSlots && before != 0) continue;
         slot = shard;
-        done = ++db == data.databases();
+        db = storage::NextDatabase(db);
+        done = db == data.databases();
       }
       return absl::OkStatus();
     };

@@ -70,8 +70,9 @@ void LoopReplication::OnTopology(const bus::Topology& topology) {
   for (const bus::TopologyNode& node : topology.nodes) {
     if (node.shard_id() == topology.me().shard_id()) shared = shared.SharedWith(node.capabilities);
   }
-  static_assert(storage::kEffectLevel == 5, "a new record level needs a capability");
-  const uint8_t level = shared.Has(bus::Capability::kRecordLevel5)   ? storage::kEffectLevel
+  static_assert(storage::kEffectLevel == 6, "a new record level needs a capability");
+  const uint8_t level = shared.Has(bus::Capability::kWholeDatabases) ? storage::kEffectLevel
+                        : shared.Has(bus::Capability::kRecordLevel5) ? storage::kFormulaLevel
                         : shared.Has(bus::Capability::kRecordLevel4) ? kLevelOf03
                                                                      : kLevelOf02;
   if (std::exchange(level_read_, level) != level) SetLevels();

@@ -155,6 +155,8 @@ void LoopScripts::Debug(ClientSession& s, const CommandSpec* spec, Args argv) {
   size_t keys = 0;
   if (!TakesSource(*spec)) {
     refusal.Error("ERR Please use EVAL instead of EVALSHA for debugging");
+  } else if (storage::IsWhole(s.st.db)) {
+    refusal.Error("ERR Scripts cannot be debugged in a whole database: use a standalone node");
   } else if (debugged_.size() == kMaxDebugged) {
     refusal.Error("ERR too many scripts are being debugged: end one of the sessions");
   } else if (const Routine* const script = Admit(*spec, argv, &keys, &refusal)) {

@@ -52,9 +52,10 @@ ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, const UserP
       may_restart_(may_restart),
       spills_(env->outbox->spills()),
       inner_(call),
-      slot_(keys.empty()                ? storage::kNoSlot
-            : call.first_key != nullptr ? call.first_key->slot
-                                        : storage::KeySlot(keys[0])),
+      slot_(storage::IsWhole(call.caller.db) ? storage::WholeSlot(call.caller.db)
+            : keys.empty()                   ? storage::kNoSlot
+            : call.first_key != nullptr      ? call.first_key->slot
+                                             : storage::KeySlot(keys[0])),
       long_(env, this, call.caller.client_id) {
   inner_.caller.scripted = true;
   inner_.session = nullptr;
@@ -160,7 +161,7 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
   if (info.single_key != 0) {
     const std::string_view name = command[info.single_key];
     const bool hashed = call_.first_key != nullptr && call_.first_key->bytes == name;
-    key_ = hashed ? *call_.first_key : storage::Key(name);
+    key_ = hashed ? *call_.first_key : storage::Key(name, storage::KeySlot(db(), name));
     key_->bytes = name;
     inner_.first_key = &*key_;
     return MayTouch(spec, name, key_->slot, reply);
@@ -168,9 +169,9 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
   // Without valid keys the command itself finds the error, on any shard.
   if (!FindKeys(spec, command, &positions_) || positions_.empty())
     return Use(spec, *env_.executor->unit().hosts.front(), reply);
-  const uint16_t first = storage::KeySlot(command[positions_[0]]);
+  const uint16_t first = storage::KeySlot(db(), command[positions_[0]]);
   return std::ranges::all_of(positions_, [&](uint32_t i) {
-    const uint16_t slot = i == positions_[0] ? first : storage::KeySlot(command[i]);
+    const uint16_t slot = i == positions_[0] ? first : storage::KeySlot(db(), command[i]);
     return slot != first && Sharded(*call_.config) ? Refuse(reply, kTwoSlots) : MayTouch(spec, command[i], slot, reply);
   });
 }
@@ -178,7 +179,7 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
 bool ScriptRun::MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter* reply) {
   env_.executor->unit().beyond_slot = true;
   if (const std::optional<uint16_t> slot = spec.route != nullptr ? spec.route(command) : std::nullopt) {
-    return Use(spec, shards_.OfSlot(*slot), reply);
+    return Use(spec, shards_.OfSlot(CoversDatabase(spec) ? storage::SlotIn(db(), *slot) : *slot), reply);
   }
   if (spec.scope == Scope::kShard) return true;  // it only writes its error
   return std::ranges::all_of(shards_.hosts(), [&](ShardHost* host) { return Use(spec, *host, reply); });
@@ -205,7 +206,7 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
   const Verdict verdict = host.state().gate.routing->Decide(slot, spec, call_.caller, /*multiple_keys=*/true,
                                                             call_.config->cluster_allow_reads_when_down, presence);
   if (verdict != Verdict::kServe) {
-    if (Sharded(*call_.config)) return Refuse(reply, ErrorOf(verdict));
+    if (Sharded(*call_.config) && verdict != Verdict::kClosedDatabase) return Refuse(reply, ErrorOf(verdict));
     host.state().gate.routing->WriteRedirect(verdict, slot, *call_.config, call_.caller, reply);
     return false;
   }

@@ -13,6 +13,7 @@
 #include "node/replication/replication_service.h"
 #include "node/server/bus_handle.h"
 #include "node/server/data_host.h"
+#include "node/server/database_placer.h"
 #include "node/server/health.h"
 #include "node/server/loop_group.h"
 #include "node/server/node_status.h"
@@ -28,7 +29,9 @@ void DistributeTopology(const BusReceivers& node, const bus::TopologyPtr& topolo
   node.loops->PostToAll([node, topology, left](LoopImpl& loop) {
     loop.home().ApplyTopology(topology);
     if (loop.index() == 0 && !loop.home().gate().starting) node.replication->OnTopology(topology);
-    if (left->fetch_sub(1, std::memory_order_acq_rel) == 1) node.bus->get()->Fenced(topology->version);
+    if (left->fetch_sub(1, std::memory_order_acq_rel) != 1) return;
+    node.bus->get()->Fenced(topology->version);
+    ReviewPlacements(topology, node.shared->shards, node.loops, node.bus);
   });
   node.migrations->OnTopology(topology);
   node.catalog->Wake();

@@ -28,7 +28,7 @@ namespace {
 bool HasKeys(storage::DataSet& data) {
   for (uint32_t i = 0; i < data.shard_count(); ++i) {
     const storage::Shard& shard = data.shard(i);
-    for (uint32_t db = 0; db < shard.databases(); ++db) {
+    for (const uint32_t db : shard.database_ids()) {
       if (shard.KeyCount(db) != 0) return true;
     }
   }

@@ -24,8 +24,8 @@ bool ConnectionProbe::Cancel() {
   return true;
 }
 
-void BlockedClients::Filter::Count(std::string_view key, int change) {
-  uint8_t& count = counts_[PlaceOf(storage::KeySlot(key), key)];
+void BlockedClients::Filter::Count(uint32_t db, std::string_view key, int change) {
+  uint8_t& count = counts_[PlaceOf(storage::KeySlot(db, key), key)];
   if (count != UINT8_MAX) count += change;
 }
 
@@ -40,7 +40,7 @@ void BlockedClients::Add(std::unique_ptr<BlockedClient> client, const Awaited& a
   if (!awaited.type) ++untyped_;
   for (const std::string_view key : c.keys()) {
     Queue& queue = queues_[NameOf(c.work().caller.db, key)];
-    if (queue.clients.empty()) awaited_.Count(key, 1);
+    if (queue.clients.empty()) awaited_.Count(c.work().caller.db, key, 1);
     queue.clients.emplace(std::pair(awaited.type, c.arrival), &c);
   }
   clients_[c.client()] = std::move(client);
@@ -59,7 +59,7 @@ std::unique_ptr<BlockedClient> BlockedClients::Take(uint64_t client) {
     queue->second.clients.erase({taken->awaited.type, taken->arrival});
     if (!queue->second.clients.empty()) continue;
     queues_.erase(queue);
-    awaited_.Count(key, -1);
+    awaited_.Count(taken->work().caller.db, key, -1);
   }
   return taken;
 }

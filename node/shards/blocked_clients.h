@@ -119,7 +119,7 @@ class BlockedClients {
   // A counting filter that rules out most keys without blocked clients, without hashing them again.
   class Filter {
    public:
-    void Count(std::string_view key, int change);
+    void Count(uint32_t db, std::string_view key, int change);
     bool MayHave(uint16_t slot, std::string_view key) const { return counts_[PlaceOf(slot, key)] != 0; }
 
    private:

@@ -66,7 +66,7 @@ uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config
   int64_t chosen = 0;
   const bool selects = call.spec->scope == Scope::kSession && std::string_view(call.spec->name) == "select" &&
                        ParseInt64(call.argv[1], &chosen) && chosen >= 0 && chosen < int64_t{UsableDatabases(config)};
-  return selects ? static_cast<uint32_t>(chosen) : db;
+  return selects && !storage::IsWhole(db) ? static_cast<uint32_t>(chosen) : db;
 }
 
 bool UsesOtherDatabase(const QueuedCall& call, uint32_t db, const Config& config) {
@@ -226,7 +226,8 @@ bool Executor::AdmitsRun() {
 inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
   // What the checks would find of nearly every command.
   const bool usual = EnterShard(host) && work.slot != storage::kNoSlot && home_->gate().Open(work.slot) &&
-                     host.state().gate.routing->Plain(work.slot) && !AwaitsRoomForExpiry(work, host) &&
+                     home_->routing().ServesDatabase(work.caller.db) && host.state().gate.routing->Plain(work.slot) &&
+                     !AwaitsRoomForExpiry(work, host) &&
                      (!work.may_write() || (memory_->HasSpareRoom(host) && TakesWrite(host) &&
                                             (work.queued.empty() || !storage::IsAddressSpaceLimited())));
   return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
@@ -378,6 +379,8 @@ void Executor::RunOnAllShards(Call& call) {
   if (ChangesAllSlots(*call.spec) && std::ranges::any_of(locks_->held(), sealed)) {
     return call.reply->Error("TRYAGAIN Slots are being handed over to another shard");
   }
+  if (!home_->routing().ServesDatabase(call.caller.db) && CoversDatabase(*call.spec))
+    return call.reply->Error(ClosedDatabaseError(home_->topology(), call.caller.db));
   std::vector<Buffer> partials(hosts.size());
   std::vector<std::string_view> views;
   for (ShardHost* host : hosts) {

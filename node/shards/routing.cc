@@ -20,6 +20,7 @@ void Routing::Apply(bus::TopologyPtr topology) {
   }
   const bus::Topology& t = *topology_;
   ok_ = t.ok;
+  has_placements_ = !t.unsharded && !t.databases.all().empty();
   primary_ = t.me().primary;
   governs_ = primary_ && t.quorum.governed;
   if (t.unsharded) {
@@ -113,6 +114,8 @@ void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config
   switch (verdict) {
     case Verdict::kCrossSlot:
       return reply->Error("CROSSSLOT Keys in request don't hash to the same slot");
+    case Verdict::kClosedDatabase:
+      return reply->Error(ClosedDatabaseError(topology(), caller.db));
     case Verdict::kTryAgain:
       return reply->Error("TRYAGAIN Multiple keys request during rehashing of slot");
     case Verdict::kHandingOver:

@@ -11,6 +11,7 @@
 #include "bus/api/topology.h"
 #include "node/api/call.h"
 #include "node/api/command.h"
+#include "node/api/database_choice.h"
 #include "node/config/config.h"
 #include "node/resp/reply.h"
 
@@ -34,10 +35,11 @@ enum class Verdict : uint8_t {
   kTryAgain,
   kHandingOver,
   kCrossSlot,
-  kUnbound,       // CLUSTERDOWN Hash slot not served
-  kDown,          // CLUSTERDOWN The cluster is down
-  kDownReadOnly,  // CLUSTERDOWN The cluster is down and only accepts read commands
-  kNotPrimary,    // READONLY; only in an unsharded cluster
+  kUnbound,         // CLUSTERDOWN Hash slot not served
+  kDown,            // CLUSTERDOWN The cluster is down
+  kDownReadOnly,    // CLUSTERDOWN The cluster is down and only accepts read commands
+  kNotPrimary,      // READONLY; only in an unsharded cluster
+  kClosedDatabase,  // see ClosedDatabaseError
 };
 
 // A loop's view of the cluster: the snapshot, and what a command needs of it at hand. The loop's thread only.
@@ -52,6 +54,9 @@ class Routing {
   bool HasSameStates(const Routing& other) const;
   // Nothing to think about: our slot, in a cluster that is well.
   bool Plain(uint16_t slot) const { return ok_ && states_[slot] == SlotState::kOwned; }
+  bool ServesDatabase(uint32_t db) const {
+    return has_placements_ ? IsDatabaseOpen(topology(), db) : !storage::IsWhole(db);
+  }
   // It is on the move: only a look at its shard can tell what becomes of a command.
   bool Moving(uint16_t slot) const {
     const SlotState s = states_[slot];
@@ -83,6 +88,7 @@ class Routing {
   Verdict Decide(uint16_t slot, const CommandSpec& spec, const Caller& caller, bool multiple_keys,
                  bool allow_reads_when_down, Look&& presence) const {
     if (unsharded()) return DecideUnsharded((spec.flags & kFlagWrite) != 0, allow_reads_when_down);
+    if (!ServesDatabase(caller.db)) return Verdict::kClosedDatabase;
     const SlotState s = states_[slot];
     if (s == SlotState::kNobody) return Verdict::kUnbound;
     if (!ok_) {
@@ -133,6 +139,7 @@ class Routing {
   bool ok_ = true;
   bool primary_ = true;
   bool governs_ = false;
+  bool has_placements_ = false;
   std::array<SlotState, bus::kSlots> states_ = MakeAll(SlotState::kOwned);
 
   static constexpr std::array<SlotState, bus::kSlots> MakeAll(SlotState s) {

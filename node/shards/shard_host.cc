@@ -142,7 +142,8 @@ void ShardHost::OnKeyEvent(uint32_t db, std::string_view key, std::string_view e
   const uint32_t events = s.keyspace_events;
   if ((events & ClassOfEvent(event)) == 0 || !s.outbox->broker().has_subscriptions()) return;
   const auto publish = [&](const char* prefix, std::string_view name, std::string_view text) {
-    s.outbox->Publish(ListedMessage::Kind::kKeyspaceEvent, absl::StrCat(prefix, db, "__:").append(name), text,
+    s.outbox->Publish(ListedMessage::Kind::kKeyspaceEvent,
+                      absl::StrCat(prefix, storage::DatabaseNumber(db), "__:").append(name), text,
                       /*for_peers=*/false);
   };
   if ((events & kByKey) != 0) publish("__keyspace@", key, event);

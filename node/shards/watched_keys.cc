@@ -70,7 +70,7 @@ void WatchedKeys::OnChange(const storage::Change& change) {
 
 void WatchedKeys::KeepSlots(const std::function<bool(uint16_t slot)>& is_ours) {
   for (auto& [id, client] : clients_) {
-    for (const Key& key : client.keys) client.changed = client.changed || !is_ours(storage::KeySlot(key.name));
+    for (const Key& key : client.keys) client.changed = client.changed || !is_ours(storage::KeySlot(key.db, key.name));
   }
 }
 

@@ -56,7 +56,7 @@ bool WriteGate::Redirects(uint32_t flags, const Caller& caller, const Config& co
 
 RefusalKind WriteGate::CheckRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
                                     ReplyWriter* reply) const {
-  if (routing->Plain(slot) || routing->Moving(slot)) return RefusalKind::kNone;
+  if ((routing->Plain(slot) || routing->Moving(slot)) && routing->ServesDatabase(caller.db)) return RefusalKind::kNone;
   const Verdict verdict = routing->Decide(slot, spec, caller, /*multiple_keys=*/false,
                                           config.cluster_allow_reads_when_down, [] { return Routing::Presence(); });
   return verdict == Verdict::kServe ? RefusalKind::kNone : Refuse(verdict, slot, caller, config, reply);
@@ -66,6 +66,8 @@ RefusalKind WriteGate::Refuse(Verdict verdict, uint16_t slot, const Caller& call
                               ReplyWriter* reply) const {
   routing->WriteRedirect(verdict, slot, config, caller, reply);
   if (routing->unsharded()) return routing->topology()->me().witness ? RefusalKind::kOther : RefusalKind::kNotPrimary;
+  if (verdict == Verdict::kClosedDatabase && !IsDatabaseChanging(routing->topology(), caller.db))
+    return RefusalKind::kOther;
   if (verdict == Verdict::kCrossSlot) return RefusalKind::kOther;
   return verdict == Verdict::kAsk ? RefusalKind::kAsk : RefusalKind::kReroute;
 }

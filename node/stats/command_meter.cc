@@ -161,7 +161,8 @@ void CommandMeter::AddMonitorLine(const CommandSpec& spec, const Caller& caller,
 void CommandMeter::AddMonitorLine(const CommandSpec& spec, uint32_t db, std::string_view source, Args argv) {
   if ((spec.flags & kFlagAdmin) != 0) return;
   const int64_t micros = ReadClockNanos(CLOCK_REALTIME) / 1000;
-  std::string line = fmt::format("+{}.{:06} [{} {}]", micros / 1'000'000, micros % 1'000'000, db, source);
+  std::string line =
+      fmt::format("+{}.{:06} [{} {}]", micros / 1'000'000, micros % 1'000'000, storage::DatabaseNumber(db), source);
   std::vector<std::string_view> redacted;
   for (const std::string_view word : RedactSecrets(spec, argv, &redacted)) {
     if (line.size() > Broker::kMaxInboxBytes) break;

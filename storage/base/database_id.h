@@ -14,6 +14,8 @@
 namespace skein::storage {
 
 inline constexpr uint32_t kWholeDatabase = 0x8000;
+// The record level (storage/log/effect.h) that a reader of such IDs needs.
+inline constexpr uint8_t kWholeDatabaseLevel = 6;
 
 constexpr bool IsWhole(uint64_t id) { return (id & kWholeDatabase) != 0; }
 constexpr uint32_t WholeId(uint32_t number) { return number | kWholeDatabase; }

@@ -24,6 +24,11 @@ inline constexpr UnixMillis kNoExpiry = -1;
 // A record that belongs to no single slot (FLUSHALL, SWAPDB).
 inline constexpr uint16_t kNoSlot = 0xffff;
 
+// SlotIn for an effect, which may have no slot.
+constexpr uint16_t SlotOfEffect(uint32_t db, uint16_t slot) {
+  return IsWhole(db) && slot != kNoSlot ? WholeSlot(db) : slot;
+}
+
 // Access data of an entry is 24 bits; as an LRU clock it is seconds, which wrap after 194 days.
 inline constexpr uint32_t kAccessMask = 0xffffff;
 inline uint32_t LruClock(UnixMillis now) { return static_cast<uint32_t>(now / 1000) & kAccessMask; }
@@ -40,7 +45,7 @@ struct Key {
   Key(std::string_view k, uint16_t s) : bytes(k), hash(HashKey(k)), slot(s) {}
   std::string_view bytes;
   uint64_t hash;
-  uint16_t slot;
+  uint16_t slot;  // In a whole database, this may be the slot of the name: see SlotIn.
 };
 
 }  // namespace skein::storage

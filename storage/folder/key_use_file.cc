@@ -28,7 +28,7 @@ absl::Status WriteUseBlocks(File* file, const Shard& shard, Lsn end, std::chrono
   constexpr size_t kKeysPerStep = 1024;
   UseHints hints;
   uint64_t offset = 0;
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
+  for (const uint32_t db : shard.database_ids()) {
     uint64_t cursor = 0;
     do {
       if (std::chrono::steady_clock::now() > deadline)

@@ -45,7 +45,7 @@ class Meter {
  public:
   Meter(const std::vector<std::unique_ptr<Shard>>& shards, const OfflineProgress& progress) : progress_(progress) {
     for (const std::unique_ptr<Shard>& shard : shards) {
-      for (uint32_t db = 0; db < shard->databases(); ++db) total_ += shard->KeyCount(db);
+      for (const uint32_t db : shard->database_ids()) total_ += shard->KeyCount(db);
     }
   }
   void Add(uint64_t keys) {
@@ -63,13 +63,14 @@ class Meter {
 };
 
 bool HasTimedFields(const Shard& shard) {
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
+  for (const uint32_t db : shard.database_ids()) {
     if (shard.PartlyExpiringKeyCount(db) > 0) return true;
   }
   return false;
 }
 
-absl::Status WriteKeys(const Shard& shard, RdbEncoder* encoder, Appender* out, Meter* meter) {
+// `for_redis`: whole databases are written as ordinary ones.
+absl::Status WriteKeys(const Shard& shard, bool for_redis, RdbEncoder* encoder, Appender* out, Meter* meter) {
   absl::Status status;
   // A large value is written as it is encoded.
   encoder->set_drain([&status, out] {
@@ -77,14 +78,14 @@ absl::Status WriteKeys(const Shard& shard, RdbEncoder* encoder, Appender* out, M
     return status.ok();
   });
   const absl::Cleanup done = [encoder] { encoder->set_drain(nullptr); };
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
+  for (const uint32_t db : shard.database_ids()) {
     if (shard.KeyCount(db) == 0) continue;
     uint64_t cursor = 0;
     do {
       uint64_t keys = 0;
       cursor = shard.Scan(db, cursor, kScanStep, kNoSlot, [&](const Entry& entry) {
         IntText scratch;
-        encoder->Add(ItemOf(shard, db, entry, &scratch));
+        encoder->Add(ItemOf(shard, for_redis ? DatabaseNumber(db) : db, entry, &scratch));
         ++keys;
       });
       meter->Add(keys);
@@ -104,10 +105,10 @@ absl::Status WriteBase(FileSystem* fs, const std::string& path, const Shard& sha
   encoder.Begin(HasTimedFields(shard));
   WriteBaseHead({.shard = shard.index(), .shard_count = count, .lsn = 0, .time = WallClock(), .history = {}}, &encoder);
   encoder.AddLibraries(shard.libraries());
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
+  for (const uint32_t db : shard.database_ids()) {
     if (shard.KeyCount(db) > 0) encoder.SizeHint(db, shard.KeyCount(db), shard.ExpiringKeyCount(db));
   }
-  if (absl::Status status = WriteKeys(shard, &encoder, &out, meter); !status.ok()) return status;
+  if (absl::Status status = WriteKeys(shard, /*for_redis=*/false, &encoder, &out, meter); !status.ok()) return status;
   encoder.End();
   if (absl::Status status = out.Flush(); !status.ok()) return status;
   return (*file)->Sync();
@@ -179,14 +180,14 @@ absl::StatusOr<uint64_t> WritePlainRdb(FileSystem* fs, const std::string& path,
     uint64_t expiring = 0;
     for (const std::unique_ptr<Shard>& shard : shards) {
       if (db >= shard->databases()) continue;
-      keys += shard->KeyCount(db);
-      expiring += shard->ExpiringKeyCount(db);
+      keys += shard->KeyCount(db) + shard->KeyCount(WholeId(db));
+      expiring += shard->ExpiringKeyCount(db) + shard->ExpiringKeyCount(WholeId(db));
     }
     if (keys > 0) encoder.SizeHint(db, keys, expiring);
   }
   absl::Status status;
   for (const std::unique_ptr<Shard>& shard : shards) {
-    status.Update(WriteKeys(*shard, &encoder, &out, &meter));
+    status.Update(WriteKeys(*shard, /*for_redis=*/true, &encoder, &out, &meter));
   }
   encoder.End();
   status.Update(out.Flush());

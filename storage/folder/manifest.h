@@ -18,7 +18,7 @@ namespace skein::storage {
 
 inline constexpr uint32_t kManifestVersion = 1;
 inline constexpr uint32_t kMaxShards = 1024;
-inline constexpr uint32_t kMaxDatabases = 65535;  // a record has 16 bits for it
+inline constexpr uint32_t kMaxDatabases = 32767;  // A record has 16 bits for a database ID.
 inline constexpr size_t kMaxIncrFiles = 1024;     // of one shard
 inline constexpr uint64_t kMaxManifestSize = 256u << 20;
 

@@ -63,10 +63,10 @@ class BaseVisitor : public RdbVisitor {
     return sink_ == nullptr ? absl::OkStatus() : sink_->LoadLibrary(source);
   }
   absl::Status OnItem(const RdbItem& item) override {
-    if (item.db >= manifest_.databases) {
+    if (!IsDatabaseId(item.db, manifest_.databases)) {
       return absl::DataLossError("a key of database " + std::to_string(item.db) + ", which does not exist");
     }
-    if (KeySlot(item.key) % manifest_.shards.size() != shard_) {
+    if (KeySlot(item.db, item.key) % manifest_.shards.size() != shard_) {
       if (SkipMisplacedKey(item)) return absl::OkStatus();
       return absl::DataLossError("a key of another shard than " + PlaceOf(shard_, manifest_.shards.size()));
     }
@@ -278,7 +278,7 @@ class ShardReader {
         continue;
       }
       if (record.kind != RecordKind::kData) continue;
-      if (record.db >= manifest_.databases) {
+      if (!IsDatabaseId(record.db, manifest_.databases)) {
         return Lost(at("a record for database " + std::to_string(record.db) + ", which does not exist"));
       }
       if (base_.has_value() && record.lsn < base_->lsn) continue;  // its effects are in the base

@@ -60,7 +60,7 @@ class SourceFile final : public File {
 };
 
 bool BelongsTo(const StagedLoad::Options& options, const RdbItem& item) {
-  return options.data.shards == 1 || KeySlot(item.key) % options.data.shards == options.shard;
+  return options.data.shards == 1 || KeySlot(item.db, item.key) % options.data.shards == options.shard;
 }
 
 // Reads a file that has been verified.
@@ -144,8 +144,8 @@ class StagedLoad::Loader final : public RdbVisitor {
  private:
   absl::Status CheckDatabase(uint32_t db) const {
     if (options_.plain) return CheckImportDatabase(options_.data, db);
-    if (db < options_.data.databases) return absl::OkStatus();
-    return absl::FailedPreconditionError("the primary has a key in database " + std::to_string(db) +
+    if (IsDatabaseId(db, options_.data.databases)) return absl::OkStatus();
+    return absl::FailedPreconditionError("the primary has a key in database " + std::to_string(DatabaseNumber(db)) +
                                          "; this node has " + std::to_string(options_.data.databases) +
                                          ": set databases to the primary's value");
   }
@@ -247,7 +247,7 @@ absl::Status StagedLoad::CopyTo(SaveFile* copy) {
 
 void StagedLoad::MoveInto(Shard& shard) {
   Shard& staged = *tables_.front();
-  for (uint32_t db = 0; db < staged.databases(); ++db) {
+  for (const uint32_t db : staged.database_ids()) {
     if (staged.KeyCount(db) != 0) shard.keyspace().Attach(db, staged.keyspace().Detach(db));
   }
   for (const auto& [name, source] : staged.libraries()) shard.LoadLibrary(*source);

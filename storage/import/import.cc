@@ -102,9 +102,14 @@ class Loader : public RdbVisitor {
     report_->skipped.Add(path_, skipped);
     return absl::OkStatus();
   }
-  absl::Status OnItem(const RdbItem& item) override {
-    if (absl::Status status = CheckImportDatabase(options_, item.db); !status.ok()) return status;
-    const auto shard = static_cast<uint32_t>(KeySlot(item.key) % shards_.size());
+  absl::Status OnItem(const RdbItem& stored) override {
+    RdbItem item = stored;
+    const bool whole = IsWhole(item.db) && IsDatabaseId(item.db, options_.databases);
+    // Outside a sharded cluster, a whole database is an ordinary one.
+    if (whole && options_.cluster_databases == 0) item.db = DatabaseNumber(item.db);
+    if (absl::Status status = whole ? absl::OkStatus() : CheckImportDatabase(options_, item.db); !status.ok())
+      return status;
+    const auto shard = static_cast<uint32_t>(KeySlot(item.db, item.key) % shards_.size());
     if (!wanted_.empty() && !wanted_[shard]) return absl::OkStatus();
     if (now_ != 0 && item.expire_at != kNoExpiry && item.expire_at < now_) {
       ++report_->expired;
@@ -262,7 +267,9 @@ absl::StatusOr<std::optional<ImportSource>> FindImport(const DataSetOptions& opt
 }
 
 absl::Status CheckImportDatabase(const DataSetOptions& options, uint64_t db) {
-  if (options.cluster_databases != 0 && db >= options.cluster_databases) {
+  if (db <= UINT16_MAX && IsWhole(db) && !IsDatabaseId(db, options.databases)) {
+    db = DatabaseNumber(static_cast<uint32_t>(db));
+  } else if (options.cluster_databases != 0 && db >= options.cluster_databases) {
     return absl::FailedPreconditionError("the data is in database " + std::to_string(db) +
                                          ", but cluster-databases is " + std::to_string(options.cluster_databases) +
                                          ": set it to more than " + std::to_string(db));

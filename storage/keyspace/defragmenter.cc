@@ -10,17 +10,17 @@ bool Defragmenter::Step(Keyspace& keyspace, Relocator* relocator) {
   // Empty buckets cost nothing of the budget.
   constexpr int kMostBuckets = 1024;
   const Keyspace::Exclusive exclusive(&keyspace);
-  for (int i = 0; i < kMostBuckets && !relocator->spent() && db_ < keyspace.databases(); ++i) {
+  for (int i = 0; i < kMostBuckets && !relocator->spent() && IsDatabaseId(db_, keyspace.databases()); ++i) {
     Database& database = keyspace.db(db_);
     if (!large_.empty()) {
       StepInLargeValue(database, relocator);
     } else if (!StepInTables(database, relocator) && !database.RelocateIndexBucket(index_bucket_++, relocator)) {
-      ++db_;
+      db_ = NextDatabase(db_);
       walk_ = {};
       index_bucket_ = 0;
     }
   }
-  return db_ < keyspace.databases();
+  return IsDatabaseId(db_, keyspace.databases());
 }
 
 bool Defragmenter::StepInTables(Database& database, Relocator* relocator) {

@@ -87,15 +87,16 @@ void Database::UpdateIndexes(const Key& key, const Indexed& before, const Indexe
     unswept_.Replace(due(before), due(after));
   }
   if (before.level != after.level) {
-    level_census_.Count(key.slot, before.level, -1);
-    level_census_.Count(key.slot, after.level, 1);
+    const uint16_t slot = SlotOf(LocalOf(key.slot));
+    level_census_.Count(slot, before.level, -1);
+    level_census_.Count(slot, after.level, 1);
   }
 }
 
 uint64_t Database::bytes_in_slot(uint16_t slot) const {
   const uint32_t local = LocalOf(slot);
   const Page* const page = pages_[local / kPageSlots].page;
-  return page == nullptr ? 0 : page->entry_bytes[local % kPageSlots];
+  return page == nullptr || !HasSlot(slot) ? 0 : page->entry_bytes[local % kPageSlots];
 }
 
 void Database::PrefetchForInsert(const Key& key, bool expires) const {
@@ -110,11 +111,13 @@ void Database::PrefetchForInsert(const Key& key, bool expires) const {
 
 void Database::InsertIntoTable(const Key& key, Entry* entry) {
   const uint32_t local = LocalOf(key.slot);
-  DCHECK_EQ(SlotOf(local), key.slot) << "not a slot of this shard";
+  DCHECK(whole() || HasSlot(key.slot)) << "not a slot of this shard";
   PageRef& ref = pages_[local / kPageSlots];
   if (ref.page == nullptr) {
     StoreShared(ref.page, new (AllocateLines(sizeof(Page))) Page());
     context_.bytes += AllocationSize(sizeof(Page));
+    // A whole database has its one page exactly while it has keys, and counts as one key.
+    if (whole()) level_census_.Count(SlotOf(0), kWholeDatabaseLevel, 1);
   }
   ref.page->tables[local % kPageSlots].Insert(key.hash, entry, &context_, EntryOps::SizeOf(entry));
   ref.occupied |= uint64_t{1} << (local % kPageSlots);
@@ -148,6 +151,7 @@ Entry* Database::Extract(const Key& key) {
     Page* const page = ref.page;
     StoreShared(ref.page, nullptr);
     context_.Free(page, sizeof(Page));
+    if (whole()) level_census_.Count(SlotOf(0), kWholeDatabaseLevel, -1);
   }
   return entry;
 }
@@ -401,37 +405,38 @@ bool Database::RelocateIndexBucket(uint32_t index, Relocator* relocator) {
 
 Keyspace::Keyspace(uint32_t databases, uint32_t shard_index, uint32_t shard_count, BackgroundFree* background)
     : shard_index_(shard_index), shard_count_(shard_count), reclaimer_(std::make_unique<Reclaimer>(background)) {
-  for (uint32_t i = 0; i < databases; ++i) databases_.push_back(NewDatabase());
+  for (const uint32_t id : DatabaseIds(databases)) databases_.push_back(NewDatabase(id));
 }
 
 Keyspace::~Keyspace() = default;
 
-std::unique_ptr<Database> Keyspace::NewDatabase() {
-  auto database = std::make_unique<Database>(shard_index_, shard_count_, &totals_, &level_totals_);
+std::unique_ptr<Database> Keyspace::NewDatabase(uint32_t id) {
+  auto database = IsWhole(id) ? std::make_unique<Database>(WholeSlot(id), kSlots, &totals_, &level_totals_)
+                              : std::make_unique<Database>(shard_index_, shard_count_, &totals_, &level_totals_);
   database->set_retired(&retired_);
   return database;
 }
 
 void Keyspace::Swap(uint32_t a, uint32_t b) {
   const Exclusive exclusive(this);
-  databases_[a].swap(databases_[b]);
+  databases_[DatabaseIndex(a)].swap(databases_[DatabaseIndex(b)]);
   totals_.has_unlisted = true;
 }
 
 std::unique_ptr<Database> Keyspace::Detach(uint32_t db) {
   const Exclusive exclusive(this);
-  totals_.has_unlisted |= databases_[db]->listed_;
-  databases_[db]->LeaveSum();
-  databases_[db]->set_retired(nullptr);
-  return std::exchange(databases_[db], NewDatabase());
+  totals_.has_unlisted |= databases_[DatabaseIndex(db)]->listed_;
+  databases_[DatabaseIndex(db)]->LeaveSum();
+  databases_[DatabaseIndex(db)]->set_retired(nullptr);
+  return std::exchange(databases_[DatabaseIndex(db)], NewDatabase(db));
 }
 
 void Keyspace::Attach(uint32_t db, std::unique_ptr<Database> detached) {
-  CHECK_EQ(databases_[db]->size(), 0u);
+  CHECK_EQ(databases_[DatabaseIndex(db)]->size(), 0u);
   const Exclusive exclusive(this);
   detached->set_retired(&retired_);
   detached->JoinSum(&totals_, &level_totals_);
-  databases_[db] = std::move(detached);
+  databases_[DatabaseIndex(db)] = std::move(detached);
   totals_.has_unlisted = true;
 }
 
@@ -442,8 +447,8 @@ void Keyspace::FreeLater(Entry* entry) { reclaimer_->Add(entry); }
 void Keyspace::ListUsed() const {
   totals_.has_unlisted = false;
   used_.clear();
-  for (uint32_t i = 0; i < databases(); ++i) {
-    Database& db = *databases_[i];
+  for (const uint32_t i : database_ids()) {
+    Database& db = *databases_[DatabaseIndex(i)];
     // One that is empty only now and then stays listed, or each of its first keys would cause this walk.
     db.listed_ = db.listed_ || db.size() != 0 || db.bytes() != 0;
     if (db.listed_) used_.push_back(i);

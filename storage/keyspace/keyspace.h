@@ -37,7 +37,8 @@ struct KeyspaceTotals {
 
 class Database {
  public:
-  // For the slots s with s % shard_count == shard_index. It is also counted in *sum, until
+  // For the slots s with s % shard_count == shard_index. With a count of kSlots, it is a whole database: it keeps all
+  // keys in its one slot, whatever their Key::slot is. It is also counted in *sum, until
   // LeaveSum; null: nowhere else. `level_totals`: likewise, for its LevelCensus.
   Database(uint32_t shard_index, uint32_t shard_count, KeyspaceTotals* sum = nullptr,
            LevelTotals* level_totals = nullptr);
@@ -106,7 +107,7 @@ class Database {
 
   // ---- All keys ----------------------------------------------------------------------------------------------------
   uint64_t size() const { return keys_; }
-  uint64_t size_in_slot(uint16_t slot) const { return SlotTable(slot).size(); }
+  uint64_t size_in_slot(uint16_t slot) const { return HasSlot(slot) ? SlotTable(slot).size() : 0; }
   // The first slot from `slot` on that has keys, or kSlots. `slot` may belong to another shard, or be kSlots.
   uint16_t NextSlotWithKeys(uint16_t slot) const;
   // Of its entries with their values, without the table.
@@ -202,6 +203,8 @@ class Database {
   // kSlots / shard_count by multiplication: exact for all slots.
   uint32_t LocalOf(uint16_t slot) const { return static_cast<uint32_t>((slot * reciprocal_) >> 32); }
   uint16_t SlotOf(uint32_t local) const { return static_cast<uint16_t>(local * shard_count_ + shard_index_); }
+  bool HasSlot(uint16_t slot) const { return SlotOf(LocalOf(slot)) == slot; }
+  bool whole() const { return shard_count_ == kSlots; }
   const Table& SlotTable(uint16_t slot) const {
     const uint32_t local = LocalOf(slot);
     const Page* page = pages_[local / kPageSlots].page;
@@ -290,9 +293,11 @@ class Keyspace {
   Keyspace(const Keyspace&) = delete;
   Keyspace& operator=(const Keyspace&) = delete;
 
-  uint32_t databases() const { return static_cast<uint32_t>(databases_.size()); }
-  Database& db(uint32_t i) { return *databases_[i]; }
-  const Database& db(uint32_t i) const { return *databases_[i]; }
+  uint32_t databases() const { return static_cast<uint32_t>(databases_.size() / 2); }
+  DatabaseIds database_ids() const { return DatabaseIds(databases()); }
+  // Here and below, a database is given by its ID (storage/base/database_id.h).
+  Database& db(uint32_t i) { return *databases_[DatabaseIndex(i)]; }
+  const Database& db(uint32_t i) const { return *databases_[DatabaseIndex(i)]; }
   uint32_t shard_index() const { return shard_index_; }
   uint32_t shard_count() const { return shard_count_; }
   bool OwnsSlot(uint16_t slot) const { return slot < kSlots && slot % shard_count_ == shard_index_; }
@@ -303,14 +308,15 @@ class Keyspace {
     if (only_slot != kNoSlot && KeyCountInSlot(i, only_slot) == 0) return 0;
     return db(i).Scan(cursor, std::max<size_t>(count, 1), only_slot, fn);
   }
-  // In ascending order. The others are empty, and so may some of these be. Valid until the keyspace changes.
+  // In the order of database_ids(). The others are empty, and so may some of these be. Valid until the keyspace
+  // changes.
   std::span<const uint32_t> used_databases() const {
     if (totals_.has_unlisted) ListUsed();
     return used_;
   }
   // For a thread without the shard's lock, which may give it to a Prefetcher until its section ends. Null: not now.
   const Database* PeekDatabase(uint32_t i, const EpochReader::Section& /*section*/) const {
-    return exclusive_.load(std::memory_order_acquire) ? nullptr : databases_[i].get();
+    return exclusive_.load(std::memory_order_acquire) ? nullptr : databases_[DatabaseIndex(i)].get();
   }
   // While it lives, no such thread reads the keyspace. Only the outermost one waits.
   class Exclusive {
@@ -354,7 +360,7 @@ class Keyspace {
   Reclaimer* reclaimer() const { return reclaimer_.get(); }
 
  private:
-  std::unique_ptr<Database> NewDatabase();
+  std::unique_ptr<Database> NewDatabase(uint32_t id);
   void ListUsed() const;
 
   mutable KeyspaceTotals totals_;

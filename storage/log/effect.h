@@ -8,6 +8,8 @@
 #include <span>
 #include <string_view>
 
+#include "storage/base/database_id.h"
+
 namespace skein::storage {
 
 // The highest record level that this release writes and reads. A record's header states the level needed to read it.
@@ -17,11 +19,16 @@ namespace skein::storage {
 //   3  consumer groups; idempotent producers
 //   4  JSON documents; Bloom filters
 //   5  formulas; compressed strings. No key needs this level: it only shortens records
-inline constexpr uint8_t kEffectLevel = 5;
+//   6  whole databases
+inline constexpr uint8_t kEffectLevel = 6;
 inline constexpr uint8_t kFormulaLevel = 5;
+
+// The level of an effect of `level` in the database `db`.
+constexpr uint8_t LevelIn(uint32_t db, uint8_t level) { return IsWhole(db) ? kWholeDatabaseLevel : level; }
 
 // The keys that need a level from 3 on, for messages.
 constexpr std::string_view KeysOfLevel(uint8_t level) {
+  if (level == kWholeDatabaseLevel) return "keys of a whole database";
   return level == 3 ? "consumer groups or idempotent producers" : "JSON documents or Bloom filters";
 }
 

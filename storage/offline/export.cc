@@ -18,7 +18,7 @@ absl::StatusOr<ExportReport> Export(const ExportOptions& options) {
   ExportReport report;
   for (const ShardRecovery& found : data->found) report.cut_bytes += found.cut_bytes;
   for (const std::unique_ptr<Shard>& shard : data->shards) {
-    for (uint32_t db = 0; db < shard->databases(); ++db) report.keys += shard->KeyCount(db);
+    for (const uint32_t db : shard->database_ids()) report.keys += shard->KeyCount(db);
   }
   LayoutWriterOptions writer;
   writer.databases = data->manifest.databases;

@@ -15,14 +15,14 @@ namespace {
 // Puts every key of `from` into the shard of its slot among `to`.
 void Distribute(const Shard& from, std::vector<ShardSink>* to) {
   constexpr size_t kStep = 1024;
-  for (uint32_t db = 0; db < from.databases(); ++db) {
+  for (const uint32_t db : from.database_ids()) {
     if (from.KeyCount(db) == 0) continue;
     uint64_t cursor = 0;
     do {
       cursor = from.Scan(db, cursor, kStep, kNoSlot, [&](const Entry& entry) {
         IntText scratch;
         // A sink takes whatever has been checked already.
-        (*to)[KeySlot(entry.key()) % to->size()].Load(ItemOf(from, db, entry, &scratch)).IgnoreError();
+        (*to)[KeySlot(db, entry.key()) % to->size()].Load(ItemOf(from, db, entry, &scratch)).IgnoreError();
       });
     } while (cursor != 0);
   }
@@ -77,7 +77,7 @@ absl::StatusOr<ReshardReport> Reshard(const ReshardOptions& options) {
   }
   for (ShardSink& sink : sinks) sink.LoadEnd();
   for (const std::unique_ptr<Shard>& shard : shards) {
-    for (uint32_t db = 0; db < shard->databases(); ++db) report.keys += shard->KeyCount(db);
+    for (const uint32_t db : shard->database_ids()) report.keys += shard->KeyCount(db);
   }
 
   const std::string fresh = AppendDir(target) + ".new";

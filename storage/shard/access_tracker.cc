@@ -50,7 +50,7 @@ UseHint AccessTracker::HintOf(uint32_t db, const Entry& entry, bool replaces) co
 void AccessTracker::ShareUse(uint16_t slot, const UseHint& hint) {
   if (!rule_.evicts_by_use) return;
   if (collects_hints_) hints_.Add(hint);
-  migration_.ExportHint(slot, hint);
+  migration_.ExportHint(SlotIn(hint.db, slot), hint);
 }
 
 std::vector<std::string> AccessTracker::TakeHints(bool collect) {
@@ -66,8 +66,9 @@ bool AccessTracker::ApplyHints(std::string_view hints, UnixMillis now) {
     some.clear();
     for (UseHint hint; some.size() < kPrefetched && !hints.empty();) {
       if (!ReadUseHint(&hints, &hint)) return false;
-      const uint16_t slot = KeySlot(hint.key);
-      if (hint.counts != rule_.counts || hint.db >= keyspace_.databases() || !keyspace_.OwnsSlot(slot)) continue;
+      const uint16_t slot = KeySlot(hint.db, hint.key);
+      if (hint.counts != rule_.counts || !IsDatabaseId(hint.db, keyspace_.databases()) || !keyspace_.OwnsSlot(slot))
+        continue;
       prefetcher.Add(keyspace_.db(hint.db), some.emplace_back(hint, Key(hint.key, slot)).second);
     }
     prefetcher.Run();

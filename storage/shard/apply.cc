@@ -71,11 +71,19 @@ void TouchForEffect(WriteContext& context, const EffectRow& row, const AppliedEf
   if (Entry* const entry = FindStored(context, effect.db, effect.key)) entry->set_access(context.access().Next(entry));
 }
 
+// Whether a checked effect would move or copy a key into or out of a whole database, and so into another slot.
+bool LeavesWholeDatabase(const EffectRow& row, uint32_t db, LoggedEffect::Words rest) {
+  if (&row == &RowOf(Verb::kMove)) return IsWhole(db);
+  int64_t target = 0;
+  return &row == &RowOf(Verb::kCopy) && ParseCanonicalInteger(rest[2], &target) && target != db &&
+         (IsWhole(db) || IsWhole(target));
+}
+
 }  // namespace
 
 absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_view body, ParsedEffects* parsed) {
   BodyReader reader(body);
-  if (db >= options.databases) {
+  if (!IsDatabaseId(db, options.databases)) {
     return absl::DataLossError("record of database " + std::to_string(db) + ", which does not exist");
   }
   if (reader.done()) return absl::DataLossError("record with an empty body");
@@ -93,7 +101,7 @@ absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_
     const std::string_view name = word.substr(0, mark);
     if (name == "SELECT" && count == 2) {
       int64_t number;
-      if (!ParseCanonicalInteger(words[first + 1], &number) || number < 0 || number >= options.databases) {
+      if (!ParseCanonicalInteger(words[first + 1], &number) || number < 0 || !IsDatabaseId(number, options.databases)) {
         return bad("no such database");
       }
       db = static_cast<uint32_t>(number);
@@ -107,14 +115,15 @@ absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_
     }
     const LoggedEffect::Words rest = LoggedEffect::Words(words).subspan(first + own);
     if (const char* why = row->Check(rest, options.databases)) return bad(why);
+    if (LeavesWholeDatabase(*row, db, rest)) return bad("an effect between a whole database and another one");
     const ParsedEffect effect{row,
                               db,
-                              row->keys > 0 ? Key(words[first + 1]) : Key({}, kNoSlot),
+                              row->keys > 0 ? Key(words[first + 1], KeySlot(db, words[first + 1])) : Key({}, kNoSlot),
                               mark == std::string_view::npos ? row->event : word.substr(mark + 1),
                               first + own,
                               words.size()};
     const auto is_ours = [&](uint16_t slot) { return slot % options.count == options.index; };
-    if ((row->keys > 0 && !is_ours(effect.key.slot)) || (row->keys > 1 && !is_ours(KeySlot(rest[0])))) {
+    if ((row->keys > 0 && !is_ours(effect.key.slot)) || (row->keys > 1 && !is_ours(KeySlot(db, rest[0])))) {
       if (SkipMisplacedKey(effect)) continue;
       return bad("a key of another shard than " + std::to_string(options.index) + " of " +
                  std::to_string(options.count));
@@ -165,7 +174,7 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
       const AppliedEffect effect{e.db, e.key, parsed.WordsOf(e), e.event};
       TouchForEffect(context_, *e.row, effect);
       e.row->Apply(*this, effect);
-      effect_log().NoteLevel(e.row->level);
+      effect_log().NoteLevel(LevelIn(e.db, e.row->level));
       if (on_applied) on_applied(*e.row, effect);
     }
     effect_log().EndReplayedRecord();

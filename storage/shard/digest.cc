@@ -39,7 +39,7 @@ Digest DigestOf(uint32_t db, const Entry& entry) {
     int64_t expire_at;
     uint32_t db;
     uint32_t type;
-  } const where = {XXH3_64bits(entry.key().data(), entry.key().size()), entry.expire_at(), db,
+  } const where = {XXH3_64bits(entry.key().data(), entry.key().size()), entry.expire_at(), DatabaseNumber(db),
                    static_cast<uint32_t>(entry.type())};
   const uint64_t seed = XXH3_64bits(&where, sizeof(where));
   if (entry.type() != ValueType::kString) {
@@ -63,7 +63,7 @@ Digest DigestOfSlot(Shard& shard, uint32_t db, uint16_t slot) {
 
 Digest DigestOfSlot(Shard& shard, uint16_t slot) {
   Digest sum;
-  for (uint32_t db = 0; db < shard.databases(); ++db) sum ^= DigestOfSlot(shard, db, slot);
+  for (const uint32_t db : shard.database_ids()) sum ^= DigestOfSlot(shard, db, slot);
   return sum;
 }
 
@@ -73,7 +73,7 @@ Digest DigestOf(Shard& shard) {
     const XXH128_hash_t hash = XXH3_128bits(source->data(), source->size());
     sum ^= Digest{hash.low64, hash.high64};
   }
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
+  for (const uint32_t db : shard.database_ids()) {
     if (shard.KeyCount(db) == 0) continue;
     for (uint32_t slot = 0; slot < kSlots; ++slot) sum ^= DigestOfSlot(shard, db, static_cast<uint16_t>(slot));
   }

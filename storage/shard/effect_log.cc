@@ -48,7 +48,7 @@ void EffectLog::Write(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
   const EffectRow& row = RowOf(verb);
   DCHECK_LE(row.level, level_) << row.name << " is not known to all of the group";
   const bool usual = event == row.event || level_ == 0;
-  const uint8_t level = usual ? row.level : std::max<uint8_t>(row.level, 1);
+  const uint8_t level = LevelIn(db, usual ? row.level : std::max<uint8_t>(row.level, 1));
   NoteLevel(level);
   LoggedEffect effect(row.name, usual ? std::string_view() : event, arguments, rest, level);
   // Keys are still needed afterwards.

@@ -70,7 +70,7 @@ const char* CheckMove(Words words, uint32_t databases) {
 
 const char* CheckCopy(Words words, uint32_t databases) {
   if (words[1] != "DB" || words[3] != "REPLACE") return "malformed COPY";
-  return IsDatabase(words[2], databases) ? nullptr : "no such database";
+  return IsCount(words[2]) && IsDatabaseId(Number(words[2]), databases) ? nullptr : "no such database";
 }
 
 const char* CheckSwap(Words words, uint32_t databases) {

@@ -14,7 +14,9 @@ Evicted Eviction::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t l
   DCHECK(expiration_.enabled());
   Evicted gone;
   const uint64_t before = context_.keyspace().entry_bytes();
-  const auto pinned = [this](std::string_view key) { return !context_.migration().pinned_slots().MayEvict(key); };
+  const auto pinned = [this](uint32_t db, std::string_view key) {
+    return !context_.migration().pinned_slots().MayEvict(db, key);
+  };
   while (gone.keys < limit && gone.bytes < bytes) {
     const auto [next, spared] =
         evictor_.Next(context_.keyspace(), rule, context_.access().rule(), context_.clock().now, floor, pinned);

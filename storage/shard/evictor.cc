@@ -49,7 +49,7 @@ void Evictor::Gather(const Keyspace& keyspace, const EvictionRule& rule, const A
   for (const uint32_t db : keyspace.used_databases()) {
     if (keyspace.db(db).size() == 0) continue;
     keyspace.db(db).Sample(Random(), size_t{rule.samples} * kBatch, rule.only_expiring, [&](const Entry& entry) {
-      if (exempt(entry.key())) return;
+      if (exempt(db, entry.key())) return;
       const uint64_t score = sample_.emplace_back(EvictionScore(entry, rule, access, now));
       if (kept_.size() < kKept || score > kept_.front().score) Consider(score, db, entry);
     });
@@ -101,7 +101,8 @@ Evictor::Choice Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule
     // Since it was sampled it may have gone, been used, or lost its time to live.
     const bool valid = keyspace.db(best.db).Holds(best.slot, best.hash, best.entry) &&
                        (!rule.only_expiring || best.entry->has_expiry()) &&
-                       EvictionScore(*best.entry, rule, access, now) >= best.score && !exempt(best.entry->key());
+                       EvictionScore(*best.entry, rule, access, now) >= best.score &&
+                       !exempt(best.db, best.entry->key());
     const bool spared = valid && best.score < floor;
     // A random key must not stay in the pool, or it would be the next one to go.
     if (!spared || rule.first == EvictionRule::First::kAny) kept_.pop_back();

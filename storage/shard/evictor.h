@@ -28,7 +28,7 @@ class Evictor {
   };
 
   // Whether a key must stay.
-  using Exempt = absl::FunctionRef<bool(std::string_view key)>;
+  using Exempt = absl::FunctionRef<bool(uint32_t db, std::string_view key)>;
 
   struct Choice {
     std::optional<Candidate> candidate;  // it exists when Next returns

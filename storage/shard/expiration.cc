@@ -29,7 +29,7 @@ void Expiration::AddStats(const Stats& more) {
 }
 
 void Expiration::DeleteExpired(uint32_t db, const Key& key) {
-  if (context_.migration().pinned_slots().Contains(key.slot) ||
+  if (context_.migration().pinned_slots().Contains(SlotIn(db, key.slot)) ||
       !context_.Append(db, key.slot, Verb::kDel, "expired", {key.bytes}))
     return;
   EraseEntry(context_, db, key);
@@ -45,7 +45,7 @@ void Expiration::ExpireFields(uint32_t db, const Key& key, std::span<const std::
   const Entry* const entry = FindStored(context_, db, key);
   if (entry == nullptr || entry->type() != ValueType::kHash || !DeletesExpiredFields()) return;
   const Hash hash(*entry);
-  if (!hash.expires() || context_.migration().pinned_slots().Contains(key.slot)) return;
+  if (!hash.expires() || context_.migration().pinned_slots().Contains(SlotIn(db, key.slot))) return;
   std::vector<std::string_view> passed;
   for (const std::string_view field : fields) {
     FoundField found;
@@ -72,7 +72,8 @@ bool Expiration::OmitIfExpired(uint32_t db, const Entry& entry) {
   for (const auto& [place, fields] : std::exchange(omitted_, {})) {
     const auto& [db, name] = place;
     const Key key(name);
-    const Entry* const entry = context_.slot_guard().Allows(key.slot) ? FindStored(context_, db, key) : nullptr;
+    const Entry* const entry =
+        context_.slot_guard().Allows(SlotIn(db, key.slot)) ? FindStored(context_, db, key) : nullptr;
     if (entry == nullptr) continue;
     if (!context_.clock().IsExpired(*entry)) {
       ExpireFields(db, key, std::vector<std::string_view>(fields.begin(), fields.end()));
@@ -128,7 +129,7 @@ uint32_t Expiration::ExpireDueFields(uint32_t db, uint32_t budget) {
     const std::string key(due.entry->key());
     const bool stream = due.entry->type() == ValueType::kStream;
     uint32_t gone = 0;
-    if (context_.migration().pinned_slots().Contains(key) ||
+    if (context_.migration().pinned_slots().Contains(db, key) ||
         (stream && context_.effect_log().level() < RowOf(Verb::kProducersExpire).level)) {
       position.skipped_at = due.at;
       position.skipped = due.entry;

@@ -11,25 +11,26 @@ void ExpirySchedule::Refill(const Keyspace& keyspace, UnixMillis now) {
   constexpr uint32_t kMostAdded = 16;
   if (!queue_.empty() && std::abs(now - refilled_) < kPeriod) return;
   refilled_ = now;
-  for (uint32_t seen = 0, added = 0; seen < keyspace.databases() && added < kMostAdded; ++seen) {
+  for (uint32_t seen = 0, added = 0; seen < keyspace.database_ids().size() && added < kMostAdded; ++seen) {
     const Database& db = keyspace.db(next_);
-    if (!queued_[next_] && (db.expiring() != 0 || db.partly_expiring() != 0)) {
+    if (!queued_[DatabaseIndex(next_)] && (db.expiring() != 0 || db.partly_expiring() != 0)) {
       Push(next_);
       ++added;
     }
-    next_ = (next_ + 1) % keyspace.databases();
+    next_ = NextDatabase(next_);
+    if (next_ == keyspace.databases()) next_ = 0;
   }
 }
 
 uint32_t ExpirySchedule::Pop() {
   const uint32_t db = queue_.front();
   queue_.pop_front();
-  queued_[db] = false;
+  queued_[DatabaseIndex(db)] = false;
   return db;
 }
 
 void ExpirySchedule::Push(uint32_t db) {
-  queued_[db] = true;
+  queued_[DatabaseIndex(db)] = true;
   queue_.push_back(db);
 }
 

@@ -24,14 +24,14 @@ class ExpirySchedule {
     Entry* skipped = nullptr;
   };
 
-  explicit ExpirySchedule(uint32_t databases) : positions_(databases), queued_(databases) {}
+  explicit ExpirySchedule(uint32_t databases) : positions_(DatabaseIds(databases).size()), queued_(positions_.size()) {}
 
   // Queues the next few databases in which anything can expire, if the queue is empty or a period has passed.
   void Refill(const Keyspace& keyspace, UnixMillis now);
   size_t size() const { return queue_.size(); }
   uint32_t Pop();
   void Push(uint32_t db);
-  Position& position(uint32_t db) { return positions_[db]; }
+  Position& position(uint32_t db) { return positions_[DatabaseIndex(db)]; }
 
  private:
   std::vector<Position> positions_;

@@ -241,7 +241,7 @@ void GroupAcknowledgeOldest(WriteContext& context, const GroupRef& ref, uint64_t
 }
 
 bool SweepPendingEntries(WriteContext& context) {
-  for (uint32_t db = 0; db < context.keyspace().databases(); ++db) {
+  for (const uint32_t db : context.keyspace().database_ids()) {
     const Entry* const stream = context.keyspace().db(db).unswept_stream();
     if (stream == nullptr) continue;
     context.keyspace().db(db).Edit(Key(stream->key()), [](Entry* entry) {
@@ -254,7 +254,7 @@ bool SweepPendingEntries(WriteContext& context) {
 }
 
 void GroupsNotePending(WriteContext& context, uint32_t db, const Key& key, std::span<const StreamIdRange> ranges) {
-  if (ranges.empty() || !context.slot_guard().Allows(key.slot)) return;
+  if (ranges.empty() || !context.slot_guard().Allows(SlotIn(db, key.slot))) return;
   context.keyspace().db(db).Edit(key, [&](Entry* entry) {
     for (const StreamIdRange& range : ranges) StreamOps::AddPendingRange(entry, range);
     return entry;

@@ -13,12 +13,14 @@ namespace skein::storage {
 namespace {
 
 // A record's slot for an effect on two keys.
-uint16_t CommonSlot(const Key& a, const Key& b) { return a.slot == b.slot ? a.slot : kNoSlot; }
+uint16_t CommonSlot(uint32_t db, const Key& a, const Key& b) {
+  return IsWhole(db) || a.slot == b.slot ? a.slot : kNoSlot;
+}
 
 }  // namespace
 
 bool DeleteKey(WriteContext& context, Expiration& expiration, uint32_t db, const Key& key, std::string_view event) {
-  if (!context.slot_guard().Allows(key.slot)) return false;
+  if (!context.slot_guard().Allows(SlotIn(db, key.slot))) return false;
   const Entry* entry = FindStored(context, db, key);
   if (entry == nullptr) return false;
   if (!context.clock().replaying && context.clock().IsExpired(*entry)) {
@@ -49,7 +51,7 @@ bool ClearKeyExpiry(WriteContext& context, uint32_t db, const Key& key) {
 
 void RenameKey(WriteContext& context, uint32_t db, const Key& from, const Key& to) {
   if (from.bytes == to.bytes || FindStored(context, db, from) == nullptr) return;
-  if (!context.Append(db, CommonSlot(from, to), Verb::kRename, "", {from.bytes, to.bytes})) return;
+  if (!context.Append(db, CommonSlot(db, from, to), Verb::kRename, "", {from.bytes, to.bytes})) return;
   Entry* const entry = context.keyspace().db(db).Extract(from);
   EraseEntry(context, db, to);
   context.keyspace().db(db).Insert(to, EntryOps::RenameAs(entry, to.bytes));
@@ -70,7 +72,7 @@ void MoveKey(WriteContext& context, uint32_t db, const Key& key, uint32_t to_db)
 void CopyKey(WriteContext& context, uint32_t db, const Key& from, uint32_t to_db, const Key& to) {
   const Entry* const source = FindStored(context, db, from);
   if (source == nullptr || (db == to_db && from.bytes == to.bytes)) return;
-  if (!context.Append(db, CommonSlot(from, to), Verb::kCopy, "",
+  if (!context.Append(db, CommonSlot(db, from, to), Verb::kCopy, "",
                       {from.bytes, to.bytes, "DB", Decimal(to_db).text(), "REPLACE"})) {
     return;
   }

@@ -16,7 +16,7 @@
 namespace skein::storage {
 
 void Shard::Load(const RdbItem& item, const Key& key) {
-  CHECK_LT(item.db, databases());
+  CHECK(IsDatabaseId(item.db, databases())) << item.db;
   effect_log().RemoveListeners();
   const uint32_t access = context_.access().AccessOfLoaded(item.use);
   if (item.entry != nullptr) {

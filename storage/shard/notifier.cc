@@ -21,13 +21,13 @@ void Notifier::ReportNewKey(uint32_t db, const Key& key) {
 }
 
 void Notifier::ReportKeyEvent(uint32_t db, uint16_t slot, std::string_view key, std::string_view event) {
-  if (pinned_.IsHidden(slot)) return;
+  if (pinned_.IsHidden(SlotIn(db, slot))) return;
   for (MutationObserver* observer : observers_) observer->OnKeyEvent(db, key, event);
 }
 
 void Notifier::AnnounceClaimable(uint32_t db, const Key& key) {
-  if (pinned_.IsHidden(key.slot)) return;
-  const Change change{db, key.slot, key.bytes, kSilentEvent, true};
+  if (pinned_.IsHidden(SlotIn(db, key.slot))) return;
+  const Change change{db, SlotIn(db, key.slot), key.bytes, kSilentEvent, true};
   for (MutationObserver* observer : observers_) observer->OnClaimable(change);
 }
 

@@ -23,7 +23,7 @@ class PinnedSlots {
   void set_hidden(std::shared_ptr<const SlotSet> slots) { hidden_ = std::move(slots); }
   bool any_hidden() const { return hidden_ != nullptr; }
   bool IsHidden(uint16_t slot) const { return any_hidden() && slot < kSlots && (*hidden_)[slot]; }
-  bool IsHidden(std::string_view key) const { return any_hidden() && IsHidden(KeySlot(key)); }
+  bool IsHidden(uint32_t db, std::string_view key) const { return any_hidden() && IsHidden(KeySlot(db, key)); }
 
   // Another node has a final copy of these slots. Their keys stay visible. Null: none.
   void set_sealed(std::shared_ptr<const SlotSet> slots) { sealed_ = std::move(slots); }
@@ -35,8 +35,12 @@ class PinnedSlots {
 
   // Whether the slot is hidden or sealed.
   bool Contains(uint16_t slot) const { return IsHidden(slot) || (any_sealed() && slot < kSlots && (*sealed_)[slot]); }
-  bool Contains(std::string_view key) const { return (any_hidden() || any_sealed()) && Contains(KeySlot(key)); }
-  bool MayEvict(std::string_view key) const { return !Contains(key) && !(any_unsaved() && (*unsaved_)[KeySlot(key)]); }
+  bool Contains(uint32_t db, std::string_view key) const {
+    return (any_hidden() || any_sealed()) && Contains(KeySlot(db, key));
+  }
+  bool MayEvict(uint32_t db, std::string_view key) const {
+    return !Contains(db, key) && !(any_unsaved() && (*unsaved_)[KeySlot(db, key)]);
+  }
 
  private:
   std::shared_ptr<const SlotSet> hidden_, sealed_, unsaved_;

@@ -39,7 +39,7 @@ void RestoreValue(WriteContext& context, uint32_t db, const Key& key, Entry* val
   const Decimal expiry(expire_at == kNoExpiry ? 0 : expire_at);
   const std::string_view arguments[] = {key.bytes, expiry.text(), payload};
   if (!context.BeginEffect(db, key.slot, verb, event, arguments)) return EntryOps::Free(value);
-  context.effect_log().Write(db, key.slot, verb, event, arguments, {}, /*disposable=*/!written.empty());
+  context.effect_log().Write(db, SlotIn(db, key.slot), verb, event, arguments, {}, /*disposable=*/!written.empty());
   PutEntry(context, db, key,
            AdoptEntry(context, EntryOps::RenameAs(value, key.bytes), expire_at, context.access().Next(nullptr)));
   context.Announce(db, key, event, true);
@@ -61,11 +61,11 @@ void RestoreString(WriteContext& context, uint32_t db, const Key& key, std::stri
     Discard(value);
     std::string written;
     if (payload.empty()) payload = written = PayloadOf(*FindStored(context, db, key));
-    context.effect_log().Write(db, key.slot, Verb::kRestoreString, "restore",
+    context.effect_log().Write(db, SlotIn(db, key.slot), Verb::kRestoreString, "restore",
                                std::array{key.bytes, expiry.text(), payload}, {},
                                /*disposable=*/!written.empty());
   } else {
-    context.effect_log().Write(db, key.slot, Verb::kSet, "restore", arguments, {}, /*disposable=*/decoded);
+    context.effect_log().Write(db, SlotIn(db, key.slot), Verb::kSet, "restore", arguments, {}, /*disposable=*/decoded);
   }
   context.Announce(db, key, "restore", true);
 }

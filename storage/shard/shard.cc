@@ -37,7 +37,7 @@ void Shard::Prefetch(uint32_t db, const Key& key, Prefetcher* prefetcher) const 
 }
 
 Entry* Shard::Find(uint32_t db, const Key& key, Touch touch) {
-  if (!context_.slot_guard().Allows(key.slot)) return nullptr;
+  if (!context_.slot_guard().Allows(SlotIn(db, key.slot))) return nullptr;
   Entry* const entry = FindStored(context_, db, key);
   if (entry == nullptr) return nullptr;
   if (context_.clock().IsExpired(*entry)) {
@@ -65,7 +65,8 @@ uint64_t Shard::FlushAll(bool /*lazy*/) {
   uint64_t keys = 0;
   if (!context_.Append(0, kNoSlot, Verb::kFlushAll, "", {})) return 0;
   const Keyspace::Exclusive exclusive(&keyspace());  // once for all databases
-  for (uint32_t db = 0; db < databases(); ++db) {
+  for (const uint32_t db : database_ids()) {
+    if (IsWhole(db) && KeyCount(db) == 0) continue;
     keys += KeyCount(db);
     DetachDatabase(db);
     notifier().Announce({db, kNoSlot, {}, "flushall", false});
@@ -122,7 +123,7 @@ std::optional<std::string> Shard::RandomKey(uint32_t db) {
     const Entry* entry = keyspace().db(db).Random(random_state_ ^ (random_state_ >> 32));
     if (entry == nullptr) return std::nullopt;
     std::string key(entry->key());
-    if (migration().pinned_slots().IsHidden(key)) continue;
+    if (migration().pinned_slots().IsHidden(db, key)) continue;
     if (!context_.clock().IsExpired(*entry)) return key;
     if (expiration_.deletes_on_access()) expiration_.DeleteExpired(db, Key(key));
   }

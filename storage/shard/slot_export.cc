@@ -26,7 +26,7 @@ absl::Status TargetIsOlder(uint8_t level) {
 }  // namespace
 
 absl::Status SlotExport::CheckLevel(const Keyspace& keyspace) const {
-  for (uint32_t db = 0; level_ < kEffectLevel && db < keyspace.databases(); ++db) {
+  for (const uint32_t db : keyspace.used_databases()) {
     const uint8_t needed = keyspace.db(db).size() == 0 ? 0 : keyspace.db(db).level_census().HighestIn(slots_);
     if (needed > level_) return TargetIsOlder(needed);
   }
@@ -58,7 +58,7 @@ absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(const Keyspace& 
     }
     if (cursor_ != 0 || (++slot_ < kSlots && keyspace.db(db_).size() != 0)) continue;
     slot_ = 0;
-    db_ = db_ + 1 < keyspace.databases() ? db_ + 1 : kScanned;
+    db_ = NextDatabase(db_) != keyspace.databases() ? NextDatabase(db_) : kScanned;
   }
   if (!status_.ok()) return status_;
   bytes_ = 0;
@@ -66,7 +66,7 @@ absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(const Keyspace& 
 }
 
 bool SlotExport::Passed(uint32_t db, uint16_t slot, std::string_view key) const {
-  if (db != db_) return db < db_;
+  if (db != db_) return scanned() || DatabaseIndex(db) < DatabaseIndex(db_);
   return slot < slot_ || (slot == slot_ && Database::ScanHasPassed(cursor_, Key(key, slot).hash));
 }
 
@@ -118,7 +118,8 @@ void SlotExport::OnHashSetKeep(const Keyspace& keyspace, UnixMillis now, uint32_
 }
 
 void SlotExport::Require(uint32_t db) {
-  if (db < databases_) return;
+  if (IsWhole(db) && level_ < kWholeDatabaseLevel) status_ = TargetIsOlder(kWholeDatabaseLevel);
+  if (IsWhole(db) || db < databases_) return;
   status_ = absl::FailedPreconditionError("the slots have keys in database " + std::to_string(db) +
                                           ", but cluster-databases is " + std::to_string(databases_) +
                                           " on the target: raise it, after an upgrade if necessary");

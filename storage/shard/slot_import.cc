@@ -13,17 +13,22 @@
 
 namespace skein::storage {
 
-absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots, uint32_t databases) {
+absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots, uint32_t databases,
+                              uint32_t whole_databases) {
   parsed_.words.clear();
   parsed_.effects.clear();
   values_.clear();
-  if (absl::Status status = ParseEffects({.databases = databases}, 0, body, &parsed_); !status.ok()) return status;
+  if (absl::Status status = ParseEffects({.databases = std::max(databases, whole_databases)}, 0, body, &parsed_);
+      !status.ok())
+    return status;
   values_.resize(size());
   for (size_t i = 0; i < size(); ++i) {
     ParsedEffect& e = parsed_.effects[i];
-    if (e.row->keys == 0 || !slots[e.key.slot] || (e.row->keys == 2 && KeySlot(parsed_.words[e.begin]) != e.key.slot)) {
+    if (e.row->keys == 0 || !slots[e.key.slot] ||
+        (e.row->keys == 2 && KeySlot(e.db, parsed_.words[e.begin]) != e.key.slot)) {
       return absl::DataLossError(std::string(e.row->name) + " does not refer to a key in the migrating slots");
     }
+    if (!IsWhole(e.db) && e.db >= databases) return absl::DataLossError("a database is beyond cluster-databases");
     if (e.row->level >= kFormulaLevel) return absl::DataLossError(std::string(e.row->name) + " reads other keys");
     if (e.row != &RowOf(Verb::kRestore)) continue;
     PayloadStorage storage;
@@ -46,11 +51,12 @@ absl::Status SlotImport::ApplyTo(Shard& shard, size_t* next, size_t limit) {
   for (; (*next = NextOf(shard.index(), context.options().count, *next)) < size() && limit > 0; ++*next, --limit) {
     const ParsedEffect& e = parsed_.effects[*next];
     const LoggedEffect::Words arguments = parsed_.WordsOf(e);
-    if (e.row->level > context.effect_log().level())
+    const uint8_t level = LevelIn(e.db, e.row->level);
+    if (level > context.effect_log().level())
       return absl::FailedPreconditionError("a replica runs an older release: upgrade it first");
     if (!context.migration().pinned_slots().IsHidden(e.key.slot))
       return absl::FailedPreconditionError("the slots are no longer expected here");
-    context.effect_log().NoteLevel(e.row->level);
+    context.effect_log().NoteLevel(level);
     context.clock().replaying = true;
     if (EntryPtr& value = values_[*next]; value != nullptr) {
       int64_t at = 0;
@@ -61,7 +67,7 @@ absl::Status SlotImport::ApplyTo(Shard& shard, size_t* next, size_t limit) {
     }
     context.clock().replaying = false;
     // Last, so that a large element is not in the message, the log and the value at the same time.
-    LoggedEffect logged(e.row->name, {}, {&e.key.bytes, 1}, arguments, e.row->level);
+    LoggedEffect logged(e.row->name, {}, {&e.key.bytes, 1}, arguments, level);
     logged.disposable = true;
     if (shard.log() != nullptr) shard.log()->AppendEffect(e.db, e.key.slot, logged);
   }

@@ -18,7 +18,7 @@ class SlotImport {
  public:
   // Replaces what it held by views of `body`. DataLoss: that is malformed, or touches anything but keys of `slots`
   // in the first `databases` databases. ApplyTo reads `body` with CopyOnce.
-  absl::Status Read(std::string_view body, const SlotSet& slots, uint32_t databases = 1);
+  absl::Status Read(std::string_view body, const SlotSet& slots, uint32_t databases = 1, uint32_t whole_databases = 1);
 
   size_t size() const { return parsed_.effects.size(); }
   // The first effect from `from` on that belongs to this shard; size() if there is none.

@@ -37,9 +37,9 @@ Snapshot::Snapshot(const SnapshotOptions& options, uint32_t shard, Keyspace* key
       began_(WallClock()) {
   CHECK(budget_ != nullptr && sink_ != nullptr);
   CHECK_GT(budget_->limit(), 0u);
-  parts_.resize(keyspace_->databases());
-  for (uint32_t db = 0; db < keyspace_->databases(); ++db) {
-    Part& part = parts_[db];
+  parts_.resize(keyspace_->database_ids().size());
+  for (const uint32_t db : keyspace_->database_ids()) {
+    Part& part = parts_[DatabaseIndex(db)];
     part.snapshot = this;
     part.db = db;
     part.database = nullptr;
@@ -107,7 +107,7 @@ void Snapshot::SaveChain(uint32_t db, const Bucket& head) {
       }
       // Such a chunk has no share of the budget.
       if (chunk_->bytes() >= budget_->limit() && entry->memory_usage() >= Reclaimer::kLargeValue) [[unlikely]]
-        chunk_->Keep(keyspace_->reclaimer()->borrowed().Lend(parts_[db].database, *entry));
+        chunk_->Keep(keyspace_->reclaimer()->borrowed().Lend(parts_[DatabaseIndex(db)].database, *entry));
       ++saved_keys_;
     }
   }

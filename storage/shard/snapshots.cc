@@ -35,7 +35,7 @@ absl::StatusOr<SnapshotStart> Snapshots::Begin(const SnapshotOptions& options) {
   }
   SnapshotStart start;
   start.lsn = effect_log_.log() == nullptr ? 0 : effect_log_.log()->end();
-  for (uint32_t db = 0; db < keyspace_.databases(); ++db) {
+  for (const uint32_t db : keyspace_.database_ids()) {
     const Database& database = keyspace_.db(db);
     if (database.size() != 0) start.databases.push_back({db, database.size(), database.expiring()});
     start.timed_fields = start.timed_fields || database.partly_expiring_hashes() != 0;

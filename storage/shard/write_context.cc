@@ -16,7 +16,7 @@ WriteContext::~WriteContext() = default;
 
 bool WriteContext::BeginEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
                                LoggedEffect::Words arguments) {
-  if (!Admit(db, slot, verb, arguments, {})) return false;
+  if (!Admit(db, SlotOfEffect(db, slot), verb, arguments, {})) return false;
   effect_log_.Begin(db, verb, event, arguments, {});
   return true;
 }

@@ -61,6 +61,7 @@ class WriteContext {
   [[nodiscard, gnu::always_inline]] bool Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
                                                 std::initializer_list<std::string_view> arguments,
                                                 LoggedEffect::Words rest = {}) {
+    slot = SlotOfEffect(db, slot);
     if (!Admit(db, slot, verb, arguments, rest)) return false;
     effect_log_.Append(db, slot, verb, event, arguments, rest);
     return true;
@@ -70,7 +71,7 @@ class WriteContext {
                                  LoggedEffect::Words arguments);
   // Notifies the observers, after the change.
   void Announce(uint32_t db, const Key& key, std::string_view event, bool exists) {
-    notifier_.Announce({db, key.slot, key.bytes, event, exists});
+    notifier_.Announce({db, SlotIn(db, key.slot), key.bytes, event, exists});
   }
   // If false, nothing reads the arguments of effects, so they need not be formatted.
   bool RecordsEffects() const { return migration_.running_export() != nullptr || effect_log_.ReadsArguments(); }

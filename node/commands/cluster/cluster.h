@@ -14,6 +14,7 @@ void ClusterDoctor(Call& call);
 void ClusterDrain(Call& call);
 
 // cluster_shared_state.cc
+void ClusterDatabase(Call& call);
 void ClusterSharedState(Call& call);
 
 // cluster_diagnostics.cc

@@ -12,6 +12,7 @@
 #include "bus/api/command.h"
 #include "bus/runtime/bus.h"
 #include "fmt/format.h"
+#include "node/api/database_choice.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/commands/families.h"
@@ -50,15 +51,13 @@ void Ask(Node& node, OperatorCommand command, DeferredReply deferred, std::share
   });
 }
 
-void Ask(Call& call, OperatorCommand command) { Ask(*call.node, std::move(command), call.loop->Defer(call)); }
-
 // Counts keys of all shards and databases first, then asks with the number.
 void AskWithKeyCount(Call& call, const std::function<OperatorCommand(uint64_t keys)>& make) {
   uint64_t keys = 0;
   call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
-    for (uint32_t db = 0; db < shard.databases(); ++db) keys += shard.KeyCount(db);
+    for (const uint32_t db : shard.database_ids()) keys += shard.KeyCount(db);
   });
-  Ask(call, make(keys));
+  AskEngine(call, make(keys));
 }
 
 template <typename Command>
@@ -71,7 +70,7 @@ void ChangeSlots(Call& call, bool ranges) {
     return call.reply->Error(
         "ERR with 'cluster-sharding no', one primary owns all slots: use CLUSTER ADDSLOTSRANGE 0 16383");
   }
-  Ask(call, Command{std::move(slots)});
+  AskEngine(call, Command{std::move(slots)});
 }
 
 // Defers the reply. The result takes the outcome of a preparatory step, and asks the engine if that has succeeded.
@@ -139,6 +138,8 @@ void DetachReplica(Call& call, OperatorCommand command) {
 
 }  // namespace
 
+void AskEngine(Call& call, OperatorCommand command) { Ask(*call.node, std::move(command), call.loop->Defer(call)); }
+
 std::optional<uint16_t> ParseSlot(std::string_view word) {
   int64_t slot;
   if (!ParseInt64(word, &slot) || slot < 0 || slot >= storage::kSlots) return std::nullopt;
@@ -188,7 +189,8 @@ void ClusterMeet(Call& call) {
   if (port < 1 || port > 65535 || bus_port < 1 || bus_port > 65535) {
     return call.reply->Error(fmt::format("ERR Invalid node address specified: {}:{}", call.argv[2], call.argv[3]));
   }
-  Ask(call, bus::MeetCommand{std::string(call.argv[2]), static_cast<uint16_t>(port), static_cast<uint16_t>(bus_port)});
+  AskEngine(call,
+            bus::MeetCommand{std::string(call.argv[2]), static_cast<uint16_t>(port), static_cast<uint16_t>(bus_port)});
 }
 
 void ClusterReplicate(Call& call) {
@@ -221,10 +223,10 @@ void ClusterFailover(Call& call) {
   const bool forced = topology != nullptr && topology->quorum.governed ? command.accept_data_loss
                                                                        : command.kind != bus::FailoverKind::kAgreed;
   if (forced && IsLeftWithPartialUnits(*call.node)) return FailOverWithPartialUnits(call, command);
-  if (!RefusesPart(call)) Ask(call, command);
+  if (!RefusesPart(call)) AskEngine(call, command);
 }
 
-void ClusterForget(Call& call) { Ask(call, bus::ForgetCommand{std::string(call.argv[2])}); }
+void ClusterForget(Call& call) { AskEngine(call, bus::ForgetCommand{std::string(call.argv[2])}); }
 
 void ClusterAddSlots(Call& call) { ChangeSlots<bus::AddSlotsCommand>(call, /*ranges=*/false); }
 void ClusterAddSlotsRange(Call& call) { ChangeSlots<bus::AddSlotsCommand>(call, /*ranges=*/true); }
@@ -248,19 +250,21 @@ void ClusterReset(Call& call) {
   AskWithKeyCount(call, [hard](uint64_t keys) { return OperatorCommand(bus::ResetCommand{hard, keys != 0}); });
 }
 
-void ClusterBumpEpoch(Call& call) { Ask(call, bus::BumpEpochCommand{}); }
-void ClusterReplaceLostShards(Call& call) { Ask(call, bus::ReplaceLostShardsCommand{}); }
+void ClusterBumpEpoch(Call& call) { AskEngine(call, bus::BumpEpochCommand{}); }
+void ClusterReplaceLostShards(Call& call) { AskEngine(call, bus::ReplaceLostShardsCommand{}); }
 
-void ClusterSaveConfig(Call& call) { Ask(call, bus::SaveConfigCommand{}); }
+void ClusterSaveConfig(Call& call) { AskEngine(call, bus::SaveConfigCommand{}); }
 
 void ClusterSetConfigEpoch(Call& call) {
   int64_t epoch;
   if (!ParseInt64(call.argv[2], &epoch)) return call.reply->NotAnInteger();
   if (epoch < 0) return call.reply->Error(fmt::format("ERR Invalid config epoch specified: {}", epoch));
-  Ask(call, bus::SetConfigEpochCommand{static_cast<uint64_t>(epoch)});
+  AskEngine(call, bus::SetConfigEpochCommand{static_cast<uint64_t>(epoch)});
 }
 
-void ClusterCountFailureReports(Call& call) { Ask(call, bus::CountFailureReportsCommand{std::string(call.argv[2])}); }
+void ClusterCountFailureReports(Call& call) {
+  AskEngine(call, bus::CountFailureReportsCommand{std::string(call.argv[2])});
+}
 
 void ClusterSetSlot(Call& call) {
   const auto slot = ParseSlot(call.argv[2]);
@@ -274,16 +278,22 @@ void ClusterSetSlot(Call& call) {
     command.timeout_ms = ms;
     words -= 2;
   }
-  if (words == 4 && IsWord(call.argv[3], "STABLE")) return Ask(call, command);
+  if (words == 4 && IsWord(call.argv[3], "STABLE")) return AskEngine(call, command);
   if (words == 5) {
     command.id = call.argv[4];
+    const std::optional<uint32_t> whole = WholeDatabaseIn(*call.loop->topology(), *slot);
+    if (whole.has_value() && (IsWord(call.argv[3], "MIGRATING") || IsWord(call.argv[3], "IMPORTING"))) {
+      return call.reply->Error(
+          fmt::format("ERR Slot {} holds the whole database {}, which cannot move key by key: use CLUSTER MIGRATESLOTS",
+                      *slot, *whole));
+    }
     if (IsWord(call.argv[3], "MIGRATING")) {
       command.kind = bus::SetSlotKind::kMigrating;
-      return Ask(call, command);
+      return AskEngine(call, command);
     }
     if (IsWord(call.argv[3], "IMPORTING")) {
       command.kind = bus::SetSlotKind::kImporting;
-      if (call.loop->topology()->Owns(*slot)) return Ask(call, command);
+      if (call.loop->topology()->Owns(*slot)) return AskEngine(call, command);
       return call.node->migrations()->PrepareImport(command.id, *slot, AskAfterwards(call, command));
     }
     if (IsWord(call.argv[3], "NODE")) {

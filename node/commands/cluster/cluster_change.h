@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "bus/api/command.h"
 #include "bus/api/topology.h"
 #include "node/api/call.h"
 
@@ -20,6 +21,9 @@ std::optional<uint16_t> ParseSlot(std::string_view word);
 void BadSlot(Call& call);
 // The words from argv[from] on, as slots or as pairs first..last. False: an error has been written.
 bool ParseSlots(Call& call, size_t from, bool ranges, std::vector<bus::SlotRange>* out);
+
+// Defers the reply until the engine has answered.
+void AskEngine(Call& call, bus::OperatorCommand command);
 
 void ClusterAddSlots(Call& call);
 void ClusterAddSlotsRange(Call& call);

@@ -58,7 +58,7 @@ void ClusterFlushSlot(Call& call) {
   if (InAtomicMigration(call, *slot))
     return call.reply->Error(fmt::format("ERR Slot {} is part of an atomic migration: wait for it to finish", *slot));
   std::vector<std::string> keys;
-  for (uint32_t db = 0; db < call.shard->databases(); ++db) {
+  for (const uint32_t db : call.shard->database_ids()) {
     uint64_t cursor = 0;
     do {
       keys.clear();

@@ -97,7 +97,7 @@ std::vector<Row> RowsOf(Loop& loop, const Query& query, uint32_t shards) {
   std::vector<Row> rows;
   loop.ForEachShard([&](storage::Shard& shard, const SlotStats* stats) {
     std::vector<uint32_t> used;
-    for (uint32_t db = 0; db < shard.databases(); ++db) {
+    for (const uint32_t db : shard.database_ids()) {
       if (shard.KeyCount(db) != 0) used.push_back(db);
     }
     const uint32_t aligned = query.first - query.first % shards + shard.index();

@@ -67,7 +67,7 @@ ListedClient Listed(Session& session, int64_t now_ms) {
           .idle = SecondsSince(c.last_active_ms, now_ms),
           .flags = Flags(c, session.paused()),
           .capabilities = c.redirect ? "r" : "",
-          .db = c.db,
+          .db = storage::DatabaseNumber(c.db),
           .channels = c.channels,
           .patterns = c.patterns,
           .shard_channels = c.shard_channels,

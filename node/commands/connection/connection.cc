@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "node/acl/access_control.h"
+#include "node/api/database_choice.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
@@ -180,12 +181,40 @@ void Reset(Call& call) {
   call.reply->Status("RESET");
 }
 
+// The cases of SELECT in a sharded cluster that involve a whole database. Returns whether it has replied.
+bool SelectWhole(Call& call, uint32_t db) {
+  const bus::Topology* const topology = call.loop->topology();
+  if (call.caller.scripted || call.caller.queued) {
+    const char* const error = CheckDatabaseChange(topology, call.caller.db, db);
+    if (error == nullptr && !storage::IsWhole(call.caller.db)) return false;
+    error != nullptr ? call.reply->Error(error) : call.reply->Ok();
+    return true;
+  }
+  if (!storage::IsDatabaseId(db, call.config->databases)) return false;
+  auto& client = call.session->state();
+  const uint32_t id = CurrentDatabaseId(topology, db);
+  // On the ordinary port, tools select a whole database by its ID.
+  if (storage::IsWhole(id) && client.proxied != storage::IsWhole(db)) {
+    client.db = id;
+    call.reply->Ok();
+    return true;
+  }
+  if (storage::IsWhole(db) || db < call.config->cluster_databases) return false;
+  if (storage::IsWhole(id)) {
+    call.reply->Error(ClosedDatabaseError(topology, db));
+  } else if (client.proxied) {
+    call.reply->Error(UnavailableDatabaseError(db));
+  }
+  return storage::IsWhole(id) || client.proxied;
+}
+
 void Select(Call& call) {
   int64_t db;
   if (!ParseInt64(call.argv[1], &db)) return call.reply->NotAnInteger();
   if (db < std::numeric_limits<int32_t>::min() || db > std::numeric_limits<int32_t>::max()) {
     return call.reply->Error("ERR value is out of range, value must between -2147483648 and 2147483647");
   }
+  if (Sharded(*call.config) && db >= 0 && SelectWhole(call, static_cast<uint32_t>(db))) return;
   if (Sharded(*call.config) && call.config->cluster_databases == 1 && db != 0)
     return call.reply->Error("ERR SELECT is not allowed in cluster mode");
   if (db < 0 || db >= int64_t{UsableDatabases(*call.config)}) {

@@ -150,7 +150,8 @@ bool HasRoomToImport(Call& call, const Key& key, const RdbItem& item) {
   const bus::Topology* const topology = call.loop == nullptr ? nullptr : call.loop->topology();
   if (topology == nullptr || topology->importing.empty()) return true;
   const uint64_t bytes = key.bytes.size() + (item.entry != nullptr ? item.entry->memory_usage() : item.string.size());
-  const absl::Status room = call.node->migrations()->AdmitKey(*topology, *call.config, key.slot, bytes);
+  const absl::Status room =
+      call.node->migrations()->AdmitKey(*topology, *call.config, storage::SlotIn(call.caller.db, key.slot), bytes);
   if (!room.ok()) call.reply->Error("OOM " + std::string(room.message()));
   return room.ok();
 }

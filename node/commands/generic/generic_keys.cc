@@ -4,6 +4,8 @@
 #include <limits>
 #include <string>
 
+#include "node/api/database_choice.h"
+#include "node/api/loop.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
@@ -40,6 +42,16 @@ bool ParseDatabase(Call& call, std::string_view text, uint32_t* db) {
   if (n < std::numeric_limits<int32_t>::min() || n > std::numeric_limits<int32_t>::max()) {
     call.reply->Error("ERR value is out of range, value must between -2147483648 and 2147483647");
     return false;
+  }
+  if (n == storage::DatabaseNumber(call.caller.db)) {
+    *db = call.caller.db;
+    return true;
+  }
+  if (n >= 0 && n < call.shard->databases() && Sharded(*call.config)) {
+    if (const char* const error = CheckDatabaseChange(call.loop->topology(), call.caller.db, n)) {
+      call.reply->Error(error);
+      return false;
+    }
   }
   if (n < 0 || n >= (Sharded(*call.config) ? call.config->cluster_databases : call.shard->databases())) {
     call.reply->Error("ERR DB index is out of range");
@@ -107,7 +119,7 @@ void RunCopy(Call& call) {
 }
 
 void RunMove(Call& call) {
-  if (Sharded(*call.config) && call.config->cluster_databases == 1)
+  if (Sharded(*call.config) && call.config->cluster_databases == 1 && !storage::IsWhole(call.caller.db))
     return call.reply->Error("ERR MOVE is not allowed in cluster mode");
   uint32_t to_db = 0;
   if (!ParseDatabase(call, call.argv[2], &to_db)) return;

@@ -65,13 +65,13 @@ void RunKeys(Call& call) {
   uint64_t count = 0;
   out->Append({reinterpret_cast<const char*>(&count), sizeof(count)});
   const bool all = pattern == "*";
-  const uint16_t slot = SlotOfPattern(pattern);
+  const uint16_t slot = storage::SlotIn(call.caller.db, SlotOfPattern(pattern));
   if (slot == kNoSlot || slot % call.node->shard_count() == call.shard->index()) {
     constexpr size_t kAtOnce = 4096;
     uint64_t cursor = 0;
     do {
       cursor = call.shard->Scan(call.caller.db, cursor, kAtOnce, slot, [&](const Entry& entry) {
-        if (call.shard->migration().pinned_slots().IsHidden(entry.key()) ||
+        if (call.shard->migration().pinned_slots().IsHidden(call.caller.db, entry.key()) ||
             (!all && !GlobMatch(pattern, entry.key())) || call.shard->expiration().OmitIfExpired(call.caller.db, entry))
           return;
         call.reply->Bulk(entry.key());
@@ -106,7 +106,8 @@ void RunScan(Call& call) {
   const uint64_t first = query.cursor & kShardMask;
   const auto count = static_cast<uint64_t>(query.filter.count);
   // In a sharded cluster, as in Redis, a pattern with a hash tag visits only the keys of that slot.
-  const uint16_t slot = Sharded(*call.config) ? SlotOfPattern(query.filter.pattern) : kNoSlot;
+  const uint16_t slot =
+      Sharded(*call.config) ? storage::SlotIn(call.caller.db, SlotOfPattern(query.filter.pattern)) : kNoSlot;
   const uint64_t keys = slot == kNoSlot ? shard.KeyCount(call.caller.db) : shard.KeyCountInSlot(call.caller.db, slot);
   if (shard.index() < first || (shard.index() > first && keys > count)) return;
 
@@ -117,7 +118,7 @@ void RunScan(Call& call) {
   const uint64_t from = shard.index() == first ? (query.cursor >> kShardBits) & kScanMask : 0;
   page.next = shard.Scan(call.caller.db, from, count, slot, [&](const Entry& entry) {
     ++page.visited;
-    if (!query.filter.Matches(entry) || shard.migration().pinned_slots().IsHidden(entry.key()) ||
+    if (!query.filter.Matches(entry) || shard.migration().pinned_slots().IsHidden(call.caller.db, entry.key()) ||
         shard.expiration().OmitIfExpired(call.caller.db, entry))
       return;
     call.reply->Bulk(entry.key());

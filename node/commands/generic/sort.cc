@@ -105,8 +105,8 @@ struct SortOptions {
 
 // False: the error has been written.
 bool TakePattern(Call& call, std::string_view option, const Pattern& pattern, uint16_t slot) {
-  if (!Sharded(*call.config) || pattern.is_element() || (option == "BY" && pattern.is_constant()) ||
-      pattern.StaysIn(slot)) {
+  if (!Sharded(*call.config) || storage::IsWhole(call.caller.db) || pattern.is_element() ||
+      (option == "BY" && pattern.is_constant()) || pattern.StaysIn(slot)) {
     return true;
   }
   call.reply->Error(std::string("ERR ").append(option).append(

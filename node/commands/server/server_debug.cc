@@ -122,7 +122,8 @@ void DebugDigestValue(Call& call) {
   call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
     for (size_t i = 0; i < names.size(); ++i) {
       const storage::Key key(names[i]);
-      if (key.slot % call.node->shard_count() == shard.index()) digests[i] = DigestOfValue(shard, call.caller.db, key);
+      if (storage::SlotIn(call.caller.db, key.slot) % call.node->shard_count() == shard.index())
+        digests[i] = DigestOfValue(shard, call.caller.db, key);
     }
   });
   call.reply->Array(names.size());
@@ -164,7 +165,8 @@ void Describe(Call& call, storage::Shard& shard, const storage::Key& key) {
 void DebugObject(Call& call) {
   const storage::Key key(call.argv[2]);
   call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
-    if (shard.index() == key.slot % call.node->shard_count()) Describe(call, shard, key);
+    if (shard.index() == storage::SlotIn(call.caller.db, key.slot) % call.node->shard_count())
+      Describe(call, shard, key);
   });
 }
 

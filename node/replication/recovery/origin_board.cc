@@ -32,7 +32,7 @@ storage::Lsn OriginBoard::RankOf(uint32_t shard, storage::Lsn end) const {
 void OriginBoard::NoteKeys(const storage::Shard& shard) {
   if (shard.loading()) return;
   bool any = false;
-  for (uint32_t db = 0; db < shard.databases() && !any; ++db) any = shard.KeyCount(db) != 0;
+  for (const uint32_t db : shard.database_ids()) any = any || shard.KeyCount(db) != 0;
   const storage::MutexLock lock(&mutex_);
   entries_[shard.index()].has_keys = any;
 }

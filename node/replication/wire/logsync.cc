@@ -12,7 +12,7 @@ namespace {
 constexpr size_t kWords = 10;
 constexpr size_t kMaxAddress = 256;
 // What a manifest can say.
-constexpr uint64_t kMaxShards = 1024, kMaxDatabases = 65535;
+constexpr uint64_t kMaxShards = 1024, kMaxDatabases = storage::kWholeDatabase - 1;
 
 template <typename T>
 bool Number(std::string_view text, T* value, uint64_t max = UINT64_MAX) {

@@ -19,7 +19,7 @@
 
 namespace skein::node {
 
-inline constexpr uint32_t kFlowVersion = 7;
+inline constexpr uint32_t kFlowVersion = 8;
 inline constexpr uint32_t kOldestFlowVersion = 1;
 // From this version on, a member of a cluster identifies itself by its node ID.
 inline constexpr uint32_t kNodeIdFlowVersion = 4;
@@ -31,7 +31,7 @@ inline constexpr uint32_t kCommitFlowVersion = 7;
 inline constexpr uint32_t kUseHintsFlowVersion = 6;
 // The highest record level (storage/log/effect.h) that a replica of this version can read.
 inline uint8_t LevelOf(uint32_t flow_version) {
-  static_assert(storage::kEffectLevel == 5, "a new level needs a new flow version; versions 3 and 4 read level 2");
+  static_assert(storage::kEffectLevel == 6, "a new level needs a new flow version; versions 3 and 4 read level 2");
   if (flow_version >= 5) return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 2, storage::kEffectLevel));
   return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 1, 2));
 }
