@@ -4,6 +4,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/copy_once.h"
+#include "storage/base/database_id.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/value_writer.h"
@@ -92,6 +93,7 @@ void RdbEncoder::AddLibraries(const Libraries& libraries) {
 }
 
 void RdbEncoder::SelectDb(uint32_t db) {
+  if (options_.database_numbers) db = DatabaseNumber(db);
   if (db_selected_ && db_ == db) return;
   db_selected_ = true;
   db_ = db;

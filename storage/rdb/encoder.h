@@ -34,6 +34,8 @@ struct RdbEncoderOptions {
   bool active_times = true;
   // Listpack back lengths for Redis 8.8 and Valkey 9.1. No form suits both them and older readers (see README.md).
   bool short_backlen = false;
+  // Whether a whole database is written with its number instead of its ID, so that Redis can load it.
+  bool database_numbers = false;
 };
 
 // One file, written from front to back: Begin, then Aux, SizeHint and Add in any number, then End. Every call appends

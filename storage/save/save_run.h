@@ -173,6 +173,7 @@ class SaveRun {
     // Asked before each key is written; an error ends the save. May be null.
     std::function<absl::Status(const RdbItem&)> check;
     UnitGate* unit_gate = nullptr;  // null if nothing writes meanwhile
+    bool database_numbers = false;  // of an RDB: see RdbEncoderOptions
   };
   // Prepares a run whose thread has the shards to itself, and runs at full speed. `shards` outlives it.
   static void StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan);
