@@ -22,6 +22,8 @@ void ReplconfOptions::Take(Args argv, ReplyWriter* reply) {
       port = static_cast<uint16_t>(number);
     } else if (IsWord(option, "capa")) {
       rdb_channel = rdb_channel || IsWord(value, "rdb-channel-repl");
+      database_ids = database_ids || IsWord(value, "skein-database-ids");
+      any_capability = true;
     } else if (IsWord(option, "version")) {
       if (!ParseInt64(value.substr(0, value.find('.')), &number) || number < 1 || number > UINT8_MAX) {
         return reply->Error("ERR Unrecognized version format");

@@ -17,7 +17,9 @@ struct ReplconfOptions {
   bool without_keys = false;     // rdb-filter-only
   std::optional<uint16_t> port;  // listening-port; marks the client as a replica
   bool rdb_channel = false;      // a capability that only Redis 8 announces
-  int valkey_major = 0;          // only Valkey 8 and later tell their version
+  bool any_capability = false;
+  bool database_ids = false;  // the capability skein-database-ids
+  int valkey_major = 0;       // only Valkey 8 and later tell their version
   int valkey_minor = 0;
 };
 

@@ -110,7 +110,7 @@ absl::Status ChangeTap::AddNodeEffect(uint32_t db, storage::Verb verb) {
   } else if (verb == Verb::kSwapDb) {
     return absl::AbortedError("one storage shard has swapped databases");
   } else {
-    return verb == Verb::kFlushDb ? AddFlush(db, db + 1) : AddFlush(0, shard_.databases());
+    return verb == Verb::kFlushDb ? AddFlush(db, storage::NextDatabase(db)) : AddFlush(0, shard_.databases());
   }
   return absl::OkStatus();
 }
@@ -119,9 +119,9 @@ absl::Status ChangeTap::AddNodeEffect(uint32_t db, storage::Verb verb) {
 absl::Status ChangeTap::AddFlush(uint32_t first_db, uint32_t end_db) {
   constexpr size_t kKeysPerCommand = 1024;
   uint64_t count = 0;
-  for (uint32_t db = first_db; db < end_db; ++db) count += shard_.KeyCount(db);
+  for (uint32_t db = first_db; db != end_db; db = storage::NextDatabase(db)) count += shard_.KeyCount(db);
   if (count > kMaxFlushedKeys) return absl::AbortedError("a flush of many keys needs a full synchronization");
-  for (uint32_t db = first_db; db < end_db; ++db) {
+  for (uint32_t db = first_db; db != end_db; db = storage::NextDatabase(db)) {
     if (shard_.KeyCount(db) == 0) continue;
     uint64_t cursor = 0;
     do {

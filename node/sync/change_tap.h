@@ -53,6 +53,7 @@ class ChangeTap final : public storage::EffectListener {
 
   absl::Status AddKeyEffect(uint32_t db, storage::Verb verb, std::string_view event);
   absl::Status AddNodeEffect(uint32_t db, storage::Verb verb);
+  // The IDs are in the order of storage::NextDatabase.
   absl::Status AddFlush(uint32_t first_db, uint32_t end_db);
   void AddLibraries(bool replace_all);
   // Adds RESTORE for `outdated_`, if there is such a key.

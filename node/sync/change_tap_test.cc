@@ -82,6 +82,16 @@ TEST_F(Tap, AFlushOfOneShardAmongSeveralNamesItsKeys) {
   EXPECT_EQ(Apply("SET a 1"), "SELECT 0; SET a 1");
 }
 
+TEST_F(Tap, AWholeDatabaseIsSentWithItsNumber) {
+  Apply("SELECT 2; SET other 1");
+  Listen(10, /*only_shard=*/false);
+  EXPECT_EQ(Apply("SELECT 32769; SET a 1"), "SELECT 1; SET a 1");
+  EXPECT_EQ(Apply("SELECT 32769; COPY a b DB 32769 REPLACE; DEL a"), "MULTI; COPY a b DB 1 REPLACE; DEL a; EXEC");
+  EXPECT_EQ(Apply("SELECT 32769; FLUSHDB; SET c 1"), "MULTI; UNLINK b; SET c 1; EXEC");
+  EXPECT_EQ(Apply("FLUSHALL"), "MULTI; UNLINK c; SELECT 2; UNLINK other; EXEC");
+  EXPECT_EQ(feed_->highest_db(), 2u);
+}
+
 TEST_F(Tap, NothingOfARecordIsSentIfTheReplicaLacksAFeature) {
   Listen(10);
   EXPECT_TRUE(Apply("HSET h\n a 1; HPEXPIREAT h\n 5000 a").starts_with("the replica cannot hold key 'h\\n': hash"));

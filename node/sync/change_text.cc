@@ -3,12 +3,14 @@
 #include <algorithm>
 
 #include "storage/base/copy_once.h"
+#include "storage/base/database_id.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
 
 void ChangeText::Add(uint32_t db, std::initializer_list<std::string_view> head, Words middle,
                      std::initializer_list<std::string_view> tail) {
+  db = storage::DatabaseNumber(db);
   Select(db);
   ++commands_;
   last_db_ = db;

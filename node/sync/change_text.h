@@ -17,6 +17,7 @@ class ChangeText {
   using Words = std::span<const std::string_view>;
 
   // One command, made of these three parts. SELECT precedes it if the previous one was in another database.
+  // `db` is an ID, and the client gets its number.
   void Add(uint32_t db, std::initializer_list<std::string_view> head, Words middle = {},
            std::initializer_list<std::string_view> tail = {});
   // A command names this database in its arguments.

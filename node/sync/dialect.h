@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_SYNC_DIALECT_H_
 #define SKEIN_NODE_SYNC_DIALECT_H_
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -12,6 +13,9 @@
 namespace skein::node {
 
 struct Dialect {
+  // How the RDB names a whole database.
+  enum class WholeDatabases : uint8_t { kByNumber, kById, kRefused };
+
   // Infers the dialect from REPLCONF. Releases of Redis 8 cannot be told apart, so they get the newest version first.
   static Dialect Of(const ReplconfOptions& options);
 
@@ -32,6 +36,7 @@ struct Dialect {
   bool valkey_9_1 = false;  // or later
   // The features that it has, as the RDB version of Redis that introduced the newest of them (storage/rdb/encoder.h).
   int version = storage::kRdbVersionOfReleasedEntries;
+  WholeDatabases whole_databases = WholeDatabases::kByNumber;
 };
 
 }  // namespace skein::node

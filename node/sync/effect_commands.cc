@@ -108,9 +108,14 @@ bool AddCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* out) {
       if (e.words.back() == "COUNT") return false;  // only Redis 8.8 has this aggregate
       out->Add(e.db, {storage::RowOf(e.verb).name, e.key}, e.words);
       return true;
+    case Verb::kCopy: {
+      const uint32_t to = storage::DatabaseNumber(static_cast<uint32_t>(NumberInEffect(e.words[2])));
+      out->NoteDatabase(to);
+      out->Add(e.db, {"COPY", e.key, e.words[0], e.words[1], std::to_string(to)}, e.words.subspan(3));
+      return true;
+    }
     case Verb::kMove:
-    case Verb::kCopy:
-      out->NoteDatabase(static_cast<uint32_t>(NumberInEffect(e.words[e.verb == Verb::kMove ? 0 : 2])));
+      out->NoteDatabase(static_cast<uint32_t>(NumberInEffect(e.words[0])));
       [[fallthrough]];
     case Verb::kSet:
     case Verb::kAppend:

@@ -64,11 +64,20 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
     options.short_backlen = dialect_.short_backlen();
     plan.head = dialect_.RdbHead();
     plan.check = [this](const storage::RdbItem& item) {
-      highest_db_ = std::max(highest_db_, item.db);
+      highest_db_ = std::max(highest_db_, storage::DatabaseNumber(item.db));
       if (item.entry != nullptr) refusal_.Update(dialect_.Require(item));
       return refusal_;
     };
+  } else if (dialect_.whole_databases == Dialect::WholeDatabases::kRefused) {
+    plan.check = [this](const storage::RdbItem& item) {
+      if (!storage::IsWhole(item.db)) return absl::OkStatus();
+      refusal_ = absl::FailedPreconditionError(
+          "this node has a whole database, so a backup needs skein-admin 0.5.0 or later; other clients must send "
+          "REPLCONF capa eof");
+      return refusal_;
+    };
   }
+  plan.database_numbers = dialect_.whole_databases != Dialect::WholeDatabases::kById;
   plan.kind = storage::SaveStatus::Kind::kRdb;
   plan.options = options;
   plan.into = std::move(file);
