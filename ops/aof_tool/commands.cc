@@ -43,7 +43,8 @@ std::span<const Command> Commands() {
        "appears as the commands that recreate its keys, at its LSN and time; earlier records appear only if a\n"
        "filter excludes the base. A change must match all filters. FLUSHALL, FLUSHDB and SWAPDB match every slot\n"
        "and key filter. Times are RFC 3339, or Unix time in seconds or milliseconds. It is read-only and takes no\n"
-       "lock. Instead of a directory, you can name a single file, such as lost-records-*.aof.\n",
+       "lock. Instead of a directory, you can name a single file, such as lost-records-*.aof.\n"
+       "The keys of a whole database have the slot of that database, whatever their names are.\n",
        {{"--shard", "I", "only this storage shard"},
         {"--slot", "N", "only keys in this slot"},
         {"--key", "PATTERN", "only keys that match this pattern, as in KEYS: * ? [a-z] \\x"},

@@ -39,12 +39,12 @@ struct Filter {
   bool Wants(const storage::RecordHeader& record) const {
     return record.time >= from_time && record.time <= to_time && record.lsn >= from_lsn && record.end() <= to_lsn;
   }
-  // An effect on whole databases changes every key in them.
+  // An effect without keys, such as FLUSHDB, may change any key.
   bool Wants(const Effect& effect) const {
     if (!slot.has_value() && !key.has_value()) return true;
     const std::vector<std::string_view> keys = effect.Keys();
     return keys.empty() || std::any_of(keys.begin(), keys.end(), [&](std::string_view k) {
-             return (!slot.has_value() || storage::KeySlot(k) == *slot) &&
+             return (!slot.has_value() || storage::KeySlot(effect.db, k) == *slot) &&
                     (!key.has_value() || *key == "*" || node::GlobMatch(*key, k));
            });
   }
@@ -162,7 +162,7 @@ class Dumper {
     void Print(const Effect& effect) {
       if (!dumper_->filter_.Wants(effect)) return;
       record_.lsn = lsn_;
-      record_.slot = effect.Keys().empty() ? storage::kNoSlot : storage::KeySlot(effect.argv[1]);
+      record_.slot = effect.Keys().empty() ? storage::kNoSlot : storage::KeySlot(effect.db, effect.argv[1]);
       dumper_->Show(shard_, record_, effect, /*base=*/true);
     }
 
@@ -232,12 +232,15 @@ class Dumper {
                                storage::SeeRunbook("corrupt-file"));
   }
 
-  void Show(uint32_t shard, const storage::RecordHeader& record, const Effect& effect, bool base = false) {
+  void Show(uint32_t shard, const storage::RecordHeader& record, Effect effect, bool base = false) {
+    const std::string number = std::to_string(storage::DatabaseNumber(effect.db));
+    // COPY names its target by ID, and never leaves a whole database.
+    if (storage::IsWhole(effect.db) && effect.argv[0] == "COPY" && effect.argv.size() > 4) effect.argv[4] = number;
+    effect.db = storage::DatabaseNumber(effect.db);
     if (form_ == Form::kResp) return ShowResp(effect);
     if (form_ == Form::kJson) return ShowJson(shard, record, effect, base);
     std::string line = "shard " + std::to_string(shard) + (base ? "  base at LSN " : "  LSN ") +
-                       std::to_string(record.lsn) + "  " + TimeText(record.time) + "  db " + std::to_string(effect.db) +
-                       "  ";
+                       std::to_string(record.lsn) + "  " + TimeText(record.time) + "  db " + number + "  ";
     line += record.slot == storage::kNoSlot ? "slot -  " : "slot " + std::to_string(record.slot) + "  ";
     line += Printable(effect.argv[0]);
     for (size_t i = 1; i < effect.argv.size(); ++i) line += " " + Quote(effect.argv[i]);

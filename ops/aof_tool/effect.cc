@@ -5,7 +5,7 @@
 
 #include "absl/status/statusor.h"
 #include "ops/aof_tool/text.h"
-#include "storage/folder/manifest.h"
+#include "storage/base/database_id.h"
 #include "storage/log/effect.h"
 #include "storage/log/record.h"
 #include "storage/log/unit.h"
@@ -28,7 +28,7 @@ absl::Status ForEachEffect(uint32_t db, std::string_view body, const std::functi
       return absl::DataLossError("the record's body is not a list of effects");
     }
     if ((effect.argv[0] == "SELECT" || effect.argv[0].starts_with(storage::kUnitEffect)) && effect.argv.size() == 2) {
-      const std::optional<uint64_t> selected = ParseNumber(effect.argv[1], storage::kMaxDatabases - 1);
+      const std::optional<uint64_t> selected = ParseNumber(effect.argv[1], UINT16_MAX);
       if (!selected.has_value()) return absl::DataLossError("the record's body selects no database");
       effect.db = static_cast<uint32_t>(*selected);
       continue;
@@ -41,13 +41,13 @@ absl::Status ForEachEffect(uint32_t db, std::string_view body, const std::functi
 }
 
 absl::StatusOr<uint32_t> HighestDatabase(uint32_t db, std::string_view body) {
-  uint32_t highest = db;
+  uint32_t highest = storage::DatabaseNumber(db);
   const auto target = [&](std::string_view text) {
-    const std::optional<uint64_t> found = ParseNumber(text, storage::kMaxDatabases - 1);
-    if (found.has_value()) highest = std::max(highest, static_cast<uint32_t>(*found));
+    const std::optional<uint64_t> found = ParseNumber(text, UINT16_MAX);
+    if (found.has_value()) highest = std::max(highest, storage::DatabaseNumber(static_cast<uint32_t>(*found)));
   };
   const absl::Status status = ForEachEffect(db, body, [&](const Effect& effect) {
-    highest = std::max(highest, effect.db);
+    highest = std::max(highest, storage::DatabaseNumber(effect.db));
     if (effect.argv[0] == "MOVE" && effect.argv.size() == 3) target(effect.argv[2]);
     if (effect.argv[0] == "SWAPDB" && effect.argv.size() == 3) target(effect.argv[1]), target(effect.argv[2]);
     if (effect.argv[0] == "COPY" && effect.argv.size() > 4) target(effect.argv[4]);

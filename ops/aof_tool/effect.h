@@ -13,10 +13,10 @@
 namespace skein::ops {
 
 struct Effect {
-  uint32_t db = 0;
+  uint32_t db = 0;                     // its ID (storage/base/database_id.h)
   std::vector<std::string_view> argv;  // views of the body
 
-  // The keys that it changes: none for an effect on whole databases.
+  // The keys that it changes: none for an effect on all keys of a database.
   std::vector<std::string_view> Keys() const;
 };
 
@@ -24,7 +24,7 @@ struct Effect {
 // what effects there are is not judged here.
 absl::Status ForEachEffect(uint32_t db, std::string_view body, const std::function<void(const Effect&)>& fn);
 
-// The highest database that the body names, as one it works in or as a target.
+// The highest database number that the body names, as one it works in or as a target.
 absl::StatusOr<uint32_t> HighestDatabase(uint32_t db, std::string_view body);
 
 }  // namespace skein::ops

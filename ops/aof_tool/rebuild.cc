@@ -71,7 +71,7 @@ class Rebuilder {
    public:
     absl::Status OnAux(std::string_view name, std::string_view value) override { return head_.OnAux(name, value); }
     absl::Status OnItem(const storage::RdbItem& item) override {
-      highest_database = std::max(highest_database, item.db);
+      highest_database = std::max(highest_database, storage::DatabaseNumber(item.db));
       return absl::OkStatus();
     }
     absl::StatusOr<std::optional<storage::BaseHead>> head() const { return head_.Finish(); }

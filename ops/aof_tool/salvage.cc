@@ -29,7 +29,7 @@ absl::StatusOr<Salvaged> Salvage(const Tool& tool, const Folder& folder) {
   });
   if (!status.ok()) return status;
   for (const std::unique_ptr<storage::Shard>& shard : salvaged.shards) {
-    for (uint32_t db = 0; db < shard->databases(); ++db) salvaged.keys += shard->KeyCount(db);
+    for (const uint32_t db : shard->database_ids()) salvaged.keys += shard->KeyCount(db);
   }
   return salvaged;
 }
