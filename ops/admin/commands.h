@@ -18,6 +18,7 @@ Command RebalanceCommand();
 Command DrainCommand();
 Command ConfigCommand();
 Command AclCommand();
+Command DatabaseCommand();
 Command KubernetesCommand();
 
 // Runs a command line that begins with the program's name, and returns the exit code.
