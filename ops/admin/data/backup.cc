@@ -73,6 +73,7 @@ class Backup {
   absl::Status Round() {
     RETURN_IF_ERROR(cluster_->Refresh());
     RETURN_IF_ERROR(cluster_->wiped());
+    manifest_.whole = cluster_->whole();
     std::vector<Job> jobs;
     for (const Primary& primary : cluster_->all()) {
       const Slots slots = missing_ & primary.claim.owned & ~cluster_->unsettled();

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "ops/admin/base/command.h"
+#include "ops/admin/data/whole_databases.h"
 
 namespace skein::admin {
 
@@ -14,6 +15,8 @@ std::vector<Command> DataCommands();
 absl::Status RunBackup(const Arguments& arguments, Output& output);
 absl::Status RunVerify(const Arguments& arguments, Output& output);
 absl::Status RunRestore(const Arguments& arguments, Output& output);
+// The same for files without a manifest that are from a cluster with these whole databases.
+absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet& whole, Output& output);
 absl::Status RunImport(const Arguments& arguments, Output& output);
 
 // The value of --retry-for.

@@ -43,6 +43,20 @@ TEST(BackupManifest, KeepsAnyBytesOfTheSharedState) {
   EXPECT_EQ(parsed->shared_state, manifest.shared_state);
 }
 
+TEST(BackupManifest, OnlyWholeDatabasesNeedVersion3) {
+  BackupManifest manifest = TwoFiles();
+  manifest.shared_state = {{"setting/save", ""}};
+  EXPECT_TRUE(manifest.Text().starts_with("skein-backup 2\n"));
+  manifest.whole = {0, 12};
+  EXPECT_TRUE(manifest.Text().starts_with("skein-backup 3\n"));
+  const auto parsed = BackupManifest::Parse(manifest.Text());
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_EQ(parsed->whole, manifest.whole);
+  EXPECT_EQ(parsed->shared_state, manifest.shared_state);
+  manifest.whole = {storage::WholeId(1)};
+  EXPECT_THAT(RefusalOf(manifest), HasSubstr("line 3 is malformed"));
+}
+
 TEST(BackupManifest, EveryTruncationAndAlterationIsRefused) {
   const std::string text = TwoFiles().Text();
   for (size_t at = 0; at < text.size(); ++at) {

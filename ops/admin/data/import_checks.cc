@@ -65,8 +65,9 @@ absl::Status CountKeys(Primaries& source, std::span<const Key> keys, KeyCensus* 
   return absl::OkStatus();
 }
 
-absl::Status TakeCensus(Primaries& source, Output& output, KeyCensus* census) {
+absl::Status TakeCensus(Primaries& source, const Primaries& target, Output& output, KeyCensus* census) {
   *census = {};
+  census->demand.whole = target.whole();
   RETURN_IF_ERROR(source.Refresh());
   ASSIGN_OR_RETURN(KeyScan scan, KeyScan::Begin(&source, ~Slots()));
   for (Clock::time_point next_progress; !scan.done();) {
@@ -118,12 +119,25 @@ absl::Status CheckCommands(Primaries& source, Target& target, const CommandTable
       findings->problems.push_back(text + "; if no application needs them, pass --ignore-commands");
     }
   }
-  if (!several_keys.empty() && !source.clustered() && nodes.sharded()) {
+  const DatabaseSet& used = findings->demand.databases;
+  const bool all_whole = !used.empty() && std::ranges::includes(nodes.whole(), used);
+  if (!several_keys.empty() && !source.clustered() && nodes.sharded() && !all_whole) {
     findings->warnings.push_back(
         fmt::format("in a cluster, these commands of the source's clients need all their keys in one slot: {}",
                     fmt::join(several_keys, ", ")));
   }
   return absl::OkStatus();
+}
+
+void WarnOfSplitDatabases(const Primaries& source, const Primaries& target, ImportFindings* findings) {
+  for (const uint32_t from : source.whole()) {
+    const std::optional<uint32_t> to = source.SelectedDb(from);
+    if (!to || !target.sharded() || target.whole().contains(*to)) continue;
+    findings->warnings.push_back(
+        fmt::format("database {} of the source is whole, but its copy will be sharded; to keep it whole, first run "
+                    "skein-admin database {} {} whole",
+                    from, target.all()[0].address.Text(), *to));
+  }
 }
 
 // Expiry times are absolute, so each side applies them by its own clock.
@@ -224,6 +238,7 @@ absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTabl
     findings->problems.emplace_back(
         "no key is selected; check --db, --match and --exclude, or pass --allow-fewer-keys");
   }
+  WarnOfSplitDatabases(source, target.primaries(), findings);
   RETURN_IF_ERROR(NoteRefusal(target.CheckDatabases(findings->demand), findings));
   if (!arguments.Has("--ignore-memory")) {
     const bool keeps_data = !source.selection().everything();
@@ -242,7 +257,7 @@ absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTabl
 absl::StatusOr<ImportFindings> CheckImport(Primaries& source, Target& target, const CommandTable& commands,
                                            const Arguments& arguments, Patience& patience, Output& output) {
   KeyCensus census;
-  RETURN_IF_ERROR(patience.Retry([&] { return TakeCensus(source, output, &census); }));
+  RETURN_IF_ERROR(patience.Retry([&] { return TakeCensus(source, target.primaries(), output, &census); }));
   ImportFindings findings;
   RETURN_IF_ERROR(patience.Retry([&] {
     findings = {.demand = census.demand, .method = {}, .problems = {}, .warnings = {}};

@@ -9,11 +9,11 @@ absl::StatusOr<KeyScan> KeyScan::Begin(Primaries* servers, const Slots& slots) {
   ASSIGN_OR_RETURN(const std::vector<Reply> infos, servers->CallAll({"INFO", "keyspace"}));
   for (size_t i = 0; i < infos.size(); ++i) {
     const Primary& primary = servers->all()[i];
-    const Slots here = slots & primary.claim.owned;
-    if (here.none()) continue;
     for (const auto& [db, keys] : KeysByDatabase(infos[i].text)) {
       const std::optional<uint32_t> selected = servers->SelectedDb(db);
-      if (!selected) continue;
+      Slots here = slots & primary.claim.owned;
+      if (servers->whole().contains(db)) here = primary.claim.owned[storage::WholeSlot(db)] ? slots : Slots();
+      if (!selected || here.none()) continue;
       scan.cursors_.push_back({.node = primary.address, .db = *selected, .slots = here});
       scan.total_ += keys;
     }

@@ -1,4 +1,4 @@
-// Lists the selected keys of some slots, in all databases.
+// Lists the selected keys whose names hash to some slots, in all databases.
 #ifndef SKEIN_OPS_ADMIN_DATA_KEY_SCAN_H_
 #define SKEIN_OPS_ADMIN_DATA_KEY_SCAN_H_
 

@@ -20,7 +20,8 @@ class KeySelection {
   static std::vector<Option> Options();
   static absl::StatusOr<KeySelection> Read(const Arguments& arguments);
 
-  bool everything() const { return targets_.empty() && matched_.empty() && excluded_.empty(); }
+  bool everything() const { return targets_.empty() && all_names(); }
+  bool all_names() const { return matched_.empty() && excluded_.empty(); }
   bool Matches(std::string_view name) const;
   // Nothing if the database is not selected.
   std::optional<uint32_t> TargetDb(uint32_t source_db) const;

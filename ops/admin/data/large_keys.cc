@@ -120,7 +120,8 @@ bool LargeKeys::FollowRename(const Key& from, const Key& to, const WriteFeed& fe
   if (found == nullptr || feed.offset() <= found->offset || found->timed_fields) return false;
   if (const Copy* const replaced = Find(to, feed); replaced != nullptr && feed.offset() <= replaced->offset)
     return false;
-  if (to.name.size() > kMaxTrackedName || (target_->sharded() && from.slot() != to.slot())) return false;
+  const bool crosses_slots = target_->sharded() && !target_->links().IsWhole(from.db) && from.slot() != to.slot();
+  if (to.name.size() > kMaxTrackedName || crosses_slots) return false;
   const Copy copy = *found;
   Forget(from);
   tracked_[to] = copy;

@@ -50,13 +50,13 @@ absl::StatusOr<Connection*> Links::Connect(const Place& place) {
     links_.erase(found);
   }
   const Address& address = place.first;
-  const uint32_t db = number_ ? number_(place.second) : place.second;
+  const uint32_t db = NumberOf(place.second);
   ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(address, access_));
   if (check_) RETURN_IF_ERROR(check_(*connection));
   // Reading every key must not disturb eviction. Redis 7.0 refuses this.
   RETURN_IF_ERROR(connection->Try({"CLIENT", "NO-TOUCH", "ON"}).status());
-  if (db != 0) {
-    ASSIGN_OR_RETURN(const Reply reply, connection->Try({"SELECT", std::to_string(db)}));
+  if (const uint32_t id = IdOf(place.second); id != 0) {
+    ASSIGN_OR_RETURN(const Reply reply, connection->Try({"SELECT", std::to_string(id)}));
     if (reply.IsError("ERR") && number_) {
       return absl::FailedPreconditionError(fmt::format("{} has no database {}; check --db", address.Text(), db));
     }
@@ -103,6 +103,14 @@ absl::StatusOr<Reply> Links::Call(const Address& address, const Words& words, ui
   RETURN_IF_ERROR(Exchange(requests));
   RETURN_IF_ERROR(StatusOf(address, request.reply));
   return std::move(request.reply);
+}
+
+void Links::SetWhole(DatabaseSet whole) {
+  std::erase_if(links_, [&](const auto& link) {
+    const uint32_t db = link.first.second;
+    return IsWhole(db) != whole.contains(NumberOf(db));
+  });
+  whole_ = std::move(whole);
 }
 
 std::vector<uint32_t> Links::Databases(const Address& address) const {

@@ -15,6 +15,7 @@
 #include "ops/admin/base/connection.h"
 #include "ops/admin/data/key.h"
 #include "ops/admin/data/patience.h"
+#include "ops/admin/data/whole_databases.h"
 #include "storage/base/resp_array.h"
 
 namespace skein::admin {
@@ -69,6 +70,14 @@ class Links {
     links_.clear();
   }
 
+  // The servers' whole databases, by their own numbers. A connection selects one of these by its ID.
+  const DatabaseSet& whole() const { return whole_; }
+  // Closes the connections to the databases that have changed.
+  void SetWhole(DatabaseSet whole);
+  // What a connection selects to serve requests for database `db`.
+  uint32_t IdOf(uint32_t db) const { return IsWhole(db) ? storage::WholeId(NumberOf(db)) : NumberOf(db); }
+  bool IsWhole(uint32_t db) const { return !whole_.empty() && whole_.contains(NumberOf(db)); }
+
   // The databases in which a connection to this server is open.
   std::vector<uint32_t> Databases(const Address& address) const;
   // The servers to which a connection has failed with requests in flight, since the last call.
@@ -82,11 +91,13 @@ class Links {
     Clock::time_point used;
   };
 
+  uint32_t NumberOf(uint32_t db) const { return number_ ? number_(db) : db; }
   absl::StatusOr<Connection*> Connect(const Place& place);
 
   Access access_;
   std::function<absl::Status(Connection&)> check_;  // may be null
   std::function<uint32_t(uint32_t)> number_;        // likewise
+  DatabaseSet whole_;
   std::map<Place, Link> links_;
   std::set<Address> broken_;
 };

@@ -20,7 +20,9 @@ namespace {
 constexpr std::string_view kFirstLine = "skein-backup 1";
 // Earlier releases then say that the format is unknown, instead of calling the backup damaged.
 constexpr std::string_view kFirstLineWithSharedState = "skein-backup 2";
+constexpr std::string_view kFirstLineWithWholeDatabases = "skein-backup 3";
 constexpr std::string_view kSharedWord = "shared ";
+constexpr std::string_view kWholeWord = "whole ";
 
 std::string ChecksumLine(std::string_view body) { return fmt::format("sha256 {}\n", Sha256().Add(body).Finish()); }
 
@@ -107,8 +109,10 @@ uint64_t BackupManifest::Bytes() const {
 }
 
 std::string BackupManifest::Text() const {
-  std::string text =
-      fmt::format("{}\ncreated {}\n", shared_state.empty() ? kFirstLine : kFirstLineWithSharedState, created);
+  std::string_view first_line = shared_state.empty() ? kFirstLine : kFirstLineWithSharedState;
+  if (!whole.empty()) first_line = kFirstLineWithWholeDatabases;
+  std::string text = fmt::format("{}\ncreated {}\n", first_line, created);
+  if (!whole.empty()) text += fmt::format("{}{}\n", kWholeWord, DatabaseSetText(whole));
   for (const BackupFile& file : files) {
     text += fmt::format("file {} bytes {} keys {} sha256 {} slots {}\n", file.name, file.bytes, file.keys, file.sha256,
                         RangesText(file.slots));
@@ -127,14 +131,19 @@ absl::StatusOr<BackupManifest> BackupManifest::Parse(std::string_view text) {
   }
   constexpr std::string_view kCreated = "created ";
   const std::vector<std::string_view> lines = Fields(body, "\n");
-  if (lines.size() < 2 || (lines[0] != kFirstLine && lines[0] != kFirstLineWithSharedState) ||
+  if (lines.size() < 2 ||
+      (lines[0] != kFirstLine && lines[0] != kFirstLineWithSharedState && lines[0] != kFirstLineWithWholeDatabases) ||
       !lines[1].starts_with(kCreated)) {
     return absl::DataLossError("its format is unknown; use the release of skein-admin that wrote it");
   }
   BackupManifest manifest;
   manifest.created = lines[1].substr(kCreated.size());
   for (size_t i = 2; i < lines.size(); ++i) {
-    if (lines[0] == kFirstLineWithSharedState && lines[i].starts_with(kSharedWord) &&
+    if (i == 2 && lines[0] == kFirstLineWithWholeDatabases && lines[i].starts_with(kWholeWord)) {
+      manifest.whole = ParseDatabaseSet(lines[i].substr(kWholeWord.size())).value_or(DatabaseSet());
+      if (!manifest.whole.empty()) continue;
+    }
+    if (lines[0] != kFirstLine && lines[i].starts_with(kSharedWord) &&
         ParseSharedEntry(lines[i].substr(kSharedWord.size()), &manifest.shared_state)) {
       continue;
     }

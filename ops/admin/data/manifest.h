@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "ops/admin/base/cluster_map.h"
+#include "ops/admin/data/whole_databases.h"
 
 struct evp_md_ctx_st;
 
@@ -31,6 +32,7 @@ struct BackupManifest {
   std::string created;  // RFC 3339
   std::vector<BackupFile> files;
   SharedState shared_state = {};  // empty: not included
+  DatabaseSet whole = {};         // the numbers of the whole databases
 
   // DataLoss unless the text is intact and assigns every slot to exactly one file.
   static absl::StatusOr<BackupManifest> Parse(std::string_view text);

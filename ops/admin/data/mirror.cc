@@ -79,7 +79,8 @@ Clock::duration Mirror::lag() const {
 
 void Mirror::Invalidate(const Slots& slots) {
   if (slots.none()) return;
-  const Slots affected = copier_.Distrust(slots);
+  const bool any_name = source_->HasWholeDatabaseIn(slots) || target_->primaries().HasWholeDatabaseIn(slots);
+  const Slots affected = copier_.Distrust(any_name ? ~Slots() : slots);
   verifier_.Drop(affected);
   passes_.Invalidate(affected);
   libraries_changed_ = true;
@@ -201,8 +202,8 @@ absl::Status Mirror::ReadNotifications(const Primary& primary) {
 
 absl::Status Mirror::ReadKeyFeed(const Primary& primary) {
   KeyFeed& feed = key_feeds_.try_emplace(primary.address, primary.address, source_->links().access()).first->second;
-  const auto on_key = [this](uint32_t source_db, std::string_view name) {
-    const std::optional<uint32_t> db = source_->selection().Place(source_db, name);
+  const auto on_key = [this](uint32_t id, std::string_view name) {
+    const std::optional<uint32_t> db = source_->selection().Place(storage::DatabaseNumber(id), name);
     if (!db) return;
     Key key{*db, std::string(name)};
     verifier_.OnChanged(key);

@@ -133,7 +133,8 @@ absl::StatusOr<Primary> Primaries::Ask(Links& links, const Address& address) {
   } else {
     primary.claim.owned.set();
   }
-  const Words sections = {"INFO", "server", "persistence", "stats", "replication", "commandstats", "keyspace"};
+  const Words sections = {"INFO",        "server",       "persistence", "stats",
+                          "replication", "commandstats", "cluster",     "keyspace"};
   ASSIGN_OR_RETURN(Reply info, links.Call(address, before_7_ ? Words{"INFO", "all"} : sections));
   if (InfoNumber(info.text, "loading") != 0) return absl::UnavailableError(address.Text() + " is loading its data");
   primary.info = std::move(info.text);
@@ -242,6 +243,18 @@ void Primaries::NoteBrokenLinks() {
   }
 }
 
+void Primaries::NoteWholeDatabases() {
+  DatabaseSet now;
+  for (const Primary& primary : primaries_) now.merge(WholeDatabasesIn(primary.info));
+  if (now == whole()) return;
+  changes_.moved.set();
+  links_.SetWhole(std::move(now));
+}
+
+bool Primaries::HasWholeDatabaseIn(const Slots& slots) const {
+  return std::ranges::any_of(whole(), [&](uint32_t db) { return slots[storage::WholeSlot(db)] && SelectedDb(db); });
+}
+
 void Primaries::NoteRestart(const Primary& now) {
   const auto before = std::ranges::find(primaries_, now.address, &Primary::address);
   if (before == primaries_.end() || !HasRestarted(*before, now) || 2 * now.Keys() >= before->Keys()) return;
@@ -302,6 +315,7 @@ void Primaries::Adopt(std::vector<Primary> primaries) {
   unsettled_ |= ~claimed;
   changes_.moved |= unsettled_;
   primaries_ = std::move(primaries);
+  NoteWholeDatabases();
 }
 
 absl::Status Primaries::Refresh() {
@@ -322,7 +336,8 @@ SlotChanges Primaries::TakeChanges() {
 absl::Status Primaries::Execute(std::span<Request> requests) {
   std::vector<Request*> pending;
   for (Request& request : requests) {
-    request.address = primaries_[owners_[request.slot]].address;
+    const uint16_t slot = links_.IsWhole(request.db) ? storage::WholeSlot(links_.IdOf(request.db)) : request.slot;
+    request.address = primaries_[owners_[slot]].address;
     request.asking = false;
     pending.push_back(&request);
   }

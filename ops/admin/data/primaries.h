@@ -78,6 +78,10 @@ class Primaries {
   bool clustered() const { return cluster_.map().clustered; }
   // Whether the keys of one command must share a slot.
   bool sharded() const { return clustered() && InfoField(primaries_[0].info, "redis_mode") != "standalone"; }
+  // The whole databases, by their numbers on these servers.
+  const DatabaseSet& whole() const { return links_.whole(); }
+  // Whether one of these slots holds a selected whole database, whose keys can have any Key::slot.
+  bool HasWholeDatabaseIn(const Slots& slots) const;
   bool before_7() const { return before_7_; }
   bool is_skein() const { return !InfoField(primaries_[0].info, "skein_version").empty(); }
   // Keys that the primaries have evicted since the first Refresh.
@@ -88,6 +92,7 @@ class Primaries {
   bool refuses_memory_usage() const { return refuses_memory_usage_; }
   void set_refuses_memory_usage() { refuses_memory_usage_ = true; }
   Links& links() { return links_; }
+  Cluster& cluster() { return cluster_; }
 
  private:
   absl::StatusOr<Primary> Ask(Links& links, const Address& address);
@@ -101,6 +106,7 @@ class Primaries {
   absl::StatusOr<Primary> AskPrimaryOf(Links& probes, Primary server);
   void Adopt(std::vector<Primary> primaries);
   void NoteBrokenLinks();
+  void NoteWholeDatabases();
   void NoteRestart(const Primary& now);
   void NoteFormerReplicas(const Primary& before, const Primary& now);
 

@@ -85,7 +85,7 @@ class Census final : public storage::RdbVisitor {
   }
   absl::Status OnSkipped(const storage::RdbUnsupported& skipped) override {
     const bool of_key = skipped.kind != storage::RdbUnsupported::Kind::kModuleData;
-    if (of_key && !selection_->Place(skipped.db, skipped.key)) return absl::OkStatus();
+    if (of_key && !selection_->Place(storage::DatabaseNumber(skipped.db), skipped.key)) return absl::OkStatus();
     if (!skip_unsupported_) {
       return absl::FailedPreconditionError(
           fmt::format("Skein does not support {}; pass --skip-unsupported to leave it out", skipped.Describe()));
@@ -101,11 +101,12 @@ class Census final : public storage::RdbVisitor {
  private:
   void Add(const storage::RdbItem& item, uint64_t memory, absl::FunctionRef<uint64_t()> payload_size) {
     constexpr uint64_t kBytesPerKey = 24;
-    slots_.set(storage::KeySlot(item.key));
+    slots_.set(storage::KeySlot(item.db, item.key));
     ++keys_;
-    const std::optional<uint32_t> db = selection_->Place(item.db, item.key);
+    const std::optional<uint32_t> db = selection_->Place(storage::DatabaseNumber(item.db), item.key);
     if (!db) return;
     const Key key{*db, std::string(item.key)};
+    if (storage::IsWhole(item.db) && contents_->whole.insert(*db).second) contents_->demand.whole.insert(*db);
     if (contents_->demand.keys == 0) contents_->first_key = key;
     contents_->demand.Add(key, kBytesPerKey + key.name.size() + memory);
     if (const uint64_t payload = payload_size(); payload > contents_->largest_payload) {
@@ -217,6 +218,7 @@ absl::Status RdbFiles::AddBackup(BackupReader& backup) {
     }
   }
   shared_state_ = manifest.shared_state;
+  DeclareWhole(manifest.whole);
   for (const BackupFile& listed : manifest.files) {
     auto file = backup.Open(listed.name);
     if (!file.ok())
@@ -298,8 +300,9 @@ absl::Status RdbFiles::Read(std::string_view label, storage::RdbVisitor* visitor
   return absl::OkStatus();
 }
 
-absl::StatusOr<RdbContents> RdbFiles::Verify() const {
+absl::StatusOr<RdbContents> RdbFiles::Verify(const DatabaseSet& whole_in_target) const {
   RdbContents contents;
+  contents.demand.whole = whole_in_target;
   Slots seen;
   for (const Input& input : inputs_) {
     Census census(input.path, &selection_, skip_unsupported_, &contents, output_);
@@ -312,6 +315,11 @@ absl::StatusOr<RdbContents> RdbFiles::Verify() const {
                                 input.path, Count(shared, "slot")));
     }
     seen |= census.slots();
+  }
+  // The keys decide for a database that has some, because it may have changed just before or after they were saved.
+  for (const uint32_t number : whole_) {
+    const std::optional<uint32_t> db = selection_.TargetDb(number);
+    if (db && selection_.all_names() && !contents.demand.databases.contains(*db)) contents.whole.insert(*db);
   }
   return contents;
 }

@@ -24,6 +24,7 @@ inline constexpr uint64_t kMaxDecodedBytes = uint64_t{4} << 20;
 
 struct RdbContents {
   Demand demand;
+  DatabaseSet whole;  // the selected databases that were whole, by the target's numbers
   storage::Libraries libraries;
   uint64_t skipped = 0;
   Key first_key;
@@ -44,9 +45,11 @@ class RdbFiles {
   const KeySelection& selection() const { return selection_; }
   // Declares that all values come from Skein, so that large ones need not be decoded to see if they are supported.
   void set_from_skein(bool from_skein) { from_skein_ = from_skein; }
+  // Names whole databases as a manifest does. The files themselves show only those that have keys.
+  void DeclareWhole(const DatabaseSet& whole) { whole_.insert(whole.begin(), whole.end()); }
 
   // Checks every byte. Lists skipped keys and other doubts as warnings. Counts only the selected keys.
-  absl::StatusOr<RdbContents> Verify() const;
+  absl::StatusOr<RdbContents> Verify(const DatabaseSet& whole_in_target = {}) const;
   // Fails if the files are an incomplete subset of a backup, according to the manifest in their folder.
   absl::Status CheckNoPartMissing() const;
   // Passes all files to the visitor, in order, under a progress bar. A failure of the visitor keeps its code.
@@ -83,6 +86,7 @@ class RdbFiles {
   uint64_t total_bytes_ = 0;
   KeySelection selection_;
   SharedState shared_state_;
+  DatabaseSet whole_;
   std::vector<std::string> named_files_;  // the operands that are files
   std::chrono::seconds retry_limit_{0};
 };

@@ -4,6 +4,7 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/rdb_files.h"
+#include "ops/admin/data/restored_databases.h"
 #include "ops/admin/data/shared_state.h"
 #include "storage/base/wall_clock.h"
 
@@ -47,10 +48,10 @@ class Loader final : public storage::RdbVisitor {
 
  private:
   void Add(const storage::RdbItem& item, absl::FunctionRef<Request(const Key&)> restore) {
-    const std::optional<uint32_t> db = selection_->Place(item.db, item.key);
+    const std::optional<uint32_t> db = selection_->Place(storage::DatabaseNumber(item.db), item.key);
     if (!db) return;
     Key key{*db, std::string(item.key)};
-    if (!slots_[key.slot()]) return;
+    if (!slots_[storage::KeySlot(target_->primaries().links().IdOf(key.db), key.name)]) return;
     const bool expired = item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock();
     expired_ += expired ? 1 : 0;
     if (expired && merge_) return;
@@ -98,7 +99,7 @@ absl::Status WriteConfirmed(Target& target, Patience& patience, Output& output,
 
 // Returns the number of keys that had expired.
 absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents, const Arguments& arguments,
-                              Target& target, Patience& patience, Output& output) {
+                              Target& target, RestoredDatabases& databases, Patience& patience, Output& output) {
   const bool replace = arguments.Has("--replace");
   const auto load_libraries = [&] {
     RETURN_IF_ERROR(target.primaries().RefreshIfDue());
@@ -114,6 +115,7 @@ absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents
         return target.primaries().CallAll({"FLUSHALL"}).status();
       });
     }));
+    RETURN_IF_ERROR(databases.ChangeAfterFlush());
   }
   uint64_t expired = 0;
   RETURN_IF_ERROR(WriteConfirmed(target, patience, output, [&](const Slots& slots) {
@@ -127,11 +129,14 @@ absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents
 }
 
 Json ContentsJson(const RdbFiles& files, const RdbContents& contents) {
+  Json whole = Json::Array();
+  for (const uint32_t database : contents.whole) whole.Add(database);
   return Json::Object()
       .Set("files", files.size())
       .Set("keys", contents.demand.keys)
       .Set("libraries", contents.libraries.size())
       .Set("skipped", contents.skipped)
+      .Set("whole_databases", whole)
       .Set("shared_state", !files.shared_state().empty());
 }
 
@@ -147,12 +152,15 @@ absl::Status RunVerify(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const RdbContents contents, files.Verify());
   output.Say(
       fmt::format("Verified {}: {}.", Count(files.size(), "file"), ContentsText(contents.demand.keys, contents)));
+  for (const uint32_t database : contents.whole) output.Say(fmt::format("Database {} is whole.", database));
   if (!files.shared_state().empty()) output.Say("The backup includes the shared users and settings.");
   output.Result(ContentsJson(files, contents));
   return absl::OkStatus();
 }
 
-absl::Status RunRestore(const Arguments& arguments, Output& output) {
+absl::Status RunRestore(const Arguments& arguments, Output& output) { return RestoreFiles(arguments, {}, output); }
+
+absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet& whole, Output& output) {
   const bool replace = arguments.Has("--replace");
   const bool merge = arguments.Has("--merge");
   if (replace && merge) return absl::InvalidArgumentError("--replace and --merge cannot be combined");
@@ -166,12 +174,13 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
   ASSIGN_OR_RETURN(RdbFiles files, RdbFiles::Open(operands.first(operands.size() - 1), arguments, &output));
   files.Select(selection);
+  files.DeclareWhole(whole);
   files.set_from_skein(arguments.Has("--to-time"));
   // From now on, no backup of the target can displace the one that is being read.
   RETURN_IF_ERROR(target.Lock("restore", arguments.dry_run(), &output));
-  ASSIGN_OR_RETURN(RdbContents contents, files.Verify());
+  ASSIGN_OR_RETURN(RdbContents contents, files.Verify(target.primaries().whole()));
   if (arguments.Has("--skip-functions")) contents.libraries.clear();
-  if (!selection.everything() && contents.demand.keys == 0 && contents.libraries.empty()) {
+  if (!selection.everything() && contents.demand.keys == 0 && contents.libraries.empty() && contents.whole.empty()) {
     return absl::FailedPreconditionError("no key is selected; check --db, --match and --exclude");
   }
   RETURN_IF_ERROR(target.primaries().Refresh());
@@ -180,6 +189,8 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
                                           ? "pass --replace to delete its data, or --merge to keep it"
                                           : "pass --merge to add the selected keys"));
   RETURN_IF_ERROR(target.CheckDatabases(contents.demand));
+  RestoredDatabases databases(&target.primaries(), retry_limit, &output);
+  RETURN_IF_ERROR(databases.Plan(contents.whole, replace));
   RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));
   if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(target.CheckMemory(contents.demand, /*keeps_data=*/merge));
   if (replace) RETURN_IF_ERROR(files.CheckNoPartMissing());
@@ -193,6 +204,9 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   }
   if (with_shared_state) RETURN_IF_ERROR(write_shared_state(/*dry_run=*/true));
   if (arguments.dry_run()) {
+    for (const uint32_t database : contents.whole) {
+      if (databases.WillChange(database)) output.Say(fmt::format("Would make database {} whole.", database));
+    }
     output.Say(fmt::format("Would {}restore {} to {}.", replace ? "delete the target's data and " : "",
                            ContentsText(contents.demand.keys, contents), operands.back()));
     output.Result(ContentsJson(files, contents).Set("dry_run", true));
@@ -200,9 +214,11 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   }
   DeferInterrupts();
   if (replace && contents.demand.keys > 0) {
+    if (databases.WillChange(contents.first_key.db)) contents.first_key.db = 0;  // it may not be selectable yet
     RETURN_IF_ERROR(patience.Retry([&] { return target.CheckMayRestore(contents.first_key); }));
   }
-  const absl::StatusOr<uint64_t> expired = Load(files, contents, arguments, target, patience, output);
+  RETURN_IF_ERROR(databases.ChangeBeforeFlush());
+  const absl::StatusOr<uint64_t> expired = Load(files, contents, arguments, target, databases, patience, output);
   if (!expired.ok()) {
     output.Warn(fmt::format("the target may hold part of the data; run the command again with {}",
                             merge || !selection.everything() ? "--merge" : "--replace"));

@@ -75,7 +75,7 @@ class SlotFilter final : public storage::RdbVisitor {
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {
-    if (!result_.slots[storage::KeySlot(item.key)]) return absl::OkStatus();
+    if (!result_.slots[storage::KeySlot(item.db, item.key)]) return absl::OkStatus();
     Encoder().Add(item);
     ++result_.keys;
     if (buffer_.size() >= storage::RdbEncoder::kDrainFrom) Drain();
@@ -84,7 +84,7 @@ class SlotFilter final : public storage::RdbVisitor {
 
   uint64_t max_decoded() const override { return kMaxReencodedBytes; }
   absl::Status OnLargeValueBegin(const storage::RdbItem& item, uint8_t type) override {
-    copying_ = result_.slots[storage::KeySlot(item.key)];
+    copying_ = result_.slots[storage::KeySlot(item.db, item.key)];
     if (copying_) Encoder().AddKey(item, type);
     return status_;
   }
@@ -162,7 +162,7 @@ absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& acces
                                         BackupWriter& writer, const std::string& name,
                                         const std::function<void(uint64_t)>& progress) {
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(node, access));
-  RETURN_IF_ERROR(connection->Call({"REPLCONF", "rdb-only", "1"}).status());
+  RETURN_IF_ERROR(connection->Call({"REPLCONF", "rdb-only", "1", "capa", "skein-database-ids"}).status());
   // If CONFIG is disabled or denied, the default is assumed.
   ASSIGN_OR_RETURN(const Reply config, connection->Try({"CONFIG", "GET", "rdb-listpack-backlen"}));
   Links links(access);

@@ -57,8 +57,8 @@ Request WithStreamedPayload(Request request, uint64_t size, std::function<absl::
 uint64_t PayloadSize(const storage::RdbLargeValue& value) { return 1 + value.size + storage::rdb::kFooterSize; }
 
 void Demand::Add(const Key& key, uint64_t bytes) {
-  bytes_by_slot[key.slot()] += bytes;
-  highest_db = std::max(highest_db, key.db);
+  bytes_by_slot[whole.contains(key.db) ? storage::WholeSlot(key.db) : key.slot()] += bytes;
+  databases.insert(key.db);
   ++keys;
 }
 
@@ -140,8 +140,23 @@ absl::Status Target::CheckEmpty(std::string_view advice) {
 }
 
 absl::Status Target::CheckDatabases(const Demand& demand) {
+  const bool sharded = primaries_.sharded();
+  uint32_t highest = 0;
+  for (const uint32_t db : demand.databases) {
+    if (!sharded || !demand.whole.contains(db)) highest = db;
+  }
+  // SELECT would take such a number for the ID of a whole database.
+  if (highest >= storage::kWholeDatabase) {
+    return absl::FailedPreconditionError(
+        fmt::format("the target has no database {}; choose another with --db", highest));
+  }
   for (const Primary& primary : primaries_.all()) {
-    RETURN_IF_ERROR(primaries_.links().Call(primary.address, {"PING"}, demand.highest_db).status());
+    const absl::Status status = primaries_.links().Call(primary.address, {"PING"}, highest).status();
+    if (sharded && highest != 0 && absl::IsFailedPrecondition(status)) {
+      return absl::FailedPreconditionError(
+          fmt::format("{}, or run skein-admin database {} {} whole", Message(status), primary.address.Text(), highest));
+    }
+    RETURN_IF_ERROR(status);
   }
   return absl::OkStatus();
 }

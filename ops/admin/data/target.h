@@ -22,7 +22,8 @@ namespace skein::admin {
 struct Demand {
   std::vector<uint64_t> bytes_by_slot = std::vector<uint64_t>(kSlots);  // an estimate
   uint64_t keys = 0;
-  uint32_t highest_db = 0;
+  DatabaseSet databases;  // that receive keys
+  DatabaseSet whole;      // that a sharded target keeps in one slot; a database must be here before its keys are added
 
   void Add(const Key& key, uint64_t bytes);
   uint64_t BytesIn(const Slots& slots) const;

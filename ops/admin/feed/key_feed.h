@@ -18,7 +18,7 @@ namespace skein::admin {
 class KeyFeed {
  public:
   struct Listener {
-    std::function<void(uint32_t db, std::string_view key)> on_key;
+    std::function<void(uint32_t database_id, std::string_view key)> on_key;
     std::function<void()> on_libraries;
     // Any key may have changed: after a flush, and whenever the feed starts without its history.
     std::function<void()> on_all_keys;
