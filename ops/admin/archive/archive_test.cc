@@ -116,5 +116,22 @@ TEST(Chain, TheManifestIsReadBackOrRefused) {
   EXPECT_EQ(ClusterOfChain(NewChainName("my-shop", 1'700'000'000'000)), "my-shop");
 }
 
+TEST(Chain, RecordsWhenDatabasesWereWhole) {
+  Chain chain = ChainOf("a", {100, 900}, "0-16383");
+  chain.NoteWhole(0, {});
+  EXPECT_TRUE(chain.Text().starts_with("skein-changes 1\n"));
+  chain.NoteWhole(200, {1, 3});
+  chain.NoteWhole(300, {1, 3});
+  chain.NoteWhole(500, {1});
+  chain.NoteWhole(400, {});  // the clock has gone back
+  EXPECT_TRUE(chain.Text().starts_with("skein-changes 2\n"));
+  const auto parsed = Chain::Parse(chain.Text());
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_EQ(parsed->whole.size(), 2u);
+  EXPECT_EQ(parsed->WholeAt(200), DatabaseSet());
+  EXPECT_EQ(parsed->WholeAt(201), (DatabaseSet{1, 3}));
+  EXPECT_EQ(parsed->WholeAt(900), DatabaseSet());
+}
+
 }  // namespace
 }  // namespace skein::admin

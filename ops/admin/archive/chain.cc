@@ -16,6 +16,7 @@ namespace skein::admin {
 namespace {
 
 constexpr std::string_view kChainHead = "skein-changes 1\n";
+constexpr std::string_view kChainHeadWithWholeDatabases = "skein-changes 2\n";
 constexpr std::string_view kChainPrefix = "changes-";
 
 // False if the line is malformed.
@@ -47,6 +48,10 @@ bool ParseChainLine(std::string_view line, Chain* chain) {
     if (!ranges) return false;
     chain->roles.push_back({static_cast<uint32_t>(number(1, chain->logs.size() - 1)), number(2), time(3),
                             static_cast<SlotRole>(words[4][0]), number(5, 1) == 1, *ranges});
+  } else if (is("whole", 3)) {
+    const std::optional<DatabaseSet> whole = ParseDatabaseSet(words[2] == "none" ? "" : words[2]);
+    if (!whole) return false;
+    chain->whole[time(1)] = *whole;
   } else if (words.size() >= 3 && words[0] == "flush") {
     chain->flushes.push_back({time(1), std::string(line.substr(static_cast<size_t>(words[2].data() - line.data())))});
   } else {
@@ -97,7 +102,9 @@ absl::StatusOr<Chain> Chain::Parse(std::string_view text) {
       text.substr(end) != "sha256 " + Sha256().Add(text.substr(0, end)).Finish() + "\n") {
     return absl::DataLossError("it does not match its checksum");
   }
-  if (!text.starts_with(kChainHead)) return absl::FailedPreconditionError("it needs a newer release of skein-admin");
+  if (!text.starts_with(kChainHead) && !text.starts_with(kChainHeadWithWholeDatabases)) {
+    return absl::FailedPreconditionError("it needs a newer release of skein-admin");
+  }
   Chain chain;
   for (const std::string_view line : Split(text.substr(kChainHead.size(), end - kChainHead.size()), "\n")) {
     if (!ParseChainLine(line, &chain)) return absl::DataLossError("malformed line " + Quote(line.substr(0, 100)));
@@ -108,7 +115,8 @@ absl::StatusOr<Chain> Chain::Parse(std::string_view text) {
 
 std::string Chain::Text() const {
   std::string text =
-      fmt::format("{}source {} {} {}\ntimes {} {}\n", kChainHead, cluster, shard_id, databases, from, until);
+      fmt::format("{}source {} {} {}\ntimes {} {}\n", whole.empty() ? kChainHead : kChainHeadWithWholeDatabases,
+                  cluster, shard_id, databases, from, until);
   if (data_files != 0) text += fmt::format("data-files {}\n", data_files);
   for (const Log& log : logs) text += fmt::format("log {} {} {}\n", log.start, log.memory, log.position);
   for (const LogName& names : log_names) text += fmt::format("files {} {}\n", names.segment, names.file);
@@ -117,6 +125,9 @@ std::string Chain::Text() const {
                         static_cast<char>(change.role), change.exact ? 1 : 0, SlotRangesText(change.ranges));
   }
   for (const Flush& flush : flushes) text += fmt::format("flush {} {}\n", flush.time, flush.command);
+  for (const auto& [after, numbers] : whole) {
+    text += fmt::format("whole {} {}\n", after, numbers.empty() ? "none" : DatabaseSetText(numbers));
+  }
   return text + "sha256 " + Sha256().Add(text).Finish() + "\n";
 }
 
@@ -163,6 +174,17 @@ void Chain::NoteFlush(const Flush& flush) {
     return;
   }
   if (flushes.size() < kMaxFlushes) flushes.push_back(flush);
+}
+
+void Chain::NoteWhole(UnixMillis after, const DatabaseSet& now) {
+  if (now == WholeAt(INT64_MAX)) return;
+  // The latest observation must come last, even if the primary's clock has gone back.
+  whole[whole.empty() ? after : std::max(after, whole.rbegin()->first)] = now;
+}
+
+DatabaseSet Chain::WholeAt(UnixMillis time) const {
+  const auto later = whole.lower_bound(time);
+  return later == whole.begin() ? DatabaseSet() : std::prev(later)->second;
 }
 
 std::string RandomToken() { return fmt::format("{:08x}", std::random_device()()); }

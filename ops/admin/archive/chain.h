@@ -4,12 +4,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "ops/admin/data/whole_databases.h"
 #include "ops/admin/feed/change_feed.h"
 #include "ops/admin/store/store.h"
 
@@ -60,6 +62,7 @@ struct Chain {
   std::vector<LogName> log_names;
   std::vector<RoleChange> roles;
   std::vector<Flush> flushes;
+  std::map<UnixMillis, DatabaseSet> whole;  // the whole databases after each of these times
 
   // DataLoss if it is damaged, and FailedPrecondition if it is of a newer release.
   static absl::StatusOr<Chain> Parse(std::string_view text);
@@ -69,6 +72,9 @@ struct Chain {
   void NoteSlots(const FeedMessage& message);
   // The same flush of several storage shards counts once.
   void NoteFlush(const Flush& flush);
+  // Records that exactly these databases are whole after that time, unless that is no change.
+  void NoteWhole(UnixMillis after, const DatabaseSet& now);
+  DatabaseSet WholeAt(UnixMillis time) const;
   // The name of the segment's .log file, if it has one.
   std::string LogNameIn(const std::string& segment) const;
   // The latest role for each slot.

@@ -11,12 +11,12 @@ namespace skein::admin {
 namespace {
 
 void FindFlushes(const storage::RecordHeader& header, std::string_view body, std::vector<Flush>* flushes) {
-  std::string db = std::to_string(header.db);
+  uint32_t db = header.db;
   for (Words words; storage::TakeResp(&body, &words) && !words.empty() && flushes->size() < kMaxFlushes;) {
     const std::string_view name = words[0].substr(0, words[0].find(':'));
-    if (name == "SELECT") db = words.back();
+    if (name == "SELECT") db = static_cast<uint32_t>(ops::ParseNumber(words.back()).value_or(0));
     if (name == "FLUSHALL") flushes->push_back({header.time, "FLUSHALL"});
-    if (name == "FLUSHDB") flushes->push_back({header.time, "FLUSHDB " + db});
+    if (name == "FLUSHDB") flushes->push_back({header.time, fmt::format("FLUSHDB {}", storage::DatabaseNumber(db))});
     if (name == "SWAPDB" && words.size() == 3) {
       flushes->push_back({header.time, fmt::format("SWAPDB {} {}", words[1], words[2])});
     }

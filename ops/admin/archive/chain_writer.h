@@ -19,6 +19,7 @@ class ChainWriter {
   ChainWriter(Store* archive, Chain chain, const ChangeFeed& feed);
 
   absl::Status Add(const FeedMessage& message);
+  void NoteWhole(UnixMillis after, const DatabaseSet& now) { chain_.NoteWhole(after, now); }
   // Whether a checkpoint has arrived since the last commit.
   bool has_progress() const { return has_progress_; }
   // Whether no record has arrived since the last checkpoint.

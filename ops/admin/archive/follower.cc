@@ -135,7 +135,8 @@ absl::Status Follower::Advance(const std::string& shard_id, const Address& prima
     return absl::OkStatus();
   }
   const bool due = current->until - current->from >= options_.snapshot_interval_ms ||
-                   current->roles.size() / current->logs.size() + current->flushes.size() + current->log_names.size() >=
+                   current->roles.size() / current->logs.size() + current->flushes.size() + current->log_names.size() +
+                           current->whole.size() >=
                        kMaxManifestLines;
   if (!due || Clock::now() < shard.next_snapshot) return absl::OkStatus();
   ASSIGN_OR_RETURN(shard.successor, Start(shard_id, primary, nullptr));

@@ -33,7 +33,9 @@ void KeyPartition::Link(const storage::ParsedEffect& effect, storage::LoggedEffe
 
 uint32_t KeyPartition::RootOf(const storage::Key& key) {
   // The high bits, because the tables of a bin choose buckets by the low ones.
-  uint32_t group = key.slot * kGroupsPerSlot + static_cast<uint32_t>((key.hash >> 40) % kGroupsPerSlot);
+  // The slot is that of the name, so that the keys of a whole database are spread over the bins too.
+  uint32_t group =
+      storage::KeySlot(key.bytes) * kGroupsPerSlot + static_cast<uint32_t>((key.hash >> 40) % kGroupsPerSlot);
   while (!parents_.empty() && parents_[group] != group) {
     parents_[group] = parents_[parents_[group]];
     group = parents_[group];

@@ -80,7 +80,7 @@ class LogReplay final : private storage::RdbVisitor {
       parsed.effects.clear();
       RETURN_IF_ERROR(storage::ParseEffects(shape_, header.db, body, &parsed));
       for (const storage::ParsedEffect& effect : parsed.effects) {
-        if (effect.row->keys > 0 && header.lsn >= plan_->limits[effect.key.slot]) continue;
+        if (effect.row->keys > 0 && header.lsn >= plan_->limits[storage::SlotIn(effect.db, effect.key.slot)]) continue;
         RETURN_IF_ERROR(on_effect(header, effect, parsed.WordsOf(effect)));
       }
       return absl::OkStatus();
@@ -133,10 +133,11 @@ class LogReplay final : private storage::RdbVisitor {
 
   absl::Status PutItem(const storage::RdbItem& item, BinEntry::Kind kind, std::string_view value) {
     const storage::Key key(item.key);
-    if (item.db >= shape_.databases || key.slot % shape_.count != shape_.index) {
+    const uint16_t slot = storage::SlotIn(item.db, key.slot);
+    if (!storage::IsDatabaseId(item.db, shape_.databases) || slot % shape_.count != shape_.index) {
       return absl::DataLossError("a snapshot has a key of another storage shard or database");
     }
-    if (plan_->limits[key.slot] == 0) return absl::OkStatus();
+    if (plan_->limits[slot] == 0) return absl::OkStatus();
     return Put(partition_.BinOf(key), {item.expire_at, item.key.size(), value.size(), item.db, kind}, item.key, value);
   }
 

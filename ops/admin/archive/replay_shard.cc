@@ -14,10 +14,7 @@
 namespace skein::admin {
 
 ReplayShard::ReplayShard(const storage::ShardOptions& shape, ScratchFile* values)
-    : shape_(shape),
-      values_(values),
-      stored_(shape.databases),
-      memory_(std::make_unique<storage::Shard>(shape, nullptr)) {
+    : shape_(shape), values_(values), memory_(std::make_unique<storage::Shard>(shape, nullptr)) {
   memory_->expiration().set_enabled(false);
 }
 
@@ -70,7 +67,7 @@ absl::StatusOr<bool> ReplayShard::ApplyToStored(const storage::ParsedEffect& eff
   } else if (name == "FLUSHDB") {
     stored_[effect.db].clear();
   } else if (name == "FLUSHALL") {
-    for (auto& keys : stored_) keys.clear();
+    stored_.clear();
   } else if (name == "DEL" || name == "RESTORE" || (name == "SET" && words.size() != 2)) {
     Take(effect.db, key);
   } else if (name == "PEXPIREAT" || name == "PERSIST") {
@@ -120,7 +117,7 @@ absl::Status ReplayShard::Fetch(uint32_t db, std::string_view key) {
 
 absl::Status ReplayShard::ForEachInMemory(absl::FunctionRef<absl::Status(const storage::RdbItem&)> visit) {
   absl::Status status;
-  for (uint32_t db = 0; db < shape_.databases; ++db) {
+  for (const uint32_t db : memory_->database_ids()) {
     if (memory_->KeyCount(db) == 0) continue;
     for (uint32_t each = shape_.index; each < static_cast<uint32_t>(storage::kSlots); each += shape_.count) {
       const auto slot = static_cast<uint16_t>(each);
@@ -138,8 +135,8 @@ absl::Status ReplayShard::ForEachInMemory(absl::FunctionRef<absl::Status(const s
 
 absl::Status ReplayShard::Visit(storage::RdbVisitor* visitor) {
   RETURN_IF_ERROR(ForEachInMemory([visitor](const storage::RdbItem& item) { return visitor->OnItem(item); }));
-  for (uint32_t db = 0; db < shape_.databases; ++db) {
-    for (const auto& [key, value] : stored_[db]) {
+  for (const auto& [db, values] : stored_) {
+    for (const auto& [key, value] : values) {
       RETURN_IF_ERROR(visitor->OnLargeValue({.db = db, .key = key, .expire_at = value.expire_at, .string = {}},
                                             {value.type, storage::PayloadVersionOf(value.type, /*valkey=*/false),
                                              values_->file(), value.offset, value.size, value.memory}));

@@ -57,7 +57,7 @@ class ReplayShard {
 
   const storage::ShardOptions shape_;
   ScratchFile* const values_;
-  std::vector<std::map<std::string, StoredValue, std::less<>>> stored_;  // by database
+  std::map<uint32_t, std::map<std::string, StoredValue, std::less<>>> stored_;  // by database ID
   bool any_stored_ = false;
   std::unique_ptr<storage::Shard> memory_;
   storage::ParsedEffects parsed_;

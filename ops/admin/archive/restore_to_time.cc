@@ -29,12 +29,12 @@ class RebuiltData final : public storage::RdbVisitor {
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {
-    if (selection_->Place(item.db, item.key)) encoder_.Add(item);
+    if (selection_->Place(storage::DatabaseNumber(item.db), item.key)) encoder_.Add(item);
     if (buffer_.size() >= storage::RdbEncoder::kDrainFrom) Drain();
     return status_;
   }
   absl::Status OnLargeValue(const storage::RdbItem& item, const storage::RdbLargeValue& value) override {
-    if (!selection_->Place(item.db, item.key)) return status_;
+    if (!selection_->Place(storage::DatabaseNumber(item.db), item.key)) return status_;
     encoder_.AddKey(item, value.type);
     std::string piece;
     for (uint64_t at = 0; at < value.size && status_.ok(); at += piece.size()) {
@@ -153,7 +153,9 @@ absl::Status RunRestoreToTime(const Arguments& arguments, Output& output) {
   Arguments of_files = arguments;
   of_files.set_operands({libraries->path(), keys->path(), arguments.operands()[1]});
   of_files.Remove("--cluster-name");
-  return RunRestore(of_files, output);
+  DatabaseSet whole;
+  for (const ChainPlan& plan : *plans) whole.merge(plan.chain->WholeAt(time));
+  return RestoreFiles(of_files, whole, output);
 }
 
 }  // namespace skein::admin

@@ -11,6 +11,32 @@ namespace {
 
 constexpr std::chrono::seconds kSegmentInterval(4), kFeedSilence(30), kStopTimeout(1);
 
+// Asks a primary which databases are whole, because its log shows that only for databases with keys.
+class WholeDatabaseWatch {
+ public:
+  WholeDatabaseWatch(const Address& primary, const Access& access, ChainWriter* writer)
+      : node_(access, primary, ClusterMap()), writer_(writer), observed_(writer->chain().until) {}
+
+  // Asks once per second, or at once if it is `urgent`. A change is dated to the previous answer, so it is never
+  // recorded too late. For the same reason, a failure can be left to the next call.
+  void Poll(bool urgent) {
+    if (!sharded_ || (!urgent && Clock::now() < next_)) return;
+    const absl::StatusOr<Reply> info = node_.Call(node_.entry(), {"INFO", "server", "cluster"});
+    next_ = Clock::now() + std::chrono::seconds(1);
+    if (!info.ok()) return;
+    writer_->NoteWhole(observed_, WholeDatabasesIn(info->text));
+    observed_ = InfoNumber(info->text, "server_time_usec") / 1000;
+    sharded_ = InfoNumber(info->text, "cluster_enabled") != 0;
+  }
+
+ private:
+  Cluster node_;
+  ChainWriter* const writer_;
+  UnixMillis observed_;  // by the primary's clock
+  Clock::time_point next_;
+  bool sharded_ = true;
+};
+
 }  // namespace
 
 Track::Track(Address primary, Access access, std::unique_ptr<Store> archive, Chain chain)
@@ -57,6 +83,7 @@ absl::Status Track::Run(Chain chain) {
 absl::Status Track::Follow(ChangeFeed& feed, ChainWriter& writer, absl::Status* feed_error) {
   Clock::time_point heard = Clock::now(), next_commit = heard, stop_by = Clock::time_point::max();
   uint64_t last_request = 0;
+  WholeDatabaseWatch databases(primary_, access_, &writer);
   while (Clock::now() < stop_by) {
     if (stopping_ && last_request == 0) {
       last_request = feed.RequestCheckpoint().value_or(1);
@@ -68,8 +95,11 @@ absl::Status Track::Follow(ChangeFeed& feed, ChainWriter& writer, absl::Status* 
     if (const std::optional<FeedMessage>& message = *next) {
       RETURN_IF_ERROR(writer.Add(*message));
       heard = Clock::now();
-      if (last_request != 0 && message->kind == FeedMessage::Kind::kCheckpoint && message->number >= last_request)
-        break;
+      if (message->kind == FeedMessage::Kind::kCheckpoint) {
+        const bool last = last_request != 0 && message->number >= last_request;
+        databases.Poll(/*urgent=*/last || heard >= next_commit);
+        if (last) break;
+      }
     } else if (writer.chain().from != 0 && Clock::now() - heard > kFeedSilence) {  // a snapshot may wait for a save
       *feed_error = absl::UnavailableError(primary_.Text() + ": the change feed has stalled");
       break;
