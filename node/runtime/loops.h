@@ -36,6 +36,10 @@ class Loops {
 
   AccessControl& acl() const { return *acl_; }
   uint64_t NextClientId() { return next_client_id_.fetch_add(1, std::memory_order_relaxed); }
+  // Continues with IDs from `first` (see node/api/client_ids.h). Repeating the last call has no effect.
+  void SetFirstClientId(uint64_t first) {
+    if (first_client_id_.exchange(first) != first) next_client_id_ = first;
+  }
 
   // The newest configuration. Loops adopt it before their next command.
   ConfigPtr config(uint64_t* version = nullptr) const;
@@ -48,7 +52,7 @@ class Loops {
   std::atomic<uint64_t> config_version_{1};
   alignas(64) mutable storage::Mutex mutex_;
   ConfigPtr config_ ABSL_GUARDED_BY(mutex_);
-  std::atomic<uint64_t> next_client_id_{1};
+  std::atomic<uint64_t> first_client_id_{1}, next_client_id_{1};
 };
 
 // Each loop's instance of T, so that one instance can post work to another.

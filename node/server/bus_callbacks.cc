@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/api/client_ids.h"
 #include "node/catalog/catalog_service.h"
 #include "node/migration/migration_control.h"
 #include "node/replication/replication_service.h"
@@ -23,6 +24,7 @@ namespace skein::node {
 namespace {
 
 void DistributeTopology(const BusReceivers& node, const bus::TopologyPtr& topology) {
+  if (!topology->unsharded) node.shared->loops.SetFirstClientId(FirstClientId(topology->me().id()));
   node.bus->SetTopology(topology);
   // The last loop to apply it tells the bus that no older topology is in use.
   const auto left = std::make_shared<std::atomic<uint32_t>>(node.loops->count());

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "node/api/client_ids.h"
 #include "node/catalog/catalog_service.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
@@ -78,6 +79,7 @@ absl::Status NodeImpl::Open() {
   for (uint32_t i = 0; i < loop_count(); ++i) loops_.Add(std::make_unique<LoopImpl>(this, &shared_, services, i));
   loops_.at(0).Listen(endpoints_.sockets(), &descriptors_);
   if (const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr) {
+    if (Sharded(config)) shared_.loops.SetFirstClientId(FirstClientId(known->me().id()));
     bus::Exchange& pubsub = shared_.broker.exchange();
     if (known->nodes.size() > 1) pubsub.interest().AssumeLeases(pubsub.created_ms());
     bus::Topology shown = *known;
