@@ -72,6 +72,8 @@ Outcome ProxyClient::Refuse(const Command& c, std::string_view error) {
     prefix = "EXECABORT Transaction discarded because of: ";
   } else if (transaction_ != nullptr) {
     transaction_->broken = true;
+  } else if (c.p.info->word == TransactionWord::kWatch) {
+    watch_refused_ = true;
   }
   Buffer reply;
   s_.Write(&reply, [&](ReplyWriter& writer) { writer.Error(std::string(prefix).append(error)); });
@@ -242,7 +244,7 @@ Outcome ProxyClient::SendWait(const Command& c) {
 // ---- Relay
 
 bool ProxyClient::movable() const {
-  return queue_.empty() && transaction_ == nullptr && !watching() && feeds_ == nullptr;
+  return queue_.empty() && transaction_ == nullptr && !watching() && !watch_refused_ && feeds_ == nullptr;
 }
 
 size_t ProxyClient::memory() const {

@@ -89,6 +89,7 @@ class ProxyClient final : public ScheduledRelay {
   RequestQueue queue_;
   std::unique_ptr<ProxyTransaction> transaction_;
   uint16_t watched_slot_ = storage::kNoSlot;
+  bool watch_refused_ = false;    // the next EXEC fails, because the client may not have read that error
   std::unique_ptr<Feeds> feeds_;  // null: it has never needed any
   bool prunes_feeds_ = false;
 };

@@ -44,6 +44,7 @@ Outcome ProxyClient::OnTransactionCommand(const Command& c) {
 void ProxyClient::Discard() {
   transaction_.reset();
   s_.st.queued = -1;
+  watch_refused_ = false;
   if (watching()) queue_.EndWatch(/*used=*/false);
   watched_slot_ = storage::kNoSlot;
 }
@@ -105,6 +106,8 @@ Outcome ProxyClient::Exec(const Command& c) {
   if (alone && !queue_.empty()) return Await(/*until_empty=*/true);
   if (transaction_->broken) {
     queue_.Answer("-EXECABORT Transaction discarded because of previous errors.\r\n");
+  } else if (watch_refused_) {
+    queue_.Answer("-EXECABORT Transaction discarded because its WATCH was refused.\r\n");
   } else if (watching() && !queue_.watch_intact()) {
     queue_.Answer(s_.st.resp == 3 ? "_\r\n" : "*-1\r\n");
   } else {
