@@ -9,11 +9,15 @@
 #include "node/api/refusals.h"
 #include "node/runtime/loops.h"
 #include "node/scripting/source.h"
+#include "node/util/words.h"
 
 namespace skein::node {
 namespace {
 
 constexpr char kTwoSlots[] = "ERR Script attempted to access keys that do not hash to the same slot";
+constexpr char kSeesOneNode[] =
+    "ERR In a script, this command would reach only one node of the cluster behind proxy-port: send it outside the "
+    "script";
 
 bool Refuse(ReplyWriter* reply, std::string_view why) {
   reply->Error(why);
@@ -106,8 +110,24 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
     return Refuse(reply, "ERR Write commands are not allowed from read-only scripts.");
   }
   if (storage::IsAddressSpaceLimited() && !HasAddressSpace(spec, command, reply)) return false;
+  if (spec.keys.empty() && ExpectsWholeCluster() && MissesOtherNodes(spec, command)) return Refuse(reply, kSeesOneNode);
   if (spec.scope == Scope::kSession) return true;
   return spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply);
+}
+
+bool ScriptRun::ExpectsWholeCluster() const { return call_.session != nullptr && call_.session->state().forwarded; }
+
+bool ScriptRun::MissesOtherNodes(const CommandSpec& spec, Words command) const {
+  const Routing& routing = env_.home->routing();
+  const std::string_view name = spec.parent != nullptr ? spec.parent : spec.name;
+  if (name == "pubsub") return routing.topology()->nodes.size() > 1;
+  if (spec.scope != Scope::kAllShards || routing.topology()->me().slot_count == bus::kSlots) return false;
+  // A pattern with the hash tag of the script's keys matches nothing elsewhere. KEYS knows the slot of a pattern.
+  std::string_view as_keys[] = {"keys", name == "keys" ? command[1] : "*"};
+  for (size_t i = 2; name == "scan" && i + 1 < command.size(); i += 2) {
+    if (IsWord(command[i], "match")) as_keys[1] = command[i + 1];
+  }
+  return env_.meter->commands().FindOriginal(as_keys)->stats.spec->route(as_keys) != slot_ || !routing.Plain(slot_);
 }
 
 // Unlike maxmemory, this also stops a script that has begun to write, because the process would not survive it.

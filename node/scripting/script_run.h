@@ -54,6 +54,10 @@ class ScriptRun final : public ScriptHost {
 
  private:
   absl::Status CheckLogs(ShardHost& host) const;
+  // Whether the client takes the cluster for one server, although the script can reach only this node.
+  bool ExpectsWholeCluster() const;
+  // Whether a command without keys would miss the keys or subscribers of other nodes.
+  bool MissesOtherNodes(const CommandSpec& spec, Words command) const;
   // These write the error if they return false or null.
   bool MayRun(const CommandInfo& info, Words command, ReplyWriter* reply);
   bool MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply);
