@@ -28,9 +28,12 @@ std::shared_ptr<Script> ScriptSources::Add(std::string_view source, bool stays) 
   auto script = std::make_shared<Script>(std::move(digest), source);
   const size_t size = SourceBytes(source);
   const storage::MutexLock lock(&mutex_);
-  const bool full = stays && bytes() - passing_bytes_ + size > kMaxBytes;
+  const bool full = stays && bytes() - passing_bytes_ - spared_bytes_ + size > kMaxBytes;
   if (const auto found = by_digest_.find(script->digest); found != by_digest_.end()) {
-    if (stays && !full) passing_bytes_ -= size * std::erase(passing_, found->second);
+    if (stays && !full) {
+      passing_bytes_ -= size * std::erase(passing_, found->second);
+      spared_bytes_ -= size * std::erase(spared_, found->second);
+    }
     return found->second;
   }
   if (full) return nullptr;
@@ -49,12 +52,27 @@ void ScriptSources::Evict() {
     passing_.push_back(std::move(passing_.front()));
     passing_.pop_front();
   }
-  Script& script = *passing_.front();
+  std::shared_ptr<Script> script = std::move(passing_.front());
+  passing_.pop_front();
+  passing_bytes_ -= SourceBytes(script->source);
+  if (!script->supplied.exchange(false)) return Drop(*script);
+  spared_bytes_ += SourceBytes(script->source);
+  spared_.push_back(std::move(script));
+  for (; spared_bytes_ > kMaxPassingBytes; spared_.pop_front()) {
+    const std::shared_ptr<Script> oldest = spared_.front();
+    if (oldest->supplied.exchange(false)) {
+      spared_.push_back(oldest);
+    } else {
+      spared_bytes_ -= SourceBytes(oldest->source);
+      Drop(*oldest);
+    }
+  }
+}
+
+void ScriptSources::Drop(Script& script) {
   script.dropped = true;
-  passing_bytes_ -= SourceBytes(script.source);
   bytes_ -= SourceBytes(script.source);
   by_digest_.erase(script.digest);
-  passing_.pop_front();
   ++evicted_;
 }
 
@@ -62,7 +80,8 @@ void ScriptSources::Flush() {
   const storage::MutexLock lock(&mutex_);
   by_digest_.clear();
   passing_.clear();
-  bytes_ = passing_bytes_ = 0;
+  spared_.clear();
+  bytes_ = passing_bytes_ = spared_bytes_ = 0;
   ++flushes_;
 }
 

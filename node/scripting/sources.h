@@ -21,8 +21,9 @@ struct Script {
   Script(std::string its_digest, std::string_view its_source);
   const std::string digest, source;
   const bool may_publish;
-  std::atomic<bool> used{false};     // since it was last considered for eviction
-  std::atomic<bool> dropped{false};  // evicted; loops must discard their compiled copies
+  std::atomic<bool> used{false};      // since it was last considered for eviction
+  std::atomic<bool> supplied{false};  // by another node, since it was last considered for eviction
+  std::atomic<bool> dropped{false};   // evicted; loops must discard their compiled copies
 };
 
 class ScriptSources {
@@ -36,6 +37,9 @@ class ScriptSources {
   std::shared_ptr<Script> Find(std::string_view digest) const;
   // `stays` exempts the script from eviction. Returns null if such a script would exceed kMaxBytes.
   std::shared_ptr<Script> Add(std::string_view source, bool stays);
+  // Adds a script that the proxy-port of another node is about to call by digest. That node does not send it again for
+  // some seconds, so only kMaxPassingBytes of other such scripts can displace it, and those of EVAL cannot.
+  void AddSupplied(std::string_view source) { Add(source, /*stays=*/false)->supplied = true; }
   void Flush();
   size_t count() const;
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
@@ -44,11 +48,14 @@ class ScriptSources {
 
  private:
   void Evict() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Drop(Script& script) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable storage::Mutex mutex_;
   std::unordered_map<std::string_view, std::shared_ptr<Script>> by_digest_ ABSL_GUARDED_BY(mutex_);
   std::deque<std::shared_ptr<Script>> passing_ ABSL_GUARDED_BY(mutex_);  // evictable scripts, in eviction order
   size_t passing_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::deque<std::shared_ptr<Script>> spared_ ABSL_GUARDED_BY(mutex_);  // supplied scripts that have left passing_
+  size_t spared_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   std::atomic<size_t> bytes_{0};
   std::atomic<uint64_t> evicted_{0}, flushes_{0};
 };
