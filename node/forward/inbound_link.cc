@@ -62,7 +62,7 @@ bool InboundLink::OnFrame(const LinkFrame& frame) {
       Put(LinkFrameType::kPing, 0);
       return true;
     case LinkFrameType::kScript:
-      context_->scripts->Add(frame.payload, /*stays=*/false);
+      context_->scripts->AddSupplied(frame.payload);
       return true;
     case LinkFrameType::kFence:
       context_->agenda->AddFence(this, frame.channel);
