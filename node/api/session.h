@@ -18,8 +18,9 @@ enum class ClientReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkipThis };
 // SCRIPT DEBUG NO, YES, SYNC; and once the EVAL has come.
 enum class ScriptDebug : uint8_t { kNo, kOnCopies, kOnData, kRunning };
 
-class Subscriber;  // node/pubsub/registry.h
-class User;        // node/acl/user.h
+struct PeerAnswers;  // node/api/peer_answers.h
+class Subscriber;    // node/pubsub/registry.h
+class User;          // node/acl/user.h
 
 // CLIENT TRACKING.
 struct TrackingState {
@@ -75,6 +76,7 @@ struct ClientState {
   ClientReplyMode reply_mode = ClientReplyMode::kOn;
   std::string last_command;  // "client|list"
   uint64_t total_commands = 0, net_in = 0, net_out = 0;
+  std::shared_ptr<const PeerAnswers> peer_answers;  // to the current command; usually null
 };
 
 class Session {

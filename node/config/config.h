@@ -174,6 +174,7 @@ struct Config {
   bool sentinel_auth = true;
   uint16_t proxy_port = 0;  // 0: none
   std::string proxy_tls = "auto";
+  bool proxy_count_all_receivers = false;
   bool proxy_split_transactions = false;
   std::string cluster_preferred_endpoint_type = "ip";  // ip | hostname | unknown-endpoint
   bool cluster_require_full_coverage = true;

@@ -7,6 +7,11 @@ namespace skein::node::internal {
 
 std::vector<Directive> ProxyDirectives() {
   return {
+      {.name = "proxy-count-all-receivers",
+       .type = Directive::Type::kBool,
+       .field = &Config::proxy_count_all_receivers,
+       .help = "On proxy-port, PUBLISH counts the subscribers of all nodes, which takes a round trip to each; no: only "
+               "those of the client's node."},
       {.name = "proxy-port",
        .type = Directive::Type::kInteger,
        .flags = Directive::kImmutable,

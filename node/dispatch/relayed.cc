@@ -16,7 +16,9 @@ std::optional<size_t> Dispatcher::ExecuteProxiedBatch(ClientSession& s, const Re
     const Prepared& p = batch_->commands[i];
     const std::optional<Outcome> outcome = parts_.forward->Forward(s, p, batch_->argv(i), input.substr(p.begin));
     if (!outcome.has_value()) {
-      if (const std::optional<size_t> done = ExecuteEach(s, limits, input.size(), i, i + 1)) return done;
+      const std::optional<size_t> done = ExecuteEach(s, limits, input.size(), i, i + 1);
+      if (done != p.begin) s.st.peer_answers.reset();  // a postponed command still needs them
+      if (done.has_value()) return done;
       locks_.UnlockAll();
     } else if (s.st.close_after_reply || s.st.close_now) {
       return input.size();

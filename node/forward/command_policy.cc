@@ -8,7 +8,8 @@
 namespace skein::node {
 namespace {
 
-constexpr CommandPolicy Refused(const char* error) { return {Route::kRefused, Merge::kFirst, error}; }
+constexpr CommandPolicy Refused(const char* error) { return {Route::kRefused, Merge::kFirst, Subject::kNone, error}; }
+constexpr CommandPolicy AsksPeers(Subject subject) { return {Route::kLocal, Merge::kFirst, subject}; }
 
 // Some clients detect a standalone server by the beginning of this error.
 constexpr CommandPolicy kForClusters = Refused("ERR This instance has cluster support disabled");
@@ -41,6 +42,9 @@ constexpr PolicyRow kPolicies[] = {
              "client on the ordinary port")},
     {"client", "pause", kForOneNode},
     {"client", "unpause", kForOneNode},
+    {"client", "list", AsksPeers(Subject::kClientList)},
+    {"client", "kill", AsksPeers(Subject::kClientKill)},
+    {"client", "unblock", AsksPeers(Subject::kClientUnblock)},
     {"client", "", {Route::kConnection}},
     {"wait", "", {Route::kWait, Merge::kMinimum}},
     {"waitaof", "", {Route::kWait, Merge::kMinimum}},
@@ -56,6 +60,7 @@ constexpr PolicyRow kPolicies[] = {
     {"flushall", "", {Route::kAllShards}},
     {"flushdb", "", {Route::kAllShards}},
     {"script", "load", {Route::kAllNodes}},
+    {"script", "exists", {Route::kLocal, Merge::kMinimum, Subject::kScripts}},
     {"script", "flush", {Route::kAllNodes}},
     {"script", "kill", {Route::kAllShards, Merge::kAnyOk}},
     {"script", "debug", Refused("ERR Scripts cannot be debugged on proxy-port: use the ordinary port of a node")},
@@ -69,6 +74,12 @@ constexpr PolicyRow kPolicies[] = {
     {"asking", "", kForClusters},
     {"readonly", "", kForClusters},
     {"readwrite", "", kForClusters},
+    {"info", "", AsksPeers(Subject::kKeyspace)},
+    {"pubsub", "channels", AsksPeers(Subject::kChannels)},
+    {"pubsub", "shardchannels", AsksPeers(Subject::kChannels)},
+    {"pubsub", "numpat", AsksPeers(Subject::kPatterns)},
+    {"pubsub", "numsub", AsksPeers(Subject::kSubscribers)},
+    {"pubsub", "shardnumsub", AsksPeers(Subject::kSubscribers)},
     {"config", "get", {Route::kLocal}},
     {"acl", "setuser", kForOneNode},
     {"acl", "deluser", kForOneNode},
@@ -99,6 +110,7 @@ CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config) {
   // With shared state, one node makes these changes for the whole cluster.
   if (name == "function" && (spec.flags & kFlagWrite) != 0 && !config.cluster_shared_state) return {Route::kAllShards};
   if (name == "acl" && subcommand.ends_with("user") && config.cluster_shared_state) return {Route::kLocal};
+  if (config.proxy_count_all_receivers && name == "publish") return AsksPeers(Subject::kReceivers);
   for (const PolicyRow& row : kPolicies) {
     if (row.name == name && (row.subcommand.empty() || row.subcommand == subcommand)) return row.policy;
   }

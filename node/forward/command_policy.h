@@ -28,9 +28,24 @@ enum class Route : uint8_t {
   kRefused,
 };
 
+// What a command that runs on the entry needs to know from the other nodes.
+enum class Subject : uint8_t {
+  kNone,
+  kChannels,
+  kPatterns,
+  kSubscribers,
+  kReceivers,
+  kClientList,
+  kClientKill,
+  kClientUnblock,
+  kKeyspace,
+  kScripts,
+};
+
 struct CommandPolicy {
   Route route;
   Merge merge = Merge::kFirst;
+  Subject subject = Subject::kNone;
   const char* refusal = nullptr;  // kRefused: the error
 };
 

@@ -13,6 +13,7 @@
 namespace skein::node {
 
 class Agenda;
+class Inquiries;
 class Peers;
 
 struct ForwardContext {
@@ -26,6 +27,7 @@ struct ForwardContext {
   const LibrarySources* libraries;
   // The Forwarder sets these.
   Agenda* agenda = nullptr;
+  Inquiries* inquiries = nullptr;
   Peers* peers = nullptr;
 };
 

@@ -14,6 +14,7 @@ Forwarder::Forwarder(const ForwardContext& context)
       agenda_(context.loop, context.connections, context.broker),
       peers_(std::make_unique<Peers>(&context_)) {
   context_.agenda = &agenda_;
+  context_.inquiries = &inquiries_;
   context_.peers = peers_.get();
 }
 
@@ -47,6 +48,7 @@ std::optional<Outcome> Forwarder::Forward(ClientSession& s, const Prepared& p, A
 }
 
 bool Forwarder::AcceptLink(ClientSession& s, Args argv) {
+  if (s.st.forwarded) return AnswerAboutSubscriptions(*context_.broker, s, argv);
   if (argv[0] != kLinkCommand || !Sharded(context_.loop->config())) return false;
   if (s.st.proxied || s.relay != nullptr || s.transaction != nullptr || s.st.receives_pushes()) return false;
   InboundLink::Accept(&context_, s, argv);
@@ -94,6 +96,7 @@ void Forwarder::Tick() {
   if (context_.loop->config().proxy_port == 0) return;
   OnTopology();
   peers_->Tick(elapsed_ms);
+  inquiries_.Tick();
   if (const uint64_t version = context_.loop->config_version(); std::exchange(config_version_, version) != version)
     ForEachClient([](ProxyClient& client) { client.ReviewPatterns(); });
   if (now - swept_ms_ < kSweepMs) return;

@@ -12,6 +12,7 @@
 #include "node/dispatch/forward_handler.h"
 #include "node/forward/agenda.h"
 #include "node/forward/forward_context.h"
+#include "node/forward/inquiry.h"
 
 namespace skein::node {
 
@@ -54,6 +55,7 @@ class Forwarder final : public ForwardHandler {
   ForwardContext context_;
   Agenda agenda_;
   std::unique_ptr<Peers> peers_;
+  Inquiries inquiries_{&context_};
   std::vector<uint64_t> accepted_;  // sessions; some may have ended or moved
   int64_t ticked_ms_ = 0, swept_ms_ = 0;
   uint64_t config_version_ = 0;

@@ -21,6 +21,7 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
   }
   if (!queue_.accepts()) return Await(/*until_empty=*/false);
   if (!p.recognized()) [[unlikely]] {
+    inquiry_.reset();  // the client may have lost its login while it waited
     if (transaction_ != nullptr) transaction_->broken = true;
     return queue_.empty() ? std::nullopt : std::optional(Await(/*until_empty=*/true));
   }
@@ -99,6 +100,7 @@ std::optional<Outcome> ProxyClient::Authorize(const Command& c) {
 
 std::optional<Outcome> ProxyClient::RunLocally(const Command& c) {
   if (!queue_.empty() || (c.p.info->publishes && !queue_.MayPublishOn(0))) return Await(/*until_empty=*/true);
+  if (c.policy.subject != Subject::kNone) return AskPeers(c);
   if (c.policy.route == Route::kConnection) queue_.ForgetIdentity();
   const bool resets = IsCommand(c.spec, "reset");
   if (resets) Discard();
@@ -244,14 +246,17 @@ Outcome ProxyClient::SendWait(const Command& c) {
 // ---- Relay
 
 bool ProxyClient::movable() const {
-  return queue_.empty() && transaction_ == nullptr && !watching() && !watch_refused_ && feeds_ == nullptr;
+  return queue_.empty() && transaction_ == nullptr && !watching() && !watch_refused_ && inquiry_ == nullptr &&
+         feeds_ == nullptr;
 }
 
 size_t ProxyClient::memory() const {
-  return queue_.memory() + queued_memory() + (feeds_ != nullptr ? feeds_->memory() : 0);
+  return queue_.memory() + queued_memory() + (inquiry_ != nullptr ? inquiry_->memory() : 0) +
+         (feeds_ != nullptr ? feeds_->memory() : 0);
 }
 
 void ProxyClient::OnClose() {
+  inquiry_.reset();
   queue_.CloseChannels();
   if (feeds_ != nullptr) feeds_->Close();
 }

@@ -10,6 +10,7 @@
 #include "node/dispatch/prepared.h"
 #include "node/forward/command_policy.h"
 #include "node/forward/feeds.h"
+#include "node/forward/inquiry.h"
 #include "node/forward/proxy_transaction.h"
 #include "node/forward/request_queue.h"
 
@@ -73,6 +74,11 @@ class ProxyClient final : public ScheduledRelay {
   Inspection Inspect(const Command& c) const;
   bool MayPublishIn(uint16_t slot);
 
+  // ---- Replies that cover the cluster (proxy_client_inquiry.cc)
+  bool NeedsPeers(const Command& c) const;
+  // Returns nullopt when the command can run on this node.
+  std::optional<Outcome> AskPeers(const Command& c);
+
   // ---- Transactions (proxy_client_multi.cc)
   Outcome OnTransactionCommand(const Command& c);
   Outcome Watch(const Command& c);
@@ -87,6 +93,7 @@ class ProxyClient final : public ScheduledRelay {
   const ForwardContext* const context_;
   ClientSession& s_;
   RequestQueue queue_;
+  std::shared_ptr<Inquiry> inquiry_;  // the next command waits for it
   std::unique_ptr<ProxyTransaction> transaction_;
   uint16_t watched_slot_ = storage::kNoSlot;
   bool watch_refused_ = false;    // the next EXEC fails, because the client may not have read that error

@@ -60,6 +60,15 @@ Broker::Receivers Broker::FindLocked(bool sharded, std::string_view channel) con
   return receivers;
 }
 
+int64_t Broker::CountClients(std::string_view channel) const {
+  int64_t count = 0;
+  ForEachRegistry([&](const Registry& registry) {
+    registry.ForEachReceiver(/*sharded=*/false, channel,
+                             [&](Subscriber& subscriber, const Channel*) { count += subscriber.relays ? 0 : 1; });
+  });
+  return count;
+}
+
 void Broker::ForEachRegistry(absl::FunctionRef<void(const Registry&)> fn) const {
   const MutexLock lock(&mutex_);
   for (const Audience& audience : audiences_) fn(audience.registry);

@@ -60,6 +60,8 @@ class Broker {
   LoopSet subscribed() const { return subscribed_.load(std::memory_order_relaxed); }
   LoopSet monitors() const { return monitors_.load(std::memory_order_relaxed); }
   Receivers Find(bool sharded, std::string_view channel) const;
+  // Counts the receivers of a PUBLISH, without subscribers that relay. The time is linear in their number.
+  int64_t CountClients(std::string_view channel) const;
   void ForEachRegistry(absl::FunctionRef<void(const Registry&)> fn) const;
   // Only a loop itself changes its registry, so it can read it without the mutex.
   const Registry& registry(uint32_t loop) const ABSL_NO_THREAD_SAFETY_ANALYSIS { return audiences_[loop].registry; }

@@ -1,5 +1,6 @@
 #include "node/pubsub/registry.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "bus/pubsub/channel_counts.h"
@@ -112,6 +113,11 @@ bool Registry::Holds(const Subscriber& subscriber, SubscriptionKind kind, std::s
 size_t Registry::subscribers(SubscriptionKind kind, std::string_view name) const {
   const auto found = all_[At(kind)].find(name);
   return found == all_[At(kind)].end() ? 0 : found->second->subscribers.size();
+}
+
+size_t Registry::CountClients(SubscriptionKind kind, std::string_view name) const {
+  const auto found = all_[At(kind)].find(name);
+  return found == all_[At(kind)].end() ? 0 : std::ranges::count(found->second->subscribers, false, &Subscriber::relays);
 }
 
 void Registry::ForEach(SubscriptionKind kind, const std::function<void(const Channel&)>& fn) const {

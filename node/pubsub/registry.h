@@ -42,9 +42,10 @@ struct Channel {
 // A client's subscriptions. Destroyed only after Registry::Drop.
 class Subscriber {
  public:
-  explicit Subscriber(void* owner) : owner(owner) {}
+  explicit Subscriber(void* owner, bool relays = false) : owner(owner), relays(relays) {}
   Subscriber(const Subscriber&) = delete;
   void* const owner;
+  const bool relays;  // it passes messages on to a client of another node's proxy-port, which is subscribed there too
   int64_t since_ms = 0;  // CLOCK_MONOTONIC; it had no subscription before. Changed with the Broker's lock.
   size_t count(SubscriptionKind kind) const { return held_[static_cast<size_t>(kind)].size(); }
   // What SUBSCRIBE, PSUBSCRIBE and their opposites answer with.
@@ -81,6 +82,8 @@ class Registry {
   bool empty() const { return all_[0].empty() && all_[1].empty() && all_[2].empty(); }
   size_t size(SubscriptionKind kind) const { return all_[static_cast<size_t>(kind)].size(); }
   size_t subscribers(SubscriptionKind kind, std::string_view name) const;
+  // The same without those that relay. The time is linear in their number.
+  size_t CountClients(SubscriptionKind kind, std::string_view name) const;
   bool Holds(const Subscriber& subscriber, SubscriptionKind kind, std::string_view name) const;
   // `fn` changes no subscription.
   void ForEach(SubscriptionKind kind, const std::function<void(const Channel&)>& fn) const;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/api/peer_answers.h"
 
 namespace skein::node {
 namespace {
@@ -94,7 +95,7 @@ void Publisher::Confirm(ClientSession& s, std::string_view what, SubscriptionKin
 
 void Publisher::Subscribe(ClientSession& s, SubscriptionKind kind, Args names) {
   CatchUp(s);
-  if (s.subscriber == nullptr) s.subscriber = std::make_unique<Subscriber>(&s);
+  if (s.subscriber == nullptr) s.subscriber = std::make_unique<Subscriber>(&s, s.st.forwarded);
   for (const std::string_view name : names) {
     const uint16_t slot = kind == SubscriptionKind::kShardChannel ? storage::KeySlot(name) : uint16_t{0};
     broker_.Change(loop_->index(), [&](Registry& all) {
@@ -109,7 +110,7 @@ void Publisher::Subscribe(ClientSession& s, SubscriptionKind kind, Args names) {
 
 void Publisher::Unsubscribe(ClientSession& s, SubscriptionKind kind, Args names) {
   CatchUp(s);
-  if (s.subscriber == nullptr) s.subscriber = std::make_unique<Subscriber>(&s);
+  if (s.subscriber == nullptr) s.subscriber = std::make_unique<Subscriber>(&s, s.st.forwarded);
   const std::string_view what = kUnsubscribed[static_cast<size_t>(kind)];
   const auto one = [&](std::string_view name) {
     broker_.Change(loop_->index(), [&](Registry& all) { all.Unsubscribe(s.subscriber.get(), kind, name); });
@@ -174,9 +175,12 @@ void Publisher::Publish(Call& call, bool sharded) {
                          (!topology->unsharded || (topology->Owns(0) && !home_->gate().starting));
   const size_t receivers =
       outbox_->Publish(sharded ? Kind::kShardChannel : Kind::kChannel, call.argv[1], call.argv[2], for_peers);
-  call.reply->Integer(static_cast<int64_t>(receivers));
+  auto* const session = static_cast<ClientSession*>(call.session);
+  const PeerAnswers* const peers = session != nullptr ? session->st.peer_answers.get() : nullptr;
+  call.reply->Integer(peers == nullptr ? static_cast<int64_t>(receivers)
+                                       : broker_.CountClients(call.argv[1]) + peers->count);
   if (call.session == nullptr && for_peers && broker_.exchange().congested()) broker_.scripts_overflow() = true;
-  if (call.session != nullptr) static_cast<ClientSession*>(call.session)->needs_primary = true;
+  if (session != nullptr) session->needs_primary = true;
 }
 
 // ---- Delivery

@@ -9,6 +9,7 @@
 #include "fmt/format.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
+#include "node/api/peer_answers.h"
 #include "node/api/session.h"
 #include "node/commands/connection/client_list.h"
 #include "node/commands/connection/client_tracking.h"
@@ -159,7 +160,9 @@ void ClientUnblock(Call& call) {
       [id, with_error](Loop& loop) {
         return std::string(loop.Unblock(static_cast<uint64_t>(id), with_error) ? "1" : "");
       },
-      [](ReplyWriter& reply, const std::vector<std::string>& parts) {
+      [peers = PeerAnswersOf(call)](ReplyWriter& reply, const std::vector<std::string>& parts) {
+        if (RefuseIncomplete(peers.get(), &reply)) return;
+        if (peers != nullptr && peers->count != 0) return reply.Integer(1);
         reply.Integer(std::any_of(parts.begin(), parts.end(), [](const std::string& part) { return !part.empty(); }));
       });
 }

@@ -13,6 +13,7 @@
 #include "fmt/format.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
+#include "node/api/peer_answers.h"
 #include "node/api/session.h"
 #include "node/commands/connection/client_filter.h"
 #include "node/commands/parse.h"
@@ -112,9 +113,11 @@ uint64_t LineId(std::string_view line) {
 }
 
 // Calls `fn` for the clients of the loop that pass the filter. The session is null for a replication connection.
-void ForEachMatch(const Node& node, Loop& loop, const ClientFilter& filter,
+// `for_cluster` leaves out forwarded sessions, because their clients are found on their own nodes.
+void ForEachMatch(const Node& node, Loop& loop, const ClientFilter& filter, bool for_cluster,
                   absl::FunctionRef<void(const ListedClient&, Session*)> fn) {
   loop.ForEachSession([&](Session& session) {
+    if (for_cluster && session.state().forwarded) return;
     if (const ListedClient client = Listed(session, loop.now_mono_ms()); filter.Matches(client)) fn(client, &session);
   });
   if (node.replication() == nullptr) return;
@@ -132,15 +135,18 @@ void ClientList(Call& call) {
   if (!filter.has_value()) return;
   call.loop->GatherLoops(
       call,
-      [filter = *filter, node = call.node](Loop& loop) {
+      [filter = *filter, node = call.node, for_cluster = IsForProxyPort(call)](Loop& loop) {
         std::string lines;
-        ForEachMatch(*node, loop, filter, [&](const ListedClient& c, Session*) { lines.append(Line(c)).append("\n"); });
+        ForEachMatch(*node, loop, filter, for_cluster,
+                     [&](const ListedClient& c, Session*) { lines.append(Line(c)).append("\n"); });
         return lines;
       },
-      [](ReplyWriter& reply, const std::vector<std::string>& parts) {
-        std::vector<std::string_view> lines;
-        for (const std::string& part : parts) {
-          for (std::string_view rest = part; !rest.empty();) {
+      [peers = PeerAnswersOf(call)](ReplyWriter& reply, const std::vector<std::string>& parts) {
+        if (RefuseIncomplete(peers.get(), &reply)) return;
+        std::vector<std::string_view> lists(parts.begin(), parts.end()), lines;
+        if (peers != nullptr) lists.emplace_back(peers->clients);
+        for (std::string_view rest : lists) {
+          while (!rest.empty()) {
             const size_t end = rest.find('\n');
             lines.push_back(rest.substr(0, end + 1));
             rest.remove_prefix(end + 1);
@@ -165,17 +171,18 @@ void ClientKill(Call& call) {
   if (!filter.has_value()) return;
   call.loop->GatherLoops(
       call,
-      [filter = *filter, me = call.caller.client_id, node = call.node](Loop& loop) {
+      [filter = *filter, me = call.caller.client_id, node = call.node, for_cluster = IsForProxyPort(call)](Loop& loop) {
         int64_t killed = 0;
-        ForEachMatch(*node, loop, filter, [&](const ListedClient& c, Session* session) {
+        ForEachMatch(*node, loop, filter, for_cluster, [&](const ListedClient& c, Session* session) {
           ++killed;
           if (session != nullptr) return session->Close(/*after_replies=*/c.id == me);
           node->replication()->CloseFlow(loop, c.id);
         });
         return std::to_string(killed);
       },
-      [old_form](ReplyWriter& reply, const std::vector<std::string>& parts) {
-        int64_t killed = 0;
+      [old_form, peers = PeerAnswersOf(call)](ReplyWriter& reply, const std::vector<std::string>& parts) {
+        if (RefuseIncomplete(peers.get(), &reply)) return;
+        int64_t killed = peers != nullptr ? peers->count : 0;
         for (const std::string& part : parts) {
           int64_t n = 0;
           ParseInt64(part, &n);

@@ -10,6 +10,7 @@
 
 #include "node/api/loop.h"
 #include "node/api/node.h"
+#include "node/api/peer_answers.h"
 #include "node/commands/families.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
@@ -64,9 +65,10 @@ void SPublish(Call& call) {
 
 // ---- PUBSUB --------------------------------------------------------------------------------------------------------
 
-// What somebody on any loop is subscribed to, each once.
+// What somebody on any loop, or on a node that was asked, is subscribed to, each once.
 std::set<std::string> NamesOf(const Call& call, Kind kind, std::string_view pattern = {}) {
   std::set<std::string> names;
+  if (const auto peers = PeerAnswersOf(call)) names = peers->names;
   call.loop->ForEachRegistry([&](const Registry& registry) {
     registry.ForEach(kind, [&](const Channel& channel) {
       if (pattern.data() == nullptr || GlobMatch(pattern, channel.name)) names.insert(channel.name);
@@ -82,20 +84,33 @@ void Channels(Call& call) {
     text.append(call.argv[1]).append("'. Try PUBSUB HELP.");
     return call.reply->Error(text);
   }
+  if (RefuseIncomplete(PeerAnswersOf(call).get(), call.reply)) return;
   const std::set<std::string> names = NamesOf(call, kKind, call.argv.size() == 3 ? call.argv[2] : std::string_view());
   call.reply->Array(names.size());
   for (const std::string& name : names) call.reply->Bulk(name);
 }
 
-void NumPat(Call& call) { call.reply->Integer(static_cast<int64_t>(NamesOf(call, Kind::kPattern).size())); }
+void NumPat(Call& call) {
+  const auto peers = PeerAnswersOf(call);
+  if (RefuseIncomplete(peers.get(), call.reply)) return;
+  // A node of release 0.4.0 reports only the number of its patterns.
+  call.reply->Integer(static_cast<int64_t>(NamesOf(call, Kind::kPattern).size()) +
+                      (peers != nullptr ? peers->count : 0));
+}
 
 template <Kind kKind>
 void NumSub(Call& call) {
+  const auto peers = PeerAnswersOf(call);
+  if (RefuseIncomplete(peers.get(), call.reply)) return;
+  const bool for_cluster = IsForProxyPort(call);
   const Args names = call.argv.subspan(2);
   call.reply->Array(names.size() * 2);
   for (const std::string_view name : names) {
     size_t subscribers = 0;
-    call.loop->ForEachRegistry([&](const Registry& registry) { subscribers += registry.subscribers(kKind, name); });
+    call.loop->ForEachRegistry([&](const Registry& registry) {
+      subscribers += for_cluster ? registry.CountClients(kKind, name) : registry.subscribers(kKind, name);
+    });
+    if (peers != nullptr && peers->subscribers.contains(name)) subscribers += peers->subscribers.find(name)->second;
     call.reply->Bulk(name);
     call.reply->Integer(static_cast<int64_t>(subscribers));
   }

@@ -9,6 +9,7 @@
 
 #include "fmt/format.h"
 #include "node/api/node.h"
+#include "node/api/peer_answers.h"
 #include "node/commands/server/server_figures.h"
 #include "node/config/config.h"
 #include "node/replication/replication.h"
@@ -22,7 +23,8 @@ struct InfoView {
   LoopStats total;
   ReplicationInfo replication;
   std::string* out;
-  bool proxied = false;  // for a client of proxy-port, which sees a standalone primary
+  bool proxied = false;                // for a client of proxy-port, which sees a standalone primary
+  const PeerAnswers* peers = nullptr;  // the keys of the other shards, if they were asked
 
   template <typename Value>
   void Line(std::string_view field, const Value& value) const {

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "fmt/format.h"
 #include "node/api/command_words.h"
 #include "node/api/node.h"
+#include "node/api/peer_answers.h"
 #include "node/commands/module_list.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/info_value.h"
@@ -149,14 +151,31 @@ void Cluster(const InfoView& v) {
   if (v.proxied) v.Line("cluster_proxied", "yes");
 }
 
+// The shards whose keys a client of proxy-port expects in the keyspace section, but does not find there.
+uint32_t UncountedShards(const InfoView& v) {
+  if (v.peers != nullptr) return v.peers->missing;
+  const bus::TopologyPtr topology = v.proxied ? v.node->topology() : nullptr;
+  if (topology == nullptr || topology->size == 0) return 0;
+  return topology->size - (topology->me().slot_count != 0 || !topology->me().primary ? 1 : 0);
+}
+
 void Keyspace(const InfoView& v) {
-  const std::vector<DatabaseFigures> databases = v.figures->Databases();
-  for (size_t db = 0; db < databases.size(); ++db) {
-    const DatabaseFigures& d = databases[db];
-    if (d.keys == 0) continue;
+  std::map<uint64_t, DatabaseFigures> databases;
+  if (v.peers != nullptr) databases = v.peers->databases;
+  const std::vector<DatabaseFigures> own = v.figures->Databases();
+  for (size_t db = 0; db < own.size(); ++db) {
+    if (own[db].keys == 0 || (v.peers != nullptr && !v.peers->entry_has_slots)) continue;
+    DatabaseFigures& sum = databases[db];
+    sum.keys += own[db].keys;
+    sum.expires += own[db].expires;
+    sum.ttl_weight += own[db].ttl_weight;
+    sum.partly_expires += own[db].partly_expires;
+  }
+  for (const auto& [db, d] : databases) {
     v.Line(fmt::format("db{}", db), fmt::format("keys={},expires={},avg_ttl={},subexpiry={}", d.keys, d.expires,
                                                 d.AverageTtl(), d.partly_expires));
   }
+  if (const uint32_t missing = UncountedShards(v); missing != 0) v.Line("keyspace_shards_missing", missing);
 }
 
 void ClientLoops(const InfoView& v) {
@@ -221,24 +240,25 @@ std::set<std::string_view> Wanted(Args words) {
 }  // namespace
 
 void RunInfo(Call& call) {
-  const bool proxied = call.session != nullptr && (call.session->state().proxied || call.session->state().forwarded);
-  GatherFigures(
-      call, [node = call.node, wanted = Wanted(call.argv.subspan(1)), proxied](ReplyWriter& reply, const Figures& f) {
-        std::string text;
-        const InfoView view{node,
-                            node->config(),
-                            &f,
-                            f.Total(),
-                            node->replication() == nullptr || proxied ? ReplicationInfo() : node->replication()->Info(),
-                            &text,
-                            proxied};
-        for (const Section& section : kSections) {
-          if (!wanted.contains(section.name)) continue;
-          text += fmt::format("{}# {}\r\n", text.empty() ? "" : "\r\n", section.title);
-          section.write(view);
-        }
-        reply.Verbatim("txt", text);
-      });
+  const bool proxied = IsForProxyPort(call);
+  GatherFigures(call, [node = call.node, wanted = Wanted(call.argv.subspan(1)), proxied, peers = PeerAnswersOf(call)](
+                          ReplyWriter& reply, const Figures& f) {
+    std::string text;
+    const InfoView view{node,
+                        node->config(),
+                        &f,
+                        f.Total(),
+                        node->replication() == nullptr || proxied ? ReplicationInfo() : node->replication()->Info(),
+                        &text,
+                        proxied,
+                        peers.get()};
+    for (const Section& section : kSections) {
+      if (!wanted.contains(section.name)) continue;
+      text += fmt::format("{}# {}\r\n", text.empty() ? "" : "\r\n", section.title);
+      section.write(view);
+    }
+    reply.Verbatim("txt", text);
+  });
 }
 
 }  // namespace skein::node
