@@ -63,6 +63,16 @@ def test_commands_messages_events_and_records_reach_the_other_release(nodes: lis
     caught_up(ours, replica)
 
 
+def test_answers_of_proxy_port_include_the_other_release(nodes: list[harness.Node]) -> None:
+    with proxies.connect(nodes[0]) as client, proxies.connect(nodes[2]) as other:
+        await_that(lambda: other.pipeline([["CLIENT", "SETNAME", "other"], ["MSET", "a", 1, "b", 1]]) == [b"OK"] * 2)
+        other.pipeline([["SUBSCRIBE", "news"], ["PSUBSCRIBE", "n*"]])
+        assert client.pipeline([["PUBSUB", "NUMSUB", "news"], ["PUBSUB", "NUMPAT"]]) == [[b"news", 1], 1]
+        assert b"db0:keys=2," in client.call("INFO", "keyspace")
+        assert len(client.call("CLIENT", "LIST", "NAME", "other").splitlines()) == 1
+        assert client.call("CLIENT", "KILL", "NAME", "other") == 1 and other.at_end()
+
+
 def test_users_are_shared_with_the_other_release(nodes: list[harness.Node]) -> None:
     await_that(lambda: all(b"active" in node.call("CLUSTER", "SHARED-STATE", "STATUS") for node in nodes),
                lambda: quorum.logs(nodes))
