@@ -26,6 +26,13 @@ bool HaveSameOwners(const bus::Topology& a, const bus::Topology& b) {
   return true;
 }
 
+// The ID of the node that this node replicates, or "".
+std::string_view FollowedPrimaryId(const bus::Topology& topology) {
+  const bus::TopologyNode& me = topology.me();
+  if (me.primary || me.primary_index == bus::kNobody) return "";
+  return topology.nodes[me.primary_index].id();
+}
+
 }  // namespace
 
 Peers::Peers(const ForwardContext* context) : context_(context), to_self_(context, ""), from_self_(context) {
@@ -37,6 +44,7 @@ bool Peers::Refresh() {
   const bus::TopologyPtr& newest = context_->api->routing().topology_ptr();
   if (newest == topology_ || newest == nullptr) return false;
   const bool changed = topology_ == nullptr || !HaveSameOwners(*topology_, *newest);
+  const bool follows_another = !changed && FollowedPrimaryId(*topology_) != FollowedPrimaryId(*newest);
   topology_ = newest;
   epoch_ += changed ? 1 : 0;
   for (auto& [id, peer] : peers_) peer.index = bus::kNobody;
@@ -46,7 +54,7 @@ bool Peers::Refresh() {
     peer.index = static_cast<bus::NodeIndex>(by_index_.size());
     by_index_.push_back(&peer);
   }
-  return changed;
+  return changed || follows_another;
 }
 
 bus::NodeIndex Peers::Find(std::string_view node_id) const {

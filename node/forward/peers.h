@@ -20,7 +20,7 @@ class Peers {
  public:
   explicit Peers(const ForwardContext* context);
 
-  // Adopts the loop's current topology. Returns whether the owner of any slot has changed.
+  // Adopts the loop's current topology. Returns whether the owner of any slot or this node's primary has changed.
   bool Refresh();
   // After the first Refresh.
   const bus::Topology& topology() const { return *topology_; }
