@@ -61,6 +61,11 @@ bool Feeds::Subscribe(SubscriptionKind kind, Args names, std::string* error) {
     const std::vector<bus::NodeIndex> sources = SourcesOf(name);
     if (wanted_.insert_or_assign(name, std::ranges::count(sources, 0) != 0).second)
       memory_ += MemoryOfName(name.second);
+    // The sources may have changed since the last call, and two nodes of one shard would both send each message.
+    for (auto& [id, feed] : feeds_) {
+      if (!std::ranges::binary_search(sources, context_->peers->Find(id)) && feed.names.erase(name) != 0)
+        Request(feed, name, /*subscribes=*/false);
+    }
     for (const bus::NodeIndex node : sources) ready &= node == 0 || SubscribeOn(node, name);
   }
   if (refused_ || (!ready && now > deadline_ms_)) {
@@ -87,7 +92,8 @@ bool Feeds::SubscribeOn(bus::NodeIndex node, const Name& name) {
   }
   const auto [entry, added] = feed.names.emplace(name, false);
   if (added) Request(feed, name, /*subscribes=*/true);
-  return entry->second;
+  // While requests are open, the confirmation may be that of an earlier subscription to the same name.
+  return entry->second && feed.requests.empty();
 }
 
 void Feeds::Request(Feed& feed, const Name& name, bool subscribes) {
@@ -146,7 +152,8 @@ void Feeds::OnReply(Feed& feed, std::string_view reply) {
   const SubscriptionKind kind = type == "message"    ? SubscriptionKind::kChannel
                                 : type == "pmessage" ? SubscriptionKind::kPattern
                                                      : SubscriptionKind::kShardChannel;
-  if (!IsHeld({kind, std::string(TakeBulkReply(&rest))})) return;
+  const Name name(kind, TakeBulkReply(&rest));
+  if (!IsHeld(name) || !feed.names.contains(name)) return;
   if (s_.st.resp == 3) return context_->connections->Push(s_, reply);
   context_->connections->Push(s_, "*");
   context_->connections->Push(s_, reply.substr(1));

@@ -37,7 +37,8 @@ class Feeds {
   void OnSubscribed() { deadline_ms_ = 0; }
   // Removes the remote subscriptions that the client no longer has.
   void Prune();
-  // Call after slot owners have changed. Disconnects the client if its feeds no longer cover all sources.
+  // Call after slot owners or this node's primary have changed. Disconnects the client if its messages now have other
+  // sources.
   void Review();
   // Call for a client with a pattern subscription when keyspace notifications may have been enabled.
   void ReviewPatterns();
@@ -65,7 +66,8 @@ class Feeds {
     Buffer reply;                // an incomplete one
   };
 
-  // The nodes that produce the messages. Index 0 is this node, even if it is a replica that gets them from its primary.
+  // The nodes that produce the messages, in ascending order. Index 0 is this node, even if it is a replica that gets
+  // them from its primary.
   std::vector<bus::NodeIndex> SourcesOf(const Name& name) const;
   bool IsHeld(const Name& name) const;
   // Subscribes on the node. Returns whether it has confirmed the subscription.
@@ -75,7 +77,7 @@ class Feeds {
   void OnReply(Feed& feed, std::string_view reply);
   void OnAnswer(Feed& feed, std::string_view reply);
   void OnEnd(Feed& feed);
-  void Disconnect(std::string_view why = "a primary has failed or slots have moved");
+  void Disconnect(std::string_view why = "a primary has changed or slots have moved");
 
   const ForwardContext* const context_;
   ClientSession& s_;

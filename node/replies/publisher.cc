@@ -33,10 +33,19 @@ void EncodeMessage(const ListedMessage& message, const Channel* pattern, ReplyWr
   reply.Bulk(message.text);
 }
 
-// A client of proxy-port gets each keyspace notification from the primary that made it, and all else from its own node.
+bool IsOfAnotherShard(std::string_view channel, const bus::Topology* topology) {
+  if (topology == nullptr) return false;
+  const bus::NodeIndex owner = topology->owner[storage::KeySlot(channel)];
+  return owner != 0 && (topology->me().primary || owner != topology->me().primary_index);
+}
+
+// A client of proxy-port gets each keyspace notification from the primary that made it, the shard messages of another
+// shard from that shard's primary, and all else from its own node. A node that joins or leaves a shard may receive the
+// shard's messages while this loop regards them as foreign.
 bool ComesAnotherWay(const ClientSession& s, const ListedMessage& message, const HomeShards& home) {
-  if ((!s.st.proxied && !s.st.forwarded) || message.sharded()) [[likely]]
+  if (!s.st.proxied && !s.st.forwarded) [[likely]]
     return false;
+  if (message.sharded()) return s.st.proxied && IsOfAnotherShard(message.channel, home.topology());
   return message.kind == Kind::kKeyspaceEvent ? !home.routing().is_primary() : s.st.forwarded;
 }
 

@@ -10,7 +10,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, proxies
+from support import clusters, harness, proxies
 from support.proxies import TAGS, MakeNode, connect
 from support.waits import await_that
 
@@ -138,3 +138,19 @@ def test_a_message_to_a_keyspace_channel_arrives_once(make_node: MakeNode) -> No
         for text in b"1", b"2", b"3":
             nodes[1].call("PUBLISH", "__keyspace@0__:a", text)
             assert subscriber.reply()[2] == text
+
+
+def test_shard_subscribers_notice_that_their_node_has_changed_shards(make_node: MakeNode) -> None:
+    nodes = proxies.form(make_node, replica_of=[0])
+    with connect(nodes[3], timeout=10) as left, connect(nodes[3], timeout=10) as joined:
+        for subscriber, channel in zip((left, joined), TAGS):
+            subscriber.call("SSUBSCRIBE", channel)
+        clusters.replicate(nodes[3], nodes[1])
+        assert left.at_end() and joined.at_end()
+    await_that(lambda: nodes[1].call("CLUSTER", "REPLICAS", nodes[1].node_id()))
+    for owner, channel in zip(nodes, TAGS):
+        with connect(nodes[3]) as subscriber:
+            subscriber.call("SSUBSCRIBE", channel)
+            for text in b"1", b"2", b"3":
+                owner.call("SPUBLISH", channel, text)
+                assert subscriber.reply()[2] == text
