@@ -13,7 +13,9 @@ namespace {
 
 // How surely this node learns of every write to a slot. A change to a lower rank can leave clients' caches stale.
 int AuthorityOver(SlotState state) {
-  if (state == SlotState::kOwned || state == SlotState::kMigrating) return 2;
+  if (state == SlotState::kOwned) return 3;
+  // The target of the migration may create a key whose absence a client has cached.
+  if (state == SlotState::kMigrating) return 2;
   return state == SlotState::kReplica || state == SlotState::kImporting ? 1 : 0;
 }
 

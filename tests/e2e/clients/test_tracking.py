@@ -4,7 +4,7 @@ import contextlib
 import json
 import random
 import threading
-from typing import Any, Callable, Iterator
+from typing import Callable, Iterator
 
 import pytest
 
@@ -12,6 +12,7 @@ import resp
 from conftest import skein_only
 from support import clusters, harness
 from support.blocked_clients import wait
+from support.caches import EVERYTHING, Cache
 from support.clusters import join
 from support.migrations import move
 from support.placement import spread_clients
@@ -20,33 +21,6 @@ from support.waits import await_that
 
 pytestmark = skein_only
 MakeNode = Callable[..., harness.Node]
-EVERYTHING = None
-
-
-class Cache:
-    """A connection that collects the keys that are invalidated."""
-
-    def __init__(self, client: resp.Client, options: str = "") -> None:
-        self.client = client
-        self.invalid: list[bytes | None] = []
-        self.values: dict[bytes, Any] = {}
-        client.call("HELLO", 3)
-        assert self.call("CLIENT TRACKING ON " + options) == b"OK"
-
-    def call(self, line: str) -> Any:
-        self.client.send(*line.split())
-        while isinstance(reply := self.client.reply(), list) and reply[:1] == [b"invalidate"]:
-            self.invalid += reply[1] or [EVERYTHING]
-            self.values = {key: value for key, value in self.values.items() if reply[1] and key not in reply[1]}
-        return reply
-
-    def take(self) -> list[bytes | None]:
-        self.call("ECHO x")
-        taken, self.invalid = self.invalid, []
-        return taken
-
-    def await_invalid(self, key: bytes | None) -> None:
-        await_that(lambda: key in self.take())
 
 
 @contextlib.contextmanager
@@ -300,3 +274,11 @@ def test_a_subscriber_gets_every_message_or_is_disconnected(make_node: MakeNode)
         writer.pipeline([["MULTI"], *[["PUBLISH", "flood", large]] * 66, news, ["EXEC"]])
         assert by_name.socket.recv(1) == by_pattern.socket.recv(1) == b""
         assert bystander.call("PING") == [b"pong", b""]
+
+
+def test_a_missing_key_is_invalidated_when_another_node_may_create_it(make_node: MakeNode) -> None:
+    source, target = clusters.form([make_node(), make_node()])
+    with tracking(source) as cache:
+        assert cache.call("GET b") is None
+        source.call("CLUSTER", "SETSLOT", harness.key_slot("b"), "MIGRATING", target.node_id())
+        assert cache.client.reply() == [b"invalidate", EVERYTHING]
