@@ -31,6 +31,8 @@ struct TrackingState {
   bool caching = false;   // CLIENT CACHING applies to the next command or transaction
   bool broken = false;    // the receiver has disconnected
   uint64_t redirect = 0;  // the receiver of its invalidations; 0: itself
+  // On proxy-port, BCAST is answered by node/forward once the primaries have the prefixes.
+  bool awaits_primaries = false;
 
   bool on() const { return mode != Mode::kOff; }
   // As GETREDIR and CLIENT LIST show it.

@@ -26,12 +26,6 @@ bool IsOnlyHandshake(const CommandBatch& batch) {
   return true;
 }
 
-// CLIENT CACHING lasts through a transaction, and through commands that only prepare the next one.
-bool KeepsCaching(const ClientSession& s, const Prepared& p) {
-  const std::string_view name = p.info == nullptr ? "" : p.spec().parent != nullptr ? p.spec().parent : p.spec().name;
-  return s.queuing() || name == "client" || name == "asking";
-}
-
 bool IsCheap(const Prepared& p) { return p.info != nullptr && p.info->cheap; }
 
 }  // namespace
@@ -64,6 +58,11 @@ Dispatcher::Suspension::~Suspension() {
 
 RespLimits Dispatcher::RequestLimits(const ClientSession& s) const {
   return {std::min(parts_.loop->config().proto_max_bulk_len, storage::kMaxArgument), s.st.authenticated || acl_.open()};
+}
+
+bool Dispatcher::KeepsCaching(const ClientSession& s, const Prepared& p) {
+  const std::string_view name = p.info == nullptr ? "" : p.spec().parent != nullptr ? p.spec().parent : p.spec().name;
+  return (s.st.proxied ? s.st.queued >= 0 : s.queuing()) || name == "client" || name == "asking";
 }
 
 void Dispatcher::OnClose(ClientSession& s) {

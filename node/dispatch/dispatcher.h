@@ -79,6 +79,8 @@ class Dispatcher final : public ConnectionHandler {
   // Runs the remaining commands of s.exec. Returns false if the session has to wait again.
   bool ContinueExec(ClientSession& s);
   RespLimits RequestLimits(const ClientSession& s) const;
+  // CLIENT CACHING lasts through a transaction, and through commands that only prepare the next one.
+  static bool KeepsCaching(const ClientSession& s, const Prepared& p);
   size_t ExecuteInput(ClientSession& s, char* data, size_t size);
   // Reads commands from `*position` on into the batch. Returns why it stopped.
   ParseResult Parse(ClientSession& s, const RespLimits& limits, std::string_view input, size_t* position);

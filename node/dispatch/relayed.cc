@@ -15,6 +15,8 @@ std::optional<size_t> Dispatcher::ExecuteProxiedBatch(ClientSession& s, const Re
   for (size_t i = 0; i < batch_->size; ++i) {
     const Prepared& p = batch_->commands[i];
     const std::optional<Outcome> outcome = parts_.forward->Forward(s, p, batch_->argv(i), input.substr(p.begin));
+    if (s.st.tracking.caching && outcome.has_value() && outcome != Outcome::kAgain) [[unlikely]]
+      s.st.tracking.caching = KeepsCaching(s, p);
     if (!outcome.has_value()) {
       const std::optional<size_t> done = ExecuteEach(s, limits, input.size(), i, i + 1);
       if (done != p.begin) s.st.peer_answers.reset();  // a postponed command still needs them

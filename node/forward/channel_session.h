@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "node/forward/agenda.h"
+#include "node/forward/channel_tracking.h"
 #include "node/forward/forward_context.h"
 #include "node/forward/link_frame.h"
 
@@ -31,6 +32,7 @@ class ChannelSession final : public ScheduledRelay {
   // See Link::Lend.
   void Borrow(const std::shared_ptr<Buffer>& command);
   void OnCredit();
+  bool Track(std::string_view settings) { return ApplyChannelTracking(*context_, s_, settings); }
   void CancelBlock(bool with_error) { context_->api->Unblock(s_.st.id, with_error); }
   // Detaches the session, whose replies are no longer needed. With `finish`, the commands already received still run,
   // unless they block.

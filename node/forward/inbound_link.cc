@@ -99,6 +99,8 @@ bool InboundLink::OnChannelFrame(ChannelSession& channel, const LinkFrame& frame
     case LinkFrameType::kCredit:
       channel.OnCredit();
       return true;
+    case LinkFrameType::kTrack:
+      return channel.Track(frame.payload);
     case LinkFrameType::kUnblock:
       channel.CancelBlock(/*with_error=*/!frame.payload.empty());
       return true;

@@ -25,6 +25,7 @@ enum class LinkFrameType : uint8_t {
   kAbort = 10,
   kGoodbye = 11,
   kFence = 12,
+  kTrack = 32,
   kLoan = 255,  // only on the link of a loop to its own node: see Link::Lend
 };
 

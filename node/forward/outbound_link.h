@@ -63,6 +63,8 @@ class ForwardChannel {
   // Only while all its commands have been answered.
   void SetIdentity(const ChannelIdentity& identity);
   void Unblock(bool with_error);
+  // Sends an encoded ChannelTracking. The owner must have Capability::kProxySessions.
+  void Track(std::string_view settings);
   // The owner stops sending replies unless it gets credit.
   bool needs_credit() const { return received_ >= kChannelCredit; }
   void GiveCredit();

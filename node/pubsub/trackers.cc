@@ -38,10 +38,13 @@ bool Trackers::IsReceiver(uint64_t client) const {
 }
 
 absl::Status Trackers::CheckPrefixes(const Tracker& tracker, const std::vector<std::string>& added) {
+  if (tracker.role == Role::kChannel) return absl::OkStatus();
   std::set<std::string, std::less<>> earlier;
   size_t bytes = tracker.prefix_bytes;
   for (const std::string& prefix : added) {
     bytes += prefix.size() + kPrefixOverhead;
+    if (tracker.role == Role::kProxied && bytes > kMaxProxiedPrefixBytes)
+      return absl::InvalidArgumentError("ERR The prefixes of a proxy-port client may take at most 256 KiB: use fewer");
     if (bytes > kMaxPrefixBytes)
       return absl::InvalidArgumentError("ERR The prefixes of a client may take at most 16 MiB: use fewer");
     if (const std::string* const other = FindOverlap(tracker.prefixes, prefix))
@@ -58,6 +61,7 @@ absl::Status Trackers::Enable(uint64_t client, uint32_t loop, std::shared_ptr<co
   const MutexLock lock(&mutex_);
   const auto [entry, added] = trackers_.try_emplace(client);
   Tracker& tracker = entry->second;
+  tracker.role = options.role;
   if (absl::Status status = CheckPrefixes(tracker, options.prefixes); !status.ok()) {
     if (added) trackers_.erase(entry);
     return status;
@@ -100,6 +104,7 @@ void Trackers::MakeGroups(Prefix* prefix) const {
   std::unordered_map<const User*, std::shared_ptr<Group>> by_user;
   for (const uint64_t client : prefix->clients) {
     const Tracker& tracker = trackers_.at(client);
+    if (tracker.role == Role::kProxied) continue;
     std::shared_ptr<Group>& group = by_user[tracker.user.get()];
     if (group == nullptr) {
       group = std::make_shared<Group>();
@@ -182,6 +187,14 @@ void Trackers::FindByPrefix(std::string_view key, Groups* out) {
     if (prefix.groups.empty()) MakeGroups(&prefix);
     out->insert(out->end(), prefix.groups.begin(), prefix.groups.end());
   }
+}
+
+void Trackers::FindReceiver(uint64_t client, Recipients* out) const {
+  out->list.clear();
+  out->loops = 0;
+  const MutexLock lock(&mutex_);
+  const auto tracker = trackers_.find(client);
+  if (tracker != trackers_.end()) Address(client, tracker->second, /*author=*/0, out);
 }
 
 void Trackers::FindAll(Recipients* out) const {

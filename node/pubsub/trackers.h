@@ -26,10 +26,19 @@ class User;  // node/acl/user.h
 // Thread-safe.
 class Trackers {
  public:
+  // The limit for the prefixes of a client of proxy-port, which every primary gets a copy of.
+  static constexpr size_t kMaxProxiedPrefixBytes = size_t{256} << 10;
+
+  enum class Role : uint8_t {
+    kOrdinary,
+    kProxied,  // a client of proxy-port, whose broadcasts come through its channels
+    kChannel,  // such a channel: the client's node has checked the prefixes, and may repeat them
+  };
   struct Options {
     uint64_t redirect = 0;  // the receiver; 0: the client itself
     bool noloop = false, broadcast = false;
     std::vector<std::string> prefixes = {};
+    Role role = Role::kOrdinary;
   };
   struct Recipient {
     uint64_t client;
@@ -71,11 +80,13 @@ class Trackers {
   // `readers` have read the key. `author` has changed it, or is 0.
   void FindReaders(std::span<const uint64_t> readers, uint64_t author, Recipients* out) const;
   void FindByPrefix(std::string_view key, Groups* out);
+  void FindReceiver(uint64_t client, Recipients* out) const;
   void FindAll(Recipients* out) const;
 
  private:
   struct Tracker {
     uint32_t loop = 0;
+    Role role = Role::kOrdinary;
     uint64_t redirect = 0;
     bool noloop = false, broadcast = false;
     std::set<std::string, std::less<>> prefixes;

@@ -8,8 +8,12 @@
 namespace skein::node {
 namespace {
 
-void EncodeInvalidation(Args keys, ReplyWriter& push) {
-  const int resp = push.resp();
+// The entry of a proxy-port client tells invalidations from replies by their RESP3 type, whatever the client speaks.
+int InvalidationProtocol(const ClientSession& s) { return s.st.forwarded ? 3 : s.st.resp; }
+
+void EncodeInvalidation(const ClientSession& s, Args keys, ReplyWriter& push) {
+  const int resp = InvalidationProtocol(s);
+  push.set_resp(resp);
   push.Push(resp == 3 ? 2 : 3);
   if (resp == 2) push.Bulk("message");
   push.Bulk(resp == 3 ? "invalidate" : "__redis__:invalidate");
@@ -23,9 +27,9 @@ ClientSession* InvalidationSender::Resolve(const Trackers::Recipient& recipient)
   ClientSession* const s = connections_->Find(recipient.client);
   if (s == nullptr || (!recipient.redirected && !s->st.tracking.on())) return nullptr;
   if (recipient.broken_redirect == 0) {
-    if (s->st.sentinel) return nullptr;
+    if (s->st.sentinel || (s->st.forwarded && recipient.redirected)) return nullptr;
     // With RESP2, only a subscriber can tell a message from a reply.
-    return s->st.resp == 3 || (recipient.redirected && s->st.subscribed()) ? s : nullptr;
+    return InvalidationProtocol(*s) == 3 || (recipient.redirected && s->st.subscribed()) ? s : nullptr;
   }
   if (s->st.tracking.redirect == recipient.broken_redirect) s->st.tracking.broken = true;
   if (s->st.resp == 3) {
@@ -41,7 +45,7 @@ ClientSession* InvalidationSender::Resolve(const Trackers::Recipient& recipient)
 
 void InvalidationSender::Write(ClientSession& s, Args keys) {
   Buffer text;
-  if (s.Write(&text, [keys](ReplyWriter& push) { EncodeInvalidation(keys, push); })) connections_->Push(s, text.view());
+  if (s.Write(&text, [&](ReplyWriter& push) { EncodeInvalidation(s, keys, push); })) connections_->Push(s, text.view());
 }
 
 void InvalidationSender::Send(const ListedMessage& message) {
@@ -92,8 +96,8 @@ void InvalidationSender::Finish() {
     const std::vector<std::string_view> keys = KeysOf(sources);
     Buffer encoded[2];  // RESP2, RESP3
     for (ClientSession* s : receivers) {
-      Buffer& text = encoded[s->st.resp == 3 ? 1 : 0];
-      if (text.empty()) s->Write(&text, [&keys](ReplyWriter& push) { EncodeInvalidation(keys, push); });
+      Buffer& text = encoded[InvalidationProtocol(*s) == 3 ? 1 : 0];
+      if (text.empty()) s->Write(&text, [&](ReplyWriter& push) { EncodeInvalidation(*s, keys, push); });
       connections_->Push(*s, text.view());
     }
   }

@@ -13,6 +13,11 @@ namespace {
 
 using TrackingMode = TrackingState::Mode;
 
+constexpr char kNoReceiver[] = "ERR The client ID you want redirect to does not exist";
+constexpr char kNoReceiverOnThisNode[] =
+    "ERR The client ID you want redirect to does not exist on this node: use RESP3 without REDIRECT, or open both "
+    "connections to the proxy-port of the same node";
+
 struct TrackingRequest {
   Trackers::Options options;
   bool redirects = false, optin = false, optout = false;
@@ -74,7 +79,8 @@ void StartTracking(const TrackingRequest& request, Trackers& trackers, ClientSta
       client.sentinel ? absl::OkStatus() : trackers.Enable(client.id, loop, client.account, request.options);
   if (!status.ok()) return reply.Error(std::string(status.message()));
   client.tracking = {.mode = request.mode(), .noloop = request.options.noloop, .redirect = request.options.redirect};
-  reply.Ok();
+  client.tracking.awaits_primaries = client.proxied && request.options.broadcast;
+  if (!client.tracking.awaits_primaries) reply.Ok();
 }
 
 // The receiver may be on any loop, and must stay there from now on.
@@ -91,7 +97,7 @@ void StartRedirectedTracking(Call& call, const TrackingRequest& request) {
   const auto start = [request, trackers, session = call.session, loop = call.loop->index()](
                          ReplyWriter& reply, const std::vector<std::string>& parts) {
     if (std::ranges::count(parts, "1") == 0)
-      return reply.Error("ERR The client ID you want redirect to does not exist");
+      return reply.Error(session->state().proxied ? kNoReceiverOnThisNode : kNoReceiver);
     StartTracking(request, *trackers, session->state(), loop, reply);
   };
   call.loop->GatherLoops(call, pin, start);
@@ -113,6 +119,7 @@ void ClientTracking(Call& call) {
     return call.reply->Ok();
   }
   if (!IsWord(call.argv[2], "on")) return call.reply->SyntaxError();
+  if (call.session->state().proxied) request.options.role = Trackers::Role::kProxied;
   Trackers& trackers = *call.node->trackers();
   if (request.redirects && !call.session->state().sentinel && !trackers.IsReceiver(request.options.redirect))
     return StartRedirectedTracking(call, request);
