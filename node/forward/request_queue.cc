@@ -185,6 +185,8 @@ bool RequestQueue::Send(uint64_t number) {
     lane->identity = identity_;
   }
   for (const std::shared_ptr<Script>& script : part.scripts) link->Supply(script);
+  if (tracking_ != nullptr) [[unlikely]]
+    tracking_->OnSend(lane->channel, number, part.slot != storage::kNoSlot);
   lane->sent.Push(number);
   Transmit(*lane);
   lane->used = true;
@@ -200,8 +202,25 @@ bool RequestQueue::Send(uint64_t number) {
 void RequestQueue::CloseLanes(absl::FunctionRef<bool(Lane&)> which) {
   std::erase_if(lanes_, [&](const std::unique_ptr<Lane>& lane) {
     if (!which(*lane)) return false;
+    if (tracking_ != nullptr) tracking_->OnEnd(*lane->channel);
     lane->channel->Close();
     return true;
+  });
+}
+
+void RequestQueue::StartTracking() {
+  if (tracking_ != nullptr) return;
+  tracking_ = std::make_unique<ProxyTracking>(context_, &s_, [this](OutboundLink* link) {
+    Lane* lane = FindLane(link);
+    if (lane != nullptr && !lane->sent.empty()) return lane->channel;
+    if (lane == nullptr) {
+      lane = lanes_.emplace_back(std::make_unique<Lane>(this)).get();
+      lane->channel = link->Open(IdentityOf(*context_, s_.st), lane);
+    } else {
+      lane->channel->SetIdentity(IdentityOf(*context_, s_.st));
+    }
+    lane->identity = UINT64_MAX;  // Send completes the identity for its command
+    return lane->channel;
   });
 }
 
@@ -219,6 +238,7 @@ void RequestQueue::Unblock(bool with_error) {
 }
 
 void RequestQueue::CloseIdleChannels() {
+  for (const auto& lane : lanes_) lane->used |= tracking_ != nullptr && tracking_->Needs(*lane->channel);
   CloseLanes([](Lane& lane) { return !std::exchange(lane.used, false) && lane.sent.empty() && !lane.watching; });
   parts_.Release();
   if (lanes_.empty() && empty()) texts_.ReleaseSpare();
@@ -341,6 +361,8 @@ void RequestQueue::Deliver() {
     WriteReply();
     PopRequest();
   }
+  if (tracking_ != nullptr) [[unlikely]]
+    tracking_->OnDelivered(first_);
   if (empty()) {
     alone_ = s_.st.blocked = false;
     rounds_ = 0;

@@ -14,6 +14,7 @@
 
 #include "node/forward/forward_context.h"
 #include "node/forward/outbound_link.h"
+#include "node/forward/proxy_tracking.h"
 #include "node/forward/publish_order.h"
 #include "node/forward/request_part.h"
 #include "node/forward/request_texts.h"
@@ -70,6 +71,11 @@ class RequestQueue {
   WrittenShards& TakeStockOfWrites();
   // Takes over the state of the empty queue that the client had on its previous loop.
   void Inherit(const RequestQueue& other);
+
+  // ---- CLIENT TRACKING
+  // Null until StartTracking, which requires an empty queue.
+  ProxyTracking* tracking() const { return tracking_.get(); }
+  void StartTracking();
 
   // Lets the owners send more replies, unless the client has too many unread.
   void Pace();
@@ -169,6 +175,7 @@ class RequestQueue {
   uint32_t watching_lanes_ = 0;  // since the first WATCH, including lost ones
   WrittenShards written_;
   PublishOrder order_;
+  std::unique_ptr<ProxyTracking> tracking_;
 
   bool alone_ = false, awaits_empty_ = false, starved_ = false, counted_as_blocked_ = false;
   std::function<void(std::string_view)> on_reply_;

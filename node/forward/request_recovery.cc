@@ -105,11 +105,13 @@ void RequestQueue::OnEnd(Lane& lane, ChannelEnd end) {
     SetReply(part, ErrorReply(std::string(kInDoubt) + " the connection to the primary of its slot was lost"));
     Finish(lane.sent.front(), RequestPart::State::kFinished);
   }
+  if (tracking_ != nullptr) tracking_->OnEnd(*lane.channel);
   std::erase_if(lanes_, [&lane](const auto& other) { return other.get() == &lane; });
   context_->agenda->Schedule(s_);
 }
 
 void RequestQueue::Run() {
+  if (tracking_ != nullptr) tracking_->Run(/*idle=*/empty());
   if (waiting_ != 0 && in_flight_ == 0 && !order_.confirming() && !s_.st.close_now) Recover();
   Deliver();
   Pace();

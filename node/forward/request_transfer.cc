@@ -54,6 +54,9 @@ uint64_t RequestQueue::TakeAnswered(Lane& lane) {
 
 void RequestQueue::OnReplyBytes(Lane& lane, std::string_view bytes, bool last) {
   if (s_.dropped) return;
+  if (tracking_ != nullptr) [[unlikely]] {
+    if (tracking_->TakePush(*lane.channel, lane.sent.empty() ? 0 : lane.sent.front(), bytes, last)) return;
+  }
   if (lane.passed != 0) return PassOn(lane, bytes, last);
   if (last && lane.reply.empty()) [[likely]]
     return OnReply(lane, bytes, nullptr);
