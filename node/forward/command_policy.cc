@@ -37,9 +37,6 @@ constexpr PolicyRow kPolicies[] = {
     {"hello", "", {Route::kConnection}},
     {"reset", "", {Route::kConnection}},
     {"select", "", {Route::kConnection}},
-    {"client", "tracking",
-     Refused("ERR CLIENT TRACKING is not available on proxy-port: turn client-side caching off, or use a cluster "
-             "client on the ordinary port")},
     {"client", "pause", kForOneNode},
     {"client", "unpause", kForOneNode},
     {"client", "list", AsksPeers(Subject::kClientList)},

@@ -97,6 +97,7 @@ void Forwarder::Tick() {
   OnTopology();
   peers_->Tick(elapsed_ms);
   inquiries_.Tick();
+  if (context_.broker->trackers().count() != 0) ForEachClient([](ProxyClient& client) { client.ReviewTracking(); });
   if (const uint64_t version = context_.loop->config_version(); std::exchange(config_version_, version) != version)
     ForEachClient([](ProxyClient& client) { client.ReviewPatterns(); });
   if (now - swept_ms_ < kSweepMs) return;

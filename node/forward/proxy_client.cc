@@ -20,6 +20,8 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
     return Outcome::kAgain;
   }
   if (!queue_.accepts()) return Await(/*until_empty=*/false);
+  if (queue_.tracking() != nullptr && !queue_.tracking()->Admits(/*idle=*/queue_.empty())) [[unlikely]]
+    return Await(/*until_empty=*/true);
   if (!p.recognized()) [[unlikely]] {
     inquiry_.reset();  // the client may have lost its login while it waited
     if (transaction_ != nullptr) transaction_->broken = true;
@@ -101,7 +103,11 @@ std::optional<Outcome> ProxyClient::Authorize(const Command& c) {
 std::optional<Outcome> ProxyClient::RunLocally(const Command& c) {
   if (!queue_.empty() || (c.p.info->publishes && !queue_.MayPublishOn(0))) return Await(/*until_empty=*/true);
   if (c.policy.subject != Subject::kNone) return AskPeers(c);
-  if (c.policy.route == Route::kConnection) queue_.ForgetIdentity();
+  if (c.policy.route == Route::kConnection) {
+    queue_.ForgetIdentity();
+    if (std::string_view(c.spec.name) == "tracking") queue_.StartTracking();
+    if (queue_.tracking() != nullptr) queue_.tracking()->BeforeConnectionCommand();
+  }
   const bool resets = IsCommand(c.spec, "reset");
   if (resets) Discard();
   if (feeds_ != nullptr && (resets || c.policy.route == Route::kUnsubscribe)) {
@@ -247,12 +253,12 @@ Outcome ProxyClient::SendWait(const Command& c) {
 
 bool ProxyClient::movable() const {
   return queue_.empty() && transaction_ == nullptr && !watching() && !watch_refused_ && inquiry_ == nullptr &&
-         feeds_ == nullptr;
+         feeds_ == nullptr && queue_.tracking() == nullptr;
 }
 
 size_t ProxyClient::memory() const {
   return queue_.memory() + queued_memory() + (inquiry_ != nullptr ? inquiry_->memory() : 0) +
-         (feeds_ != nullptr ? feeds_->memory() : 0);
+         (feeds_ != nullptr ? feeds_->memory() : 0) + (queue_.tracking() != nullptr ? queue_.tracking()->memory() : 0);
 }
 
 void ProxyClient::OnClose() {

@@ -24,16 +24,20 @@ class ProxyClient final : public ScheduledRelay {
   // See ForwardHandler.
   std::optional<Outcome> Forward(const Prepared& p, Args argv, std::string_view input);
   RequestQueue& queue() { return queue_; }
-  // Call after slot owners have changed.
+  // Call after slot owners or this node's primary have changed.
   void ReviewFeeds() {
     if (feeds_ != nullptr) feeds_->Review();
+    ReviewTracking();
+  }
+  void ReviewTracking() {
+    if (queue_.tracking() != nullptr) queue_.tracking()->Review();
   }
   // The configuration has changed.
   void ReviewPatterns();
 
   // ---- Relay
   bool movable() const override;
-  bool owes_replies() const override { return !queue_.empty(); }
+  bool owes_replies() const override { return !queue_.empty() || s_.st.tracking.awaits_primaries; }
   size_t memory() const override;
   size_t queued_memory() const override { return transaction_ != nullptr ? transaction_->memory() : 0; }
   size_t awaited_output() const override { return queue_.awaited_output(); }

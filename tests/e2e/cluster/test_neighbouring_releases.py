@@ -9,6 +9,7 @@ import pytest
 from conftest import skein_only
 from support import clusters, harness, proxies, quorum
 from support.admin_tool import admin, at
+from support.caches import Cache
 from support.later_release import LaterRelease
 from support.proxies import MakeNode
 from support.replicas import caught_up, replication
@@ -81,3 +82,13 @@ def test_users_are_shared_with_the_other_release(nodes: list[harness.Node]) -> N
         await_that(lambda: all(b"app" in node.call("ACL", "USERS") for node in nodes))
         source.call("ACL", "DELUSER", "app")
         await_that(lambda: not any(b"app" in node.call("ACL", "USERS") for node in nodes))
+
+
+@pytest.mark.parametrize("options", ["", "BCAST"], ids=["reads", "broadcast"])
+def test_no_key_of_the_other_release_stays_in_a_cache(nodes: list[harness.Node], options: str) -> None:
+    with proxies.connect(nodes[0]) as client:
+        cache = Cache(client, options)
+        for _ in range(3):
+            cache.values[b"a"] = cache.call("GET a")
+            nodes[1].call("INCR", "a")
+            await_that(lambda: cache.take() and not cache.values)
