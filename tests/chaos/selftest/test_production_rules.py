@@ -16,7 +16,7 @@ from judge.history import Finding, Outcome
 from judge.linear import SharedKey
 from packages import package_chaos
 from production import admin, alerts, command, known, manual, plugins, rounds, site
-from production.checks import archive, data, logins, monitoring, proxy
+from production.checks import archive, caches, data, logins, monitoring, proxy
 from record import Trial
 
 ACKNOWLEDGED, UNKNOWN, REFUSED = Outcome.ACKNOWLEDGED, Outcome.UNKNOWN, Outcome.REFUSED
@@ -135,6 +135,15 @@ def test_a_proxy_port_that_serves_nothing_is_found() -> None:
     assert not proxy.Proxy(stage).judge(0.01)
     stage.cluster.connect().__enter__().call.side_effect = TimeoutError("no answer")
     assert proxy.Proxy(stage).judge(0.01) == [Finding(proxy.FAILS, "node-0", "no answer")]
+
+
+@pytest.mark.parametrize("replies, stale", [
+    ([1, b"PONG"], True), ([["invalidate", [b"key"]], 1, b"PONG"], True), ([2, b"PONG"], False),
+    ([1, ["invalidate", [b"key"]], b"PONG"], False), ([1, ["invalidate", None], b"PONG"], False)])
+def test_a_missing_or_early_invalidation_is_found(replies: list[Any], stale: bool) -> None:
+    cache = caches.Cache(())
+    cache.refill(mock.Mock(reply=mock.Mock(side_effect=replies)), ["key"])
+    assert bool(cache.stale({"key": 2})) == stale
 
 
 def test_a_false_alarm_does_not_report_an_outage() -> None:
