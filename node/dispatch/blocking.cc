@@ -9,6 +9,8 @@ namespace {
 
 constexpr char kStateChanged[] =
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
+// If the client's node is still waiting, it sends the command again.
+constexpr char kLinkLeaseExpired[] = "TRYAGAIN The primary has lost contact with the node that forwarded the command";
 
 }  // namespace
 
@@ -35,8 +37,8 @@ Blocking::Blocking(EventLoop* loop, PerLoop<Blocking>* peers, ShardLocks* locks,
 void Blocking::Begin(ClientSession& s, const ShardWork& work, const Awaited& awaited, ShardHost& host) {
   // The millisecond that has begun is not counted: it waits as long as it says, or longer.
   const int64_t deadline_ms = awaited.timeout_ms == 0 ? 0 : loop_->now_mono_ms() + 1 + awaited.timeout_ms;
-  s.block =
-      std::make_unique<PendingBlock>(PendingBlock{work.slot, deadline_ms, std::make_shared<ConnectionProbe>(s.fd)});
+  auto probe = std::make_shared<ConnectionProbe>(s.fd, s.st.forwarded ? s.relay->lease_expiry() : nullptr);
+  s.block = std::make_unique<PendingBlock>(PendingBlock{work.slot, deadline_ms, std::move(probe)});
   deadlines_.Add(deadline_ms, s.st.id);
   s.st.blocked = true;
   ++loop_->stats().blocked;
@@ -154,6 +156,10 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
   // This is a system call under the lock, but an element that went to a closed connection would be lost.
   if (client->work().may_write() && !client->probe->Connected()) {
     GiveUp(host, client->client(), [](ReplyWriter& reply) { reply.NullArray(); });
+    return true;
+  }
+  if (client->work().may_write() && client->probe->LeaseExpired()) {
+    GiveUp(host, client->client(), [](ReplyWriter& reply) { reply.Error(kLinkLeaseExpired); });
     return true;
   }
 

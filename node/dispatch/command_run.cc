@@ -44,6 +44,8 @@ CommandRun::Span CommandRun::Plan(const ClientSession& s, const CommandBatch& ba
 size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end) {
   if (s.st.account->outdated() || s.unsent_bytes() > SessionLimits::kMinOutputMark || !executor_.AdmitsRun())
     return begin;
+  if (s.LacksLinkLease()) [[unlikely]]
+    return begin;
   const size_t reply_begin = s.out.size();
   ReplyBudget budget = limits_.Budget(s.caller(), s.unsent_bytes());
   s.executing = true;

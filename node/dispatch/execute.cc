@@ -113,6 +113,8 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
   ShardHost& host = shards_.at(p.shard);
   if (!locks_.SwitchTo(host)) [[unlikely]]
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
+  if (s.LacksLinkLease()) [[unlikely]]
+    return responder_.Park(s, Park::kForward);
   ShardWork work = p.Work(s.caller(), argv);
   Waiting* const waiting = p.info->waits ? &first_wait_ : nullptr;
   // The command logs read the start of each argument afterwards.
@@ -160,6 +162,8 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, shards_.AllBusy());
   }
   if (p.info->locks == CommandLocks::kNone) locks_.UnlockAll();
+  if (s.LacksLinkLease()) [[unlikely]]
+    return responder_.Park(s, Park::kForward);
 
   const Caller caller = s.caller();
   Responder::Reply reply(&responder_, s, caller);
@@ -210,6 +214,8 @@ Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   const absl::Cleanup unlock = [this] { locks_.UnlockCrossShard(); };
   if (const ShardLock* const missing = locks_.TryLockAll(hosts, cross_shard))
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->busy());
+  if (s.LacksLinkLease()) [[unlikely]]
+    return responder_.Park(s, Park::kForward);
   const Outcome outcome = RunUnit(s, p, work, hosts);
   parts_.blocking->SendAnswers();
   return outcome;

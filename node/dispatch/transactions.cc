@@ -296,6 +296,8 @@ Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
     const char* const busy = missing->busy();
     return busy != nullptr ? abort(busy) : responder_->Park(s, Park::kProgress);
   }
+  if (s.LacksLinkLease()) [[unlikely]]
+    return responder_->Park(s, Park::kForward);
   const Outcome outcome = Run(s, p, argv, plan);
   blocking_->SendAnswers();
   return outcome;

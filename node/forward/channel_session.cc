@@ -26,6 +26,7 @@ ChannelSession* ChannelSession::Open(const ForwardContext* context, InboundLink*
   auto session = std::make_unique<ClientSession>(-1, Admission());
   auto relay = std::make_unique<ChannelSession>(context, link, id, session.get());
   ChannelSession* const channel = relay.get();
+  channel->lease_expiry_ = link->ChannelLease();
   session->relay = std::move(relay);
   session->st.forwarded = session->was_authenticated = true;
   session->st.laddr = "proxy:0";
@@ -116,10 +117,23 @@ void ChannelSession::Run() {
   if (!input.empty()) OnData(input.view());
 }
 
+bool ChannelSession::MayStart() {
+  if (lease_expiry_ == nullptr) return true;
+  context_->loop->FreshenClock();
+  if (context_->loop->now_mono_ms() < lease_expiry_->load(std::memory_order_relaxed)) [[likely]]
+    return true;
+  link_ != nullptr ? link_->AwaitLease() : s_.Close(/*after_replies=*/false);
+  return false;
+}
+
+void ChannelSession::OnLease() {
+  if (s_.park == Park::kForward) context_->connections->Park(s_, Park::kTurn);
+}
+
 void ChannelSession::Abandon(bool finish) {
   link_ = nullptr;
   s_.deaf = true;
-  if (!finish || s_.waits_long()) return s_.Close(/*after_replies=*/false);
+  if (!finish || s_.waits_long() || s_.park == Park::kForward) return s_.Close(/*after_replies=*/false);
   context_->connections->io().Touch(s_);
 }
 

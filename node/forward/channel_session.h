@@ -3,6 +3,7 @@
 #ifndef SKEIN_NODE_FORWARD_CHANNEL_SESSION_H_
 #define SKEIN_NODE_FORWARD_CHANNEL_SESSION_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -35,10 +36,12 @@ class ChannelSession final : public ScheduledRelay {
   bool Track(std::string_view settings) { return ApplyChannelTracking(*context_, s_, settings); }
   void CancelBlock(bool with_error) { context_->api->Unblock(s_.st.id, with_error); }
   // Detaches the session, whose replies are no longer needed. With `finish`, the commands already received still run,
-  // unless they block.
+  // unless they block or the link lease has expired.
   void Abandon(bool finish);
   // Called when it is this channel's turn to send on the link.
   void Continue();
+  // Resumes the session if it waits for the link lease.
+  void OnLease();
   size_t unsent_bytes() const { return s_.unsent_bytes(); }
 
   // ---- Relay
@@ -46,6 +49,8 @@ class ChannelSession final : public ScheduledRelay {
   size_t memory() const override { return backlog_.size(); }
   bool input_is_counted_elsewhere() const override;
   size_t Send(size_t size) override;
+  bool MayStart() override;
+  std::shared_ptr<const std::atomic<int64_t>> lease_expiry() const override { return lease_expiry_; }
   void OnRefusal(size_t start) override;
   void OnSent() override;
   void OnClose() override;
@@ -64,6 +69,8 @@ class ChannelSession final : public ScheduledRelay {
   ClientSession& s_;
   Buffer backlog_;                  // input received while the session's script was running
   std::shared_ptr<Buffer> lender_;  // where the last input came from, if it was borrowed
+  // Null if the entry grants no leases. It outlives the link.
+  std::shared_ptr<const std::atomic<int64_t>> lease_expiry_;
   size_t credit_ = kChannelWindow;
   bool awaits_turn_ = false;
 };

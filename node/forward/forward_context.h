@@ -2,6 +2,9 @@
 #ifndef SKEIN_NODE_FORWARD_FORWARD_CONTEXT_H_
 #define SKEIN_NODE_FORWARD_FORWARD_CONTEXT_H_
 
+#include <algorithm>
+#include <cstdint>
+
 #include "node/api/loop.h"
 #include "node/net/connections.h"
 #include "node/pubsub/broker.h"
@@ -17,6 +20,9 @@ class Inquiries;
 class Peers;
 
 struct ForwardContext {
+  // The interval between two calls of Forwarder::Tick.
+  int64_t tick_ms() const { return 1000 / std::max<uint32_t>(1, loop->config().hz); }
+
   ReplicationHost* node;
   Loop* api;
   EventLoop* loop;

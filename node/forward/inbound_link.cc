@@ -7,6 +7,7 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/replication/wire/flow_proof.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 namespace {
@@ -61,6 +62,8 @@ bool InboundLink::OnFrame(const LinkFrame& frame) {
     case LinkFrameType::kPing:
       Put(LinkFrameType::kPing, 0);
       return true;
+    case LinkFrameType::kLease:
+      return OnLeaseFrame();
     case LinkFrameType::kScript:
       context_->scripts->AddSupplied(frame.payload);
       return true;
@@ -79,6 +82,32 @@ bool InboundLink::OnFrame(const LinkFrame& frame) {
       const auto found = channels_.find(frame.channel);
       return found == channels_.end() || OnChannelFrame(*found->second, frame);
   }
+}
+
+bool InboundLink::OnLeaseFrame() {
+  const int64_t now = ReadMonoMs();
+  if (!lease_.has_value()) {
+    lease_.emplace();  // the first frame is the entry's offer
+  } else if (!lease_->OnGrant(now)) {
+    return false;
+  }
+  if (!lease_->Covers(now)) {
+    RenewLease();
+  } else if (std::exchange(lease_awaited_, false)) {
+    for (const auto& [id, channel] : channels_) channel->OnLease();
+  }
+  return true;
+}
+
+void InboundLink::RenewLease() {
+  if (!lease_.has_value() || context_->loop->draining()) return;
+  if (const std::optional<int64_t> length = lease_->Renew(ReadMonoMs(), context_->tick_ms()))
+    Put(LinkFrameType::kLease, static_cast<uint64_t>(*length));
+}
+
+void InboundLink::AwaitLease() {
+  lease_awaited_ = true;
+  RenewLease();
 }
 
 bool InboundLink::Open(const LinkFrame& frame) {
@@ -128,7 +157,8 @@ size_t InboundLink::UnsentBy(uint64_t channel) const {
 }
 
 void InboundLink::Tick(int64_t elapsed_ms) {
-  // Otherwise the blocked commands of an entry that has vanished would take elements for ever.
+  RenewLease();
+  // Otherwise the channels of an entry that has vanished would stay for ever.
   constexpr int64_t kLeastPatienceMs = 10'000;
   if (CountSilence(elapsed_ms) <= std::max(kLeastPatienceMs, 2 * context_->loop->config().cluster_node_timeout)) return;
   LOG(WARNING) << "closing the proxy link from " << session_->st.addr << ": it has been silent for " << silent_ms_

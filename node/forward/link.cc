@@ -148,10 +148,7 @@ size_t Link::OnInput(std::string_view input) {
   }
 }
 
-int64_t Link::CountSilence(int64_t elapsed_ms) {
-  const int64_t tick_ms = 1000 / std::max<uint32_t>(1, context_->loop->config().hz);
-  return silent_ms_ += std::min(elapsed_ms, 2 * tick_ms);
-}
+int64_t Link::CountSilence(int64_t elapsed_ms) { return silent_ms_ += std::min(elapsed_ms, 2 * context_->tick_ms()); }
 
 // ---- Proofs
 

@@ -26,6 +26,7 @@ enum class LinkFrameType : uint8_t {
   kGoodbye = 11,
   kFence = 12,
   kTrack = 32,
+  kLease = 20,  // its channel field holds the length of the lease
   kLoan = 255,  // only on the link of a loop to its own node: see Link::Lend
 };
 

@@ -1,5 +1,7 @@
 #include "node/forward/outbound_link.h"
 
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -7,6 +9,7 @@
 #include "node/forward/peers.h"
 #include "node/forward/reply_plan.h"
 #include "node/replication/wire/flow_proof.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 
@@ -79,7 +82,9 @@ void OutboundLink::OnChallenge(std::string_view line) {
     failure_ = context_->node->credentials().secrets() != nullptr
                    ? "the two nodes do not have the same cluster-secret"
                    : "one of the two nodes has a new TLS key, which the cluster bus has not announced yet";
-    return PutProof(bus::TrustRole::kDialler, about_, 0);
+    PutProof(bus::TrustRole::kDialler, about_, 0);
+    // An owner of 0.4.0 ignores this offer, as it does any frame for an unknown channel.
+    return Put(LinkFrameType::kLease, 0);
   }
   Fail(line.starts_with("-ERR unknown command") ? kReleaseTooOld
                                                 : fmt::format("it has answered {}", line.substr(0, 200)));
@@ -112,6 +117,11 @@ bool OutboundLink::OnFrame(const LinkFrame& frame) {
     case LinkFrameType::kClose:
     case LinkFrameType::kAbort:
       End(frame.channel, frame.type == LinkFrameType::kClose ? ChannelEnd::kClosed : ChannelEnd::kAborted);
+      return true;
+    case LinkFrameType::kLease:
+      if (frame.channel > uint64_t{kLongestLinkLeaseMs}) return false;
+      lease_.Grant(ReadMonoMs(), static_cast<int64_t>(frame.channel));
+      Put(LinkFrameType::kLease, frame.channel);
       return true;
     case LinkFrameType::kGoodbye:
       EndAll(ChannelEnd::kClosed);
@@ -173,7 +183,11 @@ void OutboundLink::Tick(int64_t elapsed_ms, bool deposed) {
   }
   const int64_t patience_ms =
       deposed ? kDeposedPatienceMs : std::max(kLeastPatienceMs, context_->loop->config().cluster_node_timeout);
-  if (silent_ms_ - pinged_at_ms_ > patience_ms) Fail(fmt::format("it has been silent for {} ms", silent_ms_));
+  if (silent_ms_ - pinged_at_ms_ <= patience_ms) return;
+  // After an ordinary close, the kernel would keep sending the commands, and an owner of 0.4.0 would run them.
+  const linger discard{.l_onoff = 1, .l_linger = 0};
+  setsockopt(session_->fd, SOL_SOCKET, SO_LINGER, &discard, sizeof(discard));
+  Fail(fmt::format("it has been silent for {} ms", silent_ms_));
 }
 
 void OutboundLink::Fail(std::string why) {

@@ -11,6 +11,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "node/forward/link.h"
+#include "node/forward/link_lease.h"
 #include "node/forward/reply_scanner.h"
 
 namespace skein::node {
@@ -22,7 +23,7 @@ inline constexpr char kReleaseTooOld[] = "its release has no proxy-port: upgrade
 // Why a channel has ended, and what is known of its unanswered commands.
 enum class ChannelEnd : uint8_t {
   kClosed,   // they have not run
-  kLost,     // the link has broken: they may have run
+  kLost,     // the link has broken: they may have run, or may start until its lease ends
   kAborted,  // the owner has disconnected the client, for a limit or by CLIENT KILL
 };
 
@@ -94,6 +95,7 @@ class OutboundLink final : public Link {
   void Greet();
 
   const std::string& node_id() const { return node_id_; }
+  const GrantedLinkLease& lease() const { return lease_; }
   // Requires proven().
   ForwardChannel* Open(const ChannelIdentity& identity, ChannelUser* user);
   // Requires proven(). The remote node closes this channel when all messages that it has published so far have reached
@@ -126,6 +128,7 @@ class OutboundLink final : public Link {
 
   const std::string node_id_;  // empty for this node
   bus::Introduction about_;
+  GrantedLinkLease lease_;
   bool challenged_ = false;
   int64_t pinged_at_ms_ = -1;  // silent_ms_ when the pending ping was sent; -1 if there is none
   std::string failure_;

@@ -44,8 +44,8 @@ ChannelIdentity IdentityOf(const ForwardContext& context, const ClientState& cli
 
 bool RequestQueue::accepts() const {
   if (empty()) return true;
-  return !alone_ && waiting_ == 0 && epoch_ == context_->peers->epoch() && parts_.size() < kMostParts &&
-         texts_.SizeFrom(parts_.front()) < kMostText && muted_ == s_.muted();
+  return !alone_ && waiting_ == 0 && lost_.empty() && epoch_ == context_->peers->epoch() &&
+         parts_.size() < kMostParts && texts_.SizeFrom(parts_.front()) < kMostText && muted_ == s_.muted();
 }
 
 bool RequestQueue::MayPublishOn(bus::NodeIndex node) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "node/forward/forward_context.h"
+#include "node/forward/lost_writes.h"
 #include "node/forward/outbound_link.h"
 #include "node/forward/proxy_tracking.h"
 #include "node/forward/publish_order.h"
@@ -151,6 +152,8 @@ class RequestQueue {
   // If the reply is a refusal, handles it and returns true.
   bool TakeRefusal(uint64_t number, std::string_view reply);
   void OnEnd(Lane& lane, ChannelEnd end);
+  // Answers the lost writes with INDOUBT, or sleeps until that is allowed.
+  void SettleLostWrites();
   void Postpone(RequestPart& part);
   void Fail(uint64_t number, std::string_view reply);
   void Recover();
@@ -168,6 +171,7 @@ class RequestQueue {
   bool muted_ = false;  // the client wants no replies to the parts
   size_t held_ = 0;     // bytes of the parts' replies
   uint32_t in_flight_ = 0, waiting_ = 0;
+  LostWrites lost_;     // they count as in flight
   uint64_t epoch_ = 0;  // Peers::epoch() when the parts in flight were routed
 
   std::vector<std::unique_ptr<Lane>> lanes_;

@@ -94,24 +94,35 @@ void RequestQueue::OnEnd(Lane& lane, ChannelEnd end) {
   }
   for (; !lane.sent.empty(); lane.sent.Pop()) {
     RequestPart& part = at(lane.sent.front());
+    if (end != ChannelEnd::kClosed && part.write) {
+      lost_.Add(lane.sent.front(), end == ChannelEnd::kLost ? link.lease().expiry() : 0);
+      continue;
+    }
     --in_flight_;
     if (part.publishes) order_.OnAnswered();
     part.redirected = part.asking = false;
-    if (end == ChannelEnd::kClosed || !part.write) {
-      Postpone(part);
-      continue;
-    }
-    ++context_->loop->stats().proxy_failures;
-    SetReply(part, ErrorReply(std::string(kInDoubt) + " the connection to the primary of its slot was lost"));
-    Finish(lane.sent.front(), RequestPart::State::kFinished);
+    Postpone(part);
   }
   if (tracking_ != nullptr) tracking_->OnEnd(*lane.channel);
   std::erase_if(lanes_, [&lane](const auto& other) { return other.get() == &lane; });
   context_->agenda->Schedule(s_);
 }
 
+void RequestQueue::SettleLostWrites() {
+  const int64_t now = context_->loop->now_mono_ms();
+  for (const uint64_t number : lost_.TakeSettled(now)) {
+    --in_flight_;
+    if (at(number).publishes) order_.OnAnswered();
+    ++context_->loop->stats().proxy_failures;
+    SetReply(at(number), ErrorReply(std::string(kInDoubt) + " the connection to the primary of its slot was lost"));
+    Finish(number, RequestPart::State::kFinished);
+  }
+  if (!lost_.empty()) context_->agenda->Sleep(s_, lost_.settled_at() - now);
+}
+
 void RequestQueue::Run() {
   if (tracking_ != nullptr) tracking_->Run(/*idle=*/empty());
+  if (!lost_.empty()) SettleLostWrites();
   if (waiting_ != 0 && in_flight_ == 0 && !order_.confirming() && !s_.st.close_now) Recover();
   Deliver();
   Pace();

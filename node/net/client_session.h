@@ -91,7 +91,7 @@ enum class Park : uint8_t {
   kPause,     // CLIENT PAUSE
   kOutput,    // the client does not read its replies; input is still buffered
   kTurn,      // it continues after other clients have had their turn
-  kForward,   // for the replies to commands that have been forwarded (proxy-port)
+  kForward,   // for the replies to commands that have been forwarded, or for a link lease (proxy-port)
 };
 
 // What a script takes before it starts, because its last attempt had to be given up without that.
@@ -133,6 +133,8 @@ class ClientSession final : public Session {
   }
   bool queuing() const { return transaction != nullptr && transaction->queuing; }
   bool is_link() const { return relay != nullptr && relay->kind() == Relay::Kind::kLink; }
+  // See Relay::MayStart. The rest of a transaction that has begun does not wait.
+  bool LacksLinkLease() { return st.forwarded && exec == nullptr && !relay->MayStart(); }
   bool waits_long() const { return st.blocked || park == Park::kPause || st.script_debug == ScriptDebug::kRunning; }
   // Whether it has no ties to its loop that would keep it from moving to another, beyond replies that are held back.
   bool movable() const;

@@ -2,8 +2,10 @@
 #ifndef SKEIN_NODE_NET_RELAY_H_
 #define SKEIN_NODE_NET_RELAY_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string_view>
 
 namespace skein::node {
@@ -48,6 +50,11 @@ class Relay {
   virtual size_t OnInput(std::string_view /*input*/) { return 0; }
   // kChannel: takes up to `size` bytes of the session's unsent output, and returns how many.
   virtual size_t Send(size_t /*size*/) { return 0; }
+  // kChannel: whether the link lease allows a command to start. Ask while holding the command's locks. If it does not,
+  // park the session with Park::kForward; the relay resumes or closes it.
+  virtual bool MayStart() { return true; }
+  // kChannel: the time at which that lease ends (CLOCK_MONOTONIC), or null if it needs none.
+  virtual std::shared_ptr<const std::atomic<int64_t>> lease_expiry() const { return nullptr; }
   // kChannel: a command was rejected without running. Its error begins at `start` in the session's output.
   virtual void OnRefusal(size_t /*start*/) {}
 

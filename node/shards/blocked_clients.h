@@ -19,6 +19,7 @@
 
 #include "node/acl/user.h"
 #include "node/shards/shard_work.h"
+#include "node/util/clock.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {
@@ -26,11 +27,15 @@ namespace skein::node {
 // Lets any thread find out whether a blocked client is still connected, and still wants to be served.
 class ConnectionProbe {
  public:
-  explicit ConnectionProbe(int fd) : fd_(fd) {}
+  // A forwarded client has no descriptor, but may have a link lease (see Relay::lease_expiry).
+  explicit ConnectionProbe(int fd, std::shared_ptr<const std::atomic<int64_t>> lease_expiry = nullptr)
+      : fd_(fd), lease_expiry_(std::move(lease_expiry)) {}
   // Before the descriptor is closed.
   void OnClose() { closed_.store(true); }
   // Asks the kernel, because the client's loop may not have noticed yet.
   bool Connected() const;
+  // Whether the node that forwarded the command may have given it up.
+  bool LeaseExpired() const { return lease_expiry_ != nullptr && ReadMonoMs() >= lease_expiry_->load(); }
 
   // Before the command is run again. False: the wait has been cancelled.
   bool BeginServing() {
@@ -45,6 +50,7 @@ class ConnectionProbe {
   enum class State : uint8_t { kWaiting, kServing, kServed, kCancelled };
 
   const int fd_;
+  const std::shared_ptr<const std::atomic<int64_t>> lease_expiry_;
   std::atomic<State> state_{State::kWaiting};
   std::atomic<bool> closed_{false};
 };

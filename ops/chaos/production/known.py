@@ -19,8 +19,6 @@ class Known:
 
 
 KNOWN = (
-    Known("a write that proxy-port answered with INDOUBT runs after a later one",
-          r"late write: .* the connection to the primary of its slot was lost$"),
     Known("a clock step makes the archive restore the data of another time",
           r"archive behind: |restore differs: .*(: it (has|lacks) write |\((stale read|value from the future)\)$)",
           r"^clocks: "),

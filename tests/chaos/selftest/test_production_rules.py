@@ -207,8 +207,7 @@ UNFIT = "writes do not resume: hung-syncs-then-primary: node-0 restarted while i
 
 @pytest.mark.parametrize("finding, event, excused", [
     (UNFIT + "and the shard of node-0 accepts no writes", "", False),
-    ("late write: key: INDOUBT the connection to the primary of its slot was lost", "", True),
-    ("late write: key: INDOUBT this node is no longer the primary", "", False),
+    ("late write: key: INDOUBT the connection to the primary of its slot was lost", "", False),
     ("restore differs: key: it lacks write 1", "clocks: node-1 +60 s", True),
     ("restore differs: key: write 1 (value from the future)", "clocks: node-1 +60 s", True),
     ("restore differs: key: its value is not a prefix of the final one", "clocks: node-1 +60 s", False),
