@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "node/api/loop.h"
+#include "node/forward/stall_window.h"
 #include "node/net/connections.h"
 #include "node/pubsub/broker.h"
 #include "node/replication/host.h"
@@ -22,6 +23,10 @@ class Peers;
 struct ForwardContext {
   // The interval between two calls of Forwarder::Tick.
   int64_t tick_ms() const { return 1000 / std::max<uint32_t>(1, loop->config().hz); }
+  // Whether the loop has just stalled and this client has closed its connection, so that its commands must be dropped.
+  bool LeftDuringStall(const ClientSession& s) const {
+    return stalls.IsOpen(loop->now_mono_ms()) && !ConnectionProbe(s.fd).Connected();
+  }
 
   ReplicationHost* node;
   Loop* api;
@@ -35,6 +40,7 @@ struct ForwardContext {
   Agenda* agenda = nullptr;
   Inquiries* inquiries = nullptr;
   Peers* peers = nullptr;
+  StallWindow stalls = {};
 };
 
 }  // namespace skein::node

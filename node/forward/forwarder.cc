@@ -6,6 +6,7 @@
 #include "node/forward/inbound_link.h"
 #include "node/forward/peers.h"
 #include "node/forward/proxy_client.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 
@@ -40,6 +41,10 @@ std::vector<InboundLink*> Forwarder::Accepted() {
 // ---- Sessions
 
 std::optional<Outcome> Forwarder::Forward(ClientSession& s, const Prepared& p, Args argv, std::string_view input) {
+  if (context_.LeftDuringStall(s)) [[unlikely]] {
+    s.Close(/*after_replies=*/false);
+    return Outcome::kDone;
+  }
   if (s.relay == nullptr) [[unlikely]]
     s.relay = std::make_unique<ProxyClient>(&context_, &s);
   if (peers_->epoch() == 0) [[unlikely]]
@@ -88,12 +93,16 @@ void Forwarder::OnTopology() {
   ForEachClient([](ProxyClient& client) { client.ReviewFeeds(); });
 }
 
+void Forwarder::NoteAlive() { context_.stalls.NoteAlive(ReadMonoMs(), context_.tick_ms()); }
+
 void Forwarder::Tick() {
   constexpr int64_t kSweepMs = 10'000;
   const int64_t now = context_.loop->now_mono_ms();
   const int64_t elapsed_ms = now - std::exchange(ticked_ms_, now);
   for (InboundLink* const link : Accepted()) link->Tick(elapsed_ms);
   if (context_.loop->config().proxy_port == 0) return;
+  NoteAlive();
+  if (context_.stalls.IsOpen(now)) CloseDepartedClients();
   OnTopology();
   peers_->Tick(elapsed_ms);
   inquiries_.Tick();
@@ -104,6 +113,13 @@ void Forwarder::Tick() {
   swept_ms_ = now;
   peers_->ForgetScripts();
   ForEachClient([](ProxyClient& client) { client.queue().CloseIdleChannels(); });
+}
+
+// Closing their channels also cancels the commands that wait on an owner for the link lease.
+void Forwarder::CloseDepartedClients() {
+  for (ClientSession* s : std::vector<ClientSession*>(context_.connections->sessions())) {
+    if (s->st.proxied && s->awaits_forwarded() && context_.LeftDuringStall(*s)) context_.connections->Close(*s);
+  }
 }
 
 void Forwarder::Drain() {

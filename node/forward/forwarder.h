@@ -40,6 +40,8 @@ class Forwarder final : public ForwardHandler {
   }
   void OnTopology();
   void Tick();
+  // A long script suspends the ticks. It calls this whenever it serves the other clients.
+  void NoteAlive();
   // While the loop drains: closes the links once no client needs them.
   void Drain();
   void Stop();
@@ -47,6 +49,7 @@ class Forwarder final : public ForwardHandler {
  private:
   void Transmit();
   void TransmitAndResume();
+  void CloseDepartedClients();
   template <typename Fn>
   void ForEachClient(Fn fn);
   // Returns the links that this loop has accepted.

@@ -132,6 +132,7 @@ void RequestQueue::Recover() {
   constexpr uint32_t kQuickRounds = 3;
   constexpr int64_t kLongestRestMs = 80, kAcceptedMs = 1000;
   const int64_t now = context_->loop->now_mono_ms();
+  if (context_->LeftDuringStall(s_)) return s_.Close(/*after_replies=*/false);
   // A blocking command that was not refused soon had been accepted.
   if (s_.st.blocked && !rested_ && now - resent_ms_ > kAcceptedMs) rounds_ = 0;
   if (rounds_ == 0) stalled_since_ms_ = now;

@@ -19,6 +19,7 @@ void BusyLoop::ServeOnce(uint64_t client, absl::FunctionRef<bool()> go_on) {
   const SessionIo::Suspension io(&connections.io(), connections.Find(client));
 
   if (std::optional<Listener>& listener = *parts_.listener; listener.has_value()) listener->Accept();
+  parts_.forwarder->NoteAlive();
   parts_.loop->RunImmediateMessages();
   connections.io().PollNow(go_on);
   connections.secure().Serve();
