@@ -7,11 +7,11 @@
 
 namespace skein::node {
 
-void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write) {
+void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write, bool unknown) {
   if (s.st.receives_pushes()) publisher_->Deliver();
   const size_t start = s.replies()->size();
   s.Write(s.replies(), write);
-  CountUnusual(s, rejected, /*executed=*/false, start, s.st.reply_mode);
+  CountUnusual(s, rejected, /*executed=*/false, start, s.st.reply_mode, unknown);
   if (!outbox_->empty()) outbox_->Commit();
 }
 
@@ -19,7 +19,7 @@ Outcome Responder::Reject(ClientSession& s, Prepared& p, Write write) {
   s.st.asking = false;
   s.script_retry = ScriptRetry::kNo;
   if (p.kind == Prepared::Kind::kUnknown) p.info = nullptr;  // an unknown subcommand is not a call of its container
-  Answer(s, std::exchange(p.info, nullptr), write);
+  Answer(s, std::exchange(p.info, nullptr), write, p.kind == Prepared::Kind::kUnknown);
   return Outcome::kDone;
 }
 
@@ -47,7 +47,8 @@ void Responder::EndTracked() {
   publisher_->Deliver();
 }
 
-void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode) {
+void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode,
+                             bool unknown) {
   const Buffer& out = *s.replies();
   if (executed) {
     meter_->CountCall(info);
@@ -60,7 +61,7 @@ void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed,
     meter_->CountError(error);
     s.needs_primary |=
         error.starts_with("-READONLY ") || error.starts_with("-MASTERDOWN ") || error.substr(1).starts_with(kIsWitness);
-    if (s.st.forwarded && !executed && s.exec == nullptr) s.relay->OnRefusal(start);
+    if (s.st.forwarded && !executed && s.exec == nullptr) s.relay->OnRefusal(start, unknown);
   }
   ApplyReplyMode(s, mode, start);
 }

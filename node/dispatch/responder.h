@@ -147,9 +147,10 @@ class Responder {
   }
   // After the command of a tracking client.
   void EndTracked();
-  void CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode);
+  void CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode,
+                    bool unknown = false);
   size_t CommitMessages(ClientSession& s, size_t start, bool listened);
-  void Answer(ClientSession& s, CommandInfo* rejected, Write write);
+  void Answer(ClientSession& s, CommandInfo* rejected, Write write, bool unknown = false);
 
   EventLoop* const loop_;
   Connections* const connections_;

@@ -8,19 +8,10 @@
 #include "node/acl/access_control.h"
 #include "node/catalog/catalog_service.h"
 #include "node/forward/inbound_link.h"
+#include "node/forward/refusal_code.h"
 #include "node/util/numbers.h"
 
 namespace skein::node {
-namespace {
-
-// Whether another node, or this one later, may accept the command.
-bool IsTemporary(std::string_view error) {
-  constexpr std::string_view kCodes[] = {"MOVED ",   "ASK ",      "TRYAGAIN ",  "CLUSTERDOWN ",
-                                         "LOADING ", "READONLY ", "MASTERDOWN "};
-  return std::ranges::any_of(kCodes, [error](std::string_view code) { return error.starts_with(code); });
-}
-
-}  // namespace
 
 ChannelSession* ChannelSession::Open(const ForwardContext* context, InboundLink* link, uint64_t id) {
   auto session = std::make_unique<ClientSession>(-1, Admission());
@@ -67,7 +58,8 @@ void ChannelSession::SetIdentity(const ChannelIdentity& identity) {
   s_.st.addr = identity.address;
   if (const std::string error = LogIn(identity); !error.empty()) {
     const size_t start = s_.out.size();
-    ReplyWriter(&s_.out, 2).Error(fmt::format("{} {}", IsTemporary(error) ? kRetryLater : kDoNotRetry, error));
+    ReplyWriter(&s_.out, 2)
+        .Error(fmt::format("{} {}", IsTemporary(RefusalCodeOf(error)) ? kRetryLater : kDoNotRetry, error));
     s_.out.data()[start] = kRefusalMark;
     return s_.Close(/*after_replies=*/true);
   }
@@ -181,12 +173,12 @@ void ChannelSession::OnSent() {
 
 std::string_view ChannelSession::TargetOf(std::string_view error) const {
   const bus::Topology& topology = *context_->api->topology();
-  const bool ask = error.starts_with("ASK ");
-  if (!ask && !error.starts_with("MOVED ")) return kRetryLater;
+  const RefusalCode code = RefusalCodeOf(error);
+  if (!IsRedirection(code)) return kRetryLater;
   error.remove_prefix(error.find(' ') + 1);
   uint64_t slot = 0;
   if (!ParseUint64(error.substr(0, error.find(' ')), &slot) || slot >= bus::kSlots) return kRetryLater;
-  if (ask) {
+  if (code == RefusalCode::kAsk) {
     const auto move = std::ranges::find(topology.migrating, slot, &bus::SlotMove::slot);
     return move != topology.migrating.end() ? std::string_view(move->peer_id) : kRetryLater;
   }
@@ -196,16 +188,20 @@ std::string_view ChannelSession::TargetOf(std::string_view error) const {
 
 // The channel ends here if the entry may send the command again, so that no later one overtakes it. It also ends at any
 // refusal in a transaction: after a refused MULTI, its commands would run one by one.
-void ChannelSession::OnRefusal(size_t start) {
+void ChannelSession::OnRefusal(size_t start, bool unknown) {
   const std::string_view error = s_.out.view().substr(start + 1);
-  const bool temporary = IsTemporary(error);
+  const bool temporary = IsTemporary(RefusalCodeOf(error));
   const bool multi = s_.state().last_command == "multi";
-  if (!temporary && !multi && !s_.queuing() && !error.starts_with("ERR unknown command")) return;
+  if (!temporary && !multi && !s_.queuing() && !unknown) return;
   const std::string marked = fmt::format("{}{} {}", kRefusalMark, temporary ? TargetOf(error) : kDoNotRetry, error);
   s_.out.Truncate(start);
   s_.Append(&s_.out, marked);
   s_.st.close_after_reply = true;
   if (temporary && lender_ != nullptr) *lender_ = s_.TakeQuery(s_.query.view());
+}
+
+std::string_view ChannelSession::unconfirmed_mark() const {
+  return link_ != nullptr && link_->extended() ? std::string_view(&kUnconfirmedMark, 1) : "";
 }
 
 void ChannelSession::OnClose() {

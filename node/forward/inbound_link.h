@@ -27,6 +27,8 @@ class InboundLink final : public Link {
     context_ = context;
     moving_ = false;
   }
+  // Whether the entry is later than 0.4.0, which its offer of leases shows.
+  bool extended() const { return local() || lease_.has_value(); }
   bool has_channels() const { return !channels_.empty(); }
   // The channel's session has ended, or goes on without the link.
   void Forget(uint64_t channel) { channels_.erase(channel); }

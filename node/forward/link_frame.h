@@ -48,6 +48,9 @@ inline constexpr size_t kChannelWindow = size_t{512} << 10, kChannelCredit = kCh
 // kRetryLater or kDoNotRetry.
 inline constexpr char kRefusalMark = '?';
 inline constexpr std::string_view kRetryLater = "later", kDoNotRetry = "never";
+// Precedes the error of a command that has written nothing, and whose reply the owner could not confirm under
+// write-commit quorum. The channel stays open. RESP has no such type either.
+inline constexpr char kUnconfirmedMark = '^';
 
 // `size` bytes of payload must follow.
 void AppendLinkFrameHeader(LinkFrameType type, uint64_t channel, size_t size, Buffer* out);

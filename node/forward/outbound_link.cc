@@ -7,6 +7,7 @@
 
 #include "fmt/format.h"
 #include "node/forward/peers.h"
+#include "node/forward/refusal_code.h"
 #include "node/forward/reply_plan.h"
 #include "node/replication/wire/flow_proof.h"
 #include "node/util/clock.h"
@@ -16,6 +17,10 @@ namespace skein::node {
 // ---- Channels
 
 size_t ForwardChannel::awaited() const { return std::max(announced(), link_->UnsentByOtherEnd(id_)); }
+
+bool ForwardChannel::IsUnconfirmed(std::string_view error) const {
+  return link_->extended() ? unconfirmed_ : IsUnconfirmedInRelease4(error);
+}
 
 size_t ForwardChannel::Send(std::string_view commands, bool bulky) {
   if (awaits_turn_) return 0;
@@ -55,10 +60,16 @@ void ForwardChannel::Close() {
 bool ForwardChannel::OnData(std::string_view bytes) {
   received_ += bytes.size();
   while (!bytes.empty()) {
+    if (scanner_.complete() && bytes.front() == kUnconfirmedMark) [[unlikely]] {
+      unconfirmed_ = true;
+      bytes.remove_prefix(1);
+      continue;
+    }
     if (scanner_.complete()) refused_ = bytes.front() == kRefusalMark;
     const size_t size = scanner_.Scan(bytes);
     user_->OnReplyBytes(bytes.substr(0, size), scanner_.complete());
     if (refused_ && scanner_.complete()) return false;
+    if (scanner_.complete()) unconfirmed_ = false;
     bytes.remove_prefix(size);
   }
   if (needs_credit() || !scanner_.complete()) user_->OnBacklog();

@@ -53,6 +53,8 @@ class ForwardChannel {
   size_t announced() const { return scanner_.announced(); }
   // The bytes of replies that the owner is known to have for this channel.
   size_t awaited() const;
+  // Whether the owner has marked the reply that is being delivered, this error, with kUnconfirmedMark.
+  bool IsUnconfirmed(std::string_view error) const;
 
   // Returns how many bytes the link has taken. If these are not all, OnTurn follows. Small commands are always taken,
   // unless they are `bulky`: a few of very many.
@@ -84,8 +86,9 @@ class ForwardChannel {
   ChannelUser* const user_;
   bool awaits_turn_ = false;
   ReplyScanner scanner_;
-  bool refused_ = false;  // the current reply is a refusal
-  size_t received_ = 0;   // reply bytes for which no credit has been returned yet
+  bool refused_ = false;      // the current reply is a refusal
+  bool unconfirmed_ = false;  // it follows a kUnconfirmedMark
+  size_t received_ = 0;       // reply bytes for which no credit has been returned yet
 };
 
 class OutboundLink final : public Link {
@@ -96,6 +99,8 @@ class OutboundLink final : public Link {
 
   const std::string& node_id() const { return node_id_; }
   const GrantedLinkLease& lease() const { return lease_; }
+  // Whether the owner is later than 0.4.0. Such an owner asks for a lease before it sends any reply.
+  bool extended() const { return local() || lease_.expiry() != 0; }
   // Requires proven().
   ForwardChannel* Open(const ChannelIdentity& identity, ChannelUser* user);
   // Requires proven(). The remote node closes this channel when all messages that it has published so far have reached

@@ -272,7 +272,7 @@ void RequestQueue::OnReply(Lane& lane, std::string_view reply, Buffer* storage) 
     return;
   }
   TakeAnswered(lane);
-  if ((reply.front() == '-' || reply.front() == kRefusalMark) && TakeRefusal(number, reply)) [[unlikely]]
+  if ((reply.front() == '-' || reply.front() == kRefusalMark) && TakeRefusal(lane, number, reply)) [[unlikely]]
     return Deliver();
   NoteSuccess(lane, part);
   if (number == first_ && part.plan == nullptr && storage == nullptr && on_reply_ == nullptr) [[likely]] {

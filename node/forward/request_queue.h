@@ -150,7 +150,7 @@ class RequestQueue {
 
   // ---- Failures (request_recovery.cc)
   // If the reply is a refusal, handles it and returns true.
-  bool TakeRefusal(uint64_t number, std::string_view reply);
+  bool TakeRefusal(const Lane& lane, uint64_t number, std::string_view reply);
   void OnEnd(Lane& lane, ChannelEnd end);
   // Answers the lost writes with INDOUBT, or sleeps until that is allowed.
   void SettleLostWrites();

@@ -6,6 +6,7 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/forward/peers.h"
+#include "node/forward/refusal_code.h"
 #include "node/forward/request_queue.h"
 #include "storage/base/backoff.h"
 
@@ -16,20 +17,10 @@ using SlotBits = std::bitset<storage::kSlots>;
 
 std::string ErrorReply(std::string_view error) { return std::string("-").append(error).append("\r\n"); }
 
-// Whether an ordinary error says that the command has had no effect, and may succeed elsewhere or later. These come
-// after a command has started: it was blocked when its slot moved, or it was a read that could not be confirmed.
-bool IsLateRefusal(std::string_view error, const RequestPart& part) {
-  if (error.starts_with(kDeposed) || error.starts_with(kQuorumOverdue) || error.starts_with(kPipelineInDoubt))
-    return true;
-  if (part.runs_script) return false;
-  return error.starts_with("MOVED ") || error.starts_with("ASK ") || error.starts_with("TRYAGAIN ") ||
-         error.starts_with("CLUSTERDOWN ");
-}
-
 // The error for a part that has waited in vain. `last` is that of its last attempt, if it had one.
 std::string FinalError(std::string_view last) {
   if (last.empty()) return ErrorReply("CLUSTERDOWN The command was not sent, because a shard is unavailable");
-  if (last.starts_with("-MOVED ") || last.starts_with("-ASK "))
+  if (IsRedirection(RefusalCodeOf(last.substr(1))))
     return ErrorReply("TRYAGAIN The slot is being moved to another shard");
   return std::string(last);
 }
@@ -53,13 +44,14 @@ void RequestQueue::Fail(uint64_t number, std::string_view reply) {
   Finish(number, RequestPart::State::kFailed);
 }
 
-bool RequestQueue::TakeRefusal(uint64_t number, std::string_view reply) {
+bool RequestQueue::TakeRefusal(const Lane& lane, uint64_t number, std::string_view reply) {
   RequestPart& part = at(number);
   std::string_view error = reply.substr(1, reply.size() - std::min<size_t>(reply.size(), 3)), advice = kRetryLater;
   if (reply.front() == kRefusalMark) {
     advice = error.substr(0, error.find(' '));
     error.remove_prefix(std::min(advice.size() + 1, error.size()));
-  } else if (!IsLateRefusal(error, part)) {
+  } else if (!lane.channel->IsUnconfirmed(error) &&
+             (part.runs_script || !IsTemporaryAfterStart(RefusalCodeOf(error)))) {
     return false;
   } else if (part.preamble != 0 && part.write) {
     // To its owner, a transaction that reads and publishes is a read. But its messages have been sent.
@@ -74,7 +66,7 @@ bool RequestQueue::TakeRefusal(uint64_t number, std::string_view reply) {
     return true;
   }
   SetReply(part, ErrorReply(error));
-  part.asking = error.starts_with("ASK ");
+  part.asking = RefusalCodeOf(error) == RefusalCode::kAsk;
   // A WATCH waits until its slot has moved: the transaction may use keys that are still on the other node.
   part.redirected = advice != kRetryLater &&
                     (part.kind == RequestPart::Kind::kSlot || (part.kind == RequestPart::Kind::kWatch && !part.asking));

@@ -56,7 +56,10 @@ class Relay {
   // kChannel: the time at which that lease ends (CLOCK_MONOTONIC), or null if it needs none.
   virtual std::shared_ptr<const std::atomic<int64_t>> lease_expiry() const { return nullptr; }
   // kChannel: a command was rejected without running. Its error begins at `start` in the session's output.
-  virtual void OnRefusal(size_t /*start*/) {}
+  // `unknown` says that this node has no such command.
+  virtual void OnRefusal(size_t /*start*/, bool /*unknown*/) {}
+  // kChannel: the bytes to put before an error that replaces the reply of a command which may be repeated elsewhere.
+  virtual std::string_view unconfirmed_mark() const { return ""; }
 
  private:
   const Kind kind_;

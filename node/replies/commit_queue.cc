@@ -373,6 +373,7 @@ void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::Functi
   std::string no_effect(why.error);
   if (why.retryable && home_->routing().unsharded()) no_effect.replace(0, why.error.find(' '), "MASTERDOWN");
   Buffer error, in_doubt;
+  if (why.retryable && s.st.forwarded) error.Append(s.relay->unconfirmed_mark());
   ReplyWriter(&error, s.st.resp)
       .Error(why.retryable && beside_writes ? InDoubt(why.error, kPipelineInDoubt) : no_effect);
   ReplyWriter(&in_doubt, s.st.resp).Error(InDoubt(why.error));
@@ -399,6 +400,7 @@ void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::Functi
     copy_to(b.begin);
     const uint64_t begin = base + out.size();
     if (b.refusal && i < last_failed_write) {
+      if (s.st.forwarded) out.Append(s.relay->unconfirmed_mark());
       ReplyWriter(&out, s.st.resp).Error(InDoubt(why.error, kPipelineInDoubt));
       s.refusal_awaits.reset();
       at = b.end;
