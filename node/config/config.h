@@ -172,7 +172,8 @@ struct Config {
   std::string sentinel_primary_name = "mymaster";
   std::string sentinel_tls = "auto";
   bool sentinel_auth = true;
-  uint16_t proxy_port = 0;  // 0: none
+  uint16_t proxy_port = 0;          // 0: none
+  int64_t proxy_retry_timeout = 0;  // milliseconds; 0: derived from cluster-node-timeout
   std::string proxy_tls = "auto";
   bool proxy_count_all_receivers = false;
   bool proxy_split_transactions = false;

@@ -19,6 +19,12 @@ std::vector<Directive> ProxyDirectives() {
        .max = 65535,
        .help = "TCP port on which a sharded cluster looks like one standalone server; 0: none. Needs cluster-secret "
                "or tls-cluster."},
+      {.name = "proxy-retry-timeout",
+       .type = Directive::Type::kInteger,
+       .field = &Config::proxy_retry_timeout,
+       .max = 3'600'000,
+       .help = "Milliseconds that a command on proxy-port waits for a primary that can run it; 0: twice "
+               "cluster-node-timeout, and at least 5000."},
       {.name = "proxy-split-transactions",
        .type = Directive::Type::kBool,
        .field = &Config::proxy_split_transactions,

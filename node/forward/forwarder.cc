@@ -89,6 +89,12 @@ void Forwarder::TransmitAndResume() {
 
 void Forwarder::OnTopology() {
   if (context_.loop->config().proxy_port == 0 || context_.node->starting() || !peers_->Refresh()) return;
+  if (peers_->TakeDeparture()) {
+    // The clients reconnect, and their load balancer chooses a node that is still a member.
+    for (ClientSession* s : context_.connections->sessions()) {
+      if (s->st.proxied) s->Close(/*after_replies=*/true);
+    }
+  }
   agenda_.WakeSleepers();
   ForEachClient([](ProxyClient& client) { client.ReviewFeeds(); });
 }

@@ -45,6 +45,14 @@ bool Peers::Refresh() {
   if (newest == topology_ || newest == nullptr) return false;
   const bool changed = topology_ == nullptr || !HaveSameOwners(*topology_, *newest);
   const bool follows_another = !changed && FollowedPrimaryId(*topology_) != FollowedPrimaryId(*newest);
+  const int64_t now = context_->loop->now_mono_ms();
+  cluster_outage_.Update(!newest->ok, now);
+  coverage_outage_.Update(newest->slots_assigned != bus::kSlots, now);
+  if (changed && topology_ != nullptr && topology_->nodes.size() > 1 && newest->nodes.size() == 1 &&
+      newest->slots_assigned == 0) {
+    departed_ = true;
+    coverage_outage_.MarkLasting();
+  }
   topology_ = newest;
   epoch_ += changed ? 1 : 0;
   for (auto& [id, peer] : peers_) peer.index = bus::kNobody;
@@ -52,6 +60,7 @@ bool Peers::Refresh() {
   for (const bus::TopologyNode& node : topology_->nodes) {
     Peer& peer = peers_[node.id()];
     peer.index = static_cast<bus::NodeIndex>(by_index_.size());
+    peer.outage.Update(node.fail || node.pfail, now);
     by_index_.push_back(&peer);
   }
   return changed || follows_another;
@@ -74,6 +83,12 @@ std::string Peers::Unreachable(bus::NodeIndex node) const {
   const Peer& peer = *by_index_[node];
   return fmt::format("CLUSTERDOWN The node {} cannot be used: {}", peer.address,
                      peer.failure.empty() ? "it does not answer" : peer.failure);
+}
+
+bool Peers::DownSince(bus::NodeIndex node, int64_t time_ms) const {
+  if (node == bus::kNobody) return coverage_outage_.BeganBefore(time_ms);
+  const Peer& peer = *by_index_[node];
+  return !peer.failure.empty() && peer.outage.BeganBefore(time_ms);
 }
 
 // ---- Opening and closing

@@ -8,9 +8,11 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "node/forward/inbound_link.h"
+#include "node/forward/outage.h"
 #include "node/forward/outbound_link.h"
 #include "node/replication/wire/dialer.h"
 
@@ -38,6 +40,12 @@ class Peers {
   }
   // The error for a command that has timed out waiting for the link to this node.
   std::string Unreachable(bus::NodeIndex node) const;
+  // Whether the node cannot be reached, and the bus has suspected it since before this time. For kNobody: whether slots
+  // have lacked an owner for that long.
+  bool DownSince(bus::NodeIndex node, int64_t time_ms) const;
+  bool ClusterDownSince(int64_t time_ms) const { return cluster_outage_.BeganBefore(time_ms); }
+  // Returns true once after Refresh has found that this node has left its cluster.
+  bool TakeDeparture() { return std::exchange(departed_, false); }
 
   // ---- For links
   void OnProven(OutboundLink& link);
@@ -56,6 +64,7 @@ class Peers {
     FlowWatch watch;
     std::string address, failure;
     int64_t dialed_ms = 0;
+    Outage outage;
   };
 
   // Connects in the background. Always returns null, as the result for LinkTo.
@@ -68,6 +77,8 @@ class Peers {
   InboundLink from_self_;
   bus::TopologyPtr topology_;
   uint64_t epoch_ = 0;
+  Outage cluster_outage_, coverage_outage_;
+  bool departed_ = false;
   std::map<std::string, Peer, std::less<>> peers_;  // by node ID
   std::vector<Peer*> by_index_;
 };

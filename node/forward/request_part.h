@@ -44,6 +44,7 @@ struct RequestPart {
   // ---- Set by the RequestQueue
   State state = State::kWaiting;
   bool redirected = false, asking = false;  // the next attempt goes to the node `target`
+  bool met_cluster_down = false;            // an owner has refused it with CLUSTERDOWN
   uint32_t skipped = 0;                     // preamble replies received so far
   uint32_t index = 0;                       // in its request
   uint64_t text_begin = 0;                  // see RequestTexts

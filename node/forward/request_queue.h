@@ -159,6 +159,8 @@ class RequestQueue {
   void Recover();
   bool HasTimedOut();
   void FailUnrepeatable();
+  // Fails the requests that wait for an outage which is already older than proxy-retry-timeout.
+  void FailHopeless();
   void Resend();
   void GiveUp();
 

@@ -29,6 +29,7 @@ std::string FinalError(std::string_view last) {
 
 int64_t ForwardTimeoutMs(const Config& config) {
   constexpr int64_t kLeastMs = 5000;
+  if (config.proxy_retry_timeout != 0) return config.proxy_retry_timeout;
   return std::max(kLeastMs, 2 * config.cluster_node_timeout);
 }
 
@@ -66,7 +67,9 @@ bool RequestQueue::TakeRefusal(const Lane& lane, uint64_t number, std::string_vi
     return true;
   }
   SetReply(part, ErrorReply(error));
-  part.asking = RefusalCodeOf(error) == RefusalCode::kAsk;
+  const RefusalCode code = RefusalCodeOf(error);
+  part.met_cluster_down = code == RefusalCode::kClusterDown;
+  part.asking = code == RefusalCode::kAsk;
   // A WATCH waits until its slot has moved: the transaction may use keys that are still on the other node.
   part.redirected = advice != kRetryLater &&
                     (part.kind == RequestPart::Kind::kSlot || (part.kind == RequestPart::Kind::kWatch && !part.asking));
@@ -129,6 +132,7 @@ void RequestQueue::Recover() {
   if (s_.st.blocked && !rested_ && now - resent_ms_ > kAcceptedMs) rounds_ = 0;
   if (rounds_ == 0) stalled_since_ms_ = now;
   FailUnrepeatable();
+  FailHopeless();
   if (HasTimedOut()) GiveUp();
   if (waiting_ == 0 || (rested_ && context_->agenda->sleeps(s_))) return;
   if (rounds_ < kQuickRounds || rested_) {
@@ -150,10 +154,10 @@ bool RequestQueue::HasTimedOut() {
   for (size_t i = 0; i < parts_.size() && !futile_.empty(); ++i) {
     if (parts_[i].state == RequestPart::State::kWaiting && futile_.contains(parts_[i].reply.view())) return true;
   }
+  if (now - stalled_since_ms_ > ForwardTimeoutMs(context_->loop->config())) return true;
   if (now - stalled_since_ms_ <= kLeastPatienceMs) return false;
   // A client that has timed out and disconnected may repeat its write, so this one must not run later.
-  return now - stalled_since_ms_ > ForwardTimeoutMs(context_->loop->config()) || context_->loop->draining() ||
-         !ConnectionProbe(s_.fd).Connected();
+  return context_->loop->draining() || !ConnectionProbe(s_.fd).Connected();
 }
 
 void RequestQueue::FailUnrepeatable() {
@@ -177,6 +181,26 @@ void RequestQueue::FailUnrepeatable() {
     } else if (part.own_text != nullptr && part.own_text->empty()) {
       ++context_->loop->stats().proxy_failures;  // the owner has used up the text that it was lent
       Fail(number, FinalError(part.reply.view()));
+    }
+  }
+}
+
+void RequestQueue::FailHopeless() {
+  const Peers& peers = *context_->peers;
+  const int64_t long_ago = context_->loop->now_mono_ms() - ForwardTimeoutMs(context_->loop->config());
+  for (uint64_t number = first_; number < end(); ++number) {
+    const RequestPart& part = at(number);
+    if (part.state != RequestPart::State::kWaiting || part.kind == RequestPart::Kind::kOptional || part.redirected)
+      continue;
+    if (!peers.DownSince(NodeFor(part), long_ago) && !(part.met_cluster_down && peers.ClusterDownSince(long_ago)))
+      continue;
+    // The other parts fail too, because a split write must not begin without this one.
+    const std::string error = FinalError(part.reply.view());
+    const uint64_t head = number - part.index;
+    for (uint64_t other = head; other < head + at(head).count; ++other) {
+      if (at(other).state != RequestPart::State::kWaiting) continue;
+      ++context_->loop->stats().proxy_failures;
+      Fail(other, error);
     }
   }
 }

@@ -172,6 +172,7 @@ def test_a_dead_shard_delays_only_its_own_clients(make_node: MakeNode) -> None:
         assert other.call("GET", "c") == b"1"
 
         # The write of a client that has given up does not run afterwards.
+        nodes[1].call("CONFIG", "SET", "proxy-retry-timeout", 600000)
         failures = int(nodes[1].info("stats")["proxy_failures"])
         with connect(nodes[1]) as impatient:
             impatient.send("INCR", "b")
