@@ -46,6 +46,7 @@ void Blocking::Begin(ClientSession& s, const ShardWork& work, const Awaited& awa
   client->user = s.st.account;
   host.state().blocked.Add(std::move(client), awaited);
   retries_.Schedule(host, s.st.id, awaited);
+  if (s.st.forwarded) s.relay->OnBlocked(work.argv, awaited);
 }
 
 void Blocking::End(ClientSession& s) {

@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "fmt/format.h"
 #include "node/acl/access_control.h"
 #include "node/catalog/catalog_service.h"
 #include "node/forward/inbound_link.h"
 #include "node/forward/refusal_code.h"
+#include "node/forward/reply_plan.h"
 #include "node/util/numbers.h"
 
 namespace skein::node {
@@ -167,6 +169,22 @@ void ChannelSession::OnSent() {
   } else if (link_ == nullptr && (s_.park == Park::kNo || s_.waits_long())) {
     s_.st.close_now = true;
   }
+}
+
+// On another owner, the "$" or "+" of an XREAD would skip the entries that have been added since now.
+void ChannelSession::OnBlocked(Args argv, const Awaited& awaited) {
+  const auto is_relative = [](std::string_view id) { return id == "$" || id == "+"; };
+  const size_t streams = awaited.after.size();
+  if (link_ == nullptr || !link_->extended() || std::ranges::none_of(argv.last(streams), is_relative)) return;
+  std::vector<std::string> ids;
+  ids.reserve(streams);
+  for (const storage::StreamId& id : awaited.after) ids.push_back(fmt::format("{}-{}", id.ms, id.sequence));
+  std::vector<std::string_view> words(argv.begin(), argv.end());
+  std::ranges::copy_backward(ids, words.end());
+  if (RoomForCommand(words) > kMaxLinkPayload) return;
+  Buffer command;
+  AppendCommand(words, &command);
+  link_->Put(LinkFrameType::kRestate, id_, command.view());
 }
 
 // ---- Refusals

@@ -51,6 +51,7 @@ class ChannelSession final : public ScheduledRelay {
   size_t Send(size_t size) override;
   bool MayStart() override;
   std::shared_ptr<const std::atomic<int64_t>> lease_expiry() const override { return lease_expiry_; }
+  void OnBlocked(Args argv, const Awaited& awaited) override;
   void OnRefusal(size_t start, bool unknown) override;
   std::string_view unconfirmed_mark() const override;
   void OnSent() override;

@@ -27,6 +27,7 @@ enum class LinkFrameType : uint8_t {
   kFence = 12,
   kTrack = 32,
   kLease = 20,  // its channel field holds the length of the lease
+  kRestate = 21,
   kLoan = 255,  // only on the link of a loop to its own node: see Link::Lend
 };
 

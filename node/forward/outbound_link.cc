@@ -129,6 +129,10 @@ bool OutboundLink::OnFrame(const LinkFrame& frame) {
     case LinkFrameType::kAbort:
       End(frame.channel, frame.type == LinkFrameType::kClose ? ChannelEnd::kClosed : ChannelEnd::kAborted);
       return true;
+    case LinkFrameType::kRestate:
+      if (const auto found = channels_.find(frame.channel); found != channels_.end())
+        found->second->user_->OnRestated(frame.payload);
+      return true;
     case LinkFrameType::kLease:
       if (frame.channel > uint64_t{kLongestLinkLeaseMs}) return false;
       lease_.Grant(ReadMonoMs(), static_cast<int64_t>(frame.channel));

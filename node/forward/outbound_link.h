@@ -37,6 +37,8 @@ class ChannelUser {
   virtual void OnBacklog() = 0;
   // ForwardChannel::Send may take more now.
   virtual void OnTurn() {}
+  // The oldest command is blocked. If it has to be sent again, this text continues the same wait.
+  virtual void OnRestated(std::string_view /*command*/) {}
   // The channel no longer exists.
   virtual void OnEnd(ChannelEnd end) = 0;
 

@@ -90,6 +90,9 @@ class RequestQueue {
     void OnReplyBytes(std::string_view bytes, bool last) override { queue->OnReplyBytes(*this, bytes, last); }
     void OnTurn() override { queue->Transmit(*this); }
     void OnBacklog() override { queue->OnBacklog(); }
+    void OnRestated(std::string_view command) override {
+      if (transmitted != 0) queue->texts_.Replace(command, &queue->at(sent.front()));
+    }
     void OnEnd(ChannelEnd end) override { queue->OnEnd(*this, end); }
 
     RequestQueue* const queue;

@@ -39,6 +39,13 @@ void RequestTexts::Adopt(Buffer text, RequestPart* part) {
   part->own_text = std::make_shared<Buffer>(std::move(text));
 }
 
+void RequestTexts::Replace(std::string_view text, RequestPart* part) {
+  Release(part);
+  part->own_text = std::make_shared<Buffer>();
+  s_.Append(part->own_text.get(), text);
+  own_bytes_ += part->text_size = part->own_text->size();
+}
+
 void RequestTexts::ReleaseBefore(const RequestPart* first) {
   const size_t done = first == nullptr ? shared_.size() : first->text_begin - base_;
   if (done < shared_.size() - done) return;

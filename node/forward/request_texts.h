@@ -26,6 +26,9 @@ class RequestTexts {
   void Encode(Args words, RequestPart* part);
   void Adopt(Buffer text, RequestPart* part);
 
+  // Gives any part that has a text a different one.
+  void Replace(std::string_view text, RequestPart* part);
+
   std::string_view Of(const RequestPart& part) const {
     return part.own_text != nullptr ? part.own_text->view()
                                     : shared_.view().substr(part.text_begin - base_, part.text_size);

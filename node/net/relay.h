@@ -8,6 +8,8 @@
 #include <memory>
 #include <string_view>
 
+#include "node/api/call.h"
+
 namespace skein::node {
 
 // OnSent and OnClose are called while other sessions' output is being sent, so they must not append to any.
@@ -55,6 +57,8 @@ class Relay {
   virtual bool MayStart() { return true; }
   // kChannel: the time at which that lease ends (CLOCK_MONOTONIC), or null if it needs none.
   virtual std::shared_ptr<const std::atomic<int64_t>> lease_expiry() const { return nullptr; }
+  // kChannel: this command has begun to wait.
+  virtual void OnBlocked(Args /*argv*/, const Awaited& /*awaited*/) {}
   // kChannel: a command was rejected without running. Its error begins at `start` in the session's output.
   // `unknown` says that this node has no such command.
   virtual void OnRefusal(size_t /*start*/, bool /*unknown*/) {}
