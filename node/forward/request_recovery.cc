@@ -8,6 +8,7 @@
 #include "node/forward/peers.h"
 #include "node/forward/refusal_code.h"
 #include "node/forward/request_queue.h"
+#include "node/forward/resend_round.h"
 #include "storage/base/backoff.h"
 
 namespace skein::node {
@@ -207,31 +208,22 @@ void RequestQueue::FailHopeless() {
 
 void RequestQueue::Resend() {
   epoch_ = context_->peers->epoch();
-  SlotBits begun;
-  SlotBits held;  // an earlier part of the slot is not on the channel that the next would take
+  ResendRound round;
   bool begins = true;
-  bool holds_messages = false;  // an earlier part that publishes is still waiting
   for (uint64_t number = first_; number < end(); ++number) {
     RequestPart& part = at(number);
     if (part.index == 0 && part.unfinished != 0) begins = CanBegin(number);
     if (part.state != RequestPart::State::kWaiting) continue;
-    const bool has_slot = part.slot != storage::kNoSlot;
-    if (has_slot && (held[part.slot] || (part.publishes && holds_messages))) {
-      held.set(part.slot);
-      holds_messages |= part.publishes;
-      continue;
-    }
-    // Behind another part of its slot, it must take the same channel.
-    if (has_slot && begun[part.slot]) part.redirected = part.asking = false;
-    const bool sent = begins && Send(number);
-    holds_messages |= part.publishes && !sent;
-    if (has_slot) (!sent || part.redirected ? held : begun).set(part.slot);
-    if (sent) {
-      --waiting_;
-      ++context_->loop->stats().proxy_retries;
-    } else if (in_flight_ == 0 && rounds_ > 2 && !order_.confirming()) {
-      part.redirected = part.asking = false;  // the named node may have failed
-    }
+    const auto attempt = [&](bool redirected) {
+      if (!redirected) part.redirected = part.asking = false;
+      if (begins && Send(number)) return true;
+      // The named node may have failed.
+      if (in_flight_ == 0 && rounds_ > 2 && !order_.confirming()) part.redirected = part.asking = false;
+      return false;
+    };
+    if (!round.Offer(part.slot, part.publishes, part.redirected, attempt)) continue;
+    --waiting_;
+    ++context_->loop->stats().proxy_retries;
   }
 }
 
