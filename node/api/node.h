@@ -123,6 +123,7 @@ struct LoadingFigures {
   int64_t since_ms = 0;        // Unix
   uint64_t total_bytes = 0, loaded_bytes = 0;
   uint64_t used_memory = 0;  // of the server that wrote the file, as that says; 0: it does not
+  bool at_start = false;     // the data comes from this node's files
 };
 
 // What keeps writes from reaching the disk.

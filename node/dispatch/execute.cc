@@ -171,7 +171,9 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   // Whatever else is refused, a script can be ended.
   const bool kills = (spec.flags & kFlagAllowBusy) != 0 && (spec.acl & kAclScripting) != 0;
   const WriteGate& gate = parts_.home->gate();
-  const RefusalKind refusal = gate.guard.any() && !kills
+  // Clients of proxy-port use the data of the primaries, so it does not matter if this node's is loading or stale.
+  const bool exempt = kills || (s.st.proxied && p.info->locks != CommandLocks::kAll);
+  const RefusalKind refusal = gate.guard.any() && !exempt
                                   ? gate.CheckGuard(spec, WriteGate::Target::kNoShard, reply.writer())
                                   : RefusalKind::kNone;
   if (IsRefusal(refusal)) {

@@ -163,7 +163,7 @@ absl::Status NodeImpl::JoinCluster(bool restored) {
 LoadingFigures NodeImpl::loading() const {
   if (!starting()) return replication_->copy().LoadingStats();
   LoadingFigures figures;
-  figures.loading = true;
+  figures.loading = figures.at_start = true;
   figures.since_ms = process_.start_time_ms;
   figures.total_bytes = startup_.progress().total();
   figures.loaded_bytes = startup_.progress().loaded();

@@ -25,7 +25,7 @@ struct Lines {
 
 }  // namespace
 
-std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_bytes) {
+std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_bytes, bool proxied) {
   std::string text;
   const Lines line{&text};
   const storage::DataSet::Stats log = node.data().stats();
@@ -40,7 +40,8 @@ std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_
   const int64_t seconds = running ? std::max<int64_t>(0, storage::WallClock() - save.started) / 1000 : -1;
   const auto ok = [](bool good) { return good ? "ok" : "err"; };
 
-  const LoadingFigures loading = node.loading();
+  LoadingFigures loading = node.loading();
+  if (proxied && !loading.at_start) loading = {};
   line("loading", loading.loading ? 1 : 0);
   line("async_loading", loading.async_loading ? 1 : 0);
   line("current_cow_peak", running ? save.bytes_unwritten_peak : 0);

@@ -10,7 +10,8 @@
 namespace skein::node {
 
 // "field:value" lines. `changes`: of all shards since the start. `kept_bytes`: what they hold for a snapshot alone.
-std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_bytes);
+// `proxied` hides a full synchronization, during which proxy-port keeps serving.
+std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_bytes, bool proxied);
 
 }  // namespace skein::node
 

@@ -114,7 +114,7 @@ void Clients(const InfoView& v) {
 }
 
 void Persistence(const InfoView& v) {
-  *v.out += PersistenceFields(*v.node, v.figures->changes(), v.figures->snapshot_kept_bytes());
+  *v.out += PersistenceFields(*v.node, v.figures->changes(), v.figures->snapshot_kept_bytes(), v.proxied);
   *v.out += fmt::format("last_backup_time:{}\r\n", v.replication.last_backup_time);
   *v.out += fmt::format("last_archived_time:{}\r\n", v.replication.last_archived_time);
 }
