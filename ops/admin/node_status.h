@@ -43,6 +43,7 @@ struct NodeStatus {
   int64_t epoch = 0;
   std::string cluster_state;
   std::string quorum_state;  // of write-commit quorum; empty if it is off
+  bool in_memory = false;    // it holds a copy under write-commit quorum-memory
   bool out_of_sync = false;  // its shard uses write-commit quorum, and it is not an in-sync copy
   std::string stopped;       // why write-commit quorum keeps it from serving
 

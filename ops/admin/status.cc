@@ -30,6 +30,7 @@ struct Totals {
   int64_t keys = 0;
   int64_t epoch = 0;
   std::set<std::string> quorum_states;
+  bool in_memory = false;  // while the quorum modes are mixed, only the weaker promise holds
   bool well = true;
   bool unsharded = false;
 };
@@ -40,6 +41,7 @@ Totals TotalsOf(const NodeStatuses& nodes) {
     totals.well = totals.well && node.up() && node.cluster_state == "ok" && (node.primary || node.following);
     totals.up += node.up() ? 1 : 0;
     totals.unsharded = totals.unsharded || node.unsharded;
+    totals.in_memory = totals.in_memory || node.in_memory;
     totals.served |= node.slots;
     if (node.primary || node.id.empty()) totals.keys += node.keys;
     totals.epoch = std::max(totals.epoch, node.epoch);
@@ -191,7 +193,8 @@ std::string Headline(const Totals& totals, size_t nodes) {
   }
   text += fmt::format(", {} keys, epoch {}", NumberText(totals.keys), totals.epoch);
   if (!totals.quorum_states.empty()) {
-    text += fmt::format(", write-commit quorum {}", fmt::join(totals.quorum_states, "/"));
+    text += fmt::format(", write-commit {} {}", totals.in_memory ? "quorum-memory" : "quorum",
+                        fmt::join(totals.quorum_states, "/"));
   }
   return "  " + Paint(verdict, Style::kBold) + ": " + SafeText(text) + "\n\n";
 }
