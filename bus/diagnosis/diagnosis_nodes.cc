@@ -43,16 +43,21 @@ void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings*
   const bool needs_aof =
       name == "appendonly" && cluster.topology().quorum.state != QuorumState::kOff && !CommitsInMemory(cluster);
   const std::string common = needs_aof ? "yes" : std::ranges::max_element(by_value, {}, weight)->first;
+  std::string fix = absl::StrCat("Put one value, such as ", common, ", in every configuration file, and apply it.");
   std::vector<std::string> groups, commands;
   for (const auto& [value, nodes] : by_value) {
     groups.push_back(absl::StrCat(value, " on ", cluster.Names(nodes)));
     if (value == common) continue;
-    for (const NodeIndex node : nodes)
-      commands.push_back(cluster.Command(node, absl::StrCat("CONFIG SET ", shared.name, " ", common)));
+    for (const NodeIndex node : nodes) {
+      if (common == "quorum-memory" && !cluster[node].capabilities.Has(Capability::kMemoryCopies)) {
+        absl::StrAppend(&fix, " Upgrade ", cluster.Name(node), " first.");
+      } else {
+        commands.push_back(cluster.Command(node, absl::StrCat("CONFIG SET ", shared.name, " ", common)));
+      }
+    }
   }
   out->push_back({kRisk, "unequal-setting", absl::StrCat(shared.name, " differs: ", absl::StrJoin(groups, "; ")),
-                  absl::StrCat("Put one value, such as ", common, ", in every configuration file, and apply it."),
-                  std::move(commands), shared.may_lose});
+                  std::move(fix), std::move(commands), shared.may_lose});
 }
 
 // Only the nodes of an unsharded cluster report it. CONFIG SET cannot change it.

@@ -104,6 +104,26 @@ Finding NoInSyncCopy(const Cluster& cluster, const Shard& shard, const std::stri
   return copies.Vet(std::move(finding));
 }
 
+Nodes AnsweringSuccessors(const Cluster& cluster, const Shard& shard) {
+  return Where(shard.successors, [&](NodeIndex node) { return cluster.answer(node) != nullptr; });
+}
+
+// The in-sync copies in `silent` are not flagged as failing yet, so it is too early to give them up.
+Finding NoCopyAnswers(const Cluster& cluster, const Nodes& silent, const std::string& cause) {
+  return {kProblem,
+          "no-in-sync-copy",
+          cause + ", and no in-sync copy of its shard answers",
+          absl::StrCat(cluster.Names(silent),
+                       " may be running but has not answered. Check the process and its network, "
+                       "and ask again after a node timeout.",
+                       CommitsInMemory(cluster) ? " Do not restart a node that is still running, because with "
+                                                  "write-commit quorum-memory a copy ends with its process."
+                                                : ""),
+          {},
+          "Nothing.",
+          kRunbook};
+}
+
 // The primary is unreachable, was forgotten or has lost its data, as `cause` says.
 Finding NeedsPrimary(const Cluster& cluster, const Shard& shard, const std::string& cause) {
   if (shard.successors.empty()) return NoInSyncCopy(cluster, shard, cause);
@@ -122,7 +142,9 @@ Finding NeedsPrimary(const Cluster& cluster, const Shard& shard, const std::stri
                       " from the in-sync copies.", kOtherSide),
          kRunbook});
   }
-  const Copies copies(cluster, shard.successors);
+  const Nodes answering = AnsweringSuccessors(cluster, shard);
+  if (answering.empty()) return NoCopyAnswers(cluster, shard.successors, cause);
+  const Copies copies(cluster, answering);
   const std::string elect = cluster.Command(copies.best(), "CLUSTER FAILOVER FORCE");
   if (std::ranges::all_of(shard.successors, [&](NodeIndex node) { return cluster[node].no_failover; })) {
     return copies.Show(
@@ -334,6 +356,12 @@ void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, 
     out->push_back(deserted ? LostShard(cluster, node) : NeedsPrimary(cluster, shard, cause));
   } else if (HasLostCopy(cluster, owner)) {
     out->push_back(NeedsPrimary(cluster, shard, absl::StrCat("Primary ", cluster.Name(owner), " has lost its data")));
+  } else if (cluster.answer(owner) == nullptr && !cluster[owner].link_up &&
+             AnsweringSuccessors(cluster, shard).empty()) {
+    // No election will end this outage, and the primary is flagged as failing only after a node timeout.
+    Nodes silent = shard.successors;
+    silent.push_back(owner);
+    out->push_back(NoCopyAnswers(cluster, silent, cluster.PrimaryFailure(owner)));
   } else {
     const bool too_few = CheckMinReplicas(cluster, shard, out);
     if (!cluster.HasMajority(owner)) {
