@@ -14,8 +14,8 @@ namespace skein::node {
 absl::Status CheckReadiness(const ReadinessInput& node, const Config& config) {
   if (node.stopping) return absl::UnavailableError("the node is stopping");
   if (const LoadingFigures& now = node.loading; now.loading) {
-    return absl::UnavailableError(
-        absl::StrCat("data is being loaded: ", now.loaded_bytes, " of ", now.total_bytes, " bytes"));
+    const std::string total = now.total_bytes == 0 ? "" : absl::StrCat(" of ", now.total_bytes);
+    return absl::UnavailableError(absl::StrCat("data is being loaded: ", now.loaded_bytes, total, " bytes"));
   }
   if (node.catching_up) {
     return absl::UnavailableError("the node is recovering recent writes from its replicas");

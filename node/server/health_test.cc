@@ -21,6 +21,8 @@ TEST(CheckReadiness, GivesTheMostImportantReason) {
   EXPECT_EQ(WhyNotReady(node, config), "the node does not have the data of its primary yet");
   node.loading = {.loading = true, .total_bytes = 10, .loaded_bytes = 3};
   EXPECT_EQ(WhyNotReady(node, config), "data is being loaded: 3 of 10 bytes");
+  node.loading.total_bytes = 0;
+  EXPECT_EQ(WhyNotReady(node, config), "data is being loaded: 3 bytes");
   node.stopping = true;
   EXPECT_EQ(WhyNotReady(node, config), "the node is stopping");
 }
