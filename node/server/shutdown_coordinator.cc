@@ -1,8 +1,24 @@
 #include "node/server/shutdown_coordinator.h"
 
+#include <algorithm>
+
 #include "glog/logging.h"
 
 namespace skein::node {
+namespace {
+
+bool IsLastCopyInMemory(const bus::Topology& cluster) {
+  const bus::QuorumStatus& quorum = cluster.quorum;
+  const auto shard = std::ranges::find(quorum.groups, cluster.me().shard_id(), &bus::ShardConfiguration::shard_id);
+  if (!quorum.in_memory || !quorum.verified || shard == quorum.groups.end()) return false;
+  // A copy that has stopped stays a member for as long as its shard is idle or has no majority.
+  const auto remains = [&](bus::NodeIndex member) {
+    return member != 0 && member != bus::kNobody && cluster.nodes[member].link_up;
+  };
+  return std::ranges::count(shard->members, bus::NodeIndex{0}) != 0 && std::ranges::none_of(shard->members, remains);
+}
+
+}  // namespace
 
 absl::Status ShutdownCoordinator::Admit(const ShutdownOptions& options) {
   const bus::TopologyPtr cluster = topology_();
@@ -57,6 +73,10 @@ absl::Status ShutdownCoordinator::Prepare(const ShutdownOptions& of_signal, cons
     requests_.Finish(/*stops=*/false);
     return status;
   }
+  const bus::TopologyPtr cluster = topology_();
+  LOG_IF(WARNING, cluster != nullptr && IsLastCopyInMemory(*cluster))
+      << "shutting down the last reachable in-sync copy of this shard: with write-commit quorum-memory, the shard "
+         "stops and loses the writes that no snapshot or AOF has; see ops/runbooks/stopped-shard.md";
   return absl::OkStatus();
 }
 
