@@ -3,6 +3,8 @@
 // A process that has caught up with its primary holds every write that is acknowledged for as long as it stays in sync.
 // If it is elected, whatever other copies have beyond its logs was therefore never acknowledged. A copy that has
 // restarted cannot claim that, because its files may have been damaged unnoticed, so this state is not saved.
+// A primary that is elected again after a restart can still repeat what it announced about its previous election, if
+// its logs reach that election. Such an announcement keeps its earlier term, and covers only older records.
 #ifndef SKEIN_BUS_QUORUM_MODE_INTACT_TRACKER_H_
 #define SKEIN_BUS_QUORUM_MODE_INTACT_TRACKER_H_
 
@@ -24,8 +26,8 @@ class IntactTracker {
   // This replica has caught up with the primary of the newest configuration, which is null if it is unknown.
   void OnVerified(const Node* primary);
 
-  // What this node announces when it is promoted.
-  const IntactHistory& own() const { return own_; }
+  // What this node announces when it is promoted. `saved` is its last announcement.
+  IntactHistory Announcement(const IntactHistory& saved) const;
   // What `primary` announces, unless that is outdated or this node has a reason to doubt it.
   IntactHistory Of(const Node* primary) const;
 
@@ -33,6 +35,8 @@ class IntactTracker {
   quorum::ConfigurationPtr newest_;
   uint64_t elected_epoch_ = 0;  // of the first known configuration of the newest term
   std::vector<uint64_t> ends_;  // of the local logs
+  uint64_t log_epoch_ = 0;      // the lowest epoch in which one of them ends
+  uint64_t resumed_term_ = 0;   // the previous term, if this node has succeeded itself with logs that reach it
   IntactHistory own_;
   bool verified_ = false;  // in the newest term
   bool doubts_ = false;    // since this copy last caught up, a primary was chosen that it did not know to be in sync

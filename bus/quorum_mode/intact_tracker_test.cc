@@ -44,28 +44,39 @@ TEST_F(IntactTrackerTest, AWinnerCountsFromWhereItCaughtUp) {
   tracker_.OnVerified(nullptr);
   Elect(second_);
   Elect(self_);
-  EXPECT_EQ(tracker_.own().term, 3u);
-  EXPECT_EQ(tracker_.own().from, Numbers{500});
-  EXPECT_EQ(tracker_.own().epochs, (Numbers{1, 2}));
+  EXPECT_EQ(tracker_.Announcement({}).term, 3u);
+  EXPECT_EQ(tracker_.Announcement({}).from, Numbers{500});
+  EXPECT_EQ(tracker_.Announcement({}).epochs, (Numbers{1, 2}));
 }
 
 TEST_F(IntactTrackerTest, AWinnerContinuesTheHistoryOfItsPrimary) {
   const Node primary = Announcing();
   tracker_.OnVerified(&primary);
   Elect(self_);
-  EXPECT_EQ(tracker_.own().from, Numbers{100});
+  EXPECT_EQ(tracker_.Announcement({}).from, Numbers{100});
 }
 
 TEST_F(IntactTrackerTest, ARestartedWinnerAnnouncesNothing) {
   Elect(self_);
-  EXPECT_TRUE(tracker_.own().from.empty());
+  EXPECT_TRUE(tracker_.Announcement({}).from.empty());
+}
+
+TEST_F(IntactTrackerTest, ARestartedPrimaryRepeatsItsAnnouncementIfAllLogsReachItsElection) {
+  Elect(self_);
+  tracker_.OnReport({.replicas = {}, .logs = {{.epoch = 2}, {.epoch = 2}}});
+  Elect(self_);
+  EXPECT_EQ(tracker_.Announcement({2, {100, 100}}).term, 2u);
+  EXPECT_TRUE(tracker_.Announcement({1, {100, 100}}).from.empty());
+  tracker_.OnReport({.replicas = {}, .logs = {{.epoch = 3}, {.epoch = 2}}});
+  Elect(self_);
+  EXPECT_TRUE(tracker_.Announcement({3, {100, 100}}).from.empty());
 }
 
 TEST_F(IntactTrackerTest, ATakeoverAnnouncesNothing) {
   tracker_.OnVerified(nullptr);
   ++configuration_.version.generation;
   Elect(self_);
-  EXPECT_TRUE(tracker_.own().from.empty());
+  EXPECT_TRUE(tracker_.Announcement({}).from.empty());
 }
 
 TEST_F(IntactTrackerTest, SwitchingTheModeOffEndsTheHistory) {
@@ -74,7 +85,7 @@ TEST_F(IntactTrackerTest, SwitchingTheModeOffEndsTheHistory) {
   Decide();
   configuration_.ended = false;
   Elect(self_);
-  EXPECT_TRUE(tracker_.own().from.empty());
+  EXPECT_TRUE(tracker_.Announcement({}).from.empty());
 }
 
 TEST_F(IntactTrackerTest, AnAnnouncementHoldsForOneTerm) {

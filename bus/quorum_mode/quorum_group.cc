@@ -192,7 +192,7 @@ void QuorumGroup::Promote(const quorum::Configuration& configuration) {
   OwnState& own = *parts_.own;
   own.CancelRelease(slots_);
   own.set_standing_down(false);
-  own.SetIntactHistory(intact_.own());
+  own.SetIntactHistory(intact_.Announcement(parts_.table->self()->record().intact_history));
   // A primary may hold slots that its group has given away since.
   const SlotSet stale = own.slots().kept() & ~slots_;
   const Node* const predecessor = own.PrimaryIn(*parts_.table);

@@ -17,6 +17,12 @@ TEST(DroppedRecords, AreHarmlessOnlyWithinTheIntactHistoryOfTheirFlowsTerm) {
   EXPECT_FALSE(NeverAcknowledged({7, 0, 100}, nullptr, nullptr));
 }
 
+TEST(DroppedRecords, ARepeatedAnnouncementCoversOnlyRecordsFromBeforeItsElection) {
+  const bus::IntactHistory intact{.term = 7, .from = {100}, .epochs = {4}};
+  EXPECT_TRUE(NeverAcknowledged({9, 0, 200}, {{.epoch = 4}}, intact));
+  EXPECT_FALSE(NeverAcknowledged({9, 0, 200}, {{.epoch = 4}, {.epoch = 5, .first_lsn = 150}}, intact));
+}
+
 TEST(DroppedRecords, CountIfAnUnelectedPrimaryWroteThem) {
   const bus::IntactHistory intact{.term = 7, .from = {100}, .epochs = {4}};
   EXPECT_TRUE(NeverAcknowledged({7, 0, 200}, {{.epoch = 1}, {.epoch = 4, .first_lsn = 200}}, intact));

@@ -49,6 +49,16 @@ def test_an_election_loses_nothing(make_node: MakeNode, restart: bool) -> None:
     assert lost_records(primary) == 0 and replication(primary)["lost_bytes"] == "0"
 
 
+def test_a_restart_of_both_copies_after_an_election_loses_nothing(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, **PATIENT)
+    fail_over_during_a_write(primary, replica)
+    primary.kill()
+    replica.kill()
+    replica.directives.update(cluster_node_timeout=2000, cluster_quorum_timeout=400)
+    await_writable(replica.start())
+    assert lost_records(primary.start()) == 0
+
+
 @pytest.mark.parametrize("mode", ["memory", "quorum"])
 def test_a_later_election_does_not_hide_the_loss_of_a_takeover(make_node: MakeNode, mode: str) -> None:
     """With `memory`, the write is lost before quorum mode is switched on."""
