@@ -26,6 +26,8 @@ constexpr int64_t kProbeAfterMs = 40, kReportAfterMs = 500;
 constexpr int64_t kStarvedTimeouts = 2;
 // It repeats its complaint about every 100 ms.
 constexpr int64_t kStarvedReportMs = 350;
+// The longest that a member which really is loading delays the replies of a new primary.
+constexpr int64_t kFirstConnectMs = 400;
 
 int64_t SilenceLimitMs(const ClusterView& cluster, const NodeId& node) {
   return cluster.Suspected(node) ? kSuspectSilenceMs : cluster.timeout_ms();
@@ -135,7 +137,10 @@ bool InSyncSet::IsDown(const Copy& copy) const {
   const bool unresponsive = cluster_->ResponseOf(node) == Response::kNone;
   if (reach_.since_starvation && copy.starved.ms >= kStarvedTimeouts * cluster_->QuorumTimeoutMs(node)) return true;
   const bool cannot_connect = (cluster_->HandicapsOf(node) & (kLoopStuck | kCannotSync)) != 0;
-  if (!copy.report.connected) return unresponsive || cannot_connect || cluster_->Loading(node);
+  // A former primary counts as loading until it has connected to its successor, so it gets time for that.
+  const int64_t grace_ms = std::min(cluster_->QuorumTimeoutMs(node), kFirstConnectMs);
+  const bool loads = cluster_->Loading(node) && seen_ms_ - copy.since_ms >= grace_ms;
+  if (!copy.report.connected) return unresponsive || cannot_connect || loads;
   return (unresponsive || cluster_->LogFails(node)) && AgeMs(copy.owed) >= kSuspectSilenceMs;
 }
 

@@ -101,6 +101,16 @@ TEST_F(InSyncSetTest, ASilentMemberIsAwaitedUntilItsRemovalIsSaved) {
   EXPECT_TRUE(set_.awaited().empty());
 }
 
+TEST_F(InSyncSetTest, AFormerPrimaryHasAQuorumTimeoutToConnect) {
+  MakeMember();
+  replica_.connected = false;
+  cluster_.loading.insert(Id(2));
+  Report({}, {2, 2}, /*needed=*/true);
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+  Report({}, {2, 2}, /*needed=*/true);
+  EXPECT_FALSE(Proposal().HasMember(CopyOn(2)));
+}
+
 TEST_F(InSyncSetTest, AStoppedMemberStaysUntilItIsNeeded) {
   MakeMember();
   replica_.connected = false;

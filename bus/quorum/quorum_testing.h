@@ -55,7 +55,7 @@ struct FakeCluster final : ClusterView {
   }
   bool AnsweredSince(const NodeId&, int64_t ms) const override { return answered_ms > ms; }
   std::optional<bool> PortIsOpen(const NodeId&) const override { return port_open; }
-  bool Loading(const NodeId&) const override { return false; }
+  bool Loading(const NodeId& node) const override { return loading.contains(node); }
   bool LogFails(const NodeId&) const override { return false; }
   Handicaps HandicapsOf(const NodeId& node) const override { return stuck.contains(node) ? kLoopStuck : 0; }
   bool SeeksSuccessor(const NodeId&) const override { return false; }
@@ -78,7 +78,7 @@ struct FakeCluster final : ClusterView {
   int64_t now = 1000;
   int64_t answered_ms = 0;
   std::optional<bool> port_open;
-  std::set<NodeId> suspected, silent, stuck;
+  std::set<NodeId> suspected, silent, stuck, loading;
   std::vector<EligibleNode> eligible;
 };
 
