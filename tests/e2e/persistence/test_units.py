@@ -13,7 +13,7 @@ import pytest
 import faulty_disk
 import resp
 from conftest import skein_only
-from support import harness, quorum
+from support import clusters, harness, quorum
 from support.cross_shard_writes import (INCREMENT, KEYS, KEYS_OF, OPTIONS, SHARDS, Make, add_replica, await_values,
                                         incrementing, make_primary, serving, values)
 from support.harness import Node
@@ -409,6 +409,51 @@ def test_a_quorum_failover_keeps_acknowledged_units(make_node: Make) -> None:
     found = values(elected)
     assert min(found) == max(found) >= len(replies)
     await_values(primary.start(), found)
+
+
+def form_in_memory(make_node: Make, **directives: Any) -> tuple[Node, Wire, Node]:
+    """A cache with quorum-memory, whose replica stays in sync while its flows stall."""
+    options = {**OPTIONS, **quorum.PATIENT, "appendonly": "no", "write_commit": "quorum-memory",
+               "cluster_replace_lost_shards": "yes", **directives}
+    primary, wire = make_proxied(make_node, **options)
+    replica = add_replica(make_node, primary, **options)
+    clusters.meet(make_node(**options).start(), primary)
+    quorum.await_in_sync(primary, replica)
+    quorum.await_verified(replica)
+    quorum.await_voters([primary, replica], 3)
+    primary.call(*INCREMENT)
+    return primary, wire, replica
+
+
+@pytest.mark.slow
+def test_a_copy_in_memory_is_elected_without_a_partly_received_unit(make_node: Make) -> None:
+    primary, wire, replica = form_in_memory(make_node)
+    with send_partly(primary, wire, replica):
+        primary.kill()
+    quorum.await_writable(replica)
+    assert values(replica) == [1, 1, 1] and quorum.field(replica, "takeovers") == "0"
+
+
+@pytest.mark.slow
+def test_a_copy_in_memory_with_part_of_a_unit_can_be_forced_to_take_over(make_node: Make) -> None:
+    primary, wire, replica = form_in_memory(make_node, repl_diskless_load="flushdb", repl_backlog_size=6000000)
+    primary.call("CONFIG", "SET", "min-replicas-to-write", 1, "min-replicas-max-lag", 600)
+    wire.cut()
+    with primary.client() as client:
+        goal = int(replication(primary)["master_repl_offset"]) + 9000000
+        for command in [("SET", KEYS_OF[1][1], "x" * 70000), INCREMENT, *OVERFLOW]:
+            client.send(*command)
+        await_that(lambda: int(replication(primary)["master_repl_offset"]) > goal)
+        start = len(replica.log_text())
+        wire.held = KEYS[1].encode()
+        wire.mend()
+        await_log(replica, "shard 0: full synchronization done", start)
+        primary.kill()
+    wire.cut()
+    await_that(lambda: replication(replica)["role"] == "master"
+               or replica.call("CLUSTER", "FAILOVER", "TAKEOVER", "ACCEPT-DATA-LOSS"), replica.log_text)
+    quorum.await_writable(replica)
+    assert values(replica) == [2, 1, 1] and "accepting incomplete transactions" in replica.log_text()
 
 
 @pytest.mark.legacy_0_3
