@@ -31,6 +31,17 @@ std::string Summary(const quorum::Configuration& configuration) {
                       " slots, ", configuration.transfers.size(), " transfers");
 }
 
+// Witnesses elect nobody in a governed group, but a majority of them must still declare nodes failed, and agree to
+// their own replacement. Without that majority, no spare node would ever take the place of a lost replica.
+void DismissLostWitnesses(const NodeTable& table, OwnState* own) {
+  const std::vector<NodeId> witnesses = own->Witnesses();
+  const auto lost = std::ranges::count_if(witnesses, [&](const NodeId& id) {
+    const Node* const node = table.Find(id);
+    return node == nullptr || !node->reachable();
+  });
+  if (2 * lost > std::ssize(witnesses)) own->SetElectorate(own->record().own_electorate(), {});
+}
+
 }  // namespace
 
 NodeId QuorumGroup::id() const { return NodeId::FromBytes(parts_.own->record().shard_id()).value_or(NodeId()); }
@@ -201,6 +212,7 @@ void QuorumGroup::Promote(const quorum::Configuration& configuration) {
   parts_.promotion->Win({.epoch = configuration.epoch, .claims = slots_, .confirming = {}, .in_sync = elected},
                         predecessor != nullptr ? *predecessor : *parts_.table->self(),
                         absl::StrCat("primary of configuration ", configuration.version.number));
+  if (!elected) DismissLostWitnesses(*parts_.table, &own);
   if (stale.any()) parts_.membership->GiveUp(stale, {});
 }
 
