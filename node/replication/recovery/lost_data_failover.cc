@@ -1,5 +1,6 @@
 #include "node/replication/recovery/lost_data_failover.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "bus/api/command.h"
@@ -10,6 +11,18 @@ namespace skein::node {
 namespace {
 
 constexpr int64_t kFailoverAgainMs = 1000;
+
+// Whether a takeover has given up writes of this node's shard, and this copy is not in sync. Without a takeover, the
+// primary has lost its data before the mode was in force, and nobody has accepted that loss.
+bool ShardRestartedWithoutThisCopy(const bus::Topology& topology) {
+  const auto is_me = [&](bus::NodeIndex node) {
+    return node < topology.nodes.size() && topology.nodes[node].id() == topology.me().id();
+  };
+  return std::ranges::any_of(topology.quorum.groups, [&](const bus::ShardConfiguration& group) {
+    return group.shard_id == topology.me().shard_id() && group.takeovers != 0 &&
+           std::ranges::none_of(group.members, is_me);
+  });
+}
 
 }  // namespace
 
@@ -23,9 +36,9 @@ void LostDataFailover::Tick() {
   if (now < next_ms_) return;
   next_ms_ = now + kFailoverAgainMs;
   const ConfigPtr config = node_->config();
-  // This copy cannot be elected. Only the primary that the voters have chosen accepts its flows.
+  // The keys stay until a full synchronization replaces them, which only the primary of the current term can offer.
   if (config->write_commit == WriteCommit::kQuorumMemory && config->cluster_replace_lost_shards &&
-      node_->topology()->quorum.governed) {
+      ShardRestartedWithoutThisCopy(*node_->topology())) {
     LOG(WARNING) << "cluster-replace-lost-shards: discarding this replica's copy, as the shard has started without it";
     return copy_->origins().Forget();
   }
