@@ -1,5 +1,6 @@
 """write-commit quorum-memory: what survives, what a restart means, and switching."""
 
+import os
 import signal
 from collections.abc import Sequence
 from typing import Any
@@ -10,11 +11,12 @@ import resp
 from conftest import skein_only
 from support import clusters, doctor, harness, migrations, scaled, unsharded
 from support.quorum import (PATIENT, QUORUM_TIMEOUT_ONLY, SAFE_NODE_TIMEOUT, MakeNode, await_in_sync, await_state,
-                            await_value, await_verified, await_writable, field, form, logs)
-from support.replicas import follow, linked
+                            await_value, await_verified, await_writable, cut_replication, field, form, logs)
+from support.replicas import follow, linked, replication
 from support.stateful_set import KEYS, Pods
 from support.sync_stream import ask, read_bulk, read_change
 from support.waits import await_that
+from support.wire import Wire
 
 pytestmark = [skein_only, pytest.mark.slow]
 MEMORY: dict[str, Any] = {"write_commit": "quorum-memory", "appendonly": "no"}
@@ -175,6 +177,26 @@ def test_new_nodes_replace_a_lost_shard(make_node: MakeNode) -> None:
     assert pods.keys() == KEYS - lost
 
 
+@pytest.mark.parametrize("survivor", [0, 1], ids=["primary", "replica"])
+def test_new_nodes_become_replicas_after_a_takeover(make_node: MakeNode, survivor: int) -> None:
+    nodes = unsharded.form(make_node, each=lambda index: {"cluster_announce_human_nodename": "pod-%d" % index},
+                           **MEMORY)
+    clusters.await_voters(nodes)
+    nodes[0].call("SET", "b", "kept")
+    heir = nodes.pop(survivor)
+    for node in reversed(nodes):
+        node.freeze()
+    for node in nodes:
+        node.kill()
+        (node.folder / "nodes.conf").unlink()
+    for node in nodes:
+        node.start()
+    await_that(lambda: heir.call("CLUSTER", "FAILOVER", "TAKEOVER", "ACCEPT-DATA-LOSS"))
+    unsharded.await_settled([heir, *nodes])
+    await_that(lambda: heir.cluster_info()["cluster_known_nodes"] == "3", heir.log_text)
+    await_value(heir, "b", b"kept")
+
+
 def test_the_mode_is_switched_under_load(make_node: MakeNode) -> None:
     primary, _, replica = nodes = form(make_node, 2, 1, write_commit="memory", appendonly="no",
                                        cluster_node_timeout=SAFE_NODE_TIMEOUT)
@@ -254,6 +276,45 @@ def test_a_complete_snapshot_beats_an_outdated_copy_that_kept_running(make_node:
     outdated.process.send_signal(signal.SIGCONT)
     await_that(lambda: all(field(node, "takeovers") == "1" for node in (primary, outdated)))
     await_value(await_heir([primary, outdated]), "b", b"new")
+
+
+def test_a_late_replica_gives_up_its_data_only_for_a_complete_snapshot(make_node: MakeNode) -> None:
+    primary, late, _ = form(make_node, 1, 1, 1, **MEMORY, cluster_replace_lost_shards="yes")
+    primary.call("SET", "old", 1)
+    cut_replication(late)
+    late.freeze()
+    await_in_sync(primary)
+    wire = Wire(primary.port)
+    wire.limit = 100_000
+    primary.directives.update(cluster_announce_port=wire.port, cluster_announce_bus_port=primary.port + 10000)
+    restart(primary)
+    await_that(lambda: primary.call("SET", "new", os.urandom(1_000_000)), primary.log_text)
+    late.process.send_signal(signal.SIGCONT)
+    await_that(lambda: int(replication(late)["master_port"]) == wire.port, late.log_text)
+    late.call("CONFIG", "SET", "masterauth", "")
+    await_that(lambda: wire.has_held.is_set() and replication(late)["full_sync_phase"] != "none", late.log_text)
+    assert "discarding this replica's copy" in late.log_text()
+    assert late.call("KEYS", "*") == [b"old"]
+    wire.limit = None
+    await_in_sync(primary, late)
+    assert late.call("KEYS", "*") == [b"new"]
+
+
+def test_switching_the_mode_on_does_not_discard_the_last_copy(make_node: MakeNode) -> None:
+    primary, _, _, replica = nodes = form(make_node, 3, 1, write_commit="memory", appendonly="no",
+                                          cluster_replace_lost_shards="yes", cluster_replica_no_failover="yes")
+    primary.call("SET", "b", "last")
+    await_that(lambda: linked(replica) and replica.call("DBSIZE") == 1)
+    replica.freeze()
+    restart(primary)
+    await_writable(primary)
+    replica.process.send_signal(signal.SIGCONT)
+    await_that(lambda: replication(replica)["holds_last_copy"] == "1", replica.log_text)
+    switch(nodes, "quorum-memory")
+    await_that(lambda: field(replica, "in_sync_nodes"))
+    replica.call("CONFIG", "SET", "cluster-replica-no-failover", "no", "cluster-replica-validity-factor", 0)
+    await_that(lambda: linked(replica) or "This replica is not in sync" in replica.log_text(), replica.log_text)
+    assert replica.call("KEYS", "*") == [b"b"]
 
 
 def test_the_doctor_advises_against_restarting_copies_that_may_be_running(make_node: MakeNode) -> None:
