@@ -39,8 +39,9 @@ DiscardVerdict JudgeTakeover(const TakeoverFacts& facts) {
   if (!facts.whole || facts.awaits_its_data) {
     return {
         "this node is only partly synchronized: let the synchronization finish. If the primary is gone, force the "
-        "failover once the replication links are down; if that is refused too, first restart the node to load its "
-        "files"};
+        "failover once the replication links are down, which in a quorum mode needs TAKEOVER ACCEPT-DATA-LOSS. If that "
+        "is "
+        "refused too, first restart the node to load its files"};
   }
   return {};
 }
