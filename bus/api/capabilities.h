@@ -34,7 +34,7 @@ enum class Capability : uint32_t {
   kSlotsAssigned = 5,   // It claims an imported slot when the source reports that it has assigned the slot to it.
   kMemoryCopies = 5,    // It counts what a copy in memory has applied, and knows that a shard can start again.
   kWholeDatabases = 5,  // It takes part in changes of a DatabasePlacement, and reads log records up to level 6.
-  kProxySessions = 5,   // Its proxy links revoke abandoned commands, and carry client IDs and invalidations.
+  kProxySessions = 5,   // Its client IDs are unique in the cluster, and its proxy links carry invalidations.
 };
 
 class Capabilities {

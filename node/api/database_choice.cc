@@ -10,8 +10,6 @@
 namespace skein::node {
 namespace {
 
-constexpr char kDatabaseChanging[] = "TRYAGAIN The database is being made whole or sharded: see CLUSTER DATABASE LIST";
-
 bus::DatabasePlacement PlacementOfDatabase(const bus::Topology* topology, uint32_t db) {
   if (topology == nullptr || topology->unsharded) return {};
   return topology->databases.Of(storage::DatabaseNumber(db));

@@ -13,6 +13,9 @@
 
 namespace skein::node {
 
+inline constexpr char kDatabaseChanging[] =
+    "TRYAGAIN The database is being made whole or sharded: see CLUSTER DATABASE LIST";
+
 // The ID under which the database now has its keys. `db` is its number or either of its IDs.
 uint32_t CurrentDatabaseId(const bus::Topology* topology, uint32_t db);
 bool IsDatabaseChanging(const bus::Topology* topology, uint32_t db);

@@ -35,7 +35,7 @@ void Dispatcher::ReplaceScans() {
   CommandInfos& infos = parts_.meter->commands();
   for (size_t i = 0; i < batch_->size; ++i) {
     Prepared& p = batch_->commands[i];
-    if (p.kind != Prepared::Kind::kAllShards || p.info != BuiltIn(infos, "scan")) continue;
+    if (p.kind != Prepared::Kind::kAllShards || p.routed || p.info != BuiltIn(infos, "scan")) continue;
     p.info = BuiltIn(infos, "clusterscan");
     p.kind = Prepared::Kind::kSession;
   }

@@ -47,8 +47,10 @@ std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
     return "LOADING the node that owns the key does not accept this password, so one of the two nodes has outdated "
            "users: see CLUSTER DOCTOR";
   }
-  if (identity.db >= UsableDatabases(context_->loop->config()))
-    return "ERR DB index is out of range on the node that owns the key: give all nodes the same cluster-databases";
+  const Config& config = context_->loop->config();
+  if (!storage::IsDatabaseId(identity.db, storage::IsWhole(identity.db) ? config.databases : UsableDatabases(config)))
+    return "ERR DB index is out of range on the node that owns the key: give all nodes the same cluster-databases and "
+           "databases";
   const Login::Kind kind = identity.has(ChannelIdentity::kDisabled)     ? Login::Kind::kNone
                            : identity.has(ChannelIdentity::kNoPassword) ? Login::Kind::kNoPassword
                                                                         : Login::Kind::kVouched;

@@ -64,7 +64,8 @@ bool JoinsTransaction(const CommandSpec& spec);
 
 inline constexpr char kMsetArity[] = "ERR wrong number of arguments for 'mset' command";
 inline constexpr char kProxyCrossSlot[] =
-    "CROSSSLOT Keys in request don't hash to the same slot: give them a common hash tag, as in {user1}:a and {user1}:b";
+    "CROSSSLOT Keys in request don't hash to the same slot: give them a common hash tag, as in {user1}:a and "
+    "{user1}:b, or use a whole database (skein-admin database HOST:PORT NUMBER whole)";
 
 }  // namespace skein::node
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/acl/access_control.h"
+#include "node/api/database_choice.h"
 #include "node/api/refusals.h"
 #include "node/catalog/catalog_service.h"
 #include "node/forward/peers.h"
@@ -28,7 +29,14 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
     return queue_.empty() ? std::nullopt : std::optional(Await(/*until_empty=*/true));
   }
   const CommandSpec& spec = p.spec();
-  const Command c{p, spec, argv, input.substr(0, p.end - p.begin), PolicyOf(spec, context_->loop->config())};
+  const Routing& routing = context_->api->routing();
+  const bool closed = !routing.ServesDatabase(s_.st.db);
+  if (closed && transaction_ == nullptr && !watching() && inquiry_ == nullptr) [[unlikely]] {
+    if (const uint32_t id = CurrentDatabaseId(routing.topology(), s_.st.db); id != s_.st.db) return Reselect(id);
+  }
+  // In a whole database, DBSIZE and its like go to one slot, as commands with keys do.
+  const Command c{p, spec, argv, input.substr(0, p.end - p.begin),
+                  p.routed && p.key_index < 0 ? CommandPolicy{Route::kKeys} : PolicyOf(spec, context_->loop->config())};
   const Route route = c.policy.route;
   const bool local = route == Route::kLocal || route == Route::kConnection || route == Route::kUnsubscribe;
   // QUIT and RESET are not queued.
@@ -44,6 +52,8 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
   // Owners trust this node's logins.
   if (context_->loop->config().cluster_shared_state && !context_->node->catalog()->MayForward()) [[unlikely]]
     return Refuse(c, kAwaitsSharedUsers);
+  if (closed && (route == Route::kKeys || route == Route::kSplit || CoversDatabase(spec))) [[unlikely]]
+    return Refuse(c, kDatabaseChanging);
   if (route == Route::kTransaction) return OnTransactionCommand(c);
   if (transaction_ != nullptr) return Queue(c);
   switch (route) {
@@ -60,6 +70,14 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
       if (p.kind != Prepared::Kind::kCrossSlot) return SendToSlot(c);
       return route == Route::kSplit ? SendSplit(c) : Refuse(c, kProxyCrossSlot);
   }
+}
+
+Outcome ProxyClient::Reselect(uint32_t id) {
+  if (!queue_.empty()) return Await(/*until_empty=*/true);
+  s_.st.db = id;
+  queue_.ForgetIdentity();
+  context_->connections->Park(s_, Park::kTurn);  // The command's slot has to be computed again.
+  return Outcome::kAgain;
 }
 
 Outcome ProxyClient::Await(bool until_empty) {
@@ -144,7 +162,7 @@ void ProxyClient::ReviewPatterns() {
 // ---- On other nodes
 
 uint16_t ProxyClient::SlotOf(const Command& c) const {
-  if (c.p.key_index >= 0) return c.p.slot;
+  if (c.p.routed) return c.p.slot;
   if (c.policy.route == Route::kShardChannel) return storage::KeySlot(c.argv[1]);
   uint64_t cursor = 0;
   return c.policy.route == Route::kCursor && ParseUint64(c.argv[1], &cursor) ? cursor % storage::kSlots
@@ -166,7 +184,7 @@ bool ProxyClient::MayPublishIn(uint16_t slot) { return queue_.MayPublishOn(conte
 
 Outcome ProxyClient::SendToSlot(const Command& c) {
   const bool blocks = MayBlock(c.spec, c.argv);
-  const bool alone = blocks || (c.p.key_index < 0 && c.policy.route != Route::kShardChannel);
+  const bool alone = blocks || (!c.p.routed && c.policy.route != Route::kShardChannel);
   if (alone && !queue_.empty()) return Await(/*until_empty=*/true);
   uint16_t slot = SlotOf(c);
   if (slot == storage::kNoSlot) slot = 0;

@@ -61,6 +61,8 @@ class ProxyClient final : public ScheduledRelay {
     std::shared_ptr<Script> script = nullptr;  // of an EVALSHA, if it is known
   };
 
+  // Follows the selected database, which has become whole or sharded, to its new ID.
+  Outcome Reselect(uint32_t id);
   Outcome Await(bool until_empty);
   Outcome Refuse(const Command& c, std::string_view error);
   // Returns nullopt if the command is allowed.

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/api/database_choice.h"
 #include "node/forward/proxy_client.h"
 #include "node/shards/shard_work.h"
 
@@ -10,7 +11,7 @@ namespace {
 
 constexpr char kTransactionCrossSlot[] =
     "CROSSSLOT Keys in transaction don't hash to the same slot: give them a common hash tag, use a pipeline without "
-    "MULTI, or set proxy-split-transactions yes";
+    "MULTI, set proxy-split-transactions yes, or use a whole database (skein-admin database HOST:PORT NUMBER whole)";
 
 }  // namespace
 
@@ -50,8 +51,8 @@ void ProxyClient::Discard() {
 }
 
 Outcome ProxyClient::Watch(const Command& c) {
-  const uint16_t slot = watching() ? watched_slot_ : storage::KeySlot(c.argv[1]);
-  if (std::ranges::any_of(c.argv.subspan(1), [slot](auto key) { return storage::KeySlot(key) != slot; }))
+  const uint16_t slot = watching() ? watched_slot_ : storage::KeySlot(s_.st.db, c.argv[1]);
+  if (std::ranges::any_of(c.argv.subspan(1), [&](auto key) { return storage::KeySlot(s_.st.db, key) != slot; }))
     return Refuse(c, kProxyCrossSlot);
   if (!queue_.empty()) return Await(/*until_empty=*/true);
   RequestPart& part = queue_.AddPart(c.text);
@@ -73,6 +74,8 @@ const char* ProxyClient::CheckQueued(const Command& c) const {
   if ((c.spec.flags & kFlagNoMulti) != 0) return "ERR Command not allowed inside a transaction";
   if (!on_keys && !JoinsTransaction(c.spec))
     return "ERR This command is not allowed inside a transaction on proxy-port: send it before MULTI or after EXEC";
+  if (const char* const error = CheckQueuedSelect(context_->api->topology(), transaction_->db, c.spec, c.argv))
+    return error;
   if (transaction_->memory() > config.client_query_buffer_limit)
     return "ERR the transaction has grown past client-query-buffer-limit";
   const bool crosses = c.p.kind == Prepared::Kind::kCrossSlot;

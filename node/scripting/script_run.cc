@@ -17,7 +17,7 @@ namespace {
 constexpr char kTwoSlots[] = "ERR Script attempted to access keys that do not hash to the same slot";
 constexpr char kSeesOneNode[] =
     "ERR In a script, this command would reach only one node of the cluster behind proxy-port: send it outside the "
-    "script";
+    "script, or use a whole database (skein-admin database HOST:PORT NUMBER whole)";
 
 bool Refuse(ReplyWriter* reply, std::string_view why) {
   reply->Error(why);
@@ -121,6 +121,7 @@ bool ScriptRun::MissesOtherNodes(const CommandSpec& spec, Words command) const {
   const Routing& routing = env_.home->routing();
   const std::string_view name = spec.parent != nullptr ? spec.parent : spec.name;
   if (name == "pubsub") return routing.topology()->nodes.size() > 1;
+  if (storage::IsWhole(db()) && CoversDatabase(spec)) return false;
   if (spec.scope != Scope::kAllShards || routing.topology()->me().slot_count == bus::kSlots) return false;
   // A pattern with the hash tag of the script's keys matches nothing elsewhere. KEYS knows the slot of a pattern.
   std::string_view as_keys[] = {"keys", name == "keys" ? command[1] : "*"};
@@ -198,8 +199,10 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
 
 bool ScriptRun::MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter* reply) {
   env_.executor->unit().beyond_slot = true;
+  if (storage::IsWhole(db()) && CoversDatabase(spec) && (spec.flags & kFlagWrite) == 0)
+    return Use(spec, shards_.OfSlot(slot_), reply);
   if (const std::optional<uint16_t> slot = spec.route != nullptr ? spec.route(command) : std::nullopt) {
-    return Use(spec, shards_.OfSlot(CoversDatabase(spec) ? storage::SlotIn(db(), *slot) : *slot), reply);
+    return Use(spec, shards_.OfSlot(*slot), reply);
   }
   if (spec.scope == Scope::kShard) return true;  // it only writes its error
   return std::ranges::all_of(shards_.hosts(), [&](ShardHost* host) { return Use(spec, *host, reply); });

@@ -149,6 +149,13 @@ void Cluster(const InfoView& v) {
   v.Line("cluster_enabled", Sharded(*v.config) && !v.proxied ? 1 : 0);
   if (Unsharded(*v.config)) v.Line("cluster_sharding", "no");
   if (v.proxied) v.Line("cluster_proxied", "yes");
+  const bus::TopologyPtr topology = Sharded(*v.config) ? v.node->topology() : nullptr;
+  if (topology == nullptr) return;
+  std::vector<uint32_t> whole;
+  for (const bus::DatabasePlacement& placement : topology->databases.all()) {
+    if (placement.whole) whole.push_back(placement.database);
+  }
+  if (!whole.empty()) v.Line("whole_databases", fmt::format("{}", fmt::join(whole, ",")));
 }
 
 // The shards whose keys a client of proxy-port expects in the keyspace section, but does not find there.
