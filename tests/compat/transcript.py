@@ -39,7 +39,7 @@ def parse(raw: bytes) -> Any:
     return _Received(raw, sets_as_lists=True).reply()
 
 
-def _elements(raw: bytes) -> tuple[bytes, list[bytes]]:
+def elements_of(raw: bytes) -> tuple[bytes, list[bytes]]:
     """The header of an aggregate reply, and its raw elements."""
     header, _, body = raw.partition(b"\r\n")
     reader = _Received(body)
@@ -47,7 +47,7 @@ def _elements(raw: bytes) -> tuple[bytes, list[bytes]]:
 
 
 def _sorted(raw: bytes, together: int) -> bytes:
-    header, elements = _elements(raw)
+    header, elements = elements_of(raw)
     return b"\r\n".join([header, b"".join(sorted(
         b"".join(elements[first:first + together]) for first in range(0, len(elements), together)))])
 
@@ -110,7 +110,7 @@ def canonical(words: Words, raw: bytes) -> bytes:
                                     for value in (values if isinstance(values, list) else [values]))
     if name in _UNORDERED and raw[:1] in b"*~%":
         if name.endswith(b"SCAN"):
-            cursor, page = _elements(raw)[1]
+            cursor, page = elements_of(raw)[1]
             if name == b"ZSCAN":  # The peers print the scores of a large set with 17 digits.
                 page = re.sub(rb"\$\d+\r\n(-?\d[-+.\de]{15,})(?=\r\n)", _as_double, page)
             return cursor + _sorted(page, _UNORDERED[name])

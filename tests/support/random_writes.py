@@ -126,6 +126,11 @@ def _value(client: resp.Client, key: bytes) -> Any:
     return client.call("LRANGE", key, 0, -1) if kind == b"list" else kind
 
 
+def selected_keys(client: resp.Client) -> dict[bytes, Any]:
+    """The value and expiration time of every key in the client's database."""
+    return {key: (_value(client, key), client.call("PEXPIRETIME", key)) for key in client.call("KEYS", "*")}
+
+
 def picture(server: launcher.Server) -> dict[Any, Any]:
     """The function libraries, and the value and expiration time of every key, by database and name."""
     with server.client() as client:
@@ -133,8 +138,7 @@ def picture(server: launcher.Server) -> dict[Any, Any]:
         found: dict[Any, Any] = {"libraries": {_pairs(library)[b"library_code"] for library in libraries}}
         for name in server.info("keyspace"):
             client.call("SELECT", name[2:])
-            for key in client.call("KEYS", "*"):
-                found[int(name[2:]), key] = (_value(client, key), client.call("PEXPIRETIME", key))
+            found.update({(int(name[2:]), key): held for key, held in selected_keys(client).items()})
     return found
 
 
