@@ -53,21 +53,19 @@ def _kill_group(child: subprocess.Popen) -> None:
     child.wait()
 
 
-class Application:
-    def __init__(self, library: Library, sentinels: Sequence[tuple[str, int]], folder: pathlib.Path,
-                 timeout: float) -> None:
-        """`timeout`: how many seconds the clients wait for a reply."""
-        self.library = library
-        self.log = folder / (library.name + ".log")
-        self._journal = folder / (library.name + ".journal")
+class Processes:
+    """A producer and a supervised worker, each given as a command line."""
+
+    def __init__(self, name: str, producer: str, worker: str, folder: pathlib.Path, settings: dict[str, str]) -> None:
+        self.log = folder / (name + ".log")
+        self._journal = folder / (name + ".journal")
         self._journal.write_text("")
-        self._environment = {**os.environ, "SENTINELS": json.dumps(sentinels), "DATABASE": str(library.database),
-                             "TIMEOUT": str(timeout), "JOURNAL": str(self._journal)}
+        self._environment = {**os.environ, **settings, "JOURNAL": str(self._journal)}
         self._outcomes: dict[str, str] = {}
         self._worker_exits = self._worker_hangs = 0
         self._worker_started = time.time()
-        self._producer = self._start(library.producer, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.worker = self._start(library.worker)
+        self._producer = self._start(producer, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.worker, self._worker_command = self._start(worker), worker
 
     def _start(self, command: str, **streams: Any) -> Any:
         with open(self.log, "ab") as log:
@@ -84,19 +82,31 @@ class Application:
         assert self._outcomes[job], "the producer has exited:\n" + self.log.read_text()[-3000:]
         return self._outcomes[job]
 
-    def supervise(self) -> None:
+    def supervise(self, hang_seconds: float = HANG_SECONDS) -> None:
         """Restarts a worker that has exited or has stopped taking jobs, as a process supervisor would."""
         if self.worker.poll() is not None:
             self._worker_exits += 1
-        elif time.time() - max(self._worker_started, self._journal.stat().st_mtime) > HANG_SECONDS:
+        elif time.time() - max(self._worker_started, self._journal.stat().st_mtime) > hang_seconds:
             self._worker_hangs += 1
         else:
             return
+        self.replace_worker(self._worker_command)
+
+    def replace_worker(self, command: str) -> None:
         _kill_group(self.worker)
-        self.worker, self._worker_started = self._start(self.library.worker), time.time()
+        self.worker, self._worker_command, self._worker_started = self._start(command), command, time.time()
 
     def journal(self, event: str) -> list[str]:
         return re.findall(r"^%s (\S+)\n" % event, self._journal.read_text(), re.MULTILINE)
+
+
+class Application(Processes):
+    def __init__(self, library: Library, sentinels: Sequence[tuple[str, int]], folder: pathlib.Path,
+                 timeout: float) -> None:
+        """`timeout`: how many seconds the clients wait for a reply."""
+        settings = {"SENTINELS": json.dumps(sentinels), "DATABASE": str(library.database), "TIMEOUT": str(timeout)}
+        super().__init__(library.name, library.producer, library.worker, folder, settings)
+        self.library = library
 
     def queued(self, primary: resp.Client, queue: str) -> set[str]:
         primary.call("SELECT", self.library.database)

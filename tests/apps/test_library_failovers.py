@@ -4,17 +4,16 @@ import contextlib
 import pathlib
 import re
 import signal
-import subprocess
 from collections.abc import Iterator
 
 import pytest
 
 import drivers
-import resp
 from benchmarks import bench_failover, library_writers
 from benchmarks.library_writers import Writer
 from conftest import skein_only
-from support import harness, http_port, proxies, sentinels, unsharded
+from load_balancer import balancing
+from support import harness, proxies, sentinels, unsharded
 from support.quorum import MakeNode
 from support.waits import await_that
 
@@ -78,26 +77,6 @@ def test_cluster_mode(fault: str, tmp_path: pathlib.Path, monkeypatch: pytest.Mo
             "cluster", "tuned", [node.port for node in nodes], tmp_path) as writers:
         getattr(nodes[0], fault)()
         await_writes(writers)
-
-
-@contextlib.contextmanager
-def balancing(entries: list[harness.Node], folder: pathlib.Path) -> Iterator[int]:
-    """Runs HAProxy with the configuration of the manual, in which only the addresses are replaced. Yields its port."""
-    port = harness.free_port()
-    text, = re.findall(r"```haproxy\n(.*?)```", (harness.ROOT / "docs" / "clients.md").read_text(), re.DOTALL)
-    text = text.replace("bind :6379", "bind 127.0.0.1:%d" % port)
-    for number, node in enumerate(entries, 1):
-        text = text.replace("10.0.0.%d:6380 check port 8080" % number,
-                            "127.0.0.1:%(proxy_port)d check port %(http_port)d" % node.directives)
-    assert re.findall(r"(?:bind|server \w+) (\S*):", text) == ["127.0.0.1"] * (1 + len(entries))
-    (folder / "haproxy.cfg").write_text(text)
-    await_that(lambda: all(http_port.get(node.directives["http_port"], "/readyz")[0] == 200 for node in entries))
-    with subprocess.Popen(["/usr/sbin/haproxy", "-db", "-f", folder / "haproxy.cfg"]) as haproxy:
-        try:
-            await_that(lambda: resp.Client(port)).close()
-            yield port
-        finally:
-            haproxy.kill()
 
 
 def proxied_writers(node: harness.Node) -> set[bytes]:
