@@ -47,9 +47,11 @@ def _on_primary(ask: Callable[[resp.Client], Any], connection: resp.Client) -> A
 
 
 class Router:
-    def __init__(self, fleet: Fleet) -> None:
+    def __init__(self, fleet: Fleet, whole_database: int | None = None) -> None:
+        """A client of a whole database always uses proxy-port."""
+        self._database = whole_database
         self._quorum, self._unsharded = fleet.quorum, fleet.unsharded
-        self._fleet, self._proxy = fleet, fleet.through_proxy()
+        self._fleet, self._proxy = fleet, whole_database is not None or fleet.through_proxy()
         self._ranges: list[tuple[int, int, Node]] = []
         self._moved: dict[int, Node] = {}  # since the ranges were read
         self._announced: dict[tuple[str, int], Node] = {}
@@ -110,6 +112,8 @@ class Router:
         try:
             if node not in self._connections:
                 self._connections[node] = self._fleet.connect(node, ANSWER_SECONDS, self._proxy)
+                if self._database:
+                    self._connections[node].call("SELECT", self._database)
             if asking:
                 self._connections[node].call("ASKING")
         except NO_ANSWER as error:

@@ -40,6 +40,7 @@ class Scene:
         self.down: set[Node] = set()  # stopped, and not yet serving again
         self.killed_shards: set[Node] = set()  # the primaries that were killed together with all their replicas
         self.moved_by_key: set[int] = set()  # slots whose keys MIGRATE has deleted from their source
+        self.whole_slots: set[int] = set()  # They hold whole databases, and move only atomically.
 
     def note(self, words: str) -> None:
         self.trial.events.append((time.monotonic(), words))

@@ -47,6 +47,11 @@ def by_script(connection: resp.Client, commands: Commands) -> list[Any]:
     return _call(connection, "EVAL", BODY, commands)
 
 
+def by_script_without_keys(connection: resp.Client, commands: Commands) -> list[Any]:
+    """The script does not declare its keys, which a whole database permits."""
+    return _call(connection, "EVAL", BODY, commands, declare=False)
+
+
 def by_function(connection: resp.Client, commands: Commands) -> list[Any]:
     """LIBRARY is loaded once, before the first fault: whoever serves the slot later must have it."""
     return _call(connection, "FCALL", NAME, commands)
@@ -56,8 +61,8 @@ SCRIPTED: tuple[Way, ...] = (by_script, by_function)
 WAYS = (by_transaction, *SCRIPTED)
 
 
-def _call(connection: resp.Client, verb: str, script: str, commands: Commands) -> list[Any]:
-    keys = [words[1] for words in commands if words[0] != "SELECT"]
+def _call(connection: resp.Client, verb: str, script: str, commands: Commands, declare: bool = True) -> list[Any]:
+    keys = [words[1] for words in commands if declare and words[0] != "SELECT"]
     arguments = [word for words in commands for word in (len(words), *words)]
     try:
         return connection.call(verb, script, len(keys), *keys, *arguments)

@@ -28,7 +28,7 @@ BALLAST = 250  # keys in each slot that the clients write to
 def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration:
     """Chooses slots of the source that the clients write to, and adds ballast to them."""
     stays, *movable = sorted(source.slots())
-    own = set(movable)
+    own = set(movable) if atomic else set(movable) - scene.whole_slots
     tags = [tag_of(register.key) for register in scene.load.keys if slot_of(register.key) in own]
     if not tags:
         raise CannotRun("no key of the clients is in a slot that %s can give away: try another seed" % source)
@@ -38,6 +38,7 @@ def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration
     tags = [tag for tag in tags if tag not in shared] + shared[::2]
     width = 50 if atomic and scene.fleet.can(Need.LOCAL) else 1
     scene.hit = own & {slot_of(tag) + step for tag in tags for step in range(width)}
+    scene.hit |= own & scene.whole_slots
     scene.ballast.fill(source, tags, BALLAST * len(tags))
     if not atomic:
         scene.moved_by_key |= scene.hit
