@@ -133,13 +133,17 @@ def play(site: Site, trial: Trial, steps: Sequence[Step]) -> None:
     with contextlib.ExitStack() as stack:
         checks = [stack.enter_context(contextlib.closing(check(stage))) for check in plugins.checks()]
         try:
+            stage.whole.start()
             stage.load.start(RATE, replicas=False)
             _await_writes(stage)
             trial.struck = time.monotonic()
             healthy = all(_take(stage, one, checks) for one in steps) or _recover(stage)
         finally:
             trial.healed = trial.ended = time.monotonic()
-            stage.load.stop()
+            try:
+                stage.load.stop()
+            finally:
+                stage.whole.stop()
         for check in checks:
             _collect(stage, check, lambda: check.judge(5 * site.cluster.timeout + 5 if healthy else 0))
         trial.judged = True
@@ -182,6 +186,8 @@ def _await_writes(stage: Stage) -> None:
     began, shards = time.monotonic(), [primary.slots() for primary in stage.fleet.roles()]
     await_true(lambda: all(stage.load.shared.written(slots, began) for slots in shards), stage.fleet.patience,
                "a shard of a healthy cluster accepts no writes", 0.1)
+    await_true(lambda: stage.whole.written(began), stage.fleet.patience,
+               "the whole database of a healthy cluster accepts no writes", 0.1)
 
 
 def _collect(stage: Stage, check: Check, look: Callable[[], list[Finding]]) -> None:

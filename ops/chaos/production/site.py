@@ -42,9 +42,13 @@ def directives(manual: Manual, options: argparse.Namespace, password: str) -> di
     return {**kept, **shorter_waits, **for_testing, **dict(options.set or ())}
 
 
+def is_release_0_4(binary: str) -> bool:
+    return "0.4.0" in tool.run(binary, "--version")
+
+
 def needs_secret(binary: str) -> bool:
     """Release 0.4.0 refuses proxy-port without cluster-secret."""
-    return "0.4.0" in tool.run(binary, "--version")
+    return is_release_0_4(binary)
 
 
 def open_site(manual: Manual, options: argparse.Namespace, first_binary: str, libraries: dict[Need, str],

@@ -10,6 +10,7 @@ from judge.promise import Gone
 from production.cluster import CLIENT_PORTS, Login, Machine
 from production.load import ProductionLoad
 from production.site import Site
+from production.whole_load import WholeLoad
 from record import Trial
 from scene import Scene
 from undo import Undo
@@ -31,6 +32,8 @@ class Stage(Scene):
     def __init__(self, site: Site, load: ProductionLoad, trial: Trial, undo: Undo) -> None:
         super().__init__(site.cluster, load, trial, Gone.NOTHING, undo)
         self.site, self.cluster = site, site.cluster
+        self.whole = WholeLoad(site, trial.seed, trial.meter)
+        self.whole_slots = self.whole.slots
         self.step = ""  # the name of the step that runs, or ran last
         self.retired: list[Machine] = []  # They have left the cluster, and keep their directories.
         # The check of logins reads these two in its own threads.

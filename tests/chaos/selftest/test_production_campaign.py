@@ -24,6 +24,7 @@ from production.plugins import BASIC, Step
 from production.rounds import play
 from production.site import open_site
 from production.stage import Stage
+from production.whole_load import DATABASE, parts_of
 from record import Trial
 from targets import namespaces
 from undo import Undo
@@ -70,6 +71,9 @@ def plant_faults(stage: Stage) -> str:
 
     # The history then has writes that neither the data nor the archive has.
     at_owners(cluster, [("DEL", key.key) for key in stage.load.shared.keys])
+    with cluster.connect(node, 10, proxy=True) as client:
+        client.call("SELECT", DATABASE)
+        client.call("DEL", *parts_of(stage.whole.keys[0]), parts_of(stage.whole.keys[1])[-1])
 
     # The doctor knows nothing of this outage.
     node.call("ACL", "SETUSER", APP, "-append")
@@ -106,7 +110,8 @@ def findings_fixture(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 
 @pytest.mark.parametrize("finding", [
-    "lost: ", "node aborted: ", "message lost: ", "restore differs: ", "archive behind: ",
+    "lost: .*shared", "node aborted: ", "message lost: ", "restore differs: .*shared", "archive behind: ",
+    "lost: .*whole:0", "torn write: .*whole:1", "restore differs: .*whole:0",
     "revoked login works: .* the ordinary port of node-5", "revoked login works: .* the proxy-port of node-0",
     "revoked login works: .* the console of", "revoked session lasts: .* the ordinary port",
     "revoked session lasts: .* the proxy-port", "unreported outage: the doctor saw no problem"])

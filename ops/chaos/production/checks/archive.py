@@ -16,6 +16,7 @@ from production.admin import last_line
 from production.checks.data import final_values
 from production.plugins import Check
 from production.stage import Stage
+from production.whole_load import DATABASE, parts_of
 from shared import values_of
 
 DIFFERS, BEHIND, EXITED = "restore differs", "archive behind", "follower exited"
@@ -106,4 +107,9 @@ class Archive(Check):
                 number = number_of(held if isinstance(register, Group) else held[0])
                 finding = register.judge_read(Read(register.key, moment - _MARGIN, moment + _MARGIN, number))
                 wrong[register.key] = "%s (%s)" % (finding.words, finding.kind) if finding else ""
+            client.call("SELECT", DATABASE)
+            for key in self.stage.whole.keys:
+                parts = client.call("MGET", *parts_of(key))
+                wrong[key.key] = ("its parts differ" if len(set(parts)) > 1
+                                  else difference(key, values_of(parts[0]), final[key.key], moment))
         return [Finding(DIFFERS, when, "%s: %s" % pair) for pair in wrong.items() if pair[1]]

@@ -16,7 +16,8 @@ from trials import BROKEN, lasting
 def final_values(stage: Stage) -> dict[str, list[int]]:
     """The numbers in each shared key, after the load has stopped."""
     replies = at_owners(stage.fleet, [("GET", key.key) for key in stage.load.shared.keys])
-    return {command[1]: values_of(reply) for command, reply in replies.items()}
+    sharded = {command[1]: values_of(reply) for command, reply in replies.items()}
+    return sharded | stage.whole.final(stage.fleet.patience)
 
 
 def late_writes(in_doubt: Iterable[tuple[SharedKey, Write, str]], final: dict[str, Sequence[int]]) -> list[Finding]:
@@ -42,12 +43,13 @@ class Data(Check):
         verdict = stage.trial.verdict = history.judge(load.keys, load.reads, load.final(patience + 2))
         try:
             load.shared.judge(verdict, patience + 2)
+            stage.whole.judge(verdict, patience + 2)
         except BROKEN as error:
             return [*verdict.unexplained(may_lose=False), Finding("unreadable", "", str(error))]
         found = verdict.unexplained(may_lose=False)
         if patience:
             used = set(map(slot_of, load.names() + stage.ballast.keys))
-            for look in (lambda: late_writes(load.shared.in_doubt, dict(final_values(stage))),
+            for look in (lambda: late_writes(load.shared.in_doubt + stage.whole.in_doubt, dict(final_values(stage))),
                          lambda: stage.ballast.check(may_lose=False)):
                 found += lasting(look, 0)
             for look in (lambda: placement.owners(fleet), lambda: placement.strays(fleet, used=used),
