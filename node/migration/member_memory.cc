@@ -23,6 +23,16 @@ GroupMemory MemoryInStatus(const proto::NodeStatus& status) {
           .allows_eviction = status.migration_allows_eviction()};
 }
 
+MemoryReport MemoryReportOf(const proto::NodeStatus& status) {
+  MemoryReport report{.memory = MemoryInStatus(status), .data = status.keys() == 0 ? 0 : status.data()};
+  report.sharded_data = report.data;
+  for (const proto::NodeStatus::Databases::Whole& whole : status.databases().whole()) {
+    report.sharded_data -= std::min(report.sharded_data, whole.bytes());
+    if (whole.owned()) report.whole_databases[whole.number()] = whole.bytes();
+  }
+  return report;
+}
+
 }  // namespace
 
 MemoryReport MemberMemory::Of(const bus::TopologyNode& member) {
@@ -55,7 +65,7 @@ void MemberMemory::OnReply(const std::string& id, const bus::OperatorReply& repl
   Entry& entry = entries_[id];
   entry.asking = false;
   entry.ended_ms = ReadMonoMs();
-  if (answered) entry.report = {.memory = MemoryInStatus(status), .data = status.keys() == 0 ? 0 : status.data()};
+  if (answered) entry.report = MemoryReportOf(status);
 }
 
 ReplicaLimits MemberMemory::OfReplicas(const bus::Topology& topology, bus::NodeIndex primary) {

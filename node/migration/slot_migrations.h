@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -68,6 +69,9 @@ struct MemoryReport {
   std::optional<GroupMemory> memory = {};  // nothing if the primary has never answered
   uint64_t data = 0;                       // bytes that its keys take
   bool current = true;                     // false: a newer report is on its way
+  uint64_t sharded_data = 0;               // the part of `data` that is in no whole database
+  // The bytes of each whole database that it owns, by number.
+  std::map<uint32_t, uint64_t> whole_databases = {};
 };
 
 // The arguments of CLUSTER SLOTFLOW (PROTOCOL.md).

@@ -21,9 +21,11 @@
 #include "node/server/compared_status.h"
 #include "node/server/console_access.h"
 #include "node/server/copy_status.h"
+#include "node/server/database_sizes.h"
 #include "node/server/foreign_keys.h"
 #include "node/server/health.h"
 #include "node/util/allocator.h"
+#include "node/util/available_memory.h"
 #include "node/util/version.h"
 #include "proto/bus.pb.h"
 #include "storage/base/address_space.h"
@@ -43,6 +45,7 @@ struct Part {
   LoopStats stats;
   LogSummaries logs;
   ForeignKeys foreign;
+  proto::NodeStatus::Databases databases;
   uint64_t keys = 0, data = 0, expired = 0, evicted = 0;
 };
 
@@ -69,6 +72,7 @@ void Shorten(std::string* text, size_t bytes) {
 void Add(const Part& part, proto::NodeStatus* status) {
   status->set_keys(status->keys() + part.keys);
   status->set_data(status->data() + part.data);
+  status->mutable_databases()->MergeFrom(part.databases);
   status->set_expired(status->expired() + part.expired);
   status->set_evicted(status->evicted() + part.evicted);
   status->set_commands(status->commands() + part.stats.commands);
@@ -166,6 +170,7 @@ void StatusReporter::Describe(bool details, Done done) const {
           if (!node_->starting()) {
             gather->parts[i].logs = SummarizeLogs(loops_->at(i).home(), node_->shard_count());
             gather->parts[i].foreign = CountForeignKeys(loops_->at(i).home());
+            gather->parts[i].databases = MeasureDatabases(loops_->at(i).home());
           }
           // The last one has seen what all have written.
           if (gather->left.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
@@ -237,6 +242,8 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   const std::optional<AllocatorFigures> allocator = ReadAllocator();
   status.set_memory(allocator ? allocator->allocated : ResidentBytes());
   status.set_max_memory(now->maxmemory);
+  status.set_system_memory(SystemMemory());
+  status.mutable_databases()->set_count(now->databases);
   status.set_clients(node_->connected_clients());
   status.set_max_clients(now->maxclients);
   const DescriptorFigures descriptors = node_->descriptors();
