@@ -13,6 +13,7 @@
 #include "node/balance/planner.h"
 #include "node/migration/messages.h"
 #include "storage/base/backoff.h"
+#include "storage/base/database_id.h"
 
 namespace skein::node {
 namespace {
@@ -28,11 +29,15 @@ constexpr int64_t kFilledAgainMs = 1000;
 // A primary obeys its former voters until they have saved the change and said so, which its record does not show. It
 // asks them at least twice a second.
 constexpr int64_t kFormerVoterMs = 1500;
+// After so many failures to give a target a whole database, the other slots go first.
+constexpr uint32_t kDatabaseAttempts = 2;
 
-bool HasItsShare(const bus::Topology& cluster) {
+bool HasItsShare(const bus::Topology& cluster, SlotMigrations& migrations) {
   if (cluster.me().stage != GroupStage::kFilling || cluster.me().slot_count == 0 || AnyDrains(cluster)) return false;
-  const std::vector<PlannedMove> plan = PlanMoves(cluster);
-  return std::none_of(plan.begin(), plan.end(), [](const PlannedMove& move) { return move.to == 0; });
+  const std::optional<WeightedPlan> plan = WeightedPlan::Make(cluster, migrations);
+  const auto arrives = [](const auto& move) { return move.to == 0; };
+  return plan.has_value() && std::ranges::none_of(plan->DatabaseMoves(), arrives) &&
+         std::ranges::none_of(plan->SlotMoves(), arrives);
 }
 
 bool Takes(const TopologyNode& target, bool drains) {
@@ -40,9 +45,9 @@ bool Takes(const TopologyNode& target, bool drains) {
   return drains ? target.stage != GroupStage::kDraining : target.stage == GroupStage::kFilling;
 }
 
-std::vector<PlannedMove> PossibleMoves(const bus::Topology& cluster, const std::set<std::string>& full) {
-  std::vector<PlannedMove> plan = PlanMoves(cluster, full);
-  std::erase_if(plan, [&](const PlannedMove& move) {
+template <typename Move>
+std::vector<Move> PossibleMoves(const bus::Topology& cluster, std::vector<Move> plan) {
+  std::erase_if(plan, [&](const Move& move) {
     const TopologyNode& target = cluster.nodes[move.to];
     return move.from != 0 || target.fail || target.pfail || !Takes(target, cluster.me().stage == GroupStage::kDraining);
   });
@@ -74,7 +79,7 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
       commands.emplace_back(
           bus::FailoverCommand{.kind = bus::FailoverKind::kAgreed, .agreed_cause = bus::FailoverCause::kDrain});
       next_command_ms_ = view.now_ms + kFailoverAgainMs;
-    } else if (HasItsShare(cluster)) {
+    } else if (HasItsShare(cluster, migrations)) {
       commands.emplace_back(bus::MarkCommand::kFilled);
       next_command_ms_ = view.now_ms + kFilledAgainMs;
     }
@@ -102,6 +107,7 @@ bool Balancer::MoveSlots(const View& view, SlotMigrations& migrations) {
     retry_ms_ = 0;
     last_error_.clear();
     sizes_.Reset();
+    database_failures_.clear();
     return false;
   }
   const std::vector<MigrationJob> jobs = migrations.Jobs();
@@ -179,6 +185,9 @@ void Balancer::WatchJob(const View& view, const std::vector<MigrationJob>& jobs,
     failures_ = 0;
     last_error_.clear();
     sizes_.OnSuccess(own.target_id);
+  } else if (job->state == MigrationState::kFailed && own.whole) {
+    ++database_failures_[own.target_id];
+    Failed(view.now_ms, job->message);
   } else if (job->state == MigrationState::kFailed) {
     const bool try_fewer = IsNoRoom(job->message) && sizes_.OnNoRoom(own.target_id, bus::CountSlots(job->slots));
     if (!try_fewer) Failed(view.now_ms, job->message);
@@ -195,16 +204,28 @@ bool Balancer::Rested(const View& view) const {
   return view.now_ms >= std::max(retry_ms_, last_started_ms_ + earned_ms);
 }
 
-std::vector<PlannedMove> Balancer::OwnMoves(const bus::Topology& cluster) {
-  std::vector<PlannedMove> plan = PossibleMoves(cluster, sizes_.full());
+std::vector<PlannedMove> Balancer::OwnMoves(const bus::Topology& cluster, const WeightedPlan& weighted) {
+  std::vector<PlannedMove> plan = PossibleMoves(cluster, weighted.SlotMoves(sizes_.full()));
   if (!plan.empty() || sizes_.full().empty()) return plan;
   sizes_.RetryFullTargets();
-  return PossibleMoves(cluster, {});
+  return PossibleMoves(cluster, weighted.SlotMoves());
 }
 
-bool Balancer::DrainFits(const View& view, SlotMigrations& migrations) {
+std::optional<WeightedPlan::DatabaseMove> Balancer::NextDatabaseMove(const bus::Topology& cluster,
+                                                                     const WeightedPlan& weighted,
+                                                                     bool other_moves) const {
+  const std::vector<WeightedPlan::DatabaseMove> moves = PossibleMoves(cluster, weighted.DatabaseMoves());
+  for (const WeightedPlan::DatabaseMove& move : moves) {
+    const auto failed = database_failures_.find(cluster.nodes[move.to].id());
+    if (failed == database_failures_.end() || failed->second < kDatabaseAttempts) return move;
+  }
+  if (moves.empty() || other_moves) return std::nullopt;
+  return moves[turn_ % moves.size()];
+}
+
+bool Balancer::DrainFits(const View& view, const WeightedPlan& weighted, SlotMigrations& migrations) {
   if (drain_fits_) return true;
-  DrainForecast forecast = ForecastDrain(view.cluster, migrations);
+  DrainForecast forecast = ForecastDrain(view.cluster, weighted, migrations);
   drain_fits_ = forecast.ready && forecast.refusal.empty();
   if (!forecast.refusal.empty()) {
     last_target_id_ = forecast.fullest_id;
@@ -216,23 +237,33 @@ bool Balancer::DrainFits(const View& view, SlotMigrations& migrations) {
 void Balancer::StartJob(const View& view, SlotMigrations& migrations) {
   const bus::Topology& cluster = view.cluster;
   const bool drains = cluster.me().stage == GroupStage::kDraining;
-  const std::vector<PlannedMove> plan = OwnMoves(cluster);
-  if (plan.empty()) {
+  const std::optional<WeightedPlan> weighted = WeightedPlan::Make(cluster, migrations, database_failures_);
+  if (!weighted.has_value()) return;
+  const std::vector<PlannedMove> plan = OwnMoves(cluster, *weighted);
+  const std::optional<WeightedPlan::DatabaseMove> database = NextDatabaseMove(cluster, *weighted, !plan.empty());
+  if (plan.empty() && !database.has_value()) {
     failures_ = 0;
     last_error_ = drains ? "no primary can take the slots" : "";
     return;
   }
-  if (drains && !DrainFits(view, migrations)) return;
-  // One target after the other, so that each gets one range; but one that refuses does not hold up the others.
-  const PlannedMove& move = plan[turn_ % plan.size()];
-  last_target_id_ = cluster.nodes[move.to].id();
-  const ExportOrder order{cluster.nodes[move.to].id(),
-                          LastSlots(cluster.me().slots, std::min(move.slots, sizes_.For(last_target_id_))),
-                          view.settings.bytes_per_second, /*automatic=*/true};
+  if (drains && !DrainFits(view, *weighted, migrations)) return;
+  std::vector<bus::SlotRange> slots;
+  if (database.has_value()) {
+    const uint16_t slot = storage::WholeSlot(database->number);
+    last_target_id_ = cluster.nodes[database->to].id();
+    slots.push_back({slot, slot});
+  } else {
+    // One target after the other, so that each gets one range; but one that refuses does not hold up the others.
+    const PlannedMove& move = plan[turn_ % plan.size()];
+    last_target_id_ = cluster.nodes[move.to].id();
+    slots = LastSlots(weighted->OrdinarySlots(0), std::min(move.slots, sizes_.For(last_target_id_)));
+  }
+  const ExportOrder order{last_target_id_, std::move(slots), view.settings.bytes_per_second, /*automatic=*/true};
   const absl::StatusOr<std::string> name = migrations.Export(order);
+  if (!name.ok() && database.has_value()) ++database_failures_[order.target_id];
   if (!name.ok()) return Failed(view.now_ms, std::string(name.status().message()));
   newest_job_ = *name;
-  job_ = Job{*name, order.target_id, view.now_ms, drains};
+  job_ = Job{*name, order.target_id, view.now_ms, drains, database.has_value()};
 }
 
 void Balancer::Failed(int64_t now_ms, std::string why) {
@@ -263,7 +294,7 @@ MigrationWait Balancer::SourceWait(const View& view) const {
   if (failures_ >= MigrationWait::kStallFailures || (failures_ != 0 && !job_.has_value()))
     return MigrationWait::AfterFailures(failures_, cluster, last_target_id_, last_error_);
   if (job_.has_value()) return {};
-  if (PossibleMoves(cluster, {}).empty()) {
+  if (PossibleMoves(cluster, PlanMoves(cluster)).empty()) {
     // A joining primary that fails is left out of the plan, and one that lacks replicas says so itself.
     if (!drains) return {};
     return {MigrationNeed::kNodes, "a reachable primary to take its slots. Bring one back, or cancel the drain"};

@@ -13,6 +13,7 @@
 #include "node/balance/job_sizes.h"
 #include "node/balance/planner.h"
 #include "node/balance/stall_watch.h"
+#include "node/balance/weighted_plan.h"
 #include "node/balance/zone_spread.h"
 #include "node/migration/slot_migrations.h"
 
@@ -52,6 +53,7 @@ class Balancer {
     std::string name, target_id;
     int64_t started_ms;
     bool drains;
+    bool whole;              // it moves a whole database
     bool withdrawn = false;  // cancelled by the balancer
   };
 
@@ -64,9 +66,12 @@ class Balancer {
   // Returns whether this node has slots to give.
   bool MoveSlots(const View& view, SlotMigrations& migrations);
   // This node's part of the plan, for the targets that can take slots now.
-  std::vector<PlannedMove> OwnMoves(const bus::Topology& cluster);
+  std::vector<PlannedMove> OwnMoves(const bus::Topology& cluster, const WeightedPlan& weighted);
+  // The whole database to move next. One that keeps failing waits until this node has no `other_moves`.
+  std::optional<WeightedPlan::DatabaseMove> NextDatabaseMove(const bus::Topology& cluster, const WeightedPlan& weighted,
+                                                             bool other_moves) const;
   // Whether the forecast lets a drain begin.
-  bool DrainFits(const View& view, SlotMigrations& migrations);
+  bool DrainFits(const View& view, const WeightedPlan& weighted, SlotMigrations& migrations);
   void StartJob(const View& view, SlotMigrations& migrations);
   void Failed(int64_t now_ms, std::string why);
   // Whether the pause after the last job is over.
@@ -94,6 +99,7 @@ class Balancer {
   std::string last_error_;
   std::string last_target_id_;
   JobSizes sizes_{kSlotsPerJob};
+  WeightedPlan::Failures database_failures_;
   bool drain_fits_ = false;
   StallWatch stalls_;
 };

@@ -9,6 +9,7 @@
 
 #include "bus/state/slots.h"
 #include "node/balance/cluster_testing.h"
+#include "storage/base/database_id.h"
 
 namespace skein::node {
 namespace {
@@ -313,6 +314,82 @@ TEST_F(BalancerTest, UnderQuorumANodeIsDrainedWhenOthersAreInSyncAndVote) {
   EXPECT_TRUE(Says("waiting_for:another node to vote in its place"));
   group.voters = {1};
   EXPECT_TRUE(Says("state:drained"));
+}
+
+class WholeBalanceTest : public BalancerTest {
+ protected:
+  static constexpr uint64_t kSlotBytes = 10'000;
+
+  // `sizes` gives the size of each whole database as a number of average slots.
+  void Begin(const std::vector<TestGroup>& groups, const std::map<uint32_t, uint64_t>& sizes) {
+    cluster_ = ClusterOf(groups);
+    for (size_t i = 0; i < groups.size(); ++i) {
+      const auto node = static_cast<bus::NodeIndex>(i);
+      for (const bus::SlotRange range : cluster_.nodes[i].slots)
+        std::fill_n(cluster_.owner.begin() + range.first, groups[i].slots, node);
+      reports_[node].sharded_data = groups[i].slots * kSlotBytes;
+      for (const auto& [number, size] : sizes) reports_[node].whole_databases[number] = size * kSlotBytes;
+    }
+    for (const auto& size : sizes)
+      cluster_.databases.Merge(bus::DatabasePlacement{.database = size.first, .change = 1, .whole = true});
+  }
+  // Ends every job for a minute. The target `refusing` has no room for database 0.
+  void Balance(const std::string& refusing = "") {
+    for (int tick = 0; tick < 600; ++tick) {
+      if (Pass(100) == 0 || jobs_[0].ended()) continue;
+      const bus::SlotSet moved = bus::ToSet(jobs_[0].slots);
+      if (moved[0] && jobs_[0].target_id == refusing) {
+        FailNextJob("the target has no room for the keys");
+        continue;
+      }
+      jobs_[0].state = MigrationState::kSuccess;
+      const auto to = static_cast<bus::NodeIndex>(jobs_[0].target_id[0] - 'a');
+      for (uint32_t slot = 0; slot < bus::kSlots; ++slot) {
+        if (moved[slot]) cluster_.owner[slot] = to;
+      }
+      for (bus::TopologyNode* node : {&cluster_.nodes[0], &cluster_.nodes[to]}) {
+        node->slots = bus::ToRanges(bus::ToSet(node->slots) ^ moved);
+        node->slot_count = bus::CountSlots(node->slots);
+      }
+    }
+  }
+  int OwnerOf(uint32_t number) const { return cluster_.owner[storage::WholeSlot(number)]; }
+};
+
+TEST_F(WholeBalanceTest, AFillSeparatesDatabasesAndCountsTheirSizes) {
+  Begin({{16384}, {0, kFilling}}, {{1, 3000}, {2, 1000}});
+  Balance();
+  EXPECT_EQ(OwnerOf(1), 0);
+  EXPECT_EQ(OwnerOf(2), 1);
+  EXPECT_EQ(cluster_.me().slot_count, 8192u - 1000);
+}
+
+TEST_F(WholeBalanceTest, AShardKeepsHalfOfItsShare) {
+  Begin({{16384}, {0, kFilling}}, {{1, 1'000'000}});
+  Balance();
+  EXPECT_EQ(cluster_.me().slot_count, 4096u);
+}
+
+TEST_F(WholeBalanceTest, ADrainAvoidsAShardThatHasADatabase) {
+  Begin({{6384, kDraining}, {5000}, {5000}}, {{0, 2000}, {1, 1000}});
+  Balance();
+  EXPECT_EQ(OwnerOf(0), 2);
+  EXPECT_EQ(cluster_.nodes[2].slot_count, 8192u - 500);
+}
+
+TEST_F(WholeBalanceTest, ATargetThatRefusesADatabaseTakesOtherSlots) {
+  Begin({{6384, kDraining}, {5000}, {5000}}, {{0, 2000}});
+  Balance("b");
+  EXPECT_EQ(OwnerOf(0), 2);
+  EXPECT_EQ(cluster_.nodes[1].slot_count, 8192u + 1000);
+}
+
+TEST_F(WholeBalanceTest, ARefusedDatabaseIsRetriedAfterTheOtherSlots) {
+  Begin({{6384, kDraining}, {10000}}, {{0, 2000}});
+  Balance("b");
+  EXPECT_EQ(cluster_.me().slot_count, 1u);
+  Balance();
+  EXPECT_EQ(cluster_.me().slot_count, 0u);
 }
 
 }  // namespace

@@ -10,7 +10,15 @@
 
 namespace skein::node {
 
-DrainForecast ForecastDrain(const bus::Topology& cluster, SlotMigrations& migrations) {
+DrainForecast ForecastDrain(const bus::Topology& cluster, const WeightedPlan& plan, SlotMigrations& migrations) {
+  for (const WeightedPlan::DatabaseMove& move : plan.DatabaseMoves()) {
+    if (move.fits) continue;
+    return {.refusal =
+                fmt::format("the rest of the cluster {}: whole database {} takes {}, and no single primary can take "
+                            "that much within {}% of maxmemory. {}",
+                            kNoRoom, move.number, MemoryText(move.bytes), GroupMemory::kUsablePercent, kNoRoomAdvice),
+            .fullest_id = cluster.nodes[move.to].id()};
+  }
   DrainForecast forecast;
   uint64_t room = 0, least_room = GroupMemory::kUnlimited, data = 0;
   for (const bus::NodeIndex target : DrainTargets(cluster)) {

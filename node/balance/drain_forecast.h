@@ -6,6 +6,7 @@
 #include <string>
 
 #include "bus/api/topology.h"
+#include "node/balance/weighted_plan.h"
 #include "node/migration/slot_migrations.h"
 
 namespace skein::node {
@@ -13,10 +14,10 @@ namespace skein::node {
 struct DrainForecast {
   bool ready = true;            // false while reports from other nodes are pending
   std::string refusal = "";     // empty if the keys fit, as far as is known
-  std::string fullest_id = "";  // with a refusal, the target with the least free memory
+  std::string fullest_id = "";  // with a refusal, the target that should get more memory
 };
 
-DrainForecast ForecastDrain(const bus::Topology& cluster, SlotMigrations& migrations);
+DrainForecast ForecastDrain(const bus::Topology& cluster, const WeightedPlan& plan, SlotMigrations& migrations);
 
 }  // namespace skein::node
 

@@ -10,7 +10,8 @@ namespace {
 using bus::GroupStage;
 using bus::TopologyNode;
 
-constexpr int64_t kAllSlots = bus::kSlots;
+// No level is higher, even with the extra weight of whole databases.
+constexpr int64_t kHighestLevel = int64_t{2} * bus::kSlots;
 
 // A source or a target. The level of a target is its number of slots, and that of a source the negative of it: so a
 // move raises both.
@@ -23,13 +24,13 @@ using Parties = std::vector<Party>;
 
 // In the order of their groups' ids, which outlive a failover.
 template <typename Predicate>
-Parties Choose(const bus::Topology& cluster, int64_t sign, Predicate takes_part) {
+Parties Choose(const bus::Topology& cluster, std::span<const int64_t> extra, int64_t sign, Predicate takes_part) {
   Parties parties;
   for (size_t i = 0; i < cluster.nodes.size(); ++i) {
     const TopologyNode& node = cluster.nodes[i];
     const bool gone = node.slot_count == 0 && (node.fail || node.leaving || node.witness || node.handshake);
     if (node.primary && !gone && takes_part(node)) {
-      parties.push_back({static_cast<bus::NodeIndex>(i), sign * node.slot_count});
+      parties.push_back({static_cast<bus::NodeIndex>(i), sign * (node.slot_count + (extra.empty() ? 0 : extra[i]))});
     }
   }
   std::sort(parties.begin(), parties.end(), [&](const Party& a, const Party& b) {
@@ -48,7 +49,7 @@ int64_t RoomBelow(const Parties& parties, int64_t level) {
 // The highest level that `fits`; all below it do.
 template <typename Predicate>
 int64_t Highest(Predicate fits) {
-  int64_t low = -kAllSlots, high = kAllSlots;
+  int64_t low = -kHighestLevel, high = kHighestLevel;
   while (low < high) {
     const int64_t middle = low + (high - low + 1) / 2;
     if (fits(middle)) {
@@ -88,26 +89,31 @@ std::vector<PlannedMove> Match(Parties sources, Parties targets, int64_t amount)
 
 bool Draining(const TopologyNode& node) { return node.stage == GroupStage::kDraining; }
 
-Parties ChooseDrainTargets(const bus::Topology& cluster) {
-  Parties targets = Choose(cluster, 1, [](const TopologyNode& node) {
+Parties ChooseDrainTargets(const bus::Topology& cluster, std::span<const int64_t> extra) {
+  Parties targets = Choose(cluster, extra, 1, [](const TopologyNode& node) {
     return !Draining(node) && (node.slot_count != 0 || node.stage == GroupStage::kFilling);
   });
   // An empty primary may be meant to become a replica, so it is the last resort.
-  if (targets.empty()) targets = Choose(cluster, 1, [](const TopologyNode& node) { return !Draining(node); });
+  if (targets.empty()) targets = Choose(cluster, extra, 1, [](const TopologyNode& node) { return !Draining(node); });
   return targets;
 }
 
-std::vector<PlannedMove> PlanDrain(const bus::Topology& cluster, const std::set<std::string>& full) {
-  Parties sources = Choose(cluster, -1, Draining), targets = ChooseDrainTargets(cluster);
+std::vector<PlannedMove> PlanDrain(const bus::Topology& cluster, const std::set<std::string>& full,
+                                   std::span<const int64_t> extra) {
+  Parties sources = Choose(cluster, extra, -1, Draining), targets = ChooseDrainTargets(cluster, extra);
   std::erase_if(targets, [&](const Party& target) { return full.contains(cluster.nodes[target.node].id()); });
   const int64_t amount = RoomBelow(sources, 0);
   return Match(std::move(sources), std::move(targets), amount);
 }
 
-std::vector<PlannedMove> PlanFill(const bus::Topology& cluster) {
-  Parties targets = Choose(cluster, 1, [](const TopologyNode& node) { return bus::IsJoining(node.stage); });
+Parties ChooseFillTargets(const bus::Topology& cluster, std::span<const int64_t> extra) {
+  return Choose(cluster, extra, 1, [](const TopologyNode& node) { return bus::IsJoining(node.stage); });
+}
+
+std::vector<PlannedMove> PlanFill(const bus::Topology& cluster, std::span<const int64_t> extra) {
+  Parties targets = ChooseFillTargets(cluster, extra);
   if (targets.empty()) return {};
-  Parties sources = Choose(cluster, -1, [](const TopologyNode& node) { return !bus::IsJoining(node.stage); });
+  Parties sources = Choose(cluster, extra, -1, [](const TopologyNode& node) { return !bus::IsJoining(node.stage); });
   const int64_t level = Highest([&](int64_t at) { return RoomBelow(targets, at) <= RoomBelow(sources, -at); });
   const int64_t amount = std::max(RoomBelow(targets, level), RoomBelow(sources, -level - 1));
   return Match(std::move(sources), std::move(targets), amount);
@@ -120,13 +126,20 @@ bool AnyDrains(const bus::Topology& cluster) {
                      [](const TopologyNode& node) { return Draining(node) && node.slot_count != 0; });
 }
 
-std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster, const std::set<std::string>& full) {
-  return AnyDrains(cluster) ? PlanDrain(cluster, full) : PlanFill(cluster);
+std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster, const std::set<std::string>& full,
+                                   std::span<const int64_t> extra) {
+  return AnyDrains(cluster) ? PlanDrain(cluster, full, extra) : PlanFill(cluster, extra);
 }
 
 std::vector<bus::NodeIndex> DrainTargets(const bus::Topology& cluster) {
   std::vector<bus::NodeIndex> targets;
-  for (const Party& target : ChooseDrainTargets(cluster)) targets.push_back(target.node);
+  for (const Party& target : ChooseDrainTargets(cluster, {})) targets.push_back(target.node);
+  return targets;
+}
+
+std::vector<bus::NodeIndex> FillTargets(const bus::Topology& cluster) {
+  std::vector<bus::NodeIndex> targets;
+  for (const Party& target : ChooseFillTargets(cluster, {})) targets.push_back(target.node);
   return targets;
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -27,10 +28,14 @@ bool AnyDrains(const bus::Topology& cluster);
 // the health of primaries: a failover delays a move but does not redirect it.
 //
 // A drain avoids the primaries whose IDs are in `full`, even if that leaves no plan.
-std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster, const std::set<std::string>& full = {});
+// `extra` is empty, or has a number for each node that is added to its count of slots.
+std::vector<PlannedMove> PlanMoves(const bus::Topology& cluster, const std::set<std::string>& full = {},
+                                   std::span<const int64_t> extra = {});
 
 // The primaries that may get the slots of draining groups.
 std::vector<bus::NodeIndex> DrainTargets(const bus::Topology& cluster);
+// The primaries of the joining groups.
+std::vector<bus::NodeIndex> FillTargets(const bus::Topology& cluster);
 
 // The `count` highest of the sorted `slots`, or all of them; sorted.
 std::vector<bus::SlotRange> LastSlots(const std::vector<bus::SlotRange>& slots, uint32_t count);

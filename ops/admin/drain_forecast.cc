@@ -37,14 +37,17 @@ DrainParties PartiesOf(const ClusterMap& map, const Node& primary, std::string_v
 }  // namespace
 
 std::optional<int> FindSlotAtRisk(const std::vector<Slots>& sources, const Weights& bytes,
-                                  const std::vector<double>& rooms) {
+                                  const std::vector<double>& rooms, const Slots& whole) {
+  std::vector<int> order(kSlots);
+  std::iota(order.rbegin(), order.rend(), 0);
+  std::ranges::stable_sort(order, {}, [&](int slot) { return whole[slot] ? -bytes[slot] : 0; });
   for (const Slots& own : sources) {
     // At worst, all other sources come first.
     double moved = 0;
     for (const Slots& other : sources) {
       for (int slot = 0; &other != &own && slot < kSlots; ++slot) moved += other[slot] ? bytes[slot] : 0;
     }
-    for (int slot = kSlots - 1; slot >= 0; --slot) {
+    for (const int slot : order) {
       if (!own[slot] || bytes[slot] == 0) continue;
       // It takes more than this to leave every target with too little room.
       double spare = 0;
@@ -83,7 +86,9 @@ absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_vi
   const double total = std::accumulate(bytes.begin(), bytes.end(), 0.0),
                room = std::accumulate(rooms.begin(), rooms.end(), 0.0);
   if (total > room) return absl::FailedPreconditionError(NoRoomText(cluster, total, room, eviction_allowed));
-  if (const std::optional<int> slot = FindSlotAtRisk(sources, bytes, rooms)) {
+  const absl::StatusOr<Slots> whole = ReadWholeSlots(cluster);
+  if (!whole.ok()) return unchecked(whole.status());
+  if (const std::optional<int> slot = FindSlotAtRisk(sources, bytes, rooms, *whole)) {
     return absl::FailedPreconditionError(fmt::format(
         "slot {} takes {}, and no primary may have that much room left when its turn comes. Raise maxmemory, "
         "or move the largest slots first with:\n  skein-admin rebalance {} --empty {}",

@@ -15,8 +15,9 @@ namespace skein::admin {
 
 // A drain moves each source's slots from the highest down, to any target with enough memory. Returns a slot that may
 // not fit on any target when its turn comes. `sources` has the slots of each source.
+// The slots of `whole` databases move before the others, the largest first.
 std::optional<int> FindSlotAtRisk(const std::vector<Slots>& sources, const Weights& bytes,
-                                  const std::vector<double>& rooms);
+                                  const std::vector<double>& rooms, const Slots& whole = {});
 
 // FailedPrecondition if a drain of `primary` may never finish. Prints a notice if it will evict keys. `drain_status` is
 // the reply to CLUSTER DRAIN STATUS.

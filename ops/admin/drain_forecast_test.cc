@@ -14,6 +14,7 @@ TEST(DrainForecast, ALargeSlotMustFitAfterTheHigherOnesHaveMoved) {
   bytes[0] = 30;
   EXPECT_EQ(FindSlotAtRisk({Slots(7)}, bytes, {40, 40}), 0);
   EXPECT_EQ(FindSlotAtRisk({Slots(7)}, bytes, {70, 0}), std::nullopt);
+  EXPECT_EQ(FindSlotAtRisk({Slots(7)}, bytes, {40, 40}, /*whole=*/Slots(1)), std::nullopt);
   std::swap(bytes[0], bytes[2]);
   EXPECT_EQ(FindSlotAtRisk({Slots(7)}, bytes, {40, 40}), std::nullopt);
 }

@@ -7,6 +7,8 @@
 #include "fmt/format.h"
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/whole_databases.h"
+#include "storage/base/database_id.h"
 
 namespace skein::admin {
 namespace {
@@ -79,6 +81,13 @@ absl::Status ReadSlotBytes(Cluster& cluster, const Node& primary, Weights* bytes
   const double scale = sum == 0 ? 1 : std::max(1.0, static_cast<double>(InfoBytes(info, "used_memory_dataset")) / sum);
   for (int slot = 0; slot < kSlots; ++slot) (*bytes)[slot] *= primary.slots[slot] ? scale : 1;
   return absl::OkStatus();
+}
+
+absl::StatusOr<Slots> ReadWholeSlots(Cluster& cluster) {
+  ASSIGN_OR_RETURN(const Reply info, cluster.Call(cluster.entry(), {"INFO", "cluster"}));
+  Slots slots;
+  for (const uint32_t number : WholeDatabasesIn(info.text)) slots.set(storage::WholeSlot(number));
+  return slots;
 }
 
 std::string BytesText(double bytes) { return ShortSizeText(static_cast<uint64_t>(std::max(0.0, bytes))); }

@@ -20,6 +20,8 @@ absl::StatusOr<node::GroupMemory> ReadGroupMemory(Cluster& cluster, const Node& 
 absl::Status ReadSlotStatistic(Cluster& cluster, const Node& primary, std::string_view metric, Weights* weights);
 // Includes each slot's part of the hash tables.
 absl::Status ReadSlotBytes(Cluster& cluster, const Node& primary, Weights* bytes);
+// The slots that hold whole databases.
+absl::StatusOr<Slots> ReadWholeSlots(Cluster& cluster);
 
 std::string BytesText(double bytes);
 // The error message for a plan whose keys do not fit, with possible remedies.

@@ -138,6 +138,27 @@ absl::Status WeighByMemory(Plan* plan) {
   return absl::OkStatus();
 }
 
+// A queue may be a single huge key, so a whole database counts as the number of average keys that have its size.
+absl::Status WeighWholeDatabases(Cluster& cluster, PlanInput* input) {
+  ASSIGN_OR_RETURN(const Slots whole, ReadWholeSlots(cluster));
+  const bool has_other_keys = [&] {
+    for (int slot = 0; slot < kSlots; ++slot) {
+      if (!whole[slot] && input->weights[slot] > 0) return true;
+    }
+    return false;
+  }();
+  double keys = 0, bytes = 0;
+  for (int slot = 0; slot < kSlots; ++slot) {
+    if (whole[slot] && has_other_keys) continue;
+    keys += input->weights[slot];
+    bytes += input->bytes[slot];
+  }
+  for (int slot = 0; slot < kSlots; ++slot) {
+    if (whole[slot] && bytes > 0) input->weights[slot] = input->bytes[slot] * keys / bytes;
+  }
+  return absl::OkStatus();
+}
+
 absl::Status NoRoomToEmpty(const Cluster& cluster, const PlanInput& input) {
   const std::vector<double> in_slots = LoadsOf(input.owners, input.bytes, input.primaries.size());
   double bytes = 0, room = 0;
@@ -177,6 +198,7 @@ absl::StatusOr<Plan> MakePlan(Cluster& cluster, const std::set<std::string>& emp
   }
   RETURN_IF_ERROR(MeasureMemory(cluster, &plan));
   if (options.by == "memory") RETURN_IF_ERROR(WeighByMemory(&plan));
+  if (options.by == "keys") RETURN_IF_ERROR(WeighWholeDatabases(cluster, &input));
   std::optional<PlannedOwners> planned = PlanOwners(input, options.threshold / 100);
   if (!planned.has_value()) return NoRoomToEmpty(cluster, input);
   plan.after = std::move(planned->owners);
