@@ -188,6 +188,7 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
     CheckOutages(cluster, &findings);
     CheckQuorum(cluster, &findings);
     CheckMigrations(cluster, &findings);
+    CheckWholeDatabases(cluster, &findings);
     CheckRedundancy(cluster, &findings);
     CheckPlacement(cluster, &findings);
   }

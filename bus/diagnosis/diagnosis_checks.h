@@ -114,6 +114,7 @@ void CheckQuorum(const Cluster& cluster, Findings* out);                  // dia
 void CheckPlacement(const Cluster& cluster, Findings* out);               // diagnosis_placement.cc
 void CheckMigrations(const Cluster& cluster, Findings* out);              // diagnosis_migrations.cc
 void CheckDifferences(const Cluster& cluster, Findings* out);             // diagnosis_differences.cc
+void CheckWholeDatabases(const Cluster& cluster, Findings* out);          // diagnosis_databases.cc
 
 // Reports that most members no longer know this node. True if so: its view of the cluster is then out of date.
 bool CheckForgotten(const Cluster& cluster, Findings* out);
