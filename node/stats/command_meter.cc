@@ -64,7 +64,8 @@ bool CommandMeter::EndUnusual(ClientState& client, const CommandInfo& info, Args
   if (reply_bytes == kRefused) return false;
   const CommandSpec& spec = *info.stats.spec;
   const bool replied = reply_bytes < kDeferred;
-  if (began != 0) CountHotKeys(spec, argv, ReadCycles() - began, request_bytes + (replied ? reply_bytes : 0));
+  if (began != 0)
+    CountHotKeys(client.db, spec, argv, ReadCycles() - began, request_bytes + (replied ? reply_bytes : 0));
   if (reply_bytes != kBlocked) ++client.total_commands;
   if (info.script) client.total_commands += EndScript(client.id);
   if (request_bytes >= large_request_) Log(CommandLogType::kLargeRequest, spec, argv, client.id, request_bytes);
@@ -85,7 +86,7 @@ void CommandMeter::CountDeferredReply(ClientState& client, DeferredCall& call, s
   if (failed) ++info->stats.failed_calls;
   const CommandSpec& spec = *info->stats.spec;
   if (reply.size() >= large_reply_) Log(CommandLogType::kLargeReply, spec, call.Arguments(), client.id, reply.size());
-  if (hot_keys_.active()) CountHotKeys(spec, call.Arguments(), 0, reply.size());
+  if (hot_keys_.active()) CountHotKeys(client.db, spec, call.Arguments(), 0, reply.size());
   if (const auto held = held_entries_.find(client.id); held != held_entries_.end()) {
     for (auto& [type, entry] : held->second) {
       entry.unix_seconds = loop_->now_unix_ms() / 1000;
@@ -116,7 +117,7 @@ void CommandMeter::CountInside(const Call& call, CommandInfo& info, uint64_t cyc
   call.session->state().total_commands += 1 + (info.script ? EndScript(client) : 0);
   const size_t request_bytes = SlotStats::WireSize(call.argv);
   if (request_bytes >= large_request_) Log(CommandLogType::kLargeRequest, *call.spec, call.argv, client, request_bytes);
-  if (hot_keys_.active()) CountHotKeys(*call.spec, call.argv, cycles, request_bytes + reply_bytes);
+  if (hot_keys_.active()) CountHotKeys(call.caller.db, *call.spec, call.argv, cycles, request_bytes + reply_bytes);
 }
 
 uint64_t CommandMeter::EndScript(uint64_t client) {
@@ -124,8 +125,8 @@ uint64_t CommandMeter::EndScript(uint64_t client) {
   return std::exchange(script_client_, 0) == client ? script_calls_ : 0;
 }
 
-void CommandMeter::CountHotKeys(const CommandSpec& spec, Args argv, uint64_t cycles, size_t bytes) {
-  hot_keys_.Count(loop_->index(), spec, argv, {static_cast<uint64_t>(loop_->rate().Nanos(cycles)), bytes});
+void CommandMeter::CountHotKeys(uint32_t db, const CommandSpec& spec, Args argv, uint64_t cycles, size_t bytes) {
+  hot_keys_.Count(loop_->index(), db, spec, argv, {static_cast<uint64_t>(loop_->rate().Nanos(cycles)), bytes});
 }
 
 void CommandMeter::LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles) {

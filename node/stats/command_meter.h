@@ -108,7 +108,7 @@ class CommandMeter {
   // Returns how many commands the client's script has called.
   uint64_t EndScript(uint64_t client);
   void Log(CommandLogType type, const CommandSpec& spec, Args argv, uint64_t client, uint64_t value);
-  void CountHotKeys(const CommandSpec& spec, Args argv, uint64_t cycles, size_t bytes);
+  void CountHotKeys(uint32_t db, const CommandSpec& spec, Args argv, uint64_t cycles, size_t bytes);
   void AddMonitorLine(const CommandSpec& spec, const Caller& caller, Args argv);
 
   EventLoop* const loop_;

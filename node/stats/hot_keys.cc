@@ -6,7 +6,7 @@
 
 #include "node/util/clock.h"
 #include "node/util/random.h"
-#include "storage/base/slot.h"
+#include "storage/base/database_id.h"
 
 namespace skein::node {
 
@@ -17,7 +17,7 @@ HotKeys::Clocks HotKeys::Clocks::Read() {
   return {ReadClockNanos(CLOCK_REALTIME) / 1'000'000, ReadMonoMs(), millis(usage.ru_utime), millis(usage.ru_stime)};
 }
 
-void HotKeys::Count(uint32_t loop, const CommandSpec& spec, Args argv, Cost cost) {
+void HotKeys::Count(uint32_t loop, uint32_t db, const CommandSpec& spec, Args argv, Cost cost) {
   if (spec.keys.empty()) return;
   Part& part = parts_[loop];
   const storage::MutexLock lock(&part.mutex);
@@ -26,7 +26,8 @@ void HotKeys::Count(uint32_t loop, const CommandSpec& spec, Args argv, Cost cost
   if (!FindKeys(spec, argv, &tally.positions) || tally.positions.empty()) return;
   const Options& options = tally.options;
   tally.all += cost;
-  if (!options.slots.empty() && !std::ranges::binary_search(options.slots, storage::KeySlot(argv[tally.positions[0]])))
+  if (!options.slots.empty() &&
+      !std::ranges::binary_search(options.slots, storage::KeySlot(db, argv[tally.positions[0]])))
     return;
   tally.selected += cost;
   if (options.sample_ratio > 1 && RandomBelow(static_cast<uint64_t>(options.sample_ratio)) != 0) return;

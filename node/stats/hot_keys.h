@@ -45,7 +45,7 @@ class HotKeys {
 
   bool active() const { return active_.load(std::memory_order_relaxed); }
   // Divides the cost of a command equally among its keys.
-  void Count(uint32_t loop, const CommandSpec& spec, Args argv, Cost cost);
+  void Count(uint32_t loop, uint32_t db, const CommandSpec& spec, Args argv, Cost cost);
   // Ends a session whose duration is over.
   void Tick();
 
