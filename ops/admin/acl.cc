@@ -26,7 +26,9 @@ absl::Status ShowUsers(const Arguments& arguments, bool only_differences, Output
   return nodes.Show(read, only_differences, output);
 }
 
-absl::Status WithoutPasswords(const absl::Status& status) { return {status.code(), RedactAclError(Message(status))}; }
+absl::Status WithoutPasswords(const absl::Status& status) {
+  return WithMessage(status, RedactAclError(Message(status)));
+}
 
 // ACL SETUSER checks its rules in order and applies all or none. So with an invalid rule at the end, the node validates
 // the others against its own commands and users, and changes nothing.

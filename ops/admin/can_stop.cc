@@ -43,11 +43,12 @@ absl::Status RunCanStop(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const Reply reply, cluster.Try(cluster.entry(), words));
   if (reply.is_error()) {
     const std::string asked = cluster.entry().Text();
-    if (reply.text.starts_with("ERR unknown subcommand")) {
+    if (ErrorOf(reply) == ServerError::kUnsupported) {
       return absl::FailedPreconditionError(asked + " has no CLUSTER CAN-STOP: ask a node of Skein 0.3.0 or later");
     }
     const std::string message = asked + ": " + reply.text;
-    return reply.IsError("ERR") ? absl::InvalidArgumentError(message) : absl::UnavailableError(message);
+    return ErrorOf(reply) == ServerError::kRejected ? absl::InvalidArgumentError(message)
+                                                    : absl::UnavailableError(message);
   }
   const bool ok = reply.Field("can-stop").integer == 1;
   const char* const verdict =

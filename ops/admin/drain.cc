@@ -34,7 +34,13 @@ class DrainWatcher {
     const Clock::time_point start = Clock::now();
     Clock::time_point last_marked = start;
     std::string shown;
-    for (Poll(); state_ != "drained"; Poll()) {
+    while (true) {
+      const absl::StatusOr<Reply> status = cluster_.Call(address_, {"CLUSTER", "DRAIN", "STATUS"});
+      Update(status);
+      if (state_ == "drained") break;
+      if (IsPermanentRefusal(status.status())) {
+        return absl::AbortedError("the drain continues, but cannot be watched: " + Message(status.status()));
+      }
       if (state_ != "none") last_marked = Clock::now();
       if (Clock::now() - last_marked > kCancelGrace) return absl::AbortedError("the drain has been cancelled");
       if (state_ != "none" && waiting_for_ != shown) output.Say("Waiting for " + (shown = waiting_for_) + ".");
@@ -60,8 +66,8 @@ class DrainWatcher {
     }
   }
 
-  void Poll() {
-    const absl::StatusOr<Reply> status = cluster_.Call(address_, {"CLUSTER", "DRAIN", "STATUS"});
+  // Takes the node's answer to CLUSTER DRAIN STATUS.
+  void Update(const absl::StatusOr<Reply>& status) {
     if (status.ok()) {
       state_ = InfoField(status->text, "state");
       left_ = InfoNumber(status->text, "slots");

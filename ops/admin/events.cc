@@ -51,14 +51,16 @@ absl::StatusOr<std::vector<std::string>> TimelineRequest(const Arguments& argume
   return words;
 }
 
-// Oldest first. Unimplemented if the node's release has no timeline.
+// Oldest first. InvalidArgument if the node rejects a filter.
 absl::StatusOr<std::vector<Reply>> EventsOfNode(Cluster& cluster, const Address& node, const Words& request) {
   ASSIGN_OR_RETURN(Connection* const connection, cluster.Connect(node));
   ASSIGN_OR_RETURN(Reply reply, connection->Try(request));
-  if (reply.is_error() && reply.text.starts_with("ERR unknown subcommand")) {
-    return absl::UnimplementedError(node.Text() + " has no timeline, which needs Skein 0.4.0; use CLUSTER EVENTS");
+  if (ErrorOf(reply) == ServerError::kUnsupported) {
+    return WithMessage(connection->Check(reply),
+                       node.Text() + " has no timeline, which needs Skein 0.4.0; use CLUSTER EVENTS");
   }
-  if (reply.IsError("ERR")) return absl::InvalidArgumentError(reply.text.substr(reply.text.find(' ') + 1));
+  if (ErrorOf(reply) == ServerError::kRejected)
+    return absl::InvalidArgumentError(reply.text.substr(reply.text.find(' ') + 1));
   RETURN_IF_ERROR(connection->Check(reply));
   std::ranges::reverse(reply.elements);
   return std::move(reply.elements);
@@ -119,6 +121,7 @@ absl::Status FollowEvents(Cluster& cluster, Address source, const Words& request
     RETURN_IF_ERROR(Sleep(kEventPollTime));
     cluster.Refresh().IgnoreError();  // the request reports the same error
     const absl::StatusOr<std::vector<Reply>> events = EventsOfCluster(cluster, &source, request);
+    if (IsPermanentRefusal(events.status())) return events.status();
     if (events.ok()) PrintUnseenEvents(*events, &seen, output);
     if (!events.ok() && !failing) output.Warn(Message(events.status()) + "; retrying");
     failing = !events.ok();

@@ -80,8 +80,7 @@ absl::Status SortBySharedState(Cluster& cluster, const std::vector<Address>& nod
   const auto status_of = [&](const Address& node) {
     const absl::StatusOr<Reply> reply = cluster.Call(node, {"CLUSTER", "SHARED-STATE", "STATUS"});
     // An earlier release does not know the command.
-    const bool unknown =
-        absl::IsAborted(reply.status()) && Message(reply.status()).find("subcommand") != std::string::npos;
+    const bool unknown = ErrorOf(reply.status()) == ServerError::kUnsupported;
     return reply.ok() ? reply->text : unknown ? "state:off\r\n" : "";
   };
   const int64_t changes = InfoNumber(status_of(cluster.entry()), "changes");
@@ -100,15 +99,9 @@ absl::Status SortBySharedState(Cluster& cluster, const std::vector<Address>& nod
                   fmt::join(apart, ", ")));
 }
 
-bool HasErrorCode(const absl::Status& status, const std::string& code) {
-  return Message(status).find(code + " ") != std::string::npos;
-}
-
 // A change that the node rejects is the user's error. One that it cannot make now is not.
 absl::Status AsExitStatus(const absl::Status& status) {
-  const bool rejected =
-      absl::IsAborted(status) && !HasErrorCode(status, "TRYAGAIN") && !HasErrorCode(status, "INDOUBT");
-  return rejected ? absl::InvalidArgumentError(status.message()) : status;
+  return absl::IsAborted(status) ? absl::InvalidArgumentError(status.message()) : status;
 }
 
 }  // namespace
@@ -205,7 +198,7 @@ absl::Status NodeSet::Apply(const Change& change, bool dry_run, Output& output) 
     }
     output.Progress("Changing", outcome.changed.size(), nodes_.size());
     status = Run(change.apply, node);
-    const bool refused = absl::IsAborted(status) || absl::IsUnauthenticated(status);
+    const bool refused = IsDefiniteRefusal(status);
     (status.ok() ? outcome.changed : refused ? outcome.unchanged : outcome.unknown).push_back(node.Text());
     if (!status.ok() || !change.save) continue;
     status = Run(change.save, node);
@@ -248,7 +241,7 @@ absl::Status NodeSet::ApplyShared(const Change& change, bool dry_run, Output& ou
   DeferInterrupts();
   const bool sent = status.ok() && !dry_run;
   if (sent) status = Run(change.apply, cluster_.entry());
-  const bool refused = absl::IsUnauthenticated(status) || (absl::IsAborted(status) && !HasErrorCode(status, "INDOUBT"));
+  const bool refused = IsDefiniteRefusal(status);
   Outcome outcome;
   if (sent && status.ok()) {
     status = SortBySharedState(cluster_, nodes_, &outcome);

@@ -295,7 +295,8 @@ absl::Status MoveWithRetries(Cluster& cluster, const Slots& slots, const std::se
   for (int64_t attempt = 0;; ++attempt) {
     RETURN_IF_ERROR(CheckInterrupt());
     absl::Status status = MoveSlots(cluster, slots, shard, options.timeout);
-    if (status.ok() || absl::IsCancelled(status) || attempt == options.retries) return status;
+    if (status.ok() || absl::IsCancelled(status) || IsPermanentRefusal(status) || attempt == options.retries)
+      return status;
     output.Write(Paint("  " + SafeText(Message(status)) + "; trying again", Style::kYellow) + "\n");
     RETURN_IF_ERROR(Sleep(std::chrono::seconds(attempt < 4 ? 1 << attempt : 15)));
   }

@@ -104,7 +104,9 @@ Health HealthOf(const NodeStatus& node, const NodeStatuses& nodes) {
   if (node.state == State::kDown) return {"down", Style::kRed};
   if (IsWrongNode(node.error)) return {"another node has this address", Style::kRed};
   if (node.state == State::kSilent) {
-    return {absl::IsUnavailable(node.error) ? "does not answer" : Message(node.error), Style::kRed};
+    return {absl::IsUnavailable(node.error) && ErrorOf(node.error) == ServerError::kNone ? "does not answer"
+                                                                                         : Message(node.error),
+            Style::kRed};
   }
   if (node.state == State::kLoading) {
     return {node.loaded_percent.empty() ? "loading" : "loading " + node.loaded_percent + " %", Style::kYellow};

@@ -38,17 +38,16 @@ class PrimaryFinder {
       primaries_ = {{"standalone", single_.all()[0].address}};
       return absl::OkStatus();
     }
-    if (const absl::Status status = cluster_.Refresh(); !status.ok()) {
-      return absl::IsAborted(status) ? absl::UnavailableError(status.message()) : status;  // it may be loading
-    }
+    RETURN_IF_ERROR(cluster_.Refresh());
     primaries_.clear();
     for (const Node* const node : cluster_.map().Primaries()) {
       if (node->failed) continue;
       std::string id = follower.ShardAt(node->address);
       if (id.empty()) {
         const absl::StatusOr<Reply> reply = cluster_.Try(node->address, {"CLUSTER", "MYSHARDID"});
-        if (reply.ok() && reply->IsError("NOPERM")) return StatusOf(node->address, *reply);
-        if (!reply.ok() || reply->is_error()) continue;
+        if (!reply.ok()) continue;
+        if (absl::Status status = StatusOf(node->address, *reply); IsPermanentRefusal(status)) return status;
+        if (reply->is_error()) continue;
         id = reply->text;
       }
       // A primary that has just been replaced can still be listed, without slots.

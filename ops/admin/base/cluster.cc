@@ -41,7 +41,7 @@ absl::Status Cluster::ReadMap(const Address& address) {
   if (nodes.ok()) {
     RETURN_IF_ERROR(AdoptMap(nodes->text, address));
   } else {
-    if (!absl::IsAborted(nodes.status())) return nodes.status();
+    if (ErrorOf(nodes.status()) == ServerError::kNone) return nodes.status();
     const absl::StatusOr<Reply> info = Call(address, {"INFO", "cluster"});
     if (!info.ok() || InfoField(info->text, "cluster_enabled") != "0") return nodes.status();
     if (InfoField(info->text, "cluster_proxied") == "yes") {

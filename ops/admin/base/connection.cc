@@ -58,6 +58,7 @@ absl::Status Authenticate(Connection& connection, const Access& access) {
     connection.QueueRaw(auth.command());
     RETURN_IF_ERROR(connection.Flush());
     ASSIGN_OR_RETURN(reply, connection.ReceiveUnlessFull());
+    if (absl::Status status = connection.Check(reply); absl::IsUnavailable(status)) return status;
     auth.OnReply(!reply.is_error());
   }
   // As in redis-cli, a password that the server does not need is no obstacle.
@@ -243,7 +244,7 @@ absl::StatusOr<Reply> Connection::Try(const Words& words) {
 
 absl::StatusOr<Reply> Connection::ReceiveUnlessFull() {
   ASSIGN_OR_RETURN(Reply reply, Receive());
-  if (reply.is_error() && reply.text.starts_with("ERR max number of clients")) return Fail(reply.text);
+  if (ErrorOf(reply) == ServerError::kClientLimit) return Fail(reply.text);
   return reply;
 }
 
@@ -254,9 +255,9 @@ absl::StatusOr<Reply> Connection::Call(const Words& words) {
 }
 
 absl::Status Connection::Check(const Reply& reply) const {
-  if (!reply.is_error()) return absl::OkStatus();
-  const std::string text = address_.Text() + ": " + node::WithoutEchoedArguments(reply.text);
-  return reply.IsError("NOAUTH") ? absl::UnauthenticatedError(text + " " + password_hint_) : absl::AbortedError(text);
+  absl::Status status = StatusOf(address_, reply);
+  if (reply.IsError("NOAUTH")) return absl::UnauthenticatedError(Message(status) + " " + password_hint_);
+  return status;
 }
 
 }  // namespace skein::admin

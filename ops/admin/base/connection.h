@@ -10,6 +10,7 @@
 
 #include "ops/admin/base/access.h"
 #include "ops/admin/base/reply.h"
+#include "ops/admin/base/server_errors.h"
 #include "storage/base/resp_array.h"
 
 struct ssl_st;
@@ -22,12 +23,12 @@ using Words = std::vector<std::string_view>;
 bool IsConnectionRefused(const absl::Status& status);
 
 // Used by one thread at a time. Every error message starts with the address. The codes are:
-//   Unavailable       cannot connect, the connection broke, or nothing happened for the timeout
+//   Unavailable       cannot connect, the connection broke or timed out, or Call got a temporary error reply
 //   Unauthenticated   AUTH was refused, or Call got NOAUTH
-//   Aborted           Call got another error reply; the connection remains usable
+//   Aborted           Call got another error reply (see server_errors.h)
 //   Internal          the server does not speak RESP
 //   Cancelled         see interrupt.h
-// After Unavailable, Internal or Cancelled the connection is broken() and must be replaced.
+// An error reply leaves the connection usable. After any other failure it is broken() and must be replaced.
 class Connection final : public ReplyReader {
  public:
   // Connects, completes the TLS handshake, authenticates, and checks that it has reached the expected node.

@@ -13,13 +13,6 @@ namespace {
 
 constexpr std::string_view kWrongNode = "is not the expected node";
 
-absl::StatusOr<Reply> TryWhenReady(Connection& connection, const Words& words) {
-  ASSIGN_OR_RETURN(Reply reply, connection.Try(words));
-  if (reply.IsError("LOADING") || reply.IsError("BUSY"))
-    return absl::UnavailableError(connection.Check(reply).message());
-  return reply;
-}
-
 }  // namespace
 
 Identities::Identities(bool clustered, Address entry, std::string id)
@@ -45,8 +38,7 @@ absl::Status Identities::Verify(Connection& connection) const {
     ASSIGN_OR_RETURN(const Node node, AskIdentity(connection));
     return Check(connection.address(), node.id);
   }
-  ASSIGN_OR_RETURN(const Reply info, TryWhenReady(connection, {"INFO", "server"}));
-  RETURN_IF_ERROR(connection.Check(info));
+  ASSIGN_OR_RETURN(const Reply info, connection.Call({"INFO", "server"}));
   return Check(connection.address(), InfoField(info.text, "run_id"));
 }
 
@@ -71,7 +63,7 @@ bool IsWrongNode(const absl::Status& status) {
 
 absl::StatusOr<Node> AskIdentity(Connection& connection) {
   // CLUSTER MYID would need a further ACL permission.
-  ASSIGN_OR_RETURN(const Reply nodes, TryWhenReady(connection, {"CLUSTER", "NODES"}));
+  ASSIGN_OR_RETURN(const Reply nodes, connection.Try({"CLUSTER", "NODES"}));
   if (nodes.IsError("ERR") && nodes.text.find("cluster support disabled") != std::string::npos) return Node();
   RETURN_IF_ERROR(connection.Check(nodes));
   for (const std::string_view line : Split(nodes.text, "\n")) {

@@ -1,7 +1,6 @@
 #include "ops/admin/data/links.h"
 
 #include "fmt/format.h"
-#include "node/resp/client.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -26,16 +25,6 @@ absl::Status ReceiveReplies(Connection& connection, Request* request) {
 }
 
 }  // namespace
-
-absl::Status StatusOf(const Address& address, const Reply& reply) {
-  if (!reply.is_error()) return absl::OkStatus();
-  const std::string message = fmt::format("{}: {}", address.Text(), node::WithoutEchoedArguments(reply.text));
-  for (const std::string_view code : {"MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN",
-                                      "NOMASTERLINK", "NOREPLICAS", "BUSY", "INDOUBT", "UNBLOCKED"}) {
-    if (reply.IsError(code)) return absl::UnavailableError(message);
-  }
-  return absl::AbortedError(message);
-}
 
 absl::StatusOr<Connection*> Links::Connect(const Place& place) {
   const Clock::time_point now = Clock::now();

@@ -44,9 +44,6 @@ struct Request {
   Reply reply;              // the first error, or else the last command's reply
 };
 
-// Unavailable for an error that a failover, a restart or a migration causes, and Aborted for any other.
-absl::Status StatusOf(const Address& address, const Reply& reply);
-
 // A connection never changes its database, so a failed SELECT cannot misdirect the commands behind it.
 class Links {
  public:

@@ -142,10 +142,7 @@ absl::StatusOr<Primary> Primaries::Ask(Links& links, const Address& address) {
 }
 
 absl::StatusOr<std::vector<Primary>> Primaries::AskCluster() {
-  // A node that is loading its data refuses CLUSTER NODES.
-  if (const absl::Status status = cluster_.Refresh(); !status.ok()) {
-    return absl::IsAborted(status) ? absl::UnavailableError(status.message()) : status;
-  }
+  RETURN_IF_ERROR(cluster_.Refresh());
   std::vector<Primary> primaries;
   for (const Node& node : cluster_.map().nodes) {
     if (!node.is_primary() || (node.failed && node.slots.none())) continue;

@@ -195,9 +195,8 @@ absl::Status Target::CheckMayRestore(const Key& key) {
     Request probe(primary.address, key.db, {"RESTORE", key.name, "-1", "", "REPLACE"});
     Request* const requests[] = {&probe};
     RETURN_IF_ERROR(primaries_.links().Exchange(requests));
-    if (probe.reply.IsError("NOPERM") || probe.reply.text.starts_with("ERR unknown command")) {
-      return absl::FailedPreconditionError(Message(StatusOf(primary.address, probe.reply)) +
-                                           "; the target must allow RESTORE for all keys");
+    if (const absl::Status status = StatusOf(primary.address, probe.reply); IsPermanentRefusal(status)) {
+      return absl::FailedPreconditionError(Message(status) + "; the target must allow RESTORE for all keys");
     }
   }
   return absl::OkStatus();
@@ -259,7 +258,7 @@ absl::Status Target::AwaitReplicas(std::chrono::milliseconds timeout) {
   RETURN_IF_ERROR(primaries_.links().Exchange(pending));
   for (size_t i = 0; i < requests.size(); ++i) {
     const Reply& reply = requests[i].reply;
-    if (reply.IsError("NOPERM")) return StatusOf(requests[i].address, reply);
+    if (absl::Status status = StatusOf(requests[i].address, reply); IsPermanentRefusal(status)) return status;
     if (reply.is_error() || reply.integer < wanted[i]) {
       return absl::UnavailableError(
           fmt::format("a replica of {} has not confirmed the latest writes", requests[i].address.Text()));

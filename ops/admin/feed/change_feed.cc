@@ -1,7 +1,7 @@
 #include "ops/admin/feed/change_feed.h"
 
 #include "fmt/format.h"
-#include "node/resp/client.h"
+#include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/aof_tool/text.h"
 
@@ -109,11 +109,11 @@ absl::Status ChangeFeed::Malformed() const {
 absl::StatusOr<FeedMessage> ChangeFeed::Receive() {
   ASSIGN_OR_RETURN(Reply reply, connection_->Receive());
   if (reply.is_error()) {
-    const std::string text = connection_->address().Text() + ": " + node::WithoutEchoedArguments(reply.text);
-    if (reply.IsError("NOHISTORY")) return absl::OutOfRangeError(text);
-    if (!reply.IsError("ERR") && !reply.IsError("NOPERM") && !reply.IsError("NOAUTH")) {
-      return absl::UnavailableError(text);
-    }
+    const absl::Status status = StatusOf(connection_->address(), reply);
+    const std::string text = Message(status);
+    if (ErrorOf(reply) == ServerError::kNoHistory) return absl::OutOfRangeError(text);
+    // A feed also outlasts a fault of the node, because it can continue after a repair or a failover.
+    if (absl::IsUnavailable(status) || ErrorOf(reply) == ServerError::kFault) return absl::UnavailableError(text);
     return absl::FailedPreconditionError(text + "; this needs Skein 0.4.0 or later, and a user with +changefeed");
   }
   std::optional<FeedMessage> message = FeedMessage::Parse(std::move(reply), shards());

@@ -58,7 +58,7 @@ class Resize {
   std::optional<ResizePlan> ReadPlan() const {
     for (const std::string& pod : release_->Pods()) {
       const absl::StatusOr<Reply> status = release_->Ask(pod, {"CLUSTER", "DRAIN", "STATUS"});
-      if (!status.ok() && !Mentions(status.status(), "unknown subcommand")) continue;
+      if (!status.ok() && ErrorOf(status.status()) != ServerError::kUnsupported) continue;
       const absl::StatusOr<Reply> nodes = release_->Ask(pod, {"CLUSTER", "NODES"});
       if (!nodes.ok()) continue;
       const absl::StatusOr<ClusterMap> map = ClusterMap::Parse(nodes->text, release_->AddressOf(pod));
@@ -93,7 +93,7 @@ class Resize {
     std::vector<std::string> pending = plan_.waits;
     for (const auto& [pod, mode] : plan_.drains) {
       const absl::Status status = release_->Ask(pod, {"CLUSTER", "DRAIN", mode}).status();
-      if (Mentions(status, "unknown subcommand")) {
+      if (ErrorOf(status) == ServerError::kUnsupported) {
         return absl::FailedPreconditionError("these nodes have no CLUSTER DRAIN: upgrade the image, then scale down");
       }
       pending.push_back(fmt::format("{}: CLUSTER DRAIN {}: {}", pod, mode, status.ok() ? "OK" : Message(status)));
