@@ -179,18 +179,16 @@ absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
   const bus::SlotSet set = bus::ToSet(slots);
   for (uint32_t shard = 0; shard < shards_; ++shard) {
     uint32_t db = 0, slot = shard;
-    uint64_t cursor = 0;
     bool done = false;
     const ShardStep some = [&](const MigrationParts&, ShardHost& host) {
       storage::Shard& data = *host.shard();
       for (uint64_t deleted = 0; !done && deleted < slice();) {
         const auto one = static_cast<uint16_t>(slot);
         const uint64_t before = data.KeyCount(db);
-        cursor = set[one] && data.migration().pinned_slots().IsHidden(one)
-                     ? storage::DeleteInSlot(data.context(), db, one, cursor, MigrationPace::kLeastKeys / 2)
-                     : 0;
+        const bool more = set[one] && data.migration().pinned_slots().IsHidden(one) &&
+                          storage::DeleteInSlot(data.context(), db, one, MigrationPace::kLeastKeys / 2);
         deleted += before - data.KeyCount(db);
-        if (cursor == 0) slot += shards_;
+        if (!more) slot += shards_;
         if (slot < bus::kSlots && before != 0) continue;
         slot = shard;
         db = storage::NextDatabase(db);

@@ -220,8 +220,8 @@ uint16_t Database::NextSlotWithKeys(uint16_t slot) const {
   return next == locals_ ? static_cast<uint16_t>(kSlots) : SlotOf(next);
 }
 
-uint64_t Database::Scan(uint64_t cursor, size_t count, uint16_t only_slot,
-                        const std::function<void(const Entry&)>& fn) const {
+uint64_t Database::Scan(uint64_t cursor, size_t count, uint16_t only_slot, const std::function<void(const Entry&)>& fn,
+                        int position_bits) const {
   uint64_t inner = cursor >> kSlotBits;
   size_t delivered = 0;
   size_t buckets = 0;
@@ -229,7 +229,10 @@ uint64_t Database::Scan(uint64_t cursor, size_t count, uint16_t only_slot,
     ++delivered;
     fn(*entry);
   };
-  const auto full = [&] { return delivered >= count || buckets >= count * kBucketsPerEntry; };
+  // The high bits of a table's cursor change fastest, so they return to zero at regular intervals.
+  const auto full = [&] {
+    return (delivered >= count || buckets >= count * kBucketsPerEntry) && inner >> position_bits == 0;
+  };
 
   if (only_slot != kNoSlot) {
     const Table& table = SlotTable(only_slot);
@@ -267,8 +270,13 @@ bool Database::ScanHasPassed(uint64_t cursor, uint64_t hash) {
 
 void Database::ForEachInSlot(uint16_t slot, size_t limit, const std::function<void(const Entry&)>& fn) const {
   const Table& table = SlotTable(slot);
+  // The start varies with the size. From a fixed one, each call would cross all buckets that earlier calls have
+  // emptied.
+  const uint64_t size = table.size();
+  const uint32_t first =
+      limit >= size ? 0 : table.IndexOf(HashKey({reinterpret_cast<const char*>(&size), sizeof(size)}));
   for (uint32_t i = 0; i < table.buckets() && limit > 0; ++i) {
-    table.ForEachIn(i, [&](Entry* entry) {
+    table.ForEachIn((first + i) % table.buckets(), [&](Entry* entry) {
       if (limit == 0) return;
       --limit;
       fn(*entry);

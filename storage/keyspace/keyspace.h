@@ -115,11 +115,15 @@ class Database {
   uint64_t expiring() const { return expires_.size(); }
   // The mean of the expiry times; 0 if there are none.
   UnixMillis mean_expiry() const;
-  // See Shard::Scan. `only_slot` belongs to this shard, or is kNoSlot.
-  uint64_t Scan(uint64_t cursor, size_t count, uint16_t only_slot, const std::function<void(const Entry&)>& fn) const;
+  // A cursor has the slot in its low 14 bits, and a position in the slot's table above.
+  static constexpr int kScanPositionBits = 20, kScanCursorBits = 14 + kScanPositionBits;
+  // See Shard::Scan. `only_slot` belongs to this shard, or is kNoSlot. In a table with more buckets than positions, a
+  // call continues past `count` to the next position, which by default adds at most a millionth of the table.
+  uint64_t Scan(uint64_t cursor, size_t count, uint16_t only_slot, const std::function<void(const Entry&)>& fn,
+                int position_bits = kScanPositionBits) const;
   // Whether a scan of one slot that has come to `cursor` is past the place of a key with this hash.
   static bool ScanHasPassed(uint64_t cursor, uint64_t hash);
-  // Up to `limit` entries of a slot.
+  // Up to `limit` entries of a slot. The work stays small for a caller that deletes them and asks again.
   void ForEachInSlot(uint16_t slot, size_t limit, const std::function<void(const Entry&)>& fn) const;
   // Finds the keys that have expired.
   ExpiryBounds& expiry_bounds() { return expiry_bounds_; }

@@ -89,17 +89,18 @@ void SwapDb(WriteContext& context, uint32_t a, uint32_t b) {
   context.notifier().Announce({b, kNoSlot, {}, "swapdb", true});
 }
 
-uint64_t DeleteInSlot(WriteContext& context, uint32_t db, uint16_t slot, uint64_t cursor, size_t count) {
+// In the order of a scan, the remaining keys would crowd into ever fewer buckets of the shrinking table.
+bool DeleteInSlot(WriteContext& context, uint32_t db, uint16_t slot, size_t count) {
   std::vector<const Entry*> found;
-  cursor = context.keyspace().Scan(db, cursor, count, slot, [&found](const Entry& entry) {
+  context.keyspace().db(db).ForEachInSlot(slot, count, [&found](const Entry& entry) {
     PrefetchToRead(&entry);
     found.push_back(&entry);
   });
   for (const Entry* entry : found) {
-    if (!context.Append(db, slot, Verb::kDel, "del", {entry->key()})) return 0;
+    if (!context.Append(db, slot, Verb::kDel, "del", {entry->key()})) return false;
     EraseEntry(context, db, Key(entry->key(), slot));
   }
-  return cursor;
+  return found.size() == count;
 }
 
 }  // namespace skein::storage

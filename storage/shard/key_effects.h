@@ -25,8 +25,8 @@ void MoveKey(WriteContext& context, uint32_t db, const Key& key, uint32_t to_db)
 void CopyKey(WriteContext& context, uint32_t db, const Key& from, uint32_t to_db, const Key& to);
 // "SWAPDB a b".
 void SwapDb(WriteContext& context, uint32_t a, uint32_t b);
-// "DEL key" for about `count` keys of the slot, without notifying observers. Takes and returns a scan cursor.
-uint64_t DeleteInSlot(WriteContext& context, uint32_t db, uint16_t slot, uint64_t cursor, size_t count);
+// "DEL key" for up to `count` keys of the slot, without notifying observers. Returns whether to call it again.
+bool DeleteInSlot(WriteContext& context, uint32_t db, uint16_t slot, size_t count);
 // "DEL key". Returns false if the key does not exist. An expired key counts as missing, and is left to `expiration`.
 bool DeleteKey(WriteContext& context, Expiration& expiration, uint32_t db, const Key& key, std::string_view event);
 

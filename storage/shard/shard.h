@@ -154,7 +154,7 @@ class Shard {
   // SCAN within this shard. `cursor` 0 starts; returns 0 at the end. Guarantee: a key present from the first call to
   // the last is delivered at least once, whatever grows or shrinks meanwhile. About `count` entries a call, bounded
   // work. `fn` must not change the shard; expired entries are delivered (see Expiration::OmitIfExpired).
-  // `only_slot`: kNoSlot for all. Cursors hold at most 48 bits.
+  // `only_slot`: kNoSlot for all. Cursors hold at most Database::kScanCursorBits bits.
   uint64_t Scan(uint32_t db, uint64_t cursor, size_t count, uint16_t only_slot,
                 const std::function<void(const Entry& entry)>& fn) const;
   // A key chosen about evenly, not expired; nullopt if there is none (bounded tries).

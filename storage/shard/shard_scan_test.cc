@@ -56,9 +56,43 @@ TEST_F(ShardScan, ScanOfASlotStaysInIt) {
   uint64_t cursor = 0;
   do {
     cursor = shard.Scan(0, cursor, 10, KeySlot("s"), [&](const Entry& entry) { seen.emplace(entry.key()); });
-    ASSERT_LT(cursor, uint64_t{1} << 48);
+    ASSERT_LT(cursor, uint64_t{1} << Database::kScanCursorBits);
   } while (cursor != 0);
   EXPECT_EQ(seen, wanted);
+}
+
+TEST_F(ShardScan, CursorsStayShortInATableWithMoreBucketsThanPositions) {
+  constexpr int kBits = 5, kKeys = 5000;
+  for (int i = 0; i < kKeys; ++i) Set("{s}" + std::to_string(i));
+  for (const uint16_t slot : {KeySlot("s"), kNoSlot}) {
+    std::set<std::string> seen;
+    const auto see = [&](const Entry& entry) { EXPECT_TRUE(seen.emplace(entry.key()).second); };
+    uint64_t cursor = 0;
+    int calls = 0;
+    do {
+      cursor = shard.keyspace().db(0).Scan(cursor, 1, slot, see, kBits);
+      ASSERT_LT(cursor, uint64_t{kSlots} << kBits);
+      ++calls;
+    } while (cursor != 0);
+    EXPECT_EQ(calls, 1 << kBits);
+    EXPECT_EQ(seen.size(), size_t{kKeys});
+  }
+}
+
+TEST_F(ShardScan, DeletingTheListedKeysLeavesNoLongRunOfEmptyBuckets) {
+  constexpr uint64_t kBuckets = 2048;
+  const uint16_t slot = KeySlot("s");
+  for (uint64_t i = 0; i < 6 * kBuckets; ++i) Set("{s}" + std::to_string(i));
+  while (shard.KeyCount(0) > 4 * kBuckets) {
+    std::set<std::string> keys;
+    shard.KeysInSlot(0, slot, 10, [&](std::string_view key) { keys.emplace(key); });
+    ASSERT_EQ(keys.size(), 10u);
+    for (const std::string& key : keys) shard.Delete(0, key, "del", false);
+  }
+  std::set<uint64_t> occupied = {kBuckets};
+  shard.KeysInSlot(0, slot, SIZE_MAX, [&](std::string_view key) { occupied.insert(HashKey(key) % kBuckets); });
+  uint64_t previous = 0;
+  for (const uint64_t bucket : occupied) ASSERT_LT(bucket - std::exchange(previous, bucket), kBuckets / 10);
 }
 
 TEST_F(ShardScan, ScanWorkIsBoundedAndEmptySlotsAreSkipped) {
@@ -140,7 +174,7 @@ TEST(ShardScanChurn, DeliversEveryKeyThatWasThereThroughout) {
           const auto it = wanted.find(std::string(entry.key()));
           if (it != wanted.end()) ++it->second;
         });
-        ASSERT_LT(cursor, uint64_t{1} << 48);
+        ASSERT_LT(cursor, uint64_t{1} << Database::kScanCursorBits);
         churn();
         if (high - low > 20'000) low = high - 1;  // enough: leave the rest alone
       } while (cursor != 0);

@@ -256,7 +256,8 @@ TEST(SlotImport, HiddenKeysAreNotEvictedButCanBeDeleted) {
   target.Begin(move.now);
   EXPECT_EQ(target.eviction().EvictSome({.first = EvictionRule::First::kAny}, 1000, 10).keys, 0u);
   for (const char* tag : {"a", "b"}) {
-    for (uint64_t cursor = 0; (cursor = DeleteInSlot(target.context(), 0, Key(tag).slot, cursor, 5)) != 0;) {
+    for (uint64_t before = target.KeyCount(0); DeleteInSlot(target.context(), 0, Key(tag).slot, 5); before -= 5) {
+      EXPECT_EQ(target.KeyCount(0), before - 5);
     }
   }
   target.End();

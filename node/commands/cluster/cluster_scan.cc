@@ -5,7 +5,8 @@
 // failover or migration, the slot is scanned again from its start.
 //
 // SCAN on proxy-port runs here too. Its cursor is a number: the slot in bits 0..13, the rest of the position up to bit
-// 47, and 15 bits of the fingerprint above.
+// 33, and 19 bits of the fingerprint above. Release 0.4.0 has the slot in the same bits and its fingerprint in bits
+// 48..62, so each release takes the other's cursor for that of another process, and scans the slot again.
 #include <algorithm>
 #include <functional>
 #include <optional>
@@ -24,6 +25,7 @@
 #include "node/shards/routing.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/entry.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace skein::node {
 namespace {
@@ -40,11 +42,14 @@ std::string_view ScanFingerprint(const Call& call) {
   return std::string_view(call.node->process().run_id).substr(0, 8);
 }
 
-constexpr int kPositionBits = 48;
+constexpr int kPositionBits = storage::Database::kScanCursorBits;
+constexpr uint64_t kShortFingerprintMask = (uint64_t{1} << (kClientCursorBits - kPositionBits)) - 1;
 
 bool HasNumericCursor(const Call& call) { return call.session != nullptr && call.session->state().forwarded; }
 
-uint64_t ShortFingerprint(const Call& call) { return std::hash<std::string_view>()(ScanFingerprint(call)) & 0x7fff; }
+uint64_t ShortFingerprint(const Call& call) {
+  return std::hash<std::string_view>()(ScanFingerprint(call)) & kShortFingerprintMask;
+}
 
 bool ParseNumericCursor(const Call& call, ClusterScanQuery* query) {
   uint64_t cursor = 0;

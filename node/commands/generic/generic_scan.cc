@@ -3,7 +3,7 @@
 // SCAN walks the shards one after the other. Its cursor is all the state there is:
 //
 //     bits 0..13    the shard's index
-//     bits 14..61   where the shard's own scan stands
+//     bits 14..47   where the shard's own scan stands
 //
 // 0 starts and ends. A call goes on in the cursor's shard, and then takes each following shard whole for as long as
 // that stays within COUNT. A key that is there throughout is in one shard throughout, and that shard's scan delivers
@@ -23,6 +23,7 @@
 #include "node/util/buffer.h"
 #include "node/util/glob.h"
 #include "storage/base/slot.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace skein::node {
 namespace {
@@ -32,7 +33,7 @@ using storage::kNoSlot;
 
 constexpr int kShardBits = 14;
 constexpr uint64_t kShardMask = (uint64_t{1} << kShardBits) - 1;
-constexpr uint64_t kScanMask = (uint64_t{1} << 48) - 1;
+static_assert(kShardBits + storage::Database::kScanCursorBits <= kClientCursorBits);
 
 struct ScanQuery {
   uint64_t cursor = 0;
@@ -115,7 +116,7 @@ void RunScan(Call& call) {
   Buffer* const out = call.reply->buffer();
   const size_t head = out->size();
   out->Append({reinterpret_cast<const char*>(&page), sizeof(page)});
-  const uint64_t from = shard.index() == first ? (query.cursor >> kShardBits) & kScanMask : 0;
+  const uint64_t from = shard.index() == first ? query.cursor >> kShardBits : 0;
   page.next = shard.Scan(call.caller.db, from, count, slot, [&](const Entry& entry) {
     ++page.visited;
     if (!query.filter.Matches(entry) || shard.migration().pinned_slots().IsHidden(call.caller.db, entry.key()) ||

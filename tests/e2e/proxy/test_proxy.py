@@ -134,7 +134,7 @@ def test_scan_can_continue_on_any_node(nodes: Nodes) -> None:
     def scan(*options: Any) -> list[bytes]:
         cursor, found = random.choice(clients).call("SCAN", 0, *options)
         while int(cursor) != 0:
-            assert int(cursor) < 2 ** 63
+            assert int(cursor) < 2 ** 53
             cursor, page = random.choice(clients).call("SCAN", cursor, *options)
             found += page
         return sorted(found)
