@@ -8,7 +8,6 @@
 // 33, and 19 bits of the fingerprint above. Release 0.4.0 has the slot in the same bits and its fingerprint in bits
 // 48..62, so each release takes the other's cursor for that of another process, and scans the slot again.
 #include <algorithm>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,13 +18,13 @@
 #include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/cluster/cluster_change.h"
+#include "node/commands/generic/scan_cursor.h"
 #include "node/commands/generic/scan_filter.h"
 #include "node/commands/parse.h"
 #include "node/replication/replication.h"
 #include "node/shards/routing.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/entry.h"
-#include "storage/keyspace/keyspace.h"
 
 namespace skein::node {
 namespace {
@@ -42,21 +41,13 @@ std::string_view ScanFingerprint(const Call& call) {
   return std::string_view(call.node->process().run_id).substr(0, 8);
 }
 
-constexpr int kPositionBits = storage::Database::kScanCursorBits;
-constexpr uint64_t kShortFingerprintMask = (uint64_t{1} << (kClientCursorBits - kPositionBits)) - 1;
-
 bool HasNumericCursor(const Call& call) { return call.session != nullptr && call.session->state().forwarded; }
-
-uint64_t ShortFingerprint(const Call& call) {
-  return std::hash<std::string_view>()(ScanFingerprint(call)) & kShortFingerprintMask;
-}
 
 bool ParseNumericCursor(const Call& call, ClusterScanQuery* query) {
   uint64_t cursor = 0;
   if (!ParseUint64(call.argv[1], &cursor)) return false;
   query->slot = cursor % storage::kSlots;
-  if (cursor >> kPositionBits == ShortFingerprint(call))
-    query->position = cursor & ((uint64_t{1} << kPositionBits) - 1);
+  query->position = PortableCursors(call.node->process().run_id).PositionOf(cursor);
   return true;
 }
 
@@ -123,7 +114,8 @@ void ReplyScanPage(Call& call, uint32_t slot, uint32_t last, uint64_t position,
   if (slot > last) {
     call.reply->Bulk("0");
   } else if (HasNumericCursor(call)) {
-    call.reply->Bulk(std::to_string(position == 0 ? slot : ShortFingerprint(call) << kPositionBits | position));
+    call.reply->Bulk(
+        std::to_string(position == 0 ? slot : PortableCursors(call.node->process().run_id).CursorOf(position)));
   } else {
     call.reply->Bulk(fmt::format("{}-{{{}}}-{}", position == 0 ? "0" : ScanFingerprint(call),
                                  NumericTagOf(static_cast<uint16_t>(slot)), position));
@@ -137,7 +129,7 @@ void ReplyScanPage(Call& call, uint32_t slot, uint32_t last, uint64_t position,
 void ClusterScan(Call& call) {
   ClusterScanQuery query;
   if (const char* const error = ParseClusterScan(call, &query)) return call.reply->Error(error);
-  const uint16_t only = query.only_slot.value_or(SlotOfPattern(query.filter.pattern));
+  const uint16_t only = query.only_slot.value_or(storage::SlotIn(call.caller.db, SlotOfPattern(query.filter.pattern)));
   const uint32_t first = only == storage::kNoSlot ? 0 : only;
   const uint32_t last = only == storage::kNoSlot ? storage::kSlots - 1 : only;
   if (query.initial || query.slot < first) return ReplyScanPage(call, first, last, 0, {});

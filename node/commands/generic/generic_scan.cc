@@ -8,14 +8,16 @@
 // 0 starts and ends. A call goes on in the cursor's shard, and then takes each following shard whole for as long as
 // that stays within COUNT. A key that is there throughout is in one shard throughout, and that shard's scan delivers
 // it; so the guarantee of one shard is the guarantee of the node. A cursor that names a shard that is not there (made
-// up, or from before a restart with fewer shards) ends the scan.
+// up, or from before a restart with fewer shards) ends the scan. A whole database uses scan_cursor.h instead.
 #include <cstdint>
 #include <cstring>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "node/api/node.h"
 #include "node/commands/generic/generic.h"
+#include "node/commands/generic/scan_cursor.h"
 #include "node/commands/generic/scan_filter.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
@@ -54,6 +56,24 @@ const char* ParseScan(Args argv, ScanQuery* query) {
     if (const char* const error = query->filter.Set(argv[i], argv[i + 1])) return error;
   }
   return nullptr;
+}
+
+// The storage shard that has the database writes the entire reply.
+void ScanWholeDatabase(Call& call, const ScanQuery& query) {
+  storage::Shard& shard = *call.shard;
+  const uint32_t db = call.caller.db;
+  if (!shard.keyspace().OwnsSlot(storage::WholeSlot(db))) return;
+  const PortableCursors cursors(call.node->process().run_id);
+  std::vector<std::string_view> keys;
+  const auto collect = [&](const Entry& entry) {
+    if (query.filter.Matches(entry) && !shard.expiration().OmitIfExpired(db, entry)) keys.push_back(entry.key());
+  };
+  const uint64_t position =
+      shard.Scan(db, cursors.PositionOf(query.cursor), query.filter.count, storage::WholeSlot(db), collect);
+  call.reply->Array(2);
+  call.reply->Bulk(std::to_string(cursors.CursorOf(position)));
+  call.reply->Array(keys.size());
+  for (const std::string_view key : keys) call.reply->Bulk(key);
 }
 
 }  // namespace
@@ -103,12 +123,12 @@ std::optional<uint16_t> RouteKeys(Args argv) {
 void RunScan(Call& call) {
   ScanQuery query;
   if (ParseScan(call.argv, &query) != nullptr) return;
+  if (storage::IsWhole(call.caller.db)) return ScanWholeDatabase(call, query);
   storage::Shard& shard = *call.shard;
   const uint64_t first = query.cursor & kShardMask;
   const auto count = static_cast<uint64_t>(query.filter.count);
   // In a sharded cluster, as in Redis, a pattern with a hash tag visits only the keys of that slot.
-  const uint16_t slot =
-      Sharded(*call.config) ? storage::SlotIn(call.caller.db, SlotOfPattern(query.filter.pattern)) : kNoSlot;
+  const uint16_t slot = Sharded(*call.config) ? SlotOfPattern(query.filter.pattern) : kNoSlot;
   const uint64_t keys = slot == kNoSlot ? shard.KeyCount(call.caller.db) : shard.KeyCountInSlot(call.caller.db, slot);
   if (shard.index() < first || (shard.index() > first && keys > count)) return;
 
@@ -131,6 +151,10 @@ void RunScan(Call& call) {
 void MergeScan(Call& call, Partials partials) {
   ScanQuery query;
   if (const char* const error = ParseScan(call.argv, &query)) return call.reply->Error(error);
+  if (storage::IsWhole(call.caller.db)) {
+    for (const std::string_view partial : partials) call.reply->Raw(partial);
+    return;
+  }
   const uint64_t first = query.cursor & kShardMask;
   uint64_t end = first, next = 0, visited = 0, keys = 0;
   for (; end < partials.size() && next == 0; ++end) {

@@ -9,9 +9,6 @@
 
 namespace skein::node {
 
-// Some clients keep a cursor in a double, which holds integers of this many bits exactly.
-inline constexpr int kClientCursorBits = 53;
-
 struct ScanFilter {
   int64_t count = 10;
   std::string_view pattern = "*", type;

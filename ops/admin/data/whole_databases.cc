@@ -6,6 +6,7 @@
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/server_errors.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/primaries.h"
 
@@ -56,7 +57,7 @@ absl::Status DatabaseChange::Refusal(std::string_view reason) const {
 
 absl::StatusOr<Reply> DatabaseChange::ReadEntry(const Address& node) {
   ASSIGN_OR_RETURN(const Reply list, cluster_->Try(node, {"CLUSTER", "DATABASE", "LIST"}));
-  if (list.text.starts_with("ERR unknown subcommand")) return Refusal(node.Text() + " needs Skein 0.5.0 or later");
+  if (ErrorOf(list) == ServerError::kUnsupported) return Refusal(node.Text() + " needs Skein 0.5.0 or later");
   if (const absl::Status status = StatusOf(node, list); !status.ok()) {
     return absl::IsUnavailable(status) ? status : Refusal(Message(status));
   }
