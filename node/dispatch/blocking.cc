@@ -145,7 +145,7 @@ bool Blocking::Authorize(ShardHost& host, BlockedClient* client) {
 
 bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64_t* arrival) {
   BlockedClients& clients = host.state().blocked;
-  const storage::Key name(key.name);
+  const storage::Key name(key.name, storage::KeySlot(key.db, key.name));
   storage::Shard& shard = *host.shard();
   shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
   const storage::Entry* const entry = shard.Find(key.db, name, storage::Shard::Touch::kNo);

@@ -15,7 +15,7 @@ from redis.cluster import RedisCluster
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import harness, proxies, whole_access as whole
 from support.quorum import MakeNode, await_value, cut_replication, form
 from support.waits import await_that
 
@@ -58,6 +58,23 @@ def test_an_active_expiration_is_invisible_until_it_is_committed(make_node: Make
         with pytest.raises(resp.Error, match="^MISCONF "):
             node.call(*command.split())
     assert harness.key_slot("d") % 2 == 0 and node.call("GET", "d") is None
+
+
+@pytest.mark.slow
+def test_an_expiration_that_a_blocked_reader_finds_in_a_whole_database_is_invisible_too(make_node: MakeNode) -> None:
+    """Each topology that the bus publishes makes the reader look at its key again."""
+    node = alone(make_node)
+    whole.make_whole(node)
+    with whole.connect_to_copy(node) as client, whole.connect_to_copy(node) as reader:
+        client.call("XADD", "b", "*", "field", 1)
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "b", "$")
+        proxies.await_blocked(node)
+        client.call("PEXPIRE", "b", 3000)
+        fill_disk(node, "a")  # The database is in storage shard 1.
+        await_that(lambda: node.info("stats")["expired_keys"] == "1")
+        await_that(lambda: node.info("persistence")["aof_last_write_status"] == "err")
+        with pytest.raises(resp.Error, match="^MISCONF "):
+            client.call("EXISTS", "b")
 
 
 def test_a_read_deletes_what_it_omits_as_expired(make_node: MakeNode) -> None:
