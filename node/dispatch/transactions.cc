@@ -280,6 +280,13 @@ Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
   }
   Plan plan;
   if (const char* const error = MakePlan(t, &plan)) return abort(error);
+  // A database may have been closed since its SELECT was queued. The later commands must not run in another one.
+  uint32_t db = s.st.db;
+  for (const QueuedCall& call : plan.calls) {
+    if (call.spec->scope != Scope::kSession) continue;
+    if (const char* const error = CheckQueuedSelect(home_->topology(), db, *call.spec, call.argv)) return abort(error);
+    db = DatabaseAfter(call, db, loop_->config());
+  }
   if (loop_->in_script() &&
       !std::ranges::all_of(t.queued.commands(), [](const auto& c) { return c.info->runs_in_script; })) {
     const char* const busy = responder_->ParkBehindScript(s, locks_, plan.hosts, plan.may_cross);

@@ -96,6 +96,15 @@ def test_only_an_empty_database_changes(make_node: MakeNode) -> None:
         assert direct.call("GET", "a") == b"3"
 
 
+def test_a_change_discards_a_transaction_that_has_queued_its_select(make_node: MakeNode) -> None:
+    node = proxies.form(make_node)[0]
+    with node.client() as client:
+        assert client.pipeline([["SET", "b", "kept"], ["MULTI"], ["SELECT", 1], ["FLUSHDB"]])[2:] == [b"QUEUED"] * 2
+        whole.make_whole(node)
+        assert error_of(client, "EXEC").startswith("EXECABORT")
+        assert client.call("GET", "b") == b"kept"
+
+
 def test_a_change_waits_for_a_frozen_node_that_has_keys(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node, cluster_node_timeout=60000)
     with whole.connect(nodes[0]) as client, proxies.connect(nodes[0]) as other:
