@@ -98,7 +98,7 @@ inline std::string ValueOf(const Entry& entry) {
 
 inline Picture PictureOf(const Shard& shard) {
   Picture picture;
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
+  for (const uint32_t db : shard.database_ids()) {
     uint64_t cursor = 0;
     do {
       cursor = shard.Scan(db, cursor, 1000, kNoSlot, [&](const Entry& entry) {
