@@ -18,6 +18,8 @@ namespace {
 constexpr int64_t kRedialMs = 50, kDialTimeoutMs = 3000;
 
 bool HaveSameOwners(const bus::Topology& a, const bus::Topology& b) {
+  // The keys of a database get other owners when it becomes whole or sharded.
+  if (a.databases.all() != b.databases.all()) return false;
   for (uint32_t slot = 0; slot < bus::kSlots;
        slot = std::min(bus::RunEnd(a.owner.data(), slot), bus::RunEnd(b.owner.data(), slot))) {
     const bus::NodeIndex x = a.owner[slot], y = b.owner[slot];

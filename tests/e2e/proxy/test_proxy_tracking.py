@@ -11,7 +11,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import clusters, harness, migrations, proxies
+from support import clusters, harness, migrations, proxies, whole_access
 from support.caches import EVERYTHING, Cache
 from support.proxies import TAGS, MakeNode, connect, error_of
 from support.waits import await_that
@@ -279,3 +279,15 @@ def test_the_cache_of_node_redis(make_node: MakeNode) -> None:
                     print(key, number, file=reader.stdin, flush=True)
                     assert reader.stdout.readline() == "%d\n" % number
         reader.communicate(timeout=60)
+
+
+def test_a_cached_miss_is_flushed_when_its_database_becomes_whole(make_node: MakeNode) -> None:
+    nodes = proxies.form(make_node)
+    with tracking(nodes[0]) as cache:
+        pipeline(cache, "SELECT 1; GET a")
+        whole_access.make_whole(nodes[0])
+        cache.await_invalid(EVERYTHING)
+        assert cache.call("GET a") is None
+        with whole_access.connect(nodes[2]) as writer:
+            writer.call("SET", "a", 1)
+        cache.await_invalid(b"a")
