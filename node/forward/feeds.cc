@@ -5,6 +5,7 @@
 #include "glog/logging.h"
 #include "node/config/keyspace_events.h"
 #include "node/forward/peers.h"
+#include "node/forward/refusal_code.h"
 #include "node/forward/reply_plan.h"
 #include "node/forward/request_queue.h"
 #include "node/shards/routing.h"
@@ -181,9 +182,10 @@ void Feeds::OnAnswer(Feed& feed, std::string_view reply) {
   feed.names.erase(entry);
   const bool marked = reply.front() == kRefusalMark;
   const std::string_view error = reply.substr(marked ? reply.find(' ') + 1 : 1);
-  if (error.starts_with("MOVED ")) return;
+  const RefusalCode code = RefusalCodeOf(error);
+  if (code == RefusalCode::kMoved) return;
   last_error_ = std::string("-").append(error);
-  refused_ = marked ? reply.substr(1).starts_with(kDoNotRetry) : !error.starts_with("CLUSTERDOWN ");
+  refused_ = marked ? reply.substr(1).starts_with(kDoNotRetry) : code != RefusalCode::kClusterDown;
 }
 
 // ---- Gaps
