@@ -92,11 +92,12 @@ void Inquiry::Ask(Respondent& respondent, bus::NodeIndex node) {
 }
 
 void Inquiry::NoteMissing(const Respondent& respondent, std::string_view why) {
-  if (answers_->missing++ != 0) return;
+  const bool may_run_late = has_effect() && respondent.asked && !respondent.answered;
+  if (answers_->missing++ != 0 && !may_run_late) return;
   answers_->error =
-      fmt::format("ERR {} node {}: {}",
+      fmt::format("ERR {} node {}{}: {}",
                   has_effect() ? "The command may have missed the clients of" : "The reply would be incomplete without",
-                  respondent.node_id, why);
+                  respondent.node_id, may_run_late ? ", or may still run there" : "", why);
 }
 
 void Inquiry::Await(const ClientSession& s) {

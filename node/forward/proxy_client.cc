@@ -121,6 +121,7 @@ std::optional<Outcome> ProxyClient::Authorize(const Command& c) {
 std::optional<Outcome> ProxyClient::RunLocally(const Command& c) {
   if (!queue_.empty() || (c.p.info->publishes && !queue_.MayPublishOn(0))) return Await(/*until_empty=*/true);
   if (c.policy.subject != Subject::kNone) return AskPeers(c);
+  inquiry_.reset();  // proxy-count-all-receivers may have been turned off while a PUBLISH waited
   if (c.policy.route == Route::kConnection) {
     queue_.ForgetIdentity();
     if (std::string_view(c.spec.name) == "tracking") queue_.StartTracking();

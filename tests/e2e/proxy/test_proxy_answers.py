@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import signal
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -176,3 +177,25 @@ def test_a_huge_script_exists_only_if_all_primaries_have_it(nodes: Nodes, connec
     assert client.call("SCRIPT", "EXISTS", digest) == [0]
     client.call("SCRIPT", "LOAD", source)
     assert client.pipeline([["SCRIPT", "EXISTS", digest], ["EVALSHA", digest, 1, "c"]]) == [[1], 1]
+
+
+def test_a_client_kill_that_times_out_says_that_it_may_still_run(make_node: MakeNode, connect: Connect) -> None:
+    nodes = proxies.form(make_node)
+    client, silent = connect(nodes[0]), nodes[2].node_id()
+    client.call("DBSIZE")  # opens the links
+    nodes[0].call("CONFIG", "SET", "proxy-retry-timeout", 1000)
+    nodes[2].freeze()
+    assert silent + ", or may still run there" in error_of(client, "CLIENT", "KILL", "NAME", "x")
+
+
+def test_a_publish_that_stops_counting_leaves_no_answers_behind(make_node: MakeNode, connect: Connect) -> None:
+    nodes = proxies.form(make_node, proxy_count_all_receivers="yes")
+    client = connect(nodes[0])
+    connect(nodes[1]).call("SUBSCRIBE", "news")
+    nodes[2].freeze()
+    client.send_raw(resp.encode("PING") + resp.encode("PUBLISH", "news", 1))
+    assert client.reply() == b"PONG"
+    nodes[0].call("CONFIG", "SET", "proxy-count-all-receivers", "no")
+    client.reply()
+    nodes[2].process.send_signal(signal.SIGCONT)
+    assert client.call("PUBSUB", "CHANNELS") == [b"news"]
