@@ -24,6 +24,13 @@ bool Refuse(ReplyWriter* reply, std::string_view why) {
   return false;
 }
 
+bool RefuseOtherSlot(ReplyWriter* reply, std::string_view why, bool forwarded) {
+  constexpr char kRemedy[] =
+      ": declare one of its keys and give them all a common hash tag, or use a whole database (skein-admin database "
+      "HOST:PORT NUMBER whole)";
+  return Refuse(reply, std::string(why).append(forwarded ? kRemedy : ""));
+}
+
 const char* ErrorOf(Verdict verdict) {
   if (verdict == Verdict::kDown) return "ERR Script attempted to execute a command while the cluster is down";
   if (verdict != Verdict::kDownReadOnly) return "ERR Script attempted to access a non local key in a cluster node";
@@ -193,7 +200,8 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
   const uint16_t first = storage::KeySlot(db(), command[positions_[0]]);
   return std::ranges::all_of(positions_, [&](uint32_t i) {
     const uint16_t slot = i == positions_[0] ? first : storage::KeySlot(db(), command[i]);
-    return slot != first && Sharded(*call_.config) ? Refuse(reply, kTwoSlots) : MayTouch(spec, command[i], slot, reply);
+    return slot != first && Sharded(*call_.config) ? RefuseOtherSlot(reply, kTwoSlots, ExpectsWholeCluster())
+                                                   : MayTouch(spec, command[i], slot, reply);
   });
 }
 
@@ -214,7 +222,7 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
     return Use(spec, host, reply);
   if (Sharded(*call_.config) && slot != slot_ && slot_ != storage::kNoSlot && (flags_ & kScriptCrossSlot) == 0 &&
       env_.home->routing().state(slot) != SlotState::kForeign) {
-    return Refuse(reply, kTwoSlots);
+    return RefuseOtherSlot(reply, kTwoSlots, ExpectsWholeCluster());
   }
   if (!env_.locks->Holds(host) && !Join(host, reply)) return false;
   // In a slot that moves, a key that is not here may be at the other end. Those that it has declared were here, in
@@ -229,6 +237,8 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
   const Verdict verdict = host.state().gate.routing->Decide(slot, spec, call_.caller, /*multiple_keys=*/true,
                                                             call_.config->cluster_allow_reads_when_down, presence);
   if (verdict != Verdict::kServe) {
+    if (Sharded(*call_.config) && verdict == Verdict::kMoved && slot != slot_)
+      return RefuseOtherSlot(reply, ErrorOf(verdict), ExpectsWholeCluster());
     if (Sharded(*call_.config) && verdict != Verdict::kClosedDatabase) return Refuse(reply, ErrorOf(verdict));
     host.state().gate.routing->WriteRedirect(verdict, slot, *call_.config, call_.caller, reply);
     return false;

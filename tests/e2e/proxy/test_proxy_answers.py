@@ -199,3 +199,11 @@ def test_a_publish_that_stops_counting_leaves_no_answers_behind(make_node: MakeN
     client.reply()
     nodes[2].process.send_signal(signal.SIGCONT)
     assert client.call("PUBSUB", "CHANNELS") == [b"news"]
+
+
+def test_a_script_that_leaves_its_slot_is_told_the_remedy(nodes: Nodes, connect: Connect) -> None:
+    client, run = connect(nodes[1]), "#!lua\nreturn redis.call(unpack(ARGV))"
+    with nodes[0].client() as direct:
+        for command in "GET a", "GET f", "MGET b f":  # The keys b and f have the same primary.
+            assert "whole database" in error_of(client, "EVAL", run, 1, "b", *command.split())
+            assert "whole database" not in error_of(direct, "EVAL", run, 1, "b", *command.split())
