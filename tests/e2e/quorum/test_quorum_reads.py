@@ -113,3 +113,19 @@ def test_the_override_holds_through_proxy_port(make_node: MakeNode) -> None:
         assert client.pipeline([("CLIENT", "QUORUM-READS", "LOCAL"), ("GET", "b")]) == [b"OK", b"committed"]
         primary.call("CONFIG", "SET", "quorum-reads", "local")
         assert waits(primary, client, ("CLIENT", "QUORUM-READS", "LINEARIZABLE"), ("GET", "b"))
+
+
+@pytest.mark.slow
+def test_proxy_port_repeats_a_script_whose_read_was_not_confirmed(make_node: MakeNode) -> None:
+    """A script can return any error, so only the owner's mark tells the entry that it may be repeated."""
+    _, entry, *majority = proxies.form(make_node, (0, 1), **proxies.QUORUM, proxy_retry_timeout=60000)
+    with proxies.connect(entry) as client:
+        client.call("SET", "b", "committed")
+        retries = entry.info("stats")["proxy_retries"]
+        for node in majority:
+            node.freeze()
+        client.send("EVAL_RO", "return redis.call('GET', KEYS[1])", 1, "b")
+        await_that(lambda: entry.info("stats")["proxy_retries"] != retries)
+        for node in majority:
+            node.process.send_signal(signal.SIGCONT)
+        assert client.reply() == b"committed"
