@@ -115,7 +115,8 @@ def test_restore(refuser: Refuser, tmp_path: pathlib.Path) -> None:
 def test_import_target(refuser: Refuser, make_cluster: Factory) -> None:
     source = with_one_key(make_cluster)
     refuser.node.call("FLUSHALL")
-    assert refuser.retried("RESTORE key 0", "import", at(source), refuser.address) == TEMPORARY
+    # The first RESTORE only checks the permission.
+    assert refuser.retried("RESTORE key 0", "import", at(source), refuser.address, spare=1) == TEMPORARY
 
 
 def test_import_source(refuser: Refuser, make_cluster: Factory) -> None:
