@@ -135,7 +135,8 @@ bool ScriptRun::MissesOtherNodes(const CommandSpec& spec, Words command) const {
   for (size_t i = 2; name == "scan" && i + 1 < command.size(); i += 2) {
     if (IsWord(command[i], "match")) as_keys[1] = command[i + 1];
   }
-  return env_.meter->commands().FindOriginal(as_keys)->stats.spec->route(as_keys) != slot_ || !routing.Plain(slot_);
+  const Args words(as_keys);
+  return env_.meter->commands().FindOriginal(words)->stats.spec->route(words) != slot_ || !routing.Plain(slot_);
 }
 
 // Unlike maxmemory, this also stops a script that has begun to write, because the process would not survive it.

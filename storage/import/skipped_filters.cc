@@ -16,7 +16,7 @@ std::string LowercaseStart(std::string_view word) {
   return start;
 }
 
-uint32_t DatabaseNumber(std::string_view word) {
+uint32_t ParseDatabaseNumber(std::string_view word) {
   uint32_t db = 0;
   std::from_chars(word.data(), word.data() + word.size(), db);
   return db;
@@ -57,11 +57,11 @@ absl::Status SkippedFilters::Follow(uint32_t db, const Argv& argv) {
   }
   if (argv.size() < 3) return absl::OkStatus();
   const Name name(db, argv[1]);
-  if (command == "swapdb") SwapDatabases(DatabaseNumber(argv[1]), DatabaseNumber(argv[2]));
-  if (command == "move") Transfer(name, Name(DatabaseNumber(argv[2]), argv[1]), /*keep=*/false);
+  if (command == "swapdb") SwapDatabases(ParseDatabaseNumber(argv[1]), ParseDatabaseNumber(argv[2]));
+  if (command == "move") Transfer(name, Name(ParseDatabaseNumber(argv[2]), argv[1]), /*keep=*/false);
   if (command.starts_with("rename") || command == "copy") {
     for (size_t i = 3; i + 1 < argv.size(); ++i) {
-      if (LowercaseStart(argv[i]) == "db") db = DatabaseNumber(argv[i + 1]);
+      if (LowercaseStart(argv[i]) == "db") db = ParseDatabaseNumber(argv[i + 1]);
     }
     Transfer(name, Name(db, argv[2]), /*keep=*/command == "copy");
   }
