@@ -251,11 +251,10 @@ def test_caches_stay_coherent_through_migrations_and_failovers(make_node: MakeNo
 @BOTH_KINDS
 @pytest.mark.slow
 def test_the_replacement_of_a_frozen_primary_flushes_the_cache(make_node: MakeNode, options: str) -> None:
-    nodes = proxies.form(make_node, replica_of=[0], cluster_node_timeout=600000)
+    nodes = proxies.form(make_node, replica_of=[0], cluster_node_timeout=600000, **proxies.QUORUM)
     with tracking(nodes[1], options) as cache:
         cache.call("GET b")
         nodes[0].freeze()
-        nodes[3].call("CLUSTER", "FAILOVER", "TAKEOVER")
         cache.await_invalid(EVERYTHING)
         cache.call("GET b")
         nodes[3].call("SET", "b", 1)

@@ -149,7 +149,7 @@ def test_it_fails_over_migrates_and_restarts(make_node: MakeNode) -> None:
     assert whole.key_count(newcomer) == len(KEYS)
     for node in nodes:
         node.kill()
-    clusters.await_whole(clusters.start(nodes))
+    clusters.await_whole([node.start() for node in nodes])
     assert_complete(nodes[0])
 
 
