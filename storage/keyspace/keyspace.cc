@@ -235,6 +235,7 @@ uint64_t Database::Scan(uint64_t cursor, size_t count, uint16_t only_slot, const
   };
 
   if (only_slot != kNoSlot) {
+    if (!HasSlot(only_slot)) return 0;
     const Table& table = SlotTable(only_slot);
     do {
       inner = table.ScanBucket(inner, deliver);
@@ -269,6 +270,7 @@ bool Database::ScanHasPassed(uint64_t cursor, uint64_t hash) {
 }
 
 void Database::ForEachInSlot(uint16_t slot, size_t limit, const std::function<void(const Entry&)>& fn) const {
+  if (!HasSlot(slot)) return;
   const Table& table = SlotTable(slot);
   // The start varies with the size. From a fixed one, each call would cross all buckets that earlier calls have
   // emptied.

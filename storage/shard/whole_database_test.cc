@@ -159,6 +159,22 @@ TEST_F(WholeDatabaseTest, KeysAreEvictedUnlessItsSlotIsPinned) {
   ExpectReplay(log_, 4);
 }
 
+TEST_F(WholeDatabaseTest, NoOtherSlotShowsOrDeletesItsKeys) {
+  Fill();
+  const Database& database = shard_.keyspace().db(kId);
+  shard_.Begin(kTime);
+  for (uint16_t slot = 0; slot < kSlots; ++slot) {
+    if (slot == kSlot) continue;
+    uint64_t found = database.size_in_slot(slot) + database.bytes_in_slot(slot);
+    database.ForEachInSlot(slot, kKeys, [&found](const Entry&) { ++found; });
+    database.Scan(0, kKeys, slot, [&found](const Entry&) { ++found; });
+    ASSERT_EQ(found, 0u) << slot;
+    ASSERT_FALSE(DeleteInSlot(shard_.context(), kId, slot, 1));
+  }
+  shard_.End();
+  EXPECT_EQ(database.size(), kKeys);
+}
+
 TEST_F(WholeDatabaseTest, NoEffectCrossesToAnotherDatabase) {
   Shard shard(OwnerAmong(1), nullptr);
   for (const uint32_t from : shard.database_ids()) {

@@ -38,7 +38,8 @@ def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration
     tags = [tag for tag in tags if tag not in shared] + shared[::2]
     width = 50 if atomic and scene.fleet.can(Need.LOCAL) else 1
     scene.hit = own & {slot_of(tag) + step for tag in tags for step in range(width)}
-    scene.hit |= own & scene.whole_slots
+    # A whole database must also survive moves that leave it where it is.
+    scene.hit |= {slot for slot in sorted(own & scene.whole_slots) if scene.random.random() < 0.5}
     scene.ballast.fill(source, tags, BALLAST * len(tags))
     if not atomic:
         scene.moved_by_key |= scene.hit

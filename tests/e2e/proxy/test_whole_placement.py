@@ -47,6 +47,7 @@ def test_the_errors_of_a_new_cluster_name_the_remedy(make_node: MakeNode) -> Non
     nodes = proxies.form(make_node, cluster_databases=1)
     with proxies.connect(nodes[0]) as client:
         assert "'skein-admin database HOST:PORT 1 whole'" in error_of(client, "SELECT", 1)
+        assert error_of(client, "SELECT", 16) == "ERR DB index is out of range"
         assert "skein-admin database" in error_of(client, "RENAME", "a", "b")
         whole.make_whole(nodes[0])
         commands = [["SET", "a", 0], ["SELECT", 1], ["SET", "a", 1], ["RENAME", "a", "b"], ["GET", "b"],
@@ -151,6 +152,26 @@ def test_it_fails_over_migrates_and_restarts(make_node: MakeNode) -> None:
         node.kill()
     clusters.await_whole([node.start() for node in nodes])
     assert_complete(nodes[0])
+
+
+@pytest.mark.core
+def test_it_stays_while_other_slots_come_and_go(make_node: MakeNode) -> None:
+    nodes = filled(make_node)
+    for source, target in (nodes[1], nodes[2]), (nodes[2], nodes[1]):
+        migrations.move(source, target, whole.SLOT - 20, whole.SLOT - 1)
+        clusters.await_whole(nodes)
+        assert_complete(nodes[0])
+    nodes[1].call("CLUSTER", "FLUSHSLOT", whole.SLOT + 2)
+    assert_complete(nodes[0])
+
+
+def test_a_crash_disconnects_a_waiting_worker_as_a_standalone_server_does(make_node: MakeNode) -> None:
+    nodes = filled(make_node)
+    with whole.connect(nodes[0]) as worker:
+        worker.send("BLPOP", "urgent", "default", 0)
+        proxies.await_blocked(nodes[1])
+        nodes[1].kill()
+        assert worker.at_end()
 
 
 def test_the_data_files_carry_the_choice(make_node: MakeNode) -> None:
