@@ -47,7 +47,8 @@ std::string ClosedDatabaseError(const bus::Topology* topology, uint32_t id) {
   if (IsDatabaseChanging(topology, id)) return kDatabaseChanging;
   const uint32_t number = storage::DatabaseNumber(id);
   if (storage::IsWhole(id)) return fmt::format("ERR Database {} is no longer whole: select it again", number);
-  return fmt::format("ERR Database {} has been made whole: send its commands to the proxy-port of any node", number);
+  return fmt::format("ERR Database {} has been made whole: send the command again, to the proxy-port of any node",
+                     number);
 }
 
 std::string UnavailableDatabaseError(uint32_t number) {

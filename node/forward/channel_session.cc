@@ -49,8 +49,8 @@ std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
   }
   const Config& config = context_->loop->config();
   if (!storage::IsDatabaseId(identity.db, storage::IsWhole(identity.db) ? config.databases : UsableDatabases(config)))
-    return "ERR DB index is out of range on the node that owns the key: give all nodes the same cluster-databases and "
-           "databases";
+    return "ERR DB index is out of range on the node that owns the key: raise its cluster-databases for a sharded "
+           "database, or its databases for a whole one";
   const Login::Kind kind = identity.has(ChannelIdentity::kDisabled)     ? Login::Kind::kNone
                            : identity.has(ChannelIdentity::kNoPassword) ? Login::Kind::kNoPassword
                                                                         : Login::Kind::kVouched;

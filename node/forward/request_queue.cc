@@ -317,6 +317,9 @@ void RequestQueue::Finish(uint64_t number, PartState state) {
 void RequestQueue::WriteReply() {
   RequestPart& head = parts_.front();
   if (s_.dropped || (muted_ && on_reply_ == nullptr)) return;
+  // The workers of job queues reconnect after a server's crash, but exit on an error that they do not know.
+  if (s_.st.blocked && storage::IsWhole(s_.st.db) && head.reply.view().starts_with("-INDOUBT ")) [[unlikely]]
+    return s_.Close(/*after_replies=*/true);
   if (head.plan == nullptr && on_reply_ == nullptr && s_.out.empty() && head.reply.size() > kMaxLinkData) {
     held_ -= head.reply.size();
     s_.out = std::move(head.reply);

@@ -17,7 +17,8 @@ namespace {
 constexpr char kTwoSlots[] = "ERR Script attempted to access keys that do not hash to the same slot";
 constexpr char kSeesOneNode[] =
     "ERR In a script, this command would reach only one node of the cluster behind proxy-port: send it outside the "
-    "script, or use a whole database (skein-admin database HOST:PORT NUMBER whole)";
+    "script";
+constexpr char kOrWholeDatabase[] = ", or use a whole database (skein-admin database HOST:PORT NUMBER whole)";
 
 bool Refuse(ReplyWriter* reply, std::string_view why) {
   reply->Error(why);
@@ -117,7 +118,8 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
     return Refuse(reply, "ERR Write commands are not allowed from read-only scripts.");
   }
   if (storage::IsAddressSpaceLimited() && !HasAddressSpace(spec, command, reply)) return false;
-  if (spec.keys.empty() && ExpectsWholeCluster() && MissesOtherNodes(spec, command)) return Refuse(reply, kSeesOneNode);
+  if (spec.keys.empty() && ExpectsWholeCluster() && MissesOtherNodes(spec, command))
+    return Refuse(reply, std::string(kSeesOneNode) + (CoversDatabase(spec) ? kOrWholeDatabase : ""));
   if (spec.scope == Scope::kSession) return true;
   return spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply);
 }

@@ -183,7 +183,7 @@ void Reset(Call& call) {
 
 // The cases of SELECT in a sharded cluster that involve a whole database. Returns whether it has replied.
 bool SelectWhole(Call& call, uint32_t db) {
-  const bus::Topology* const topology = call.loop->topology();
+  const bus::Topology* const topology = call.loop != nullptr ? call.loop->topology() : nullptr;
   if (call.caller.scripted || call.caller.queued) {
     const char* const error = CheckDatabaseChange(topology, call.caller.db, db);
     if (error == nullptr && !storage::IsWhole(call.caller.db)) return false;
@@ -203,7 +203,9 @@ bool SelectWhole(Call& call, uint32_t db) {
   if (storage::IsWhole(id)) {
     call.reply->Error(ClosedDatabaseError(topology, db));
   } else if (client.proxied) {
-    call.reply->Error(UnavailableDatabaseError(db));
+    // Until it has heard from the others, this node may not know that the database is whole.
+    call.reply->Error(topology != nullptr && topology->ok ? UnavailableDatabaseError(db)
+                                                          : "CLUSTERDOWN The cluster is down");
   }
   return storage::IsWhole(id) || client.proxied;
 }
@@ -215,7 +217,8 @@ void Select(Call& call) {
     return call.reply->Error("ERR value is out of range, value must between -2147483648 and 2147483647");
   }
   if (Sharded(*call.config) && db >= 0 && SelectWhole(call, static_cast<uint32_t>(db))) return;
-  if (Sharded(*call.config) && call.config->cluster_databases == 1 && db != 0)
+  const bool proxied = call.session != nullptr && call.session->state().proxied;
+  if (Sharded(*call.config) && call.config->cluster_databases == 1 && db != 0 && !proxied)
     return call.reply->Error("ERR SELECT is not allowed in cluster mode");
   if (db < 0 || db >= int64_t{UsableDatabases(*call.config)}) {
     return call.reply->Error("ERR DB index is out of range");

@@ -47,7 +47,8 @@ bool ParseDatabase(Call& call, std::string_view text, uint32_t* db) {
     *db = call.caller.db;
     return true;
   }
-  if (n >= 0 && n < call.shard->databases() && Sharded(*call.config)) {
+  // An AOF of Redis is imported without a loop.
+  if (n >= 0 && n < call.shard->databases() && call.loop != nullptr) {
     if (const char* const error = CheckDatabaseChange(call.loop->topology(), call.caller.db, n)) {
       call.reply->Error(error);
       return false;

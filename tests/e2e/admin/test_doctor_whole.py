@@ -22,8 +22,9 @@ def test_the_warning_comes_while_writes_still_succeed(make_cluster: Factory) -> 
     megabyte = ["RPUSH queue " + "x" * 10000] * 100
     write(node, WHOLE + 1, *megabyte * 15)
     assert doctor.findings(node, "whole-database-large") == []
-    while not doctor.findings(node, "whole-database-large"):
-        write(node, WHOLE + 1, *megabyte)
+    write(node, WHOLE + 1, *megabyte * 10)
+    doctor.await_findings(node, "whole-database-large")
+    write(node, WHOLE + 1, *megabyte)
     await_that(lambda: "whole-database-large" in str(http_port.metrics(port).get("skein_doctor_findings")),
                lambda: doctor.findings(node), doctor.PATIENCE)
     doctor.follow(node, "whole-database-large", NEW_LIMIT="64mb")
