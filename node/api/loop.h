@@ -105,6 +105,14 @@ class Loop {
   // script, this waits for the other loops.
   virtual void GatherLoops(Call& call, const std::function<std::string(Loop&)>& part,
                            const std::function<void(ReplyWriter&, const std::vector<std::string>&)>& whole) = 0;
+  // Like GatherLoops, but the reply also waits until all copies of the hold are destroyed. The hold is null inside a
+  // transaction or a script, which must not wait for other nodes, and may be null on a node without proxy-port.
+  using ReplyHold = std::shared_ptr<void>;
+  virtual void GatherLoopsWithHold(Call& call, const std::function<std::string(Loop&, const ReplyHold&)>& part,
+                                   const std::function<void(ReplyWriter&, const std::vector<std::string>&)>& whole) = 0;
+  // Call after closing or unblocking a session. If it has forwarded commands, keeps `hold` until that has taken effect
+  // on their owners.
+  virtual void AwaitOwners(uint64_t client_id, const ReplyHold& hold) = 0;
   // Ends the wait of one of this loop's sessions, as its time-out would, or with the error of CLIENT UNBLOCK. False if
   // it has no such session that waits.
   virtual bool Unblock(uint64_t client_id, bool with_error) = 0;

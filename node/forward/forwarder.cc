@@ -71,6 +71,12 @@ void Forwarder::OnArrive(ClientSession& s) {
   s.relay = std::move(client);
 }
 
+void Forwarder::AwaitOwners(uint64_t client_id, const Loop::ReplyHold& hold) {
+  ClientSession* const s = context_.connections->Find(client_id);
+  if (s != nullptr && s->st.proxied && s->relay != nullptr)
+    static_cast<ProxyClient&>(*s->relay).queue().AwaitOwners(&receipts_, hold);
+}
+
 // ---- The loop's turn
 
 void Forwarder::Transmit() {
@@ -106,6 +112,7 @@ void Forwarder::Tick() {
   const int64_t now = context_.loop->now_mono_ms();
   const int64_t elapsed_ms = now - std::exchange(ticked_ms_, now);
   for (InboundLink* const link : Accepted()) link->Tick(elapsed_ms);
+  receipts_.Tick(now);
   if (context_.loop->config().proxy_port == 0) return;
   NoteAlive();
   if (context_.stalls.IsOpen(now)) CloseDepartedClients();
@@ -133,9 +140,12 @@ void Forwarder::Drain() {
     if (!link->has_channels()) link->SayGoodbye();
   }
   if (std::ranges::none_of(context_.connections->sessions(), [](const ClientSession* s) { return s->st.proxied; }))
-    Stop();
+    peers_->Stop();
 }
 
-void Forwarder::Stop() { peers_->Stop(); }
+void Forwarder::Stop() {
+  peers_->Stop();
+  receipts_.Stop();
+}
 
 }  // namespace skein::node

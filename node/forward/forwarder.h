@@ -13,6 +13,7 @@
 #include "node/forward/agenda.h"
 #include "node/forward/forward_context.h"
 #include "node/forward/inquiry.h"
+#include "node/forward/receipts.h"
 
 namespace skein::node {
 
@@ -26,6 +27,8 @@ class Forwarder final : public ForwardHandler {
   std::optional<Outcome> Forward(ClientSession& s, const Prepared& p, Args argv, std::string_view input) override;
   bool AcceptLink(ClientSession& s, Args argv) override;
   void OnArrive(ClientSession& s) override;
+  // See Loop.
+  void AwaitOwners(uint64_t client_id, const Loop::ReplyHold& hold);
 
   bool has_work() const { return agenda_.has_work(); }
   // Sends the pending frames and replies.
@@ -57,6 +60,7 @@ class Forwarder final : public ForwardHandler {
 
   ForwardContext context_;
   Agenda agenda_;
+  Receipts receipts_;
   std::unique_ptr<Peers> peers_;
   Inquiries inquiries_{&context_};
   std::vector<uint64_t> accepted_;  // sessions; some may have ended or moved

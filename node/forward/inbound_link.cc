@@ -134,7 +134,7 @@ bool InboundLink::OnChannelFrame(ChannelSession& channel, const LinkFrame& frame
       channel.CancelBlock(/*with_error=*/!frame.payload.empty());
       return true;
     case LinkFrameType::kClose:
-      channel.Abandon(/*finish=*/true);
+      channel.Abandon(/*finish=*/frame.payload.empty());
       Forget(frame.channel);
       return true;
     case LinkFrameType::kIdentity: {

@@ -46,6 +46,8 @@ void ForwardChannel::SetIdentity(const ChannelIdentity& identity) {
 
 void ForwardChannel::Unblock(bool with_error) { link_->Put(LinkFrameType::kUnblock, id_, with_error ? "error" : ""); }
 
+void ForwardChannel::Cancel() { link_->Put(LinkFrameType::kClose, id_, "drop"); }
+
 void ForwardChannel::Track(std::string_view settings) { link_->Put(LinkFrameType::kTrack, id_, settings); }
 
 void ForwardChannel::GiveCredit() {

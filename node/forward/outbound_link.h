@@ -68,6 +68,8 @@ class ForwardChannel {
   // Only while all its commands have been answered.
   void SetIdentity(const ChannelIdentity& identity);
   void Unblock(bool with_error);
+  // Makes the owner close its end and drop the commands that have not started. Close must follow.
+  void Cancel();
   // Sends an encoded ChannelTracking. The owner must have Capability::kProxySessions.
   void Track(std::string_view settings);
   // The owner stops sending replies unless it gets credit.

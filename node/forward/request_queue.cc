@@ -237,6 +237,15 @@ void RequestQueue::Unblock(bool with_error) {
   }
 }
 
+void RequestQueue::AwaitOwners(Receipts* receipts, const Loop::ReplyHold& hold) {
+  for (const auto& lane : lanes_) {
+    if (lane->sent.empty()) continue;
+    if (s_.st.close_now) lane->channel->Cancel();
+    if (hold != nullptr) receipts->Await(lane->channel->link(), hold);
+  }
+  if (hold != nullptr && !lost_.empty()) receipts->AwaitExpiry(lost_.settled_at(), hold);
+}
+
 void RequestQueue::CloseIdleChannels() {
   for (const auto& lane : lanes_) lane->used |= tracking_ != nullptr && tracking_->Needs(*lane->channel);
   CloseLanes([](Lane& lane) { return !std::exchange(lane.used, false) && lane.sent.empty() && !lane.watching; });

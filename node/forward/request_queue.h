@@ -17,6 +17,7 @@
 #include "node/forward/outbound_link.h"
 #include "node/forward/proxy_tracking.h"
 #include "node/forward/publish_order.h"
+#include "node/forward/receipts.h"
 #include "node/forward/request_part.h"
 #include "node/forward/request_texts.h"
 #include "node/forward/written_shards.h"
@@ -65,6 +66,8 @@ class RequestQueue {
   // `used`: EXEC has been sent, so the owner unwatches the keys itself. Otherwise the queue must be empty.
   void EndWatch(bool used);
   void Unblock(bool with_error);
+  // See Loop. If the client has been killed, the owners also drop its commands that have not started.
+  void AwaitOwners(Receipts* receipts, const Loop::ReplyHold& hold);
   // Closes the channels that have not been used since the last call.
   void CloseIdleChannels();
   void CloseChannels();

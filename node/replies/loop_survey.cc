@@ -23,9 +23,16 @@ struct Survey {
 }  // namespace
 
 void LoopSurvey::Ask(Call& call, const Part& part, const Whole& whole) {
+  if (loop_->loops().count() == 1) return whole(*call.reply, {part(*call.loop)});
+  AskWithHold(
+      call, [part](Loop& loop, const Loop::ReplyHold&) { return part(loop); }, whole);
+}
+
+void LoopSurvey::AskWithHold(Call& call, const HoldingPart& part, const Whole& whole) {
   const uint32_t count = loop_->loops().count();
-  if (count == 1) return whole(*call.reply, {part(*call.loop)});
   const bool in_unit = call.caller.scripted || call.caller.queued;
+  if (count == 1 && (in_unit || loop_->config().proxy_port == 0))
+    return whole(*call.reply, {part(*call.loop, nullptr)});
   const auto survey = std::make_shared<Survey>();
   survey->token = placement_->BeginSurvey();
   survey->parts.resize(count);
@@ -38,9 +45,11 @@ void LoopSurvey::Ask(Call& call, const Part& part, const Whole& whole) {
       deferred->Post(client, ticket, [answered, whole](ReplyWriter& reply) { whole(reply, answered->parts); });
     };
   }
-  const auto answer = [survey, part](Loop& loop) {
-    survey->parts[loop.index()] = part(loop);
-    if (--survey->left == 0 && survey->done) survey->done(survey);
+  const auto answer = [survey, part, in_unit](Loop& loop) {
+    const Loop::ReplyHold hold(survey.get(), [survey](void*) {
+      if (--survey->left == 0 && survey->done) survey->done(survey);
+    });
+    survey->parts[loop.index()] = part(loop, in_unit ? nullptr : hold);
   };
   const bool by_mail = placement_->moving();
   for (uint32_t i = 0; i < count; ++i) {

@@ -19,6 +19,7 @@ namespace skein::node {
 class LoopSurvey {
  public:
   using Part = std::function<std::string(Loop&)>;
+  using HoldingPart = std::function<std::string(Loop&, const Loop::ReplyHold&)>;
   using Whole = std::function<void(ReplyWriter&, const std::vector<std::string>&)>;
 
   LoopSurvey(EventLoop* loop, const PerLoop<Loop>* apis, ClientPlacement* placement, ShardLocks* locks,
@@ -26,6 +27,7 @@ class LoopSurvey {
       : loop_(loop), apis_(apis), placement_(placement), locks_(locks), deferred_(deferred) {}
 
   void Ask(Call& call, const Part& part, const Whole& whole);
+  void AskWithHold(Call& call, const HoldingPart& part, const Whole& whole);
 
  private:
   EventLoop* const loop_;

@@ -125,6 +125,10 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
                    const std::function<void(ReplyWriter&, const std::vector<std::string>&)>& whole) override {
     survey_.Ask(call, part, whole);
   }
+  void GatherLoopsWithHold(Call& call, const LoopSurvey::HoldingPart& part, const LoopSurvey::Whole& whole) override {
+    survey_.AskWithHold(call, part, whole);
+  }
+  void AwaitOwners(uint64_t client_id, const ReplyHold& hold) override { forwarder_.AwaitOwners(client_id, hold); }
   void Wait(Call& call, const WaitFor& what) override { waits_.Wait(call, what); }
   bool Unblock(uint64_t client_id, bool with_error) override;
   void DiscardTransaction(Session& s) override { dispatcher_.transactions().Discard(static_cast<ClientSession&>(s)); }

@@ -155,10 +155,12 @@ void ClientUnblock(Call& call) {
   int64_t id;
   if (!ParseInt64(call.argv[2], &id)) return call.reply->NotAnInteger();
   const bool with_error = call.argv.size() == 4 && IsWord(call.argv[3], "ERROR");
-  call.loop->GatherLoops(
+  call.loop->GatherLoopsWithHold(
       call,
-      [id, with_error](Loop& loop) {
-        return std::string(loop.Unblock(static_cast<uint64_t>(id), with_error) ? "1" : "");
+      [client = static_cast<uint64_t>(id), with_error](Loop& loop, const Loop::ReplyHold& hold) {
+        if (!loop.Unblock(client, with_error)) return std::string();
+        loop.AwaitOwners(client, hold);
+        return std::string("1");
       },
       [peers = PeerAnswersOf(call)](ReplyWriter& reply, const std::vector<std::string>& parts) {
         if (RefuseIncomplete(peers.get(), &reply)) return;

@@ -169,14 +169,16 @@ void ClientKill(Call& call) {
   const std::optional<ClientFilter> filter =
       old_form ? ClientFilter::OfAddress(call.argv[2]) : ClientFilter::Parse(call, ClientFilter::Use::kKill);
   if (!filter.has_value()) return;
-  call.loop->GatherLoops(
+  call.loop->GatherLoopsWithHold(
       call,
-      [filter = *filter, me = call.caller.client_id, node = call.node, for_cluster = IsForProxyPort(call)](Loop& loop) {
+      [filter = *filter, me = call.caller.client_id, node = call.node, for_cluster = IsForProxyPort(call)](
+          Loop& loop, const Loop::ReplyHold& hold) {
         int64_t killed = 0;
         ForEachMatch(*node, loop, filter, for_cluster, [&](const ListedClient& c, Session* session) {
           ++killed;
-          if (session != nullptr) return session->Close(/*after_replies=*/c.id == me);
-          node->replication()->CloseFlow(loop, c.id);
+          if (session == nullptr) return node->replication()->CloseFlow(loop, c.id);
+          session->Close(/*after_replies=*/c.id == me);
+          loop.AwaitOwners(c.id, hold);
         });
         return std::to_string(killed);
       },

@@ -28,7 +28,8 @@ def wired_pair(make_node: MakeNode, **directives: Any) -> tuple[harness.Node, ha
     settings = {**proxies.SETTINGS, "client_loops": 1, "cluster_node_timeout": 2000, **directives}
     port = harness.free_port()
     wire = Wire(port)
-    owner = make_node(port=port, cluster_announce_port=wire.port, cluster_announce_bus_port=port + 10000, **settings)
+    owner = make_node(port=port, cluster_announce_port=wire.port, cluster_announce_bus_port=port + 10000,
+                      proxy_port=harness.free_port(), **settings)
     entry = make_node(proxy_port=harness.free_port(), **settings)
     clusters.form([owner, entry], "PS")
     return owner, entry, wire
@@ -36,6 +37,40 @@ def wired_pair(make_node: MakeNode, **directives: Any) -> tuple[harness.Node, ha
 
 def channels(owner: harness.Node) -> int:
     return int(owner.call("CLIENT", "LIST").count(b"laddr=proxy:0"))
+
+
+@pytest.mark.parametrize("command", ["KILL ID", "UNBLOCK"])
+@pytest.mark.parametrize("port", ["proxy", "ordinary", "remote"])
+def test_kill_and_unblock_wait_for_the_owner(make_node: MakeNode, command: str, port: str) -> None:
+    owner, entry, wire = wired_pair(make_node, cluster_node_timeout=15000, client_loops=2 if port == "proxy" else 1)
+    ports = {"proxy": entry.directives["proxy_port"], "ordinary": entry.port, "remote": owner.directives["proxy_port"]}
+    with connect(entry) as worker, connect(entry) as idle, resp.Client(ports[port]) as admin:
+        idle.call("GET", "key")
+        worker_id, idle_id = worker.call("CLIENT", "ID"), idle.call("CLIENT", "ID")
+        worker.send("BLPOP", "jobs", 0)
+        await_blocked(owner)
+        wire.dead = wire.links()
+        assert admin.call("CLIENT", "KILL", "ID", idle_id) == 1
+        admin.send("CLIENT", *command.split(), worker_id)
+        assert not admin.readable(0.3)
+        wire.dead = []
+        assert admin.reply() == 1
+        owner.call("RPUSH", "jobs", "job")
+        assert owner.call("LLEN", "jobs") == 1
+
+
+@pytest.mark.slow
+def test_kill_outlasts_the_lease_of_a_lost_link(make_node: MakeNode) -> None:
+    owner, entry, wire = wired_pair(make_node)
+    with connect(entry) as worker:
+        worker_id = worker.call("CLIENT", "ID")
+        worker.send("BLPOP", "jobs", 0)
+        await_blocked(owner)
+        wire.dead = wire.links()
+        assert entry.call("CLIENT", "KILL", "ID", worker_id) == 1
+        owner.call("RPUSH", "jobs", "job")
+        await_blocked(owner, 0)
+        assert owner.call("LLEN", "jobs") == 1
 
 
 @pytest.mark.slow
