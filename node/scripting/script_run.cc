@@ -26,10 +26,9 @@ bool Refuse(ReplyWriter* reply, std::string_view why) {
 }
 
 bool RefuseOtherSlot(ReplyWriter* reply, std::string_view why, bool forwarded) {
-  constexpr char kRemedy[] =
-      ": declare one of its keys and give them all a common hash tag, or use a whole database (skein-admin database "
-      "HOST:PORT NUMBER whole)";
-  return Refuse(reply, std::string(why).append(forwarded ? kRemedy : ""));
+  if (!forwarded) return Refuse(reply, why);
+  return Refuse(reply,
+                std::string(why) + ": declare one of its keys and give them all a common hash tag" + kOrWholeDatabase);
 }
 
 const char* ErrorOf(Verdict verdict) {
