@@ -12,7 +12,7 @@ sys.path.append(str(harness.ROOT / "storage"))
 from format_reader import crc32c  # noqa: E402
 
 OK, ERROR, BEGIN, EFFECTS, SYNC, PREPARE, LAST, END, URGENT_EFFECTS = 1, 2, 4, 6, 7, 8, 9, 10, 11
-RECORD_LEVEL = b"\x05"
+RECORD_LEVEL = b"\x06"
 
 
 def frame(kind: int, payload: bytes = b"") -> bytes:
