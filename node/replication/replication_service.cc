@@ -5,6 +5,7 @@
 
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
+#include "storage/log/reset_mark.h"
 
 namespace skein::node {
 
@@ -19,6 +20,7 @@ void ReplicationService::BecomeEmptyPrimary(const std::function<void(const absl:
       for (ShardHost* host : loop.home().hosts()) {
         storage::Shard& shard = *host->shard();
         shard.Begin(loop.now_unix_ms());
+        if (host->log() != nullptr) storage::AppendResetMark(host->log());
         shard.FlushAll(/*lazy=*/true);
         shard.library_store().Reset({});
         shard.End();

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.quorum import (PATIENT, MakeNode, await_in_sync, await_state, await_verified, await_writable,
                             cut_replication, form, logs)
 from support.replicas import caught_up, linked, replication
@@ -99,3 +99,13 @@ def test_undetected_damage_is_reported_by_the_copy_that_returns(make_node: MakeN
     await_writable(replica.start())
     assert replica.call("GET", "b") is None, logs(nodes)
     assert lost_records(primary.start()) == 1
+
+
+def test_a_replica_that_was_reset_returns_without_a_loss(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, **PATIENT)
+    primary.call("SET", "b", 1)
+    replica.call("CLUSTER", "RESET")
+    clusters.introduce(replica, [primary])
+    clusters.replicate(replica, primary)
+    await_that(lambda: linked(replica) and replica.call("DBSIZE") == 1, lambda: logs([replica]))
+    assert "has different records" in replica.log_text() and replication(replica)["lost_records"] == "0"
