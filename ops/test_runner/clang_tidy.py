@@ -21,7 +21,7 @@ CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 160
 # The default tier analyzes the files changed since this commit. To shorten it, name a later commit that has passed.
-BASELINE = "b9127958d91dfffd52c78101c8f6b90146871246"
+BASELINE = "6137c1a3f89bf969d05518817c15d64b7bf19411"
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
 
 
