@@ -45,6 +45,9 @@ bool CoversDatabase(const CommandSpec& spec) {
 
 std::string ClosedDatabaseError(const bus::Topology* topology, uint32_t id) {
   if (IsDatabaseChanging(topology, id)) return kDatabaseChanging;
+  // A node that has started from an old directory learns of the change only from the other members.
+  if (topology == nullptr || !topology->ok || PlacementOfDatabase(topology, id).change == 0)
+    return "CLUSTERDOWN The cluster is down";
   const uint32_t number = storage::DatabaseNumber(id);
   if (storage::IsWhole(id)) return fmt::format("ERR Database {} is no longer whole: select it again", number);
   return fmt::format("ERR Database {} has been made whole: send the command again, to the proxy-port of any node",

@@ -94,6 +94,14 @@ def test_an_ordinary_database_is_restored_into_a_whole_one(make_node: Factory, m
     assert whole_content(nodes, number) == content([source], number)
 
 
+def test_a_sharded_database_is_converted_through_a_backup(make_cluster: Factory, tmp_path: pathlib.Path) -> None:
+    nodes, folder = filled(make_cluster, 2, keys=300), tmp_path / "backup"
+    admin("backup", at(nodes[0]), folder)
+    make_whole(nodes[0], 1)
+    admin("restore", folder, at(nodes[0]), "--db", "0:1", "--merge")
+    assert whole_content(nodes, 1) == content(nodes) != {}
+
+
 def test_an_archive_follows_a_whole_database_to_another_shard(make_cluster: Factory, make_node: Factory,
                                                               follow: Factory, tmp_path: pathlib.Path) -> None:
     nodes, place = make_cluster(2, storage_shards=2, cluster_databases=4), tmp_path / "archive"

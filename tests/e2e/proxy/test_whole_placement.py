@@ -1,6 +1,7 @@
 """How a database becomes whole, and that the choice and the keys survive whatever happens to the nodes."""
 
 import os
+import pathlib
 import shutil
 import signal
 from collections.abc import Sequence
@@ -172,6 +173,26 @@ def test_a_crash_disconnects_a_waiting_worker_as_a_standalone_server_does(make_n
         proxies.await_blocked(nodes[1])
         nodes[1].kill()
         assert worker.at_end()
+
+
+@pytest.mark.slow
+def test_an_owner_that_was_restored_from_before_the_change_denies_nothing(make_node: MakeNode,
+                                                                          tmp_path: pathlib.Path) -> None:
+    nodes = proxies.form(make_node, [1], cluster_databases=1, **proxies.QUORUM)
+    owner = nodes[1]
+    owner.freeze()
+    shutil.copytree(owner.folder, tmp_path / "old")
+    owner.process.send_signal(signal.SIGCONT)
+    whole.make_whole(nodes[0])
+    with whole.connect(nodes[0]) as client:
+        client.call("MSET", "a", 1, "b", 2)
+        owner.kill()
+        client.send("MGET", "a", "b")
+        shutil.rmtree(owner.folder)
+        shutil.copytree(tmp_path / "old", owner.folder)
+        owner.start()
+        assert client.reply() == [b"1", b"2"]
+    await_outcome(nodes, b"ready", b"whole")
 
 
 def test_the_data_files_carry_the_choice(make_node: MakeNode) -> None:
