@@ -76,8 +76,10 @@ def rejoin(scene: Scene, node: Node, lost_id: str, primary: Node) -> str:
         return "joined as a new witness, " + scene.well()
 
     def joined() -> bool:
-        # The cluster may have placed the node by itself, and promoted it during another fault.
-        return primary.myself().primary == node.id or bool(node.call("CLUSTER", "REPLICATE", primary.id))
+        # Another fault may have replaced the primary, even with this node if the cluster has placed it by itself.
+        followed = primary.myself().primary
+        current = primary.id if followed == "-" else followed
+        return current == node.id or bool(node.call("CLUSTER", "REPLICATE", current))
     await_true(joined, fleet.patience, "%s does not join" % node, 0.1)
     return "joined as a new replica, " + scene.well()
 
