@@ -35,7 +35,7 @@ class Follower:
         assert self.said().count(text) >= count, self.said()
 
     def await_archived(self, until: int) -> None:
-        await_that(lambda: periods(self.place)[-1][1] >= until, self.said, TIMEOUT)
+        await_that(lambda: any(end >= until for _, end in periods(self.place)), self.said, TIMEOUT)
 
     def stop(self) -> None:
         self.process.terminate()

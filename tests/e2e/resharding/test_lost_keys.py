@@ -164,6 +164,7 @@ def test_a_cache_evicts_the_keys_only_after_saving_them(make_node: Factory, faul
     disk.set()
     write_until(loser, lambda: migrations.stored(loser, SLOTS) < KEYS)
     await_that(lambda: not list(loser.folder.glob("temp-lost-keys-*")) and len(lost_slots.files(loser)) == 2)
+    loser.call("CONFIG", "SET", "maxmemory", 0)  # The restore fails if any primary evicts a key meanwhile.
     restore(loser, winner)
     assert typed_keys.content(winner) == lost
 
