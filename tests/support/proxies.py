@@ -21,6 +21,7 @@ def form(make_node: MakeNode, replica_of: Sequence[int] = (), **directives: Any)
     roles = "PPP" + "".join(map(str, replica_of))
     nodes = clusters.form([make_node(**{**SETTINGS, "proxy_port": harness.free_port(), **directives}) for _ in roles],
                           roles)
+    await_that(lambda: not any(b"disconnected" in node.call("CLUSTER", "NODES") for node in nodes))
     if directives.get("write_commit", "").startswith("quorum"):
         quorum.await_state(nodes, "on")
         for replica, index in zip(nodes[3:], replica_of):
