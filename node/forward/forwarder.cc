@@ -17,6 +17,7 @@ Forwarder::Forwarder(const ForwardContext& context)
   context_.agenda = &agenda_;
   context_.inquiries = &inquiries_;
   context_.peers = peers_.get();
+  NoteAlive();  // A stall may begin before the first tick.
 }
 
 Forwarder::~Forwarder() = default;
@@ -41,6 +42,7 @@ std::vector<InboundLink*> Forwarder::Accepted() {
 // ---- Sessions
 
 std::optional<Outcome> Forwarder::Forward(ClientSession& s, const Prepared& p, Args argv, std::string_view input) {
+  context_.loop->FreshenClock();  // The stall may have begun within this turn.
   if (context_.LeftDuringStall(s)) [[unlikely]] {
     s.Close(/*after_replies=*/false);
     return Outcome::kDone;
