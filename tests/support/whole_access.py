@@ -1,17 +1,16 @@
 """Creates whole databases, and connects to them as applications and tools do."""
 
 import resp
-from support import harness, proxies
-from support.admin_tool import admin, at
+from support import harness, proxies, whole_tools
 
 NUMBER = 1
-SLOT = 10125  # It belongs to the second of two or three primaries.
-ID = NUMBER + 0x8000
+SLOT = whole_tools.slot_of(NUMBER)  # It belongs to the second of two or three primaries.
+ID = NUMBER + whole_tools.WHOLE
 
 
 def make_whole(node: harness.Node) -> None:
     """Returns when every node of the cluster has learned the change."""
-    admin("database", at(node), NUMBER, "whole")
+    whole_tools.make_whole(node, NUMBER)
 
 
 def connect(entry: harness.Node, protocol: int = 2) -> resp.Client:
