@@ -187,6 +187,8 @@ def test_broadcasts_come_once_from_new_primaries(make_node: MakeNode) -> None:
         proxies.fail_over(nodes[3], nodes)
         cache.await_invalid(EVERYTHING)
         await_that(lambda: nodes[3].call("INCR", "b") and b"b" in cache.take())
+        # The former primary repeats the broadcasts until the entry has learned of its new role.
+        await_that(lambda: nodes[0].info("clients")["tracking_clients"] == "0")
         with nodes[3].client() as writer:
             writer.pipeline([["SET", "{b}once", 1], ["WAIT", 1, 0]])
         assert invalidated(cache).count("{b}once") == 1
