@@ -66,7 +66,7 @@ bool Inquiry::Advance(Respondent& respondent) {
   const bool failed = index == bus::kNobody || peers.topology().nodes[index].fail;
   // The clients of a failed node are no longer part of the cluster, but its keys are.
   if (failed && question_.subject != Subject::kKeyspace) return true;
-  if (failed || (ToleratesMissingNodes(question_.subject) && !peers.topology().nodes[index].reachable())) {
+  if (failed || (ToleratesMissingNodes(question_.subject) && peers.SeemsDown(index))) {
     NoteMissing(respondent, "it is unreachable");
   } else if (!peers.topology().nodes[index].capabilities.Has(bus::Capability::kProxyLinks)) {
     NoteMissing(respondent, kReleaseTooOld);

@@ -93,6 +93,11 @@ bool Peers::DownSince(bus::NodeIndex node, int64_t time_ms) const {
   return !peer.failure.empty() && peer.outage.BeganBefore(time_ms);
 }
 
+bool Peers::SeemsDown(bus::NodeIndex node) const {
+  const bus::TopologyNode& member = topology_->nodes[node];
+  return member.pfail || member.fail || (!member.link_up && !by_index_[node]->failure.empty());
+}
+
 // ---- Opening and closing
 
 OutboundLink* Peers::Dial(bus::NodeIndex node) {

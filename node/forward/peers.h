@@ -43,6 +43,8 @@ class Peers {
   // Whether the node cannot be reached, and the bus has suspected it since before this time. For kNobody: whether slots
   // have lacked an owner for that long.
   bool DownSince(bus::NodeIndex node, int64_t time_ms) const;
+  // Whether the bus suspects the node, or neither the bus nor the last attempt of this loop has connected to it.
+  bool SeemsDown(bus::NodeIndex node) const;
   bool ClusterDownSince(int64_t time_ms) const { return cluster_outage_.BeganBefore(time_ms); }
   // Returns true once after Refresh has found that this node has left its cluster.
   bool TakeDeparture() { return std::exchange(departed_, false); }

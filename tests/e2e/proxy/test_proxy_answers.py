@@ -126,6 +126,17 @@ def test_info_counts_the_keys_of_all_shards(nodes: Nodes, connect: Connect) -> N
     assert int(nodes[1].info("stats")["total_commands_processed"]) < 50
 
 
+def test_info_counts_a_shard_whose_bus_link_is_down(make_node: MakeNode, connect: Connect) -> None:
+    nodes = proxies.form(make_node, cluster_node_timeout=120_000)
+    nodes[1].kill()
+    nodes[1].directives.update(cluster_port=harness.free_port(), cluster_announce_bus_port=nodes[1].port + 10000)
+    nodes[1].start()
+    client = connect(nodes[0])
+    await_that(lambda: client.pipeline([["SET", tag, 1] for tag in TAGS]) == [b"OK"] * 3)
+    assert b"disconnected" in nodes[0].call("CLUSTER", "NODES")
+    await_that(lambda: keyspace(client, "keyspace") == ("keys=3", 0))
+
+
 @pytest.mark.slow
 def test_a_node_that_does_not_answer_is_reported(make_node: MakeNode, connect: Connect) -> None:
     nodes = proxies.form(make_node, cluster_node_timeout=2000)
