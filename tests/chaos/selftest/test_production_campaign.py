@@ -18,7 +18,7 @@ from errors import Unexpected, await_true
 from judge.linear import SharedKey
 from messaging import Messaging
 from production import command, manual
-from production.checks.monitoring import outages
+from production.checks.monitoring import long_outage, outages
 from production.cluster import ADMIN, APP
 from production.plugins import BASIC, Step
 from production.rounds import play
@@ -80,7 +80,7 @@ def plant_faults(stage: Stage) -> str:
 
     def is_out(keys: list[SharedKey]) -> bool:
         now = time.monotonic()
-        return any(last == now for _, last in outages([keys], now, 2 * cluster.timeout + 2))
+        return any(last == now for _, last in outages([keys], now, long_outage(cluster.timeout)))
     await_true(lambda: all(map(is_out, stage.load.shared.groups())), 60, "the clients see no outage", 0.2)
     stage.site.follower.stop()
     node.call("ACL", "SETUSER", APP, "+append")

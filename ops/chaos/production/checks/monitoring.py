@@ -29,6 +29,15 @@ _SCRAPE_SECONDS = 2
 _PROBLEM = re.compile(r'skein_doctor_findings\{(?=.*severity="problem").*?code="([^"]+)"')
 
 
+def long_outage(timeout: float) -> float:
+    """The seconds after which an outage must have been reported.
+
+    A shard can pause for three node timeouts without a problem: its primary waits for a replica, is frozen for less
+    than a timeout, and then waits again, because it cannot tell what it has missed.
+    """
+    return 3 * timeout + 1
+
+
 def outages(groups: Iterable[Sequence[SharedKey]], until: float, seconds: float) -> dict[Span, str]:
     """The spans of at least so many seconds in which clients tried to write a group of keys, and none succeeded."""
     found = {}
@@ -77,7 +86,7 @@ class Monitoring(Check):
         for node in stage.cluster.machines:
             with contextlib.closing(https.Client(node, 10)) as client:
                 self._record(node, client, end)
-        spans = outages(stage.load.shared.groups(), stage.trial.ended, 2 * stage.fleet.timeout + 2)
+        spans = outages(stage.load.shared.groups(), stage.trial.ended, long_outage(stage.fleet.timeout))
         for (first, last), shard in spans.items():
             stage.trial.events.append((first, "outage of %s for %.1f s" % (shard, last - first)))
         doctor = [(second, match[1]) for second, name in recording.positive() if (match := _PROBLEM.match(name))]
