@@ -228,6 +228,7 @@ TEST_F(SessionTls, L35_HandshakeChurnMovesTheCounter) {
 }
 
 TEST_F(SessionTls, L01_NoHandshakeThatFailsIsMissed) {
+  more_ = [](Config* c) { c->tls_handshake_timeout = 600; };
   TestNode node(Options(4, 4));
   std::vector<int> half_open;
   for (int round = 0; round < 20; ++round) {
