@@ -19,6 +19,8 @@ from support.waits import await_thread, poll_until
 
 SERVED, HELD = ("high", "low"), "held"
 GAP = 0.1  # seconds between two jobs
+# A worker that cannot keep up would never reach the new jobs of its second queue. Dropped jobs also count.
+MAX_BACKLOG = 60
 PATIENCE = 120  # seconds
 # Celery 5.2 can stop taking jobs after it has reconnected, also to a standalone server.
 HANG_SECONDS_AFTER_FAULT = 10
@@ -84,7 +86,8 @@ class Application(Processes):
         for number, queue in enumerate(itertools.cycle((*SERVED, HELD))):
             if self._stop.wait(GAP):
                 return
-            self.enqueue("%s-%d" % (queue, number))
+            if len(self.accepted(queue).difference(self.journal("ran"))) < MAX_BACKLOG or queue == HELD:
+                self.enqueue("%s-%d" % (queue, number))
 
     def _await(self, condition: Callable[[set[str]], bool], failure: str, jobs: set[str] | None = None) -> None:
         def reached() -> bool:
