@@ -213,7 +213,8 @@ def test_the_manual_alerts_and_dashboard_are_included(packages: dict[str, pathli
     assert set(os.listdir(folder / "docs")) == {"README.md", *os.listdir(ROOT / "docs")}
     assert "production.md)" in (folder / "docs/README.md").read_text()
     monkeypatch.setattr("toolchain.bazel.ROOT", folder)
-    assert [line for page in folder.glob("*/**/*.md") for line in links.broken_links(page)] == []
+    pages = set(folder.glob("*/**/*.md")) - set(folder.glob("share/data/*"))  # Those files are input for skein-chaos.
+    assert [line for page in pages for line in links.broken_links(page)] == []
     assert "SkeinAllNodesDown" in (folder / "deploy/monitoring/alerts.yaml").read_text()
     assert json.loads((folder / "deploy/monitoring/dashboard.json").read_text())["panels"]
 
