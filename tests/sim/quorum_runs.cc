@@ -353,6 +353,9 @@ class QuorumRun {
     // A short rollback is detected only if an intact member answers in time.
     const Faults faults = std::exchange(world_.faults, Faults());
     const int interruptions = std::exchange(interruptions_, 0);
+    // An interruption may have cut a link just now, or may be about to.
+    world_.Heal();
+    cluster_.After(2 * faults.delay_max + faults.persist_max, [this] { world_.Heal(); });
     cluster_.Await("a rollback was not repaired", [&] { return cluster_.Unsettled(); });
     cluster_.Pass(timeout());
     world_.faults = faults;
