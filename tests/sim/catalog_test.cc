@@ -246,10 +246,15 @@ void RunSharingUnderFaults(uint64_t seed, int* acknowledged) {
   World& world = cluster.world;
   ASSERT_TRUE(cluster.Converge());
   world.faults = {.loss = 30, .duplicate = 30, .reorder = 50, .delay_max = 20};
-  const int retired = seed % 2 == 0 ? 4 : -1;  // a replica that fails for good
+  int retired = seed % 2 == 0 ? 4 : -1;  // a replica that fails for good
   const std::string retired_id = world.id(4);
   for (int step = 0; step < 40; ++step) {
-    if (step == 10 && retired >= 0 && world.up(retired)) world.Crash(retired);
+    if (step == 10 && retired >= 0 && world.up(retired)) {
+      // If it has been promoted, it may have the only complete copy, and FORGET is then refused.
+      const bus::TopologyPtr topology = world.topology(retired);
+      if (topology != nullptr && topology->me().primary) retired = -1;
+      if (retired >= 0) world.Crash(retired);
+    }
     if (step >= 20 && retired >= 0) cluster.ForgetEverywhere(retired_id);
     if (step == 15 && retired < 0 && world.up(3)) {
       world.Crash(3);
