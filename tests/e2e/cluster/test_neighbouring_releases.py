@@ -69,7 +69,7 @@ def test_answers_of_proxy_port_include_the_other_release(nodes: list[harness.Nod
         await_that(lambda: other.pipeline([["CLIENT", "SETNAME", "other"], ["MSET", "a", 1, "b", 1]]) == [b"OK"] * 2)
         other.pipeline([["SUBSCRIBE", "news"], ["PSUBSCRIBE", "n*"]])
         assert client.pipeline([["PUBSUB", "NUMSUB", "news"], ["PUBSUB", "NUMPAT"]]) == [[b"news", 1], 1]
-        # A shard is reported as missing until the bus link to it is up.
+        # A shard that does not answer within a second is reported as missing.
         await_that(lambda: b"db0:keys=2," in client.call("INFO", "keyspace"))
         assert len(client.call("CLIENT", "LIST", "NAME", "other").splitlines()) == 1
         assert client.call("CLIENT", "KILL", "NAME", "other") == 1 and other.at_end()
