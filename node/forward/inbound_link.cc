@@ -6,6 +6,7 @@
 
 #include "glog/logging.h"
 #include "node/api/refusals.h"
+#include "node/forward/link_rest.h"
 #include "node/replication/wire/flow_proof.h"
 #include "node/util/clock.h"
 
@@ -60,7 +61,12 @@ bool InboundLink::OnFrame(const LinkFrame& frame) {
   if (!proven_) return OnProof(frame);
   switch (frame.type) {
     case LinkFrameType::kPing:
+      // The request precedes the answer, so the grant arrives before the first command after a rest.
+      if (std::exchange(resting_, false)) RenewLease();
       Put(LinkFrameType::kPing, 0);
+      return true;
+    case LinkFrameType::kRest:
+      resting_ = true;
       return true;
     case LinkFrameType::kLease:
       return OnLeaseFrame();
@@ -157,10 +163,11 @@ size_t InboundLink::UnsentBy(uint64_t channel) const {
 }
 
 void InboundLink::Tick(int64_t elapsed_ms) {
-  RenewLease();
+  if (!resting_) RenewLease();
   // Otherwise the channels of an entry that has vanished would stay for ever.
   constexpr int64_t kLeastPatienceMs = 10'000;
-  if (CountSilence(elapsed_ms) <= std::max(kLeastPatienceMs, 2 * context_->loop->config().cluster_node_timeout)) return;
+  const int64_t patience_ms = std::max(kLeastPatienceMs, 2 * context_->loop->config().cluster_node_timeout);
+  if (CountSilence(elapsed_ms) <= patience_ms + (resting_ ? LinkRest::kCloseAfterMs : 0)) return;
   LOG(WARNING) << "closing the proxy link from " << session_->st.addr << ": it has been silent for " << silent_ms_
                << " ms";
   session_->Close(/*after_replies=*/false);

@@ -61,6 +61,7 @@ class InboundLink final : public Link {
   absl::flat_hash_map<uint64_t, ChannelSession*> channels_;
   std::optional<HeldLinkLease> lease_;
   bool lease_awaited_ = false;
+  bool resting_ = false;
   bool moving_ = false;
 };
 

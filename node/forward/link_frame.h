@@ -28,6 +28,7 @@ enum class LinkFrameType : uint8_t {
   kTrack = 32,
   kLease = 20,  // its channel field holds the length of the lease
   kRestate = 21,
+  kRest = 22,
   kLoan = 255,  // only on the link of a loop to its own node: see Link::Lend
 };
 

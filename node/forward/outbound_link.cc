@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "glog/logging.h"
 #include "node/forward/peers.h"
 #include "node/forward/refusal_code.h"
 #include "node/forward/reply_plan.h"
@@ -144,8 +145,11 @@ bool OutboundLink::OnFrame(const LinkFrame& frame) {
       EndAll(ChannelEnd::kClosed);
       Fail("it is shutting down");
       return true;
+    case LinkFrameType::kPing:
+      if (rest_.OnPingAnswered()) context_->agenda->WakeSleepers();
+      return true;
     default:
-      return frame.type == LinkFrameType::kPing;
+      return false;
   }
 }
 
@@ -156,6 +160,8 @@ void OutboundLink::PutIdentity(LinkFrameType type, uint64_t channel, const Chann
 }
 
 ForwardChannel* OutboundLink::AddChannel(ChannelUser* user) {
+  DCHECK(ready());
+  rest_.NoteUse();
   const uint64_t id = ++last_channel_;
   return channels_.emplace(id, std::make_unique<ForwardChannel>(this, id, user)).first->second.get();
 }
@@ -190,7 +196,25 @@ void OutboundLink::EndAll(ChannelEnd end) {
   for (const auto& [id, channel] : std::exchange(channels_, {})) channel->user_->OnEnd(end);
 }
 
+void OutboundLink::Wake() {
+  if (rest_.Wake(context_->loop->now_mono_ms())) Put(LinkFrameType::kPing, 0);
+}
+
 void OutboundLink::Tick(int64_t elapsed_ms, bool deposed) {
+  if (!channels_.empty()) rest_.NoteUse();
+  // An owner of 0.4.0 would take the silence for a failure.
+  const LinkRest::Step step = rest_.Tick(context_->loop->now_mono_ms(), extended() && pinged_at_ms_ < 0);
+  if (rest_.awake()) {
+    WatchSilence(elapsed_ms, deposed);
+  } else if (step == LinkRest::Step::kRest) {
+    Put(LinkFrameType::kRest, 0);
+  } else if (step != LinkRest::Step::kNone) {
+    context_->peers->OnRetired(*this, /*redial=*/step == LinkRest::Step::kReplace);
+    session_->Close(/*after_replies=*/false);
+  }
+}
+
+void OutboundLink::WatchSilence(int64_t elapsed_ms, bool deposed) {
   constexpr int64_t kPingAfterMs = 500, kDeposedPatienceMs = 500, kLeastPatienceMs = 2000;
   CountSilence(elapsed_ms);
   if (pinged_at_ms_ < 0) {

@@ -12,6 +12,7 @@
 #include "absl/container/flat_hash_set.h"
 #include "node/forward/link.h"
 #include "node/forward/link_lease.h"
+#include "node/forward/link_rest.h"
 #include "node/forward/reply_scanner.h"
 
 namespace skein::node {
@@ -105,9 +106,12 @@ class OutboundLink final : public Link {
   const GrantedLinkLease& lease() const { return lease_; }
   // Whether the owner is later than 0.4.0. Such an owner asks for a lease before it sends any reply.
   bool extended() const { return local() || lease_.expiry() != 0; }
-  // Requires proven().
+  bool ready() const { return proven_ && rest_.awake(); }
+  // Ends or postpones the link's rest. Sessions that sleep in the Agenda are woken when it is ready again.
+  void Wake();
+  // Requires ready().
   ForwardChannel* Open(const ChannelIdentity& identity, ChannelUser* user);
-  // Requires proven(). The remote node closes this channel when all messages that it has published so far have reached
+  // Requires ready(). The remote node closes this channel when all messages that it has published so far have reached
   // the other nodes.
   ForwardChannel* Fence(ChannelUser* user);
   // Makes sure that the node has the script before it runs what is sent next.
@@ -134,10 +138,12 @@ class OutboundLink final : public Link {
   ForwardChannel* AddChannel(ChannelUser* user);
   void End(uint64_t channel, ChannelEnd end);
   void EndAll(ChannelEnd end);
+  void WatchSilence(int64_t elapsed_ms, bool deposed);
 
   const std::string node_id_;  // empty for this node
   bus::Introduction about_;
   GrantedLinkLease lease_;
+  LinkRest rest_;
   bool challenged_ = false;
   int64_t pinged_at_ms_ = -1;  // silent_ms_ when the pending ping was sent; -1 if there is none
   std::string failure_;

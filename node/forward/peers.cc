@@ -1,6 +1,7 @@
 #include "node/forward/peers.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "bus/link/socket.h"
@@ -55,6 +56,7 @@ bool Peers::Refresh() {
     departed_ = true;
     coverage_outage_.MarkLasting();
   }
+  primaries_.clear();
   topology_ = newest;
   epoch_ += changed ? 1 : 0;
   for (auto& [id, peer] : peers_) peer.index = bus::kNobody;
@@ -64,6 +66,11 @@ bool Peers::Refresh() {
     peer.index = static_cast<bus::NodeIndex>(by_index_.size());
     peer.outage.Update(node.fail || node.pfail, now);
     by_index_.push_back(&peer);
+    if (node.slot_count != 0) primaries_.try_emplace(node.shard_id(), peer.index);
+  }
+  for (auto entry = peers_.begin(); entry != peers_.end();) {
+    const bool gone = entry->second.index == bus::kNobody && !dialed_.contains(&entry->second);
+    entry = gone ? peers_.erase(entry) : std::next(entry);
   }
   return changed || follows_another;
 }
@@ -74,10 +81,8 @@ bus::NodeIndex Peers::Find(std::string_view node_id) const {
 }
 
 bus::NodeIndex Peers::PrimaryOf(std::string_view shard_id) const {
-  const auto& nodes = topology_->nodes;
-  const auto found =
-      std::ranges::find_if(nodes, [&](const auto& n) { return n.slot_count != 0 && n.shard_id() == shard_id; });
-  return found == nodes.end() ? bus::kNobody : static_cast<bus::NodeIndex>(found - nodes.begin());
+  const auto found = primaries_.find(shard_id);
+  return found == primaries_.end() ? bus::kNobody : found->second;
 }
 
 std::string Peers::Unreachable(bus::NodeIndex node) const {
@@ -103,6 +108,7 @@ bool Peers::SeemsDown(bus::NodeIndex node) const {
 OutboundLink* Peers::Dial(bus::NodeIndex node) {
   Peer& peer = *by_index_[node];
   EventLoop& loop = *context_->loop;
+  if (peer.link != nullptr) peer.link->Wake();
   if (peer.link != nullptr || peer.dialer != nullptr || loop.draining()) return nullptr;
   if (loop.now_mono_ms() < peer.dialed_ms + kRedialMs) return nullptr;
   peer.dialed_ms = loop.now_mono_ms();
@@ -127,6 +133,7 @@ OutboundLink* Peers::Dial(bus::NodeIndex node) {
   // A node at maxclients recognizes the other nodes by their addresses.
   peer.dialer = std::make_unique<Dialer>(to->host, to->host, std::to_string(to->port), std::move(tls),
                                          bus::SourceFor(loop.config().bind, to->host));
+  dialed_.insert(&peer);
   Advance(member.id(), peer);
   return nullptr;
 }
@@ -176,8 +183,15 @@ void Peers::OnFailed(OutboundLink& link, std::string_view why) {
   if (found != peers_.end() && found->second.link == &link) Fail(found->second, why);
 }
 
+void Peers::OnRetired(OutboundLink& link, bool redial) {
+  Peer& peer = peers_.at(link.node_id());
+  peer.link = nullptr;
+  if (redial) Dial(peer.index);
+}
+
 void Peers::Tick(int64_t elapsed_ms) {
-  for (auto& [id, peer] : peers_) {
+  for (Peer* const dialed : dialed_) {
+    Peer& peer = *dialed;
     if (peer.dialer != nullptr && context_->loop->now_mono_ms() > peer.dialed_ms + kDialTimeoutMs)
       Fail(peer, "connecting has timed out");
     if (peer.link == nullptr) continue;
@@ -185,16 +199,17 @@ void Peers::Tick(int64_t elapsed_ms) {
       peer.link->Fail("it has left the cluster");
     } else {
       const bus::TopologyNode& node = topology_->nodes[peer.index];
+      // DownSince needs to know whether the link to a suspected node works.
+      if (node.fail || node.pfail) peer.link->Wake();
       peer.link->Tick(elapsed_ms, node.fail || node.slot_count == 0);
     }
   }
-  std::erase_if(peers_,
-                [](const auto& entry) { return entry.second.index == bus::kNobody && entry.second.dialer == nullptr; });
+  std::erase_if(dialed_, [](const Peer* peer) { return peer->link == nullptr && peer->dialer == nullptr; });
 }
 
 void Peers::ForgetScripts() {
-  for (auto& [id, peer] : peers_) {
-    if (peer.link != nullptr) peer.link->ForgetScripts();
+  for (const Peer* const peer : dialed_) {
+    if (peer->link != nullptr) peer->link->ForgetScripts();
   }
 }
 

@@ -6,11 +6,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "node/forward/inbound_link.h"
 #include "node/forward/outage.h"
 #include "node/forward/outbound_link.h"
@@ -36,7 +38,7 @@ class Peers {
   OutboundLink* LinkTo(bus::NodeIndex node) {
     if (node == 0) return &to_self_;
     OutboundLink* const link = by_index_[node]->link;
-    return link != nullptr && link->proven() ? link : Dial(node);
+    return link != nullptr && link->ready() ? link : Dial(node);
   }
   // The error for a command that has timed out waiting for the link to this node.
   std::string Unreachable(bus::NodeIndex node) const;
@@ -52,6 +54,8 @@ class Peers {
   // ---- For links
   void OnProven(OutboundLink& link);
   void OnFailed(OutboundLink& link, std::string_view why);
+  // The link closes after a rest, which says nothing about the health of its node.
+  void OnRetired(OutboundLink& link, bool redial);
 
   void Tick(int64_t elapsed_ms);
   void ForgetScripts();
@@ -69,7 +73,7 @@ class Peers {
     Outage outage;
   };
 
-  // Connects in the background. Always returns null, as the result for LinkTo.
+  // Connects, or wakes the link, in the background. Always returns null, as the result for LinkTo.
   OutboundLink* Dial(bus::NodeIndex node);
   void Advance(const std::string& id, Peer& peer);
   void Fail(Peer& peer, std::string_view why);
@@ -83,6 +87,8 @@ class Peers {
   bool departed_ = false;
   std::map<std::string, Peer, std::less<>> peers_;  // by node ID
   std::vector<Peer*> by_index_;
+  std::set<Peer*> dialed_;  // includes all that have a link or a dialer, so that Tick need not visit the others
+  absl::flat_hash_map<std::string_view, bus::NodeIndex> primaries_;  // by shard ID, borrowed from topology_
 };
 
 }  // namespace skein::node
