@@ -25,6 +25,7 @@ class CatalogService;  // node/catalog/catalog_service.h
 class Trackers;        // node/pubsub/trackers.h
 class Replication;     // node/replication/replication.h
 class SlotMigrations;  // node/migration/slot_migrations.h
+struct Reports;        // node/api/reports.h
 
 // A reply that is owed. Move-only: the duty moves with it. Complete from any thread, once; `write` runs on the
 // session's loop, unless the session has gone. Destroyed without Complete, it answers "ERR the command was abandoned".
@@ -206,6 +207,7 @@ class Node {
   virtual AccessControl* acl() const { return nullptr; }          // likewise
   virtual CatalogService* catalog() const { return nullptr; }     // likewise
   virtual Trackers* trackers() const { return nullptr; }          // likewise
+  virtual Reports* reports() { return nullptr; }                  // likewise
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }
   virtual DiskStatus disk_status() const { return {}; }

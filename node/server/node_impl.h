@@ -81,6 +81,7 @@ class NodeImpl final : public ReplicationHost {
   AccessControl* acl() const override { return &shared_.loops.acl(); }
   CatalogService* catalog() const override { return catalog_.get(); }
   Trackers* trackers() const override { return &shared_.broker.trackers(); }
+  Reports* reports() override { return &shared_.reports; }
   storage::DataSet& data() const override { return *data_.get(); }
   LoadingFigures loading() const override;
   DiskStatus disk_status() const override { return starting() ? DiskStatus() : data_.disk_status(); }

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "node/api/reports.h"
 #include "node/dispatch/blocking.h"
 #include "node/net/client_memory.h"
 #include "node/net/client_placement.h"
@@ -32,6 +33,7 @@ struct SharedParts {
   ScriptSources scripts;
   LibrarySources libraries;
   ShardSet shards;
+  Reports reports;
 };
 
 }  // namespace skein::node

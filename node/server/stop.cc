@@ -39,6 +39,7 @@ absl::Status NodeImpl::Stop() {
   if (data_.get() != nullptr) data().EndServing();
   if (ran) {
     loops_.Drain();
+    shared_.reports.thread.Stop();
     http_.reset();
     loops_.Stop();
     // A loop's last turn writes nothing.

@@ -11,6 +11,7 @@
 #include "fmt/format.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
+#include "node/api/reports.h"
 #include "node/api/session.h"
 #include "node/commands/cluster/cluster_change.h"
 #include "node/commands/cluster/cluster_migration.h"
@@ -20,6 +21,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
+#include "node/shards/routing.h"
 #include "storage/base/slot.h"
 
 namespace skein::node {
@@ -60,20 +62,28 @@ void MyId(Call& call) { call.reply->Bulk(call.loop->topology()->me().id()); }
 void MyShardId(Call& call) { call.reply->Bulk(call.loop->topology()->me().shard_id()); }
 void KeySlotOf(Call& call) { call.reply->Integer(storage::KeySlot(call.argv[2])); }
 
+void ReplyFromCache(Call& call, std::string_view name,
+                    void (*write)(const bus::Topology&, const EndpointView&, ReplyWriter*)) {
+  const bus::TopologyPtr& topology = call.loop->routing().topology_ptr();
+  // SLOTS and SHARDS are allowed while the node starts, when it may have no topology yet.
+  if (topology == nullptr) return call.reply->Error("LOADING Redis is loading the dataset in memory");
+  const EndpointView view = ViewOf(call);
+  const auto encode = [&](ReplyWriter& reply) { write(*topology, view, &reply); };
+  call.node->reports()->cache.Reply(topology, fmt::format("{} {} {:d}{:d}", name, view.preferred, view.tls, view.ipv6),
+                                    encode, call.reply);
+}
+
+void ClusterSlots(Call& call) { ReplyFromCache(call, "slots", ReplySlots); }
+void ClusterShards(Call& call) { ReplyFromCache(call, "shards", ReplyShards); }
+
 void Nodes(Call& call) {
   // StackExchange.Redis takes any server that answers this for a sharded cluster, whatever INFO says.
   if (Unsharded(*call.config) && call.session != nullptr && call.session->state().lib_name.starts_with("SE.Redis")) {
     return call.reply->Error(kClusterDisabled);
   }
-  call.reply->Verbatim("txt", NodesText(*call.loop->topology(), ViewOf(call)));
-}
-
-// What these say is asked for while a node starts, too; then it may not know yet.
-template <void (*kReply)(const bus::Topology&, const EndpointView&, ReplyWriter*)>
-void Early(Call& call) {
-  const bus::Topology* const topology = call.loop->topology();
-  if (topology == nullptr) return call.reply->Error("LOADING Redis is loading the dataset in memory");
-  kReply(*topology, ViewOf(call), call.reply);
+  ReplyFromCache(call, "nodes", [](const bus::Topology& topology, const EndpointView& view, ReplyWriter* reply) {
+    reply->Verbatim("txt", NodesText(topology, view));
+  });
 }
 
 void Replicas(Call& call) {
@@ -269,13 +279,13 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("saveconfig", 2, kChange, 0, InCluster<ClusterSaveConfig>),
     OnSession("set-config-epoch", 3, kChange, 0, InCluster<ClusterSetConfigEpoch>),
     OnSession("setslot", -4, kChange, 0, WithShards<ClusterSetSlot>),
-    OnSession("shards", 2, kEarly, 0, InCluster<Early<ReplyShards>>),
+    OnSession("shards", 2, kEarly, 0, InCluster<ClusterShards>),
     WithSecrets(Secrets::kAll,
                 OnSession("shared-state", -3, kAdminRead | kFlagNoscript, 0, InCluster<ClusterSharedState>)),
     OnSession("slaves", 3, kAdminRead, 0, InCluster<Replicas>),
     OnSession("slot-stats", -4, kRead | kFlagLocksAll, 0, InCluster<ClusterSlotStats>),
     OnSession("slotflow", -7, kChange | kFlagNoscript | kFlagNoMulti, 0, WithShards<ClusterSlotFlow>),
-    OnSession("slots", 2, kEarly, 0, ForClusterClients<Early<ReplySlots>>),
+    OnSession("slots", 2, kEarly, 0, ForClusterClients<ClusterSlots>),
     OnSession("timeline", -2, kAdminRead, 0, InCluster<ClusterTimeline>),
 };
 constexpr auto kSubcommands = SubcommandsOf("cluster", kSubcommandRows);

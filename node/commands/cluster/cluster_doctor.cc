@@ -14,6 +14,7 @@
 #include "bus/diagnosis/diagnosis.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
+#include "node/api/reports.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/util/words.h"
 #include "proto/bus.pb.h"
@@ -105,13 +106,13 @@ void WriteStopVerdict(const bus::StopVerdict& verdict, ReplyWriter& reply) {
 }
 
 // Asks the reachable members in batches, then replies. Each answer writes only its own entry; the thread that completes
-// a batch owns everything else.
+// a batch owns everything else. The report runs on the report thread, so it must not use the state of a loop.
 class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
  public:
   using Report = std::function<void(const bus::Topology&, MemberStatuses, ReplyWriter&)>;
 
   StatusSurvey(Call& call, Report report)
-      : node_(call.node), report_(std::move(report)), reply_(call.loop->Defer(call)) {
+      : node_(call.node), report_(std::move(report)), resp_(call.reply->resp()), reply_(call.loop->Defer(call)) {
     const bus::TopologyPtr topology = node_->topology();
     for (const bus::TopologyNode& member : topology->nodes) {
       if (!member.handshake && bus::MayAnswer(member)) answers_.try_emplace(member.id());
@@ -122,7 +123,10 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
   void AskNextBatch() {
     constexpr int kBatch = 64;
     const auto self = shared_from_this();
-    if (next_ == answers_.end()) return reply_.Complete([self](ReplyWriter& reply) { self->Write(reply); });
+    if (next_ == answers_.end()) {
+      return node_->reports()->thread.Complete(std::move(reply_), resp_,
+                                               [self](ReplyWriter& reply) { self->Write(reply); });
+    }
     pending_ = 1;
     for (int i = 0; i < kBatch && next_ != answers_.end(); ++i, ++next_) {
       ++pending_;
@@ -156,6 +160,7 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
 
   Node* const node_;
   const Report report_;
+  const int resp_;
   DeferredReply reply_;
   Answers answers_;
   Answers::iterator next_;
