@@ -305,7 +305,7 @@ void HttpServer::PollQuery() {
       std::vector<std::string_view> commands{"INFO everything"};
       if (sources_.has_cluster_info()) commands.emplace_back("CLUSTER INFO");
       query_ = std::make_shared<OwnQuery>(sources_.serve, commands);
-      doctor_.Request(ReadMonoMs());
+      doctor_.Request(*sources_.console.cluster(), ReadMonoMs());
     }
     request->query = query_;
   }

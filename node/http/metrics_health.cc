@@ -16,6 +16,8 @@ namespace {
 
 // A frozen member must not make the scrapes of the others time out.
 constexpr int64_t kSurveyWaitMs = 400;
+// Only a few members are asked at a time, so a large cluster needs longer.
+constexpr int64_t kSurveyWaitMsPerMember = 1;
 // Every node is scraped, so this keeps each at ten inquiries a second, whatever the size of the cluster.
 constexpr int64_t kSurveyReuseMsPerMember = 100;
 
@@ -40,8 +42,9 @@ std::string FindingMetrics(const std::vector<bus::Finding>& findings) {
 DoctorMetrics::DoctorMetrics(MemberStatusCache::Inquire inquire, std::function<void()> wake)
     : statuses_(std::move(inquire), /*details=*/false, std::move(wake)) {}
 
-void DoctorMetrics::Request(int64_t now_ms) {
-  if (!deadline_ms_.has_value() && now_ms >= fresh_until_ms_) deadline_ms_ = now_ms + kSurveyWaitMs;
+void DoctorMetrics::Request(const bus::Topology& cluster, int64_t now_ms) {
+  if (deadline_ms_.has_value() || now_ms < fresh_until_ms_) return;
+  deadline_ms_ = now_ms + kSurveyWaitMs + kSurveyWaitMsPerMember * std::ssize(cluster.nodes);
 }
 
 void DoctorMetrics::Poll(const bus::Topology& cluster, int64_t now_ms) {

@@ -21,7 +21,7 @@ class DoctorMetrics {
   DoctorMetrics(MemberStatusCache::Inquire inquire, std::function<void()> wake);
 
   // Starts a survey, unless one is running or the last one is recent.
-  void Request(int64_t now_ms);
+  void Request(const bus::Topology& cluster, int64_t now_ms);
   // Continues the running survey. Call it after `wake` and at the deadline.
   void Poll(const bus::Topology& cluster, int64_t now_ms);
   // Set while a survey is running.
