@@ -38,7 +38,11 @@ class BalancerTest : public testing::Test, public SlotMigrations {
   absl::Status AdmitKey(const bus::Topology&, const Config&, uint16_t, uint64_t) override { std::abort(); }
 
   JobSummary Summary() const override { return summary_; }
-  MemoryReport MemoryOf(const bus::Topology&, bus::NodeIndex primary) override { return reports_[primary]; }
+  std::vector<MemoryReport> MemoryOfGroups(const bus::Topology& topology) override {
+    std::vector<MemoryReport> reports(topology.nodes.size());
+    for (size_t i = 0; i < reports.size(); ++i) reports[i] = reports_[static_cast<bus::NodeIndex>(i)];
+    return reports;
+  }
   std::vector<MigrationJob> Jobs() const override { return jobs_; }
   bool Cancel(std::string_view name) override {
     EXPECT_EQ(name, jobs_.front().name);

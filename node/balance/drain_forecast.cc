@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "fmt/format.h"
 #include "node/balance/planner.h"
@@ -19,10 +20,11 @@ DrainForecast ForecastDrain(const bus::Topology& cluster, const WeightedPlan& pl
                             kNoRoom, move.number, MemoryText(move.bytes), GroupMemory::kUsablePercent, kNoRoomAdvice),
             .fullest_id = cluster.nodes[move.to].id()};
   }
+  const std::vector<MemoryReport> reports = migrations.MemoryOfGroups(cluster);
   DrainForecast forecast;
   uint64_t room = 0, least_room = GroupMemory::kUnlimited, data = 0;
   for (const bus::NodeIndex target : DrainTargets(cluster)) {
-    const MemoryReport report = migrations.MemoryOf(cluster, target);
+    const MemoryReport& report = reports[target];
     const uint64_t own_room = report.memory.value_or(GroupMemory()).Room();
     if (report.current && own_room == GroupMemory::kUnlimited) return {};
     forecast.ready = forecast.ready && report.current;
@@ -34,7 +36,7 @@ DrainForecast ForecastDrain(const bus::Topology& cluster, const WeightedPlan& pl
   }
   for (size_t i = 0; i < cluster.nodes.size(); ++i) {
     if (cluster.nodes[i].stage != bus::GroupStage::kDraining || cluster.nodes[i].slot_count == 0) continue;
-    const MemoryReport report = migrations.MemoryOf(cluster, static_cast<bus::NodeIndex>(i));
+    const MemoryReport& report = reports[i];
     forecast.ready = forecast.ready && report.current;
     data += report.data;
   }

@@ -34,25 +34,27 @@ std::optional<WeightedPlan> WeightedPlan::Make(const bus::Topology& cluster, Slo
 }
 
 bool WeightedPlan::Measure(SlotMigrations& migrations) {
+  const std::vector<MemoryReport> reports = migrations.MemoryOfGroups(*cluster_);
+  std::vector<std::vector<DatabaseMove*>> held(loads_.size());
+  for (DatabaseMove& database : databases_) held[database.from].push_back(&database);
   bool complete = true;
   for (size_t i = 0; i < loads_.size(); ++i) {
     const bus::TopologyNode& node = cluster_->nodes[i];
     if (!node.primary || node.witness || node.handshake) continue;
-    const MemoryReport report = migrations.MemoryOf(*cluster_, static_cast<bus::NodeIndex>(i));
+    const MemoryReport& report = reports[i];
     complete = complete && report.current;
     sharded_bytes_ += report.sharded_data;
     // A node that cannot store whole databases has no room for them.
     const bool capable = node.capabilities.Has(bus::Capability::kWholeDatabases);
     loads_[i].room = capable ? report.memory.value_or(GroupMemory()).Room() : 0;
-    for (DatabaseMove& database : databases_) {
-      if (database.from != i) continue;
-      if (const auto size = report.whole_databases.find(database.number); size != report.whole_databases.end()) {
-        database.bytes = size->second;
+    for (DatabaseMove* const database : held[i]) {
+      if (const auto size = report.whole_databases.find(database->number); size != report.whole_databases.end()) {
+        database->bytes = size->second;
       } else if (capable && report.memory.has_value() && (node.myself || node.reachable())) {
         complete = false;  // The report was made before the database arrived.
       }
       ++loads_[i].databases;
-      loads_[i].bytes += database.bytes;
+      loads_[i].bytes += database->bytes;
     }
   }
   return complete;

@@ -3,10 +3,14 @@
 #ifndef SKEIN_NODE_MIGRATION_MEMBER_MEMORY_H_
 #define SKEIN_NODE_MIGRATION_MEMBER_MEMORY_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "bus/api/command.h"
@@ -27,11 +31,17 @@ struct ReplicaLimits {
 
 class MemberMemory {
  public:
+  using Inquire = std::function<void(const std::string& id, std::function<void(const bus::OperatorReply&)> done)>;
+
   // `node` outlives this, and its bus stops first.
-  explicit MemberMemory(Node* node) : node_(node) {}
+  explicit MemberMemory(Node* node);
+  explicit MemberMemory(Inquire inquire) : inquire_(std::move(inquire)) {}
 
   ReplicaLimits OfReplicas(const bus::Topology& topology, bus::NodeIndex primary);
   MemoryReport OfGroup(const bus::Topology& topology, bus::NodeIndex primary);
+  // Returns the report of each group at the index of its primary. A large cluster takes several calls until all are
+  // current, and its reports may be older than those of OfGroup.
+  std::vector<MemoryReport> OfAllGroups(const bus::Topology& topology);
 
  private:
   struct Entry {
@@ -40,12 +50,15 @@ class MemberMemory {
     std::optional<int64_t> ended_ms;  // when the last question was answered or timed out
   };
 
-  MemoryReport Of(const bus::TopologyNode& member);
+  // Asks the member if its report is `renew_ms` old, unless `most_asking` questions are open.
+  MemoryReport Of(const bus::TopologyNode& member, int64_t renew_ms, size_t most_asking = SIZE_MAX);
   void OnReply(const std::string& id, const bus::OperatorReply& reply);
 
-  Node* const node_;
+  const Inquire inquire_;
   storage::Mutex mutex_;
   std::map<std::string, Entry> entries_ ABSL_GUARDED_BY(mutex_);  // by node ID
+  size_t asking_ ABSL_GUARDED_BY(mutex_) = 0;
+  int64_t swept_ms_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace skein::node

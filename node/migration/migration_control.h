@@ -34,8 +34,8 @@ class MigrationControl final : public SlotMigrations {
   absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>& slots) override;
   std::vector<MigrationJob> Jobs() const override { return board_.Jobs(); }
   JobSummary Summary() const override { return board_.Summary(); }
-  MemoryReport MemoryOf(const bus::Topology& topology, bus::NodeIndex primary) override {
-    return guard_.members().OfGroup(topology, primary);
+  std::vector<MemoryReport> MemoryOfGroups(const bus::Topology& topology) override {
+    return guard_.members().OfAllGroups(topology);
   }
   bool Cancel(std::string_view name) override { return board_.Cancel(name); }
   void Accept(Call& call, SlotFlowRequest request) override;

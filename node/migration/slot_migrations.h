@@ -98,8 +98,9 @@ class SlotMigrations {
   // Running and recently finished jobs, newest first.
   virtual std::vector<MigrationJob> Jobs() const = 0;
   virtual JobSummary Summary() const = 0;
-  // Does not wait. Asks the group again if its report is not recent.
-  virtual MemoryReport MemoryOf(const bus::Topology& topology, bus::NodeIndex primary) = 0;
+  // Returns the report of each group at the index of its primary. Does not wait, but asks for those that are not
+  // recent.
+  virtual std::vector<MemoryReport> MemoryOfGroups(const bus::Topology& topology) = 0;
   // False: there is no such job, or it is too late.
   virtual bool Cancel(std::string_view name) = 0;
   // Takes the connection of the running command, or writes an error.
