@@ -16,8 +16,8 @@ inline bool IsRunning(const bus::TopologyNode& node) { return node.link_up && !I
 // Under write-commit quorum, only a node that is in sync can be elected. `node` is one of cluster.nodes.
 bool MayBeElected(const bus::Topology& cluster, const bus::TopologyNode& node);
 
-// Whether `node` is a running replica that has the data and is not leaving the cluster.
-bool IsWorkingReplica(const bus::Topology& cluster, const bus::TopologyNode& node);
+// Returns for each node whether it is a running replica that has the data and is not leaving the cluster.
+std::vector<bool> FindWorkingReplicas(const bus::Topology& cluster);
 // Returns the number of working replicas of each primary, by node index.
 std::vector<uint32_t> CountWorkingReplicas(const bus::Topology& cluster);
 

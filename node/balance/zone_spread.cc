@@ -13,12 +13,12 @@ namespace {
 
 constexpr uint32_t kMostSettleDoublings = 6;
 
-uint64_t SignatureOf(const bus::Topology& cluster) {
+uint64_t SignatureOf(const bus::Topology& cluster, const std::vector<bool>& working) {
   uint64_t sum = 0;
-  for (const bus::TopologyNode& node : cluster.nodes) {
+  for (size_t i = 0; i < cluster.nodes.size(); ++i) {
+    const bus::TopologyNode& node = cluster.nodes[i];
     sum += absl::HashOf(node.id(), node.shard_id(), node.zone(), node.location().host, node.primary, node.slot_count,
-                        node.config_epoch, IsRunning(node), node.loading, node.no_failover,
-                        IsWorkingReplica(cluster, node));
+                        node.config_epoch, IsRunning(node), node.loading, node.no_failover, bool{working[i]});
   }
   return sum;
 }
@@ -26,10 +26,11 @@ uint64_t SignatureOf(const bus::Topology& cluster) {
 }  // namespace
 
 bool ZoneSpread::Due(const bus::Topology& cluster, int64_t settle_ms, int64_t now_ms) {
-  const auto is_working = [&](bus::NodeIndex node) { return IsWorkingReplica(cluster, cluster.nodes[node]); };
+  const auto is_working = [this](bus::NodeIndex node) -> bool { return working_[node]; };
   if (std::exchange(version_, cluster.version) != cluster.version) {
+    working_ = FindWorkingReplicas(cluster);
     const bool was_at_rest = std::exchange(at_rest_, bus::FailoversWaitFor(cluster, is_working).empty());
-    const uint64_t before = std::exchange(signature_, SignatureOf(cluster));
+    const uint64_t before = std::exchange(signature_, SignatureOf(cluster, working_));
     if (signature_ != before) {
       attempts_ = 0;
       chosen_.reset();

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "bus/api/topology.h"
 
@@ -20,8 +21,9 @@ class ZoneSpread {
   void Disturb(int64_t now_ms) { changed_ms_ = now_ms; }
 
  private:
-  uint64_t version_ = 0;    // of the topology that the next three describe
+  uint64_t version_ = 0;    // of the topology that the next four describe
   uint64_t signature_ = 0;  // of members, roles, slots and health
+  std::vector<bool> working_;
   bool at_rest_ = false;
   std::optional<bool> chosen_;  // planned only when the wait is over
   int64_t changed_ms_ = 0;
