@@ -39,6 +39,9 @@ constexpr int64_t kDecideMs = 3000, kAgreeMs = 4000;
 constexpr int64_t kAwayMs = 1000;
 // How often at most a node logs what keeps a cluster from forming.
 constexpr int64_t kExplainMs = 5000;
+// A plan lists all members, and every node that knows it passes it on. Each therefore covers only this many primaries
+// at a time.
+constexpr size_t kToldAtOnce = 16;
 
 proto::Formation ToProto(const FormationPlan& plan, proto::FormationStep step) {
   proto::Formation formation;
@@ -119,6 +122,11 @@ void Formation::Reset() {
 
 bool Formation::MayForm() const { return options_->form_primaries != 0 && own_->started(); }
 
+// Nodes agree only if they want the same size, so they use the same times. Release 0.4.0 forms at most 1,024 nodes.
+int64_t Formation::Paced(int64_t ms) const {
+  return options_->form_primaries * (1 + options_->form_replicas) > 1024 ? 4 * ms : ms;
+}
+
 // Only an unsharded cluster has any. A node whose folder was emptied returns with a new ID at its old address.
 std::vector<const Node*> Formation::NodesWithData() const {
   std::vector<const Node*> nodes;
@@ -183,7 +191,7 @@ void Formation::Tend(bool may_move) {
   ExplainWaiting();
   if (slots_->unassigned == 0) state_.completed = own_->cluster().id;
   if (!MayForm() || clock_.now() < state_.next_look_ms) return;
-  state_.next_look_ms = clock_.now() + kLookMs;
+  state_.next_look_ms = clock_.now() + Paced(kLookMs);
   if (WasDecided(state_.agreed_to)) Decide(state_.agreed_to);
   if (!state_.decided.empty()) {
     SpreadDecision();
@@ -221,7 +229,7 @@ void Formation::Propose() {
     return;
   }
   std::vector<NodeId> members = ChooseAmong(here, wanted);
-  if (f.proposed.members != members || clock_.now() - f.proposed_ms >= kDecideMs) {
+  if (f.proposed.members != members || clock_.now() - f.proposed_ms >= Paced(kDecideMs)) {
     f.proposed = {NodeId::Make(random_), std::move(members), options_->form_primaries};
     f.proposed_ms = clock_.now();
     f.agreed = {table_->self()->id()};
@@ -247,12 +255,13 @@ void Formation::OnMessage(Node* from, const proto::Formation& message) {
         f.proposed = {};  // it will not be decided any more
         f.agreed_to = plan;
         f.agreed_with = from->id();
-        f.agreed_until_ms = clock_.now() + kAgreeMs;
-        out_->SendTo(*from, Message(plan, proto::FORMATION_AGREED));
+        f.agreed_until_ms = clock_.now() + Paced(kAgreeMs);
+        // The proposer needs only the ID of the plan, and must not have to read the list of members from each of them.
+        out_->SendTo(*from, Message({plan.cluster, {from->id()}, 1, plan.epoch}, proto::FORMATION_AGREED));
       }
       return;
     case proto::FORMATION_AGREED:
-      if (f.proposed.cluster != plan.cluster || clock_.now() - f.proposed_ms >= kDecideMs) return;
+      if (f.proposed.cluster != plan.cluster || clock_.now() - f.proposed_ms >= Paced(kDecideMs)) return;
       f.agreed.insert(from->id());
       if (std::all_of(f.proposed.members.begin(), f.proposed.members.end(),
                       [&f](const NodeId& id) { return f.agreed.contains(id); })) {
@@ -315,6 +324,7 @@ void Formation::Decide(const FormationPlan& plan) {
   const auto place = std::find(first, last, table_->self()->id());
   Reset();
   state_.decided = decided;
+  if (decided.primaries > kToldAtOnce) state_.next_told = random_->Below(decided.primaries);
   if (own_->cluster().empty()) membership_->JoinCluster({decided.primaries, decided.cluster});
   dirty_->state = true;
   if (place == last) return;
@@ -342,9 +352,11 @@ void Formation::SpreadDecision() {
     if (slots_->owner[f.decided.SlotsOf(at).first] != kNobody) continue;
     NodeId& id = f.decided.members[at];
     Node* const node = table_->Find(id);
-    if (node != nullptr && !node->self) out_->SendTo(*node, message);
+    const bool has_turn = (at + f.decided.primaries - f.next_told) % f.decided.primaries < kToldAtOnce;
+    if (has_turn && node != nullptr && !node->self) out_->SendTo(*node, message);
     if (missing == nullptr && (node == nullptr || node->fail || node->pfail)) missing = &id;
   }
+  f.next_told = (f.next_told + kToldAtOnce) % f.decided.primaries;
   if (missing == nullptr) {
     f.missing_since_ms = 0;
   } else if (f.missing_since_ms == 0) {
@@ -380,6 +392,7 @@ void Formation::Substitute(NodeId* missing) {
              absl::StrCat(Name(*spare), " takes the slots of ", missing->Hex(), ", which is unreachable"));
   std::replace(state_.decided.members.begin(), state_.decided.members.end(), spare->id(), *missing);
   *missing = spare->id();
+  state_.next_told = static_cast<size_t>(missing - plan.members.data());
   // If the one that is away has taken the slots unheard, what the other one holds by then counts.
   state_.decided.epoch = epochs_->Max();
   state_.missing_since_ms = 0;

@@ -78,8 +78,9 @@ class Formation {
     int64_t agreed_until_ms = 0;
     // The plan that all have accepted. It is resent until every slot has an owner.
     FormationPlan decided;
-    bool served = false;  // this node has served slots since then: they may have been written to
-    NodeId completed;     // the cluster in which this node has seen every slot assigned: its plan is obsolete
+    size_t next_told = 0;  // the position in `decided` at which SpreadDecision continues
+    bool served = false;   // this node has served slots since then: they may have been written to
+    NodeId completed;      // the cluster in which this node has seen every slot assigned: its plan is obsolete
 
     int64_t next_look_ms = 0;
     int64_t missing_since_ms = 0;  // since when a primary of `decided` is unreachable; 0: none is
@@ -88,6 +89,8 @@ class Formation {
   };
 
   bool MayForm() const;
+  // Lengthens a time of the agreement for a large cluster.
+  int64_t Paced(int64_t ms) const;
   std::vector<const Node*> NodesWithData() const;
   std::vector<NodeId> Formable() const;
   std::vector<NodeId> ChooseAmong(const std::vector<NodeId>& here, size_t wanted) const;

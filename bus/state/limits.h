@@ -9,12 +9,12 @@ namespace skein::bus {
 
 inline constexpr size_t kMaxNodes = 16384;                      // members; NodeIndex has room for them
 inline constexpr size_t kMaxHandshakes = 256;                   // addresses met and not yet proven
-inline constexpr size_t kMaxFormed = 1024;                      // nodes that form a cluster together
+inline constexpr size_t kMaxFormed = 2048;                      // nodes that form a cluster together
 inline constexpr size_t kMaxForgotten = 16384;                  // ids not to be learnt anew
 inline constexpr size_t kMaxSeeds = 64;                         // names and addresses in cluster-seeds
 inline constexpr size_t kMaxLookups = 4;                        // names being resolved at once
 inline constexpr size_t kMaxSeedAddresses = 64;                 // of one name, greeted at once
-inline constexpr size_t kMaxStrangers = 1024;                   // ids of other clusters that seeds have led to
+inline constexpr size_t kMaxStrangers = kMaxFormed;             // ids of other clusters that seeds have led to
 inline constexpr int64_t kForgetMs = 60000;                     // for how long, as Redis does
 inline constexpr size_t kMaxGoneLinks = 16384;                  // links whose late events must not bring them back
 inline constexpr size_t kMaxRecordBytes = 24576;                // one NodeRecord
@@ -34,7 +34,7 @@ inline constexpr size_t kMaxVotes = 1024;         // votes given that are rememb
 inline constexpr size_t kMaxAskedVotes = 4096;    // requests that wait for their primary to be seen as failed
 inline constexpr size_t kMaxPending = 1024;       // operator requests waiting for the disk or the data plane
 inline constexpr size_t kMaxInquiries = 256;      // questions to other members, not yet answered
-inline constexpr size_t kMaxInquirers = 1024;     // members that wait for this node's own answer
+inline constexpr size_t kMaxInquirers = 4096;     // members that wait for this node's own answer
 
 inline constexpr size_t kMaxTransfers = 32;        // in a record
 inline constexpr size_t kMaxTransferBytes = 4096;  // of them together

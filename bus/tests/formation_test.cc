@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "bus/state/node.h"
@@ -124,6 +126,38 @@ TEST_F(FormationTest, ItSaysWhatItIsWaitingFor) {
   Agree(*fourth);
   rig_.PersistAll();
   waits_for(second->hex() + " (10.1.1.1:7000) is to be a primary");
+}
+
+TEST_F(FormationTest, APlanFor2000NodesIsPassedOnToAFewAtATime) {
+  constexpr size_t kPrimaries = 48;
+  BusMessage message;
+  proto::Formation& plan = *message.mutable_formation();
+  plan.set_step(proto::FORMATION_DECIDED);
+  plan.set_cluster_id(std::string(20, 'c'));
+  plan.set_primaries(kPrimaries);
+  plan.add_members(NodeId::FromHex(me_)->Bytes());
+  for (size_t i = 1; i < 2000; ++i) {
+    auto peer = std::make_unique<Peer>(1000 + i, "10.1.1." + std::to_string(i % 256));
+    plan.add_members(peer->id());
+    if (i >= kPrimaries) continue;
+    peer->fresh = true;
+    rig_.Join(peer.get());
+    peers_.push_back(std::move(peer));
+  }
+  rig_.Receive(message, peers_[0]->in, peers_[0]->ip);
+  rig_.PersistAll();
+  std::set<LinkId> told;
+  for (int tick = 0; tick < 10; ++tick) {
+    const size_t before = rig_.effects.size();
+    rig_.Run(100);
+    EXPECT_LE(rig_.Sent(BusMessage::kFormation, before).size(), 16u);
+    for (size_t i = before; i < rig_.effects.size(); ++i) {
+      const auto* const send = std::get_if<SendEffect>(&rig_.effects[i]);
+      if (send != nullptr && send->message->formation().step() == proto::FORMATION_DECIDED) told.insert(send->link);
+    }
+  }
+  EXPECT_EQ(told.size(), kPrimaries - 1);
+  EXPECT_EQ(rig_.topology().me().slot_count, kSlots / kPrimaries);
 }
 
 TEST(Machine, CountsOnlyFromAReleaseThatKeepsItCurrent) {

@@ -1,6 +1,7 @@
 // The directives that set a field of Config.
 #include <array>
 
+#include "bus/state/limits.h"
 #include "node/config/custom_syntax.h"
 #include "node/config/directives.h"
 #include "node/config/text.h"
@@ -231,7 +232,7 @@ void AddCluster(std::vector<Directive>* rows) {
                "with automatic failover. Use the same value on all nodes."),
           Bool("cluster-bootstrap", &Config::cluster_bootstrap, kImmutable,
                "Assign all slots to this node if it starts with an empty directory."),
-          Integer("cluster-primaries", &Config::cluster_primaries, 0, 500, 0,
+          Integer("cluster-primaries", &Config::cluster_primaries, 0, bus::kMaxFormed, 0,
                   "Form a cluster with this many primaries as soon as enough new nodes have found each other through "
                   "cluster-seeds. A node that joins later becomes a replica where one is missing. Use the same value "
                   "on all nodes; 0: disabled."),

@@ -97,8 +97,13 @@ def test_nodes_that_are_told_different_numbers_say_so(make_node: Callable[..., h
     poll_until(lambda: any("no cluster is formed with" in node.log_text() for node in nodes), 10)
 
 
+def test_a_node_waits_for_a_cluster_of_2000(make_node: Callable[..., harness.Node]) -> None:
+    node = make(make_node, 1, cluster_primaries=1000, cluster_replicas=1)[0].start()
+    poll_until(lambda: "need 2000 new nodes" in str(node.call("CLUSTER", "DOCTOR")), 30)
+
+
 def test_refused_combinations(make_node: Callable[..., harness.Node]) -> None:
-    for directives, word in (({"cluster_bootstrap": "yes"}, "cluster-bootstrap"), ({"cluster_replicas": 10}, "1024")):
+    for directives, word in (({"cluster_bootstrap": "yes"}, "cluster-bootstrap"), ({"cluster_replicas": 10}, "2048")):
         node = make_node(cluster_primaries=500, **directives).launch()
         assert node.process.wait(20) == 2
         assert word in node.log_text()
