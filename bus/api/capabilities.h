@@ -35,7 +35,7 @@ enum class Capability : uint32_t {
   kMemoryCopies = 5,    // It counts what a copy in memory has applied, and knows that a shard can start again.
   kWholeDatabases = 5,  // It takes part in changes of a DatabasePlacement, and reads log records up to level 6.
   kProxySessions = 5,   // Its client IDs are unique in the cluster, and its proxy links carry invalidations.
-  kOneProposer = 5,     // It proposes the changes of the shared state that other members forward to it.
+  kCatalogTurns = 5,    // It grants turns to change the shared state, and reads updates without full voter lists.
   kLongInterest = 5,    // It relies on announced subscriptions until their node revokes them.
 };
 
