@@ -50,6 +50,7 @@ void Peers::SetTopology(const Topology& topology) {
     peer.forgot_us = node.forgot_us;
     peer.owner = node.slot_count != 0;
     peer.capable = node.capabilities.Has(Capability::kSharedState);
+    peer.takes_turns = node.capabilities.Has(Capability::kCatalogTurns);
   }
 }
 
@@ -74,13 +75,17 @@ const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogStatu
   highest_promise_ = std::max(highest_promise_, promised);
   if (!status.has_reviewed()) peer.missed = peer.missed_next = {};  // it is off, or of release 0.4.0
   if (Ballot::Of(status.reviewed()) == peer.missed) peer.missed = std::exchange(peer.missed_next, {});
-  if (peer.off() || (version == acceptor_->state().version && peer.durable && peer.missed.empty())) {
-    peer.probe_ms = kNoProbe;
-    peer.backoff_ms = 0;
-  } else if (peer.probe_ms == kNoProbe) {
-    peer.probe_ms = host_->NowMs() + kProbeBackoffMs.first;
-  }
+  ScheduleProbe(&peer);
   return &peer;
+}
+
+void Peers::ScheduleProbe(Peer* peer) {
+  if (peer->off() || (peer->version == acceptor_->state().version && peer->durable && peer->missed.empty())) {
+    peer->probe_ms = kNoProbe;
+    peer->backoff_ms = 0;
+  } else if (peer->probe_ms == kNoProbe) {
+    peer->probe_ms = host_->NowMs() + kProbeBackoffMs.first;
+  }
 }
 
 std::string Peers::Serialize(proto::CatalogMessage message) const {
@@ -107,19 +112,45 @@ void Peers::Send(const std::string& to, proto::CatalogMessage message) {
   host_->Send(to, Serialize(std::move(message)));
 }
 
-void Peers::SendToAll(const proto::CatalogMessage& message) {
+void Peers::SendToAll(const proto::CatalogMessage& message, const Filter& filter) {
   const std::string bytes = Serialize(message);
   for (const auto& [id, peer] : peers_) {
-    if (peer.reachable && !peer.off()) host_->Send(id, bytes);
+    if (peer.reachable && !peer.off() && (!filter || filter(id, peer))) host_->Send(id, bytes);
   }
 }
 
+void Peers::ExpectVersionOf(Peer* peer, int64_t delay_ms) {
+  if (!peer->heard || peer->off() || peer->version == acceptor_->state().version) return;
+  peer->probe_ms = std::min(peer->probe_ms, host_->NowMs() + delay_ms);
+  peer->backoff_ms = 0;
+}
+
 void Peers::ExpectVersion(int64_t delay_ms) {
+  for (auto& [id, peer] : peers_) ExpectVersionOf(&peer, delay_ms);
+}
+
+void Peers::SpotCheckVersion(const std::string& source, int64_t delay_ms) {
+  const State& state = acceptor_->state();
+  std::vector<Peer*> others;
+  size_t successor = 0;
   for (auto& [id, peer] : peers_) {
-    if (!peer.heard || peer.off() || peer.version == acceptor_->state().version) continue;
-    peer.probe_ms = std::min(peer.probe_ms, host_->NowMs() + delay_ms);
-    peer.backoff_ms = 0;
+    const auto voter = state.voters.find(id);
+    if (id == source) {
+      ScheduleProbe(&peer);
+    } else if (!peer.leaving && (voter == state.voters.end() || voter->second != peer.token)) {
+      // It can become a voter only when it is known to be up to date.
+      ExpectVersionOf(&peer, delay_ms);
+    } else if (peer.reachable && !peer.off()) {
+      others.push_back(&peer);
+      if (id < own_id_) ++successor;
+    }
   }
+  if (others.empty()) return;
+  // The successors cover every member. The random choice spreads a version quickly if many have missed it.
+  ExpectVersionOf(others[successor % others.size()], delay_ms);
+  if (others.size() == 1) return;
+  const size_t distance = 1 + Mix(acceptor_->saved().token ^ state.version.proposer) % (others.size() - 1);
+  ExpectVersionOf(others[(successor + distance) % others.size()], delay_ms);
 }
 
 void Peers::NoteAcknowledged(Ballot version) {
@@ -135,22 +166,30 @@ void Peers::RefreshContents() {
   if (std::exchange(contents_, now) != now) SendToAll(ProbeMessage());
 }
 
+Peer* Peers::NextToProbe(std::string* cursor, int64_t due_ms) {
+  // Each node begins after its own ID, so nodes that start together do not all probe the same members first.
+  auto next = peers_.upper_bound(cursor->empty() ? own_id_ : *cursor);
+  for (size_t left = peers_.size(); left != 0; --left, ++next) {
+    if (next == peers_.end()) next = peers_.begin();
+    if (!next->second.reachable || due_ms < next->second.probe_ms) continue;
+    *cursor = next->first;
+    return &next->second;
+  }
+  return nullptr;
+}
+
 void Peers::Probe() {
   const int64_t now = host_->NowMs();
   int left = kMaxProbesAtOnce;
-  for (auto& [id, peer] : peers_) {
-    if (!peer.reachable || now < peer.probe_ms) continue;
-    peer.backoff_ms = kProbeBackoffMs.Next(peer.backoff_ms);
-    peer.probe_ms = now + peer.backoff_ms;
-    Send(id, ProbeMessage());
+  while (Peer* const peer = NextToProbe(&probe_cursor_, now)) {
+    peer->backoff_ms = kProbeBackoffMs.Next(peer->backoff_ms);
+    peer->probe_ms = now + peer->backoff_ms;
+    Send(probe_cursor_, ProbeMessage());
     if (--left == 0) return;
   }
   if (peers_.empty() || now < idle_probe_ms_) return;
   idle_probe_ms_ = now + kIdleProbeMs;
-  auto next = peers_.upper_bound(idle_cursor_.empty() ? own_id_ : idle_cursor_);
-  if (next == peers_.end()) next = peers_.begin();
-  idle_cursor_ = next->first;
-  if (next->second.reachable) Send(next->first, ProbeMessage());
+  if (NextToProbe(&idle_cursor_, kNoProbe) != nullptr) Send(idle_cursor_, ProbeMessage());
 }
 
 std::string Peers::Difference() const {

@@ -3,6 +3,7 @@
 #define SKEIN_BUS_CATALOG_PEERS_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -22,8 +23,9 @@ struct Peer {
   bool reachable = false, leaving = false;
   bool failing = false;  // it is suspected or has failed
   bool forgot_us = false;
-  bool owner = false;   // of slots
-  bool capable = true;  // its release knows cluster-shared-state
+  bool owner = false;       // of slots
+  bool capable = true;      // its release knows cluster-shared-state
+  bool takes_turns = true;  // it has Capability::kCatalogTurns
 
   // Its latest CatalogStatus.
   bool heard = false, durable = false;
@@ -48,10 +50,13 @@ class Peers {
   const Peer* TakeStatus(const std::string& from, const proto::CatalogStatus& status);
   // Adds this node's status.
   void Send(const std::string& to, proto::CatalogMessage message);
-  // To the reachable members that may take part.
-  void SendToAll(const proto::CatalogMessage& message);
+  // Sends to the reachable members that may take part, or to those of them that `filter` accepts.
+  using Filter = std::function<bool(const std::string& id, const Peer& peer)>;
+  void SendToAll(const proto::CatalogMessage& message, const Filter& filter = nullptr);
   // The own version has changed. Members that have not reported it after `delay_ms` are probed.
   void ExpectVersion(int64_t delay_ms);
+  // Like ExpectVersion, for a version that has come from `source`. Only two of the voters are probed.
+  void SpotCheckVersion(const std::string& source, int64_t delay_ms);
   // This version is being acknowledged to a client. The members that have not reported it will be told so.
   void NoteAcknowledged(Ballot version);
   // While there is no state: reads the own contents, and announces a change.
@@ -73,6 +78,11 @@ class Peers {
 
  private:
   std::string Serialize(proto::CatalogMessage message) const;
+  void ScheduleProbe(Peer* peer);
+  void ExpectVersionOf(Peer* peer, int64_t delay_ms);
+  // Returns the first reachable member after `cursor`, in the circular order of IDs, whose probe is due at `due_ms`,
+  // and moves the cursor there. Returns null if there is none.
+  Peer* NextToProbe(std::string* cursor, int64_t due_ms);
 
   const Acceptor* const acceptor_;
   Host* const host_;
@@ -83,7 +93,7 @@ class Peers {
   Contents contents_;
   Ballot highest_promise_;
   int64_t idle_probe_ms_ = 0;
-  std::string idle_cursor_;
+  std::string probe_cursor_, idle_cursor_;
 };
 
 }  // namespace skein::bus::catalog

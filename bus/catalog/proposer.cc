@@ -8,23 +8,37 @@
 namespace skein::bus::catalog {
 namespace {
 constexpr int64_t kLongestRequestMs = 60'000;
-constexpr int64_t kResendMs = 200;
 // How long another node's round is left undisturbed.
 constexpr int64_t kYieldMs = 200;
 // How long a reply waits for reachable members beyond the quorum.
 constexpr int64_t kSpreadMs = 2000;
+// The wait for a turn ends at a random time, so that few nodes go ahead together.
+constexpr int64_t kLeastTurnWaitMs = kLongestTurnMs + kResendMs, kTurnWaitJitterMs = 1000;
+static_assert(kSpreadMs < kLongestTurnMs && kLeastTurnWaitMs + kTurnWaitJitterMs < kRequestTimeoutMs);
 constexpr storage::Backoff<uint64_t> kProposalBackoffMs{4, 256};
 }  // namespace
 
 void Proposer::Submit(Request request) {
   if (requests_.size() >= kMaxRequests) return request.done(absl::UnavailableError("too many changes are waiting"));
-  requests_.push_back({std::move(request), random_->Next(), host_->NowMs()});
+  requests_.push_back({std::move(request), random_->Next(), host_->NowMs(), std::nullopt, ++submitted_});
 }
 
 void Proposer::OnStatus(const std::string& from, const Peer& peer) {
   if (!peer.durable || peer.promised != ballot_) return;
   if (phase_ == Phase::kPrepare) promises_[from] = {peer.token, peer.version};
   if (phase_ == Phase::kAccept && peer.version == ballot_) votes_[from] = peer.token;
+}
+
+void Proposer::FinishUnchanging() {
+  const Ballot chosen = turns_->TakeChosen();
+  if (phase_ != Phase::kIdle || chosen.empty() || chosen != acceptor_->state().version) return;
+  while (!requests_.empty()) {
+    const Pending& pending = requests_.front();
+    if (pending.number > ticket_covers_ || pending.proposed_after.has_value()) return;
+    const absl::StatusOr<Changes> changes = Evaluate(pending.request);
+    if (changes.ok() && !changes->empty()) return;
+    Finish(changes.status());
+  }
 }
 
 void Proposer::Advance(bool tick) {
@@ -61,9 +75,11 @@ void Proposer::Expire() {
 }
 
 void Proposer::Begin(bool tick) {
-  if (host_->NowMs() < not_before_ms_) return;
   for_request_ = !requests_.empty() && !acceptor_->state().empty();
-  if (!(for_request_ || (tick && electorate_->HasMaintenance())) || !electorate_->Obstacle().empty()) return;
+  if (!for_request_ && !(tick && electorate_->HasMaintenance())) return;
+  if (!electorate_->Obstacle().empty()) return turns_->Release();
+  if ((for_request_ && !AwaitTurn()) || host_->NowMs() < not_before_ms_) return;
+  turn_ = turns_->turn();
   // Of nodes that begin together, the one that has lost most often wins.
   ballot_ = {std::max(acceptor_->promised(), peers_->highest_promise()).round + 1 + failures_, random_->Next()};
   acceptor_->Promise(ballot_);
@@ -71,15 +87,29 @@ void Proposer::Begin(bool tick) {
   phase_ = Phase::kPrepare;
   began_ms_ = host_->NowMs();
   promises_ = {{peers_->own_id(), {acceptor_->saved().token, {}}}};
-  SendPrepare();
+  SendPrepare({});
 }
 
-void Proposer::SendPrepare() {
+// Returns whether a round may begin. Turns only avoid collisions, so a request goes ahead without one before it
+// expires.
+bool Proposer::AwaitTurn() {
+  if (!turns_->has_ticket()) {
+    ticket_covers_ = submitted_;
+    patience_ms_ = kLeastTurnWaitMs + static_cast<int64_t>(random_->Below(kTurnWaitJitterMs));
+    turns_->Ask();
+  }
+  return turns_->turn() != 0 || host_->NowMs() >= std::max(requests_.front().submitted_ms, progress_ms_) + patience_ms_;
+}
+
+void Proposer::SendPrepare(const Voters& promised) {
   next_ms_ = host_->NowMs() + kResendMs;
   proto::CatalogMessage message;
   message.set_prepare(true);
   message.set_wants_status(true);
-  peers_->SendToAll(message);
+  peers_->SendToAll(message, [&](const std::string& id, const Peer& peer) {
+    const auto found = promised.find(id);
+    return found == promised.end() || found->second != peer.token;
+  });
 }
 
 void Proposer::Prepare() {
@@ -94,34 +124,53 @@ void Proposer::Prepare() {
     if (promise.version <= acceptor_->state().version) promised[id] = promise.token;
   }
   if (electorate_->IsQuorum(promised, every_member)) return Propose(every_member);
-  if (host_->NowMs() >= next_ms_) SendPrepare();
+  if (host_->NowMs() >= next_ms_) SendPrepare(promised);
 }
 
 void Proposer::Propose(bool every_member) {
   const State& state = acceptor_->state();
-  proto::CatalogMessage message;
-  proto::CatalogUpdate* const update = message.mutable_update();
-  ballot_.Write(update->mutable_version());
+  proto::CatalogUpdate update;
+  std::optional<proto::CatalogCompactUpdate> compact;
+  ballot_.Write(update.mutable_version());
   const Electorate::Next next = electorate_->NextVoters(every_member, chosen_ == state.version);
-  WriteVoters(next.voters, next.former_voters, update);
+  WriteVoters(next.voters, next.former_voters, &update);
   if (state.empty()) {
     peers_->RefreshContents();
     if (!peers_->Difference().empty() || peers_->contents().libraries == 0) return BackOff();
-    WriteChanges(host_->OwnEntries(), update);
+    WriteChanges(host_->OwnEntries(), &update);
   } else {
-    state.version.Write(update->mutable_base());
-    update->set_serial(state.serial);
-    if (for_request_) AddRequest(update);
+    state.version.Write(update.mutable_base());
+    update.set_serial(state.serial);
+    if (for_request_) AddRequest(&update);
+    compact = state.Compact(update);
   }
-  if (!acceptor_->Accept(*update).ok()) return BackOff();
+  if (!acceptor_->Accept(update).ok()) return BackOff();
   phase_ = Phase::kAccept;
   every_member_ = every_member;
   votes_.clear();
   if (acceptor_->durable().ok()) votes_[peers_->own_id()] = acceptor_->saved().token;
-  if (update->ByteSizeLong() > kMaxPartBytes) message.clear_update();
-  message.set_wants_status(true);
-  peers_->SendToAll(message);
+  SendUpdate(std::move(update), std::move(compact));
   peers_->ExpectVersion(kResendMs);
+}
+
+// If the update is too large, the members get only the status, and fetch the state.
+void Proposer::SendUpdate(proto::CatalogUpdate update, std::optional<proto::CatalogCompactUpdate> compact) {
+  proto::CatalogMessage message;
+  message.set_wants_status(true);
+  if (update.ByteSizeLong() <= kMaxPartBytes) *message.mutable_update() = std::move(update);
+  if (!compact.has_value() || compact->ByteSizeLong() > kMaxPartBytes) return peers_->SendToAll(message);
+  peers_->SendToAll(message, [](const std::string&, const Peer& peer) { return !peer.takes_turns; });
+  *message.mutable_compact_update() = *std::move(compact);
+  peers_->SendToAll(message, [](const std::string&, const Peer& peer) { return peer.takes_turns; });
+}
+
+absl::StatusOr<Changes> Proposer::Evaluate(const Request& request) const {
+  const State& state = acceptor_->state();
+  const bool repeated = std::ranges::count(state.receipts, request.fingerprint, &Receipt::fingerprint) != 0;
+  const absl::StatusOr<Changes> changes = request.change(state.entries, repeated);
+  if (!changes.ok()) return changes.status();
+  // Repeating a large request that is in doubt then sends next to nothing.
+  return WithoutUnchanged(*changes, state.entries);
 }
 
 // Even a request that fails or changes nothing writes a new version, which supersedes every round that is in doubt.
@@ -134,10 +183,8 @@ void Proposer::AddRequest(proto::CatalogUpdate* update) {
     result_ = absl::DeadlineExceededError("too many other changes have overtaken it");
     return;
   }
-  const bool repeated = std::ranges::count(state.receipts, pending.request.fingerprint, &Receipt::fingerprint) != 0;
-  const absl::StatusOr<Changes> changes = pending.request.change(state.entries, repeated);
-  // Repeating a large request that is in doubt then sends next to nothing.
-  if (changes.ok()) WriteChanges(WithoutUnchanged(*changes, state.entries), update);
+  const absl::StatusOr<Changes> changes = Evaluate(pending.request);
+  if (changes.ok()) WriteChanges(*changes, update);
   result_ = changes.ok() ? state.Check(*update) : changes.status();
   if (!result_.ok()) return update->clear_entries();
   pending.proposed_after = std::min(pending.proposed_after.value_or(state.serial), state.serial);
@@ -176,7 +223,12 @@ void Proposer::BackOff() {
 }
 
 void Proposer::Finish(const absl::Status& status) {
-  if (phase_ == Phase::kSpread) peers_->NoteAcknowledged(ballot_);
+  if (phase_ == Phase::kSpread) {
+    peers_->NoteAcknowledged(ballot_);
+    turns_->Release(turn_, ballot_);
+  } else {
+    turns_->Release();
+  }
   if (for_request_) phase_ = Phase::kIdle;
   const Request request = std::move(requests_.front().request);
   requests_.pop_front();

@@ -1,4 +1,4 @@
-// Carries out this node's requests, one round of CASPaxos for each.
+// Carries out this node's requests, with at most one successful round of CASPaxos for each.
 #ifndef SKEIN_BUS_CATALOG_PROPOSER_H_
 #define SKEIN_BUS_CATALOG_PROPOSER_H_
 
@@ -15,6 +15,7 @@
 #include "bus/catalog/electorate.h"
 #include "bus/catalog/host.h"
 #include "bus/catalog/peers.h"
+#include "bus/catalog/turns.h"
 #include "bus/state/ids.h"
 
 namespace skein::bus::catalog {
@@ -35,12 +36,14 @@ struct Request {
 class Proposer {
  public:
   // The pointers must outlive this object.
-  Proposer(Acceptor* acceptor, Peers* peers, const Electorate* electorate, Host* host, Random* random)
-      : acceptor_(acceptor), peers_(peers), electorate_(electorate), host_(host), random_(random) {}
+  Proposer(Acceptor* acceptor, Peers* peers, const Electorate* electorate, Turns* turns, Host* host, Random* random)
+      : acceptor_(acceptor), peers_(peers), electorate_(electorate), turns_(turns), host_(host), random_(random) {}
 
   void Submit(Request request);
   void OnStatus(const std::string& from, const Peer& peer);
-  // Call after every event. `tick`: also look for maintenance.
+  // Answers the requests that fail or change nothing in a version that another node's round has shown to be current.
+  void FinishUnchanging();
+  // Call after every batch of events. `tick`: also look for maintenance.
   void Advance(bool tick);
   void FailAll(const std::string& why);
   bool idle() const { return phase_ == Phase::kIdle && requests_.empty(); }
@@ -52,6 +55,7 @@ class Proposer {
     uint64_t id = 0;
     int64_t submitted_ms = 0;
     std::optional<uint64_t> proposed_after = {};  // the lowest serial of a state to which it has been added
+    uint64_t number = 0;                          // in the order of submission
   };
   struct Promise {
     uint64_t token = 0;
@@ -61,9 +65,12 @@ class Proposer {
   void WatchAcceptor();
   void Expire();
   void Begin(bool tick);
-  void SendPrepare();
+  bool AwaitTurn();
+  void SendPrepare(const Voters& promised);
   void Prepare();
   void Propose(bool every_member);
+  void SendUpdate(proto::CatalogUpdate update, std::optional<proto::CatalogCompactUpdate> compact);
+  absl::StatusOr<Changes> Evaluate(const Request& request) const;
   void AddRequest(proto::CatalogUpdate* update);
   void AwaitVotes();
   void Spread();
@@ -74,11 +81,15 @@ class Proposer {
   Acceptor* const acceptor_;
   Peers* const peers_;
   const Electorate* const electorate_;
+  Turns* const turns_;
   Host* const host_;
   Random* const random_;
 
   std::deque<Pending> requests_;
-  uint32_t failures_ = 0;  // in a row
+  uint64_t submitted_ = 0;
+  uint64_t ticket_covers_ = 0;  // the number of the last request that is older than the ticket
+  int64_t patience_ms_ = 0;     // how long to wait for a turn while the catalog makes no progress
+  uint32_t failures_ = 0;       // in a row
   int64_t not_before_ms_ = 0, progress_ms_ = 0;
   Ballot seen_promise_, seen_version_;
   Ballot chosen_;  // the last own ballot that a quorum has accepted
@@ -86,6 +97,7 @@ class Proposer {
   // The round in progress.
   Phase phase_ = Phase::kIdle;
   Ballot ballot_;
+  uint64_t turn_ = 0;  // during which it began, or 0
   bool for_request_ = false, every_member_ = false;
   int64_t began_ms_ = 0, next_ms_ = 0;
   std::map<std::string, Promise> promises_;

@@ -52,6 +52,15 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
       // It fails if it is outdated, or if the state that it is based on is missing.
       acceptor_.Accept(message.update(), /*fetched=*/catch_up_.HasAsked(from)).IgnoreError();
       break;
+    case proto::CatalogMessage::kCompactUpdate:
+      if (const auto update = acceptor_.state().Expand(message.compact_update())) {
+        acceptor_.Accept(*update, /*fetched=*/catch_up_.HasAsked(from)).IgnoreError();
+      }
+      break;
+    case proto::CatalogMessage::kTurn:
+      turns_.Receive(from, message.turn());
+      proposer_.FinishUnchanging();
+      break;
     case proto::CatalogMessage::kFetch:
       catch_up_.OnFetch(from, *peer, message.fetch());
       break;
@@ -61,13 +70,19 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
     case proto::CatalogMessage::BODY_NOT_SET:
       break;
   }
-  if (acceptor_.state().version != before) peers_.ExpectVersion(kCompareAfterMs);
+  if (acceptor_.state().version != before) OnNewVersion(from, /*first=*/before.empty());
   const Ballot missed = Ballot::Of(message.missed());
   if (!missed.empty() && missed <= acceptor_.state().version) acceptor_.OnMissed(missed);
   if (message.wants_status()) peers_.Send(from, {});
-  if (!distrusts) catch_up_.Consider(from, *peer);
+  // Messages about turns often overtake the update of the current round, which need not be fetched.
+  if (!distrusts && !message.has_turn()) catch_up_.Consider(from, *peer);
   proposer_.OnStatus(from, *peer);
-  proposer_.Advance(/*tick=*/false);
+}
+
+void Protocol::OnNewVersion(const std::string& source, bool first) {
+  // All members must know whether this node has a state and can save it, because that decides who changes the voters.
+  if (first || !acceptor_.durable().ok()) return peers_.ExpectVersion(kCompareAfterMs);
+  peers_.SpotCheckVersion(source, kCompareAfterMs);
 }
 
 void Protocol::Submit(Request request) {
@@ -89,6 +104,7 @@ void Protocol::Tick() {
     catch_up_.Tick();
     if (busy() && stage() == Stage::kBlocked) proposer_.FailAll(WhyBlocked());
   }
+  turns_.Advance();
   proposer_.Advance(tick && !AwaitsLostState());
 }
 

@@ -13,6 +13,7 @@
 #include "bus/catalog/host.h"
 #include "bus/catalog/peers.h"
 #include "bus/catalog/proposer.h"
+#include "bus/catalog/turns.h"
 #include "bus/state/ids.h"
 
 namespace skein::bus::catalog {
@@ -43,7 +44,8 @@ class Protocol {
 
   // The cluster ID, the node ID and the restore token must not change.
   void SetTopology(const Topology& topology) { peers_.SetTopology(topology); }
-  // Ignores a message that is invalid.
+  // Ignores a message that is invalid. Call Tick after each batch of messages: it counts the promises and votes,
+  // which takes too long in a large cluster to do it for every message.
   void Receive(const std::string& from, std::string_view bytes);
   void Submit(Request request);
   // Call every kTickMs, and every kBusyTickMs while busy().
@@ -68,6 +70,7 @@ class Protocol {
   static std::string Decline(std::string_view bytes);
 
  private:
+  void OnNewVersion(const std::string& source, bool first);
   // Whether the state of other members may be older than this node's own users and libraries. `certainly`: also if all
   // members that have not reported yet have it.
   bool Distrusts(bool certainly) const;
@@ -84,7 +87,8 @@ class Protocol {
   Peers peers_{&acceptor_, host_};
   CatchUp catch_up_{&acceptor_, &peers_, host_, &random_};
   const Electorate electorate_{&acceptor_, &peers_};
-  Proposer proposer_{&acceptor_, &peers_, &electorate_, host_, &random_};
+  Turns turns_{&peers_, host_, &random_};
+  Proposer proposer_{&acceptor_, &peers_, &electorate_, &turns_, host_, &random_};
   int64_t next_tick_ms_ = 0, next_save_ms_ = 0;
 };
 

@@ -108,6 +108,39 @@ void State::WriteWhole(proto::CatalogUpdate* update) const {
   WriteChanges(entries, update);
 }
 
+proto::CatalogCompactUpdate State::Compact(const proto::CatalogUpdate& update) const {
+  Voters changed = ReadVoters(update.voters());
+  for (const auto& [node, token] : voters) {
+    // A voter that the update lacks is entered with token 0.
+    if (changed[node] == token) changed.erase(node);
+  }
+  proto::CatalogCompactUpdate compact;
+  proto::CatalogUpdate* const rest = compact.mutable_update();
+  *rest = update;
+  rest->clear_voters();
+  rest->clear_former_voters();
+  WriteVoterList(changed, rest->mutable_voters());
+  if (update.former_voters().empty()) return compact;
+  compact.set_former_voters(ReadVoters(update.former_voters()) == voters ? proto::CatalogCompactUpdate::VOTERS_OF_BASE
+                                                                         : proto::CatalogCompactUpdate::UNCHANGED);
+  return compact;
+}
+
+std::optional<proto::CatalogUpdate> State::Expand(const proto::CatalogCompactUpdate& compact) const {
+  if (empty() || Ballot::Of(compact.update().base()) != version) return std::nullopt;
+  proto::CatalogUpdate update = compact.update();
+  Voters next = ReadVoters(update.voters());
+  next.insert(voters.begin(), voters.end());
+  std::erase_if(next, [](const auto& voter) { return voter.second == 0; });
+  update.clear_voters();
+  update.clear_former_voters();
+  WriteVoterList(next, update.mutable_voters());
+  if (compact.former_voters() == proto::CatalogCompactUpdate::NONE) return update;
+  const bool unchanged = compact.former_voters() == proto::CatalogCompactUpdate::UNCHANGED;
+  WriteVoterList(unchanged ? former_voters : voters, update.mutable_former_voters());
+  return update;
+}
+
 void WriteVoters(const Voters& voters, const Voters& former_voters, proto::CatalogUpdate* update) {
   WriteVoterList(voters, update->mutable_voters());
   WriteVoterList(former_voters, update->mutable_former_voters());

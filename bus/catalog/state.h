@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -52,6 +53,11 @@ struct State {
   // Returns the entries that differ from before.
   Changes Apply(const proto::CatalogUpdate& update);
   void WriteWhole(proto::CatalogUpdate* update) const;
+  // Leaves out the voters that this state already has. `update` must be based on this version, and its former voters,
+  // if any, must be the voters or the former voters of this state.
+  proto::CatalogCompactUpdate Compact(const proto::CatalogUpdate& update) const;
+  // Reverses Compact. Returns nothing if the update is based on another version. The result has yet to be checked.
+  std::optional<proto::CatalogUpdate> Expand(const proto::CatalogCompactUpdate& compact) const;
   bool empty() const { return version.empty(); }
 
   Ballot version;

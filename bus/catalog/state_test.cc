@@ -76,5 +76,28 @@ TEST(CatalogProtocol, OnlyMembersOfTheSameClusterAreHeard) {
   EXPECT_EQ(host.entries.size(), 1u);
 }
 
+TEST(CatalogCompactUpdateTest, CarriesOnlyTheChangesAmongTwoThousandVoters) {
+  State base;
+  base.version = {1, 1};
+  for (uint64_t n = 1; n <= 2000; ++n) base.voters[std::string(36, 'a') + std::to_string(1000 + n)] = n;
+  base.former_voters = {{"former", 1}};
+  Voters next = base.voters;
+  next.erase(next.begin());
+  next.begin()->second = 5000;
+  next["new"] = 5001;
+  for (const Voters& former : {Voters(), base.voters, base.former_voters}) {
+    proto::CatalogUpdate update;
+    base.version.Write(update.mutable_base());
+    Ballot{2, 1}.Write(update.mutable_version());
+    WriteVoters(next, former, &update);
+    EXPECT_EQ(base.Check(update), absl::OkStatus());
+    proto::CatalogCompactUpdate compact = base.Compact(update);
+    EXPECT_LT(compact.ByteSizeLong(), 200u);
+    EXPECT_TRUE(base.Expand(compact).value().SerializeAsString() == update.SerializeAsString());
+    compact.mutable_update()->clear_base();
+    EXPECT_FALSE(base.Expand(compact).has_value());
+  }
+}
+
 }  // namespace
 }  // namespace skein::bus::catalog

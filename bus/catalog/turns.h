@@ -1,0 +1,60 @@
+// Obtains this node's turns to propose from the coordinator, and serves the members that take this node for the
+// coordinator (README.md, "Turns").
+#ifndef SKEIN_BUS_CATALOG_TURNS_H_
+#define SKEIN_BUS_CATALOG_TURNS_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "bus/catalog/host.h"
+#include "bus/catalog/peers.h"
+#include "bus/catalog/turn_queue.h"
+#include "bus/state/ids.h"
+
+namespace skein::bus::catalog {
+
+class Turns {
+ public:
+  // The pointers must outlive this object.
+  Turns(Peers* peers, Host* host, Random* random);
+  Turns(const Turns&) = delete;
+  Turns& operator=(const Turns&) = delete;
+
+  // Draws a ticket and asks for a turn. This node must not have a ticket.
+  void Ask();
+  // Returns the ticket, if there is one. `chosen`: the acknowledged version of a round that began during `turn`.
+  void Release(uint64_t turn = 0, Ballot chosen = {});
+  void Receive(const std::string& from, const proto::CatalogTurn& message);
+  // Repeats the ticket, replaces a coordinator that does not answer, and grants turns.
+  void Advance();
+
+  bool has_ticket() const { return ticket_ != 0; }
+  // The turn that this node holds, or 0.
+  uint64_t turn() const { return turn_; }
+  // Returns, once, the acknowledged version of a round that began after Ask. It is empty if none is known.
+  Ballot TakeChosen() { return std::exchange(chosen_, {}); }
+
+ private:
+  void ChooseCoordinator();
+  void RenewTicket();
+  void OnAnswer(const std::string& from, const proto::CatalogTurn& answer);
+  void Send(const std::string& to, const proto::CatalogTurn& turn);
+
+  Peers* const peers_;
+  Host* const host_;
+  Random* const random_;
+  TurnQueue queue_;
+  std::map<std::string, int64_t> avoided_until_ms_;  // coordinators that have not answered
+
+  std::string coordinator_;
+  uint64_t ticket_ = 0, turn_ = 0;
+  Ballot chosen_;
+  int unanswered_ = 0;
+  int64_t asked_ms_ = 0;
+};
+
+}  // namespace skein::bus::catalog
+
+#endif  // SKEIN_BUS_CATALOG_TURNS_H_
