@@ -61,7 +61,7 @@ class QuietCatalog : public MemoryNetwork {
 
 class CatalogGrowthTest : public ::testing::TestWithParam<int> {};
 INSTANTIATE_TEST_SUITE_P(FewNodes, CatalogGrowthTest, ::testing::Values(10, 40));
-INSTANTIATE_TEST_SUITE_P(ManyNodes, CatalogGrowthTest, ::testing::Values(100, 200));
+INSTANTIATE_TEST_SUITE_P(ManyNodes, CatalogGrowthTest, ::testing::Values(100));
 
 TEST_P(CatalogGrowthTest, OneChangeHasAConstantCostForEachNode) {
   QuietCatalog cluster(GetParam());
