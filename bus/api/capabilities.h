@@ -36,7 +36,7 @@ enum class Capability : uint32_t {
   kWholeDatabases = 5,  // It takes part in changes of a DatabasePlacement, and reads log records up to level 6.
   kProxySessions = 5,   // Its client IDs are unique in the cluster, and its proxy links carry invalidations.
   kCatalogTurns = 5,    // It grants turns to change the shared state, and reads updates without full voter lists.
-  kLongInterest = 5,    // It relies on announced subscriptions until their node revokes them.
+  kInterestWatch = 5,   // It announces subscriptions to publishers without a lease, and accepts deferred messages.
 };
 
 class Capabilities {
