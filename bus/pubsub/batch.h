@@ -82,8 +82,9 @@ struct Parcel {
   };
   Kind kind = Kind::kMessages;
   Batch batch = {};
-  int64_t at_ms = 0;    // CLOCK_MONOTONIC; none of these messages was published later
-  uint64_t number = 0;  // counts the batches of Exchange::Send; 0 for other parcels
+  int64_t at_ms = 0;      // CLOCK_MONOTONIC; none of these messages was published later
+  uint64_t number = 0;    // counts the batches of Exchange::Send; 0 for other parcels
+  bool deferred = false;  // it has been in DeferredParcels, so its frame states its age
 
   size_t memory() const {
     constexpr size_t kOverhead = 192;

@@ -50,7 +50,7 @@ uint64_t Exchange::Fence() {
 bool Exchange::Announce(const Topic& topic, int64_t now_ms) {
   const uint64_t before = interest_.version();
   const bool confirmed = interest_.Announce(topic, now_ms);
-  if (!confirmed && interest_.version() != before) WakeBus();
+  if ((!confirmed || interest_.watched()) && interest_.version() != before) WakeBus();
   return confirmed;
 }
 

@@ -34,7 +34,7 @@ Framer::Frame Framer::Next(int64_t now_ms) {
 
 MessagePtr Framer::NextPart(int64_t now_ms) {
   const bool first = rest_.size() == parcel_.batch.bytes().size(), last = rest_.size() <= kBatchBytes;
-  if (first && last && parcel_.kind == Parcel::Kind::kMessages) {
+  if (first && last && parcel_.kind == Parcel::Kind::kMessages && !parcel_.deferred) {
     rest_ = {};
     return parcel_.batch.frame();
   }
@@ -42,11 +42,13 @@ MessagePtr Framer::NextPart(int64_t now_ms) {
   proto::PublishBatch* const part = frame->mutable_publishbatch();
   if (first && !last) part->set_size(rest_.size());
   part->set_messages(TakePart(&rest_));
+  const auto age_ms = static_cast<uint64_t>(std::max<int64_t>(0, now_ms - parcel_.at_ms));
+  if (parcel_.deferred) part->set_age_ms(age_ms);
   if (parcel_.kind != Parcel::Kind::kMessages) {
     part->mutable_loss()->set_all(parcel_.kind == Parcel::Kind::kLostAll);
     part->mutable_loss()->set_shard_channels(parcel_.kind == Parcel::Kind::kLostShardChannels);
     part->mutable_loss()->set_slots(parcel_.kind == Parcel::Kind::kGainedSlots);
-    part->mutable_loss()->set_age_ms(static_cast<uint64_t>(std::max<int64_t>(0, now_ms - parcel_.at_ms)));
+    part->mutable_loss()->set_age_ms(age_ms);
   }
   return frame;
 }

@@ -8,6 +8,18 @@
 #include "storage/base/address_space.h"
 
 namespace skein::bus {
+namespace {
+
+// Leaves out the messages that are older than the subscriptions to their channels.
+Batch SubscribedBefore(const Batch& batch, int64_t published_ms, OwnInterest* interest) {
+  BatchBuilder kept;
+  batch.ForEach([&](const PublishedMessage& message) {
+    if (interest->IncludedAt(message.channel, published_ms)) kept.Add(message);
+  });
+  return kept.Finish();
+}
+
+}  // namespace
 
 void Assembly::Begin(std::string head, uint64_t missing) {
   Take();
@@ -38,6 +50,11 @@ void InboundStream::SetLink(LinkId link) {
   link_ = link;
   open_ = owes_acknowledgement_ = false;
   sent_version_ = 0;
+  OnLinkDown();
+}
+
+void InboundStream::OnLinkDown() {
+  watches_ = false;
   assembly_.Take();
 }
 
@@ -64,6 +81,11 @@ bool InboundStream::OnBatch(const MessagePtr& frame, int64_t now_ms) {
                     : part.loss().slots()          ? Parcel::Kind::kGainedSlots
                                                    : Parcel::Kind::kLostChannels;
       parcel.at_ms -= static_cast<int64_t>(std::min<uint64_t>(part.loss().age_ms(), INT64_MAX));
+    } else if (part.age_ms() != 0) {
+      // Rounding, the rates of the clocks and the time in transit must only make the messages seem newer.
+      const auto age_ms = static_cast<int64_t>(std::min<uint64_t>(part.age_ms(), INT32_MAX));
+      parcel.at_ms -= (age_ms - 1) * 9 / 10;
+      parcel.deferred = true;
     }
     if (!Deliver(std::move(parcel), Batch::FromFrame(frame))) return false;
   }
@@ -102,6 +124,7 @@ bool InboundStream::Deliver(Parcel parcel, std::optional<Batch> batch) {
   if (parcel.kind == Parcel::Kind::kGainedSlots) {
     batch = EncodeSlotRanges(parts_->gains.OnReported(DecodeSlotRanges(*batch), DecodeGainEpoch(*batch)));
   }
+  if (parcel.deferred) batch = SubscribedBefore(*batch, parcel.at_ms, &parts_->exchange->interest());
   parcel.batch = *std::move(batch);
   parts_->exchange->Deliver(std::move(parcel));
   return true;
@@ -112,19 +135,21 @@ bool InboundStream::Deliver(Parcel parcel, std::optional<Batch> batch) {
 bool InboundStream::OnRequest(const proto::PublishRequest& request, int64_t now_ms) {
   if (open_ == (request.stream() != 0) || request.interest_version() > sent_version_) return false;
   if (!open_) {
-    if (std::exchange(stream_, request.stream()) != request.stream()) received_ = 0;
+    if (std::exchange(stream_, request.stream()) != request.stream()) received_ = parts_->ended.ReceivedOf(stream_);
     acknowledged_ = received_ = std::max(received_, request.first_batch());
     open_ = true;
   }
   confirmed_version_ = std::max(confirmed_version_, request.interest_version());
   if (!request.poll()) return true;
   owes_acknowledgement_ = true;
-  Reply(request.lease(), now_ms);
+  if (request.lease()) watches_ = request.watch();
+  if (watches_) parts_->exchange->interest().SetWatched(true);
+  Reply(!request.lease() ? Grant::kNothing : request.past_only() ? Grant::kPast : Grant::kLease, now_ms);
   return true;
 }
 
-void InboundStream::Reply(bool grants_lease, int64_t now_ms) {
-  const bool first = sent_version_ == 0;
+void InboundStream::Reply(Grant grant, int64_t now_ms) {
+  const bool first = sent_version_ == 0, grants_lease = grant == Grant::kLease;
   const int64_t until_ms = grants_lease ? now_ms + kInterestLeaseMs : 0;
   const InterestUpdate update = parts_->exchange->interest().Since(sent_version_, until_ms);
   std::erase_if(leases_, [now_ms](const Lease& lease) { return lease.until_ms <= now_ms; });
@@ -134,7 +159,8 @@ void InboundStream::Reply(bool grants_lease, int64_t now_ms) {
   auto frame = std::make_shared<proto::BusMessage>();
   proto::PublishReply* const reply = frame->mutable_publishreply();
   reply->set_received(acknowledged_);
-  reply->set_lease(grants_lease);
+  reply->set_lease(grant != Grant::kNothing);
+  reply->set_watch(reply->lease() && watches_);
   if (first) reply->set_uptime_ms(static_cast<uint64_t>(now_ms - parts_->exchange->created_ms() + 1));
   reply->set_interest_version(update.version);
   if (std::exchange(sent_version_, update.version) != update.version) {
@@ -153,10 +179,10 @@ void InboundStream::Reply(bool grants_lease, int64_t now_ms) {
 
 void InboundStream::Update(int64_t now_ms) {
   if (!open_) return;
-  const bool filters = !leases_.empty() && leases_.back().until_ms > now_ms;
+  const bool filters = watches_ || (!leases_.empty() && leases_.back().until_ms > now_ms);
   if ((filters && sent_version_ != parts_->exchange->interest().version()) ||
       (owes_acknowledgement_ && !parts_->exchange->receivers_behind())) {
-    Reply(/*grants_lease=*/false, now_ms);
+    Reply(Grant::kNothing, now_ms);
   }
 }
 

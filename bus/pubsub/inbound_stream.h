@@ -49,17 +49,21 @@ class InboundStream {
   // The newest link from the node; 0: none yet.
   LinkId link() const { return link_; }
   void SetLink(LinkId link);
-  void OnLinkDown() { assembly_.Take(); }
+  void OnLinkDown();
+  // The node is no longer a member.
+  void OnForgotten() { parts_->ended.Add(stream_, received_); }
   // Returns false if it is invalid.
   bool OnFrame(const MessagePtr& frame, int64_t now_ms);
 
-  // Sends changes of the interest to a node that filters, and an acknowledgement that had to wait.
+  // Sends changes of the interest to a node with a lease or a watch, and an acknowledgement that had to wait.
   void Update(int64_t now_ms);
   // The newest version of the interest that the node is known to obey.
   uint64_t obeyed_version(int64_t now_ms) const;
   bool withholds() const { return owes_acknowledgement_; }
+  bool watches() const { return watches_; }
 
  private:
+  enum class Grant : uint8_t { kNothing, kPast, kLease };
   struct Lease {
     uint64_t version;
     int64_t until_ms;
@@ -70,7 +74,7 @@ class InboundStream {
   bool OnLegacy(const proto::BusMessage& frame, int64_t now_ms);
   bool Deliver(Parcel parcel, std::optional<Batch> batch);
   bool DeliverAssembled(int64_t now_ms);
-  void Reply(bool grants_lease, int64_t now_ms);
+  void Reply(Grant grant, int64_t now_ms);
 
   RelayParts* const parts_;
   LinkId link_ = 0;
@@ -78,6 +82,7 @@ class InboundStream {
   uint64_t stream_ = 0;
   uint64_t received_ = 0, acknowledged_ = 0;  // sequence numbers
   bool owes_acknowledgement_ = false;
+  bool watches_ = false;
   Assembly assembly_;
   uint64_t sent_version_ = 0, confirmed_version_ = 0;  // of the interest
   std::vector<Lease> leases_;                          // oldest first

@@ -10,6 +10,8 @@
 
 #include "bus/api/topology.h"
 #include "bus/pubsub/backlog.h"
+#include "bus/pubsub/deferred_parcels.h"
+#include "bus/pubsub/filter_savings.h"
 #include "bus/pubsub/framer.h"
 #include "bus/pubsub/interest.h"
 #include "bus/pubsub/relay_parts.h"
@@ -53,7 +55,7 @@ class DrainRate {
 class OutboundStream {
  public:
   // `parts` must outlive this. `id` must differ from that of every earlier stream to the node, and from 0.
-  OutboundStream(RelayParts* parts, uint64_t id) : parts_(parts), id_(id) {}
+  OutboundStream(RelayParts* parts, uint64_t id) : parts_(parts), id_(id), savings_(parts->options.lease_rate) {}
 
   // Returns false if the link leads to an outdated address.
   bool SetNode(const TopologyNode& node, bool same_shard);
@@ -62,9 +64,11 @@ class OutboundStream {
   void Offer(const Parcel& parcel, int64_t now_ms, int64_t* budget);
   // Sends what it can. Returns whether only the budget has stopped it.
   bool Pump(int64_t now_ms, int64_t* budget);
+  // Call it every 100 ms while needs_ticks(), and otherwise a few times within RelayOptions::idle_ms.
   void Tick(int64_t now_ms);
-  // Asks for an acknowledgement of all that has been sent.
-  void Poll(int64_t now_ms);
+  bool needs_ticks() const;
+  // Asks for an acknowledgement of all that has been sent, and whether the node needs what has been deferred.
+  void Settle(int64_t now_ms);
   // Polls if the node may lack a parcel up to `number`. Returns the number up to which there is nothing to wait for.
   uint64_t AwaitDelivery(uint64_t number, int64_t now_ms);
 
@@ -76,7 +80,7 @@ class OutboundStream {
   // Nothing is left that the node is likely to take soon.
   bool settled() const;
   bool idle(int64_t now_ms) const;
-  size_t memory() const { return backlog_.bytes() + sent_bytes_; }
+  size_t memory() const { return backlog_.bytes() + deferred_.bytes() + sent_bytes_; }
 
   // ---- The link, which the Relay opens and closes
   LinkId link() const { return link_; }
@@ -86,18 +90,33 @@ class OutboundStream {
   void OnLinkUp(int64_t now_ms);
   void OnLinkDown(size_t unsent_frames, int64_t now_ms);
   // Returns false if it is invalid.
-  bool OnReply(const proto::PublishReply& reply);
+  bool OnReply(const proto::PublishReply& reply, int64_t now_ms);
 
  private:
   enum class State : uint8_t { kDown, kConnecting, kUp, kOpening, kOpen };
+  // A check is a lease for the parcels that have been offered so far. No subscription waits for it.
+  enum class Ask : uint8_t { kAcknowledgement, kCheck, kLease };
+  enum class Step : uint8_t { kSend, kDefer, kAsk };
+  enum class Watch : uint8_t { kNone, kActive, kInDoubt };
 
+  bool watching() const { return watch_ == Watch::kActive; }
+  bool has_parcels() const { return waiting() || !deferred_.empty() || !sent_.empty(); }
+  bool wants_lease(int64_t now_ms) const { return !can_watch_ || (savings_.busy(now_ms) && savings_.positive()); }
+  bool worth_a_poll() const;
   bool keeps_up() const { return retry_delay_ms_ == 0 && !rate_.too_slow(); }
   size_t window() const;
   // The messages that the node may need.
   Batch Filter(const Batch& batch, bool same_shard, bool by_interest, int64_t* budget) const;
-  // Moves the next parcel to the framer, or discards it. Returns false if it has to wait.
+  // Moves the next parcel to the framer, defers it or discards it. Returns false if it has to wait.
   bool TakeNext(int64_t now_ms, int64_t* budget);
-  void Request(bool lease, int64_t now_ms);
+  // What to do with a parcel that no lease covers, and of which the node is not known to want everything.
+  Step StepWithoutLease(const Parcel& parcel, bool partly_wanted, int64_t now_ms) const;
+  void BeginSending(Parcel parcel, int64_t now_ms);
+  void Request(Ask ask, int64_t now_ms);
+  // Asks for a lease or a check, and counts that as a cost of filtering.
+  void RequestToFilter(int64_t now_ms);
+  void Poll(int64_t now_ms);
+  void OnGrant(bool watch);
   void Trim(int64_t now_ms);
   void RequeueSent();
 
@@ -107,7 +126,8 @@ class OutboundStream {
   std::string ip_;
   uint16_t port_ = 0;
   bool same_shard_ = false, failed_ = false, reachable_ = false;
-  bool legacy_ = false;  // its release is older than 0.4.0: it gets everything, and acknowledges nothing
+  bool legacy_ = false;    // its release is older than 0.4.0: it gets everything, and acknowledges nothing
+  bool can_watch_ = true;  // Capability::kInterestWatch
 
   State state_ = State::kDown;
   LinkId link_ = 0;
@@ -118,7 +138,13 @@ class OutboundStream {
   uint64_t interest_version_ = 0;
   int64_t lease_until_ms_ = 0;  // messages that were published earlier may be filtered
   int64_t asked_ms_ = 0;        // for the lease that has not arrived yet; 0: none
+  Ask asked_ = Ask::kLease;
+  // The numbers of the last parcel that was offered: at all, before the last request, and before the last granted one.
+  uint64_t offered_ = 0, asked_number_ = 0, granted_number_ = 0;
+  Watch watch_ = Watch::kNone;  // whether the node announces changes of its interest on this link
+  FilterSavings savings_;
 
+  DeferredParcels deferred_;
   Backlog backlog_;
   Framer framer_;
   std::deque<Parcel> sent_;  // not acknowledged; the last may still be in the framer

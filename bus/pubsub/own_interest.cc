@@ -35,7 +35,7 @@ bool OwnInterest::Announce(const Topic& topic, int64_t now_ms) {
   // A wide entry outlasts the next Shrink only if topics keep arriving fast.
   const TopicHash exact(topic);
   const bool few = recent_.size() < 2 * TopicBudget::kBurst || recent_.contains(exact.value());
-  Entry& kept = recent_.try_emplace(few ? exact.value() : hash, Entry{entry.version, 0}).first->second;
+  Entry& kept = recent_.try_emplace(few ? exact.value() : hash, Entry{entry.version, 0, 0}).first->second;
   kept.length_bit |= few ? exact.length_bit() : entry.length_bit;
 
   if (now_ms >= leased_until_ms_) confirmed_ = version();
@@ -60,7 +60,7 @@ OwnInterest::Entries::iterator OwnInterest::Find(const Topic& topic) {
 
 OwnInterest::Entries::iterator OwnInterest::Add(Topic topic, int64_t now_ms) {
   const std::string previous = std::exchange(last_added_, topic.name.substr(0, TopicHash::kMaxPrefix));
-  const bool too_often = now_ms < leased_until_ms_ && !budget_.Spend(topic, subscribed_, now_ms);
+  const bool too_often = (now_ms < leased_until_ms_ || watched()) && !budget_.Spend(topic, subscribed_, now_ms);
   if (order_.size() + 1 >= kMaxInterests) {
     topic = {"", /*is_prefix=*/true};
   } else if (too_often || order_.size() >= kMaxExact) {
@@ -70,7 +70,7 @@ OwnInterest::Entries::iterator OwnInterest::Add(Topic topic, int64_t now_ms) {
   }
   const TopicHash hash(topic);
   // The hash can be that of another topic, and then only its length is new.
-  Entry& entry = entries_[hash.value()];
+  Entry& entry = entries_.try_emplace(hash.value(), Entry{0, 0, now_ms}).first->second;
   entry.version = version() + 1;
   entry.length_bit |= hash.length_bit();
   prefix_lengths_ |= hash.length_bit();
@@ -90,6 +90,16 @@ void OwnInterest::Shrink(std::span<const TopicHash> subscribed) {
   }
   const auto known = [this](const auto& one) ABSL_NO_THREAD_SAFETY_ANALYSIS { return entries_.contains(one.first); };
   if (kept.size() >= kMaxInterests || (kept.size() == entries_.size() && std::ranges::all_of(kept, known))) return;
+  // A new entry takes over the subscriptions of some prefix, but a hash does not tell of which.
+  int64_t oldest_prefix_ms = INT64_MAX;
+  for (const auto& [hash, entry] : entries_) {
+    if (entry.length_bit != 0) oldest_prefix_ms = std::min(oldest_prefix_ms, entry.since_ms);
+  }
+  if (oldest_prefix_ms == INT64_MAX) oldest_prefix_ms = 0;
+  for (auto& [hash, entry] : kept) {
+    const auto before = entries_.find(hash);
+    entry.since_ms = before != entries_.end() ? before->second.since_ms : oldest_prefix_ms;
+  }
   entries_.swap(kept);
   order_.clear();
   prefix_lengths_ = 0;
@@ -107,6 +117,16 @@ InterestUpdate OwnInterest::Since(uint64_t known, int64_t lease_until_ms) {
   const bool replaces = known < shrunk_;
   const auto first = replaces ? order_.begin() : order_.end() - static_cast<ptrdiff_t>(version() - known);
   return {version(), replaces, {first, order_.end()}, prefix_lengths_};
+}
+
+bool OwnInterest::IncludedAt(std::string_view channel, int64_t at_ms) {
+  const TopicHash exact({channel});
+  const storage::MutexLock lock(&mutex_);
+  const auto existed = [&](uint32_t hash) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    const auto found = entries_.find(hash);
+    return found != entries_.end() && found->second.since_ms <= at_ms;
+  };
+  return existed(exact.value()) || TopicHash::AnyPrefix(channel, prefix_lengths_, existed);
 }
 
 bool OwnInterest::Confirm(uint64_t version) {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -46,7 +47,7 @@ class OwnInterest {
   // ---- The loops
   // An earlier process of this node may have granted leases.
   void AssumeLeases(int64_t now_ms);
-  // Adds the topic if necessary. Returns whether all publishers send its messages already.
+  // Adds the topic if necessary. Returns whether no publisher can discard its messages any more.
   bool Announce(const Topic& topic, int64_t now_ms);
   // Keeps only the topics of these subscriptions (at most kMaxExact), and those announced since the last call.
   void Shrink(std::span<const TopicHash> subscribed);
@@ -57,11 +58,17 @@ class OwnInterest {
   InterestUpdate Since(uint64_t known, int64_t lease_until_ms = 0);
   // Every publisher that may filter has this version. Returns whether a subscription may be waiting for that.
   bool Confirm(uint64_t version);
+  // Whether some publisher has a watch. Set it before the call of Since that starts one. The loops read it.
+  void SetWatched(bool watched) { watched_.store(watched); }
+  bool watched() const { return watched_.load(); }
+  // Returns false only if no present subscription to the channel existed at that time.
+  bool IncludedAt(std::string_view channel, int64_t at_ms);
 
  private:
   struct Entry {
     uint64_t version;  // that added it
     uint64_t length_bit;
+    int64_t since_ms;  // none of the subscriptions that it stands for is older
   };
   using Entries = std::unordered_map<uint32_t, Entry>;  // by hash
 
@@ -70,6 +77,7 @@ class OwnInterest {
 
   ChannelCounts subscribed_;
   std::atomic<uint64_t> version_{1};  // changed with the mutex
+  std::atomic<bool> watched_{false};
   storage::Mutex mutex_;
   Entries entries_ ABSL_GUARDED_BY(mutex_);
   Entries recent_ ABSL_GUARDED_BY(mutex_);  // they include all that was announced since the last Shrink

@@ -125,6 +125,19 @@ TEST(OwnInterest, WaitsOnlyForLeasesThatMayExist) {
   EXPECT_TRUE(own.Announce({"b"}, 5000));
 }
 
+TEST(OwnInterest, RemembersSinceWhenItIncludesAChannel) {
+  OwnInterest own;
+  own.Announce({"room:", /*is_prefix=*/true}, 100);
+  own.Announce({"room:1"}, 100);
+  own.Announce({"news"}, 200);
+  const TopicHash subscribed[] = {TopicHash({"room:1"}), TopicHash({"news"})};
+  for (int shrinks = 0; shrinks < 3; ++shrinks, own.Shrink(subscribed)) {
+    EXPECT_TRUE(own.IncludedAt("room:1", 100) && own.IncludedAt("news", 200));
+    EXPECT_FALSE(own.IncludedAt("room:1", 99) || own.IncludedAt("news", 199));
+    EXPECT_EQ(own.IncludedAt("room:2", 300), shrinks < 2);
+  }
+}
+
 // Nodes of different releases must agree on them.
 TEST(TopicHash, IsFoldedFnv1a) {
   EXPECT_EQ(TopicHash({"a", /*is_prefix=*/true}).value(), 0xaf63dc4cu ^ 0x8601ec8cu);

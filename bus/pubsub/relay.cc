@@ -52,7 +52,9 @@ void Relay::FollowTopology(int64_t now_ms) {
   }
   for (const auto& [id, peer] : former) {
     for (const LinkId link : {peer->out.link(), peer->in.link()}) Close(link, "publish-not-a-member", now_ms);
+    peer->in.OnForgotten();
     std::erase(ready_, peer.get());
+    std::erase(ticking_, peer.get());
   }
 }
 
@@ -69,6 +71,7 @@ void Relay::FollowNode(const TopologyNode& node, int64_t now_ms) {
     peer->out.Offer({Parcel::Kind::kLostShardChannels, {}, shard_published_ms_}, now_ms, &budget);
   }
   if (peer->out.waiting() || peer->out.wants_link(now_ms)) MakeReady(peer.get());
+  if (peer->out.needs_ticks()) ScheduleTick(peer.get());
 }
 
 // ---- Sending
@@ -88,6 +91,10 @@ const std::vector<Relay::Peer*>& Relay::AudienceOf(const Parcel& parcel, int64_t
     }
   }
   return audience_;
+}
+
+void Relay::ScheduleTick(Peer* peer) {
+  if (!std::exchange(peer->ticking, true)) ticking_.push_back(peer);
 }
 
 void Relay::MakeReady(Peer* peer) {
@@ -111,6 +118,7 @@ void Relay::PumpReady(int64_t now_ms, int64_t* budget) {
       peer->out.Dial(link);
     }
     if (peer->out.Pump(now_ms, budget)) MakeReady(peer);
+    if (peer->out.needs_ticks()) ScheduleTick(peer);
   }
 }
 
@@ -118,6 +126,7 @@ void Relay::Work(int64_t now_ms) {
   Exchange& exchange = *parts_.exchange;
   if (in_use()) FollowTopology(now_ms);
   if (withholds_ || announced_version_ != exchange.interest().version()) UpdateSenders(now_ms);
+  if (recount_) ConfirmInterest(now_ms);
   // Half for each step, so that neither starves the other.
   int64_t budget = kWorkBudget / 2;
   while (budget > 0) {
@@ -145,24 +154,33 @@ void Relay::Work(int64_t now_ms) {
 void Relay::ConfirmDelivery(int64_t now_ms) {
   const uint64_t fenced = parts_.exchange->fenced();
   uint64_t delivered = taken_;
-  for (const auto& [id, peer] : peers_) delivered = std::min(delivered, peer->out.AwaitDelivery(fenced, now_ms));
+  for (const auto& [id, peer] : peers_) {
+    delivered = std::min(delivered, peer->out.AwaitDelivery(fenced, now_ms));
+    if (peer->out.needs_ticks()) ScheduleTick(peer.get());
+  }
   parts_.exchange->ConfirmDelivery(delivered);
 }
 
 void Relay::Tick(int64_t now_ms) {
   if (peers_.empty()) return;
-  for (const auto& [id, peer] : peers_) {
+  if (now_ms >= sweep_ms_) {
+    sweep_ms_ = now_ms + parts_.options.idle_ms / 4;
+    for (const auto& [id, peer] : peers_) ScheduleTick(peer.get());
+  }
+  for (Peer* const peer : std::exchange(ticking_, {})) {
+    peer->ticking = false;
     peer->out.Tick(now_ms);
     if (peer->out.idle(now_ms)) Close(peer->out.link(), "publish-idle", now_ms);
-    if (peer->out.waiting() || peer->out.wants_link(now_ms)) MakeReady(peer.get());
+    if (peer->out.waiting() || peer->out.wants_link(now_ms)) MakeReady(peer);
+    if (peer->out.needs_ticks()) ScheduleTick(peer);
   }
-  ConfirmInterest(now_ms);
+  recount_ |= unconfirmed_;
   Work(now_ms);
 }
 
 bool Relay::Flush(int64_t now_ms) {
   Work(now_ms);
-  for (const auto& [id, peer] : peers_) peer->out.Poll(now_ms);
+  for (const auto& [id, peer] : peers_) peer->out.Settle(now_ms);
   return !parts_.exchange->has_departures() &&
          std::ranges::all_of(peers_, [](const auto& one) { return one.second->out.settled(); });
 }
@@ -178,16 +196,22 @@ size_t Relay::memory() const {
 void Relay::UpdateSenders(int64_t now_ms) {
   announced_version_ = parts_.exchange->interest().version();
   withholds_ = false;
+  bool watched = false;
   for (const auto& [id, peer] : peers_) {
     peer->in.Update(now_ms);
     withholds_ |= peer->in.withholds();
+    watched |= peer->in.watches();
   }
+  parts_.exchange->interest().SetWatched(watched);
   ConfirmInterest(now_ms);
 }
 
 void Relay::ConfirmInterest(int64_t now_ms) {
-  uint64_t version = parts_.exchange->interest().version();
+  const uint64_t newest = parts_.exchange->interest().version();
+  uint64_t version = newest;
   for (const auto& [id, peer] : peers_) version = std::min(version, peer->in.obeyed_version(now_ms));
+  unconfirmed_ = version != newest;
+  recount_ = false;
   parts_.exchange->ConfirmInterest(version);
 }
 
@@ -195,7 +219,7 @@ void Relay::ConfirmInterest(int64_t now_ms) {
 
 void Relay::Close(LinkId link, const char* reason, int64_t now_ms) {
   if (link == 0) return;
-  parts_.links->Close(link, reason);
+  links_.Close(link, reason);
   OnLinkDown(link, 0, now_ms);
 }
 
@@ -203,7 +227,7 @@ void Relay::OnLinkUp(LinkId link, int64_t now_ms) {
   const auto found = by_link_.find(link);
   if (found == by_link_.end()) return;
   Peer* const peer = found->second;
-  if (parts_.links->PeerOf(link) != peer->id) return Close(link, "publish-another-node", now_ms);
+  if (links_.PeerOf(link) != peer->id) return Close(link, "publish-another-node", now_ms);
   peer->out.OnLinkUp(now_ms);
   MakeReadyAndWake(peer);
   if (connecting_-- < parts_.options.max_connecting) return;
@@ -220,6 +244,7 @@ void Relay::OnLinkDown(LinkId link, size_t unsent_frames, int64_t now_ms) {
   if (link != peer->out.link()) return peer->in.OnLinkDown();
   connecting_ -= peer->out.connecting() ? 1 : 0;
   peer->out.OnLinkDown(unsent_frames, now_ms);
+  ScheduleTick(peer);
   audience_until_ms_ = 0;
   if (peer->out.wants_link(now_ms)) MakeReadyAndWake(peer);
 }
@@ -233,7 +258,7 @@ void Relay::OnWritten(LinkId link) {
 
 Relay::Peer* Relay::AdoptInbound(LinkId link, int64_t now_ms) {
   FollowTopology(now_ms);
-  const auto found = peers_.find(parts_.links->PeerOf(link));
+  const auto found = peers_.find(links_.PeerOf(link));
   if (found == peers_.end()) {
     ++parts_.counters.refused;
     Close(link, "publish-by-stranger", now_ms);
@@ -253,13 +278,14 @@ void Relay::OnFrame(LinkId link, const MessagePtr& frame, int64_t now_ms) {
   if (peer == nullptr) return;
   const bool reply = frame->has_publishreply();
   if (reply) audience_until_ms_ = 0;
-  if (!(reply ? peer->out.OnReply(frame->publishreply()) : peer->in.OnFrame(frame, now_ms))) {
+  if (!(reply ? peer->out.OnReply(frame->publishreply(), now_ms) : peer->in.OnFrame(frame, now_ms))) {
     ++parts_.counters.refused;
     return Close(link, "publish-malformed", now_ms);
   }
   if (reply && (peer->out.waiting() || fence_waits())) MakeReadyAndWake(peer);
   withholds_ |= peer->in.withholds();
-  if (frame->publishrequest().interest_version() != 0) ConfirmInterest(now_ms);
+  // One pass over the peers serves all the confirmations of a turn.
+  if (frame->publishrequest().interest_version() != 0 && !std::exchange(recount_, true)) parts_.exchange->WakeBus();
 }
 
 }  // namespace skein::bus

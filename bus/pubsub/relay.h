@@ -23,7 +23,8 @@ namespace skein::bus {
 class Relay {
  public:
   // `links` and `exchange` must outlive this.
-  Relay(Links* links, Exchange* exchange, const RelayOptions& options) : parts_{links, exchange, options} {}
+  Relay(Links* links, Exchange* exchange, const RelayOptions& options)
+      : links_(links), parts_{&links_, exchange, options} {}
 
   void SetTopology(TopologyPtr topology, int64_t now_ms);
   void SetPeerLimit(size_t bytes) { parts_.options.peer_limit = bytes; }
@@ -53,7 +54,8 @@ class Relay {
     const std::string id;
     OutboundStream out;
     InboundStream in;
-    bool ready = false;  // in ready_
+    bool ready = false;    // in ready_
+    bool ticking = false;  // in ticking_
   };
 
   // The peers are made when they are first needed.
@@ -63,6 +65,7 @@ class Relay {
   void FollowNode(const TopologyNode& node, int64_t now_ms);
   // Leaves out the nodes without subscribers, so that a message costs nothing for them.
   const std::vector<Peer*>& AudienceOf(const Parcel& parcel, int64_t now_ms);
+  void ScheduleTick(Peer* peer);
   void MakeReady(Peer* peer);
   void MakeReadyAndWake(Peer* peer);
   void PumpReady(int64_t now_ms, int64_t* budget);
@@ -73,6 +76,7 @@ class Relay {
   void UpdateSenders(int64_t now_ms);
   void ConfirmInterest(int64_t now_ms);
 
+  SocketStreamLinks links_;
   RelayParts parts_;
   TopologyPtr topology_;
   bool stale_ = false;  // peers_ is of an older topology
@@ -81,13 +85,17 @@ class Relay {
   std::vector<Peer*> audience_;
   int64_t audience_until_ms_ = 0;  // it is valid for messages before this time
   std::deque<Peer*> ready_;
+  std::vector<Peer*> ticking_;  // the next tick visits only these, unless it is time for a sweep
+  int64_t sweep_ms_ = 0;        // when all peers are next visited, to close idle links
   size_t connecting_ = 0;
   LinkId next_link_ = kPublishLinks + 1;
   int64_t published_ms_ = 0, shard_published_ms_ = 0;  // the last PUBLISH, and SPUBLISH in this shard; 0: none
   uint64_t taken_ = 0;                                 // the number of the last departure
   uint64_t announced_version_ = 0;
-  bool full_ = false;       // publishers must wait for some node's backlog
-  bool withholds_ = false;  // an acknowledgement is being delayed
+  bool full_ = false;         // publishers must wait for some node's backlog
+  bool withholds_ = false;    // an acknowledgement is being delayed
+  bool unconfirmed_ = false;  // a publisher with a lease may lack the newest interest
+  bool recount_ = false;      // a confirmation has arrived or a lease may have ended
   std::mt19937_64 random_{std::random_device{}()};
 };
 

@@ -5,9 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "bus/link/links.h"
+#include "bus/pubsub/ended_streams.h"
 #include "bus/pubsub/exchange.h"
 #include "bus/pubsub/slot_gains.h"
+#include "bus/pubsub/stream_links.h"
 
 namespace skein::bus {
 
@@ -15,8 +16,9 @@ struct RelayOptions {
   size_t peer_limit = 16u << 20;           // bytes that may wait for one node before publishers do
   size_t partial_limit = size_t{2} << 30;  // bytes of long messages that are still arriving, from all nodes
   int64_t max_age_ms = 30'000;             // of a message that waits for a node
-  int64_t idle_ms = 15'000;                // after which a link is closed
+  int64_t idle_ms = 600'000;               // after which a link is closed
   size_t max_connecting = 64;
+  uint64_t lease_rate = 16;  // messages per second from which a publisher takes leases
 };
 
 struct RelayCounters {
@@ -27,12 +29,13 @@ struct RelayCounters {
 };
 
 struct RelayParts {
-  Links* links;
+  StreamLinks* links;
   Exchange* exchange;
   RelayOptions options;
   RelayCounters counters = {};
   size_t partial_bytes = 0;
   SlotGains gains = {};
+  EndedStreams ended = {};
 };
 
 }  // namespace skein::bus

@@ -156,7 +156,7 @@ struct PubSubPair {
   bool AwaitUptime() {
     return loop.Until([&] { return MonotonicMs() > b.exchange.created_ms() + 1; });
   }
-  // Leaves `a` with a lease.
+  // Leaves `a` with a watch, and with a lease if its lease_rate is 0.
   void Connect() {
     a.Publish("nobody", "");
     ASSERT_TRUE(a.Flush());
@@ -173,7 +173,8 @@ INSTANTIATE_TEST_SUITE_P(All, RelayModes, testing::ValuesIn(kLinkModes),
 TEST_P(RelayModes, EachNodeGetsOnlyWhatItMayNeed) {
   Loop loop;
   const LinksOptions options = OptionsOf(GetParam());
-  PubSubNode a(&loop, 'a', options), b(&loop, 'b', options), c(&loop, 'c', options), d(&loop, 'd', options);
+  PubSubNode a(&loop, 'a', options, {.lease_rate = 0}), b(&loop, 'b', options), c(&loop, 'c', options),
+      d(&loop, 'd', options);
   a.Knows({&b, &c, &d}, {&b});
   for (PubSubNode* node : {&b, &c, &d}) node->Knows({&a});
   ASSERT_TRUE(b.Subscribe({"news"}) && c.Subscribe({"ne", /*is_prefix=*/true}));
@@ -191,7 +192,7 @@ TEST_P(RelayModes, EachNodeGetsOnlyWhatItMayNeed) {
 }
 
 TEST_P(RelayModes, BrokenLinksNeitherLoseNorRepeatMessages) {
-  PubSubPair pair({.peer_limit = 1 << 20}, OptionsOf(GetParam()));
+  PubSubPair pair({.peer_limit = 1 << 20, .lease_rate = 0}, OptionsOf(GetParam()));
   std::mt19937 random(1);
   Texts expected;
   for (int channel = 0; channel < 12; ++channel) {
@@ -245,7 +246,7 @@ TEST(Relay, AMessageWithoutRoomAtTheReceiverIsReportedAsLost) {
 }
 
 TEST(Relay, ASubscriptionWaitsForThePublisherOrTheEndOfItsLease) {
-  PubSubPair pair;
+  PubSubPair pair({.lease_rate = 0});
   const int64_t before_ms = MonotonicMs();
   pair.Connect();
   // The times are fixed, so only the publisher's confirmation can end the first wait.
@@ -264,6 +265,17 @@ TEST(Relay, ASubscriptionWaitsForThePublisherOrTheEndOfItsLease) {
   pair.a.BreakLinks();
   ASSERT_TRUE(pair.AwaitHeard(2));
   EXPECT_EQ(pair.b.heard, (Texts{"first 1", "second 2"}));
+}
+
+TEST(Relay, ARarePublisherDelaysNoSubscription) {
+  PubSubPair pair;
+  pair.Connect();
+  ASSERT_TRUE(pair.b.exchange.Announce({"news"}, MonotonicMs()));
+  pair.a.Publish("news", "1");
+  pair.a.relay->Work(MonotonicMs());
+  EXPECT_EQ(pair.a.relay->counters().sent[0], 0u);
+  ASSERT_TRUE(pair.AwaitHeard(1));
+  EXPECT_EQ(pair.b.links->counters().received[proto::BusMessage::kPublishrequest], 1u);
 }
 
 TEST(Relay, AReceiverThatIsBehindHoldsPublishersOnlyForAWhile) {
@@ -439,7 +451,7 @@ TEST(Relay, ADeadNodeHoldsNobodyAndGetsNoOldMessagesAfterItsRestart) {
 }
 
 TEST(Relay, DialsWhenThereIsSomethingToSayAndClosesWhatIsIdle) {
-  PubSubPair pair;
+  PubSubPair pair({.idle_ms = 15'000});
   ASSERT_TRUE(pair.b.Subscribe({"x"}));
   for (int i = 0; i < 20; ++i) pair.loop.Turn();
   EXPECT_EQ(pair.a.links->size(), 0u);

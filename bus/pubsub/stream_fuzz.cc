@@ -40,7 +40,7 @@ void Run(std::string_view input, RelayParts* parts) {
     if (frame == nullptr) continue;
     if (!frame->has_publishreply()) {
       if (!in.OnFrame(frame, now_ms)) in.SetLink(in.link() + 2);
-    } else if (!out.OnReply(frame->publishreply())) {
+    } else if (!out.OnReply(frame->publishreply(), now_ms)) {
       out.OnLinkDown(0, now_ms);
       out.OnLinkUp(now_ms);
     }
@@ -63,7 +63,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   bus::Links links(loop.get(), {}, &handler);
   bus::Exchange exchange;
   exchange.subscribed().CountPattern(1);
-  bus::RelayParts parts{&links, &exchange, {.peer_limit = 1000, .partial_limit = 1000}};
+  bus::SocketStreamLinks stream_links(&links);
+  bus::RelayParts parts{&stream_links, &exchange, {.peer_limit = 1000, .partial_limit = 1000}};
   bus::Run({reinterpret_cast<const char*>(data), size}, &parts);
   CHECK_EQ(parts.partial_bytes, 0u);
   links.Stop();

@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import signal
+import time
 from collections.abc import Callable
 
 import pytest
@@ -57,8 +58,24 @@ def test_only_nodes_with_a_subscriber_get_a_message(make_cluster: MakeCluster) -
             other.call("PSUBSCRIBE", "sport:%d:*" % number)
             publisher.pipeline([("PUBLISH", "news:%d" % number, "n"), ("PUBLISH", "sport:%d:x" % number, "s")])
             assert (one.reply()[-1], other.reply()[-1]) == (b"n", b"s")
-    await_that(lambda: [counter(node, "stats_messages_publish_received") for node in nodes[1:3]] == [30, 30])
+    # A publisher without a lease sends the messages that precede a wanted one, too.
+    await_that(lambda: all(counter(node, "stats_messages_publish_received") >= 30 for node in nodes[1:3]))
     assert not int(nodes[3].cluster_info().get("cluster_stats_messages_publish_received", 0))
+
+
+def test_occasional_messages_cost_nothing_on_a_node_without_subscribers(make_cluster: MakeCluster) -> None:
+    nodes = make_cluster(2, **PATIENT)
+    with nodes[0].client() as publisher, nodes[1].client() as subscriber:
+        for _ in range(4):
+            publisher.call("PUBLISH", "nobody", "x")
+            time.sleep(1)  # longer than a lease
+        await_that(lambda: "cluster_stats_messages_publishreply_received" in nodes[0].cluster_info())
+        # One request opens the stream, and another may follow if the control link came up later.
+        assert counter(nodes[0], "stats_messages_publishrequest_sent") <= 2
+        assert not int(nodes[0].cluster_info().get("cluster_stats_messages_publish_sent", 0))
+        subscriber.call("SUBSCRIBE", "news")
+        publisher.call("PUBLISH", "news", "new")
+        assert subscriber.reply()[-1] == b"new"
 
 
 def test_a_channel_for_each_request_does_not_flood_the_bus(make_cluster: MakeCluster) -> None:
@@ -98,7 +115,7 @@ def test_a_frozen_node_stops_no_publisher_and_disconnects_who_lost_messages(make
     assert nodes[2].info("stats")["pubsub_loss_disconnections"] == "1"
 
 
-def test_a_frozen_publisher_delays_a_subscription_but_leaves_no_gap(make_cluster: MakeCluster) -> None:
+def test_a_subscription_beside_a_frozen_publisher_has_no_gap(make_cluster: MakeCluster) -> None:
     nodes = make_cluster(2, **PATIENT)
     with nodes[0].client() as publisher, nodes[1].client() as subscriber:
         subscriber.call("SUBSCRIBE", "first")
@@ -202,6 +219,20 @@ def test_a_subscription_at_the_target_of_a_migration_holds(make_node: Callable[.
             migrations.ended(source)
             target.call("SPUBLISH", channel, "heard")
             assert subscriber.reply() == [b"smessage", channel.encode(), b"heard"]
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
+def test_new_subscriptions_hold_beside_the_previous_release(make_node: Callable[..., harness.Node]) -> None:
+    nodes = clusters.form([make_node().start(), make_node(binary=PREVIOUS).start()])
+    for source, target in (nodes, nodes[::-1]):
+        with source.client() as publisher, target.client() as subscriber:
+            for number in range(50):
+                channel = "news:%d:%d" % (source.port, number)
+                publisher.call("PUBLISH", "nobody", "x")
+                subscriber.call("SUBSCRIBE", channel)
+                publisher.call("PUBLISH", channel, number)
+                assert subscriber.reply()[-1] == b"%d" % number
 
 
 @pytest.mark.legacy_0_3
