@@ -11,7 +11,7 @@ namespace skein::bus {
 TlsTransport::TlsTransport(const TlsContextPtr& context, int fd, bool dials)
     : fd_(fd),
       dials_(dials),
-      stream_(TlsStream::Create(context, fd, dials ? TlsStream::Role::kDial : TlsStream::Role::kAcceptPeer)) {}
+      stream_(TlsStream::Create(context, fd, dials ? TlsStream::Role::kDialPeer : TlsStream::Role::kAcceptPeer)) {}
 
 int TlsTransport::Handshake() {
   if (!dials_ && !begun_) {

@@ -40,6 +40,14 @@ char* ThreadBuffer() {
   return buffer.get();
 }
 
+// In Debian's OpenSSL 3.0, X25519 takes most of a handshake's time, and P-256 is as strong. The acceptor still applies
+// its own list of groups. Later versions keep their defaults, which include a post-quantum exchange from 3.5 on.
+void PreferP256(SSL* ssl) {
+  if (OPENSSL_version_major() != 3 || OPENSSL_version_minor() != 0) return;
+  constexpr char kGroups[] = "P-256:X25519:X448:P-521:P-384:ffdhe2048:ffdhe3072:ffdhe4096:ffdhe6144:ffdhe8192";
+  if (SSL_set1_groups_list(ssl, kGroups) != 1) ERR_clear_error();  // The defaults then apply.
+}
+
 template <typename T, void (*Free)(T*)>
 struct Deleter {
   void operator()(T* p) const { Free(p); }
@@ -130,13 +138,16 @@ StreamImpl::Borrow::~Borrow() {
 StreamImpl::StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Role role, const std::string& server_name)
     : context_(std::move(context)),
       fd_(fd),
-      ssl_(SSL_new(role == Role::kDial ? context_->client() : context_->server())) {
+      ssl_(SSL_new(role == Role::kDial || role == Role::kDialPeer ? context_->client() : context_->server())) {
   BIO* const bio = BIO_new(Method());
   CHECK(ssl_ != nullptr && bio != nullptr) << "out of memory";
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl_.get(), bio, bio);
   switch (role) {
+    case Role::kDialPeer:
+      PreferP256(ssl_.get());
+      [[fallthrough]];
     case Role::kDial:
       // A name that is too long is left out.
       if (!server_name.empty() && SSL_set_tlsext_host_name(ssl_.get(), server_name.c_str()) != 1) ERR_clear_error();

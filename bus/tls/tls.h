@@ -62,6 +62,7 @@ class TlsStream {
     kAcceptClient,     // asks for a certificate as auth_clients says
     kAcceptPeer,       // a bus link: a certificate is required
     kAcceptAnonymous,  // HTTPS: asks for no certificate
+    kDialPeer,         // a bus link: like kDial, but it prefers the cheapest key exchange
     kDial              // verifies the server against the CA; does not compare host names (as Redis does)
   };
   // With kDial, `server_name` is sent as SNI unless it is empty.
