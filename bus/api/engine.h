@@ -21,6 +21,7 @@
 
 #include "bus/api/command.h"
 #include "bus/api/copy_report.h"
+#include "bus/api/dial_priority.h"
 #include "bus/api/disk_report.h"
 #include "bus/api/event_kind.h"
 #include "bus/api/fact.h"
@@ -91,6 +92,8 @@ struct EngineOptions {
   bool leaves_out_ticks = false;
   // Whether the driver answers DescribeEffect, so that access rules can be compared.
   bool checks_access = false;
+  // Whether the driver ends dials that take too long. Only it knows how long a dial has waited for its turn.
+  bool times_dials = false;
   uint64_t max_epoch_jump = 1u << 20;  // an epoch from the wire further ahead than this is refused and counted
 };
 
@@ -175,6 +178,7 @@ struct DialEffect {
   LinkId link;
   std::string ip;
   uint16_t bus_port;
+  DialPriority priority = DialPriority::kUrgent;
 };
 struct CloseEffect {
   LinkId link;

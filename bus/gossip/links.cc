@@ -6,6 +6,7 @@
 #include <bit>
 
 #include "absl/strings/str_cat.h"
+#include "bus/gossip/dial_order.h"
 #include "bus/gossip/gossip.h"
 #include "bus/gossip/identity.h"
 #include "bus/gossip/pinger.h"
@@ -54,7 +55,9 @@ void PeerLinks::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
   out->state = OutLink::kDialing;
   out->since_ms = now();
   outbound_[out->id] = whom;
-  out_.Add(DialEffect{out->id, ip.str(), bus_port});
+  out_.Add(
+      DialEffect{out->id, ip.str(), bus_port,
+                 whom.node != nullptr ? DialPriorityOf(*whom.node, *self(), table_) : DialPriorityOf(*whom.handshake)});
   out->ip = std::move(ip);
 }
 
@@ -285,13 +288,12 @@ void PeerLinks::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, con
 
 void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welcome& welcome) {
   if (id != node->id()) {
-    LinkId link = node->out.id;
     if (!node->no_address) {
       Note(EventKind::kAddress, absl::StrCat("another node, ", id.Hex(), ", answers at the address of ", Name(*node)));
     }
     node->no_address = dirty_.publish = true;
     node->out.failures = std::max<uint32_t>(node->out.failures, 6);
-    return Close(link, id == self()->id() ? "self" : "wrong node");
+    return Close(node->out.id, id == self()->id() ? "self" : "wrong node");
   }
   if (!welcome.known() && identity_.HasLeft(*node, welcome.record())) {
     node->out.failures = std::max<uint32_t>(node->out.failures, 6);
@@ -389,16 +391,17 @@ void PeerLinks::TendHandshakes() {
 void PeerLinks::TendLink(Node* node) {
   OutLink& out = node->out;
   int64_t patience = std::max<int64_t>(timeout() / 2, 500);
-  if (out.state == OutLink::kNone && own_.started() && dials_left_ > 0 && now() >= out.next_try_ms) {
+  if (out.state == OutLink::kNone && own_.started() && now() >= out.next_try_ms) {
+    if (dials_left_ == 0 && DialPriorityOf(*node, *self(), table_) != DialPriority::kShard) return;
     const Record& r = node->record();
     // The record's address, unless that has failed and the node was seen elsewhere.
     bool seen = r.ip.empty() || (out.failures % 2 == 1 && !node->seen_ip.empty());
     Text ip = seen ? node->seen_ip : Text(r.ip, node->shared_record());
     if (ip.empty() || (node->fail && dead_dials_left_ == 0)) return;
-    --dials_left_;
+    if (dials_left_ > 0) --dials_left_;
     if (node->fail) --dead_dials_left_;
     Dial(&out, {node, nullptr}, std::move(ip), r.bus_port);
-  } else if (out.state == OutLink::kDialing && now() - out.since_ms > patience) {
+  } else if (out.state == OutLink::kDialing && !options_.times_dials && now() - out.since_ms > patience) {
     Close(out.id, "dial timeout");
   } else if (out.state == OutLink::kGreeting && now() >= out.next_try_ms) {
     if (now() - out.since_ms > patience && node->direct_ms < now() - patience) {

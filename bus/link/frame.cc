@@ -12,7 +12,7 @@ constexpr uint32_t kMagic = 0x424e4b53;  // "SKNB", as little-endian bytes
 constexpr uint8_t kPlainLayout = 1, kTaggedLayout = 2;
 constexpr size_t kIdBytes = 40;
 constexpr size_t kHelloBytes = 2 + 2 + 4 + kIdBytes;
-constexpr uint32_t kHasNonce = 1, kForPublishing = 2, kUnshardedFlag = 4;  // of a Hello's flags
+constexpr uint32_t kHasNonce = 1, kForPublishing = 2, kUnshardedFlag = 4, kRenewsFlag = 8;  // of a Hello's flags
 constexpr size_t kChallengeBytes = 2 + 2 + kNonceBytes;
 constexpr size_t kChecksumAt = 12;
 
@@ -129,7 +129,7 @@ std::string EncodeHello(const Hello& hello) {
   Put16(at, hello.min_version);
   Put16(at + 2, hello.max_version);
   Put32(at + 4, (hello.has_nonce ? kHasNonce : 0) | (hello.link_class == LinkClass::kPublish ? kForPublishing : 0) |
-                    (hello.unsharded ? kUnshardedFlag : 0));
+                    (hello.unsharded ? kUnshardedFlag : 0) | (hello.renews ? kRenewsFlag : 0));
   memcpy(at + 8, hello.node_id.data(), std::min(hello.node_id.size(), kIdBytes));
   if (hello.has_nonce) payload += BytesView(hello.nonce);
   return Frame(FrameType::kHello, payload);
@@ -138,7 +138,7 @@ std::string EncodeHello(const Hello& hello) {
 std::string EncodeChallenge(const Challenge& challenge) {
   std::string payload(4, '\0');
   Put16(reinterpret_cast<uint8_t*>(payload.data()), challenge.version);
-  if (challenge.unsharded) payload[2] = kUnshardedFlag;
+  payload[2] = static_cast<char>((challenge.unsharded ? kUnshardedFlag : 0) | (challenge.renews ? kRenewsFlag : 0));
   payload += BytesView(challenge.nonce);
   return Frame(FrameType::kChallenge, payload);
 }
@@ -156,6 +156,7 @@ bool DecodeChallenge(std::string_view payload, Challenge* challenge) {
   if (payload.size() < kChallengeBytes) return false;
   challenge->version = Get16(reinterpret_cast<const uint8_t*>(payload.data()));
   challenge->unsharded = (static_cast<uint8_t>(payload[2]) & kUnshardedFlag) != 0;
+  challenge->renews = (static_cast<uint8_t>(payload[2]) & kRenewsFlag) != 0;
   memcpy(challenge->nonce.data(), payload.data() + 4, kNonceBytes);
   return challenge->version != 0;
 }
@@ -184,6 +185,7 @@ bool DecodeHello(std::string_view payload, Hello* hello) {
   hello->has_nonce = (Get32(at + 4) & kHasNonce) != 0;
   hello->link_class = (Get32(at + 4) & kForPublishing) != 0 ? LinkClass::kPublish : LinkClass::kControl;
   hello->unsharded = (Get32(at + 4) & kUnshardedFlag) != 0;
+  hello->renews = (Get32(at + 4) & kRenewsFlag) != 0;
   if (hello->has_nonce) {
     if (payload.size() < kHelloBytes + kNonceBytes) return false;
     memcpy(hello->nonce.data(), at + kHelloBytes, kNonceBytes);

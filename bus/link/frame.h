@@ -72,6 +72,7 @@ struct Hello {
   Nonce nonce{};
   LinkClass link_class = LinkClass::kControl;  // of a dialler
   bool unsharded = false;                      // cluster-sharding no
+  bool renews = false;                         // it understands LinkRenewal
 };
 // The answer of a side with a secret: nothing of itself. Then a Proof, and an Accept with which the other side proves
 // itself.
@@ -79,6 +80,7 @@ struct Challenge {
   uint16_t version = 0;
   Nonce nonce{};
   bool unsharded = false;
+  bool renews = false;
 };
 struct Acceptance {
   std::string node_id;

@@ -29,12 +29,32 @@ struct SecretHandshake {
   Introduction about;
 };
 
+// The state of one of the two connections while a link moves from one to the other.
+struct Renewal {
+  enum class Stage : uint8_t {
+    kWanted,     // The old connection waits for its successor.
+    kPaired,     // The dialler has sent ADOPT on the successor.
+    kHolding,    // This side has sent LAST, and keeps further messages in `held`.
+    kRetired,    // The successor has taken over.
+    kSuccessor,  // This is the new connection.
+  };
+  Stage stage = Stage::kWanted;
+  LinkId other = 0;  // the other connection, which exists unless this is 0
+  uint64_t token = 0;
+  int attempts = 0;
+  SendQueue held;
+};
+
 struct Link {
+  // kWaiting: the TLS handshake has not had its turn. An outbound link has no descriptor until then.
   // kHello: the acceptor waits for the Hello, the dialler for the answer to its own. kProof: each for the other's
   // proof.
-  enum class State : uint8_t { kConnecting, kTls, kHello, kProof, kUp };
+  enum class State : uint8_t { kWaiting, kConnecting, kTls, kHello, kProof, kUp };
 
   LinkId id = 0;
+  // The ID by which the handler knows the link. It differs from `id` after a renewal, and is 0 for a connection that
+  // does not carry the link yet, or no longer does.
+  LinkId name = 0;
   bool outbound = false;
   LinkClass link_class = LinkClass::kControl;  // of an inbound link: as its Hello says
   State state = State::kConnecting;
@@ -46,9 +66,12 @@ struct Link {
   std::optional<SecretKey> proven_by;  // the identity of the secret
   TlsContextPtr tls;                   // what its TLS is made with; null: none
   std::string certificate;             // the names in the peer's
-  int64_t renew_ms = 0;                // when it is closed to be made anew; 0: not
+  int64_t renew_ms = 0;                // when it is renewed; 0: never
+  std::unique_ptr<Renewal> renewal;
+  bool peer_renews = false;  // the peer understands LinkRenewal
+  bool used = false;         // the handler may know the name of this inbound link
   int64_t create_unix_ms = 0;
-  int64_t deadline_ms = 0;  // until which it must be up
+  int64_t deadline_ms = 0;  // by which it must be up, or its renewal must be complete
 
   Fd fd;
   LinkWatch* watch = nullptr;

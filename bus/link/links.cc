@@ -41,6 +41,7 @@ Links::Links(uv_loop_t* loop, const LinksOptions& options, LinkHandler* handler)
       pool_(options.max_jobs, options.max_jobs, [this] { uv_async_send(&handles_->completed); }) {
   uv_prepare_init(loop_, &handles_->prepare);
   uv_idle_init(loop_, &handles_->idle);
+  uv_timer_init(loop_, &handles_->turn);
   handles_->prepare.data = this;
   uv_prepare_start(&handles_->prepare, [](uv_prepare_t* prepare) { static_cast<Links*>(prepare->data)->RunReady(); });
   uv_unref(reinterpret_cast<uv_handle_t*>(&handles_->prepare));
@@ -53,10 +54,12 @@ Links::Links(uv_loop_t* loop, const LinksOptions& options, LinkHandler* handler)
 
 Links::~Links() { CHECK(stopping_ && links_.empty() && closing_.empty()) << "links must be stopped before they go"; }
 
-void Links::SetTimeouts(int64_t hello_ms, int64_t connect_ms, int64_t dead_after_ms) {
-  options_.hello_timeout_ms = hello_ms;
-  options_.connect_timeout_ms = connect_ms;
-  options_.dead_after_ms = dead_after_ms;
+void Links::SetTimeouts(const LinksOptions& from) {
+  options_.hello_timeout_ms = from.hello_timeout_ms;
+  options_.connect_timeout_ms = from.connect_timeout_ms;
+  options_.dead_after_ms = from.dead_after_ms;
+  options_.tls_timeout_ms = from.tls_timeout_ms;
+  options_.renew_within_ms = from.renew_within_ms;
 }
 
 // ---- Sending
@@ -66,6 +69,12 @@ Link* Links::Find(LinkId id) {
   return found == links_.end() ? nullptr : found->second.get();
 }
 
+Link* Links::Named(LinkId name) const {
+  const auto renamed = renamed_.find(name);
+  const auto found = links_.find(renamed == renamed_.end() ? name : renamed->second);
+  return found != links_.end() && found->second->name == name ? found->second.get() : nullptr;
+}
+
 // A link that publishes limits its own queue, and must be able to carry its longest frames.
 size_t Links::BufferLimit(const Link& link) const {
   constexpr size_t kLeastForPublishing = 2u << 20;
@@ -73,8 +82,10 @@ size_t Links::BufferLimit(const Link& link) const {
 }
 
 void Links::Send(LinkId id, const MessagePtr& message) {
-  Link* link = Find(id);
-  if (link == nullptr) return;
+  if (Link* link = Named(id)) SendOn(link, message);
+}
+
+void Links::SendOn(Link* link, const MessagePtr& message) {
   size_t length = message->ByteSizeLong();
   if (length > MaxPayload(FrameType::kMessage, MessageKind(*message))) {
     LOG(ERROR) << "cluster bus: a message of " << length << " bytes is too long to send";
@@ -92,9 +103,11 @@ void Links::Queue(Link* link, Outgoing out) {
   bool message = out.message != nullptr;
   link->unsent_bytes += out.bytes;
   link->unsent_messages += message;
-  (message ? link->queue : link->handshake_queue).push_back(std::move(out));
+  const bool held = message && link->renewal != nullptr && link->renewal->stage == Renewal::Stage::kHolding &&
+                    !out.message->has_link_renewal();
+  (held ? link->renewal->held : message ? link->queue : link->handshake_queue).push_back(std::move(out));
   if (link->memory() > BufferLimit(*link)) return End(link, CloseReason::kOverBufferLimit);
-  if (message && link->state != Link::State::kUp) return;
+  if (held || (message && link->state != Link::State::kUp)) return;
   if (message && link->link_class == LinkClass::kPublish) {
     if (link->blocked) return;
     link->want_write = true;
@@ -107,17 +120,17 @@ void Links::Queue(Link* link, Outgoing out) {
 }
 
 size_t Links::Unsent(LinkId id) const {
-  auto found = links_.find(id);
-  return found == links_.end() ? 0 : found->second->unsent_bytes;
+  const Link* link = Named(id);
+  return link == nullptr ? 0 : link->unsent_bytes;
 }
 
 std::string Links::PeerOf(LinkId id) const {
-  auto found = links_.find(id);
-  return found == links_.end() || found->second->state != Link::State::kUp ? std::string() : found->second->peer_id;
+  const Link* link = Named(id);
+  return link == nullptr || link->state != Link::State::kUp ? std::string() : link->peer_id;
 }
 
 void Links::Close(LinkId id, const char* reason) {
-  if (Link* link = Find(id)) End(link, CloseReason::kEngine, 0, reason);
+  if (Link* link = Named(id)) End(link, CloseReason::kEngine, 0, reason);
 }
 
 // ---- Ending
@@ -141,6 +154,7 @@ void Links::Unwatch(Link* link) {
 
 void Links::CloseWatch(Link* link) {
   LinkWatch* watch = std::exchange(link->watch, nullptr);
+  if (watch == nullptr) return;
   uv_poll_stop(&watch->poll);
   watch->link = nullptr;
   uv_close(reinterpret_cast<uv_handle_t*>(&watch->poll), FreeWatch);
@@ -148,8 +162,10 @@ void Links::CloseWatch(Link* link) {
 
 void Links::End(Link* link, CloseReason reason, int error, const char* engine_reason, const std::string& detail) {
   DCHECK(!link->async_close);
-  LinkId id = link->id;
-  bool tell = reason != CloseReason::kEngine && reason != CloseReason::kStopping &&
+  const LinkId id = link->id, name = link->name;
+  const LinkId partner = link->renewal != nullptr ? link->renewal->other : 0;
+  if (link->renewal != nullptr && link->renewal->stage == Renewal::Stage::kRetired) reason = CloseReason::kTlsRenewed;
+  bool tell = name != 0 && reason != CloseReason::kEngine && reason != CloseReason::kStopping &&
               (link->outbound || link->state == Link::State::kUp);
   const bool publishes = link->link_class == LinkClass::kPublish;
   const size_t unsent = link->unsent_messages;
@@ -188,6 +204,8 @@ void Links::End(Link* link, CloseReason reason, int error, const char* engine_re
   }
   deadlines_.erase({link->deadline_ms, id});
   if (link->renew_ms != 0) renewals_.erase({link->renew_ms, id});
+  turns_.Remove(id);
+  renamed_.erase(name);
   CloseWatch(link);
   auto found = links_.find(id);
   std::unique_ptr<Link> owned = std::move(found->second);
@@ -203,11 +221,12 @@ void Links::End(Link* link, CloseReason reason, int error, const char* engine_re
     owned->io->transport()->Shutdown();
     owned.reset();
   }
+  if (partner != 0) OnPartnerEnded(Find(partner));
   if (!tell) return;
   if (publishes) {
-    handler_->OnPublishLinkDown(id, unsent);
+    handler_->OnPublishLinkDown(name, unsent);
   } else {
-    handler_->OnLinkDown(id, CloseReasonName(reason));
+    handler_->OnLinkDown(name, CloseReasonName(reason));
   }
 }
 
@@ -217,17 +236,22 @@ void Links::Tick() {
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
     LinkId id = deadlines_.begin()->second;
     deadlines_.erase(deadlines_.begin());
-    if (Link* link = Find(id)) End(link, link->outbound ? CloseReason::kConnectTimeout : CloseReason::kHelloTimeout);
+    Link* link = Find(id);
+    if (link == nullptr) continue;
+    if (link->state == Link::State::kUp) {
+      End(link, CloseReason::kTlsRenewed);
+    } else {
+      counters_.handshakes_abandoned += link->begun;
+      End(link, link->outbound ? CloseReason::kConnectTimeout : CloseReason::kHelloTimeout);
+    }
   }
   while (!renewals_.empty() && renewals_.begin()->first <= now) {
     Link* link = Find(renewals_.begin()->second);
     CHECK(link != nullptr);
-    End(link, link->tls != options_.tls ? CloseReason::kTlsRenewed : CloseReason::kSecretWithdrawn);
+    Renew(link);
   }
-  if (accept_paused_ && !stopping_) {
-    accept_paused_ = false;
-    for (auto& listener : listeners_) uv_poll_start(listener->poll, UV_READABLE, &Links::OnAcceptable);
-  }
+  accept_paused_ = false;
+  UpdateListeners();
 }
 
 void Links::Stop() {
@@ -245,6 +269,7 @@ void Links::Stop() {
   while (!links_.empty()) End(links_.begin()->second.get(), CloseReason::kStopping);
   uv_close(reinterpret_cast<uv_handle_t*>(&handles_->prepare), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&handles_->idle), nullptr);
+  uv_close(reinterpret_cast<uv_handle_t*>(&handles_->turn), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&handles_->completed), nullptr);
 }
 
@@ -253,9 +278,11 @@ std::vector<LinkView> Links::View() const {
   views.reserve(links_.size() + closing_.size());
   for (const auto* links : {&links_, &closing_}) {
     for (const auto& [id, link] : *links) {
-      views.push_back({id, link->link_class, link->outbound, link->state == Link::State::kUp, link->async_close,
-                       link->peer_id, link->remote, link->create_unix_ms, link->blocked, link->io_refs,
-                       link->unsent_bytes, link->io->input_memory()});
+      const bool named = link->name != 0;
+      views.push_back({named ? link->name : id, link->link_class, link->outbound,
+                       named && link->state == Link::State::kUp, link->async_close, link->peer_id, link->remote,
+                       link->create_unix_ms, link->blocked, link->io_refs, link->unsent_bytes,
+                       link->io->input_memory()});
     }
   }
   std::ranges::sort(views, {}, [](const LinkView& view) { return std::pair(view.closing, view.id); });

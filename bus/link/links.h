@@ -23,6 +23,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "bus/link/alarms.h"
 #include "bus/link/close_reason.h"
+#include "bus/link/handshake_turns.h"
 #include "bus/link/link.h"
 #include "bus/link/message_kind.h"
 #include "bus/link/socket.h"
@@ -31,6 +32,10 @@
 extern "C" {
 typedef struct uv_loop_s uv_loop_t;
 typedef struct uv_poll_s uv_poll_t;
+}
+
+namespace skein::proto {
+class LinkRenewal;
 }
 
 namespace skein::bus {
@@ -64,7 +69,8 @@ inline constexpr size_t kAutoWorkers = static_cast<size_t>(-1);
 
 struct LinksOptions {
   bool unsharded = false;  // cluster-sharding no; both ends of a link must agree
-  uint32_t max_inbound = 4096;
+  // A member has up to two links in each direction, and each has two connections while it is renewed.
+  uint32_t max_inbound = 16384;
   uint32_t max_outbound = 16384;
   // Inbound connections that have not proven themselves (with neither TLS nor a secret: said a valid Hello): in all,
   // from one address, and for how long.
@@ -73,7 +79,9 @@ struct LinksOptions {
   int64_t hello_timeout_ms = 2000;
   int64_t connect_timeout_ms = 2000;  // until a dialled link is up
   int64_t dead_after_ms = 15000;      // see SetLinkOptions
-  // Links of a withdrawn secret or older certificates are closed, spread over so long, to be made anew.
+  // When a TLS handshake begins, the two timeouts above start again and are at least this long.
+  int64_t tls_timeout_ms = 0;
+  // Links with a withdrawn secret or older certificates are renewed at random times within this period.
   int64_t renew_within_ms = 10000;
   size_t buffer_limit = 64u << 20;  // bytes a link may hold, sending and receiving
   bool loopback_only = false;
@@ -89,6 +97,7 @@ struct LinksOptions {
 struct LinkCounters {
   std::array<uint64_t, 256> sent{}, received{};  // messages by kind
   uint64_t unknown_received = 0;
+  uint64_t handshakes_abandoned = 0;  // TLS handshakes that timed out, or whose dialler left before their turn
   uint64_t bytes_sent = 0, bytes_received = 0;
   uint64_t reads_inline = 0, writes_inline = 0, accepts_inline = 0;
   uint64_t reads_offloaded = 0, writes_offloaded = 0, accepts_offloaded = 0;
@@ -120,13 +129,13 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
 
   // The id this node says it has, from now on.
   void SetNodeId(const std::string& id) { node_id_ = id; }
-  void SetTimeouts(int64_t hello_ms, int64_t connect_ms, int64_t dead_after_ms);
+  void SetTimeouts(const LinksOptions& from);
   void SetBufferLimit(size_t bytes) { options_.buffer_limit = bytes; }
   // Of connections made and accepted from now on.
   void SetLoopbackOnly(bool only) { options_.loopback_only = only; }
   // Null: none. Links not proven by one of these are closed within renew_within_ms, those on their way at once.
   void SetSecrets(SecretsPtr secrets);
-  // Null: none. Links of another context are closed within renew_within_ms.
+  // Null: none. Links of another context begin to move to new connections within renew_within_ms.
   void SetTls(TlsContextPtr tls);
   void AddListener(Fd listener);
   // Changes the number of workers; kAutoWorkers goes on with those there are. Loses and delays nothing.
@@ -136,8 +145,8 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
 
   // Takes an inbound connection: what listeners do with what they accept.
   void Admit(Fd fd, SocketAddress remote);
-  // `link`: odd, greater than all before.
-  void Dial(LinkId link, const std::string& ip, uint16_t port);
+  // `link`: odd, greater than all before. With TLS, it waits for its turn; links that publish rank as kMember.
+  void Dial(LinkId link, const std::string& ip, uint16_t port, DialPriority priority = DialPriority::kUrgent);
   // Dial, with a connection that exists already.
   void DialOver(LinkId link, Fd connected, SocketAddress remote);
   // The id says the class: kPublishLinks + an odd number for publishing.
@@ -159,6 +168,7 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   void Stop();
 
   const LinkCounters& counters() const { return counters_; }
+  const HandshakeTurns& turns() const { return turns_; }
   std::vector<LinkView> View() const;
   size_t size() const { return links_.size(); }
   size_t closing() const { return closing_.size(); }
@@ -177,9 +187,13 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   static void OnAcceptable(uv_poll_t* poll, int status, int events);
 
   Link* Find(LinkId id);
+  // Finds a link by Link::name.
+  Link* Named(LinkId name) const;
   size_t BufferLimit(const Link& link) const;
   void AcceptSome(Listener* listener);
-  void Adopt(std::unique_ptr<Link> link);
+  Link* AddOutbound(LinkId id, SocketAddress remote);
+  void BeginConnect(Link* link);
+  void Attach(Link* link, Fd fd);
   void FinishConnect(Link* link);
   void QueueHello(Link* link);
   void QueueHandshake(Link* link, std::string frame);
@@ -195,7 +209,24 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   bool MatchesCertificate(Link* link);
   void FinishTls(Link* link, int result, bool wants_write);
   void RenewAll();
+  bool HasCurrentSecret(const Link& link) const;
+  void SendOn(Link* link, const MessagePtr& message);
   void Queue(Link* link, Outgoing out);
+
+  void SetDeadline(Link* link, int64_t after_ms);
+  void AwaitInboundTurn(Link* link);
+  void BeginTls(Link* link);
+  void GrantTurns();
+  void ScheduleTurns();
+  void UpdateListeners();
+
+  void Renew(Link* link);
+  void BeginRenewal(Link* link);
+  void DialSuccessor(Link* old);
+  void OnSuccessorUp(Link* next);
+  void HandleRenewal(Link* link, const proto::LinkRenewal& message);
+  void SwitchToSuccessor(Link* old);
+  void OnPartnerEnded(Link* link);
 
   // Jobs. At most one a link at a time; what comes meanwhile is remembered.
   void WantRead(Link* link);
@@ -230,7 +261,8 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   std::string node_id_;
   std::unique_ptr<Handles> handles_;
   std::vector<std::unique_ptr<Listener>> listeners_;
-  bool accept_paused_ = false;
+  bool accept_paused_ = false;  // until the next tick, for lack of descriptors
+  bool listening_ = true;
   bool stopping_ = false;
 
   // Declared before the links, whose tokens they must outlive.
@@ -239,9 +271,11 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
 
   absl::flat_hash_map<LinkId, std::unique_ptr<Link>> links_;
   absl::flat_hash_map<LinkId, std::unique_ptr<Link>> closing_;  // borrowed; their last completion destroys them
+  absl::flat_hash_map<LinkId, LinkId> renamed_;                 // from Link::name to Link::id, where they differ
   std::set<std::pair<int64_t, LinkId>> deadlines_;
   std::set<std::pair<int64_t, LinkId>> renewals_;
   std::mt19937_64 jitter_{std::random_device{}()};
+  HandshakeTurns turns_{static_cast<uint32_t>(jitter_())};
   // The names of the certificate that each node id was first seen with; bounded.
   std::map<std::string, std::string, std::less<>> pairings_;
   std::deque<std::string> pairing_order_;
@@ -250,7 +284,7 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   // Links of the class for publishing that want to read or write. They wait behind all others, and a turn has a budget
   // for them, which bounds the delay of a heartbeat.
   std::deque<LinkId> publish_ready_;
-  LinkId next_inbound_ = 2;
+  LinkId next_inbound_ = 2;               // also numbers the successors that this node dials
   std::array<LinkId, 2> last_dialled_{};  // by class
 
   std::vector<std::unique_ptr<LinkJob>> idle_jobs_;

@@ -25,7 +25,7 @@ void Links::AddListener(Fd fd) {
   listener->poll = new uv_poll_t{};
   CHECK_EQ(uv_poll_init(loop_, listener->poll, listener->fd.get()), 0);
   listener->poll->data = this;
-  uv_poll_start(listener->poll, UV_READABLE, &Links::OnAcceptable);
+  if (listening_) uv_poll_start(listener->poll, UV_READABLE, &Links::OnAcceptable);
   listeners_.push_back(std::move(listener));
 }
 
@@ -44,9 +44,8 @@ void Links::AcceptSome(Listener* listener) {
     if (error == -EMFILE || error == -ENFILE || error == -ENOBUFS || error == -ENOMEM) {
       // The connection stays in the queue and would wake the loop without end: listen again with the next tick.
       LOG_IF(WARNING, MayLog()) << "cluster bus: cannot accept: " << strerror(-error);
-      for (auto& other : listeners_) uv_poll_stop(other->poll);
       accept_paused_ = true;
-      return;
+      return UpdateListeners();
     }
     if (error == -EAGAIN || error == -EWOULDBLOCK) return;
     if (error != 0) continue;  // the client went away before it was accepted
@@ -65,17 +64,15 @@ void Links::Admit(Fd fd, SocketAddress remote) {
     return Refuse(CloseReason::kAddressLimit, remote);
   }
   if (!fd.LeaveFileReserve()) return Refuse(CloseReason::kNoDescriptor, remote);
-  auto link = std::make_unique<Link>();
-  link->id = next_inbound_;
+  Link* const link = (links_[next_inbound_] = std::make_unique<Link>()).get();
+  link->id = link->name = next_inbound_;
   next_inbound_ += 2;
-  link->state = options_.tls != nullptr ? Link::State::kTls : Link::State::kHello;
+  link->state = options_.tls != nullptr ? Link::State::kWaiting : Link::State::kHello;
   link->direction_count = inbound_.Take();
   link->unproven_count = unproven_.Take();
   link->address_count = unproven_by_address_.Take(remote.ip);
   link->remote = std::move(remote);
-  link->fd = std::move(fd);
-  link->deadline_ms = MonotonicMs() + options_.hello_timeout_ms;
-  Adopt(std::move(link));
+  Attach(link, std::move(fd));
 }
 
 void Links::Refuse(CloseReason reason, const SocketAddress& remote) {
@@ -90,8 +87,9 @@ void Links::Refuse(CloseReason reason, const SocketAddress& remote) {
   handler_->OnRemarkableClose(std::move(text));
 }
 
-void Links::Adopt(std::unique_ptr<Link> owned) {
-  Link* link = owned.get();
+void Links::Attach(Link* link, Fd fd) {
+  link->fd = std::move(fd);
+  if (link->outbound) link->state = Link::State::kConnecting;
   link->create_unix_ms = UnixMs();
   SetLinkOptions(link->fd.get(), options_.dead_after_ms);
   link->tls = options_.tls;
@@ -102,8 +100,7 @@ void Links::Adopt(std::unique_ptr<Link> owned) {
     transport = std::make_unique<SocketTransport>(link->fd.get());
   }
   link->io = std::make_unique<LinkIo>(std::move(transport));
-  deadlines_.emplace(link->deadline_ms, link->id);
-  links_.emplace(link->id, std::move(owned));
+  SetDeadline(link, link->outbound ? options_.connect_timeout_ms : options_.hello_timeout_ms);
   link->watch = new LinkWatch;
   link->watch->links = this;
   link->watch->link = link;
@@ -114,13 +111,11 @@ void Links::Adopt(std::unique_ptr<Link> owned) {
 
 // ---- Dialling
 
-void Links::Dial(LinkId id, const std::string& ip, uint16_t port) {
+void Links::Dial(LinkId id, const std::string& ip, uint16_t port, DialPriority priority) {
   LinkId& last = last_dialled_[static_cast<size_t>(ClassOf(id))];
   CHECK(id % 2 == 1 && id > last) << "ids of links are odd and grow";
   last = id;
   CloseReason refused = CloseReason::kNone;
-  int error = 0;
-  Fd fd;
   if (stopping_) {
     refused = CloseReason::kStopping;
   } else if (!IsNumericAddress(ip) || port == 0) {
@@ -137,41 +132,51 @@ void Links::Dial(LinkId id, const std::string& ip, uint16_t port) {
     }
   } else if (outbound_.value() >= options_.max_outbound) {
     refused = CloseReason::kOutboundCeiling;
-  } else {
-    fd = Connect(ip, port, &error, SourceFor(options_.bind, ip));
-    if (!fd) refused = CloseReason::kConnectFailed;
   }
   if (refused != CloseReason::kNone) {
     ++counters_.closed[static_cast<size_t>(refused)];
     if (ClassOf(id) == LinkClass::kPublish) return handler_->OnPublishLinkDown(id, 0);
     return handler_->OnLinkDown(id, CloseReasonName(refused));
   }
-  DialOver(id, std::move(fd), {ip, port});
+  Link* const link = AddOutbound(id, {ip, port});
+  if (options_.tls == nullptr) return BeginConnect(link);
+  turns_.AddOutbound(id, link->link_class == LinkClass::kPublish ? DialPriority::kMember : priority, MonotonicMs());
 }
 
 void Links::DialOver(LinkId id, Fd fd, SocketAddress remote) {
-  auto link = std::make_unique<Link>();
-  link->id = id;
+  Attach(AddOutbound(id, std::move(remote)), std::move(fd));
+}
+
+Link* Links::AddOutbound(LinkId id, SocketAddress remote) {
+  Link* const link = (links_[id] = std::make_unique<Link>()).get();
+  link->id = link->name = id;
   link->outbound = true;
   link->link_class = ClassOf(id);
+  link->state = Link::State::kWaiting;
   link->direction_count = outbound_.Take();
   link->remote = std::move(remote);
-  link->fd = std::move(fd);
-  link->deadline_ms = MonotonicMs() + options_.connect_timeout_ms;
-  Adopt(std::move(link));
+  link->io = std::make_unique<LinkIo>(std::make_unique<SocketTransport>(-1));  // until it has a descriptor
+  return link;
+}
+
+void Links::BeginConnect(Link* link) {
+  const SocketAddress& to = link->remote;
+  // TLS may have been turned off while the link waited.
+  if (options_.loopback_only && !IsLoopback(to.ip)) return End(link, CloseReason::kNotLoopback);
+  int error = 0;
+  Fd fd = Connect(to.ip, to.port, &error, SourceFor(options_.bind, to.ip));
+  if (!fd) return End(link, CloseReason::kConnectFailed, -error);
+  Attach(link, std::move(fd));
 }
 
 void Links::FinishConnect(Link* link) {
   int result = ConnectResult(link->fd.get());
   if (result == -EINPROGRESS) return;
   if (result != 0) return End(link, CloseReason::kConnectFailed, -result);
-  link->state = link->tls != nullptr ? Link::State::kTls : Link::State::kHello;
+  if (link->tls != nullptr) return BeginTls(link);
+  link->state = Link::State::kHello;
   Watch(link);
-  if (link->tls != nullptr) {
-    Start(link, LinkJob::Kind::kHandshake);
-  } else {
-    QueueHello(link);
-  }
+  QueueHello(link);
 }
 
 }  // namespace skein::bus

@@ -4,6 +4,8 @@
 //   links_jobs.cc     reading and writing, by this thread or by workers
 //   links_connect.cc  accepting, dialling
 //   links_trust.cc    the handshake: Hellos, proofs, TLS; secrets and certificates that change
+//   links_turns.cc    when TLS handshakes begin
+//   links_renewal.cc  moving a link to a connection with new certificates
 #ifndef SKEIN_BUS_LINK_LINKS_INTERNAL_H_
 #define SKEIN_BUS_LINK_LINKS_INTERNAL_H_
 
@@ -22,6 +24,7 @@ struct LinkWatch {
 struct Links::Handles {
   uv_prepare_t prepare{};  // before each poll: writes, and links whose turn it is
   uv_idle_t idle{};        // active while links wait for their turn, so that the poll does not block
+  uv_timer_t turn{};       // ends the poll when the next handshake may begin
   uv_async_t completed{};  // a worker has given a job back
 };
 

@@ -101,6 +101,7 @@ void Links::OnPoll(uv_poll_t* poll, int status, int events) {
     link->watched = false;
     events = UV_READABLE;
   }
+  if (link->state == Link::State::kWaiting) return links->AwaitInboundTurn(link);
   if (link->state == Link::State::kConnecting) return links->FinishConnect(link);
   if (link->state == Link::State::kTls) {
     link->read_wants_write = false;
@@ -180,6 +181,7 @@ void Links::Start(Link* link, LinkJob::Kind kind) {
       ++(offloaded ? counters_.writes_offloaded : counters_.writes_inline);
       break;
     case LinkJob::Kind::kHandshake:
+      turns_.OnStepBegun(link->id, MonotonicMs());
       // Once a connection, however many steps it takes.
       if (!link->outbound && !std::exchange(link->accept_counted, true)) {
         ++(offloaded ? counters_.accepts_offloaded : counters_.accepts_inline);
@@ -224,6 +226,7 @@ void Links::Complete(LinkJob* finished) {
       job->write.Clear();
       break;
     case LinkJob::Kind::kHandshake:
+      turns_.OnStepDone(link->id, MonotonicMs());
       if (!link->async_close) FinishTls(link, job->handshake, job->handshake_wants_write);
   }
   job->borrow.Return();
@@ -244,13 +247,19 @@ void Links::CompleteRead(Link* link, ReadResult* result) {
   for (size_t i = 0; i < result->messages.size() && !link->async_close; ++i) {
     ++counters_.received[result->kinds[i]];
     const uint8_t kind = result->kinds[i];
+    if (kind == proto::BusMessage::kLinkRenewal) {
+      HandleRenewal(link, result->messages[i]->link_renewal());
+      continue;
+    }
+    if (link->name == 0) return End(link, CloseReason::kUnexpectedFrame);
+    link->used = true;
     if (IsPublishKind(kind) != publishes || (publishes && link->outbound != IsPublishReplyKind(kind))) {
       return End(link, CloseReason::kWrongClass);
     }
     if (publishes) {
-      handler_->OnPublished(link->id, std::move(result->messages[i]));
+      handler_->OnPublished(link->name, std::move(result->messages[i]));
     } else {
-      handler_->OnMessage(link->id, std::move(result->messages[i]), link->remote.ip);
+      handler_->OnMessage(link->name, std::move(result->messages[i]), link->remote.ip);
     }
   }
   if (result->handshake && !link->async_close) HandleHandshake(link, *result->handshake);
@@ -296,7 +305,9 @@ void Links::CompleteWrite(Link* link, WriteResult* result) {
     if (link->watched) Watch(link);
   }
   if (result->more) link->want_write = true;
-  if (link->link_class == LinkClass::kPublish && result->done_bytes != 0) handler_->OnPublishLinkWritten(link->id);
+  if (link->link_class == LinkClass::kPublish && result->done_bytes != 0 && link->name != 0) {
+    handler_->OnPublishLinkWritten(link->name);
+  }
 }
 
 void Links::MakeReady(Link* link) {
@@ -342,6 +353,7 @@ void Links::RunReady() {
     ready_.erase(ready_.begin(), ready_.begin() + static_cast<ptrdiff_t>(turn));
     for (LinkId id : served) Serve(id);
   }
+  GrantTurns();
   // Sending may close a link, whose handler may send again: by index, and until nothing is left.
   for (size_t i = 0; i < dirty_.size(); ++i) {
     Link* link = Find(dirty_[i]);
@@ -352,6 +364,7 @@ void Links::RunReady() {
   dirty_.clear();
   if (!publish_ready_.empty()) ServePublishLinks();
   if (ready_.empty() && publish_ready_.empty()) uv_idle_stop(&handles_->idle);
+  ScheduleTurns();
   turn_ns_ = 0;
 }
 

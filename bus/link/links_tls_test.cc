@@ -1,4 +1,6 @@
 // Links over TLS: what is required of a certificate, and who handshakes where.
+#include <openssl/crypto.h>
+
 #include "bus/link/links_harness.h"
 #include "gtest/gtest.h"
 
@@ -237,6 +239,117 @@ TEST_P(TlsTest, NewCertificatesReachEveryLinkInBoundedTime) {
   for (int i = 0; i < 5; ++i) b.links->Tick();
   EXPECT_EQ(b.closed(CloseReason::kTlsRenewed), 10u);
   a.on_down = nullptr;
+}
+
+TEST_P(TlsTest, RenewalKeepsTheLinkAndTheOrderOfItsMessages) {
+  Loop loop;
+  Site site;
+  LinksOptions options = Options(site.Issue({"node"}));
+  options.renew_within_ms = 1;
+  options.connect_timeout_ms = options.hello_timeout_ms = 60'000;
+  LinkPeer a(&loop, 'a', options), b(&loop, 'b', options);
+  a.links->Dial(1, "127.0.0.1", b.Listen());
+  a.on_message = [&](LinkId link, const MessagePtr& message) {
+    EXPECT_EQ(link, 1u);
+    EXPECT_EQ(message->ping().seq(), a.received);
+  };
+  b.on_message = [&](LinkId link, const MessagePtr& message) {
+    EXPECT_EQ(link, 2u);
+    b.links->Send(link, message);
+  };
+  ASSERT_TRUE(loop.Until([&] { return a.up.size() == 1; }));
+  uint64_t sent = 0, renewals = 0;
+  for (const auto& sides : std::vector<std::vector<LinkPeer*>>{{&a}, {&b}, {&a, &b}}) {
+    for (LinkPeer* side : sides) side->links->SetTls(site.Issue({"node"}));
+    ++renewals;
+    ASSERT_TRUE(loop.Until([&] {
+      a.links->Tick();
+      b.links->Tick();
+      if (sent < a.received + 100) a.links->Send(1, MakePing(++sent));
+      return a.closed(CloseReason::kTlsRenewed) == renewals && b.closed(CloseReason::kTlsRenewed) == renewals;
+    }));
+    ASSERT_TRUE(loop.Until([&] { return a.received == sent; }));
+    EXPECT_TRUE(a.down.empty() && b.down.empty());
+    EXPECT_EQ(a.links->size() + b.links->size(), 2u);
+  }
+  // A peer that is no longer trusted gets no successor, and loses the link.
+  b.links->SetTls(Site().Issue({"node"}));
+  ASSERT_TRUE(loop.Until([&] {
+    b.links->Tick();
+    return a.links->size() + b.links->size() == 0;
+  }));
+  ASSERT_TRUE(a.down.size() == 1 && b.down.size() == 1);
+  EXPECT_EQ(a.down[0].first, 1u);
+  EXPECT_EQ(b.down[0].first, 2u);
+}
+
+TEST_P(TlsTest, ALinkThatClosesDuringItsRenewalLeavesNothing) {
+  Loop loop;
+  LinksOptions options = Options();
+  options.renew_within_ms = 1;
+  options.connect_timeout_ms = options.hello_timeout_ms = 60'000;
+  LinkPeer a(&loop, 'a', options), b(&loop, 'b', options);
+  const uint16_t port = b.Listen();
+  const TlsContextPtr contexts[] = {options.tls, SharedSite().Context()};
+  const auto sent = [](const LinkPeer& peer) { return peer.links->counters().sent[proto::BusMessage::kLinkRenewal]; };
+  for (size_t steps = 1; steps <= 6; ++steps) {
+    const LinkId link = a.NextId();
+    a.links->Dial(link, "127.0.0.1", port);
+    ASSERT_TRUE(loop.Until([&] { return a.up.size() == steps; }));
+    const uint64_t goal = sent(a) + sent(b) + steps;
+    a.links->SetTls(contexts[steps % 2]);
+    ASSERT_TRUE(loop.Until([&] {
+      a.links->Tick();
+      return sent(a) + sent(b) >= goal;
+    }));
+    a.links->Close(link, "test");
+    ASSERT_TRUE(loop.Until([&] { return a.links->outbound() + b.links->inbound() == 0; }));
+  }
+  EXPECT_TRUE(a.down.empty());
+}
+
+TEST(TlsLinks, ADiallerOffersP256WithOpenSsl30) {
+  if (OPENSSL_version_major() != 3 || OPENSSL_version_minor() != 0) GTEST_SKIP();
+  Loop loop;
+  LinkPeer a(&loop, 'a', OptionsOf(kTlsModes[0]));
+  int pair[2];
+  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair), 0);
+  a.links->DialOver(1, Fd(pair[0]), {"127.0.0.1", 2});
+  RawPeer acceptor{Fd(pair[1])};
+  ASSERT_TRUE(loop.Until([&] { return acceptor.Closed() || !acceptor.heard.empty(); }));
+  // This is the key_share extension, with one share of 65 bytes for group 23.
+  EXPECT_NE(acceptor.heard.find(std::string("\0\x33\0\x47\0\x45\0\x17\0\x41", 10)), std::string::npos);
+}
+
+// Nothing calls Tick, so no deadline can free a turn.
+TEST_P(TlsTest, SilentPeersHoldNoTurnInEitherDirection) {
+  Loop loop;
+  LinkPeer a(&loop, 'a', Options()), b(&loop, 'b', Options());
+  const uint16_t port = b.Listen();
+  uint16_t frozen_port = 0;
+  const auto frozen = Listen({"127.0.0.1"}, &frozen_port);
+  ASSERT_TRUE(frozen.ok());
+  std::vector<RawPeer> strangers;
+  for (int i = 0; i < 12; ++i) {
+    a.links->Dial(a.NextId(), "127.0.0.1", frozen_port, DialPriority::kVoter);
+    strangers.emplace_back(port);
+    if (i % 2 == 0) strangers.back().Say("\x16\x03");
+  }
+  a.links->Dial(a.NextId(), "127.0.0.1", port, DialPriority::kBackground);
+  EXPECT_EQ(a.links->turns().waiting(), 13u);
+  ASSERT_TRUE(loop.Until([&] { return a.up.size() == 1; }));
+  EXPECT_TRUE(a.down.empty());
+}
+
+TEST_P(TlsTest, NoWorkIsDoneForDiallersThatHaveLeft) {
+  Loop loop;
+  LinkPeer b(&loop, 'b', Options());
+  const uint16_t port = b.Listen();
+  // They exceed max_unproven_per_address, so most of them must wait in the listen queue.
+  for (int i = 0; i < 300; ++i) RawPeer(port).Say("\x16\x03");
+  const LinkCounters& at_b = b.links->counters();
+  ASSERT_TRUE(loop.Until([&] { return at_b.handshakes_abandoned == 300; }));
+  EXPECT_EQ(at_b.accepts_inline + at_b.accepts_offloaded, 0u);
 }
 
 TEST_P(TlsTest, LargeMessagesBothWaysAtOnce) {

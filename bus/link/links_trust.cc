@@ -38,6 +38,7 @@ void Links::FinishTls(Link* link, int result, bool wants_write) {
     link->cut = result != -EPROTO;
     return End(link, reason, 0, nullptr, transport->error());
   }
+  turns_.Remove(link->id);
   link->certificate = transport->peer_names();
   link->state = Link::State::kHello;
   // What has come with the end of the handshake may be in the stream already, where no poll sees it.
@@ -59,6 +60,7 @@ void Links::QueueHello(Link* link) {
   Hello mine;
   mine.node_id = node_id_;
   mine.unsharded = options_.unsharded;
+  mine.renews = link->tls != nullptr;
   if (link->outbound) mine.link_class = link->link_class;
   if (link->outbound && options_.secrets != nullptr) {
     link->handshake = std::make_unique<SecretHandshake>();
@@ -111,6 +113,7 @@ void Links::HandleHello(Link* link, const Hello& hello) {
   link->version = NegotiateVersion(mine, hello);
   if (link->version == 0) return End(link, CloseReason::kNoCommonVersion);
   link->peer_id = hello.node_id;
+  link->peer_renews = hello.renews;
   if (hello.unsharded != options_.unsharded) return End(link, ShardingMismatch(hello.unsharded));
   if (!link->outbound) link->link_class = hello.link_class;
   if (!proves) {
@@ -129,7 +132,8 @@ void Links::HandleHello(Link* link, const Hello& hello) {
   about.acceptor_id = node_id_;
   about.acceptor_nonce = NewNonce();
   link->state = Link::State::kProof;
-  QueueHandshake(link, EncodeChallenge({link->version, about.acceptor_nonce, options_.unsharded}));
+  QueueHandshake(link,
+                 EncodeChallenge({link->version, about.acceptor_nonce, options_.unsharded, link->tls != nullptr}));
 }
 
 // Either this node has dialled itself, as by a name in cluster-seeds that also leads to it, or another one has its id.
@@ -156,6 +160,7 @@ void Links::HandleChallenge(Link* link, const Challenge& challenge) {
   if (challenge.unsharded != options_.unsharded) return End(link, ShardingMismatch(challenge.unsharded));
   about.version = link->version = challenge.version;
   about.acceptor_nonce = challenge.nonce;
+  link->peer_renews = challenge.renews;
   link->state = Link::State::kProof;
   QueueHandshake(link, EncodeProof(link->handshake->secrets->Prove(0, TrustRole::kDialler, about)));
 }
@@ -208,6 +213,7 @@ bool Links::Proven(Link* link) {
   link->address_count.Release();
   alarms_.Over(PlaceOf(*link));
   if (!link->outbound) return true;
+  if (link->renewal != nullptr) return OnSuccessorUp(link), !link->async_close;
   LinkId id = link->id;
   if (!link->queue.empty()) WantWrite(link);
   if (link->link_class == LinkClass::kPublish) {
@@ -247,15 +253,16 @@ void Links::SetTls(TlsContextPtr tls) {
   RenewAll();
 }
 
+bool Links::HasCurrentSecret(const Link& link) const {
+  return options_.secrets == nullptr ? !link.proven_by : link.proven_by && options_.secrets->Has(*link.proven_by);
+}
+
 void Links::RenewAll() {
   const int64_t now = MonotonicMs();
   for (auto& [id, link] : links_) {
     // Those on their way are looked at when they arrive.
     if (link->state != Link::State::kUp) continue;
-    const bool good_secret = options_.secrets == nullptr
-                                 ? !link->proven_by
-                                 : link->proven_by.has_value() && options_.secrets->Has(*link->proven_by);
-    const bool good = good_secret && link->tls == options_.tls;
+    const bool good = HasCurrentSecret(*link) && link->tls == options_.tls;
     if (good == (link->renew_ms == 0)) continue;
     if (good) {
       renewals_.erase({link->renew_ms, id});

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -16,7 +17,7 @@
 namespace skein::bus {
 namespace {
 
-constexpr int kListenBacklog = 511;
+constexpr int kListenBacklog = 4096;  // every member may connect at once; net.core.somaxconn caps it
 
 struct Address {
   sockaddr_storage storage{};
@@ -243,6 +244,13 @@ bool IsOtherEnd(int fd, const SocketAddress& remote) {
   if (getsockname(fd, reinterpret_cast<sockaddr*>(&storage), &length) != 0) return false;
   const SocketAddress own = ReadAddress(storage);
   return own.port != 0 && own.port == remote.port && own.ip == remote.ip;
+}
+
+bool LeftTlsHandshake(int fd) {
+  constexpr char kHandshakeRecord = 0x16;
+  pollfd closed{fd, POLLRDHUP, 0};
+  char first = 0;
+  return poll(&closed, 1, 0) == 1 && recv(fd, &first, 1, MSG_PEEK) == 1 && first == kHandshakeRecord;
 }
 
 void SetLinkOptions(int fd, int64_t dead_after_ms) {

@@ -112,6 +112,9 @@ int ConnectResult(int fd);
 // connection.
 bool IsOtherEnd(int fd, const SocketAddress& remote);
 
+// Whether the peer has closed the connection after sending the start of a TLS handshake, which is still unread.
+bool LeftTlsHandshake(int fd);
+
 // TCP_NODELAY and keepalive. The connection fails when sent data stays unacknowledged for `dead_after_ms`.
 void SetLinkOptions(int fd, int64_t dead_after_ms);
 

@@ -63,7 +63,7 @@ struct BusOptions {
   std::function<std::vector<std::string>(const std::string& host)> resolve;
   // cluster-link-sendbuf-limit: bytes a link may hold, sending and receiving. 0: the largest there is, 1 GiB.
   uint64_t link_buffer_limit = 64u << 20;
-  uint32_t max_inbound = 4096;  // inbound connections
+  uint32_t max_inbound = 16384;  // inbound connections
   // bus-io-threads; 0: the bus thread does it itself.
   uint32_t io_threads = kAutoIoThreads;
   // protected-mode: as long as the bus has neither TLS nor a secret, it accepts from and dials to loopback only.
@@ -156,6 +156,7 @@ struct BusStats {
   uint64_t reads_inline = 0, writes_inline = 0, accepts_inline = 0;
   uint64_t reads_offloaded = 0, writes_offloaded = 0, accepts_offloaded = 0;
   uint64_t io_threads = 0;  // now
+  uint64_t handshakes_waiting = 0, handshakes_abandoned = 0;
   uint64_t links_closing = 0;
   uint64_t links_refused_by_limit = 0;
   uint64_t links_closed_over_buffer_limit = 0;  // total_cluster_links_exceeded_buffer_limit

@@ -17,6 +17,7 @@ namespace skein::bus {
 namespace {
 
 constexpr uint64_t kLargestLinkBuffer = 1u << 30;
+constexpr int64_t kLongestTlsHandshakeMs = 60'000;  // for which a stranger can keep a connection
 
 int64_t HalfTimeout(int64_t node_timeout_ms) { return std::clamp<int64_t>(node_timeout_ms / 2, 50, 5000); }
 
@@ -40,6 +41,7 @@ LinksOptions MakeLinksOptions(const BusOptions& options) {
   links.hello_timeout_ms =
       options.hello_timeout_ms > 0 ? options.hello_timeout_ms : HalfTimeout(options.node_timeout_ms);
   links.connect_timeout_ms = HalfTimeout(options.node_timeout_ms);
+  links.tls_timeout_ms = std::min(options.node_timeout_ms, kLongestTlsHandshakeMs);
   links.dead_after_ms = options.node_timeout_ms;
   links.buffer_limit = LinkBufferLimit(options.link_buffer_limit);
   links.unsharded = options.unsharded;
@@ -83,6 +85,7 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.preferred_endpoint = options.preferred_endpoint;
   engine.seeds = options.seeds;
   engine.checks_access = true;
+  engine.times_dials = true;
   return engine;
 }
 

@@ -331,8 +331,7 @@ class BusThread : public Bus, private LinkHandler {
     if (requests_.size() >= kMaxRequests) return done(ErrorReply("ERR the cluster bus is overloaded"));
     if (const auto* settings = std::get_if<SettingsCommand>(&command)) {
       options_.node_timeout_ms = settings->node_timeout_ms;
-      LinksOptions links = MakeLinksOptions(options_);
-      links_->SetTimeouts(links.hello_timeout_ms, links.connect_timeout_ms, links.dead_after_ms);
+      links_->SetTimeouts(MakeLinksOptions(options_));
     }
     uint64_t request = ++last_request_;
     requests_.emplace(request, std::move(done));
@@ -358,7 +357,7 @@ class BusThread : public Bus, private LinkHandler {
   void Do(SendEffect& effect) { links_->Send(effect.link, effect.message); }
   void Do(DialEffect& effect) {
     links_->SetNodeId(engine_->topology()->me().id());
-    links_->Dial(effect.link, effect.ip, effect.bus_port);
+    links_->Dial(effect.link, effect.ip, effect.bus_port, effect.priority);
   }
   void Do(CloseEffect& effect) { links_->Close(effect.link, effect.reason); }
   void Do(PersistEffect& effect) {
@@ -409,6 +408,7 @@ class BusThread : public Bus, private LinkHandler {
       mailbox_.PostAlways([this, details, account = std::move(account)]() mutable {
         if (closing_) return;
         // Serialized messages, one behind the other, are one message with the fields of both.
+        account += HandshakeStatus(*links_);
         Feed(DescribedEvent{details, account + OwnView(*engine_->topology(), events_, details)});
       });
     };

@@ -38,6 +38,8 @@ void SharedStats::Update(const Links& links, const RelayCounters& publishing, co
   stats_.writes_offloaded = counters.writes_offloaded;
   stats_.accepts_offloaded = counters.accepts_offloaded;
   stats_.io_threads = links.workers();
+  stats_.handshakes_waiting = links.turns().waiting();
+  stats_.handshakes_abandoned = counters.handshakes_abandoned;
   stats_.links_closing = links.closing();
   stats_.links_refused_by_limit = counters.of(CloseReason::kInboundCeiling) +
                                   counters.of(CloseReason::kUnprovenCeiling) + counters.of(CloseReason::kAddressLimit) +
@@ -67,6 +69,17 @@ void SharedStats::Update(const Links& links, const RelayCounters& publishing, co
 BusStats SharedStats::Get() const {
   const storage::MutexLock lock(&mutex_);
   return stats_;
+}
+
+std::string HandshakeStatus(const Links& links) {
+  if (links.turns().waiting() == 0) return "";
+  proto::NodeStatus status;
+  proto::NodeStatus::Handshakes* const handshakes = status.mutable_handshakes();
+  handshakes->set_waiting(links.turns().waiting());
+  handshakes->set_abandoned(links.counters().handshakes_abandoned);
+  handshakes->set_backlog_ms(links.turns().BacklogMs(MonotonicMs()));
+  handshakes->set_io_threads(links.workers());
+  return status.SerializeAsString();
 }
 
 std::vector<LinkInfo> LinkInfos(const Links& links) {

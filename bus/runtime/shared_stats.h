@@ -3,6 +3,7 @@
 #define SKEIN_BUS_RUNTIME_SHARED_STATS_H_
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "bus/api/engine.h"
@@ -31,6 +32,8 @@ class SharedStats {
 
 // For CLUSTER LINKS. The bus thread.
 std::vector<LinkInfo> LinkInfos(const Links& links);
+// Returns a serialized proto::NodeStatus that describes the waiting TLS handshakes.
+std::string HandshakeStatus(const Links& links);
 
 }  // namespace skein::bus
 

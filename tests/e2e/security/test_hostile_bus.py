@@ -419,6 +419,7 @@ def test_the_bus_over_tls(make_node, certificates):
             assert grows(victim, "certificate-mismatch", lambda: Peer(victim, thief).say(hello(member)).rest()) == b""
 
     # New certificates of the same names reach every link, and the cluster does not notice.
+    renewed_ms = time.time() * 1000
     for index, each in enumerate(nodes):
         cert, key, _ = certificates("node-%d" % index, file="renewed-%d" % index)
         assert each.call("CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key) == b"OK"
@@ -426,7 +427,10 @@ def test_the_bus_over_tls(make_node, certificates):
     def renewed():
         for each in nodes:
             assert each.cluster_info()["cluster_state"] == "ok"
-        return sum(closes(each).get("tls-renewed", 0) for each in nodes) >= 6
+        links = [dict(zip(link[::2], link[1::2])) for each in nodes for link in each.call("CLUSTER", "LINKS")]
+        return all(link[b"create-time"] >= int(renewed_ms) for link in links)
     poll_until(renewed, 30)
+    # Both ends of each link have taken part. A link that was simply closed would count at only one of them.
+    poll_until(lambda: sum(closes(each).get("tls-renewed", 0) for each in nodes) >= 12, 20)
     poll_until(lambda: all(connections(each) == 4 for each in nodes), 20)
     clusters.await_whole(nodes)
