@@ -262,6 +262,30 @@ void CheckDescriptors(const Cluster& cluster, NodeIndex node, Findings* out) {
       cluster.Command(node, absl::StrCat("CONFIG SET maxclients ", status.max_clients() - missing))};
 }
 
+// Returns whether waiting TLS handshakes explain the links that the node lacks.
+bool CheckHandshakes(const Cluster& cluster, NodeIndex node, Findings* out) {
+  constexpr int64_t kLongBacklogMs = 3000;
+  constexpr uint64_t kMostIoThreads = 64;
+  const proto::NodeStatus::Handshakes& handshakes = cluster.account(node)->handshakes();
+  if (handshakes.backlog_ms() < kLongBacklogMs) return false;
+  // Half of the cores are left to clients.
+  const uint64_t threads = std::min<uint64_t>(handshakes.cores() / 2, kMostIoThreads);
+  const std::string advice =
+      threads > handshakes.io_threads()
+          ? absl::StrCat("If its bus threads are busy and the host has idle cores, raise bus-io-threads to ", threads,
+                         ".")
+          : "More bus-io-threads would not help, because the node has no cores to spare.";
+  out->push_back(
+      {kNote,
+       "links-missing",
+       absl::StrCat(cluster.Name(node), " has had TLS handshakes waiting for ", handshakes.backlog_ms() / 1000, " s (",
+                    handshakes.waiting(), " now, ", handshakes.abandoned(), " abandoned since it started)"),
+       absl::StrCat("This is normal after many nodes have restarted or renewed their certificates. ", advice,
+                    " ECDSA keys make handshakes cheaper than RSA keys."),
+       {cluster.Command(node, "CLUSTER NODES")}});
+  return true;
+}
+
 void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   const proto::NodeStatus& account = *cluster.account(node);
   const auto add = [&](Finding::Severity severity, const char* code, const std::string& text, const char* fix,
@@ -311,7 +335,7 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
         "CONFIG SET maxclients NEW_LIMIT");
   }
   CheckDescriptors(cluster, node, out);
-  if (cluster.topology().ok && account.linked() + 1 < account.members()) {
+  if (!CheckHandshakes(cluster, node, out) && cluster.topology().ok && account.linked() + 1 < account.members()) {
     add(kNote, "links-missing",
         absl::StrCat("has bus links to ", account.linked(), " of ", account.members() - 1, " other nodes"),
         "Check that it can reach the bus port of every node.", "CLUSTER NODES");

@@ -25,6 +25,7 @@
 #include "node/server/foreign_keys.h"
 #include "node/server/health.h"
 #include "node/util/allocator.h"
+#include "node/util/available_cpus.h"
 #include "node/util/available_memory.h"
 #include "node/util/version.h"
 #include "proto/bus.pb.h"
@@ -243,6 +244,8 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   status.set_memory(allocator ? allocator->allocated : ResidentBytes());
   status.set_max_memory(now->maxmemory);
   status.set_system_memory(SystemMemory());
+  static const uint32_t cores = AvailableCpus();
+  status.mutable_handshakes()->set_cores(cores);
   status.mutable_databases()->set_count(now->databases);
   status.set_clients(node_->connected_clients());
   status.set_max_clients(now->maxclients);

@@ -93,6 +93,8 @@ SECTIONS = [
         "cluster_bus_reads_offloaded cluster_bus_writes_offloaded": "the same by I/O threads",
         "cluster_bus_accepts_inline cluster_bus_accepts_offloaded":
             "inbound connections, by the thread that began their TLS handshake; without TLS, all are inline",
+        "cluster_bus_handshakes_waiting": "[TLS handshakes](security.md#tls-in-large-clusters) that wait for a turn",
+        "cluster_bus_handshakes_abandoned": "TLS handshakes that timed out, or whose peer left while they waited",
     }, """\
 The bus thread handles heartbeats and votes, so heavy I/O on it delays them. With the default `bus-io-threads
 auto`, I/O threads start during a burst of TLS handshakes, or when I/O takes over 15% of a core, up to one per

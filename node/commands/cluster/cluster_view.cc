@@ -314,6 +314,8 @@ std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool 
       "cluster_bus_io_threads:{}\r\ncluster_bus_links_closing:{}\r\ncluster_bus_links_refused_by_limit:{}\r\n",
       stats.reads_inline, stats.reads_offloaded, stats.writes_inline, stats.writes_offloaded, stats.accepts_inline,
       stats.accepts_offloaded, stats.io_threads, stats.links_closing, stats.links_refused_by_limit);
+  text += fmt::format("cluster_bus_handshakes_waiting:{}\r\ncluster_bus_handshakes_abandoned:{}\r\n",
+                      stats.handshakes_waiting, stats.handshakes_abandoned);
   text += fmt::format("cluster_bus_publishes_dropped:{}\r\ncluster_bus_publishes_refused:{}\r\n",
                       stats.publishes_dropped, stats.publishes_refused);
   text += fmt::format(

@@ -36,6 +36,8 @@ TEST(ClusterInfo, L37_EachCountOfTheBusStandsUnderItsName) {
   stats.accepts_inline = 5;
   stats.accepts_offloaded = 6;
   stats.io_threads = 17;
+  stats.handshakes_waiting = 26;
+  stats.handshakes_abandoned = 27;
   stats.links_closing = 7;
   stats.links_refused_by_limit = 8;
   stats.links_closed_over_buffer_limit = 9;
@@ -59,6 +61,8 @@ TEST(ClusterInfo, L37_EachCountOfTheBusStandsUnderItsName) {
       {"cluster_bus_accepts_inline", "5"},
       {"cluster_bus_accepts_offloaded", "6"},
       {"cluster_bus_io_threads", "17"},
+      {"cluster_bus_handshakes_waiting", "26"},
+      {"cluster_bus_handshakes_abandoned", "27"},
       {"cluster_bus_links_closing", "7"},
       {"cluster_bus_links_refused_by_limit", "8"},
       {"total_cluster_links_buffer_limit_exceeded", "9"},

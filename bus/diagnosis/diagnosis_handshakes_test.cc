@@ -1,0 +1,24 @@
+#include "bus/diagnosis/diagnosis_testing.h"
+
+namespace skein::bus {
+namespace {
+
+TEST_F(Diagnosis, AdvisesMoreThreadsForWaitingHandshakesOnlyWithSpareCores) {
+  Make(3, 6);
+  proto::NodeStatus::Handshakes* const handshakes = accounts_[1].mutable_handshakes();
+  handshakes->set_waiting(900);
+  handshakes->set_abandoned(3);
+  handshakes->set_io_threads(2);
+  handshakes->set_cores(8);
+  handshakes->set_backlog_ms(100);
+  EXPECT_EQ(Codes(), Lines{});
+  handshakes->set_backlog_ms(5000);
+  ASSERT_EQ(Codes(), Lines{"links-missing"});
+  EXPECT_EQ(First().text, "h:7001 has had TLS handshakes waiting for 5 s (900 now, 3 abandoned since it started)");
+  EXPECT_NE(First().fix.find("raise bus-io-threads to 4"), std::string::npos);
+  handshakes->set_cores(2);
+  EXPECT_NE(First().fix.find("would not help"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace skein::bus
