@@ -108,6 +108,23 @@ def tls_churn(scene: Scene) -> str:
         renewals.result(), "; ".join(killed), links, well)
 
 
+@fault(Need.TLS, Need.RESTART_ALL, gone=Gone.UNSYNCED)
+def tls_restart(scene: Scene) -> str:
+    """Kills all nodes and starts them at once; they may abandon at most a tenth of their TLS handshakes."""
+    nodes = scene.fleet.nodes
+    scene.kill(*nodes)
+    scene.start(*nodes)
+    well = scene.well()
+    counts = [node.cluster_info().get("cluster_bus_handshakes_abandoned") for node in nodes]
+    if None in counts:
+        return "all %d restarted, %s; this release does not count abandoned handshakes" % (len(nodes), well)
+    links, abandoned = len(nodes) * (len(nodes) - 1), sum(int(count or 0) for count in counts)
+    # In a small cluster, one node that starts slowly can exceed a tenth: both ends count each link to it.
+    if abandoned > max(links // 10, 2 * len(nodes)):
+        raise Unexpected("%d TLS handshakes were abandoned for %d links" % (abandoned, links))
+    return "%d links with %d abandoned handshakes, %s" % (links, abandoned, well)
+
+
 @fault(Need.SKEIN)
 def hostile_connections(scene: Scene) -> str:
     """Opens bus connections that send nothing, garbage or partial messages; the cluster must stay healthy."""

@@ -30,7 +30,7 @@ SHORT_BASIC = ["failover-by-hand", "kill-primary", "stop-primary", "cut-primary-
 ZOO = ["calm", *KINDS["zoo"], "calm"]
 SUITES = {
     "cluster": ["kill-a-few", "stop-primary", "hostile-connections", "restart-one-by-one", "resize-workers",
-                "tls-churn", "cut-minority", "mute-primary", "restart-all-at-once"],
+                "tls-churn", "tls-restart", "cut-minority", "mute-primary", "restart-all-at-once"],
     "failover": [name for name in (*KINDS["processes"], "failover-by-hand", *KINDS["snapshots"], *KINDS["disks"],
                                    *KINDS["cuts"]) if name not in ("restart-primary", "kill-a-few", "cut-minority")],
 }

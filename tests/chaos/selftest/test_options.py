@@ -38,7 +38,7 @@ def test_a_server_that_does_not_start_is_no_verdict(option: str, words: str, tmp
 def test_the_fronts_keep_their_faults() -> None:
     assert faults("--suite cluster --nodes 4 --only freeze_one --only cut_one_way --only tls_churn") == [
         "stop-primary", "mute-primary", "tls-churn"]
-    assert (len(faults("--suite cluster")), len(faults("--suite failover"))) == (9, 26)
+    assert (len(faults("--suite cluster")), len(faults("--suite failover"))) == (10, 26)
     assert [len(faults("--suite failover --short " + how)) for how in ("", "--fsync always", "--wires")] == [6, 7, 3]
 
 
