@@ -215,7 +215,8 @@ TEST_P(TlsTest, NewCertificatesReachEveryLinkInBoundedTime) {
   Loop loop;
   Site site;
   LinksOptions options = Options(site.Issue({"b"}));
-  options.renew_within_ms = 3000;  // longer than a handshake on a busy machine
+  options.renew_within_ms = 100;
+  options.connect_timeout_ms = options.hello_timeout_ms = 60'000;
   LinkPeer b(&loop, 'b', options);
   options.tls = site.Issue({"a"});
   LinkPeer a(&loop, 'a', options);
@@ -225,7 +226,6 @@ TEST_P(TlsTest, NewCertificatesReachEveryLinkInBoundedTime) {
   for (int i = 0; i < 10; ++i) a.links->Dial(a.NextId(), "127.0.0.1", port);
   ASSERT_TRUE(loop.Until([&] { return a.up.size() == 10; }));
   b.links->SetTls(site.Issue({"b"}));
-  // One after the other, not at once.
   size_t fewest = 10;
   ASSERT_TRUE(loop.Until([&] {
     b.links->Tick();
@@ -234,7 +234,7 @@ TEST_P(TlsTest, NewCertificatesReachEveryLinkInBoundedTime) {
     fewest = std::min(fewest, good);
     return b.closed(CloseReason::kTlsRenewed) == 10 && good == 10;
   }));
-  EXPECT_GT(fewest, 0u);
+  EXPECT_EQ(fewest, 10u);
   EXPECT_EQ(b.closed(CloseReason::kCertificateMismatch), 0u);
   for (int i = 0; i < 5; ++i) b.links->Tick();
   EXPECT_EQ(b.closed(CloseReason::kTlsRenewed), 10u);
