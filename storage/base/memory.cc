@@ -31,9 +31,11 @@ decltype(mallctl) mallctl __attribute__((weak));
 // Read by jemalloc at its start. Unused pages are given back to the system by a thread of the allocator: otherwise
 // whoever happens to free pays for it, which costs a loop pauses of some hundred microseconds while a large keyspace
 // shrinks. That holds for large runs of them too, which would be given back at once (oversize_threshold), and a large
-// keyspace leaves such runs. The environment variable MALLOC_CONF goes before this.
+// keyspace leaves such runs. Threads share one arena unless they choose another (see AllocateFromReserve and
+// thread.cc), because even an empty arena takes 100 KiB and slows down the statistics. The environment variable
+// MALLOC_CONF overrides these settings.
 extern "C" const char* malloc_conf;
-const char* malloc_conf = "background_thread:true,max_background_threads:1,oversize_threshold:0";
+const char* malloc_conf = "background_thread:true,max_background_threads:1,oversize_threshold:0,narenas:1";
 
 namespace skein::storage {
 namespace memory_internal {

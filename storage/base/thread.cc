@@ -1,7 +1,10 @@
 #include "storage/base/thread.h"
 
+#include <jemalloc/jemalloc.h>
 #include <pthread.h>
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <csignal>
@@ -13,6 +16,9 @@
 #include "absl/strings/cord.h"
 #include "glog/logging.h"
 #include "storage/base/mutex.h"
+
+// Present when jemalloc is linked.
+extern "C" decltype(mallctl) mallctl __attribute__((weak));
 
 namespace skein::storage {
 namespace {
@@ -31,13 +37,62 @@ sigset_t SignalsForMainThread() {
   return signals;
 }
 
+// Name prefixes of the permanent threads that rarely allocate. The allocator trims a thread's cache only while the
+// thread allocates, so each of these would keep hundreds of KiB for ever.
+constexpr std::string_view kUncachedThreads[] = {"bus-persist", "catalog", "data-origin", "memory-monitor", "timeline"};
+// Name prefixes of the threads that allocate heavily and in parallel, and would contend for the shared arena.
+constexpr std::string_view kParallelThreads[] = {"bus-io-", "load-", "reload-", "shard-files", "sync-load"};
+
+// Configures jemalloc for the calling thread, according to the thread's name. An arena cannot be destroyed while it
+// holds data, so a parallel thread borrows one until it ends. If none is available, it uses the shared arena.
+class ThreadHeap {
+ public:
+  explicit ThreadHeap(std::string_view name) {
+    if (mallctl == nullptr) return;
+    const auto matches = [name](std::string_view prefix) { return name.starts_with(prefix); };
+    if (bool enabled = false; std::ranges::any_of(kUncachedThreads, matches)) {
+      mallctl("thread.tcache.enabled", nullptr, nullptr, &enabled, sizeof(enabled));
+    }
+    if (std::ranges::any_of(kParallelThreads, matches)) BorrowArena();
+  }
+  ThreadHeap(const ThreadHeap&) = delete;
+  ThreadHeap& operator=(const ThreadHeap&) = delete;
+  ~ThreadHeap() {
+    if (arena_ != nullptr) arena_->borrowed.store(false);
+  }
+
+ private:
+  struct Arena {
+    std::atomic<bool> borrowed{false};
+    unsigned index = 0;  // 0 until it has been created; only the borrower uses this
+  };
+
+  void BorrowArena() {
+    static std::array<Arena, 256> arenas;
+    for (Arena& arena : arenas) {
+      if (arena.borrowed.exchange(true)) continue;
+      arena_ = &arena;
+      size_t size = sizeof(arena.index);
+      if (arena.index != 0 || mallctl("arenas.create", &arena.index, &size, nullptr, 0) == 0) {
+        mallctl("thread.arena", nullptr, nullptr, &arena.index, sizeof(arena.index));
+      }
+      return;
+    }
+  }
+
+  Arena* arena_ = nullptr;
+};
+
 }  // namespace
 
 struct Thread::State {
   static void* Main(void* argument) {
     const std::shared_ptr<State> state = std::move(static_cast<State*>(argument)->self);
     pthread_setname_np(pthread_self(), state->name.c_str());
-    if (const std::function<void()> run = state->AwaitBody()) run();
+    if (const std::function<void()> run = state->AwaitBody()) {
+      const ThreadHeap heap(state->name);
+      run();
+    }
     state->finished.store(true, std::memory_order_release);
     return nullptr;
   }

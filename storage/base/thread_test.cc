@@ -1,6 +1,7 @@
 // tests/e2e/configuration/test_thread_limit.py has the tests in which the system refuses a thread.
 #include "storage/base/thread.h"
 
+#include <jemalloc/jemalloc.h>
 #include <pthread.h>
 
 #include <array>
@@ -14,6 +15,8 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+
+extern "C" decltype(mallctl) mallctl __attribute__((weak));
 
 namespace skein::storage {
 namespace {
@@ -104,6 +107,34 @@ TEST(Thread, AFailureIsRecentForFiveMinutes) {
   const ThreadFailures later = ReadThreadFailures(std::chrono::steady_clock::now() + std::chrono::minutes(5));
   EXPECT_EQ(later.count, 1u);
   EXPECT_FALSE(later.recent);
+}
+
+// Reads a setting of jemalloc on a new thread with this name.
+template <typename T>
+T HeapSettingOf(const char* thread_name, const char* setting) {
+  T value{};
+  size_t size = sizeof(value);
+  Thread thread;
+  EXPECT_TRUE(thread.Start(thread_name, [&] { EXPECT_EQ(mallctl(setting, &value, &size, nullptr, 0), 0); }).ok());
+  thread.Join();
+  return value;
+}
+
+TEST(Thread, OnlyThoseThatRarelyAllocateHaveNoCache) {
+  if (mallctl == nullptr) GTEST_SKIP() << "jemalloc is not linked";
+  EXPECT_FALSE(HeapSettingOf<bool>("bus-persist", "thread.tcache.enabled"));
+  EXPECT_TRUE(HeapSettingOf<bool>("bus", "thread.tcache.enabled"));
+}
+
+TEST(Thread, ParallelLoadersHaveDifferentArenasAndReturnThem) {
+  if (mallctl == nullptr) GTEST_SKIP() << "jemalloc is not linked";
+  const auto arena_of = [](const char* name) { return HeapSettingOf<unsigned>(name, "thread.arena"); };
+  const unsigned first = arena_of("load-0");
+  EXPECT_NE(first, arena_of("saver"));
+  Thread loader;
+  ASSERT_TRUE(loader.Start("load-0", [&] { EXPECT_NE(arena_of("load-1"), first); }).ok());
+  loader.Join();
+  EXPECT_EQ(arena_of("load-1"), first);
 }
 
 }  // namespace
