@@ -1,5 +1,6 @@
 // Applying the body of a record: RESP arrays, each one effect. The whole body is checked before anything changes.
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -159,11 +160,12 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
   effects.erase(effects.begin() + static_cast<ptrdiff_t>(ends.empty() ? 0 : ends.back()), effects.end());
   if (records.size() > 1) {
     constexpr size_t kMostPrefetched = 4096;  // more would displace each other from the cache
-    thread_local Prefetcher prefetcher;
+    // It is on the heap, because every thread of the process pays for the size of a thread_local variable.
+    thread_local const auto prefetcher = std::make_unique<Prefetcher>();
     for (const ParsedEffect& effect : std::span(effects).first(std::min(effects.size(), kMostPrefetched))) {
-      if (effect.key.slot != kNoSlot) Prefetch(effect.db, effect.key, &prefetcher);
+      if (effect.key.slot != kNoSlot) Prefetch(effect.db, effect.key, prefetcher.get());
     }
-    prefetcher.Run();
+    prefetcher->Run();
   }
   context_.clock().replaying = true;
   size_t at = 0;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <vector>
 
@@ -33,16 +34,17 @@ void Shard::LoadItem(const RdbItem& item) { Load(item, Key(item.key)); }
 void Shard::LoadItems(std::span<const RdbItem> items) {
   constexpr size_t kTogether = 32;
   thread_local std::vector<Key> keys;
-  thread_local Prefetcher prefetcher;
+  // It is on the heap, because every thread of the process pays for the size of a thread_local variable.
+  thread_local const auto prefetcher = std::make_unique<Prefetcher>();
   for (size_t first = 0; first < items.size(); first += kTogether) {
     const std::span<const RdbItem> some = items.subspan(first, std::min(kTogether, items.size() - first));
     keys.clear();
     for (const RdbItem& item : some) {
       const Key& key = keys.emplace_back(item.key);
-      Prefetch(item.db, key, &prefetcher);
+      Prefetch(item.db, key, prefetcher.get());
       PrefetchToRead(item.entry);
     }
-    prefetcher.Run();
+    prefetcher->Run();
     for (size_t i = 0; i < some.size(); ++i) {
       keyspace().db(some[i].db).PrefetchForInsert(keys[i], some[i].expire_at != kNoExpiry);
     }
