@@ -31,7 +31,22 @@ DefragDemand DefragDemandOf(const Config& config, uint64_t allocated, uint64_t f
 void ActiveDefrag::Tick() {
   monitor_->set_maxmemory(loop_->config().maxmemory);
   if (loop_->stats().defrag_cpu_percent == 0) loop_->stats().defrag_now_ms = 0;
+  ReportActivity();
   Work();
+}
+
+void ActiveDefrag::ReportActivity() {
+  // Expiry and replication change memory without commands. An idle loop takes many seconds to reach this amount.
+  constexpr uint64_t kNotableTurnover = uint64_t{4} << 20;
+  const uint64_t commands = loop_->stats().commands, turnover = AllocatedByThread() + FreedByThread();
+  if (!pass_.has_value() && commands == noted_commands_ && turnover - noted_turnover_ < kNotableTurnover &&
+      loop_->config_version() == noted_config_) {
+    return;
+  }
+  noted_commands_ = commands;
+  noted_turnover_ = turnover;
+  noted_config_ = loop_->config_version();
+  monitor_->NoteActivity(loop_->now_mono_ms());
 }
 
 void ActiveDefrag::EndOfTurn() {

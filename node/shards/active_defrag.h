@@ -53,6 +53,7 @@ class ActiveDefrag {
     int64_t timed_ms = 0, next_slice_nanos = 0;
   };
 
+  void ReportActivity();
   void Work();
   void BeginPass();
   void EndPass();
@@ -73,6 +74,8 @@ class ActiveDefrag {
   uint64_t next_measurement_ = 1;  // the first measurement that may start a pass
   uint64_t immovable_ = 0;         // fragmentation that the last pass could not reduce
   uint64_t checked_at_ = 0;        // AllocatedByThread, at the last MemoryMonitor::Check
+  // The counters of the loop at the last MemoryMonitor::NoteActivity.
+  uint64_t noted_commands_ = 0, noted_turnover_ = 0, noted_config_ = 0;
 };
 
 }  // namespace skein::node

@@ -41,20 +41,27 @@ void MemoryMonitor::Publish(uint64_t allocated, uint64_t fragmented) {
 
 void MemoryMonitor::Run() {
   constexpr std::chrono::milliseconds kPeriod{1000}, kRest{4};
+  // Large values are freed in the background, some time after the command that has deleted them.
+  constexpr int64_t kActiveMs = 3000, kIdlePeriodMs = 10'000;
   uint64_t measured_resident = 0;
   int64_t measured_ms = ReadMonoMs();
   while (!stop_) {
-    check_ = false;
+    const bool requested = check_.exchange(false);
+    const int64_t now_ms = ReadMonoMs();
+    const bool active = now_ms < active_ms_.load(std::memory_order_relaxed) + kActiveMs;
     const uint64_t resident = ResidentBytes();
     measured_resident = std::min(measured_resident, resident);
     if (measurements() < wanted_ || resident >= measured_resident + Step(maxmemory_) ||
-        ReadMonoMs() >= measured_ms + kPeriod.count()) {
+        now_ms >= measured_ms + (active ? kPeriod.count() : kIdlePeriodMs)) {
       TakeMeasurement(resident);
       measured_resident = ResidentBytes();
       measured_ms = ReadMonoMs();
+    } else if (!active) {
+      storage::MeasureAddressSpace();  // a changed limit must not wait for the next measurement
     }
+    // The rest limits how often Check can wake this thread.
     parker_.Prepare(storage::Parker::kPause);
-    stop_ || measurements() < wanted_ ? parker_.Cancel() : parker_.Park(kRest);
+    stop_ || !requested || measurements() < wanted_ ? parker_.Cancel() : parker_.Park(kRest);
     parker_.Prepare(storage::Parker::kSleep);
     stop_ || check_ || measurements() < wanted_ ? parker_.Cancel() : parker_.Park(kPeriod);
   }

@@ -20,8 +20,11 @@ class MemoryMonitor {
   absl::Status Start();
 
   void set_maxmemory(uint64_t bytes) { maxmemory_ = bytes; }
-  // Measures soon if resident memory has changed. It measures once per second in any case.
+  // Measures soon if resident memory has changed.
   void Check();
+  // Reports work that may change the figures. The monitor then measures once per second for a few seconds. Otherwise
+  // it measures every ten seconds, or when resident memory has grown.
+  void NoteActivity(int64_t now_mono_ms) { active_ms_.store(now_mono_ms, std::memory_order_relaxed); }
   // Requests a measurement. Returns the value that measurements() has once a result newer than this call is available.
   uint64_t Measure();
 
@@ -40,6 +43,7 @@ class MemoryMonitor {
   void TakeMeasurement(uint64_t resident);
 
   std::atomic<uint64_t> maxmemory_{0}, wanted_{0}, measurements_{0}, allocated_{0}, fragmented_{0};
+  std::atomic<int64_t> active_ms_{0};
   std::atomic<bool> check_{false}, stop_{false};
   storage::Parker parker_;
   storage::Thread thread_;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdio>
 #include <utility>
 
@@ -17,12 +18,19 @@ void malloc_stats_print(void (*write)(void*, const char*), void* closure, const 
 namespace skein::node {
 namespace {
 
+std::atomic<uint64_t> last_read_allocated{0};
+
 bool HasJemalloc() { return mallctl != nullptr; }
 
 template <typename T>
 bool Read(const char* name, T* value) {
   size_t size = sizeof(T);
   return mallctl(name, value, &size, nullptr, 0) == 0;
+}
+
+const uint64_t* ThreadCounter(const char* name) {
+  uint64_t* address = nullptr;
+  return HasJemalloc() && Read(name, &address) ? address : nullptr;
 }
 
 }  // namespace
@@ -35,6 +43,7 @@ std::optional<AllocatorFigures> ReadAllocator() {
   if (!Read("stats.allocated", &allocated) || !Read("stats.active", &active) || !Read("stats.resident", &resident)) {
     return std::nullopt;
   }
+  last_read_allocated.store(allocated, std::memory_order_relaxed);
   size_t muzzy_pages = 0, dirty_pages = 0;
   Read("stats.arenas.4096.pdirty", &dirty_pages);
   Read("stats.arenas.4096.pmuzzy", &muzzy_pages);  // 4096: all arenas
@@ -43,18 +52,23 @@ std::optional<AllocatorFigures> ReadAllocator() {
   return AllocatorFigures{allocated, active, resident, muzzy_pages * page, dirty_pages * page};
 }
 
+uint64_t LastReadAllocated() { return last_read_allocated.load(std::memory_order_relaxed); }
+
 uint64_t AllocatedByThread() {
-  thread_local const uint64_t* const counter = [] {
-    uint64_t* address = nullptr;
-    return HasJemalloc() && Read("thread.allocatedp", &address) ? address : nullptr;
-  }();
+  thread_local const uint64_t* const counter = ThreadCounter("thread.allocatedp");
+  return counter == nullptr ? 0 : *counter;
+}
+
+uint64_t FreedByThread() {
+  thread_local const uint64_t* const counter = ThreadCounter("thread.deallocatedp");
   return counter == nullptr ? 0 : *counter;
 }
 
 ThreadGrowth TakeThreadGrowth() {
   thread_local uint64_t held_before = 0;
-  uint64_t allocated = 0, freed = 0, peak = 0;
-  if (!HasJemalloc() || !Read("thread.allocated", &allocated) || !Read("thread.deallocated", &freed)) return {};
+  if (!HasJemalloc()) return {};
+  const uint64_t allocated = AllocatedByThread(), freed = FreedByThread();
+  uint64_t peak = 0;
   // Before jemalloc 5.3 there is no peak, only the present level.
   if (Read("thread.peak.read", &peak)) mallctl("thread.peak.reset", nullptr, nullptr, nullptr, 0);
   const auto now = static_cast<int64_t>(allocated - freed - std::exchange(held_before, allocated - freed));
@@ -84,6 +98,10 @@ bool PurgeAllocator() {
   }
   // 4096 is jemalloc's MALLCTL_ARENAS_ALL.
   return mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0) == 0;
+}
+
+void FlushThreadCache() {
+  if (HasJemalloc()) mallctl("thread.tcache.flush", nullptr, nullptr, nullptr, 0);
 }
 
 uint64_t ResidentBytes() {

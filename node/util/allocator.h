@@ -18,6 +18,8 @@ struct AllocatorFigures {
 
 // With jemalloc linked; sanitizer builds have an allocator that keeps no such figures.
 std::optional<AllocatorFigures> ReadAllocator();
+// The `allocated` figure of the latest ReadAllocator call on any thread; 0 before the first.
+uint64_t LastReadAllocated();
 // How far the calling thread's allocations, less its frees, have risen since its last call: at most, and by now.
 struct ThreadGrowth {
   int64_t peak = 0, now = 0;
@@ -25,12 +27,16 @@ struct ThreadGrowth {
 ThreadGrowth TakeThreadGrowth();
 // Bytes that the calling thread has allocated so far, freed or not; 0 if unknown. Costs next to nothing.
 uint64_t AllocatedByThread();
+// Bytes that the calling thread has freed so far; 0 if unknown. It is equally cheap.
+uint64_t FreedByThread();
 // "jemalloc-5.3.0", "libc".
 std::string AllocatorName();
 // The allocator's own report; empty if it has none.
 std::string AllocatorReport();
 // Gives unused pages back to the operating system. False if the allocator refuses.
 bool PurgeAllocator();
+// Returns the free blocks that the calling thread has cached to the allocator.
+void FlushThreadCache();
 
 // For tests: makes the `nth` growth of a Buffer above 1 MiB from now on fail, as if the system had no memory. 0 makes
 // none fail. Returns what was left of the previous count, which is 0 once that growth has failed.

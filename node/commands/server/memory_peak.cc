@@ -10,7 +10,8 @@
 namespace skein::node {
 namespace {
 
-// The total is read when a loop has grown by this much, and otherwise once per period for the other threads.
+// The total is read when a loop has grown by this much. Slower growth, and that of other threads, is taken from
+// the measurements of MemoryMonitor once per period.
 constexpr int64_t kNotableGrowth = 256 << 10;
 constexpr int64_t kTotalPeriodMs = 1000;
 
@@ -23,7 +24,14 @@ void TrackPeakMemory(int64_t now_mono_ms) {
   const ThreadGrowth growth = TakeThreadGrowth();
   // The thread's own figures do not show what the background thread has freed for it.
   const auto reclaimed = static_cast<int64_t>(storage::Reclaimer::TakeLargestJobOfThread());
-  if (growth.peak < kNotableGrowth && now_mono_ms - last_total_ms < kTotalPeriodMs) return;
+  if (growth.peak < kNotableGrowth) {
+    if (now_mono_ms - last_total_ms < kTotalPeriodMs) return;
+    const uint64_t measured = LastReadAllocated();
+    last_total_ms = now_mono_ms;
+    last_total = static_cast<int64_t>(measured);
+    PeakMemory(measured);
+    return;
+  }
   const std::optional<AllocatorFigures> allocator = ReadAllocator();
   if (!allocator.has_value()) return;
   last_total_ms = now_mono_ms;
