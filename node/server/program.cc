@@ -38,6 +38,7 @@
 #include "node/service/original_stderr.h"
 #include "node/service/pid_file.h"
 #include "node/service/supervisor.h"
+#include "node/util/allocator.h"
 #include "node/util/poll_or_pause.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/memory_threads.h"
@@ -244,6 +245,7 @@ int RunNodeProgram(int argc, char** argv) {
   supervisor.Ready("Ready to accept connections");
   background.Ready();
   original_stderr.Close();
+  FlushThreadCache();  // from now on, this thread allocates too little for the allocator to trim its cache
 
   ServeUntilShutdown(**node, signals, early_stop, [&] {
     update_oom_score();
