@@ -273,8 +273,7 @@ void SaverImpl::ThreadMain() {
       continue;
     }
     if (stopping_) return;
-    const bool nothing_to_watch = logs_ == nullptr && options_.save_points.empty();
-    wake_.wait_for(lock, env_.tick * (nothing_to_watch ? 10 : 1), [this] { return next_.has_value() || stopping_; });
+    wake_.wait_for(lock, TimeToNextTick(), [this] { return next_.has_value() || stopping_; });
     if (!next_.has_value() && !stopping_ && !cancelling_) Tick(lock);
   }
 }
@@ -380,6 +379,16 @@ void SaverImpl::BeginScheduled() {
 
 // ---- Saves that nobody asked for -----------------------------------------------------------------------------------
 
+SaverImpl::Clock::duration SaverImpl::TimeToNextTick() const {
+  if (logs_ != nullptr) return env_.tick;
+  const std::chrono::milliseconds longest = 10 * env_.tick;
+  if (options_.save_points.empty()) return longest;
+  const bool answered = changes_->asked.load(std::memory_order_acquire) == 0;
+  if (!answered || SavePointReached(WallClock() + longest.count())) return env_.tick;
+  // No save point can be reached before the shards have been asked again.
+  return std::max<Clock::duration>(env_.tick, next_question_ - Clock::now());
+}
+
 void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
   if (SaverLogs* const logs = logs_; logs != nullptr) {
     // Asked without the lock: the logs have locks of their own.
@@ -406,7 +415,7 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
     }
   }
   if (options_.save_points.empty()) return;
-  if (SavePointReached() && rdb_back_off_.Due()) {
+  if (SavePointReached(WallClock()) && rdb_back_off_.Due()) {
     return Begin({.kind = Kind::kRdb, .shards = AllShards(), .callbacks = {}});
   }
   AskForChanges();
@@ -426,12 +435,12 @@ std::vector<uint32_t> SaverImpl::GrownShards(const LogStats& stats) const {
   return grown;
 }
 
-bool SaverImpl::SavePointReached() const {
+bool SaverImpl::SavePointReached(UnixMillis at) const {
   uint64_t changes = 0;
   for (const std::atomic<uint64_t>& of_shard : changes_->of_shard) changes += of_shard.load(std::memory_order_relaxed);
   if (changes <= status_.changes_at_save) return false;
   const uint64_t unsaved = changes - status_.changes_at_save;
-  const UnixMillis age = WallClock() - status_.last_save;
+  const UnixMillis age = at - status_.last_save;
   return std::any_of(options_.save_points.begin(), options_.save_points.end(),
                      [&](const SavePoint& point) { return unsaved >= point.changes && age >= point.seconds * 1000; });
 }

@@ -74,7 +74,10 @@ class SaverImpl final : public Saver {
   std::vector<uint32_t> AllShards() const;
   // Saves that nobody asked for.
   void Tick(std::unique_lock<std::mutex>& lock);
-  bool SavePointReached() const;
+  // How long the thread may sleep before its next Tick.
+  Clock::duration TimeToNextTick() const;
+  // Whether the changes that the shards have reported satisfy a save point at the time `at`.
+  bool SavePointReached(UnixMillis at) const;
   void AskForChanges();
   std::vector<uint32_t> GrownShards(const LogStats& stats) const;
   void UpdateRefusal();
