@@ -273,6 +273,16 @@ void Links::Stop() {
   uv_close(reinterpret_cast<uv_handle_t*>(&handles_->completed), nullptr);
 }
 
+std::pair<uint64_t, uint64_t> Links::UpAndBuffered() const {
+  uint64_t up = 0, bytes = 0;
+  for (const auto& [id, link] : links_) {
+    if (link->state != Link::State::kUp) continue;
+    ++up;
+    bytes += link->unsent_bytes + link->io->input_memory();
+  }
+  return {up, bytes};
+}
+
 std::vector<LinkView> Links::View() const {
   std::vector<LinkView> views;
   views.reserve(links_.size() + closing_.size());

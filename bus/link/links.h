@@ -172,6 +172,8 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   std::vector<LinkView> View() const;
   size_t size() const { return links_.size(); }
   size_t closing() const { return closing_.size(); }
+  // The number of links that are up, and the bytes in their buffers.
+  std::pair<uint64_t, uint64_t> UpAndBuffered() const;
   uint64_t inbound() const { return inbound_.value(); }
   uint64_t outbound() const { return outbound_.value(); }
   uint64_t unproven() const { return unproven_.value(); }

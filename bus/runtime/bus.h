@@ -151,7 +151,8 @@ struct LinkInfo {  // CLUSTER LINKS
 };
 
 struct BusStats {
-  std::vector<MessageCount> messages;  // one for each type there is, also those never seen
+  uint64_t links_up = 0, link_buffer_bytes = 0;  // up to one second old
+  std::vector<MessageCount> messages;            // one for each type there is, also those never seen
   uint64_t bytes_sent = 0, bytes_received = 0;
   uint64_t reads_inline = 0, writes_inline = 0, accepts_inline = 0;
   uint64_t reads_offloaded = 0, writes_offloaded = 0, accepts_offloaded = 0;

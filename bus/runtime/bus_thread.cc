@@ -270,6 +270,7 @@ class BusThread : public Bus, private LinkHandler {
 
   void OnTick() {
     links_->Tick();
+    stats_.SampleLinks(*links_, MonotonicMs());
     for (const PortCheckedEvent& checked : ports_.Poll(MonotonicMs())) Feed(checked);
     FeedDataPlane();
     Feed(TickEvent{});

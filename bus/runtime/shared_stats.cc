@@ -66,6 +66,15 @@ void SharedStats::Update(const Links& links, const RelayCounters& publishing, co
   stats_.votes_given = engine.votes_given;
 }
 
+void SharedStats::SampleLinks(const Links& links, int64_t now_ms) {
+  if (now_ms < next_sample_ms_) return;
+  next_sample_ms_ = now_ms + 1000;
+  const auto [up, bytes] = links.UpAndBuffered();
+  const storage::MutexLock lock(&mutex_);
+  stats_.links_up = up;
+  stats_.link_buffer_bytes = bytes;
+}
+
 BusStats SharedStats::Get() const {
   const storage::MutexLock lock(&mutex_);
   return stats_;

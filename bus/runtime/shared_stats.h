@@ -21,11 +21,14 @@ class SharedStats {
   // The bus thread.
   void Update(const Links& links, const RelayCounters& publishing, const EngineStats& engine,
               uint64_t persist_failures);
+  // The bus thread, at every tick. It visits all links, but only once per second.
+  void SampleLinks(const Links& links, int64_t now_ms);
   // Any thread.
   BusStats Get() const;
 
  private:
   std::vector<uint8_t> kinds_;  // of the entries of BusStats::messages
+  int64_t next_sample_ms_ = 0;
   mutable storage::Mutex mutex_;
   BusStats stats_ ABSL_GUARDED_BY(mutex_);
 };

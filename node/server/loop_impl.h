@@ -102,7 +102,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   PauseState& pause() override { return loop_.pause(); }
   bool is_primary() const override { return home_.gate().is_primary(); }
   LoopStats& stats() override { return loop_.stats(); }
-  RecentFigures recent() override { return sampler_.Figures(); }
+  RecentFigures recent() override { return sampler_.Figures(index() == 0 ? node_->bus() : nullptr); }
   CommandLogs& command_logs() override { return meter_.logs(); }
   HotKeys& hot_keys() override { return meter_.hot_keys(); }
   LatencyMonitor& latency_monitor() override { return loop_.latency_monitor(); }

@@ -94,7 +94,6 @@ void LoopImpl::Tick() {
   if (leads && !loop_.draining() && node_->bus() != nullptr && !node_->stopping()) {
     services_.balancing->Tick(services_.replication->data_age_ms() >= 0, services_.replication->copy().linked());
   }
-  if (leads && !loop_.draining() && node_->bus() != nullptr) sampler_.SampleLinks(*node_->bus());
   // A log that has failed or recovered is noticed even if its writer does not say so.
   OnProgress();
   commits_.Tick();

@@ -1,12 +1,11 @@
 #include "node/stats/loop_sampler.h"
 
 #include <algorithm>
-#include <vector>
 
 namespace skein::node {
 namespace {
 
-constexpr int64_t kSamplePeriodMs = 100, kRateWindowMs = 1600, kBufferWindowMs = 8000, kLinksPeriodMs = 1000;
+constexpr int64_t kSamplePeriodMs = 100, kRateWindowMs = 1600, kBufferWindowMs = 8000;
 
 }  // namespace
 
@@ -27,18 +26,7 @@ void LoopSampler::Tick() {
   while (now - samples_.front().at_ms > kBufferWindowMs) samples_.pop_front();
 }
 
-void LoopSampler::SampleLinks(bus::Bus& bus) {
-  if (loop_->now_mono_ms() - links_asked_ms_ < kLinksPeriodMs) return;
-  links_asked_ms_ = loop_->now_mono_ms();
-  bus.GetLinks([links = links_](const std::vector<bus::LinkInfo>& all) {
-    uint64_t bytes = 0;
-    for (const bus::LinkInfo& link : all) bytes += link.send_buffer_allocated;
-    links->count = all.size();
-    links->bytes = bytes;
-  });
-}
-
-RecentFigures LoopSampler::Figures() const {
+RecentFigures LoopSampler::Figures(const bus::Bus* bus) const {
   const Sample now = Now();
   const Sample* from = &samples_.front();
   RecentFigures f;
@@ -60,8 +48,11 @@ RecentFigures LoopSampler::Figures() const {
   f.repl_out = rate(&Sample::repl_out);
   f.turns = rate(&Sample::turns);
   f.busy_nanos = loop_->rate().Nanos(now.busy_cycles - from->busy_cycles) / seconds;
-  f.bus_links = links_->count;
-  f.bus_link_bytes = links_->bytes;
+  if (bus != nullptr) {
+    const bus::BusStats stats = bus->stats();
+    f.bus_links = stats.links_up;
+    f.bus_link_bytes = stats.link_buffer_bytes;
+  }
   return f;
 }
 

@@ -3,10 +3,8 @@
 #ifndef SKEIN_NODE_STATS_LOOP_SAMPLER_H_
 #define SKEIN_NODE_STATS_LOOP_SAMPLER_H_
 
-#include <atomic>
 #include <cstdint>
 #include <deque>
-#include <memory>
 
 #include "bus/runtime/bus.h"
 #include "node/api/loop.h"
@@ -21,28 +19,20 @@ class LoopSampler {
   // Call after the loop's counters have been reset.
   void Reset();
   void Tick();
-  // Requests the bus link statistics at most once a second. They are cached because INFO cannot wait for the bus
-  // thread.
-  void SampleLinks(bus::Bus& bus);
 
-  RecentFigures Figures() const;
+  // Includes the figures of the links of `bus`, unless that is null.
+  RecentFigures Figures(const bus::Bus* bus) const;
 
  private:
   struct Sample {
     int64_t at_ms;
     uint64_t commands, net_in, net_out, repl_in, repl_out, turns, busy_cycles, largest_input, largest_output;
   };
-  // Written by the bus's thread, possibly after the loop has ended.
-  struct Links {
-    std::atomic<uint64_t> count{0}, bytes{0};
-  };
 
   Sample Now() const;
 
   EventLoop* const loop_;
   std::deque<Sample> samples_;  // oldest first; never empty
-  const std::shared_ptr<Links> links_ = std::make_shared<Links>();
-  int64_t links_asked_ms_ = 0;
 };
 
 }  // namespace skein::node
