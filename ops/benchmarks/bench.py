@@ -39,7 +39,7 @@
                        with tuned settings, beside Valkey; --only cluster,sentinel
   ops/bench steady     Skein alone, for 20 minutes: failovers of a healthy shard under hard conditions;
                        --only busy,commands,snapshots,loss,delay; also with --write-commit quorum-memory
-  ops/bench idle       traffic and CPU time of 120 nodes without clients, beside Valkey or another build
+  ops/bench idle       traffic, CPU time and memory of 120 nodes without clients, beside Valkey or another build
   ops/bench pubsub     CPU time of all nodes for a published message, on 3 and 30 nodes, beside Valkey
   ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
   ops/bench proxy      CPU time that proxy-port adds to a request, and its latency, beside twemproxy
@@ -189,6 +189,9 @@ def main() -> int:
     parser.add_argument("--write-commit", choices=("memory", "disk", "replica", *bench_failover.QUORUM_MODES),
                         default="quorum", help="with quorum and idle: the mode to measure; with steady: one of the two "
                                                "quorum modes (quorum)")
+    parser.add_argument("--cluster-size", type=int, metavar="N", help="with idle: nodes (120; 30 with --quick)")
+    parser.add_argument("--defaults", action="store_true",
+                        help="with idle: default settings, instead of --write-commit, one loop and the AOF")
     parser.add_argument("--load-pipeline", type=int, default=1, metavar="P",
                         help="with snapshot: pipeline depth of the writes (1)")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
@@ -206,6 +209,8 @@ def main() -> int:
         options.slots = 125 if options.quick else 1000
     if not 0 < options.slots < servers.SLOTS:
         parser.error("--slots takes 1 to %d" % (servers.SLOTS - 1))
+    if options.cluster_size is not None and (options.cluster_size < 6 or options.cluster_size % 2):
+        parser.error("--cluster-size takes an even number of at least 6")
     if options.valkey is not None:
         if not os.access(options.valkey, os.X_OK):
             parser.error("--valkey must name a program")

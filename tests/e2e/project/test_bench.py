@@ -181,6 +181,7 @@ def test_bench_measures_idle_clusters(ops: Ops) -> None:
     assert code == 0, said
     ours, theirs = json.loads(said[said.index("{"):])["idle"]
     assert 0 < ours["kib_per_second"] < 10 and theirs["kib_per_second"] > 0
+    assert 1 < ours["private_mib"] < 100 and 1 < theirs["private_mib"] < 100
 
 
 @skein_only
