@@ -19,6 +19,7 @@ ROOMS = [
     "elections",
     "quorum",
     "quorum_mode",
+    "restarts",
     "engine",
     "runtime",
     "tests",

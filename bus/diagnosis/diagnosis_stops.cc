@@ -5,6 +5,8 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
+#include <unordered_map>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -29,38 +31,25 @@ bool IsUsableReplica(const Cluster& cluster, NodeIndex replica) {
   return max_age_ms == 0 || std::cmp_less_equal(cluster.account(replica)->data_age_ms(), max_age_ms);
 }
 
-bool IsCalled(const Cluster& cluster, NodeIndex index, const std::string& name) {
+// Calls `visit` with every name by which an operator may refer to the node.
+template <typename Visit>
+void ForEachNameOf(const Cluster& cluster, NodeIndex index, const Visit& visit) {
   constexpr size_t kMinIdPrefix = 6;
   const TopologyNode& node = cluster[index];
-  if (name.empty()) return false;
-  if (name == node.location().zone || name == node.location().host) return true;
-  if (name.size() >= kMinIdPrefix && node.id().starts_with(name)) return true;
-  if (cluster.answer(index) != nullptr && name == cluster.answer(index)->name()) return true;
+  visit(node.location().zone);
+  visit(node.location().host);
+  for (std::string_view prefix = node.id(); prefix.size() >= kMinIdPrefix; prefix.remove_suffix(1)) visit(prefix);
+  if (cluster.answer(index) != nullptr) visit(cluster.answer(index)->name());
   const std::string ip = cluster.Host(index);
   for (const std::string* host : {&ip, &node.hostname(), &node.identity->client.ipv4, &node.identity->client.ipv6}) {
-    if (host->empty() || name.find(*host) == std::string::npos) continue;
-    if (name == *host) return true;
+    if (host->empty()) continue;
+    visit(*host);
     for (const uint16_t port : {node.port, node.tls_port, node.announced_plain_port(), node.announced_tls_port()}) {
-      if (port != 0 && (name == absl::StrCat(*host, ":", port) || name == absl::StrCat("[", *host, "]:", port))) {
-        return true;
-      }
+      if (port == 0) continue;
+      visit(absl::StrCat(*host, ":", port));
+      visit(absl::StrCat("[", *host, "]:", port));
     }
   }
-  return false;
-}
-
-// Why some keys are not served even now, or "".
-std::string PresentOutage(const Cluster& cluster) {
-  if (cluster.topology().slots_assigned != kSlots) {
-    return absl::StrCat(kSlots - cluster.topology().slots_assigned, " slots have no owner");
-  }
-  for (const NodeIndex owner : cluster.owners()) {
-    const proto::NodeStatus* const status = cluster.account(owner);
-    if (status == nullptr) return cluster.PrimaryFailure(owner);
-    if (status->fail_reason().empty()) continue;
-    return absl::StrCat("Primary ", cluster.Name(owner), " does not serve: ", status->fail_reason());
-  }
-  return "";
 }
 
 std::string BadDisksAmong(const Cluster& cluster, const Nodes& nodes) {
@@ -96,6 +85,19 @@ void AddWarnings(const Cluster& cluster, const std::vector<ShardForecast>& shard
 
 }  // namespace
 
+std::string PresentOutage(const Cluster& cluster) {
+  if (cluster.topology().slots_assigned != kSlots) {
+    return absl::StrCat(kSlots - cluster.topology().slots_assigned, " slots have no owner");
+  }
+  for (const NodeIndex owner : cluster.owners()) {
+    const proto::NodeStatus* const status = cluster.account(owner);
+    if (status == nullptr) return cluster.PrimaryFailure(owner);
+    if (status->fail_reason().empty()) continue;
+    return absl::StrCat("Primary ", cluster.Name(owner), " does not serve: ", status->fail_reason());
+  }
+  return "";
+}
+
 StopForecast::StopForecast(const Cluster& cluster) : cluster_(cluster), running_owners_(cluster.Up(cluster.owners())) {
   for (const NodeIndex owner : cluster.owners()) {
     const Nodes& voters = cluster.Voters(owner);
@@ -130,6 +132,11 @@ std::vector<ShardForecast> StopForecast::Without(const Nodes& nodes) const {
     result.push_back(Predict(shard, stopped, shard.owners_vote ? owners_left : count_left(shard.voting)));
   }
   return result;
+}
+
+bool StopForecast::HasEnoughCopies(NodeIndex owner, const std::vector<bool>& stopped) const {
+  const Shard& shard = *std::ranges::lower_bound(shards_, owner, {}, &Shard::owner);
+  return Predict(shard, stopped, {shard.voters, shard.voters}).serves();
 }
 
 ShardForecast StopForecast::Predict(const Shard& shard, const std::vector<bool>& stopped, Votes votes) const {
@@ -188,16 +195,23 @@ absl::StatusOr<StopVerdict> CanStop(const Topology& topology, std::span<const pr
   constexpr size_t kShownNameBytes = 128;
   const diagnosis::Cluster cluster(topology, accounts);
   std::vector<bool> named(topology.nodes.size());
+  std::unordered_map<std::string_view, bool> known;
+  for (const std::string& name : names) known[name] = false;
+  for (const NodeIndex node : cluster.members()) {
+    diagnosis::ForEachNameOf(cluster, node, [&](std::string_view name) {
+      const auto found = known.find(name);
+      if (name.empty() || found == known.end()) return;
+      found->second = true;
+      named[node] = true;
+    });
+  }
   for (const std::string& name : names) {
-    const diagnosis::Nodes nodes =
-        diagnosis::Where(cluster.members(), [&](NodeIndex node) { return diagnosis::IsCalled(cluster, node, name); });
-    if (nodes.empty()) {
+    if (!known[name]) {
       return absl::NotFoundError(absl::StrCat("Unknown node, host or zone '",
                                               absl::CHexEscape(name.substr(0, kShownNameBytes)),
                                               "': use an ID, address or host from CLUSTER NODES, a "
                                               "cluster-announce-machine or an availability-zone"));
     }
-    for (const NodeIndex node : nodes) named[node] = true;
   }
   StopVerdict verdict;
   diagnosis::Nodes stopped;

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "bus/diagnosis/diagnosis_checks.h"
@@ -28,6 +29,9 @@ struct ShardForecast {
   bool has_majority() const { return 2 * votes > voters; }
 };
 
+// Why some keys are not served even now, or "".
+std::string PresentOutage(const Cluster& cluster);
+
 class StopForecast {
  public:
   // `cluster` must outlive this.
@@ -36,6 +40,9 @@ class StopForecast {
   // Assumes that `nodes` crash at the same moment, and that nodes which are down stay down. The result is in the order
   // of Cluster::owners, and takes time linear in the size of the cluster.
   std::vector<ShardForecast> Without(const Nodes& nodes) const;
+  // Whether the shard of one of Cluster::owners would serve if it had all its votes. `stopped` has a flag for each
+  // node.
+  bool HasEnoughCopies(NodeIndex owner, const std::vector<bool>& stopped) const;
   // For a shard that does not serve.
   StopVerdict::Remark Explain(const ShardForecast& shard) const;
 

@@ -8,6 +8,7 @@ namespace skein::node {
 
 // cluster_doctor.cc
 void ClusterCanStop(Call& call);
+void ClusterPlanRestart(Call& call);
 void ClusterDoctor(Call& call);
 
 // cluster_drain.cc

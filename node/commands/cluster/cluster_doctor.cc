@@ -1,4 +1,4 @@
-// CLUSTER DOCTOR and CAN-STOP: collect the status of the members and reply with the diagnosis (bus/diagnosis).
+// CLUSTER DOCTOR, CAN-STOP and PLAN-RESTART: collect the status of the members and reply with what follows from it.
 #include <atomic>
 #include <functional>
 #include <map>
@@ -12,10 +12,12 @@
 
 #include "bus/diagnosis/causes.h"
 #include "bus/diagnosis/diagnosis.h"
+#include "bus/restarts/restart_plan.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/reports.h"
 #include "node/commands/cluster/cluster.h"
+#include "node/util/numbers.h"
 #include "node/util/words.h"
 #include "proto/bus.pb.h"
 #include "storage/base/wall_clock.h"
@@ -175,14 +177,30 @@ void ClusterDoctor(Call& call) {
   std::make_shared<StatusSurvey>(call, grouped ? WriteGroupedDiagnosis : WriteDiagnosis)->AskNextBatch();
 }
 
+constexpr size_t kMaxNamedNodes = 16384;
+
 void ClusterCanStop(Call& call) {
-  constexpr size_t kMaxNames = 1000;
-  if (call.argv.size() - 2 > kMaxNames) return call.reply->Error("ERR Too many names: name hosts or zones instead");
+  if (call.argv.size() - 2 > kMaxNamedNodes)
+    return call.reply->Error("ERR Too many names: name hosts or zones instead");
   const auto report = [names = std::vector<std::string>(call.argv.begin() + 2, call.argv.end())](
                           const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
     const absl::StatusOr<bus::StopVerdict> verdict = bus::CanStop(topology, accounts, names);
     if (!verdict.ok()) return reply.Error("ERR " + std::string(verdict.status().message()));
     WriteStopVerdict(*verdict, reply);
+  };
+  std::make_shared<StatusSurvey>(call, report)->AskNextBatch();
+}
+
+void ClusterPlanRestart(Call& call) {
+  int64_t count = 0;
+  if (!ParseInt64(call.argv[2], &count) || count < 0) return call.reply->NotAnInteger();
+  if (call.argv.size() - 3 > kMaxNamedNodes) return call.reply->Error("ERR Too many node IDs");
+  const auto report = [limit = count == 0 ? kMaxNamedNodes : static_cast<size_t>(count),
+                       pending = std::vector<std::string>(call.argv.begin() + 3, call.argv.end())](
+                          const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
+    const std::vector<std::string> ids = bus::PlanRestart(topology, accounts, pending, limit);
+    reply.Array(ids.size());
+    for (const std::string& id : ids) reply.Bulk(id);
   };
   std::make_shared<StatusSurvey>(call, report)->AskNextBatch();
 }
