@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -13,6 +14,12 @@ int main(int argc, char** argv) {
   // A connection must not take the number of a closed standard stream. Using its placeholder still fails.
   for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; ++fd) {
     if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) != fd) return 1;
+  }
+  // A large cluster needs more connections and backup files than the usual soft limit allows. If this fails, opening
+  // them reports it.
+  if (rlimit limit{}; getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);
   }
   skein::storage::StartAllocatorThread().IgnoreError();  // the tool works without it
   skein::admin::InstallSignalHandlers();

@@ -1,7 +1,5 @@
 #include "ops/admin/data/rdb_files.h"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <map>
@@ -137,11 +135,6 @@ std::string PayloadOf(const storage::RdbItem& item) {
 
 absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, const Arguments& arguments,
                                         Output* output) {
-  // A large cluster's backup has more files than the usual soft limit. If this fails, opening them reports it.
-  if (rlimit limit{}; getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-  }
   const bool latest = arguments.Has("--latest");
   if (!latest && arguments.Has("--cluster-name")) return absl::InvalidArgumentError("--cluster-name needs --latest");
   RdbFiles files(arguments.Has("--skip-unsupported"), output);
