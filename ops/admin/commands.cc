@@ -12,9 +12,9 @@ namespace skein::admin {
 namespace {
 
 std::vector<Command> Commands() {
-  std::vector<Command> commands = {StatusCommand(),  DoctorCommand(),    EventsCommand(),
-                                   CanStopCommand(), RebalanceCommand(), DrainCommand(),
-                                   ConfigCommand(),  AclCommand(),       DatabaseCommand()};
+  std::vector<Command> commands = {StatusCommand(),  DoctorCommand(),    EventsCommand(), CanStopCommand(),
+                                   RestartCommand(), RebalanceCommand(), DrainCommand(),  ConfigCommand(),
+                                   AclCommand(),     DatabaseCommand()};
   for (Command& command : WithArchiveCommands(DataCommands())) commands.push_back(std::move(command));
   commands.push_back(KubernetesCommand());
   return commands;

@@ -14,6 +14,7 @@ Command StatusCommand();
 Command DoctorCommand();
 Command EventsCommand();
 Command CanStopCommand();
+Command RestartCommand();
 Command RebalanceCommand();
 Command DrainCommand();
 Command ConfigCommand();

@@ -15,6 +15,8 @@ namespace {
 
 constexpr size_t kMaxStatusThreads = 32;
 
+enum class StatusDetail : uint8_t { kHealth, kFull };
+
 // The sum of the lines "db0:keys=1,...".
 int64_t KeysInInfo(std::string_view info) {
   int64_t keys = 0;
@@ -36,19 +38,26 @@ absl::Status CountLinks(Connection& connection, NodeStatus* node) {
   return absl::OkStatus();
 }
 
-absl::Status ReadClusterStatus(Connection& connection, NodeStatus* node) {
+void AdoptRole(const Node& listed, NodeStatus* node) {
+  node->primary = listed.is_primary();
+  node->witness = listed.witness;
+  node->primary_id = listed.primary_id;
+  node->slots = listed.slots;
+}
+
+absl::Status ReadClusterStatus(Connection& connection, StatusDetail detail, NodeStatus* node) {
   ASSIGN_OR_RETURN(const Reply info, connection.Call({"CLUSTER", "INFO"}));
-  ASSIGN_OR_RETURN(const Reply nodes, connection.Call({"CLUSTER", "NODES"}));
-  ASSIGN_OR_RETURN(const ClusterMap map, ClusterMap::Parse(nodes.text, node->address));
-  const Node* const myself = map.Myself();
-  if (myself == nullptr) return absl::InternalError(node->address.Text() + ": CLUSTER NODES does not list the node");
-  node->id = myself->id;
-  node->primary = myself->is_primary();
-  node->witness = myself->witness;
-  node->primary_id = myself->primary_id;
-  node->slots = myself->slots;
-  node->migrating = myself->migrating;
-  node->importing = myself->importing;
+  if (detail == StatusDetail::kFull) {
+    ASSIGN_OR_RETURN(const Node myself, AskIdentity(connection));
+    node->id = myself.id;
+    AdoptRole(myself, node);
+    node->migrating = myself.migrating;
+    node->importing = myself.importing;
+    RETURN_IF_ERROR(CountLinks(connection, node));
+  } else {
+    ASSIGN_OR_RETURN(const Reply id, connection.Call({"CLUSTER", "MYID"}));
+    node->id = id.text;
+  }
   node->epoch = InfoNumber(info.text, "cluster_current_epoch");
   node->cluster_state = InfoField(info.text, "cluster_state");
   node->quorum_state = InfoField(info.text, "cluster_quorum_state");
@@ -57,10 +66,10 @@ absl::Status ReadClusterStatus(Connection& connection, NodeStatus* node) {
   const std::string in_sync = InfoField(info.text, "cluster_quorum_in_sync_nodes");
   node->out_of_sync = !in_sync.empty() && in_sync.find(node->id) == std::string::npos;
   node->stopped = InfoField(info.text, "cluster_quorum_stopped");
-  return CountLinks(connection, node);
+  return absl::OkStatus();
 }
 
-absl::Status ReadNodeStatus(Access access, NodeStatus* node) {
+absl::Status ReadNodeStatus(Access access, StatusDetail detail, NodeStatus* node) {
   // Checked below, because a node that is loading cannot tell its ID.
   const std::shared_ptr<Identities> identities = std::exchange(access.identities, nullptr);
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(node->address, access));
@@ -71,11 +80,13 @@ absl::Status ReadNodeStatus(Access access, NodeStatus* node) {
     if (InfoNumber(info, "loading_total_bytes") != 0) node->loaded_percent = InfoField(info, "loading_loaded_perc");
     return absl::OkStatus();
   }
+  node->run_id = InfoField(info, "run_id");
+  node->own_zone = InfoField(info, "availability_zone");
+  node->primary = InfoField(info, "role") == "master";
   node->unsharded = InfoField(info, "cluster_sharding") == "no";
   if (InfoField(info, "cluster_enabled") == "1" || node->unsharded) {
-    RETURN_IF_ERROR(ReadClusterStatus(*connection, node));
+    RETURN_IF_ERROR(ReadClusterStatus(*connection, detail, node));
   } else {
-    node->primary = InfoField(info, "role") == "master";
     node->slots.set();
     node->cluster_state = "ok";
   }
@@ -90,22 +101,51 @@ absl::Status ReadNodeStatus(Access access, NodeStatus* node) {
   return absl::OkStatus();
 }
 
-}  // namespace
-
-std::vector<NodeStatus> ReadNodeStatuses(const std::vector<Address>& addresses, const Access& access) {
+std::vector<NodeStatus> ReadEachStatus(const std::vector<Address>& addresses, const Access& access,
+                                       StatusDetail detail) {
   std::vector<NodeStatus> nodes(addresses.size());
   std::atomic<size_t> next{0};
   const auto read = [&] {
     for (size_t i = next++; i < nodes.size(); i = next++) {
       NodeStatus node;
       node.address = nodes[i].address = addresses[i];
-      nodes[i].error = ReadNodeStatus(access, &node);
+      nodes[i].error = ReadNodeStatus(access, detail, &node);
       if (nodes[i].error.ok()) nodes[i] = std::move(node);
       if (IsConnectionRefused(nodes[i].error)) nodes[i].state = NodeStatus::State::kDown;
     }
   };
   // With fewer threads, the result only takes longer.
   storage::ShareWork("status", std::min(nodes.size(), kMaxStatusThreads), read).IgnoreError();
+  return nodes;
+}
+
+absl::StatusOr<ClusterMap> ReadMapOf(const Address& address, const Access& access) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(address, access));
+  ASSIGN_OR_RETURN(const Reply nodes, connection->Call({"CLUSTER", "NODES"}));
+  return ClusterMap::Parse(nodes.text, address);
+}
+
+}  // namespace
+
+std::vector<NodeStatus> ReadNodeStatuses(const std::vector<Address>& addresses, const Access& access) {
+  return ReadEachStatus(addresses, access, StatusDetail::kFull);
+}
+
+std::vector<NodeStatus> ReadNodeHealth(const std::vector<Address>& addresses, const Access& access) {
+  std::vector<NodeStatus> nodes = ReadEachStatus(addresses, access, StatusDetail::kHealth);
+  const auto asked = std::ranges::find(nodes, "ok", &NodeStatus::cluster_state);
+  if (asked == nodes.end()) return nodes;
+  const absl::StatusOr<ClusterMap> map = ReadMapOf(asked->address, access);
+  if (!map.ok()) {
+    asked->state = NodeStatus::State::kSilent;
+    asked->error = map.status();
+    return nodes;
+  }
+  for (NodeStatus& node : nodes) {
+    // The map can be out of date, so a node that says that it is a replica is never credited with slots.
+    const Node* const listed = map->Find(node.id);
+    if (listed != nullptr && (node.primary || listed->witness || !listed->is_primary())) AdoptRole(*listed, &node);
+  }
   return nodes;
 }
 

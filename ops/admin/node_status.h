@@ -25,6 +25,8 @@ struct NodeStatus {
 
   // The rest is set only for a node that is up.
   std::string id;
+  std::string run_id;
+  std::string own_zone;
   bool unsharded = false;
   bool primary = false;
   bool witness = false;  // also counts as a primary
@@ -52,6 +54,9 @@ struct NodeStatus {
 
 // Asks several nodes at a time. The results are in the order of `addresses`.
 std::vector<NodeStatus> ReadNodeStatuses(const std::vector<Address>& addresses, const Access& access);
+// The same without links and open slots. Only one of the nodes is asked for CLUSTER NODES, so the traffic is linear in
+// their number.
+std::vector<NodeStatus> ReadNodeHealth(const std::vector<Address>& addresses, const Access& access);
 
 }  // namespace skein::admin
 

@@ -84,6 +84,7 @@ StatefulSetState SetStateOf(const JsonValue& set) {
   state.name = TextAt(set, "metadata.name");
   state.generation = NumberAt(set, "metadata.generation");
   state.partition = NumberAt(set, "spec.updateStrategy.rollingUpdate.partition");
+  state.on_delete = TextAt(set, "spec.updateStrategy.type") == "OnDelete";
   state.observed = NumberAt(set, "status.observedGeneration") == state.generation;
   state.complete = TextAt(set, "status.currentRevision") == TextAt(set, "status.updateRevision");
   state.pods.resize(std::clamp(NumberAt(set, "spec.replicas"), 0, kMaxListedPods));
@@ -168,8 +169,16 @@ absl::StatusOr<std::vector<StatefulSetState>> KubernetesApi::Read(const std::vec
 absl::Status KubernetesApi::SetPartition(const StatefulSetState& set, int partition) {
   Json patch = Json::Array();
   patch.Add(PatchOperation("test", "/metadata/generation").Set("value", set.generation));
+  if (set.on_delete) patch.Add(PatchOperation("add", "/spec/updateStrategy/type").Set("value", "RollingUpdate"));
   patch.Add(PatchOperation("add", "/spec/updateStrategy/rollingUpdate")
                 .Set("value", Json::Object().Set("partition", partition)));
+  return Request("PATCH", SetPath(set.name), patch.Text()).status();
+}
+
+absl::Status KubernetesApi::SetOnDelete(const StatefulSetState& set) {
+  Json patch = Json::Array();
+  patch.Add(PatchOperation("test", "/metadata/generation").Set("value", set.generation));
+  patch.Add(PatchOperation("add", "/spec/updateStrategy").Set("value", Json::Object().Set("type", "OnDelete")));
   return Request("PATCH", SetPath(set.name), patch.Text()).status();
 }
 

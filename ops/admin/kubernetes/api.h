@@ -32,8 +32,10 @@ class KubernetesApi {
                                                      const std::string& selector);
   // These fail if the StatefulSet has been changed, or the pod replaced, since it was read.
   absl::Status SetPartition(const StatefulSetState& set, int partition);
+  // Switches to the update strategy OnDelete. SetPartition switches back.
+  absl::Status SetOnDelete(const StatefulSetState& set);
   absl::Status DeletePod(const PodState& pod);
-  // Gives up the ownership of the partition that SetPartition has taken. Otherwise Helm's server-side apply would
+  // Gives up the ownership of the update strategy that these have taken. Otherwise Helm's server-side apply would
   // report a conflict.
   absl::Status Disown(const std::string& set);
 

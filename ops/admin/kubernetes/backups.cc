@@ -29,7 +29,7 @@ absl::StatusOr<std::optional<Address>> FindBackupSource(const Release& release) 
   ASSIGN_OR_RETURN(const Access access, release.MakeAccess());
   std::vector<Address> addresses;
   for (const std::string& pod : release.Pods()) addresses.push_back(release.AddressOf(pod));
-  const std::vector<NodeStatus> nodes = ReadNodeStatuses(addresses, access);
+  const std::vector<NodeStatus> nodes = ReadNodeHealth(addresses, access);
   if (std::ranges::all_of(nodes, [](const NodeStatus& node) { return node.up() && node.keys == 0; })) {
     return std::optional<Address>();
   }

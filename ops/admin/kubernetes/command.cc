@@ -82,7 +82,7 @@ Command KubernetesCommand() {
           .about =
               "Actions:\n"
               "  resize    drain and remove the pods beyond the sizes of --set\n"
-              "  roll      restart outdated pods one at a time, each while all others are healthy\n"
+              "  roll      restart outdated pods one at a time or in batches, while all others are healthy\n"
               "  route     point --service at --pod whenever its node is the primary\n"
               "  secrets   write the node's ACL file from the mounted Secrets\n"
               "  reload    keep applying changed Secrets to the node of this pod\n"
@@ -99,6 +99,7 @@ Command KubernetesCommand() {
                       {"--grace", "SECONDS", "resize: how long drained pods keep redirecting clients (10)"},
                       {"--selector", "LABELS", "roll: the labels of the pods"},
                       {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
+                      {"--batch-size", "N", "roll: the most pods to restart at once, or 0 for as many as is safe (1)"},
                       {"--folder", "DIR", "for generated files (secrets, reload); folder or S3 URL (backup, restore)"},
                       {"--interval", "SECONDS", "reload: the time between checks (10)"},
                       {"--keep", "N", "backup: how many backups to keep (7)"},

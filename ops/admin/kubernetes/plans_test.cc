@@ -108,6 +108,29 @@ TEST(RolloutPlan, HoldsAnUnselectedSetOnlyWhileItsUpdateIsPending) {
   EXPECT_EQ(plan(SetOf("a-witness", "no", 2, true)).kind, Kind::kDone);  // after a rollback
 }
 
+StatefulSetState OnDelete(const std::string& name, std::string_view pods) {
+  StatefulSetState set = SetOf(name, pods, 0);
+  set.on_delete = true;
+  return set;
+}
+
+TEST(RolloutPlan, BatchesUseOnDeleteOnlyWhilePodsAreOutdated) {
+  std::vector<StatefulSetState> sets = {OnDelete("a", "on"), SetOf("b", "oo", 2)};
+  EXPECT_THAT(PlanRollout(sets, true), Step(Kind::kSetOnDelete, 1, 0));
+  sets[1].selected = false;
+  EXPECT_THAT(PlanRollout(sets, true), Step(Kind::kRestartBatch, 0, 0));
+  EXPECT_THAT(PlanRollout({OnDelete("a", "nN")}, true), Step(Kind::kSetPartition, 0, 0));
+  // A rollout without batches takes over, and holds back the outdated pods.
+  EXPECT_THAT(PlanRollout({OnDelete("a", "non")}), Step(Kind::kSetPartition, 0, 2));
+}
+
+TEST(RolloutPlan, ABatchWaitsForTheLastButRepairsInAnyOrder) {
+  EXPECT_EQ(PlanRollout({OnDelete("a", "oo"), OnDelete("b", "No")}, true).reason, "b-0 is not ready");
+  EXPECT_THAT(PlanRollout({OnDelete("a", "DONo")}, true), Step(Kind::kDeletePod, 0, 0));
+  EXPECT_THAT(PlanRollout({OnDelete("a", "Ono")}, true), Step(Kind::kRestartBatch, 0, 0));
+  EXPECT_EQ(PlanRollout({OnDelete("a", "OOo")}, true).reason, "a-0 is not ready");
+}
+
 TEST(FindUnhealthy, NeedsAllSlotsAndSynchronizedReplicas) {
   std::vector<NodeStatus> nodes(2);
   for (NodeStatus& node : nodes) {
@@ -116,7 +139,7 @@ TEST(FindUnhealthy, NeedsAllSlotsAndSynchronizedReplicas) {
     node.primary = true;
   }
   const auto problem = [&nodes] { return FindUnhealthy({"a", "b"}, nodes, true); };
-  EXPECT_EQ(problem(), "no running pod serves slots 0-16383");
+  EXPECT_EQ(problem(), "no running node serves slots 0-16383");
   nodes[0].id = "id0";
   nodes[0].slots.set();
   EXPECT_EQ(problem(), "a has no replica");

@@ -27,13 +27,12 @@ std::string DescribeStoredPassword(const std::string& stored) {
   return bus::DescribeStrayCharacters(bus::WithoutFileMarks(stored + "\n"));
 }
 
-std::string WhyUnhealthy(const NodeStatus& node) {
-  if (node.state == NodeStatus::State::kLoading) return "is loading its data";
-  if (!node.up()) return "cannot be checked: " + Message(node.error);
-  if (!node.stopped.empty()) return "has stopped serving: " + node.stopped;
-  if (node.cluster_state != "ok") return "reports cluster_state:" + node.cluster_state;
-  if (node.out_of_sync || (!node.primary && !node.following)) return "is not synchronized with its primary";
-  return "";
+// CLUSTER NODES grows with the cluster, so it is used only where CONFIG is not available.
+absl::StatusOr<std::string> AskHostName(Connection& connection) {
+  ASSIGN_OR_RETURN(const Reply setting, connection.Try({"CONFIG", "GET", "cluster-announce-hostname"}));
+  if (!setting.At(1).text.empty()) return setting.At(1).text;
+  ASSIGN_OR_RETURN(const Node node, AskIdentity(connection));
+  return node.hostname;
 }
 
 }  // namespace
@@ -111,11 +110,10 @@ absl::StatusOr<Reply> Release::Ask(const std::string& pod, const Words& words) c
   ASSIGN_OR_RETURN(const Access access, MakeAccess());
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(AddressOf(pod), access));
   // A cached DNS record can lead to a pod of another release that has taken over the IP address.
-  ASSIGN_OR_RETURN(const Node node, AskIdentity(*connection));
+  ASSIGN_OR_RETURN(const std::string announced, AskHostName(*connection));
   const std::string& host = connection->address().host;
-  if (node.hostname != host && !node.hostname.starts_with(host + ".")) {
-    return absl::UnavailableError(
-        fmt::format("{} leads to another node, whose host name is '{}'", host, node.hostname));
+  if (announced != host && !announced.starts_with(host + ".")) {
+    return absl::UnavailableError(fmt::format("{} leads to another node, whose host name is '{}'", host, announced));
   }
   return connection->Call(words);
 }
@@ -128,7 +126,7 @@ absl::Status Release::AwaitHealthy(const Access& access, std::chrono::seconds ti
   for (const std::string& pod : pods) addresses.push_back(AddressOf(pod));
   JobLog log(&output);
   while (true) {
-    const std::string problem = FindUnhealthy(pods, ReadNodeStatuses(addresses, access), replicas > 0);
+    const std::string problem = FindUnhealthy(pods, ReadNodeHealth(addresses, access), replicas > 0);
     if (problem.empty()) return absl::OkStatus();
     if (std::chrono::steady_clock::now() > deadline) {
       return absl::DeadlineExceededError(fmt::format("not healthy after {} s: {}", timeout.count(), problem));
@@ -136,22 +134,6 @@ absl::Status Release::AwaitHealthy(const Access& access, std::chrono::seconds ti
     log.Say("Waiting: " + problem);
     RETURN_IF_ERROR(Sleep(std::chrono::seconds(1)));
   }
-}
-
-std::string FindUnhealthy(const std::vector<std::string>& pods, const std::vector<NodeStatus>& nodes,
-                          bool needs_replicas) {
-  Slots served;
-  for (size_t i = 0; i < nodes.size(); ++i) {
-    if (const std::string why = WhyUnhealthy(nodes[i]); !why.empty()) return pods[i] + " " + why;
-    served |= nodes[i].slots;
-  }
-  if (!served.all()) return "no running pod serves slots " + RangesText(~served);
-  for (size_t i = 0; needs_replicas && i < nodes.size(); ++i) {
-    if (nodes[i].slots.any() && std::ranges::count(nodes, nodes[i].id, &NodeStatus::primary_id) == 0) {
-      return pods[i] + " has no replica";
-    }
-  }
-  return "";
 }
 
 void JobLog::Say(const std::string& text) {

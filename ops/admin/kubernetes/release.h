@@ -9,7 +9,7 @@
 
 #include "ops/admin/base/connection.h"
 #include "ops/admin/base/output.h"
-#include "ops/admin/node_status.h"
+#include "ops/admin/rolling.h"
 
 namespace skein::admin {
 
@@ -58,11 +58,6 @@ struct Release {
   // Waits until FindUnhealthy finds nothing among all pods.
   absl::Status AwaitHealthy(const Access& access, std::chrono::seconds timeout, Output& output) const;
 };
-
-// Why these nodes are not a cluster that serves all slots with all copies synchronized; empty if they are one. With
-// `needs_replicas`, every primary that has slots must have a replica among them. `pods` names the nodes.
-std::string FindUnhealthy(const std::vector<std::string>& pods, const std::vector<NodeStatus>& nodes,
-                          bool needs_replicas);
 
 // The log of a Job that polls: prints a text with the time, unless it repeats the last one.
 class JobLog {

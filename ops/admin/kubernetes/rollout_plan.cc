@@ -18,10 +18,31 @@ int NextOrdinal(const StatefulSetState& set) {
   return ordinal;
 }
 
+std::optional<RolloutStep> PlanStrategy(const std::vector<StatefulSetState>& sets, bool batches) {
+  for (size_t i = 0; i < sets.size(); ++i) {
+    const int next = NextOrdinal(sets[i]);
+    const bool on_delete = batches && sets[i].selected && next >= 0;
+    if (on_delete == sets[i].on_delete) continue;
+    return on_delete ? RolloutStep{StepKind::kSetOnDelete, i, 0, ""}
+                     : RolloutStep{StepKind::kSetPartition, i, next + 1, ""};
+  }
+  return std::nullopt;
+}
+
+// The ordinal of the pod to update next, or -1. Where the order is free, pods that are down or unready go first.
+int NextToUpdate(const StatefulSetState& set) {
+  int next = NextOrdinal(set);
+  const auto urgency = [&](int ordinal) { return std::pair(set.pods[ordinal].disposable, !set.pods[ordinal].ready); };
+  for (int ordinal = next - 1; set.on_delete && ordinal >= 0; --ordinal) {
+    if (set.pods[ordinal].outdated && urgency(ordinal) > urgency(next)) next = ordinal;
+  }
+  return next;
+}
+
 // Pods that are down go without waiting for the others, because the update may be what repairs them.
 std::optional<RolloutStep> PlanRepair(const std::vector<StatefulSetState>& sets) {
   for (size_t i = 0; i < sets.size(); ++i) {
-    const int next = NextOrdinal(sets[i]);
+    const int next = NextToUpdate(sets[i]);
     if (!sets[i].selected || next < 0 || !sets[i].pods[next].disposable) continue;
     // Kubernetes itself would wait for the updated pods to be ready, which may need this one.
     return RolloutStep{next < sets[i].partition ? StepKind::kSetPartition : StepKind::kDeletePod, i, next, ""};
@@ -32,10 +53,11 @@ std::optional<RolloutStep> PlanRepair(const std::vector<StatefulSetState>& sets)
 std::optional<RolloutStep> PlanRestart(const std::vector<StatefulSetState>& sets) {
   std::optional<RolloutStep> wait;
   for (size_t i = 0; i < sets.size(); ++i) {
-    const int next = NextOrdinal(sets[i]);
+    const int next = NextToUpdate(sets[i]);
     if (!sets[i].selected || next < 0) continue;
     const std::string unready = FindUnreadyPod(sets, sets[i].pods[next].name);
-    if (unready.empty()) return RolloutStep{StepKind::kRestart, i, next, ""};
+    if (unready.empty())
+      return RolloutStep{sets[i].on_delete ? StepKind::kRestartBatch : StepKind::kRestart, i, next, ""};
     if (!wait.has_value()) wait = WaitFor(unready + " is not ready");
   }
   return wait;
@@ -68,13 +90,14 @@ std::string FindUnreadyPod(const std::vector<StatefulSetState>& sets, const std:
   return "";
 }
 
-RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets) {
+RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets, bool batches) {
   for (const StatefulSetState& set : sets) {
     if (!set.observed) return WaitFor("Kubernetes has not processed the change of " + set.name + " yet");
   }
+  if (std::optional<RolloutStep> step = PlanStrategy(sets, batches)) return *std::move(step);
   if (std::optional<RolloutStep> step = PlanRepair(sets)) return *std::move(step);
   for (const StatefulSetState& set : sets) {
-    if (const int next = NextOrdinal(set); next >= set.partition) {
+    if (const int next = NextOrdinal(set); !set.on_delete && next >= set.partition) {
       return WaitFor(set.pods[next].name + " is about to be restarted");
     }
   }

@@ -26,6 +26,7 @@ struct StatefulSetState {
   bool complete = false;       // a pod that is recreated gets the template's revision, whatever the partition is
   bool selected = true;        // this rollout updates it
   std::vector<PodState> pods;  // by ordinal
+  bool on_delete = false;      // there is no partition: Kubernetes updates exactly the pods that are deleted
 };
 
 struct RolloutStep {
@@ -34,6 +35,8 @@ struct RolloutStep {
     kRestart,       // set the partition to `ordinal`, provided that the nodes are healthy
     kSetPartition,  // to `ordinal`; this stops no node
     kDeletePod,
+    kSetOnDelete,
+    kRestartBatch,  // delete a safe batch of pods, or else the one at `ordinal`, provided that the nodes are healthy
     kDone,
   };
 
@@ -46,7 +49,10 @@ struct RolloutStep {
 // At the end, every up-to-date StatefulSet has partition 0. Otherwise Kubernetes would ignore later changes, such as
 // that of `kubectl rollout restart`, and still report success. With several zones the partitions stay raised, because
 // Kubernetes would stop a pod in each zone at once, and those can be all copies of a shard.
-RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets);
+//
+// A partition can release pods only in the order of their ordinals. With `batches`, a StatefulSet therefore has the
+// strategy OnDelete for as long as it has outdated pods.
+RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets, bool batches = false);
 
 // The name of a pod other than `except` that is not ready; empty if there is none.
 std::string FindUnreadyPod(const std::vector<StatefulSetState>& sets, const std::string& except = "");
