@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import pathlib
+import re
 from typing import Any
 
 import pytest
@@ -171,6 +172,27 @@ def test_one_upgrade_restarts_all_zones_one_pod_at_a_time(release: Release) -> N
 
     release.namespace.helm("rollback", release.name, 2)
     assert partitions(release) == [2, 1, 1]
+
+
+def test_pods_restart_in_batches(release: Release) -> None:
+    def strategy() -> Any:
+        return release.namespace.get("statefulset", "kv-skein")["spec"]["updateStrategy"]["type"]
+
+    release.install("primaries=4", "writeCommit=quorum", "rollout.batchSize=0")
+    before = release.incarnations()
+    with release.writing("batches"), concurrent.futures.ThreadPoolExecutor(1) as pool:
+        # A revision that cannot start costs one pod, and the next upgrade takes over from the waiting Job.
+        assert "post-upgrade hooks failed" in refusal(release, "resources.requests.cpu=1000", "--timeout=60s")
+        wait_for("the rollout to stall", lambda: "is not ready" in rollout_log(release).partition("Restarting")[2])
+        assert strategy() == "OnDelete"
+        assert len(before.items() - release.incarnations().items()) <= 1
+
+        upgrade = pool.submit(release.upgrade, "resources.requests.cpu=10m", "config.maxclients=5000", wait=False)
+        wait_for("a batch", lambda: re.search(r"Restarting kv-skein-\d, kv", rollout_log(release)), 300)
+        upgrade.result()
+    release.settle()
+    assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
+    assert strategy() == "RollingUpdate" and partitions(release) == [0]
 
 
 def test_a_failed_install_is_repaired_and_then_grows_with_another_configuration(release: Release) -> None:

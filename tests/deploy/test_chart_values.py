@@ -198,3 +198,15 @@ def test_a_scraper_can_verify_the_certificate(helm: Helm) -> None:
     assert endpoint["port"] == endpoint["scheme"] == "https"
     assert endpoint["tlsConfig"]["serverName"] in certificate["dnsNames"]
     assert endpoint["tlsConfig"]["ca"]["secret"] == {"name": certificate["secretName"], "key": "ca.crt"}
+
+
+@pytest.mark.parametrize("values, options", [
+    ("rollout.guarded=true", []), ("rollout.batchSize=null", []), ("rollout.batchSize=0,image.tag=0.4.0", []),
+    ("rollout.batchSize=0,primaries=2000,replicasPerPrimary=0,writeCommit=disk", ["--batch-size=0"])])
+def test_the_batch_size_reaches_only_images_that_know_it(helm: Helm, values: str, options: list[str]) -> None:
+    (container,) = pods_of(rendered(helm, values))["Job/kv-skein-rollout"]["spec"]["containers"]
+    assert [word for word in container["args"] if word.startswith("--batch-size")] == options
+
+
+def test_more_pods_than_can_form_a_cluster_are_refused(helm: Helm) -> None:
+    assert "2050 pods, but at most 2048" in helm("template", "kv", str(CHART), "--set=primaries=1025").stderr

@@ -41,10 +41,12 @@ witness:
 
 # ---- Upgrades
 rollout:
-  # A Job restarts the pods one at a time, in all zones, each only while all others are healthy. It has a Role that may
+  # A Job restarts the pods of all zones, but only while all others are healthy. It has a Role that may
   # patch the release's StatefulSets, and list and delete pods. false: Kubernetes restarts them without that check, and
   # with zones only those of updateZone.
   guarded: true
+  # The most pods that the Job restarts at once; 0: as many as is safe. Images before 0.5.0 restart one at a time.
+  batchSize: 1
 # Limits the restarts of an upgrade to this zone, or to "witness". "": all zones, or none with rollout.guarded=false.
 updateZone: ""
 

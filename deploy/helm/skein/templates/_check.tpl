@@ -20,6 +20,9 @@
 {{- end }}
 {{- end }}
 {{- include "skein.checkUnsharded" . }}
+{{- if and $values.formCluster (gt (include "skein.pods" . | int) 2048) }}
+{{- fail (printf "\n\nprimaries: with their replicas, these are %s pods, but at most 2048 can form a cluster" (include "skein.pods" .)) }}
+{{- end }}
 {{- with $values.zones }}
 {{- if lt (len .) (int (add 1 $values.replicasPerPrimary)) }}
 {{- fail (printf "\n\nzones: %d are too few for a primary and its %d replicas to be in different ones. Name %d at least, or none" (len .) (int $values.replicasPerPrimary) (add 1 $values.replicasPerPrimary)) }}

@@ -3,6 +3,10 @@
 {{- $name := printf "%s-rollout" (include "skein.name" .) }}
 {{- $args := list "roll" (print "--selector=" (include "skein.selectorText" .)) }}
 {{- with .Values.updateZone }}{{ $args = append $args (printf "--only=%s" (include "skein.set" (list $ .))) }}{{ end }}
+{{- $batch := dig "batchSize" 1 .Values.rollout | int }}
+{{- if and (ne $batch 1) (not (regexMatch "^v?0[.][0-4][.]" (toString .Values.image.tag))) }}
+{{- $args = append $args (printf "--batch-size=%d" $batch) }}
+{{- end }}
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
@@ -36,7 +40,7 @@ subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Releas
 {{- $events = "post-install,post-rollback" }}
 {{- end }}
 ---
-# Restarts the outdated pods one at a time. Where Helm only renders the chart, every run looks like an installation, and
+# Restarts the outdated pods. Where Helm only renders the chart, every run looks like an installation, and
 # Kubernetes restarts the pods.
 apiVersion: batch/v1
 kind: Job
