@@ -140,7 +140,10 @@ void Persistence::PersistIfDue() {
   gathered &= dirty_.members;
   // Resharding changes them three times for each slot, and these writes would delay the primary's on a shared disk.
   gathered |= dirty_.migrations && now() - last_persist_ms_ >= kGatherMigrationsMs;
-  if (own_.dirty() || (idle && (dirty_.vote || gathered))) PersistNow();
+  if (own_.dirty()) return PersistNow();
+  if (!idle || !(dirty_.vote || gathered)) return;
+  // Quorum mode gets every tick, so a vote that has to wait is not forgotten.
+  if (!quorum_.in_use() || vote_pace_.Admit(table_.size(), now())) PersistNow();
 }
 
 bool Persistence::Calm() const {

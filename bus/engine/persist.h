@@ -12,6 +12,7 @@
 
 #include "bus/api/engine.h"
 #include "bus/elections/elections.h"
+#include "bus/engine/vote_pace.h"
 #include "bus/gossip/bootstrap_guard.h"
 #include "bus/gossip/gossip.h"
 #include "bus/ownership/lease.h"
@@ -100,6 +101,7 @@ class Persistence : private PersistenceParts {
   uint64_t next_persist_ = 1, persist_floor_ = 0;
   std::deque<PendingPersist> persists_;
   int64_t last_persist_ms_ = 0;
+  VotePace vote_pace_;
   uint64_t shared_state_round_ = 0;
   uint64_t promoting_on_disk_ = 0, durable_epoch_ = 0;  // as saved on disk
   bool names_checked_ = true;                           // see NodeState
