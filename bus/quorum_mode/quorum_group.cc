@@ -42,6 +42,20 @@ void DismissLostWitnesses(const NodeTable& table, OwnState* own) {
   if (2 * lost > std::ssize(witnesses)) own->SetElectorate(own->record().own_electorate(), {});
 }
 
+// Above this size, a restart of all nodes makes many groups resolve collisions at the same time.
+constexpr size_t kNodesWithFewCollisions = 32;
+
+// The first epoch from `least` on that no other group chooses: each of n owners has its own remainder modulo n.
+uint64_t EpochOfOwnRank(const NodeTable& table, const NodeId& group, uint64_t least) {
+  uint64_t rank = 0, owners = 1;
+  for (const auto& node : table.all()) {
+    if (!node->owner() || node->record().shard_id == group) continue;
+    ++owners;
+    rank += node->record().shard_id < group;
+  }
+  return least + (rank + owners - least % owners) % owners;
+}
+
 }  // namespace
 
 NodeId QuorumGroup::id() const { return NodeId::FromBytes(parts_.own->record().shard_id()).value_or(NodeId()); }
@@ -261,6 +275,10 @@ uint64_t QuorumGroup::MinEpoch() const {
     return node->owner() && node->record().config_epoch == epoch && self().node < node->id();
   });
   if (above != 0 && slots_.any()) {
+    // Groups that all moved just above the highest epoch would collide again, at the cost of a decision each time.
+    if (parts_.table->size() > kNodesWithFewCollisions) {
+      return EpochOfOwnRank(*parts_.table, id(), std::max(epoch + 1, parts_.slots->intrusion.winning_epoch));
+    }
     return parts_.view->DistinctEpoch(id(), parts_.epochs->Max() + static_cast<uint64_t>(above));
   }
   return std::max(epoch, parts_.slots->intrusion.winning_epoch);
