@@ -135,7 +135,7 @@ void World::Deliver(int n, const bus::SendEffect& send) {
   SimNode& node = *nodes_[n];
   uint64_t bytes = send.message->ByteSizeLong() + 8;
   node.bytes += bytes;
-  Sent& sent = sent_[send.message->body_case() & 63];
+  Sent& sent = sent_.at(send.message->body_case());
   ++sent.messages;
   sent.bytes += bytes;
   uint32_t index = *Place(n, send.link);

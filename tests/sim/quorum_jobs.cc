@@ -12,9 +12,15 @@ void QuorumJobs::Start(int source, int target, Parts parts, std::function<void(S
                    {source, world_.life(source)},
                    {target, world_.life(target)},
                    parts,
+                   SlotsOf(parts),
                    std::move(on_step)});
   jobs_.back().deadline_ms = world_.now() + 4 * world_.node_timeout_ms();
   world_.Log(absl::StrCat("job ", jobs_.back().id, ": ", parts.to_string(), " from ", source, " to ", target));
+}
+
+void QuorumJobs::StartFirstSlot(int source, int target, int part) {
+  Start(source, target, Parts().set(part), nullptr);
+  jobs_.back().slots = {{FirstSlot(part), FirstSlot(part)}};
 }
 
 Parts QuorumJobs::Frozen(int n) const {
@@ -85,7 +91,7 @@ bool QuorumJobs::Tell(Job* job, Side* side, bus::TransferStep step) {
   if (job->reply == nullptr) {
     const int peer = side == &job->source ? job->target.node : job->source.node;
     job->reply = world_.Command(
-        side->node, bus::TransferCommand{step, job->id, world_.id(peer), SlotsOf(job->parts), side->term.value_or(0)});
+        side->node, bus::TransferCommand{step, job->id, world_.id(peer), job->slots, side->term.value_or(0)});
     job->reply_version = world_.topology(side->node)->version;
   }
   if (!job->reply->done || world_.applied(side->node)->version < job->reply_version) return false;

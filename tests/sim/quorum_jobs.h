@@ -35,6 +35,8 @@ class QuorumJobs {
 
   // `on_step` is called whenever the migration reaches another step.
   void Start(int source, int target, Parts parts, std::function<void(Step)> on_step);
+  // Moves only the first slot of `part`, which holds its key. No shard of a large cluster owns a whole part.
+  void StartFirstSlot(int source, int target, int part);
   void Tend();
 
   // Commands on these wait for a cutover.
@@ -55,6 +57,7 @@ class QuorumJobs {
     std::string id;
     Side source, target;
     Parts parts;
+    std::vector<bus::SlotRange> slots;
     std::function<void(Step)> on_step;
     Step step = kExpect;
     int64_t due_ms = 0, deadline_ms = 0;

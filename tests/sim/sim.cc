@@ -3,6 +3,7 @@
 // sim --calm --nodes N --hours H     an idle cluster: how fast, and what a node sends
 // sim --figures [--only NAME --nodes N]  promotion, false accusations, bytes, formation, many failures at once
 // sim --availability [--only OUTAGE --nodes N --rounds N]  both modes under the same faults
+// sim --bus --nodes N [--only A,B]   the cost of each situation on the whole bus, as lines of JSON for ops/bench
 // sim --orders --nodes N --late K     all orders of the first messages of N new nodes with K of them late
 // sim --plant NAME|all               an error planted on purpose: how many seeds until it is seen
 #include <gflags/gflags.h>
@@ -11,9 +12,12 @@
 #include <chrono>
 #include <cstdio>
 #include <mutex>
+#include <set>
 #include <string>
 #include <thread>
 
+#include "absl/strings/str_split.h"
+#include "tests/sim/bus_costs.h"
 #include "tests/sim/failovers.h"
 #include "tests/sim/figures.h"
 #include "tests/sim/migrations.h"
@@ -37,6 +41,8 @@ DEFINE_string(
     only, "",
     "one figure: formation, promotion, accusations, bytes, many, quorum-resume or quorum-bytes; at --nodes, if given");
 DEFINE_bool(availability, false, "compare both modes under the same faults; --only sixth, primaries, zone or cut");
+DEFINE_bool(bus, false, "measure the whole bus at --nodes; --only takes a list of situations");
+DEFINE_int64(sync_ms, 1, "with --bus: the duration of an fsync");
 DEFINE_string(plant, "", "an error to plant, or all");
 DEFINE_bool(storms, false, "with --rounds, --minutes and --plant: storms; seeds from 1000000000 on are");
 DEFINE_bool(operators, false, "like --storms, with unequal timeouts and operator commands; seeds from 1500000000 on");
@@ -152,6 +158,34 @@ int AllOrders() {
   return wrong.empty() ? 0 : 1;
 }
 
+int BusFigures() {
+  if (FLAGS_nodes < 6 || FLAGS_nodes % 2 != 0) {
+    std::fprintf(stderr, "--bus needs an even number of --nodes, at least 6\n");
+    return 2;
+  }
+  std::set<std::string> only = absl::StrSplit(FLAGS_only, ',', absl::SkipEmpty());
+  std::vector<Situation> situations;
+  for (int s = 0; s <= static_cast<int>(Situation::kLast); ++s) {
+    const auto situation = static_cast<Situation>(s);
+    if (FLAGS_only.empty() || only.erase(Name(situation)) != 0) situations.push_back(situation);
+  }
+  if (!only.empty()) {
+    std::fprintf(stderr, "there is no situation '%s'\n", only.begin()->c_str());
+    return 2;
+  }
+  WholeBus cluster({.nodes = FLAGS_nodes, .seed = FLAGS_seed, .sync_ms = FLAGS_sync_ms});
+  for (const Situation situation : situations) {
+    const BusCost cost = MeasureCost(&cluster, situation);
+    if (!cluster.world().failure().empty()) {
+      std::fprintf(stderr, "%s: %s\n", Name(situation), cluster.world().failure().c_str());
+      return 1;
+    }
+    std::printf("%s\n", ToJson(situation, cost).c_str());
+    std::fflush(stdout);
+  }
+  return 0;
+}
+
 int Plants() {
   bool all_seen = true;
   for (int p = 1; p <= static_cast<int>(Plant::kLast); ++p) {
@@ -193,6 +227,7 @@ int main(int argc, char** argv) {
   if (FLAGS_migrations && FLAGS_seed < skein::sim::kMigrations) FLAGS_seed += skein::sim::kMigrations;
   if (FLAGS_quorum && FLAGS_seed < skein::sim::kQuorumRuns) FLAGS_seed += skein::sim::kQuorumRuns;
   if (FLAGS_failovers && FLAGS_seed < skein::sim::kFailovers) FLAGS_seed += skein::sim::kFailovers;
+  if (FLAGS_bus) return skein::sim::BusFigures();
   if (FLAGS_orders) return skein::sim::AllOrders();
   if (FLAGS_availability) return skein::sim::Availability(FLAGS_only, FLAGS_nodes, FLAGS_rounds, FLAGS_seed);
   if (FLAGS_calm) {

@@ -305,7 +305,7 @@ void World::Crash(int n) {
 
 void World::Restart(int n, bool new_ip, bool lose_disk) {
   SimNode& node = *nodes_[n];
-  if (size() >= kLeaveOutTicks) return Broken("no node of a large cluster can be restarted: its disk is not kept");
+  if (size() >= kLeaveOutTicks && !keeps_members) return Broken("a restart in a large world needs keeps_members");
   Crash(n);
   if (new_ip) node.ip.clear();
   if (lose_disk) {
@@ -399,6 +399,7 @@ void World::Step(int n, const bus::Event& event) {
 
 void World::Do(int n, bus::Effect& effect) {
   SimNode& node = *nodes_[n];
+  if (on_effect) on_effect(n, effect);
   if (auto* send = std::get_if<bus::SendEffect>(&effect)) {
     CheckSend(n, *send);
     CheckVotes(n, *send);
@@ -469,7 +470,7 @@ void World::Persist(int n, const bus::PersistEffect& persist) {
     // Writes may overtake each other here: an older state never replaces a newer one.
     if (id > node.disk_id) {
       node.disk_id = id;
-      node.disk_before = node.disk;
+      if (plant == Plant::kForgottenClaims) node.disk_before = node.disk;
       const uint64_t version = node.disk_version;
       SetDisk(&node, state);
       if (on_written) on_written(*state);
@@ -504,7 +505,7 @@ std::string World::RecordOnDisk(int n) const {
 
 // A large world drops the members from saved states, because they would take quadratic memory (see Restart).
 bus::StatePtr World::KeptPart(bus::StatePtr state) const {
-  if (size() < kLeaveOutTicks) return state;
+  if (size() < kLeaveOutTicks || keeps_members) return state;
   auto less = std::make_shared<proto::NodeState>();
   less->set_own_record(state->own_record());
   less->set_current_epoch(state->current_epoch());

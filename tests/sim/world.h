@@ -101,6 +101,8 @@ class World {
   uint32_t life(int n) const;  // changes with each crash and start
   void Crash(int n);
   void Restart(int n, bool new_ip = false, bool lose_disk = false);
+  // Before the first node. Lets the nodes of a large world restart, at the price of quadratic memory.
+  bool keeps_members = false;
   void Freeze(int n);
   void Thaw(int n);
   void SetHealthy(int n, bool healthy);  // of the data plane: a stalled one neither writes nor applies anything
@@ -158,6 +160,8 @@ class World {
   std::function<bus::MessagePtr(int from, int to, bus::MessagePtr)> on_send;
   // Called in the middle of the receiver's step.
   std::function<void(int to, const bus::CatalogEffect&)> on_catalog;
+  // Sees every effect before it is carried out. It must not feed an engine.
+  std::function<void(int n, const bus::Effect&)> on_effect;
   // Dials, messages and writes to disk are numbered from 0 on as they begin; these take `late_ms`.
   std::vector<uint64_t> late;
   int64_t late_ms = 0;
@@ -169,6 +173,7 @@ class World {
   // ---- Time
   int64_t now() const { return now_; }
   int64_t node_timeout_ms() const { return std::max(options_.node_timeout_ms, longest_timeout_ms_); }
+  void At(int64_t at, std::function<void()> run);
   // Runs until then, or until a check has failed.
   void Run(int64_t ms);
   // Runs until `done` holds, looked at each 10 ms; false if `ms` pass before.
@@ -195,7 +200,7 @@ class World {
   struct Sent {
     uint64_t messages = 0, bytes = 0;
   };
-  const std::array<Sent, 64>& sent_by_type() const { return sent_; }
+  const std::array<Sent, 128>& sent_by_type() const { return sent_; }
   bus::Random& random() { return random_; }
   void Log(std::string line);
 
@@ -214,7 +219,6 @@ class World {
 
   // world.cc
   void Happen(Happening& h);
-  void At(int64_t at, std::function<void()> run);
   void Start(int n, bus::StatePtr state);
   void Tick(int n, uint32_t life);
   void NextTick(int n, int64_t at);
@@ -270,7 +274,7 @@ class World {
   bus::Random random_;
   int64_t now_ = 1000;
   uint64_t steps_ = 0, messages_ = 0, begun_ = 0, hash_ = 0;
-  std::array<Sent, 64> sent_{};
+  std::array<Sent, 128> sent_{};
   Wheel<Happening> wheel_{1000};
   std::vector<std::function<void()>> calls_;
   std::vector<uint64_t> free_calls_;

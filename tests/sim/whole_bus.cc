@@ -1,0 +1,107 @@
+#include "tests/sim/whole_bus.h"
+
+#include <algorithm>
+#include <numeric>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "proto/node_state.pb.h"
+
+namespace skein::sim {
+namespace {
+
+constexpr int64_t kWholeBusStepMs = 4, kWholeBusPatienceMs = 300'000;
+
+bus::EngineOptions EngineOptionsOf(const WholeBusOptions& options) {
+  bus::EngineOptions engine;
+  engine.quorum_timeout_ms = bus::kDefaultQuorumTimeoutMs;
+  engine.small_cluster = options.small_cluster;
+  return engine;
+}
+
+}  // namespace
+
+WholeBus::WholeBus(const WholeBusOptions& options)
+    : cluster_(options.seed, EngineOptionsOf(options), options.nodes, QuorumPlant::kNone) {
+  for (int n = 0; n < options.nodes; ++n) members_.emplace_back(&world(), n);
+  world().quiet = world().keeps_members = true;
+  world().faults.delay_max = 1;
+  world().configure = [this, set_mode = world().configure](int n, bus::EngineOptions* own) {
+    set_mode(n, own);
+    own->availability_zone = absl::StrCat("z", ZoneOf(n));
+  };
+  world().on_effect = [this](int n, const bus::Effect& effect) { OnEffect(n, effect); };
+  cluster_.clients().SetIdle(true);
+  Form(options.sync_ms);
+}
+
+void WholeBus::Form(int64_t sync_ms) {
+  const auto settled = [this] {
+    Pass(500);  // the check is quadratic
+    return cluster_.Unsettled().empty();
+  };
+  // On a slow disk, a node saves many changes in one write, which is faster to simulate.
+  world().faults.persist_min = world().faults.persist_max = 150;
+  world().AddCluster(shards(), shards());
+  Await("the cluster does not form", settled);
+  for (int n = 0; n < world().size(); ++n) cluster_.Configure(n, true);
+  Await("quorum mode does not start", settled);
+  world().faults.persist_min = world().faults.persist_max = 1;
+  for (int n = 0; n < world().size(); ++n) world().ailments(n).sync_ms = sync_ms;
+  Await("the shared state does not start",
+        [this] { return std::ranges::all_of(members_, &SimCatalog::active, &Member::catalog); });
+  Pass(world().node_timeout_ms());
+}
+
+void WholeBus::OnEffect(int n, const bus::Effect& effect) {
+  Member& node = members_[n];
+  if (const auto* write = std::get_if<bus::PersistEffect>(&effect)) node.state_file.Add(write->state->ByteSizeLong());
+  node.catalog.OnEffect(effect);
+  node.timeline.OnEffect(effect);
+}
+
+void WholeBus::Crash(int n) {
+  world().Crash(n);
+  members_[n].catalog.Crash();
+  members_[n].timeline.Crash();
+}
+
+void WholeBus::Pass(int64_t ms) {
+  for (; ms > 0 && world().failure().empty(); ms -= kWholeBusStepMs) {
+    cluster_.Pass(kWholeBusStepMs);
+    for (int n = 0; n < world().size(); ++n) {
+      if (!world().Runs(n) || world().applied(n) == nullptr) continue;
+      members_[n].catalog.Step();
+      members_[n].timeline.Step();
+    }
+  }
+}
+
+void WholeBus::Await(const std::string& what, const std::function<bool()>& done) {
+  for (const int64_t end = world().now() + kWholeBusPatienceMs; world().failure().empty() && !done();) {
+    if (world().now() >= end) world().Broken(absl::StrCat(what, "; ", cluster_.Unsettled()));
+    Pass(kWholeBusStepMs);
+  }
+}
+
+void WholeBus::AwaitService() {
+  QuorumPlane& plane = cluster_.plane();
+  std::vector<uint64_t> probes(members_.size());
+  const auto confirms = [&](int n) {
+    if (!world().Accepts(n) || plane.deposed(n)) {
+      probes[n] = 0;
+      return false;
+    }
+    if (probes[n] == 0) probes[n] = plane.RequestProbe(n);
+    return plane.Probed(n, probes[n]) && plane.AllCommitted(n, plane.Ends(n));
+  };
+  std::vector<int> waiting(shards());
+  std::iota(waiting.begin(), waiting.end(), 0);
+  Await("a shard does not serve", [&] {
+    std::erase_if(waiting, [&](int shard) { return confirms(shard) || confirms(shards() + shard); });
+    return waiting.empty();
+  });
+}
+
+}  // namespace skein::sim
