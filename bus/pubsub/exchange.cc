@@ -37,8 +37,10 @@ std::optional<Parcel> ParcelQueue::Pop() {
 
 Exchange::Exchange() : created_ms_(MonotonicMs()) {}
 
-void Exchange::Send(Batch batch) {
-  if (departures_.Push({.batch = std::move(batch), .at_ms = MonotonicMs(), .number = ++sent_})) WakeBus();
+void Exchange::Send(Batch batch) { Send(std::move(batch), MonotonicMs()); }
+
+void Exchange::Send(Batch batch, int64_t now_ms) {
+  if (departures_.Push({.batch = std::move(batch), .at_ms = now_ms, .number = ++sent_})) WakeBus();
 }
 
 uint64_t Exchange::Fence() {

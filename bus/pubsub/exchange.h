@@ -50,6 +50,7 @@ class Exchange {
   };
 
   Exchange();
+  explicit Exchange(int64_t created_ms) : created_ms_(created_ms) {}
 
   OwnInterest& interest() { return interest_; }
   ChannelCounts& subscribed() { return interest_.subscribed(); }
@@ -59,6 +60,7 @@ class Exchange {
   void SetLoopHooks(LoopHooks hooks) { hooks_ = std::move(hooks); }
   // To the nodes that may have a subscriber, in the order of the calls. Calls of this and Fence must not overlap.
   void Send(Batch batch);
+  void Send(Batch batch, int64_t now_ms);
   // Asks other nodes to acknowledge what has been sent. They have received it when delivered() reaches the result.
   // Nodes that do not keep up are left out.
   uint64_t Fence();

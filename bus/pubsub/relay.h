@@ -24,7 +24,9 @@ class Relay {
  public:
   // `links` and `exchange` must outlive this.
   Relay(Links* links, Exchange* exchange, const RelayOptions& options)
-      : links_(links), parts_{&links_, exchange, options} {}
+      : sockets_(std::make_unique<SocketStreamLinks>(links)), links_(*sockets_), parts_{&links_, exchange, options} {}
+  Relay(RelayLinks* links, Exchange* exchange, const RelayOptions& options)
+      : links_(*links), parts_{&links_, exchange, options} {}
 
   void SetTopology(TopologyPtr topology, int64_t now_ms);
   void SetPeerLimit(size_t bytes) { parts_.options.peer_limit = bytes; }
@@ -76,7 +78,8 @@ class Relay {
   void UpdateSenders(int64_t now_ms);
   void ConfirmInterest(int64_t now_ms);
 
-  SocketStreamLinks links_;
+  const std::unique_ptr<SocketStreamLinks> sockets_;  // null in the simulator
+  RelayLinks& links_;
   RelayParts parts_;
   TopologyPtr topology_;
   bool stale_ = false;  // peers_ is of an older topology

@@ -19,7 +19,14 @@ class StreamLinks {
   virtual size_t Unsent(LinkId link) const = 0;
 };
 
-class SocketStreamLinks final : public StreamLinks {
+// What the Relay needs in addition.
+class RelayLinks : public StreamLinks {
+ public:
+  virtual void Close(LinkId link, const char* reason) = 0;
+  virtual std::string PeerOf(LinkId link) const = 0;
+};
+
+class SocketStreamLinks final : public RelayLinks {
  public:
   // `links` must outlive this.
   explicit SocketStreamLinks(Links* links) : links_(links) {}
@@ -27,8 +34,8 @@ class SocketStreamLinks final : public StreamLinks {
   void Dial(LinkId link, const std::string& ip, uint16_t port) override { links_->Dial(link, ip, port); }
   void Send(LinkId link, const MessagePtr& message) override { links_->Send(link, message); }
   size_t Unsent(LinkId link) const override { return links_->Unsent(link); }
-  void Close(LinkId link, const char* reason) { links_->Close(link, reason); }
-  std::string PeerOf(LinkId link) const { return links_->PeerOf(link); }
+  void Close(LinkId link, const char* reason) override { links_->Close(link, reason); }
+  std::string PeerOf(LinkId link) const override { return links_->PeerOf(link); }
 
  private:
   Links* const links_;
