@@ -19,6 +19,14 @@ void ChangeSharedState(WholeBus* cluster) {
   node.timeline.Record(bus::timeline::ClientChange{true, true, "default", "10.9.9.9:50000", "changed " + key});
 }
 
+void PublishOneMessage(WholeBus* cluster) {
+  SimPubSub& pubsub = cluster->pubsub();
+  cluster->Await("SUBSCRIBE gets no reply", [&] { return pubsub.Subscribe(1, "news"); });
+  const uint64_t before = pubsub.received(1);
+  pubsub.Publish("news");
+  cluster->Await("the message does not arrive", [&] { return pubsub.received(1) > before; });
+}
+
 void MigrateOneSlot(WholeBus* cluster) {
   const int source = cluster->PrimaryOf(0), target = cluster->PrimaryOf(1);
   World& world = cluster->world();
@@ -61,8 +69,9 @@ struct SituationRow {
 
 // A silent node is suspected after one node timeout, and replaced as a voter after two.
 constexpr SituationRow kSituationRows[] = {
-    {"idle", [](WholeBus*) {}, 10'000},   {"change", ChangeSharedState, 3000},     {"migration", MigrateOneSlot, 3000},
-    {"restart", RestartAllNodes, 20'000}, {"failover", SilenceOnePrimary, 40'000}, {"zone", SilenceOneZone, 40'000},
+    {"idle", [](WholeBus*) {}, 10'000},  {"change", ChangeSharedState, 3000},  {"publish", PublishOneMessage, 3000},
+    {"migration", MigrateOneSlot, 3000}, {"restart", RestartAllNodes, 20'000}, {"failover", SilenceOnePrimary, 40'000},
+    {"zone", SilenceOneZone, 40'000},
 };
 static_assert(std::size(kSituationRows) == static_cast<size_t>(Situation::kLast) + 1);
 
@@ -83,6 +92,7 @@ BusCost MeasureCost(WholeBus* cluster, Situation situation) {
   BusCost cost;
   if (!world.failure().empty()) return cost;
   const auto sent = world.sent_by_type();
+  const uint64_t completed = cluster->handshakes().completed(), abandoned = cluster->handshakes().abandoned();
   const uint64_t decisions = CountDecisions(cluster);
   for (int n = 0; n < world.size(); ++n) cluster->member(n).state_file = cluster->member(n).other_files = {};
 
@@ -111,6 +121,8 @@ BusCost MeasureCost(WholeBus* cluster, Situation situation) {
     cost.most_disk_bytes = std::max(cost.most_disk_bytes, bytes);
     cost.most_state_writes = std::max(cost.most_state_writes, node.state_file.writes);
   }
+  cost.handshakes = per_node(cluster->handshakes().completed() - completed);
+  cost.abandoned_handshakes = per_node(cluster->handshakes().abandoned() - abandoned);
   cost.decisions = static_cast<double>(CountDecisions(cluster) - decisions) / cluster->shards();
   return cost;
 }
@@ -130,6 +142,8 @@ std::string ToJson(Situation situation, const BusCost& cost) {
                               {"disk_bytes", cost.disk_bytes},
                               {"most_disk_bytes", cost.most_disk_bytes},
                               {"most_state_writes", cost.most_state_writes},
+                              {"handshakes", cost.handshakes},
+                              {"abandoned_handshakes", cost.abandoned_handshakes},
                               {"decisions", cost.decisions}}),
                       R"(, "messages_by_type": {)", fields(cost.messages_by_type), "}}");
 }

@@ -14,6 +14,7 @@ namespace skein::sim {
 enum class Situation : uint8_t {
   kIdle,
   kChange,     // one node changes the shared state
+  kPublish,    // the first message of a publisher, to one subscriber
   kMigration,  // of one slot
   kRestart,    // all nodes crash, and start within two seconds
   kFailover,   // a primary falls silent
@@ -27,6 +28,7 @@ struct BusCost {
   int64_t ms = 0;          // until clients have their result, or all shards serve
   int64_t counted_ms = 0;  // the counts also cover the aftermath, such as the replacement of voters
   double messages = 0, bytes = 0, disk_writes = 0, disk_bytes = 0;
+  double handshakes = 0, abandoned_handshakes = 0;
   std::map<std::string, double> messages_by_type;
   uint64_t most_disk_bytes = 0;    // of one node
   uint64_t most_state_writes = 0;  // of one node's nodes.conf

@@ -53,6 +53,14 @@ void World::Dial(int n, const bus::DialEffect& dial) {
   link.last[0] = link.last[1] = 0;
   link.up = false;
   *Place(n, dial.link) = index;
+  if (set_up_link) {
+    return set_up_link(n, dial, [this, n, index, generation = link.generation, dial](bool answered) {
+      if (answered) return Dialled(index, generation, dial.ip, dial.bus_port);
+      if (links_[index].generation != generation) return;
+      FreeLink(index);
+      Feed(n, nodes_[n]->life, bus::LinkDownEvent{dial.link});
+    });
+  }
   int64_t at = now_ + Delay() * 2;
   At(at, [this, index, generation = link.generation, ip = dial.ip, port = dial.bus_port] {
     Dialled(index, generation, ip, port);
@@ -130,14 +138,23 @@ void World::StallLinks(int from, int to) {
   }
 }
 
-void World::Deliver(int n, const bus::SendEffect& send) {
+int World::ListenerAt(const std::string& ip) const {
+  const auto found = by_address_.find(ip);
+  return found == by_address_.end() ? -1 : found->second;
+}
+
+void World::CountSent(int n, const proto::BusMessage& message) {
   ++messages_;
-  SimNode& node = *nodes_[n];
-  uint64_t bytes = send.message->ByteSizeLong() + 8;
-  node.bytes += bytes;
-  Sent& sent = sent_.at(send.message->body_case());
+  const uint64_t bytes = message.ByteSizeLong() + 8;
+  nodes_[n]->bytes += bytes;
+  Sent& sent = sent_.at(message.body_case());
   ++sent.messages;
   sent.bytes += bytes;
+}
+
+void World::Deliver(int n, const bus::SendEffect& send) {
+  CountSent(n, *send.message);
+  SimNode& node = *nodes_[n];
   uint32_t index = *Place(n, send.link);
   if (index == 0 || !links_[index].up) return;
   SimLink& link = links_[index];
@@ -180,8 +197,7 @@ void World::Arrive(Happening& h) {
 }
 
 void World::CheckPort(int n, const bus::CheckPortEffect& check) {
-  const auto found = by_address_.find(check.ip);
-  const int peer = found == by_address_.end() ? -1 : found->second;
+  const int peer = ListenerAt(check.ip);
   // A firewall in front of a host does not see the connections within it.
   const bool dropped =
       peer >= 0 && peer != n && (IsCut(n, peer) || IsCut(peer, n) || nodes_[peer]->ailments.port_closed);

@@ -42,6 +42,7 @@ DEFINE_string(
     "one figure: formation, promotion, accusations, bytes, many, quorum-resume or quorum-bytes; at --nodes, if given");
 DEFINE_bool(availability, false, "compare both modes under the same faults; --only sixth, primaries, zone or cut");
 DEFINE_bool(bus, false, "measure the whole bus at --nodes; --only takes a list of situations");
+DEFINE_int64(handshake_us, 3500, "with --bus: the CPU time of a TLS handshake at each end; 0: no TLS");
 DEFINE_int64(sync_ms, 1, "with --bus: the duration of an fsync");
 DEFINE_string(plant, "", "an error to plant, or all");
 DEFINE_bool(storms, false, "with --rounds, --minutes and --plant: storms; seeds from 1000000000 on are");
@@ -173,7 +174,8 @@ int BusFigures() {
     std::fprintf(stderr, "there is no situation '%s'\n", only.begin()->c_str());
     return 2;
   }
-  WholeBus cluster({.nodes = FLAGS_nodes, .seed = FLAGS_seed, .sync_ms = FLAGS_sync_ms});
+  WholeBus cluster(
+      {.nodes = FLAGS_nodes, .seed = FLAGS_seed, .sync_ms = FLAGS_sync_ms, .handshake_us = FLAGS_handshake_us});
   for (const Situation situation : situations) {
     const BusCost cost = MeasureCost(&cluster, situation);
     if (!cluster.world().failure().empty()) {

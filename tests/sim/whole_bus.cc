@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -13,17 +14,18 @@ namespace {
 
 constexpr int64_t kWholeBusStepMs = 4, kWholeBusPatienceMs = 300'000;
 
-bus::EngineOptions EngineOptionsOf(const WholeBusOptions& options) {
+bus::EngineOptions WholeBusEngineOptions() {
   bus::EngineOptions engine;
   engine.quorum_timeout_ms = bus::kDefaultQuorumTimeoutMs;
-  engine.small_cluster = options.small_cluster;
+  engine.times_dials = true;
   return engine;
 }
 
 }  // namespace
 
 WholeBus::WholeBus(const WholeBusOptions& options)
-    : cluster_(options.seed, EngineOptionsOf(options), options.nodes, QuorumPlant::kNone) {
+    : cluster_(options.seed, WholeBusEngineOptions(), options.nodes, QuorumPlant::kNone),
+      handshakes_(&world(), options.nodes, options.handshake_us) {
   for (int n = 0; n < options.nodes; ++n) members_.emplace_back(&world(), n);
   world().quiet = world().keeps_members = true;
   world().faults.delay_max = 1;
@@ -34,6 +36,15 @@ WholeBus::WholeBus(const WholeBusOptions& options)
   world().on_effect = [this](int n, const bus::Effect& effect) { OnEffect(n, effect); };
   cluster_.clients().SetIdle(true);
   Form(options.sync_ms);
+  world().set_up_link = [this](int n, const bus::DialEffect& dial, std::function<void(bool)> done) {
+    // The real link layer exchanges greetings before it reports a link, so a frozen peer causes a timeout.
+    constexpr int64_t kHelloTimeoutMs = 5000;
+    handshakes_.Connect(n, dial.ip, dial.priority, [this, ip = dial.ip, done = std::move(done)](bool answered) {
+      const int peer = world().ListenerAt(ip);
+      if (!answered || peer < 0 || world().Runs(peer)) return done(answered);
+      world().At(world().now() + kHelloTimeoutMs, [done] { done(false); });
+    });
+  };
 }
 
 void WholeBus::Form(int64_t sync_ms) {
@@ -51,7 +62,8 @@ void WholeBus::Form(int64_t sync_ms) {
   for (int n = 0; n < world().size(); ++n) world().ailments(n).sync_ms = sync_ms;
   Await("the shared state does not start",
         [this] { return std::ranges::all_of(members_, &SimCatalog::active, &Member::catalog); });
-  Pass(world().node_timeout_ms());
+  // Voters stay for a time that grows with the cluster (bus/quorum/leader.cc).
+  Pass(std::min<int64_t>(world().node_timeout_ms(), 4000 + 25 * world().size()));
 }
 
 void WholeBus::OnEffect(int n, const bus::Effect& effect) {
@@ -63,6 +75,8 @@ void WholeBus::OnEffect(int n, const bus::Effect& effect) {
 
 void WholeBus::Crash(int n) {
   world().Crash(n);
+  handshakes_.Crash(n);
+  pubsub_.Crash(n);
   members_[n].catalog.Crash();
   members_[n].timeline.Crash();
 }
@@ -70,6 +84,7 @@ void WholeBus::Crash(int n) {
 void WholeBus::Pass(int64_t ms) {
   for (; ms > 0 && world().failure().empty(); ms -= kWholeBusStepMs) {
     cluster_.Pass(kWholeBusStepMs);
+    pubsub_.Step();
     for (int n = 0; n < world().size(); ++n) {
       if (!world().Runs(n) || world().applied(n) == nullptr) continue;
       members_[n].catalog.Step();

@@ -8,6 +8,8 @@
 #include <functional>
 #include <string>
 
+#include "tests/sim/bus_handshakes.h"
+#include "tests/sim/bus_pubsub.h"
 #include "tests/sim/bus_services.h"
 #include "tests/sim/quorum_cluster.h"
 
@@ -16,8 +18,8 @@ namespace skein::sim {
 struct WholeBusOptions {
   int nodes = 6;  // even
   uint64_t seed = 0;
-  int64_t sync_ms = 1;  // of each fsync
-  size_t small_cluster = bus::EngineOptions().small_cluster;
+  int64_t sync_ms = 1;       // of each fsync
+  int64_t handshake_us = 0;  // of CPU time at each end; 0: no TLS
 };
 
 class WholeBus {
@@ -34,6 +36,8 @@ class WholeBus {
 
   World& world() { return cluster_.world(); }
   QuorumCluster& quorum() { return cluster_; }
+  SimPubSub& pubsub() { return pubsub_; }
+  const SimHandshakes& handshakes() const { return handshakes_; }
   Member& member(int n) { return members_[n]; }
   int shards() const { return static_cast<int>(members_.size()) / 2; }
   int ZoneOf(int n) const { return (n % shards() + n / shards()) % 3; }
@@ -51,6 +55,8 @@ class WholeBus {
   void Form(int64_t sync_ms);
 
   QuorumCluster cluster_;
+  SimHandshakes handshakes_;
+  SimPubSub pubsub_{&world(), &handshakes_};
   std::deque<Member> members_;
 };
 

@@ -160,6 +160,11 @@ class World {
   std::function<bus::MessagePtr(int from, int to, bus::MessagePtr)> on_send;
   // Called in the middle of the receiver's step.
   std::function<void(int to, const bus::CatalogEffect&)> on_catalog;
+  // Replaces the delay of a dial. It calls `done` later, with false if the attempt has timed out.
+  std::function<void(int from, const bus::DialEffect&, std::function<void(bool)> done)> set_up_link;
+  int ListenerAt(const std::string& ip) const;  // -1: none
+  // Adds a message to the statistics.
+  void CountSent(int n, const proto::BusMessage& message);
   // Sees every effect before it is carried out. It must not feed an engine.
   std::function<void(int n, const bus::Effect&)> on_effect;
   // Dials, messages and writes to disk are numbered from 0 on as they begin; these take `late_ms`.
