@@ -56,7 +56,7 @@ TEST(BusCosts, VotersSaveARestartInBatches) {
   EXPECT_LE(static_cast<int64_t>(cost.most_state_writes),
             bus::VotePace::kBurst + cost.ms / bus::VotePace::kIntervalMs + kOtherWrites);
   EXPECT_LT(cost.ms, 3500);
-  EXPECT_LE(cost.decisions, 3);
+  EXPECT_LE(cost.decisions, 2) << "one election, and at most one collision of epochs";
 }
 
 }  // namespace
