@@ -40,6 +40,8 @@
   ops/bench steady     Skein alone, for 20 minutes: failovers of a healthy shard under hard conditions;
                        --only busy,commands,snapshots,loss,delay; also with --write-commit quorum-memory
   ops/bench idle       traffic, CPU time and memory of 120 nodes without clients, beside Valkey or another build
+  ops/bench bus        Skein alone: messages, bytes, disk writes and time in simulated clusters of 100, 1000 and 2000
+                       nodes; --only idle,change,publish,migration,restart,failover,zone. With --real: beside real nodes
   ops/bench pubsub     CPU time of all nodes for a published message, on 3 and 30 nodes, beside Valkey
   ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
   ops/bench proxy      CPU time that proxy-port adds to a request, and its latency, beside twemproxy
@@ -69,7 +71,7 @@ from typing import Sequence
 import launcher
 import resp
 import terminal
-from benchmarks import (bench_acl, bench_archive, bench_clients, bench_commands, bench_cores, bench_datasets,
+from benchmarks import (bench_acl, bench_archive, bench_bus, bench_clients, bench_commands, bench_cores, bench_datasets,
                         bench_defrag, bench_expiry, bench_failover, bench_hit_rate, bench_idle, bench_import,
                         bench_json, bench_latency, bench_loads, bench_log, bench_memory, bench_migration, bench_peers,
                         bench_proxy, bench_pubsub, bench_quorum, bench_replication, bench_scaling, bench_scripts,
@@ -157,7 +159,7 @@ def main() -> int:
                                  "threads", "acl", "quorum", "unsharded", "import", "archive",
                                  "loads", "defrag", "datasets",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
-                                 "pubsub", "proxy", "all"))
+                                 "pubsub", "proxy", "bus", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads and cores: also write a chart, as SVG")
@@ -176,6 +178,11 @@ def main() -> int:
     parser.add_argument("--no-peers", action="store_true", help="with scaling and cores: measure only Skein")
     parser.add_argument("--loops", type=numbers, metavar="N,...",
                         help="with cores: numbers of loops besides 1 (powers of two, and the number of cores)")
+    parser.add_argument("--nodes", type=numbers, metavar="N,...",
+                        help="with bus: cluster sizes (100,1000,2000; 100 with --quick; 30 with --real)")
+    parser.add_argument("--real", action="store_true", help="with bus: also measure real nodes; both run without TLS")
+    parser.add_argument("--handshake-ms", type=float, default=3.5, metavar="MS",
+                        help="with bus: simulated CPU time of a TLS handshake at each end (3.5)")
     parser.add_argument("--rates", type=numbers, metavar="R,...",
                         help="with latency: requests per second (10, 30, 50 and 80 %% of saturation)")
     parser.add_argument("--keys", type=int,
@@ -226,6 +233,10 @@ def main() -> int:
         parser.error("--no-peers applies to scaling and cores")
     if not all(1 <= loops <= bench_cores.MAX_LOOPS for loops in options.loops or ()):
         parser.error("--loops takes 1 to %d" % bench_cores.MAX_LOOPS)
+    if not all(count >= 6 and count % 2 == 0 for count in options.nodes or ()):
+        parser.error("--nodes takes even numbers of at least 6")
+    if not 0 <= options.handshake_ms <= 1000:
+        parser.error("--handshake-ms takes 0 to 1000")
     if not all(100 <= rate <= 1000000 for rate in options.rates or ()):
         parser.error("--rates takes 100 to 1000000")
     if options.chart and not os.access(os.path.dirname(os.path.abspath(options.chart)), os.W_OK):
@@ -234,7 +245,7 @@ def main() -> int:
              "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names, "failover": bench_failover.names,
              "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
              "datasets": bench_datasets.names, "steady": bench_steady.names, "quorum": bench_quorum.names,
-             "clients": bench_clients.names}.get(options.what, bench_commands.names)()
+             "clients": bench_clients.names, "bus": bench_bus.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
     if options.only is not None and not set(options.only) <= names:
@@ -253,7 +264,7 @@ def main() -> int:
                                     "yellow"))
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
-             "datasets": bench_datasets.datasets,
+             "datasets": bench_datasets.datasets, "bus": bench_bus.bus,
              "proxy": bench_proxy.proxy, "archive": bench_archive.archive,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow, "json": bench_json.documents,

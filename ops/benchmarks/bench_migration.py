@@ -12,6 +12,7 @@ import tempfile
 import time
 from typing import Any, Callable
 
+import launcher
 import process
 import resp
 import terminal
@@ -54,7 +55,7 @@ def prepare(source: servers.Server, target: servers.Server, keys: Keys) -> None:
         raise RuntimeError("%s: the two servers do not form a cluster" % source.name)
 
 
-def move_atomically(source: servers.Server, target: servers.Server, slots: int) -> None:
+def move_atomically(source: launcher.Server, target: launcher.Server, slots: int) -> None:
     with resp.Client(source.port, timeout=60) as client:
         client.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, slots - 1, "NODE", target.call("CLUSTER", "MYID"))
 
