@@ -21,7 +21,8 @@ inline DialPriority DialPriorityOf(const Node& peer, const Node& self, const Nod
   if (peer.pfail) return DialPriority::kBackground;
   // A refused connection starts a quorum failover. The first attempt may still reach the process while it exits.
   if (peer.out.answered_ms != 0 && peer.out.failures <= 1) return DialPriority::kUrgent;
-  return peer.voter ? DialPriority::kVoter : DialPriority::kMember;
+  // The first dials after a start precede the calculation of the voters.
+  return peer.voter || !peer.record().claims.empty() ? DialPriority::kVoter : DialPriority::kMember;
 }
 
 // A seed can lead to every node of the cluster, so its addresses must not use up the urgent turns.

@@ -177,7 +177,7 @@ TEST(HandshakeTurnsTest, NodesWithTheirOwnCoresKeepThemBusy) {
   const RestartModel run({.nodes = 150, .cores = 150});
   EXPECT_EQ(run.links, run.wanted());
   EXPECT_LE(run.all_up_ms, run.cpu_bound_ms() * 3 / 2);
-  EXPECT_LE(run.longest_handshake_ms, 40 * RestartModel::kStepMs);
+  EXPECT_LE(run.longest_handshake_ms, run.all_up_ms / 5);
 }
 
 TEST(HandshakeTurnsTest, SilentMembersCostNoMoreThanHealthyOnes) {
