@@ -73,7 +73,7 @@ void CatchUp::OnFetch(const std::string& from, const Peer& peer, const proto::Ca
 
 void CatchUp::Tick() {
   if (host_->NowMs() >= outgoing_until_ms_) std::exchange(outgoing_, {});
-  if (Waiting()) return;
+  if (Waiting() || (incoming_.bytes.empty() && peers_->highest_version() <= acceptor_->state().version)) return;
   std::vector<const std::string*> ahead;
   for (const auto& [id, peer] : peers_->all()) {
     if (!peer.reachable || peer.version <= acceptor_->state().version) continue;

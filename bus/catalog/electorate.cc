@@ -55,7 +55,7 @@ std::string Electorate::Obstacle() const {
   if (std::string difference = state.empty() ? peers_->Difference() : ""; !difference.empty()) return difference;
   for (const auto& [id, peer] : peers_->all()) {
     if (peer.off() || (peer.heard && peer.reachable)) continue;
-    return absl::StrCat("every node must agree", DescribeAbstention(), ", and ", peer.name,
+    return absl::StrCat("every node must agree", DescribeAbstention(), ", and ", peer.name(),
                         " does not answer; start or upgrade it, or CLUSTER FORGET it if it is gone for good");
   }
   return "";
@@ -66,7 +66,7 @@ std::string Electorate::DescribeAbstention() const {
     const Peer* const peer = peers_->Find(id);
     const bool own = id == peers_->own_id();
     if (own ? token == acceptor_->saved().token : peer == nullptr || peer->off() || peer->MayBe(token)) continue;
-    return absl::StrCat(" (", own ? peers_->own_name() : peer->name,
+    return absl::StrCat(" (", own ? peers_->own_name() : peer->name(),
                         " was restored or has lost its copy, and does not count until it has been admitted again)");
   }
   return "";

@@ -22,29 +22,40 @@ proto::CatalogMessage ProbeMessage() {
   return message;
 }
 
-std::string AddressOf(const TopologyNode& node) { return absl::StrCat(node.ip(), ":", node.client_port(false)); }
+uint64_t MemberHash(const std::string& id) {
+  uint64_t hash = 0;
+  for (const unsigned char c : id) hash = Mix(hash ^ c);
+  return hash;
+}
 
 }  // namespace
 
+std::string Peer::name() const { return absl::StrCat(identity->ip, ":", port); }
+
 void Peers::SetTopology(const Topology& topology) {
   own_id_ = topology.me().id();
-  own_name_ = AddressOf(topology.me());
+  own_name_ = absl::StrCat(topology.me().ip(), ":", topology.me().client_port(false));
   leaving_ = topology.me().leaving;
   owner_ = topology.me().slot_count != 0;
-  members_ = 0;
-  std::map<std::string, Peer> known = std::exchange(peers_, {});
+  members_ = MemberHash(own_id_);
+  ++revision_;
+  // Topologies list the other members in the order of their IDs, so the hint saves each search.
+  auto hint = peers_.begin();
+  size_t listed = 0;
   for (const TopologyNode& node : topology.nodes) {
-    if (node.handshake) continue;
-    uint64_t hash = 0;
-    for (const unsigned char c : node.id()) hash = Mix(hash ^ c);
-    members_ += hash;
-    if (node.id() == own_id_) continue;
-    Peer& peer = peers_[node.id()] = std::move(known[node.id()]);
+    if (node.handshake || node.id() == own_id_) continue;
+    if (hint == peers_.end() || hint->second.identity != node.identity) hint = peers_.try_emplace(hint, node.id());
+    Peer& peer = hint++->second;
+    if (peer.identity == nullptr) peer.hash = MemberHash(node.id());
+    if (peer.identity != node.identity) peer.identity = node.identity;
+    peer.port = node.client_port(false);
+    peer.listed_in = revision_;
+    members_ += peer.hash;
+    ++listed;
     // A primary that is flagged as failing because it has stalled still answers.
     const bool reachable = node.reachable() || (node.link_up && node.ping_sent_ms == 0);
-    if (reachable && !peer.reachable) peer.probe_ms = peer.backoff_ms = 0;
+    if (reachable && !peer.reachable) first_probe_ms_ = peer.probe_ms = peer.backoff_ms = 0;
     peer.reachable = reachable;
-    peer.name = AddressOf(node);
     peer.leaving = node.leaving;
     peer.failing = node.pfail || node.fail;
     peer.forgot_us = node.forgot_us;
@@ -52,6 +63,7 @@ void Peers::SetTopology(const Topology& topology) {
     peer.capable = node.capabilities.Has(Capability::kSharedState);
     peer.takes_turns = node.capabilities.Has(Capability::kCatalogTurns);
   }
+  if (listed != peers_.size()) std::erase_if(peers_, [this](const auto& p) { return p.second.listed_in != revision_; });
 }
 
 const Peer* Peers::Find(const std::string& id) const {
@@ -65,6 +77,8 @@ const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogStatu
   if (found == peers_.end() || !promised.plausible() || !version.plausible() || promised < version) return nullptr;
   if (status.token() == 0 ? !promised.empty() : status.cluster() != acceptor_->saved().cluster) return nullptr;
   Peer& peer = found->second;
+  ++revision_;
+  highest_version_ = std::max(highest_version_, version);
   peer.heard = true;
   peer.token = status.token();
   peer.durable = status.durable();
@@ -85,6 +99,7 @@ void Peers::ScheduleProbe(Peer* peer) {
     peer->backoff_ms = 0;
   } else if (peer->probe_ms == kNoProbe) {
     peer->probe_ms = host_->NowMs() + kProbeBackoffMs.first;
+    first_probe_ms_ = std::min(first_probe_ms_, peer->probe_ms);
   }
 }
 
@@ -122,6 +137,7 @@ void Peers::SendToAll(const proto::CatalogMessage& message, const Filter& filter
 void Peers::ExpectVersionOf(Peer* peer, int64_t delay_ms) {
   if (!peer->heard || peer->off() || peer->version == acceptor_->state().version) return;
   peer->probe_ms = std::min(peer->probe_ms, host_->NowMs() + delay_ms);
+  first_probe_ms_ = std::min(first_probe_ms_, peer->probe_ms);
   peer->backoff_ms = 0;
 }
 
@@ -129,7 +145,7 @@ void Peers::ExpectVersion(int64_t delay_ms) {
   for (auto& [id, peer] : peers_) ExpectVersionOf(&peer, delay_ms);
 }
 
-void Peers::SpotCheckVersion(const std::string& source, int64_t delay_ms) {
+void Peers::SpotCheckVersion(const std::string& source, bool fetched, int64_t delay_ms) {
   const State& state = acceptor_->state();
   std::vector<Peer*> others;
   size_t successor = 0;
@@ -148,7 +164,7 @@ void Peers::SpotCheckVersion(const std::string& source, int64_t delay_ms) {
   if (others.empty()) return;
   // The successors cover every member. The random choice spreads a version quickly if many have missed it.
   ExpectVersionOf(others[successor % others.size()], delay_ms);
-  if (others.size() == 1) return;
+  if (!fetched || others.size() == 1) return;
   const size_t distance = 1 + Mix(acceptor_->saved().token ^ state.version.proposer) % (others.size() - 1);
   ExpectVersionOf(others[(successor + distance) % others.size()], delay_ms);
 }
@@ -178,8 +194,7 @@ Peer* Peers::NextToProbe(std::string* cursor, int64_t due_ms) {
   return nullptr;
 }
 
-void Peers::Probe() {
-  const int64_t now = host_->NowMs();
+void Peers::ProbeDueMembers(int64_t now) {
   int left = kMaxProbesAtOnce;
   while (Peer* const peer = NextToProbe(&probe_cursor_, now)) {
     peer->backoff_ms = kProbeBackoffMs.Next(peer->backoff_ms);
@@ -187,28 +202,37 @@ void Peers::Probe() {
     Send(probe_cursor_, ProbeMessage());
     if (--left == 0) return;
   }
-  if (peers_.empty() || now < idle_probe_ms_) return;
+  first_probe_ms_ = kNoProbe;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.reachable) first_probe_ms_ = std::min(first_probe_ms_, peer.probe_ms);
+  }
+}
+
+void Peers::Probe() {
+  const int64_t now = host_->NowMs();
+  if (now >= first_probe_ms_) ProbeDueMembers(now);
+  if (peers_.empty() || now >= first_probe_ms_ || now < idle_probe_ms_) return;
   idle_probe_ms_ = now + kIdleProbeMs;
   if (NextToProbe(&idle_cursor_, kNoProbe) != nullptr) Send(idle_cursor_, ProbeMessage());
 }
 
 std::string Peers::Difference() const {
   // In the order of IDs, so that all nodes name the same pair.
-  std::map<std::string, std::pair<const std::string*, Contents>> nodes{{own_id_, {&own_name_, contents_}}};
+  std::map<std::string, std::pair<std::string, Contents>> nodes{{own_id_, {own_name_, contents_}}};
   for (const auto& [id, peer] : peers_) {
-    if (peer.off()) return absl::StrCat(peer.name, " has cluster-shared-state off");
-    if (peer.heard && peer.version.empty()) nodes[id] = {&peer.name, peer.contents};
+    if (peer.off()) return absl::StrCat(peer.name(), " has cluster-shared-state off");
+    if (peer.heard && peer.version.empty()) nodes[id] = {peer.name(), peer.contents};
   }
   const auto& first = nodes.begin()->second;
-  const std::pair<const std::string*, Contents>* with_libraries = nullptr;
+  const std::pair<std::string, Contents>* with_libraries = nullptr;
   for (const auto& [id, node] : nodes) {
     if (node.second.users != first.second.users) {
-      return absl::StrCat("the users of ", *first.first, " and ", *node.first, " differ");
+      return absl::StrCat("the users of ", first.first, " and ", node.first, " differ");
     }
     if (node.second.libraries == 0) continue;
     if (with_libraries == nullptr) with_libraries = &node;
     if (node.second.libraries != with_libraries->second.libraries) {
-      return absl::StrCat("the function libraries of ", *with_libraries->first, " and ", *node.first, " differ");
+      return absl::StrCat("the function libraries of ", with_libraries->first, " and ", node.first, " differ");
     }
   }
   return "";

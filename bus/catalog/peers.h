@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -18,8 +19,12 @@ struct Peer {
   bool off() const { return heard && token == 0; }
   // Whether it can still be the voter with this token.
   bool MayBe(uint64_t voter_token) const { return !heard || token == voter_token; }
+  std::string name() const;  // ip:port
 
-  std::string name;  // ip:port
+  std::shared_ptr<const MemberIdentity> identity;
+  uint64_t hash = 0;       // of its ID
+  uint64_t listed_in = 0;  // the revision of the last topology that had it
+  uint16_t port = 0;
   bool reachable = false, leaving = false;
   bool failing = false;  // it is suspected or has failed
   bool forgot_us = false;
@@ -55,8 +60,9 @@ class Peers {
   void SendToAll(const proto::CatalogMessage& message, const Filter& filter = nullptr);
   // The own version has changed. Members that have not reported it after `delay_ms` are probed.
   void ExpectVersion(int64_t delay_ms);
-  // Like ExpectVersion, for a version that has come from `source`. Only two of the voters are probed.
-  void SpotCheckVersion(const std::string& source, int64_t delay_ms);
+  // Like ExpectVersion, for a version that has come from `source`. Only one of the voters is probed, or two
+  // if this node had to fetch the version.
+  void SpotCheckVersion(const std::string& source, bool fetched, int64_t delay_ms);
   // This version is being acknowledged to a client. The members that have not reported it will be told so.
   void NoteAcknowledged(Ballot version);
   // While there is no state: reads the own contents, and announces a change.
@@ -75,9 +81,14 @@ class Peers {
   uint64_t members() const { return members_; }
   const Contents& contents() const { return contents_; }
   Ballot highest_promise() const { return highest_promise_; }
+  // No member has reported a version above this one.
+  Ballot highest_version() const { return highest_version_; }
+  // Rises with each topology and each status.
+  uint64_t revision() const { return revision_; }
 
  private:
   std::string Serialize(proto::CatalogMessage message) const;
+  void ProbeDueMembers(int64_t now);
   void ScheduleProbe(Peer* peer);
   void ExpectVersionOf(Peer* peer, int64_t delay_ms);
   // Returns the first reachable member after `cursor`, in the circular order of IDs, whose probe is due at `due_ms`,
@@ -91,7 +102,9 @@ class Peers {
   bool leaving_ = false, owner_ = false;
   uint64_t members_ = 0;
   Contents contents_;
-  Ballot highest_promise_;
+  Ballot highest_promise_, highest_version_;
+  uint64_t revision_ = 0;
+  int64_t first_probe_ms_ = 0;  // no reachable member is due earlier
   int64_t idle_probe_ms_ = 0;
   std::string probe_cursor_, idle_cursor_;
 };

@@ -74,9 +74,18 @@ void Proposer::Expire() {
   }
 }
 
+// The search visits every member, so an idle node does not repeat it.
+bool Proposer::FindsMaintenance() {
+  const std::pair inputs(peers_->revision(), acceptor_->state().version);
+  if (!acceptor_->state().empty() && inputs == without_maintenance_) return false;
+  if (electorate_->HasMaintenance()) return true;
+  without_maintenance_ = inputs;
+  return false;
+}
+
 void Proposer::Begin(bool tick) {
   for_request_ = !requests_.empty() && !acceptor_->state().empty();
-  if (!for_request_ && !(tick && electorate_->HasMaintenance())) return;
+  if (!for_request_ && !(tick && FindsMaintenance())) return;
   if (!electorate_->Obstacle().empty()) return turns_->Release();
   if ((for_request_ && !AwaitTurn()) || host_->NowMs() < not_before_ms_) return;
   turn_ = turns_->turn();

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "bus/catalog/acceptor.h"
@@ -64,6 +65,7 @@ class Proposer {
 
   void WatchAcceptor();
   void Expire();
+  bool FindsMaintenance();
   void Begin(bool tick);
   bool AwaitTurn();
   void SendPrepare(const Voters& promised);
@@ -92,6 +94,7 @@ class Proposer {
   uint32_t failures_ = 0;       // in a row
   int64_t not_before_ms_ = 0, progress_ms_ = 0;
   Ballot seen_promise_, seen_version_;
+  std::pair<uint64_t, Ballot> without_maintenance_;
   Ballot chosen_;  // the last own ballot that a quorum has accepted
 
   // The round in progress.

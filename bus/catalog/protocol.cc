@@ -39,6 +39,7 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
   const Peer* const peer = Parse(bytes, &message) ? peers_.TakeStatus(from, message.status()) : nullptr;
   if (peer == nullptr || peer->off()) return;
   const Ballot before = acceptor_.state().version;
+  const bool fetched = catch_up_.HasAsked(from);
   const bool distrusts = Distrusts(/*certainly=*/false);
   if (distrusts) message.clear_body();
   switch (message.body_case()) {
@@ -50,11 +51,11 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
       break;
     case proto::CatalogMessage::kUpdate:
       // It fails if it is outdated, or if the state that it is based on is missing.
-      acceptor_.Accept(message.update(), /*fetched=*/catch_up_.HasAsked(from)).IgnoreError();
+      acceptor_.Accept(message.update(), fetched).IgnoreError();
       break;
     case proto::CatalogMessage::kCompactUpdate:
       if (const auto update = acceptor_.state().Expand(message.compact_update())) {
-        acceptor_.Accept(*update, /*fetched=*/catch_up_.HasAsked(from)).IgnoreError();
+        acceptor_.Accept(*update, fetched).IgnoreError();
       }
       break;
     case proto::CatalogMessage::kTurn:
@@ -70,7 +71,7 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
     case proto::CatalogMessage::BODY_NOT_SET:
       break;
   }
-  if (acceptor_.state().version != before) OnNewVersion(from, /*first=*/before.empty());
+  if (acceptor_.state().version != before) OnNewVersion(from, /*first=*/before.empty(), fetched);
   const Ballot missed = Ballot::Of(message.missed());
   if (!missed.empty() && missed <= acceptor_.state().version) acceptor_.OnMissed(missed);
   if (message.wants_status()) peers_.Send(from, {});
@@ -79,10 +80,10 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
   proposer_.OnStatus(from, *peer);
 }
 
-void Protocol::OnNewVersion(const std::string& source, bool first) {
+void Protocol::OnNewVersion(const std::string& source, bool first, bool fetched) {
   // All members must know whether this node has a state and can save it, because that decides who changes the voters.
   if (first || !acceptor_.durable().ok()) return peers_.ExpectVersion(kCompareAfterMs);
-  peers_.SpotCheckVersion(source, kCompareAfterMs);
+  peers_.SpotCheckVersion(source, fetched, kCompareAfterMs);
 }
 
 void Protocol::Submit(Request request) {
@@ -124,7 +125,7 @@ bool Protocol::Distrusts(bool certainly) const {
 std::string Protocol::WhyBlocked() const {
   for (const auto& [id, peer] : peers_.all()) {
     if (peer.version.empty()) continue;
-    return absl::StrCat(peer.name,
+    return absl::StrCat(peer.name(),
                         " has a shared state from before most nodes turned cluster-shared-state off; to discard it, "
                         "turn the directive off and on there; to take it, delete nodes.conf.shared.old on the other "
                         "nodes and restart them");
@@ -135,6 +136,7 @@ std::string Protocol::WhyBlocked() const {
 }
 
 size_t Protocol::CountHolders() const {
+  if (peers_.highest_version().empty()) return 0;
   return std::ranges::count_if(peers_.all(), [](const auto& member) { return !member.second.version.empty(); });
 }
 
