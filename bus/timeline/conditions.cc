@@ -28,28 +28,41 @@ uint64_t AbsenceOf(const std::string& id) { return StableHash("absent " + id); }
 void Conditions::OnTopology(const Topology& topology, int64_t now_ms) {
   ++topologies_;
   delay_ms_ = RecordingDelay(topology);
+  // Topologies list the other members in the order of their IDs, so the hint saves each search.
+  auto hint = members_.begin();
   for (const TopologyNode& node : topology.nodes) {
-    if (!node.myself && !node.handshake) WatchMember(node, now_ms);
+    if (node.myself || node.handshake) continue;
+    if (hint == members_.end() || hint->second.identity != node.identity) hint = members_.try_emplace(hint, node.id());
+    WatchMember(node, &hint++->second, now_ms);
   }
   std::erase_if(members_, [&](const auto& listed) {
     const Member& member = listed.second;
     if (member.listed_in == topologies_) return false;
-    const std::string text = member.node.name() + " was removed from the cluster.";
-    Note(AbsenceOf(listed.first), /*begins=*/true, MakeEntry(Section::kMembers, "leave", member.node, text), now_ms);
+    const Entry::Node named = member.Describe();
+    const std::string text = named.name() + " was removed from the cluster.";
+    Note(AbsenceOf(listed.first), /*begins=*/true, MakeEntry(Section::kMembers, "leave", named, text), now_ms);
     return true;
   });
   WatchCluster(topology, now_ms);
 }
 
-void Conditions::WatchMember(const TopologyNode& node, int64_t now_ms) {
-  Member& member = members_[node.id()];
-  member.listed_in = topologies_;
-  member.node = Named(node);
-  const Health health = node.fail ? Health::kDown : node.reachable() ? Health::kUp : member.health;
-  if (std::exchange(member.health, health) == health) return;
-  const std::string text = fmt::format("{}{}{} {}.", member.node.name(), node.zone().empty() ? "" : " in zone ",
-                                       node.zone(), node.fail ? "was marked as failed" : "is back");
-  Entry entry = MakeEntry(Section::kFailures, node.fail ? "fail" : "return", member.node, text);
+Entry::Node Conditions::Member::Describe() const {
+  TopologyNode node;
+  node.identity = identity;
+  node.port = port;
+  return Named(node);
+}
+
+void Conditions::WatchMember(const TopologyNode& node, Member* member, int64_t now_ms) {
+  member->listed_in = topologies_;
+  if (member->identity != node.identity) member->identity = node.identity;
+  member->port = node.client_port(/*tls=*/false);
+  const Health health = node.fail ? Health::kDown : node.reachable() ? Health::kUp : member->health;
+  if (std::exchange(member->health, health) == health) return;
+  const Entry::Node named = Named(node);
+  const std::string text = fmt::format("{}{}{} {}.", named.name(), node.zone().empty() ? "" : " in zone ", node.zone(),
+                                       node.fail ? "was marked as failed" : "is back");
+  Entry entry = MakeEntry(Section::kFailures, node.fail ? "fail" : "return", named, text);
   entry.set_warning(node.fail);
   Note(StableHash("failed " + node.id()), node.fail, std::move(entry), now_ms);
 }
@@ -71,24 +84,33 @@ void Conditions::Note(uint64_t condition, bool begins, Entry entry, int64_t now_
   entry.set_condition(condition);
   entry.set_begins(begins);
   changes_[condition] = {{std::move(entry), now_ms}, now_ms + delay_ms_};
+  first_due_ms_ = std::min(first_due_ms_, now_ms + delay_ms_);
+  compared_.reset();
+}
+
+void Conditions::DropRecorded(const EntrySet& entries) {
+  for (const auto& [condition, begins] : entries.Conditions()) {
+    const auto change = changes_.find(condition);
+    if (change != changes_.end() && change->second.draft.entry.begins() == begins) changes_.erase(change);
+  }
 }
 
 int64_t Conditions::Tick(const EntrySet& entries, int64_t now_ms, std::vector<Draft>* out) {
-  int64_t next_ms = INT64_MAX;
+  if (!changes_.empty() && std::exchange(compared_, entries.digest()) != entries.digest()) DropRecorded(entries);
+  if (!changes_.empty() && now_ms < first_due_ms_) return first_due_ms_;
+  first_due_ms_ = INT64_MAX;
   std::erase_if(changes_, [&](const auto& noted) {
     const Change& change = noted.second;
-    const bool begins = change.draft.entry.begins();
-    const EntryPtr latest = entries.Latest(change.draft.entry.section(), noted.first);
-    if (latest != nullptr && latest->begins() == begins) return true;
     // Without any entry, the beginning may still be on its way from the file or a peer.
     if (now_ms < change.due_ms) {
-      next_ms = std::min(next_ms, change.due_ms);
+      first_due_ms_ = std::min(first_due_ms_, change.due_ms);
       return false;
     }
-    if (begins || latest != nullptr) out->push_back(change.draft);
+    const Entry& entry = change.draft.entry;
+    if (entry.begins() || entries.Latest(entry.section(), noted.first) != nullptr) out->push_back(change.draft);
     return true;
   });
-  return next_ms;
+  return first_due_ms_;
 }
 
 }  // namespace skein::bus::timeline

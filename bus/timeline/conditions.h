@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,7 +25,10 @@ class Conditions {
  private:
   enum class Health : uint8_t { kUnknown, kUp, kDown };
   struct Member {
-    Entry::Node node;
+    Entry::Node Describe() const;
+
+    std::shared_ptr<const MemberIdentity> identity;
+    uint16_t port = 0;
     Health health = Health::kUnknown;
     uint64_t listed_in = 0;  // see topologies_
   };
@@ -32,8 +37,9 @@ class Conditions {
     int64_t due_ms = 0;
   };
 
-  void WatchMember(const TopologyNode& node, int64_t now_ms);
+  void WatchMember(const TopologyNode& node, Member* member, int64_t now_ms);
   void WatchCluster(const Topology& topology, int64_t now_ms);
+  void DropRecorded(const EntrySet& entries);
   void Note(uint64_t condition, bool begins, Entry entry, int64_t now_ms);
 
   std::map<std::string, Member> members_;  // by ID
@@ -41,6 +47,8 @@ class Conditions {
   Health cluster_ = Health::kUnknown;
   int64_t delay_ms_ = 0;
   std::map<uint64_t, Change> changes_;  // by condition
+  int64_t first_due_ms_ = INT64_MAX;    // no change is due earlier
+  std::optional<uint64_t> compared_;    // the digest of the entries that were compared with all changes
 };
 
 }  // namespace skein::bus::timeline

@@ -29,7 +29,7 @@ bool IsNewer(const EntryPtr& a, const EntryPtr& b) {
 bool EntrySet::Add(const Entry& entry) {
   if (!IsWellFormed(entry)) return false;
   std::vector<Stored>& section = sections_[entry.section()];
-  const Stored added{std::make_shared<const Entry>(entry), entry.id(), FingerprintOf(entry)};
+  const Stored added{std::make_shared<const Entry>(entry), entry.id(), FingerprintOf(entry), entry.condition()};
   auto displaced = std::ranges::find(section, added.id, &Stored::id);
   if (displaced != section.end()) {
     const auto rank = [](const Stored& s) { return std::tuple(s.entry->times(), -s.entry->unix_ms(), s.fingerprint); };
@@ -61,9 +61,19 @@ Entries EntrySet::List(const absl::flat_hash_set<uint64_t>& except) const {
 
 EntryPtr EntrySet::Latest(uint32_t section, uint64_t condition) const {
   for (const Stored& stored : sections_[section]) {
-    if (stored.entry->condition() == condition) return stored.entry;
+    if (stored.condition == condition) return stored.entry;
   }
   return nullptr;
+}
+
+absl::flat_hash_map<uint64_t, bool> EntrySet::Conditions() const {
+  absl::flat_hash_map<uint64_t, bool> conditions;
+  for (const std::vector<Stored>& section : sections_) {
+    for (const Stored& stored : section) {
+      if (stored.condition != 0) conditions.try_emplace(stored.condition, stored.entry->begins());
+    }
+  }
+  return conditions;
 }
 
 std::vector<uint64_t> EntrySet::Fingerprints() const {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "bus/timeline/entry.h"
 
@@ -21,6 +22,8 @@ class EntrySet {
   Entries List(const absl::flat_hash_set<uint64_t>& except = {}) const;
   // The newest entry about a condition, or null.
   EntryPtr Latest(uint32_t section, uint64_t condition) const;
+  // For each condition, whether its newest entry is a beginning.
+  absl::flat_hash_map<uint64_t, bool> Conditions() const;
   // A fingerprint identifies one version of an entry.
   std::vector<uint64_t> Fingerprints() const;
   uint64_t digest() const { return digest_; }
@@ -28,7 +31,7 @@ class EntrySet {
  private:
   struct Stored {
     EntryPtr entry;
-    uint64_t id, fingerprint;
+    uint64_t id, fingerprint, condition;
   };
 
   std::array<std::vector<Stored>, kSections> sections_;  // newest first

@@ -15,13 +15,18 @@ constexpr int kBatchEntries = 32;
 }  // namespace
 
 void Replicator::OnTopology(const Topology& topology) {
+  size_t same = 0;
+  const auto unchanged = [&](const TopologyNode& node) {
+    return !IsPeer(node) || (same < peers_.size() && peers_[same++] == node.id());
+  };
+  if (std::ranges::all_of(topology.nodes, unchanged) && same == peers_.size()) return;
   std::vector<std::string> peers;
   for (const TopologyNode& node : topology.nodes) {
     if (!IsPeer(node)) continue;
     peers.push_back(node.id());
-    if (!std::ranges::binary_search(peers_, node.id())) ProbeSoon(node.id());
+    if (to_probe_.size() < kMaxEagerProbes && !std::ranges::binary_search(peers_, node.id())) ProbeSoon(node.id());
   }
-  std::ranges::sort(peers);
+  if (!std::ranges::is_sorted(peers)) std::ranges::sort(peers);
   peers_ = std::move(peers);
 }
 
