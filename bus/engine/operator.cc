@@ -17,6 +17,8 @@ Overloaded(Handlers...) -> Overloaded<Handlers...>;
 }  // namespace
 
 void EngineCore::OnOperator(const OperatorEvent& event) {
+  heartbeat_only_ = pace_.Many() && (std::holds_alternative<CatalogCommand>(event.command) ||
+                                     std::holds_alternative<TimelineCommand>(event.command));
   // A console asks often, and has a limit of its own. A relayed message waits for nothing.
   if (!std::holds_alternative<InquireCommand>(event.command) &&
       !std::holds_alternative<CatalogCommand>(event.command) &&

@@ -14,6 +14,7 @@ namespace skein::bus {
 // give the same owners everywhere. Void claims do not count.
 void SlotOwnership::RebuildOwners() {
   dirty_.owners = false;
+  ++slots_.rebuilds;
   std::vector<uint16_t> before = slots_.owner;
   std::fill(slots_.owner.begin(), slots_.owner.end(), kNobody);
   std::vector<const Node*> claimants;  // the one that wins comes last

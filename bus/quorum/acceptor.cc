@@ -42,14 +42,25 @@ bool Acceptor::Learn(const ConfigurationPtr& configuration) {
              .voted = group.voted,
              .committed = continues ? group.committed : 0,
              .admitted = group.admitted};
+    NoteTransfers(*group.newest);
     return true;
   }
   if (groups_.size() >= kMaxGroups) {
-    std::erase_if(groups_, [](const auto& entry) { return !entry.second.voted && entry.second.newest->ended; });
+    absl::erase_if(groups_, [](const auto& entry) { return !entry.second.voted && entry.second.newest->ended; });
+    std::erase_if(transferring_, [this](const NodeId& id) { return !groups_.contains(id); });
     if (groups_.size() >= kMaxGroups) return false;
   }
   groups_[configuration->group] = {.newest = configuration, .admitted = admits};
+  NoteTransfers(*configuration);
   return true;
+}
+
+void Acceptor::NoteTransfers(const Configuration& newest) {
+  if (newest.transfers.empty()) {
+    transferring_.erase(newest.group);
+  } else {
+    transferring_.insert(newest.group);
+  }
 }
 
 ConfigurationPtr Acceptor::Newest(const NodeId& group) const {
@@ -136,6 +147,7 @@ bool Acceptor::Load(const proto::NodeState& state) {
       return false;
     }
     if (!groups_.emplace(group.newest->group, group).second) return false;
+    NoteTransfers(*group.newest);
   }
   return true;
 }

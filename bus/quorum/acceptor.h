@@ -3,9 +3,10 @@
 #define SKEIN_BUS_QUORUM_ACCEPTOR_H_
 
 #include <cstddef>
-#include <map>
 #include <optional>
+#include <set>
 
+#include "absl/container/btree_map.h"
 #include "bus/quorum/paxos.h"
 #include "bus/state/configurations.h"
 #include "proto/node_state.pb.h"
@@ -22,6 +23,11 @@ class Acceptor final : public Configurations {
   template <typename F>
   void ForEach(F&& visit) const {
     for (const auto& [id, group] : groups_) visit(*group.newest);
+  }
+  // Visits only the configurations that have transfers.
+  template <typename F>
+  void ForEachTransferring(F&& visit) const {
+    for (const NodeId& id : transferring_) visit(*Newest(id));
   }
   bool empty() const { return groups_.empty(); }
 
@@ -63,7 +69,10 @@ class Acceptor final : public Configurations {
     bool admitted = false;  // kept here, because release 0.2.0 drops the tokens from a configuration
   };
 
-  std::map<NodeId, Group> groups_;
+  void NoteTransfers(const Configuration& newest);
+
+  absl::btree_map<NodeId, Group> groups_;
+  std::set<NodeId> transferring_;
   uint64_t changes_ = 0;
   uint64_t token_ = 0;
 };

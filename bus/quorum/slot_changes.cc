@@ -157,7 +157,7 @@ bool SlotChanges::AdvanceOutgoing(Transfer* transfer, const SlotSet& released, C
 }
 
 void SlotChanges::AbortDoubts(Configuration* next) const {
-  groups_->ForEach([&](const Configuration& target) {
+  groups_->ForEachTransferring([&](const Configuration& target) {
     for (const Transfer& theirs : target.transfers) {
       if (theirs.stage != Stage::kInDoubt || theirs.peer_group != next->group ||
           next->FindTransfer(theirs.id) != nullptr || next->transfers.size() >= kMaxTransfers ||

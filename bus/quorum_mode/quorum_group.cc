@@ -269,8 +269,11 @@ void QuorumGroup::FollowPrimary(const quorum::Configuration& configuration) {
 
 // Owners keep distinct epochs by the same rule as Elections::ResolveCollision. Other nodes route by epochs, so this
 // one must also outrank a group that wrongly claims its slots.
-uint64_t QuorumGroup::MinEpoch() const {
+uint64_t QuorumGroup::MinEpoch() {
   const uint64_t epoch = parts_.own->record().config_epoch();
+  const uint64_t least = std::max(epoch, parts_.slots->intrusion.winning_epoch);
+  const std::pair inputs(epoch, parts_.slots->rebuilds);
+  if (inputs == without_collision_ && !parts_.dirty->owners) return least;
   const auto above = std::ranges::count_if(parts_.table->all(), [&](const auto& node) {
     return node->owner() && node->record().config_epoch == epoch && self().node < node->id();
   });
@@ -281,7 +284,8 @@ uint64_t QuorumGroup::MinEpoch() const {
     }
     return parts_.view->DistinctEpoch(id(), parts_.epochs->Max() + static_cast<uint64_t>(above));
   }
-  return std::max(epoch, parts_.slots->intrusion.winning_epoch);
+  if (above == 0) without_collision_ = inputs;
+  return least;
 }
 
 void QuorumGroup::Propose(bool end) {

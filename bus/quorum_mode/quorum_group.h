@@ -101,7 +101,7 @@ class QuorumGroup {
   void CheckCopy(const quorum::Configuration& configuration, bool cut_off);
   bool IsCutOff(const NodeId& primary);
   void Stand(const quorum::ConfigurationPtr& configuration);
-  uint64_t MinEpoch() const;
+  uint64_t MinEpoch();
 
   const Parts parts_;
   quorum::Candidate candidate_;
@@ -114,6 +114,8 @@ class QuorumGroup {
   quorum::ConfigurationPtr recorded_;  // in the node's record
   uint64_t promoted_term_ = 0;
   SlotSet slots_;  // of the newest configuration of `promoted_term_`
+  // The own epoch and SlotMap::rebuilds when MinEpoch last found no collision.
+  std::pair<uint64_t, uint64_t> without_collision_;
   uint64_t folder_ = 0, incarnation_ = 0;
   bool whole_ = false, reported_ = false;
   bool flows_silent_ = false;      // although this replica is healthy

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
 #include "bus/api/quorum_reasons.h"
 #include "glog/logging.h"
@@ -276,14 +277,15 @@ void QuorumMode::ProbeGroup() {
 }
 
 bool QuorumMode::ReadyToFound() const {
+  if (!parts_.options->quorum || group_.governed() || !census_.may_found()) return false;
   const OwnState& own = *parts_.own;
   const bool primary = own.started() && own.record().primary_id().empty() && parts_.table->self()->record().primary() &&
                        !parts_.promotion->pending();
   const bool slots_settled =
       own.transfers().empty() && own.migrating().empty() && own.importing().empty() && own.slots().closing().none() &&
       own.record().reserved_epoch() <= own.record().config_epoch() && !parts_.formation->spreading();
-  return parts_.options->quorum && !group_.governed() && census_.may_found() && primary && slots_settled &&
-         group_.has_copy() && !parts_.status->must_sync && (own.slots().claimed().any() || commands_.awaits_founding());
+  return primary && slots_settled && group_.has_copy() && !parts_.status->must_sync &&
+         (own.slots().claimed().any() || commands_.awaits_founding());
 }
 
 // No election under the other protocol may follow the first configuration, so that is committed beforehand.
@@ -437,14 +439,16 @@ void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology
     const Node* const node = parts_.table->Find(id);
     return node == nullptr ? kNobody : place[node->index];
   };
-  std::vector<NodeId> listed;
-  for (const auto& node : parts_.table->all()) {
-    if (Governed(groups(), node->record().shard_id)) listed.push_back(node->record().shard_id);
-  }
-  std::ranges::sort(listed);
-  listed.erase(std::unique(listed.begin(), listed.end()), listed.end());
-  for (const NodeId& id : listed) {
-    const quorum::ConfigurationPtr c = groups().Newest(id);
+  absl::flat_hash_set<NodeId> inhabited(parts_.table->size());
+  for (const auto& node : parts_.table->all()) inhabited.insert(node->record().shard_id);
+  std::vector<const quorum::Configuration*> listed;
+  groups().ForEach([&](const quorum::Configuration& c) {
+    if (!c.ended && inhabited.contains(c.group)) listed.push_back(&c);
+  });
+  topology->quorum.groups.reserve(listed.size());
+  const quorum::Configuration* previous = nullptr;
+  for (const quorum::Configuration* const c : listed) {
+    const NodeId& id = c->group;
     ShardConfiguration& shown = topology->quorum.groups.emplace_back();
     shown = {id.Hex(), c->version.number, c->takeovers, index(c->primary), {}, {}};
     for (const quorum::Member& member : c->members) {
@@ -452,6 +456,14 @@ void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology
       const bool holds = member.node == group_.self().node ? member == group_.self() && !group_.lost_copy()
                                                            : view_.InGroup(member.node, id);
       shown.members.push_back(holds ? index(member.node) : kNobody);
+    }
+    // Groups normally share their voters.
+    const quorum::Configuration* const before = std::exchange(previous, c);
+    if (before != nullptr && before->voters == c->voters && before->admitted == c->admitted) {
+      const ShardConfiguration& same = *(topology->quorum.groups.end() - 2);
+      shown.voters = same.voters;
+      shown.abstaining = same.abstaining;
+      continue;
     }
     for (const NodeId& voter : c->voters) {
       shown.voters.push_back(index(voter));

@@ -53,11 +53,15 @@ class NodeId {
 
   friend bool operator==(const NodeId& a, const NodeId& b) { return a.Words() == b.Words(); }
   friend std::strong_ordering operator<=>(const NodeId& a, const NodeId& b) {
+    // IDs are random, so the first byte nearly always decides.
+    if (a.bytes_[0] != b.bytes_[0]) return a.bytes_[0] <=> b.bytes_[0];
+    if (a == b) return std::strong_ordering::equal;
     return std::memcmp(a.bytes_.data(), b.bytes_.data(), a.bytes_.size()) <=> 0;
   }
   template <typename H>
   friend H AbslHashValue(H h, const NodeId& id) {
-    return H::combine(std::move(h), id.Hash());
+    const Halves words = id.Words();
+    return H::combine(std::move(h), words.a, words.b + words.c);
   }
 
  private:

@@ -60,6 +60,7 @@ struct SlotMap {
   std::map<uint16_t, Override> overrides;
   SlotsInTransit in_transit;  // some of the unassigned ones
   Intrusion intrusion;
+  uint64_t rebuilds = 0;  // rises whenever an owner or its epoch may have changed
 };
 
 // What the data plane last reported (DataPlaneEvent).
