@@ -46,6 +46,7 @@ class Wheel {
         return true;
       }
       bucket.clear();
+      if (bucket.capacity() > kKeptCapacity) bucket.shrink_to_fit();
       next_ = 0;
       busy_[(now_ & kMask) / 64] &= ~(uint64_t{1} << (now_ % 64));
       if (now_ >= end) return false;
@@ -55,6 +56,7 @@ class Wheel {
 
  private:
   static constexpr int64_t kNear = 8192, kMask = kNear - 1;
+  static constexpr size_t kKeptCapacity = 256;
 
   void Put(int64_t at, Item item) {
     ring_[at & kMask].push_back(std::move(item));

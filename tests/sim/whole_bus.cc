@@ -27,7 +27,7 @@ WholeBus::WholeBus(const WholeBusOptions& options)
     : cluster_(options.seed, WholeBusEngineOptions(), options.nodes, QuorumPlant::kNone),
       handshakes_(&world(), options.nodes, options.handshake_us) {
   for (int n = 0; n < options.nodes; ++n) members_.emplace_back(&world(), n);
-  world().quiet = world().keeps_members = true;
+  world().quiet = true;
   world().faults.delay_max = 1;
   world().configure = [this, set_mode = world().configure](int n, bus::EngineOptions* own) {
     set_mode(n, own);

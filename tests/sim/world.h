@@ -20,6 +20,7 @@
 #include "bus/state/ids.h"
 #include "bus/state/slots.h"
 #include "tests/sim/data_plane.h"
+#include "tests/sim/member_pool.h"
 #include "tests/sim/released.h"
 #include "tests/sim/wheel.h"
 
@@ -101,8 +102,6 @@ class World {
   uint32_t life(int n) const;  // changes with each crash and start
   void Crash(int n);
   void Restart(int n, bool new_ip = false, bool lose_disk = false);
-  // Before the first node. Lets the nodes of a large world restart, at the price of quadratic memory.
-  bool keeps_members = false;
   void Freeze(int n);
   void Thaw(int n);
   void SetHealthy(int n, bool healthy);  // of the data plane: a stalled one neither writes nor applies anything
@@ -210,6 +209,9 @@ class World {
   void Log(std::string line);
 
  private:
+  // From this number of nodes on, idle ticks are left out, and saved states share their members.
+  static constexpr int kLargeWorld = 100;
+
   struct SimNode;
   struct SimLink;
   struct Happening {
@@ -232,7 +234,7 @@ class World {
   void Step(int n, const bus::Event& event);
   void Do(int n, bus::Effect& effect);
   void Persist(int n, const bus::PersistEffect& persist);
-  bus::StatePtr KeptPart(bus::StatePtr state) const;
+  bus::StatePtr Packed(bus::StatePtr state);
   void SetDisk(SimNode* node, bus::StatePtr state);
   bool Late();
   int64_t Delay();
@@ -276,6 +278,7 @@ class World {
 
   bus::EngineOptions options_;
   std::shared_ptr<bus::RecordPool> records_;
+  MemberPool saved_members_;
   bus::Random random_;
   int64_t now_ = 1000;
   uint64_t steps_ = 0, messages_ = 0, begun_ = 0, hash_ = 0;

@@ -1,0 +1,30 @@
+// Each saved state lists all members, which would take gigabytes in a large world. This stores equal entries once.
+#ifndef SKEIN_TESTS_SIM_MEMBER_POOL_H_
+#define SKEIN_TESTS_SIM_MEMBER_POOL_H_
+
+#include <cstdint>
+#include <deque>
+#include <string_view>
+#include <utility>
+
+#include "absl/container/flat_hash_map.h"
+#include "bus/api/engine.h"
+#include "proto/node_state.pb.h"
+
+namespace skein::sim {
+
+class MemberPool {
+ public:
+  // Replaces the members with a single entry that lists their numbers. Does nothing if that has been done.
+  void Pack(proto::NodeState* state);
+  // Reverses Pack. Other states, and null, are returned as they are.
+  bus::StatePtr Unpack(bus::StatePtr state) const;
+
+ private:
+  std::deque<proto::KnownNode> members_;
+  absl::flat_hash_map<std::pair<std::string_view, std::string_view>, uint32_t> numbers_;  // the keys point to members_
+};
+
+}  // namespace skein::sim
+
+#endif  // SKEIN_TESTS_SIM_MEMBER_POOL_H_
