@@ -145,7 +145,7 @@ void Peers::ExpectVersion(int64_t delay_ms) {
   for (auto& [id, peer] : peers_) ExpectVersionOf(&peer, delay_ms);
 }
 
-void Peers::SpotCheckVersion(const std::string& source, bool fetched, int64_t delay_ms) {
+void Peers::SpotCheckVersion(const std::string& source, int64_t delay_ms) {
   const State& state = acceptor_->state();
   std::vector<Peer*> others;
   size_t successor = 0;
@@ -162,9 +162,10 @@ void Peers::SpotCheckVersion(const std::string& source, bool fetched, int64_t de
     }
   }
   if (others.empty()) return;
+  idle_probe_ms_ = host_->NowMs() + kIdleProbeMs;  // these probes take its place
   // The successors cover every member. The random choice spreads a version quickly if many have missed it.
   ExpectVersionOf(others[successor % others.size()], delay_ms);
-  if (!fetched || others.size() == 1) return;
+  if (others.size() == 1) return;
   const size_t distance = 1 + Mix(acceptor_->saved().token ^ state.version.proposer) % (others.size() - 1);
   ExpectVersionOf(others[(successor + distance) % others.size()], delay_ms);
 }

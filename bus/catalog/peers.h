@@ -60,9 +60,8 @@ class Peers {
   void SendToAll(const proto::CatalogMessage& message, const Filter& filter = nullptr);
   // The own version has changed. Members that have not reported it after `delay_ms` are probed.
   void ExpectVersion(int64_t delay_ms);
-  // Like ExpectVersion, for a version that has come from `source`. Only one of the voters is probed, or two
-  // if this node had to fetch the version.
-  void SpotCheckVersion(const std::string& source, bool fetched, int64_t delay_ms);
+  // Like ExpectVersion, for a version that has come from `source`. Only two of the voters are probed.
+  void SpotCheckVersion(const std::string& source, int64_t delay_ms);
   // This version is being acknowledged to a client. The members that have not reported it will be told so.
   void NoteAcknowledged(Ballot version);
   // While there is no state: reads the own contents, and announces a change.

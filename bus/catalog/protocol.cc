@@ -71,7 +71,7 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
     case proto::CatalogMessage::BODY_NOT_SET:
       break;
   }
-  if (acceptor_.state().version != before) OnNewVersion(from, /*first=*/before.empty(), fetched);
+  if (acceptor_.state().version != before) OnNewVersion(from, /*first=*/before.empty());
   const Ballot missed = Ballot::Of(message.missed());
   if (!missed.empty() && missed <= acceptor_.state().version) acceptor_.OnMissed(missed);
   if (message.wants_status()) peers_.Send(from, {});
@@ -80,10 +80,10 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
   proposer_.OnStatus(from, *peer);
 }
 
-void Protocol::OnNewVersion(const std::string& source, bool first, bool fetched) {
+void Protocol::OnNewVersion(const std::string& source, bool first) {
   // All members must know whether this node has a state and can save it, because that decides who changes the voters.
   if (first || !acceptor_.durable().ok()) return peers_.ExpectVersion(kCompareAfterMs);
-  peers_.SpotCheckVersion(source, fetched, kCompareAfterMs);
+  peers_.SpotCheckVersion(source, kCompareAfterMs);
 }
 
 void Protocol::Submit(Request request) {

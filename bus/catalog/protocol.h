@@ -70,7 +70,7 @@ class Protocol {
   static std::string Decline(std::string_view bytes);
 
  private:
-  void OnNewVersion(const std::string& source, bool first, bool fetched);
+  void OnNewVersion(const std::string& source, bool first);
   // Whether the state of other members may be older than this node's own users and libraries. `certainly`: also if all
   // members that have not reported yet have it.
   bool Distrusts(bool certainly) const;

@@ -68,7 +68,7 @@ TEST_P(CatalogGrowthTest, OneChangeHasAConstantCostForEachNode) {
   cluster.Put(3, "user");
   ASSERT_TRUE(cluster.AwaitReplies(100));
   cluster.Run(2500);
-  EXPECT_LE(cluster.messages / cluster.size(), 6u);
+  EXPECT_LE(cluster.messages / cluster.size(), 8u);
   EXPECT_LE(cluster.bytes / cluster.size(), 700u);
 }
 
