@@ -72,6 +72,7 @@ class Elections final : public OwnershipProtocol,
   void OnDataPlane(const DataPlaneEvent& event);
   // An operator has declared the node lost for good.
   void RemoveVoter(const NodeId& id) { own_electorate_.Remove(id); }
+  void OnRecord(const Record& record) { commit_.OnRecord(record); }
   // CLUSTER RESET, after OwnState::Reset.
   void Reset();
   Confirmations& confirmations() { return confirmer_; }

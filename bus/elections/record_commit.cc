@@ -73,8 +73,10 @@ void RecordCommit::AskForCommit() {
   const bool wanted = std::exchange(wanted_, false);
   const Record& said = table_->self()->record();
   if (!wanted && (transferring_.empty() || (!table_->self()->owner() && !said.imports()))) return;
+  // When quorum mode starts, all owners ask all others at once, so the pause grows with their number.
   const bool again = clock_.now() >= next_ask_ms_;
-  if (again) next_ask_ms_ = clock_.now() + kAskAgainMs;
+  if (again) next_ask_ms_ = clock_.now() + std::max<int64_t>(kAskAgainMs, electorate_->owners());
+  if (!wanted && !again && electorate_->Many()) return;
   const auto ask = [&](Node* node) {
     if (node == nullptr || node->self) return;
     const int64_t confirmed = table_->confirmed_ms()[node->index];
@@ -154,6 +156,13 @@ void RecordCommit::FindTransferring() {
   for (const auto& node : table_->all()) {
     if (node->record().wants_commit()) transferring_.push_back(node->id());
   }
+}
+
+void RecordCommit::OnRecord(const Record& record) {
+  const auto place = std::ranges::lower_bound(transferring_, record.id);
+  const bool listed = place != transferring_.end() && *place == record.id;
+  if (listed == record.wants_commit()) return;
+  listed ? transferring_.erase(place) : transferring_.insert(place, record.id);
 }
 
 void RecordCommit::ForgetEndedTransfers() {

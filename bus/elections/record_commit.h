@@ -46,6 +46,8 @@ class RecordCommit {
 
   // The members whose records await a commit, as of the last FindTransferring.
   void FindTransferring();
+  // Updates that list for one record, which is about to enter the table.
+  void OnRecord(const Record& record);
   std::vector<const Node*> Transferring() const;
   bool any_transferring() const { return !transferring_.empty(); }
 

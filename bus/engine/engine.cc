@@ -256,7 +256,9 @@ void EngineCore::OnMessage(const MessageEvent& event) {
       heartbeat_only_ = pace_.Many();
       return heartbeats_.OnPong(from, event.link, m.pong());
     case Body::kRecords:
-      return records_.OnRecords(from, m.records());
+      records_.OnRecords(from, m.records());
+      heartbeat_only_ = pace_.Many() && !dirty_.publish && !own_.dirty();  // all of them were known
+      return;
     case Body::kSync:
       return records_.OnSync(from, m.sync());
     case Body::kSuspicions:
@@ -293,6 +295,7 @@ void EngineCore::OnMessage(const MessageEvent& event) {
 
 void EngineCore::OnRecord(const Record& record, const Node* known) {
   quorum_.OnRecord(record);
+  elections_.OnRecord(record);
   if (known == nullptr) return;
   ownership_.OnRecord(*known, record);
   dirty_.confirm_now |=

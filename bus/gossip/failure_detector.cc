@@ -127,7 +127,7 @@ Node* FailureDetector::TakeReport(const Node& from, std::string_view bytes) {
   if (node == nullptr || node->self || node == &from || !from.voter) return nullptr;
   // What has been decided needs no further reports; with many voters they would be much to keep.
   if (node->fail && node->trouble().reports.size() >= kReportsKept) return nullptr;
-  node->change_trouble().reports[from.id()] = clock_.now();
+  node->change_trouble().reports.Set(from.index, clock_.now());
   if (!node->pfail) return node->ping_sent_ms == 0 ? node : nullptr;
   if (!node->fail) TryFail(node);
   return nullptr;
@@ -136,32 +136,25 @@ Node* FailureDetector::TakeReport(const Node& from, std::string_view bytes) {
 void FailureDetector::TakeCleared(const Node& from, std::string_view bytes) {
   const auto id = NodeId::FromBytes(bytes);
   if (Node* node = id ? table_->Find(*id) : nullptr; node != nullptr && node->troubled()) {
-    node->change_trouble().reports.erase(from.id());
+    node->change_trouble().reports.Erase(from.index);
   }
 }
 
 uint32_t FailureDetector::CountReports(Node* node) {
   const Node* primary = Judged(*node);
-  uint32_t count = 0;
   if (!node->troubled()) return 0;
-  auto& reports = node->change_trouble().reports;
-  for (auto it = reports.begin(); it != reports.end();) {
-    Node* reporter = table_->Find(it->first);
-    if (reporter == nullptr || !electorate_->Decides(*reporter, primary) ||
-        clock_.now() - it->second > 2 * clock_.timeout()) {
-      reports.erase(it++);
-    } else {
-      ++count;
-      ++it;
-    }
-  }
-  return count;
+  node->change_trouble().reports.EraseIf([&](VoterReports::Report report) {
+    const Node* const reporter = table_->At(report.voter);
+    return reporter == nullptr || !electorate_->Decides(*reporter, primary) ||
+           clock_.now() - report.at_ms > 2 * clock_.timeout();
+  });
+  return static_cast<uint32_t>(node->trouble().reports.size());
 }
 
 void FailureDetector::Remove(const Node& node) {
-  if (!node.voter) return;  // nobody else's reports are kept
+  // A new member may get its index.
   for (const auto& other : table_->all()) {
-    if (other->troubled()) other->change_trouble().reports.erase(node.id());
+    if (other->troubled()) other->change_trouble().reports.Erase(node.index);
   }
 }
 
@@ -182,7 +175,7 @@ void FailureDetector::Fail(Node* node, const std::string& why) {
   node->fail = node->pfail = changed_ = true;
   pace_->Stir(*node);
   node->change_trouble().fail_ms = clock_.now();
-  if (node->trouble().reports.size() > kReportsKept) node->change_trouble().reports.clear();
+  if (node->trouble().reports.size() > kReportsKept) node->change_trouble().reports = {};
   out_->Note(EventKind::kFail, absl::StrCat("node ", Name(*node), " has failed: ", why));
 }
 
@@ -219,13 +212,13 @@ void FailureDetector::SendReports() {
     for (size_t i = 0; i < n; ++i) add()->assign((*say)[i].Bytes());
     say->erase(say->begin(), say->begin() + static_cast<std::ptrdiff_t>(n));
   };
-  const std::vector<NodeId> suspects = say_suspect_;
+  std::vector<NodeId> suspects = say_suspect_;
+  std::ranges::sort(suspects);
   take(&say_suspect_, [&] { return s->add_suspect(); });
   take(&say_cleared_, [&] { return s->add_cleared(); });
   for (const auto& node : table_->all()) {
     if (node->self) continue;
-    const bool replica = !node->record().primary() &&
-                         std::find(suspects.begin(), suspects.end(), node->record().primary_id) != suspects.end();
+    const bool replica = !node->record().primary() && std::ranges::binary_search(suspects, node->record().primary_id);
     if (node->voter || replica) out_->SendTo(*node, m);
   }
 }

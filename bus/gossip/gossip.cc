@@ -68,7 +68,7 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
   epochs_.Observe(record.config_epoch);
   ++disk_.ownership;
   dirty_.vote |= record.wants_commit() && self()->voter;
-  dirty_.owners |= record.wants_commit() || (node != nullptr && node->record().wants_commit());
+  dirty_.owners |= record.moves_slots() || (node != nullptr && node->record().moves_slots());
   if (node == nullptr) {
     node = table_.Add(*read);
     if (node == nullptr) {

@@ -91,7 +91,7 @@ PrimaryWatch::Fault PrimaryWatch::Explain(const Node& primary, int64_t now_ms) c
   if (fault_.has_value()) return *fault_;
   // Other nodes may have lost contact with a primary that this one still hears.
   int64_t reported_ms = primary.fail ? primary.trouble().fail_ms : now_ms;
-  for (const auto& [voter, at_ms] : primary.trouble().reports) reported_ms = std::min(reported_ms, at_ms);
+  for (const auto& [voter, at_ms] : primary.trouble().reports) reported_ms = std::min<int64_t>(reported_ms, at_ms);
   const bool reported = primary.fail || !primary.trouble().reports.empty();
   return {reported ? FailoverCause::kNoMajority : FailoverCause::kUnusable, reported_ms};
 }

@@ -156,8 +156,8 @@ bool Promises::RivalMayLive(const Node& primary) const {
     const Node* candidate = Rival(vote, primary);
     if (candidate == nullptr) continue;
     uint32_t dead = electorate_->Decides(*table_->self(), &primary) && candidate->pfail && !primary.self ? 1 : 0;
-    for (const auto& [id, at_ms] : candidate->trouble().reports) {
-      Node* reporter = table_->Find(id);
+    for (const auto& [voter, at_ms] : candidate->trouble().reports) {
+      Node* reporter = table_->At(voter);
       // A restored voter may have forgotten that the candidate won.
       if (reporter == nullptr || reporter->awaits_readmission) continue;
       dead += reporter != &primary && electorate_->Decides(*reporter, &primary) &&

@@ -14,7 +14,7 @@
 namespace skein::bus {
 namespace {
 
-constexpr int64_t kCensusEveryMs = 250;
+constexpr int64_t kCensusEveryMs = 250, kFoundingEveryMs = 50;
 // See proto::NodeState.
 constexpr uint32_t kQuorumStateFormat = 2;
 constexpr uint64_t kRestoredVersionSpread = 1 << 20;
@@ -292,6 +292,11 @@ bool QuorumMode::ReadyToFound() const {
 void QuorumMode::TendFounding() {
   OwnState& own = *parts_.own;
   bool founding = ReadyToFound();
+  if (founding && own.record().founding() && parts_.table->size() > parts_.options->small_cluster) {
+    // Counting the confirmations visits every node, and every owner sends several messages in this phase.
+    if (parts_.clock.now() < next_founding_ms_) return;
+    next_founding_ms_ = parts_.clock.now() + kFoundingEveryMs;
+  }
   const Record& said = parts_.table->self()->record();
   if (founding && ToSet(said.claims) == own.slots().claimed() &&
       (own.slots().claimed().none()

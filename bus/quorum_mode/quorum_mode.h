@@ -143,7 +143,7 @@ class QuorumMode final : public OwnershipProtocol {
   bool restored_ = false;    // OnRestored has been called
   bool only_voted_ = false;  // this step has brought a Paxos message about another group
   int64_t stalled_since_ms_ = -1;
-  int64_t next_census_ms_ = 0;
+  int64_t next_census_ms_ = 0, next_founding_ms_ = 0;
   // The first topology with the present awaited copies, and the InSyncSet::version that it showed.
   struct {
     uint64_t topology = 0, term = 0, in_sync = 0;

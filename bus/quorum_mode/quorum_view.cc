@@ -53,7 +53,7 @@ int64_t QuorumView::LagLimitMs(const NodeId& id) const {
 
 bool QuorumView::Reported(const NodeId& id) const {
   const Node* const node = table_->Find(id);
-  const auto recent = [&](const auto& report) { return clock_.now() - report.second < clock_.timeout(); };
+  const auto recent = [&](const auto& report) { return clock_.now() - report.at_ms < clock_.timeout(); };
   return node != nullptr && std::ranges::any_of(node->trouble().reports, recent);
 }
 

@@ -24,6 +24,7 @@
 #include "bus/state/migrating_slots.h"
 #include "bus/state/slots.h"
 #include "bus/state/transfer.h"
+#include "bus/state/voter_reports.h"
 
 namespace skein::bus {
 
@@ -82,7 +83,8 @@ struct Record {
   // The slots that it may write to, now or before anybody has its next record.
   const std::vector<SlotRange>& stake() const { return imports() ? with_incoming : claims; }
   // Its owner waits until voters have it on their disks.
-  bool wants_commit() const { return !transfers.empty() || reserved_epoch > config_epoch || founding; }
+  bool wants_commit() const { return moves_slots() || founding; }
+  bool moves_slots() const { return !transfers.empty() || reserved_epoch > config_epoch; }
   bool migrates_keys() const { return !migrating.empty() || !importing.empty(); }
   bool primary() const { return primary_id.empty(); }
 };
@@ -157,7 +159,7 @@ struct Trouble {
   int64_t unheard_ms = 0;       // while it is failed: when nobody had last heard from it for a node timeout
   int64_t reported_ms = 0;      // when we last sent our suspicion to the voters
   int64_t orphan_since_ms = 0;  // 0: it is not one
-  absl::flat_hash_map<NodeId, int64_t> reports;  // voter that suspects it -> when it said so
+  VoterReports reports;
 };
 
 struct Node {
