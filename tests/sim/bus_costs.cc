@@ -50,13 +50,13 @@ void SilenceOnePrimary(WholeBus* cluster) {
   int victim = 0;
   while (victim < world.size() && (cluster->ZoneOf(victim) != 0 || !world.Accepts(victim))) ++victim;
   if (victim == world.size()) return world.Broken("the first zone has no primary");
-  world.Freeze(victim);
+  world.Silence(victim);
   cluster->AwaitService();
 }
 
 void SilenceOneZone(WholeBus* cluster) {
   for (int n = 0; n < cluster->world().size(); ++n) {
-    if (cluster->ZoneOf(n) == 0) cluster->world().Freeze(n);
+    if (cluster->ZoneOf(n) == 0) cluster->world().Silence(n);
   }
   cluster->AwaitService();
 }

@@ -47,7 +47,10 @@ void SimHandshakes::ScheduleGrant(int n) {
 void SimHandshakes::Dial(Id id) {
   Attempt& attempt = attempts_.at(id);
   attempt.to = world_.ListenerAt(attempt.ip);
-  if (attempt.to < 0) return After(2 * world_.faults.delay_max, id, [this, id] { End(id, true); });
+  if (attempt.to < 0) {
+    // A node that starts meanwhile must not get a link without a handshake.
+    return After(2 * world_.faults.delay_max, id, [this, id] { End(id, world_.ListenerAt(attempts_.at(id).ip) < 0); });
+  }
   After(3 * world_.faults.delay_max, id, [this, id, to = attempt.to] {
     workers_[to].turns.AddInbound(id, world_.now());
     ScheduleGrant(to);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "glog/logging.h"
 #include "proto/node_state.pb.h"
 
 namespace skein::sim {
@@ -50,7 +51,9 @@ WholeBus::WholeBus(const WholeBusOptions& options)
 void WholeBus::Form(int64_t sync_ms) {
   const auto settled = [this] {
     Pass(500);  // the check is quadratic
-    return cluster_.Unsettled().empty();
+    const std::string obstacle = cluster_.Unsettled();
+    VLOG(1) << obstacle;
+    return obstacle.empty();
   };
   // On a slow disk, a node saves many changes in one write, which is faster to simulate.
   world().faults.persist_min = world().faults.persist_max = 150;
@@ -85,6 +88,7 @@ void WholeBus::Pass(int64_t ms) {
   for (; ms > 0 && world().failure().empty(); ms -= kWholeBusStepMs) {
     cluster_.Pass(kWholeBusStepMs);
     pubsub_.Step();
+    VLOG_IF(1, world().now() % 1000 < kWholeBusStepMs) << "virtual time is " << world().now() << " ms";
     for (int n = 0; n < world().size(); ++n) {
       if (!world().Runs(n) || world().applied(n) == nullptr) continue;
       members_[n].catalog.Step();

@@ -292,7 +292,7 @@ void World::Crash(int n) {
   node.open.reset();
   node.open_ranges.clear();
   node.was_replica = false;
-  node.frozen = false;
+  node.frozen = node.silenced = false;
   node.held.clear();
   node.requests.clear();
   PlaneStops(n);
@@ -329,6 +329,11 @@ void World::Freeze(int n) {
     Log("freeze " + std::to_string(n));
     nodes_[n]->frozen = true;
   }
+}
+
+void World::Silence(int n) {
+  Freeze(n);
+  nodes_[n]->silenced = true;
 }
 
 void World::Thaw(int n) {
@@ -371,7 +376,7 @@ bus::LinkId World::Inject(int n, bus::MessagePtr message, LinkId link, const std
 
 void World::Feed(int n, uint32_t life, const bus::Event& event) {
   SimNode& node = *nodes_[n];
-  if (!node.up || node.life != life || !failure_.empty()) return;
+  if (!node.up || node.life != life || node.silenced || !failure_.empty()) return;
   if (node.frozen) {
     node.held.push_back(event);
   } else {

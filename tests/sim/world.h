@@ -103,6 +103,8 @@ class World {
   void Crash(int n);
   void Restart(int n, bool new_ip = false, bool lose_disk = false);
   void Freeze(int n);
+  // Like Freeze, for a node that will not be thawed. Its events are dropped instead of held.
+  void Silence(int n);
   void Thaw(int n);
   void SetHealthy(int n, bool healthy);  // of the data plane: a stalled one neither writes nor applies anything
   void SetDiskFull(int n, bool full);    // for nodes.conf

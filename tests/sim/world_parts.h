@@ -33,6 +33,7 @@ struct alignas(64) World::SimNode {
   std::vector<uint32_t> links[2];  // by parity and rank of the LinkId: a place in links_, 0: gone
   std::string ip;
   std::deque<bus::Event> held;  // while frozen
+  bool silenced = false;
 
   // Disk.
   bus::StatePtr disk, disk_before;
