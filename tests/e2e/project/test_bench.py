@@ -321,3 +321,14 @@ def test_bench_measures_replication(ops: Ops) -> None:
         assert row["ratio"] > 0 and row["seconds"]["low"] <= row["seconds"]["high"]
         for cell in row["cells"].values():
             assert cell["seconds"] > 0 and cell["replica_cpu_seconds"] > 0 and cell["longest_ms"] > 0
+
+
+@skein_only
+@pytest.mark.extras
+def test_the_simulated_bus_sends_about_as_much_as_real_nodes(ops: Ops) -> None:
+    code, said = ops("bench", "bus", "--no-install", "--json", "--real", "--nodes", 12, "--only", "idle,change")
+    assert code == 0, said
+    rows = {(row["situation"], row["source"]): row for row in json.loads(said[said.index("{"):])["bus"]}
+    assert len(rows) == 4
+    assert 0.5 < rows["idle", "simulated"]["messages"] / rows["idle", "real"]["messages"] < 2
+    assert rows["idle", "simulated"]["disk_bytes"] == 0 < rows["change", "simulated"]["disk_bytes"]

@@ -1,8 +1,10 @@
-"""An operator restores a directory, or upgrades the nodes."""
+"""An operator restores a directory, or restarts or upgrades the nodes."""
 
+from errors import await_true
 from faults import upgrades
 from faults.recovery.damage import back_up
 from faults.wipes import await_other_copies
+from production.cluster import Machine
 from production.plugins import OPERATOR, step
 from production.stage import Stage
 from production.steps.passwords import add_user, delete_user
@@ -34,3 +36,27 @@ def roll_upgrade(stage: Stage) -> str:
     for node in stage.cluster.machines:
         node.binary = stage.site.setup.binary
     return "all nodes restarted, healthy at most %.1f s after each" % worst
+
+
+@step(OPERATOR)
+def restart_in_batches(stage: Stage) -> str:
+    """Restarts all nodes in the batches that CLUSTER PLAN-RESTART chooses."""
+    planners = [node for node in stage.cluster.members if node.call("COMMAND", "INFO", "cluster|plan-restart")[0]]
+    if not planners:
+        return "no node runs a release that can plan a restart"
+    pending = {node.call("CLUSTER", "MYID"): node for node in stage.cluster.members}
+    batch: list[Machine] = []
+    sizes = []
+
+    def plan() -> bool:
+        batch[:] = map(pending.pop, stage.random.choice(planners).call("CLUSTER", "PLAN-RESTART", 0, *pending))
+        return bool(batch)
+
+    while pending:
+        await_true(plan, stage.fleet.patience, "no node can be restarted", 0.2)
+        stage.terminate(*batch)
+        stage.start(*batch)
+        stage.fleet.await_well()
+        sizes.append(str(len(batch)))
+    stage.roles = stage.fleet.roles()
+    return "restarted in batches of %s nodes" % ", ".join(sizes)
