@@ -173,7 +173,8 @@ void RequestQueue::FailUnrepeatable() {
     if (part.kind == RequestPart::Kind::kWatched) {
       Fail(number, s_.st.resp == 3 ? "_\r\n" : "*-1\r\n");
     } else if (part.kind == RequestPart::Kind::kWait) {
-      if (node == bus::kNobody || !topology.nodes[node].primary) Fail(number, ErrorReply(kWritesMayBeLost));
+      if (node == bus::kNobody || !IsCurrentPrimary(topology, topology.nodes[node]))
+        Fail(number, ErrorReply(kWritesMayBeLost));
     } else if (part.kind == RequestPart::Kind::kOptional) {
       if (context_->loop->now_mono_ms() - stalled_since_ms_ > kOptionalPatienceMs) Fail(number, "");
     } else if (part.slot != storage::kNoSlot && overtaken[part.slot]) {

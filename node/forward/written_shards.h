@@ -15,6 +15,14 @@ namespace skein::node {
 inline constexpr char kWritesMayBeLost[] =
     "UNBLOCKED a primary failed or was replaced after the client wrote to it: those writes may be lost";
 
+// A frozen primary cannot announce that it has been replaced, but its slots show that.
+inline bool IsCurrentPrimary(const bus::Topology& topology, const bus::TopologyNode& node) {
+  const auto succeeds = [&](const bus::TopologyNode& other) {
+    return other.slot_count != 0 && other.shard_id() == node.shard_id();
+  };
+  return node.primary && (node.slot_count != 0 || std::ranges::none_of(topology.nodes, succeeds));
+}
+
 class WrittenShards {
  public:
   struct Entry {
@@ -44,7 +52,9 @@ class WrittenShards {
   bool DropReplaced(const bus::Topology& topology) {
     bool confirmed = true;
     std::erase_if(entries_, [&](const Entry& entry) {
-      const auto is_it = [&](const bus::TopologyNode& node) { return node.primary && node.id() == entry.node_id; };
+      const auto is_it = [&](const bus::TopologyNode& node) {
+        return node.id() == entry.node_id && IsCurrentPrimary(topology, node);
+      };
       const bool replaced = (entry.lost && !entry.confirmed) || std::ranges::none_of(topology.nodes, is_it);
       confirmed &= !replaced || entry.confirmed;
       return replaced;

@@ -140,6 +140,16 @@ def test_a_failed_primary_loses_no_confirmed_write(make_node: MakeNode, fault: s
         assert writer.call("GET", "b") == b"1"
 
 
+@pytest.mark.slow
+def test_wait_ends_when_a_frozen_primary_is_replaced(make_node: MakeNode) -> None:
+    nodes = proxies.form(make_node, replica_of=[0], **proxies.QUORUM)
+    with connect(nodes[1]) as client:
+        client.call("SET", "b", 1)
+        nodes[0].freeze()
+        assert error_of(client, "WAIT", 1, 0).startswith("UNBLOCKED")
+        nodes[0].kill()
+
+
 def test_a_restart_is_a_pause(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node, appendonly="yes")
     with connect(nodes[1]) as waiter, appending(nodes[1]):
