@@ -95,7 +95,8 @@ Nodes ChooseRound(const Cluster& cluster, const std::set<std::string_view>& pend
   const auto is_owner = [&](NodeIndex node) { return cluster[node].slot_count != 0; };
   Nodes candidates = Where(cluster.members(), [&](NodeIndex node) { return !stopped[node] && is_pending(node); });
   std::ranges::stable_sort(candidates, {}, is_owner);
-  limit = std::min(limit, std::max<size_t>(1, (cluster.members().size() - down.size() - 1) / 2));
+  const size_t minority = (cluster.members().size() - 1) / 2;
+  limit = std::min(limit, minority > down.size() ? minority - down.size() : 1);
   size_t owners_left = (cluster.owners().size() + 2) / 3;
   std::set<NodeIndex> taken_shards;  // by primary
   Nodes round;

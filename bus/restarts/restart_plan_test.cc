@@ -104,6 +104,8 @@ TEST_F(RestartPlan, KeepsTheLimitAndAMajorityOfAllNodes) {
   EXPECT_EQ(Plan(InZone()), (Numbers{5, 6, 7, 8}));
   EXPECT_EQ(Plan(InZone(), 2), (Numbers{5, 6}));
   EXPECT_EQ(Plan({0, 1, 2, 3, 4, 99}), (Numbers{0, 1}));
+  Lose({8, 9});
+  EXPECT_EQ(Plan(InZone()), (Numbers{5, 6}));
 }
 
 TEST_F(RestartPlan, LeavesOutTheCopiesThatAShardNeeds) {

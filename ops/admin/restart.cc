@@ -10,6 +10,7 @@
 #include <cstring>
 #include <map>
 #include <set>
+#include <thread>
 #include <utility>
 
 #include "fmt/format.h"
@@ -23,6 +24,24 @@
 
 namespace skein::admin {
 namespace {
+
+absl::Status CannotRunProgram(const std::string& program, int error) {
+  return absl::InvalidArgumentError(fmt::format("cannot run {}: {}", program, std::strerror(error)));
+}
+
+absl::Status AwaitRestartProgram(const std::string& program, pid_t child) {
+  int status = 0;
+  for (pid_t ended = 0; (ended = waitpid(child, &status, WNOHANG)) != child;) {
+    if (ended < 0) return absl::InternalError(fmt::format("cannot wait for {}: {}", program, std::strerror(errno)));
+    if (Aborted())
+      return absl::CancelledError(fmt::format("interrupted; {} is still running as process {}", program, child));
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+  if (status == 0) return absl::OkStatus();
+  RETURN_IF_ERROR(CheckInterrupt());
+  return absl::AbortedError(WIFEXITED(status) ? fmt::format("{} exited with code {}", program, WEXITSTATUS(status))
+                                              : fmt::format("{} was ended by signal {}", program, WTERMSIG(status)));
+}
 
 // Runs the program without a shell. Its output goes to standard error, because standard output may be JSON.
 absl::Status RunRestartProgram(std::string program, std::vector<std::string> addresses) {
@@ -40,18 +59,14 @@ absl::Status RunRestartProgram(std::string program, std::vector<std::string> add
   posix_spawnattr_setsigdefault(&attributes, &ignored);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGDEF);
   pid_t child = 0;
+  // Ctrl-C must not end the program between stopping and starting a node, so it inherits that SIGINT is ignored. A
+  // process group of its own would keep it from asking for a password.
+  std::signal(SIGINT, SIG_IGN);
   const int error = posix_spawnp(&child, program.c_str(), &actions, &attributes, argv.data(), environ);
+  InstallSignalHandlers();
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&actions);
-  if (error != 0) return absl::InvalidArgumentError(fmt::format("cannot run {}: {}", program, std::strerror(error)));
-  int status = 0;
-  if (waitpid(child, &status, 0) < 0) {
-    return absl::InternalError(fmt::format("cannot wait for {}: {}", program, std::strerror(errno)));
-  }
-  if (status == 0) return absl::OkStatus();
-  RETURN_IF_ERROR(CheckInterrupt());
-  return absl::AbortedError(WIFEXITED(status) ? fmt::format("{} exited with code {}", program, WEXITSTATUS(status))
-                                              : fmt::format("{} was ended by signal {}", program, WTERMSIG(status)));
+  return error != 0 ? CannotRunProgram(program, error) : AwaitRestartProgram(program, child);
 }
 
 Json AddressesAsJson(const std::vector<std::string>& addresses) {
@@ -68,13 +83,19 @@ class RollingRestart {
   absl::Status Run(const Arguments& arguments) {
     RETURN_IF_ERROR(Await([&] { return CheckHealth(); }));
     RETURN_IF_ERROR(Select({arguments.operands().begin() + 1, arguments.operands().end()}));
+    WarnOfOnlyCopies();
     DeferInterrupts();
     absl::Status status = RunRounds(arguments);
+    if (!status.ok() && !absl::IsDeadlineExceeded(status) && !Aborted()) {
+      if (const absl::Status health = CheckHealth(); !health.ok()) output_->Say("Note: " + Message(health));
+    }
     const std::vector<std::string> left = AddressesOf(pending_);
     Json result = Json::Object().Set("rounds", rounds_).Set("pending", AddressesAsJson(left));
     if (!status.ok()) {
       result.Set("error", Message(status));
-      output_->Say(fmt::format("To continue, name the remaining nodes: {}", fmt::join(left, " ")));
+      if (!left.empty())
+        output_->Say(fmt::format("To continue, start any node that is down, and name the remaining nodes: {}",
+                                 fmt::join(left, " ")));
     }
     output_->Result(result);
     return status;
@@ -82,6 +103,16 @@ class RollingRestart {
 
  private:
   using Ids = std::vector<std::string>;
+
+  void WarnOfOnlyCopies() {
+    std::set<std::string> followed;
+    for (const auto& [id, node] : nodes_) followed.insert(node.primary_id);
+    for (const std::string& id : pending_) {
+      if (nodes_.at(id).slots.none() || followed.contains(id)) continue;
+      output_->Say(
+          fmt::format("{} has no replica, and will not be restarted until it has one.", nodes_.at(id).address.Text()));
+    }
+  }
 
   absl::Status RunRounds(const Arguments& arguments) {
     const size_t total = pending_.size();
@@ -100,6 +131,7 @@ class RollingRestart {
       }
       const std::vector<std::string> addresses = AddressesOf(batch);
       if (arguments.dry_run()) {
+        rounds_.Add(AddressesAsJson(addresses));
         output_->Say(fmt::format("Would restart {}, beginning with {}.", Count(total, "node"), addresses.front()));
         return absl::OkStatus();
       }
@@ -119,6 +151,7 @@ class RollingRestart {
     for (std::string last;;) {
       absl::Status status = attempt();
       if (!absl::IsUnavailable(status)) return status;
+      if (timeout_.count() == 0) return absl::DeadlineExceededError(Message(status));
       if (std::chrono::steady_clock::now() >= deadline) {
         return absl::DeadlineExceededError(fmt::format("gave up after {} s: {}", timeout_.count(), Message(status)));
       }
@@ -137,19 +170,20 @@ class RollingRestart {
       names.push_back(node.address.Text());
     }
     const std::vector<NodeStatus> nodes = ReadNodeHealth(addresses, cluster_.access());
-    if (const std::string why = FindUnhealthy(names, nodes, /*needs_replicas=*/false); !why.empty()) {
-      return absl::UnavailableError(why);
-    }
+    std::string why = FindUnhealthy(names, nodes, /*needs_replicas=*/false);
     for (const NodeStatus& node : nodes) {
       const auto former = former_run_ids_.find(node.id);
-      if (former != former_run_ids_.end() && former->second == node.run_id) {
-        return absl::UnavailableError(node.address.Text() + " has not restarted");
+      if (former == former_run_ids_.end() || !node.up()) continue;
+      if (former->second != node.run_id) {
+        std::erase(pending_, node.id);
+      } else if (why.empty()) {
+        why = node.address.Text() + " has not restarted";
       }
     }
+    if (!why.empty()) return absl::UnavailableError(why);
     nodes_.clear();
     for (const NodeStatus& node : nodes) nodes_.emplace(node.id, node);
-    std::erase_if(pending_,
-                  [&](const std::string& id) { return former_run_ids_.contains(id) || !nodes_.contains(id); });
+    std::erase_if(pending_, [&](const std::string& id) { return !nodes_.contains(id); });
     return absl::OkStatus();
   }
 
@@ -197,7 +231,7 @@ class RollingRestart {
   const std::chrono::seconds timeout_;
   Output* const output_;
   std::map<std::string, NodeStatus> nodes_;            // by ID, from the last time that all were healthy
-  Ids pending_;                                        // keys of `nodes_`, including those of the current round
+  Ids pending_;                                        // the keys of `nodes_` that have no new process yet
   std::map<std::string, std::string> former_run_ids_;  // by ID, for the nodes that were passed to the program
   std::string planner_;                                // a restarted node, which has the new release in an upgrade
   Json rounds_ = Json::Array();
@@ -207,6 +241,9 @@ absl::Status RunRestart(const Arguments& arguments, Output& output) {
   if (arguments.Value("--exec").empty() && !arguments.dry_run()) {
     return absl::InvalidArgumentError("give --exec PROGRAM, which restarts the nodes whose addresses it is passed");
   }
+  const std::string program = arguments.Value("--exec");
+  if (program.find('/') != std::string::npos && access(program.c_str(), X_OK) != 0)
+    return CannotRunProgram(program, errno);
   ASSIGN_OR_RETURN(const int64_t batch_size, arguments.Integer("--batch-size", 0, 0, kMaxBatchSize));
   ASSIGN_OR_RETURN(const int64_t timeout, arguments.Integer("--timeout", arguments.dry_run() ? 0 : 3600, 0, 86400));
   ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(arguments.operands()[0], arguments));

@@ -4,6 +4,8 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import pathlib
+import signal
 import subprocess
 import threading
 from collections.abc import Callable, Iterator
@@ -111,12 +113,35 @@ def test_refusals_and_failures(make_node: MakeNode) -> None:
 
     begin = ("restart", at(primary))
     assert "4 nodes, beginning with " + at(replica) in admin(*begin, "--dry-run", "--exec=false", "--timeout=60")
+    assert at(alone) + " has no replica" in admin(*begin, "--dry-run", "--timeout=60")
     assert "--exec PROGRAM" in admin(*begin, code=2)
     assert "no node has" in admin(*begin, "nowhere", "--exec=false", code=2)
-    assert "cannot run" in admin(*begin, "--exec", primary.folder / "absent", code=2)
+    assert "cannot run" in admin(*begin, "--dry-run", "--exec", primary.folder / "absent", code=2)
     failed = admin_json(*begin, "--exec=false", code=1)
     assert failed == {"rounds": [[at(replica)]], "pending": sorted(map(at, nodes)), "error": "false exited with code 1"}
     assert at(replica) + " has not restarted" in admin(*begin, "--exec=true", "--timeout=2", code=1)
     assert "no synchronized copy" in admin(*begin, at(alone), "--exec=false", "--timeout=2", code=1)
     replica.kill()
-    assert "gave up" in admin(*begin, "--exec=false", "--timeout=0", code=1)
+    assert "gave up" in admin(*begin, "--exec=false", "--timeout=1", code=1)
+
+
+def test_ctrl_c_lets_the_program_finish(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    *primaries, replica = stops.form(make_node, "memory", "PPP0", **SETTINGS)
+    program = tmp_path / "restart"
+    program.write_text("#!/bin/sh\necho stopping\nread line\necho started\n")
+    program.chmod(0o755)
+    command = [harness.admin_binary(), "restart", at(primaries[0]), "--json", "--exec", str(program)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+                          start_new_session=True) as tool:
+        assert tool.stderr
+        try:
+            assert tool.stderr.readline() == "stopping\n"
+            replica.terminate()
+            os.killpg(tool.pid, signal.SIGINT)
+            replica.start()
+            await_that(lambda: replica.info("replication")["master_link_status"] == "up")
+            result, said = tool.communicate("\n", 60)
+        finally:
+            tool.kill()
+    assert "started" in said and tool.returncode == 130
+    assert json.loads(result)["pending"] == sorted(map(at, primaries))
