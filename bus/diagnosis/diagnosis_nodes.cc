@@ -262,6 +262,27 @@ void CheckDescriptors(const Cluster& cluster, NodeIndex node, Findings* out) {
       cluster.Command(node, absl::StrCat("CONFIG SET maxclients ", status.max_clients() - missing))};
 }
 
+// Links outlast a bad certificate by some seconds, so this precedes the failure of a node.
+void CheckRejectedHandshakes(const Cluster& cluster, Findings* out) {
+  std::map<std::string, Nodes> diallers;  // by the address that they have dialled
+  for (const NodeIndex node : cluster.members()) {
+    const proto::NodeStatus* const account = cluster.account(node);
+    if (account != nullptr && !account->handshakes().rejected().empty())
+      diallers[account->handshakes().rejected()].push_back(node);
+  }
+  if (diallers.empty()) return;
+  for (const NodeIndex node : cluster.members()) {
+    const auto found = diallers.find(absl::StrCat(cluster[node].ip(), ":", cluster[node].bus_port));
+    if (found == diallers.end()) continue;
+    out->push_back({kRisk,
+                    "tls-rejected",
+                    absl::StrCat("TLS handshakes with ", cluster.Name(node), " fail on ", cluster.Names(found->second)),
+                    "Their logs give the reason. Restore the previous certificate, or add its authority to "
+                    "tls-ca-cert-file on every node.",
+                    {}});
+  }
+}
+
 // Returns whether waiting TLS handshakes explain the links that the node lacks.
 bool CheckHandshakes(const Cluster& cluster, NodeIndex node, Findings* out) {
   constexpr int64_t kLongBacklogMs = 3000;
@@ -360,6 +381,7 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
   }
   Nodes silent;
   std::set<std::string> versions;
+  CheckRejectedHandshakes(cluster, out);
   for (const NodeIndex node : cluster.Up(cluster.members())) {
     if (cluster.account(node) == nullptr) {
       silent.push_back(node);

@@ -23,6 +23,7 @@ void Alarms::Said(const std::string& place, CloseReason reason, int64_t now_ms) 
 }
 
 void Alarms::Over(const std::string& place) {
+  if (rejected_.first == place) rejected_ = {};
   const auto first = faults_.lower_bound({place, CloseReason::kNone});
   auto last = first;
   while (last != faults_.end() && last->first.first == place) ++last;

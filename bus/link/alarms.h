@@ -25,6 +25,10 @@ class Alarms {
   void Said(const std::string& place, CloseReason reason, int64_t now_ms);
   // Clears the fault: a connection to `place` is up, or nothing listens there any more.
   void Over(const std::string& place);
+  // Records that a TLS handshake with a dialled `place` was rejected, by either side.
+  void OnRejected(const std::string& place, int64_t now_ms) { rejected_ = {place, now_ms}; }
+  // Returns the last such place while its fault is recent and not over, and otherwise "".
+  std::string Rejected(int64_t now_ms) const { return now_ms - rejected_.second <= kRowMs ? rejected_.first : ""; }
   size_t size() const { return faults_.size(); }
 
  private:
@@ -34,6 +38,7 @@ class Alarms {
     uint32_t row = 0;
   };
   std::map<std::pair<std::string, CloseReason>, Fault> faults_;
+  std::pair<std::string, int64_t> rejected_;
 };
 
 }  // namespace skein::bus

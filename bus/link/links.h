@@ -169,6 +169,7 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
 
   const LinkCounters& counters() const { return counters_; }
   const HandshakeTurns& turns() const { return turns_; }
+  const Alarms& alarms() const { return alarms_; }
   std::vector<LinkView> View() const;
   size_t size() const { return links_.size(); }
   size_t closing() const { return closing_.size(); }

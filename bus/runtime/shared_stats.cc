@@ -81,9 +81,11 @@ BusStats SharedStats::Get() const {
 }
 
 std::string HandshakeStatus(const Links& links) {
-  if (links.turns().waiting() == 0) return "";
+  const std::string rejected = links.alarms().Rejected(MonotonicMs());
+  if (links.turns().waiting() == 0 && rejected.empty()) return "";
   proto::NodeStatus status;
   proto::NodeStatus::Handshakes* const handshakes = status.mutable_handshakes();
+  handshakes->set_rejected(rejected);
   handshakes->set_waiting(links.turns().waiting());
   handshakes->set_abandoned(links.counters().handshakes_abandoned);
   handshakes->set_backlog_ms(links.turns().BacklogMs(MonotonicMs()));

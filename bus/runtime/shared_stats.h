@@ -35,7 +35,7 @@ class SharedStats {
 
 // For CLUSTER LINKS. The bus thread.
 std::vector<LinkInfo> LinkInfos(const Links& links);
-// Returns a serialized proto::NodeStatus that describes the waiting TLS handshakes.
+// Returns a serialized proto::NodeStatus that describes the waiting and rejected TLS handshakes.
 std::string HandshakeStatus(const Links& links);
 
 }  // namespace skein::bus

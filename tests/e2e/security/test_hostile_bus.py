@@ -434,3 +434,23 @@ def test_the_bus_over_tls(make_node, certificates):
     poll_until(lambda: sum(closes(each).get("tls-renewed", 0) for each in nodes) >= 12, 20)
     poll_until(lambda: all(connections(each) == 4 for each in nodes), 20)
     clusters.await_whole(nodes)
+
+
+@pytest.mark.slow
+def test_the_doctor_names_a_certificate_that_other_nodes_reject(make_node, certificates, tmp_path):
+    files = dict(zip(("tls_cert_file", "tls_key_file", "tls_ca_cert_file"), certificates("node")))
+    nodes = [make_node(tls_cluster="yes", **files).start() for _ in range(3)]
+    clusters.form(nodes)
+    cert, key, _ = certificates("node", "other-ca", "renewed")
+    both = tmp_path / "both.crt"
+    both.write_bytes((tmp_path / "ca.crt").read_bytes() + (tmp_path / "other-ca.crt").read_bytes())
+
+    def reports():
+        findings = [dict(zip(one[::2], one[1::2])) for one in nodes[1].call("CLUSTER", "DOCTOR")]
+        return b" ".join(one[b"text"] for one in findings if one[b"code"] == b"tls-rejected")
+    nodes[0].call("CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key, "tls-ca-cert-file", str(both))
+    poll_until(lambda: b"with 127.0.0.1:%d" % nodes[0].port in reports(), 30)
+    for node in nodes[1:]:
+        node.call("CONFIG", "SET", "tls-ca-cert-file", str(both))
+    poll_until(lambda: not reports(), 30)
+    clusters.await_whole(nodes)
