@@ -46,6 +46,7 @@ class MemoryNetwork {
 
   void Restart(int n) {
     std::vector<std::string> ids;
+    ids.reserve(size());
     for (int i = 0; i < size(); ++i) ids.push_back(Id((n + i) % size()));
     Topology topology = TopologyOf(ids);
     for (int i = 0; i < size(); ++i) {

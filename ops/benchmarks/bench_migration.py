@@ -64,7 +64,7 @@ def move_atomically(source: launcher.Server, target: launcher.Server, slots: int
 
         process.wait_until(lambda: job()["state"] in ENDED, PATIENCE, 0.005)
         if job()["state"] != b"success":
-            raise RuntimeError("%s: the migration has not succeeded: %s" % (source.name, job()))
+            raise RuntimeError("%s: the migration has not succeeded: %s" % (source.binary, job()))
 
 
 def import_atomically(source: servers.Server, target: servers.Server, slots: int) -> None:
