@@ -42,7 +42,7 @@ def test_skein_passes_a_round(tmp_path: pathlib.Path) -> None:
     assert "production: 1 rounds, 0 failed" in said and not list(tmp_path.iterdir())
 
 
-@pytest.mark.parametrize("steps", ["stalled-connection cut-off-primary",
+@pytest.mark.parametrize("steps", ["stalled-connection cut-off-primary", "restart-in-batches tls-restart",
                                    "closed-port-then-primary hung-syncs-then-primary long-command-then-primary"])
 def test_a_shard_with_a_healthy_copy_serves(tmp_path: pathlib.Path, steps: str) -> None:
     said = rounds(tmp_path, "production --seed=1 --rounds=1 --timeout=3000 --only " + steps, 0)
