@@ -42,8 +42,8 @@ void DismissLostWitnesses(const NodeTable& table, OwnState* own) {
   if (2 * lost > std::ssize(witnesses)) own->SetElectorate(own->record().own_electorate(), {});
 }
 
-// Above this size, a restart of all nodes makes many groups resolve collisions at the same time.
-constexpr size_t kNodesWithFewCollisions = 32;
+// Above this size, a restart of all nodes makes many groups hold elections and resolve collisions at the same time.
+constexpr size_t kNodesWithFewDecisions = 32;
 
 // The first epoch from `least` on that no other group chooses: each of n owners has its own remainder modulo n.
 uint64_t EpochOfOwnRank(const NodeTable& table, const NodeId& group, uint64_t least) {
@@ -279,7 +279,7 @@ uint64_t QuorumGroup::MinEpoch() {
   });
   if (above != 0 && slots_.any()) {
     // Groups that all moved just above the highest epoch would collide again, at the cost of a decision each time.
-    if (parts_.table->size() > kNodesWithFewCollisions) {
+    if (parts_.table->size() > kNodesWithFewDecisions) {
       return EpochOfOwnRank(*parts_.table, id(), std::max(epoch + 1, parts_.slots->intrusion.winning_epoch));
     }
     return parts_.view->DistinctEpoch(id(), parts_.epochs->Max() + static_cast<uint64_t>(above));
@@ -304,6 +304,19 @@ void QuorumGroup::Propose(bool end) {
                                   " from the in-sync set: it ", removal.reason));
     parts_.out->Add(Fact{.type = Fact::Type::kRemoving, .node = removal.member.node.Hex(), .reason = removal.reason});
   }
+}
+
+bool QuorumGroup::AwaitsBusyVoters() const {
+  if (parts_.table->size() <= kNodesWithFewDecisions || leader_.has_value() || !governed() || lost_copy()) return false;
+  const quorum::ConfigurationPtr configuration = newest();
+  if (configuration->primary != self().node || parts_.table->self()->disk_faults.value_or(0) != 0) return false;
+  const quorum::Proposer* const proposer = parts_.consensus->proposer();
+  if ((proposer == nullptr || proposer->wanted() == nullptr) && !candidate_.Won(*configuration)) return false;
+  const auto runs = [&](const NodeId& id) {
+    const Node* const voter = parts_.table->Find(id);
+    return voter != nullptr && voter->reachable() && !voter->has_disk_fault(kStateFileFails);
+  };
+  return std::cmp_greater_equal(std::ranges::count_if(configuration->voters, runs), configuration->majority());
 }
 
 bool QuorumGroup::IsCutOff(const NodeId& primary) {

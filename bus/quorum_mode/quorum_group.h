@@ -93,6 +93,10 @@ class QuorumGroup {
   // See QuorumStatus::intact_history.
   IntactHistory intact_history() const { return intact_.Of(parts_.own->PrimaryIn(*parts_.table)); }
 
+  // Whether this node stands for election in a large cluster, and lacks only the answers of voters that are running.
+  // Flagging it would add to their work, and a successor would need the same voters.
+  bool AwaitsBusyVoters() const;
+
  private:
   void WriteRecord(const quorum::Configuration& configuration);
   void Promote(const quorum::Configuration& configuration);

@@ -15,6 +15,7 @@ namespace skein::bus {
 namespace {
 
 constexpr int64_t kCensusEveryMs = 250, kFoundingEveryMs = 50;
+constexpr int64_t kBusyVoterTimeouts = 4;
 // See proto::NodeState.
 constexpr uint32_t kQuorumStateFormat = 2;
 constexpr uint64_t kRestoredVersionSpread = 1 << 20;
@@ -414,8 +415,11 @@ void QuorumMode::UpdateStatus() {
 }
 
 uint64_t QuorumMode::StalledMs() const {
-  if (stalled_since_ms_ < 0) return 0;
+  // A new leader probes its group before UpdateStatus has ended the stall.
+  if (stalled_since_ms_ < 0 || (group_.leader() != nullptr && !shown_.leading)) return 0;
   const int64_t ms = parts_.clock.now() - stalled_since_ms_;
+  if (group_.AwaitsBusyVoters())
+    return static_cast<uint64_t>(std::max<int64_t>(1, ms - kBusyVoterTimeouts * parts_.clock.timeout()));
   // One that waits to be elected gets a node timeout for that. Any other has already failed.
   return static_cast<uint64_t>(group_.lost_copy() || group_.leader() != nullptr ? ms + parts_.clock.timeout() : ms);
 }

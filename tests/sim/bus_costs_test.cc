@@ -5,6 +5,7 @@
 
 #include <map>
 
+#include "absl/strings/match.h"
 #include "bus/engine/vote_pace.h"
 #include "tests/sanitized.h"
 
@@ -57,6 +58,20 @@ TEST(BusCosts, VotersSaveARestartInBatches) {
             bus::VotePace::kBurst + cost.ms / bus::VotePace::kIntervalMs + kOtherWrites);
   EXPECT_LT(cost.ms, 3500);
   EXPECT_LE(cost.decisions, 2) << "one election, and at most one collision of epochs";
+}
+
+TEST(BusCosts, PrimariesThatWaitForBusyVotersAreNotFlagged) {
+  if (kSanitized) GTEST_SKIP() << "too slow under a sanitizer";
+  WholeBus cluster({.nodes = 36});
+  cluster.world().faults.delay_min = cluster.world().faults.delay_max = 1300;
+  int stalls = 0;
+  cluster.world().on_note = [&](int, const bus::NoteEffect& note) {
+    stalls += absl::StrContains(note.text, "has been stalled");
+  };
+  const BusCost cost = MeasureCost(&cluster, Situation::kRestart);
+  ASSERT_EQ(cluster.world().failure(), "");
+  EXPECT_GT(cost.ms, cluster.world().node_timeout_ms());
+  EXPECT_EQ(stalls, 0);
 }
 
 }  // namespace
