@@ -76,7 +76,8 @@ def introduce(member: Node, newcomers: list[Node]) -> None:
             member.call("CLUSTER", "MEET", node.announced, node.port)
         return not missing
 
-    poll_until(all_known, 30, lambda: member.log_text()[-2000:])
+    # A newcomer closes its connections when it receives the shared users.
+    await_that(all_known, lambda: member.log_text()[-2000:], 30)
 
 
 def meet(newcomer: Node, node: Node) -> None:

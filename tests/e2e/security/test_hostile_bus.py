@@ -11,7 +11,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import clusters
+from support import clusters, doctor
 from support.bus_secret import ACCEPT, CHALLENGE, HELLO, MESSAGE, PROOF, STRANGER, Handshake, tagged
 from support.waits import poll_until
 
@@ -437,6 +437,7 @@ def test_the_bus_over_tls(make_node, certificates):
 
 
 @pytest.mark.slow
+@doctor.remedy("tls-rejected")
 def test_the_doctor_names_a_certificate_that_other_nodes_reject(make_node, certificates, tmp_path):
     files = dict(zip(("tls_cert_file", "tls_key_file", "tls_ca_cert_file"), certificates("node")))
     nodes = [make_node(tls_cluster="yes", **files).start() for _ in range(3)]
@@ -444,13 +445,11 @@ def test_the_doctor_names_a_certificate_that_other_nodes_reject(make_node, certi
     cert, key, _ = certificates("node", "other-ca", "renewed")
     both = tmp_path / "both.crt"
     both.write_bytes((tmp_path / "ca.crt").read_bytes() + (tmp_path / "other-ca.crt").read_bytes())
-
-    def reports():
-        findings = [dict(zip(one[::2], one[1::2])) for one in nodes[1].call("CLUSTER", "DOCTOR")]
-        return b" ".join(one[b"text"] for one in findings if one[b"code"] == b"tls-rejected")
+    doctor.write_keys(nodes[0])
     nodes[0].call("CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key, "tls-ca-cert-file", str(both))
-    poll_until(lambda: b"with 127.0.0.1:%d" % nodes[0].port in reports(), 30)
+    doctor.apply(doctor.await_findings(nodes[1], "tls-rejected", saying="with 127.0.0.1:%d" % nodes[0].port)[0])
     for node in nodes[1:]:
         node.call("CONFIG", "SET", "tls-ca-cert-file", str(both))
-    poll_until(lambda: not reports(), 30)
+    poll_until(lambda: not doctor.findings(nodes[1], "tls-rejected"), 30)
     clusters.await_whole(nodes)
+    doctor.expect_keys(nodes[0])
