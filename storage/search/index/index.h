@@ -1,0 +1,51 @@
+// One search index. Queries read it through IndexReader.
+#ifndef SKEIN_STORAGE_SEARCH_INDEX_INDEX_H_
+#define SKEIN_STORAGE_SEARCH_INDEX_INDEX_H_
+
+#include <cstddef>
+#include <memory>
+#include <string_view>
+
+#include "storage/search/index/document.h"
+#include "storage/search/index/statistics.h"
+#include "storage/search/schema/definition.h"
+
+namespace skein::storage::search {
+
+class VectorIndex;
+struct IndexContent;
+
+// An index has no lock. Either one thread changes it, or any number of threads use its const methods and readers.
+class Index {
+ public:
+  explicit Index(std::shared_ptr<const Definition> definition);
+  ~Index();
+
+  const Definition& definition() const { return *definition_; }
+  // Adopts a result of ParseAlter. Existing documents lack the new fields until the caller puts them again.
+  void Extend(std::shared_ptr<const Definition> definition);
+
+  // Adds or replaces a document that was prepared with the current definition or an earlier one. If the document has
+  // an error, this erases its key and counts the failure.
+  void Put(const PreparedDocument& document);
+  // Returns whether the key was indexed.
+  bool Erase(std::string_view key);
+
+  // The caller uses this to schedule the work on a graph, and to save and load it. Only Put and Erase may add and
+  // remove vectors.
+  VectorIndex& mutable_vectors(FieldId field);
+
+  // The cost of both is proportional to the number of fields.
+  size_t memory() const;
+  IndexStatistics Statistics() const;
+
+ private:
+  friend class IndexReader;
+
+  std::shared_ptr<const Definition> definition_;
+  const std::unique_ptr<IndexContent> content_;
+};
+
+}  // namespace skein::storage::search
+
+#endif  // SKEIN_STORAGE_SEARCH_INDEX_INDEX_H_
