@@ -42,6 +42,7 @@ class DocSet {
 
   void Add(DocId doc);
   void Remove(DocId doc);
+  void ShrinkToFit();
   DocSet& operator&=(const DocSet& other);
   DocSet& operator|=(const DocSet& other);
   DocSet& operator-=(const DocSet& other);
@@ -63,7 +64,7 @@ class DocSetBuilder {
   void SetBits(std::span<const DocId> docs);
 
   std::vector<DocId> few_;
-  std::vector<uint64_t> bits_;  // replaces `few_` when that has grown
+  std::vector<uint64_t> bits_;  // takes the documents once `few_` is full
   DocSet sets_;
 };
 

@@ -19,11 +19,9 @@ struct PreparedField {
 
   FieldId field = 0;
   UnixMillis expire_at = kNoExpiry;
-  // A hash of the values. An update skips the fields in which it is unchanged.
-  uint64_t fingerprint = 0;
 
   // The first value, as StoredValue describes it. A number is kept as its eight bytes.
-  std::string first_value;
+  std::optional<std::string> first_value;
   bool truncated = false;
 
   std::vector<std::string> terms;  // TEXT and TAG: the distinct words or tags
@@ -40,7 +38,7 @@ struct DocumentError {
 struct PreparedDocument {
   std::string key;
   DocumentHeader header;
-  std::vector<PreparedField> fields;   // those that have a value, in ascending order
+  std::vector<PreparedField> fields;   // those that the document has, in ascending order
   std::optional<DocumentError> error;  // A malformed value excludes the whole document.
 };
 

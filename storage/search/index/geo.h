@@ -6,7 +6,8 @@
 #include <optional>
 #include <string_view>
 
-#include "absl/functional/function_ref.h"
+#include "storage/search/index/doc_set.h"
+#include "storage/search/index/ordered_docs.h"
 #include "storage/search/index/types.h"
 
 namespace skein::storage::search {
@@ -20,9 +21,8 @@ double MetersBetween(GeoPoint a, GeoPoint b);
 
 // A key orders points by bands of latitude, and within a band by longitude. It is precise to a centimetre.
 uint64_t GeoKey(GeoPoint point);
-GeoPoint PointOfGeoKey(uint64_t key);
-// Visits inclusive ranges of keys that together cover a circle.
-void CoverCircle(GeoPoint center, double meters, absl::FunctionRef<void(uint64_t first, uint64_t last)> visit);
+// Returns the documents that have a key within the circle.
+DocSet FindInCircle(const OrderedDocs& points, GeoPoint center, double meters);
 
 }  // namespace skein::storage::search
 

@@ -4,10 +4,13 @@
 
 #include <cstddef>
 #include <memory>
+#include <string>
 #include <string_view>
 
+#include "storage/search/index/doc_set.h"
 #include "storage/search/index/document.h"
 #include "storage/search/index/statistics.h"
+#include "storage/search/index/types.h"
 #include "storage/search/schema/definition.h"
 
 namespace skein::storage::search {
@@ -30,9 +33,14 @@ class Index {
   void Put(const PreparedDocument& document);
   // Returns whether the key was indexed.
   bool Erase(std::string_view key);
+  // Erases up to `most` documents of these slots. Returns whether there may be more.
+  bool EraseSlots(const SlotMask& slots, size_t most);
 
-  // The caller uses this to schedule the work on a graph, and to save and load it. Only Put and Erase may add and
-  // remove vectors.
+  // Does up to `steps` steps of VectorIndex::Maintain in each vector field, and returns NeedsMaintenance().
+  bool Maintain(size_t steps);
+  bool NeedsMaintenance() const;
+  // The caller uses this to spread the work on a graph over threads, and to save and load it. Only Put and Erase may
+  // add and remove vectors.
   VectorIndex& mutable_vectors(FieldId field);
 
   // The cost of both is proportional to the number of fields.
@@ -41,6 +49,12 @@ class Index {
 
  private:
   friend class IndexReader;
+
+  // Returns the entries of a StoredField.
+  std::string Encode(const PreparedField& prepared);
+  // Applies the difference between two sequences of stored fields, except that it adds no vectors.
+  void UpdateFields(DocId doc, std::string_view before, std::string_view after);
+  void Remove(DocId doc);
 
   std::shared_ptr<const Definition> definition_;
   const std::unique_ptr<IndexContent> content_;

@@ -2,20 +2,17 @@
 #ifndef SKEIN_STORAGE_SEARCH_INDEX_INDEX_TESTING_H_
 #define SKEIN_STORAGE_SEARCH_INDEX_INDEX_TESTING_H_
 
-#include <memory>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "storage/search/index/index.h"
 #include "storage/search/index/reader.h"
+#include "storage/search/schema/schema_testing.h"
 
 namespace skein::storage::search {
 
 using TestHash = std::vector<std::pair<std::string_view, std::string_view>>;
-
-// Takes the arguments of FT.CREATE, separated by spaces: "i SCHEMA title TEXT".
-std::shared_ptr<const Definition> DefineIndex(std::string_view arguments);
 
 // The document gets the slot of its key, and version 0.
 void PutHash(Index& index, std::string_view key, const TestHash& hash, UnixMillis expire_at = kNoExpiry);

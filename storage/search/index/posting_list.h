@@ -7,7 +7,7 @@
 #include <span>
 
 #include "storage/search/index/doc_set.h"
-#include "storage/search/schema/definition.h"
+#include "storage/search/index/types.h"
 
 namespace skein::storage::search {
 
@@ -26,6 +26,9 @@ class PostingList {
   PostingList(const PostingList&) = delete;
   PostingList& operator=(const PostingList&) = delete;
   ~PostingList();
+
+  // Adds the documents that have a posting in one of the fields. Null stands for all fields.
+  void AddDocuments(const FieldMask* fields, DocSetBuilder* docs) const;
 
   // The list must not have a posting for this document and field.
   void Insert(const Posting& posting, size_t* memory);
@@ -57,6 +60,7 @@ class PostingList {
   const Block* blocks() const { return capacity_ == 1 ? &only_ : several_; }
   // Returns the first block that does not end before this posting, or `count_`.
   uint32_t FindBlock(DocId doc, FieldId field) const;
+  void Append(const Posting& posting, size_t* memory);
   void InsertBlock(uint32_t at, size_t* memory);
   void EraseBlock(uint32_t at, size_t* memory);
   void SplitBlock(uint32_t at, size_t* memory);

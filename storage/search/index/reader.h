@@ -20,6 +20,7 @@ namespace skein::storage::search {
 
 class Index;
 class VectorIndex;
+struct IndexContent;
 
 // Any number of readers may use an index while nothing changes it. A change invalidates them, and all IDs and views
 // that they have returned. Unless a method says otherwise, it leaves out other slots, expired keys and expired fields.
@@ -31,7 +32,7 @@ class IndexReader {
   // Sees all slots.
   IndexReader(const Index& index, UnixMillis now);
 
-  const Definition& definition() const;
+  const Definition& definition() const { return definition_; }
 
   // Documents.
   const DocSet& all() const;
@@ -51,7 +52,7 @@ class IndexReader {
   TermId FindStem(std::string_view stem) const;
   // Visits the words from `first` on, in the order of their bytes.
   void ForEachWordFrom(std::string_view first, TermVisitor visit) const;
-  // Returns the documents that have any of the terms in any of the fields.
+  // Returns the documents that have any of the terms in any of the fields. It ignores kNoTerm.
   DocSet MatchTerms(std::span<const TermId> terms, const FieldMask& fields) const;
   // Replaces `words` with those of the document, in the order of their positions.
   void ReadWords(DocId doc, std::vector<WordOccurrence>* words) const;
@@ -89,10 +90,12 @@ class IndexReader {
  private:
   const DocSet* ExpiredIn(FieldId field) const;
 
-  const Index& index_;
+  const Definition& definition_;
+  const IndexContent& content_;
   DocSet hidden_;
   std::optional<DocSet> visible_;                    // set if any document is hidden
   std::vector<std::pair<FieldId, DocSet>> expired_;  // the fields that have expired in any visible document
+  DocSet with_expired_text_;
   uint64_t total_length_;
 };
 

@@ -1,0 +1,113 @@
+#include "storage/search/index/capture.h"
+
+#include <algorithm>
+
+#include "absl/container/fixed_array.h"
+#include "absl/container/inlined_vector.h"
+#include "storage/keyspace/hash.h"
+#include "storage/keyspace/module_entry.h"
+#include "storage/modules/json/document.h"
+#include "storage/search/index/packing.h"
+
+namespace skein::storage::search {
+namespace {
+
+// The ID, expiration time and size of a captured field take at most this many bytes.
+constexpr size_t kCapturedFieldOverhead = 16;
+
+// A hash disappears with its last field. Finding that time takes a scan, which a writer cannot afford in a large hash.
+UnixMillis ExpiryOfAllFields(const Hash& hash) {
+  if (hash.size() > kMaxFields || !hash.expires()) return kNoExpiry;
+  UnixMillis last = kNoExpiry;
+  bool persistent = false;
+  hash.ForEach([&](const FieldValue& pair) {
+    persistent |= pair.expire_at == kNoExpiry;
+    last = std::max(last, pair.expire_at);
+  });
+  return persistent ? kNoExpiry : last;
+}
+
+Capture CaptureHashEntry(const Definition& definition, const Entry& entry, DocumentHeader header) {
+  const Hash hash(entry);
+  // A value that is stored as an integer has its text in the FoundField.
+  absl::FixedArray<FoundField, 16> found(definition.fields.size());
+  absl::InlinedVector<Capture::HashField, 16> fields;
+  bool all_expire = true;
+  for (size_t id = 0; id < definition.fields.size(); ++id) {
+    if (!hash.Find(definition.fields[id].identifier, &found[id])) continue;
+    fields.push_back({static_cast<FieldId>(id), found[id].value, found[id].expire_at});
+    all_expire &= found[id].expire_at != kNoExpiry;
+  }
+  const UnixMillis emptied = all_expire ? ExpiryOfAllFields(hash) : kNoExpiry;
+  if (emptied != kNoExpiry && (header.expire_at == kNoExpiry || emptied < header.expire_at)) header.expire_at = emptied;
+  return Capture::OfHash(entry.key(), header, fields);
+}
+
+}  // namespace
+
+Capture::Capture(std::string_view key, const DocumentHeader& header, Content content, size_t content_size)
+    : header_(header), key_size_(static_cast<uint32_t>(key.size())), content_(content) {
+  bytes_.reserve(key.size() + content_size);
+  bytes_.append(key);
+}
+
+std::optional<Capture> Capture::OfEntry(const Definition& definition, const Entry& entry, uint16_t slot,
+                                        uint64_t version) {
+  const DocumentHeader header{slot, version, entry.expire_at()};
+  if (definition.key_type == KeyType::kHash && entry.type() == ValueType::kHash) {
+    return CaptureHashEntry(definition, entry, header);
+  }
+  if (definition.key_type == KeyType::kJson && ModuleEntry::Holds(entry, ModuleId::kJson)) {
+    return OfJson(entry.key(), header, ModuleEntry::BytesOf(entry));
+  }
+  return std::nullopt;
+}
+
+Capture Capture::OfHash(std::string_view key, const DocumentHeader& header, std::span<const HashField> fields) {
+  size_t bytes = 0;
+  for (const HashField& field : fields) bytes += field.value.size();
+  if (bytes > kMaxIndexedBytes) return {key, header, Content::kTooLarge, 0};
+  Capture capture(key, header, Content::kHash, bytes + fields.size() * kCapturedFieldOverhead);
+  for (const HashField& field : fields) {
+    packing::AppendVarint(field.field, &capture.bytes_);
+    packing::AppendFixed(field.expire_at, &capture.bytes_);
+    packing::AppendSized(field.value, &capture.bytes_);
+  }
+  return capture;
+}
+
+Capture Capture::OfJson(std::string_view key, const DocumentHeader& header, std::string_view stored) {
+  Capture capture(key, header, Content::kJson, stored.size());
+  capture.bytes_.append(stored);
+  json::Share(json::TreeOf(stored));
+  return capture;
+}
+
+Capture& Capture::operator=(Capture&& other) noexcept {
+  bytes_.swap(other.bytes_);
+  std::swap(header_, other.header_);
+  std::swap(key_size_, other.key_size_);
+  std::swap(content_, other.content_);
+  return *this;
+}
+
+Capture::~Capture() {
+  if (content_ == Content::kJson) json::Drop(json::TreeOf(stored_json()));
+}
+
+size_t Capture::memory() const { return sizeof(*this) + bytes_.capacity() + json::TreeOf(stored_json()).memory; }
+
+void Capture::ForEachHashField(absl::FunctionRef<void(const HashField&)> visit) const {
+  if (content_ != Content::kHash) return;
+  for (std::string_view rest = std::string_view(bytes_).substr(key_size_); !rest.empty();) {
+    const auto field = static_cast<FieldId>(packing::TakeVarint(&rest));
+    const auto expire_at = packing::TakeFixed<UnixMillis>(&rest);
+    visit({field, packing::TakeSized(&rest), expire_at});
+  }
+}
+
+std::string_view Capture::stored_json() const {
+  return content_ == Content::kJson ? std::string_view(bytes_).substr(key_size_) : std::string_view();
+}
+
+}  // namespace skein::storage::search
