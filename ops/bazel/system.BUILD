@@ -45,6 +45,14 @@ cc_library(name = "simdjson", linkopts = ["-lsimdjson"])
 
 cc_library(name = "re2", linkopts = ["-lre2"])
 
+cc_library(name = "hwy", linkopts = ["-lhwy"])
+
+cc_library(name = "roaring", linkopts = ["-lroaring"])
+
+cc_library(name = "utf8proc", linkopts = ["-lutf8proc"])
+
+cc_library(name = "stemmer", linkopts = ["-lstemmer"])
+
 # The C++ build, whose errors run destructors; with cjson and bit.
 # Static, so that node/scripting/string_table.cc can replace luaS_newlstr.
 cc_library(

@@ -6,7 +6,7 @@ import platform
 import pytest
 
 from packages import package_files
-from toolchain import architectures, debian_lua, toolchains
+from toolchain import architectures, debian_static, toolchains
 
 pytestmark = [pytest.mark.core, pytest.mark.unsanitized]
 
@@ -31,12 +31,12 @@ def test_warnings_stop_only_the_build_that_ci_checks(tmp_path: pathlib.Path, mon
 
 def test_a_missing_or_changed_lua_package_installs_nothing(tmp_path: pathlib.Path) -> None:
     with pytest.raises(RuntimeError, match="cannot download.*SKEIN_DEBIAN_MIRROR"):
-        debian_lua.install(tmp_path / "prefix", tmp_path.as_uri())
-    package = tmp_path / ("pool/main/l/%s_%s.deb" % (next(iter(debian_lua.PACKAGES)), architectures.NATIVE))
+        debian_static.install(tmp_path / "prefix", tmp_path.as_uri())
+    package = tmp_path / ("pool/main/%s_%s.deb" % (next(iter(debian_static.PACKAGES)), architectures.NATIVE))
     package.parent.mkdir(parents=True)
     package.write_text("changed")
     with pytest.raises(RuntimeError, match="wrong checksum"):
-        debian_lua.install(tmp_path / "prefix", tmp_path.as_uri())
+        debian_static.install(tmp_path / "prefix", tmp_path.as_uri())
     assert not (tmp_path / "prefix").exists()
 
 
