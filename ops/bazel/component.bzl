@@ -20,6 +20,7 @@ _FOLDERS = {
     "node": ["node/" + room for room in NODE_ROOMS + ["commands/docs", "http/console"]],
     "ops/admin": ["ops/admin"] + ["ops/admin/" + room for room in ["archive", "base", "data", "feed", "http", "store"]],
     "storage": ["storage"] + ["storage/" + room for room in _STORAGE_ROOMS],
+    "storage/search": ["storage/search/" + room for room in ["text", "schema", "index"]],
 }
 
 # Larger units save little more time, and the compiler needs more memory.

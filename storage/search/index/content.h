@@ -27,6 +27,7 @@ struct IndexContent {
   DocumentTable documents;
   TextIndex text;
   std::vector<FieldContent> fields;
+  size_t definition_bytes = 0;
   IndexingFailures failures;
 };
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "storage/modules/json/document.h"
 #include "storage/modules/json/select.h"
 #include "storage/search/index/geo.h"
@@ -52,10 +53,7 @@ class FieldPreparer {
         break;
       }
       case FieldType::kVector:
-        if (const absl::Status valid = ValidateVector(field_.vector, value); !valid.ok())
-          return Fail(std::string(valid.message()));
-        prepared_.vectors += value;
-        break;
+        return AddBlob(value);
     }
     return true;
   }
@@ -108,6 +106,17 @@ class FieldPreparer {
     constexpr const char* kNames[] = {"null", "a boolean", "a number", "a string", "a nested array", "an object"};
     return Fail("Invalid JSON type: a " + std::string(FieldTypeName(field_.type)) + " field cannot index " +
                 kNames[static_cast<size_t>(type)]);
+  }
+
+  bool AddBlob(std::string_view blob) {
+    if (blob.size() != VectorBytes(field_.vector)) {
+      return Fail(absl::StrCat("Could not add vector with blob size ", blob.size(), " (expected size ",
+                               VectorBytes(field_.vector), ")"));
+    }
+    const absl::Status valid = ValidateVector(field_.vector, blob);
+    if (!valid.ok()) return Fail(std::string(valid.message()));
+    prepared_.vectors += blob;
+    return true;
   }
 
   bool AddJsonVector(const json::Value& array) {

@@ -17,13 +17,20 @@ void CountIndexingFailure(const PreparedDocument& document, IndexingFailures* fa
   failures->last_key = document.key.substr(0, kMaxNameBytes);
 }
 
+size_t EstimateDefinitionBytes(const Definition& definition) {
+  size_t bytes = sizeof(definition) + definition.fields.capacity() * sizeof(Field);
+  for (const std::string& word : CanonicalArguments(definition)) bytes += sizeof(std::string) + word.size();
+  return bytes;
+}
+
 size_t MemoryOfField(const FieldContent& field) {
   return (field.tags != nullptr ? sizeof(TagIndex) + field.tags->memory() : 0) + field.keys.memory() +
          (field.vectors != nullptr ? field.vectors->Stats().bytes : 0) + field.present.memory() + field.expiry.memory();
 }
 
 size_t MemoryOfDocuments(const IndexContent& content) {
-  return sizeof(content) + content.fields.capacity() * sizeof(FieldContent) + content.documents.memory();
+  return sizeof(content) + content.definition_bytes + content.fields.capacity() * sizeof(FieldContent) +
+         content.documents.memory();
 }
 
 // The entries of a numeric or geo field are its keys, of eight bytes each.
@@ -43,6 +50,7 @@ Index::~Index() = default;
 void Index::Extend(std::shared_ptr<const Definition> definition) {
   CHECK(definition->fields.size() >= content_->fields.size());
   definition_ = std::move(definition);
+  content_->definition_bytes = EstimateDefinitionBytes(*definition_);
   content_->fields.reserve(definition_->fields.size());
   for (const Field& field : std::span(definition_->fields).subspan(content_->fields.size())) {
     FieldContent& added = content_->fields.emplace_back();
