@@ -1,0 +1,23 @@
+// Conversions between the elements of vectors and doubles.
+#ifndef SKEIN_STORAGE_SEARCH_VECTOR_ELEMENTS_H_
+#define SKEIN_STORAGE_SEARCH_VECTOR_ELEMENTS_H_
+
+#include <cstddef>
+#include <string_view>
+#include <vector>
+
+#include "storage/search/vector/vector_spec.h"
+
+namespace skein::storage::search::ann {
+
+size_t ElementBytes(VectorType type);
+
+std::vector<double> DecodeElements(VectorType type, std::string_view bytes);
+
+// Writes the nearest value of a floating-point type, with ties to even. Returns false if `number` is out of range, or
+// has a fraction although the type is an integer.
+bool EncodeElement(VectorType type, double number, char* to);
+
+}  // namespace skein::storage::search::ann
+
+#endif  // SKEIN_STORAGE_SEARCH_VECTOR_ELEMENTS_H_
