@@ -18,8 +18,10 @@
 
 namespace skein::storage::search {
 
+namespace ann {
 class HnswGraph;
 class VectorStore;
+}  // namespace ann
 
 struct VectorStats {
   size_t documents = 0;
@@ -49,7 +51,7 @@ class VectorIndex {
   ~VectorIndex();
 
   const VectorSpec& spec() const;
-  // Takes constant time.
+  // Takes constant time. The sizes are estimates, typically within a few percent.
   VectorStats Stats() const;
 
   // Replaces the vectors of a document. `vectors` is the concatenation of any number of vectors that have passed
@@ -64,7 +66,7 @@ class VectorIndex {
   absl::StatusOr<VectorResult> Within(const VectorQuery& query, double radius) const;
 
   // Does up to `steps` steps of background work, and returns NeedsMaintenance(). A step frees or links about one
-  // vector, which takes less than a millisecond with the default parameters.
+  // vector, which takes about a millisecond with the default parameters.
   bool Maintain(size_t steps);
   bool NeedsMaintenance() const;
 
@@ -75,6 +77,7 @@ class VectorIndex {
   bool ApplyLinks(const VectorLinkPlan& plan);
 
   // Returns the next block of the saved graph, which has about 64 KiB. The index may change between two calls.
+  // A FLAT index saves one empty block, and ignores all blocks.
   std::string SaveGraph(GraphSaveCursor* cursor) const;
   // Takes the links of unlinked vectors from one block. Call it after Set for all documents, and before Maintain.
   // Blocks may be missing or outdated. A damaged block gives an error and changes nothing.
@@ -84,8 +87,8 @@ class VectorIndex {
   void CheckInvariants() const;
 
  private:
-  std::unique_ptr<VectorStore> store_;
-  std::unique_ptr<HnswGraph> graph_;  // null for FLAT
+  std::unique_ptr<ann::VectorStore> store_;
+  std::unique_ptr<ann::HnswGraph> graph_;  // null for FLAT
 };
 
 }  // namespace skein::storage::search

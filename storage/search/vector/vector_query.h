@@ -28,7 +28,7 @@ class VectorFilter {
 enum class VectorStrategy : uint8_t {
   kAutomatic,
   kScan,  // compares the query with every document that passes the filter, so the answer is exact
-  kWalk,  // searches the graph, and scans only if that finds too few documents
+  kWalk,  // searches the graph, unless much of it is unlinked or it yields too few documents
 };
 
 struct VectorQuery {
