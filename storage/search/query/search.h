@@ -1,0 +1,53 @@
+// Runs FT.SEARCH. Results own their data, so they remain valid when the index changes.
+#ifndef SKEIN_STORAGE_SEARCH_QUERY_SEARCH_H_
+#define SKEIN_STORAGE_SEARCH_QUERY_SEARCH_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "storage/search/query/matches.h"
+#include "storage/search/query/search_request.h"
+
+namespace skein::storage::search {
+
+// The value by which SORTBY orders a hit. Hits without one come last in both directions.
+using HitSortKey = std::variant<std::monostate, double, std::string>;
+
+struct SearchHit {
+  size_t memory() const;
+
+  std::string key;
+  uint16_t slot = 0;
+  uint64_t version = 0;
+  double score = 0;  // 0 unless the request needs scores
+  HitSortKey sort_key;
+  std::vector<double> distances;  // one for each of Query::distance_names; NaN if the document has none
+};
+
+struct SearchResult {
+  size_t memory() const;
+  std::string Encode() const;
+  static absl::StatusOr<SearchResult> Decode(std::string_view bytes);
+
+  uint64_t total = 0;
+  std::vector<SearchHit> hits;
+};
+
+// Returns the total and the requested page of one index.
+absl::StatusOr<SearchResult> Search(const SearchRequest& request, const QueryContext& context);
+
+// Returns one shard's part of the answer, which has at most `offset + count` hits, or at most k for KNN.
+absl::StatusOr<SearchResult> SearchPart(const SearchRequest& request, const QueryContext& context);
+
+// Returns what Search would return on one index with all documents. The parts may be in any order, and must cover
+// disjoint sets of keys (see QueryContext). Parts that visibly overlap, or belong to another request, give an error.
+absl::StatusOr<SearchResult> MergeSearchParts(const SearchRequest& request, std::vector<SearchResult> parts);
+
+}  // namespace skein::storage::search
+
+#endif  // SKEIN_STORAGE_SEARCH_QUERY_SEARCH_H_
