@@ -22,7 +22,7 @@ namespace skein::storage::search {
 // This limit applies to the text together with each use of a parameter.
 inline constexpr size_t kMaxQueryBytes = size_t{4} << 20;
 inline constexpr size_t kMaxQueryDepth = 128;
-// Each word, tag and condition is a clause.
+// Each word, tag, field name and unary operator is a clause.
 inline constexpr size_t kMaxQueryClauses = 32768;
 inline constexpr size_t kMaxQueryDistances = 16;
 inline constexpr uint32_t kMaxQueryWeight = 1'000'000;
@@ -59,6 +59,9 @@ struct QueryNode {
 
   explicit QueryNode(Kind node_kind) : kind(node_kind) {}
 
+  // Whether the node contains words outside negations.
+  bool HasScoredText() const;
+
   Kind kind;
   std::optional<double> weight;
   std::vector<std::unique_ptr<QueryNode>> children;
@@ -80,7 +83,7 @@ struct QueryNode {
 
 struct Query {
   // Whether scores depend on TextStatistics.
-  bool HasScoredText() const;
+  bool HasScoredText() const { return root->HasScoredText(); }
   size_t memory() const;
 
   std::unique_ptr<QueryNode> root;

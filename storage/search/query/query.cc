@@ -1,0 +1,277 @@
+#include "storage/search/query/query.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "fmt/format.h"
+#include "storage/search/query/condition_parser.h"
+#include "storage/search/query/query_arguments.h"
+#include "storage/search/query/query_scanner.h"
+
+namespace skein::storage::search {
+namespace {
+
+// A recursive-descent parser for the grammar in README.md. A null node stands for stop words, which are left out of
+// the expression that contains them.
+class QueryParser {
+ public:
+  QueryParser(const Definition& definition, std::string_view text, const QueryOptions& options)
+      : definition_(definition),
+        options_(options),
+        in_(text, options),
+        conditions_(definition, in_, query_.distance_names) {
+    for (size_t id = 0; id < definition.fields.size(); ++id) {
+      const Field& field = definition.fields[id];
+      if (field.type != FieldType::kText) continue;
+      allowed_[id] = options.in_fields.empty();
+      stemmed_[id] = !field.no_stem && !options.verbatim;
+      with_empty_[id] = field.index_empty;
+    }
+    for (const std::string_view name : options.in_fields) {
+      const std::optional<FieldId> id = definition.FindField(name);
+      if (id && definition.fields[*id].type == FieldType::kText) {
+        allowed_.set(*id);
+      } else {
+        in_.Fail(fmt::format("INFIELDS names `{}`, which is not a TEXT field", QueryExcerpt(name)));
+      }
+    }
+    fields_ = allowed_;
+  }
+
+  absl::StatusOr<Query> Parse() && {
+    if (AtOperand()) {
+      query_.root = Expression();
+      if (in_.AtArrow('[')) query_.knn = conditions_.Knn();
+    }
+    in_.SkipSeparators();
+    if (!in_.done()) in_.SyntaxError();
+    if (!in_.status().ok()) return in_.status();
+    if (!query_.root) query_.root = std::make_unique<QueryNode>(Kind::kNothing);
+    if (options_.in_keys) query_.in_keys.emplace(options_.in_keys->begin(), options_.in_keys->end());
+    query_.dialect = in_.dialect();
+    return std::move(query_);
+  }
+
+ private:
+  using Kind = QueryNode::Kind;
+  using Node = std::unique_ptr<QueryNode>;
+  using Rule = Node (QueryParser::*)();
+
+  bool AtOperand() {
+    in_.SkipSeparators();
+    return !in_.done() && !in_.AtAnyOf(")[]{}|:;=");
+  }
+
+  bool TakeBar() {
+    in_.SkipSeparators();
+    return in_.Take("|");
+  }
+
+  Node Combine(Kind kind, std::vector<Node> children) {
+    std::erase(children, nullptr);
+    if (children.empty()) return nullptr;
+    if (children.size() == 1 && (kind == Kind::kAnd || kind == Kind::kOr)) return std::move(children.front());
+    Node node = std::make_unique<QueryNode>(kind);
+    node->children = std::move(children);
+    node->slop = options_.slop;
+    node->in_order = options_.in_order;
+    return node;
+  }
+
+  Node Union(Rule rule) {
+    std::vector<Node> children;
+    do {
+      children.push_back((this->*rule)());
+    } while (TakeBar());
+    return Combine(Kind::kOr, std::move(children));
+  }
+
+  Node Intersection(Rule rule, std::string_view ends_before = "") {
+    std::vector<Node> children;
+    do {
+      children.push_back((this->*rule)());
+    } while (AtOperand() && !in_.AtAnyOf(ends_before));
+    return Combine(Kind::kAnd, std::move(children));
+  }
+
+  // Every recursion passes through here. Dialect 1 gives most operators a longer operand than dialect 2 does.
+  Node Nested(Rule in_dialect_1, Rule in_dialect_2) {
+    if (depth_ > kMaxQueryDepth) {
+      in_.FailAt(in_.offset(), fmt::format("The query exceeds {} levels of nesting", kMaxQueryDepth));
+      return nullptr;
+    }
+    ++depth_;
+    Node node = (this->*(in_.dialect() == 1 ? in_dialect_1 : in_dialect_2))();
+    --depth_;
+    return node;
+  }
+
+  Node Expression() { return Nested(&QueryParser::AllOfUnions, &QueryParser::AnyOfIntersections); }
+  Node AnyOfIntersections() { return Union(&QueryParser::AllOfOperands); }
+  Node AllOfOperands() { return Intersection(&QueryParser::Operand); }
+  Node AllOfUnions() { return Intersection(&QueryParser::AnyOfOperands); }
+  Node AnyOfOperands() { return Union(&QueryParser::Operand); }
+  Node NegatedUnions() { return Intersection(&QueryParser::AnyOfOperands, "-~\""); }
+  Node OptionalUnions() { return Intersection(&QueryParser::AnyOfOperands, "~"); }
+
+  Node Operand() {
+    Node node = Primary();
+    while (in_.AtArrow('{')) {
+      const Node unused = node ? nullptr : std::make_unique<QueryNode>(Kind::kNothing);
+      conditions_.Attributes(node ? *node : *unused);
+    }
+    return node;
+  }
+
+  Node Primary() {
+    in_.SkipSeparators();
+    if (in_.Take("(")) {
+      Node node = Expression();
+      in_.Expect(")");
+      return node;
+    }
+    if (!in_.AtNumber() && in_.Take("-")) return Unary(Kind::kNot, &QueryParser::NegatedUnions);
+    if (in_.Take("~")) return Unary(Kind::kOptional, &QueryParser::OptionalUnions);
+    if (in_.Peek() == '@') return FieldCondition();
+    if (in_.TakeFunction("ismissing")) return conditions_.Missing();
+    if (in_.AtQuote()) return Phrase();
+    if (in_.dialect() >= 2 || !in_.AtPlainWord()) return Term();
+    std::vector<Node> words;
+    for (; in_.AtPlainWord(); in_.SkipSeparators()) words.push_back(Term());
+    return Combine(Kind::kAnd, std::move(words));
+  }
+
+  Node Unary(Kind kind, Rule in_dialect_1) {
+    in_.CountClause();
+    std::vector<Node> operand;
+    operand.push_back(Nested(in_dialect_1, &QueryParser::Operand));
+    return Combine(kind, std::move(operand));
+  }
+
+  Node FieldCondition() {
+    std::vector<FieldMention> mentions;
+    do {
+      mentions.push_back(conditions_.Mention());
+    } while (in_.Take("|"));
+    const bool single = mentions.size() == 1;
+    if (single && in_.AtAnyOf("<>=!")) return conditions_.Comparison(mentions.front());
+    in_.Expect(":");
+    if (single && in_.Take("{")) return conditions_.Tags(mentions.front());
+    if (single && in_.Take("[")) return conditions_.Bracketed(mentions.front());
+
+    const FieldMask outer = std::exchange(fields_, {});
+    for (const FieldMention& field : mentions) {
+      if (conditions_.HasType(field, FieldType::kText)) fields_[*field.id] = allowed_[*field.id];
+    }
+    Node node = Nested(&QueryParser::AnyOfOperands, &QueryParser::Operand);
+    fields_ = outer;
+    return node;
+  }
+
+  Node Phrase() {
+    const size_t offset = in_.offset();
+    const std::string_view text = in_.Quoted();
+    if (text.empty()) return EmptyText(offset);
+    std::vector<Node> words;
+    ForEachWord(text, [&](std::string_view word) {
+      if (in_.status().ok() && !IsStopWord(word)) words.push_back(Text({.text = std::string(word)}));
+    });
+    Node node = Combine(Kind::kAnd, std::move(words));
+    if (node) {
+      node->slop = 0;
+      node->in_order = true;
+    }
+    return node;
+  }
+
+  Node Term() {
+    const size_t offset = in_.offset();
+    if (in_.Peek() == '*' && !in_.AtWord(1) && in_.Peek(1) != '$') {
+      in_.TakeCharacter();
+      in_.CountClause();
+      return std::make_unique<QueryNode>(Kind::kAll);
+    }
+    TermPattern pattern = in_.AtWildcard() ? in_.Wildcard() : in_.Peek() == '%' ? Fuzzy() : Affixed();
+    in_.CheckPattern(pattern, offset);
+    pattern.text = FoldCase(pattern.text);
+    if (pattern.kind != TermPattern::Kind::kExact) return Text(std::move(pattern));
+    if (pattern.text.empty()) return EmptyText(offset);
+    Node node = Text(std::move(pattern));
+    const std::string& word = node->patterns.front().text;
+    if (IsStopWord(word)) return nullptr;
+    if ((fields_ & stemmed_).any()) node->stem = Stem(word, options_.language.value_or(definition_.language));
+    return node;
+  }
+
+  TermPattern Affixed() {
+    const bool leading_star = in_.TakeAdjacent('*');
+    std::string word = in_.WordOrParameter();
+    return {.kind = AffixPatternKind(leading_star, in_.TakeAdjacent('*')), .text = std::move(word)};
+  }
+
+  TermPattern Fuzzy() {
+    TermPattern pattern{.kind = TermPattern::Kind::kFuzzy};
+    while (pattern.edits < 3 && in_.Take("%")) ++pattern.edits;
+    in_.SkipSpace();
+    pattern.text = in_.WordOrParameter();
+    for (int i = 0; i < pattern.edits; ++i) in_.Expect("%");
+    return pattern;
+  }
+
+  Node EmptyText(size_t offset) {
+    if ((fields_ & with_empty_).none())
+      in_.FailAt(offset, "An empty value requires defining the field with 'INDEXEMPTY'");
+    return Text({});
+  }
+
+  Node Text(TermPattern pattern) {
+    in_.CountClause();
+    Node node = std::make_unique<QueryNode>(Kind::kText);
+    node->patterns.push_back(std::move(pattern));
+    node->text_fields = fields_;
+    return node;
+  }
+
+  bool IsStopWord(std::string_view word) const {
+    return !options_.keep_stop_words && definition_.stop_words.Contains(word);
+  }
+
+  const Definition& definition_;
+  const QueryOptions& options_;
+  Query query_;
+  QueryScanner in_;
+  ConditionParser conditions_;
+  FieldMask allowed_, stemmed_, with_empty_;
+  FieldMask fields_;  // the fields to which the next word applies
+  size_t depth_ = 0;
+};
+
+size_t QueryNodeMemory(const QueryNode& node) {
+  size_t bytes = sizeof(node) + (node.stem ? node.stem->size() : 0);
+  if (node.vector) bytes += sizeof(VectorClause) + node.vector->vector.size();
+  for (const TermPattern& pattern : node.patterns) bytes += sizeof(pattern) + pattern.text.size();
+  for (const auto& child : node.children) bytes += sizeof(child) + QueryNodeMemory(*child);
+  return bytes;
+}
+
+}  // namespace
+
+bool QueryNode::HasScoredText() const {
+  if (kind == Kind::kNot) return false;
+  return kind == Kind::kText ||
+         std::any_of(children.begin(), children.end(), [](const auto& child) { return child->HasScoredText(); });
+}
+
+size_t Query::memory() const {
+  size_t bytes = QueryNodeMemory(*root) + (knn ? knn->vector.size() : 0);
+  for (const std::string& name : distance_names) bytes += sizeof(name) + name.size();
+  if (!in_keys) return bytes;
+  for (const std::string& key : *in_keys) bytes += sizeof(key) + key.size();
+  return bytes;
+}
+
+absl::StatusOr<Query> ParseQuery(const Definition& definition, std::string_view text, const QueryOptions& options) {
+  return QueryParser(definition, text, options).Parse();
+}
+
+}  // namespace skein::storage::search
