@@ -24,14 +24,14 @@ TermId Dictionary::Find(std::string_view text, bool is_stem) const {
   return ids_.Find(HashKey(text), matches).value_or(kNoTerm);
 }
 
-void Dictionary::ForEachFrom(std::string_view first, TermVisitor visit) const {
+void Dictionary::ForEachFrom(std::string_view first, TermVisitor visit, bool stems) const {
   constexpr ptrdiff_t kAhead = 8;
   if (runs_.empty()) return;
-  for (Place at = LowerBound(first); at.run < std::ssize(runs_); at = {at.run + 1, 0}) {
+  for (Place at = LowerBound(first, stems); at.run < std::ssize(runs_); at = {at.run + 1, 0}) {
     for (const Run& run = runs_[at.run]; at.offset < std::ssize(run); ++at.offset) {
       if (at.offset + 2 * kAhead < std::ssize(run)) __builtin_prefetch(&terms_[run[at.offset + 2 * kAhead]]);
       if (at.offset + kAhead < std::ssize(run)) __builtin_prefetch(terms_[run[at.offset + kAhead]].get() + 1);
-      if (!visit(terms_[run[at.offset]]->text(), run[at.offset])) return;
+      if (terms_[run[at.offset]]->is_stem != stems || !visit(terms_[run[at.offset]]->text(), run[at.offset])) return;
     }
   }
 }
@@ -46,21 +46,21 @@ TermId Dictionary::Intern(std::string_view text, bool is_stem) {
   term_bytes_ += bytes;
   const TermId id = terms_.Add(std::move(term));
   ids_.Insert(HashKey(text), id);
-  if (!is_stem) InsertInOrder(id);
+  InsertInOrder(id);
   return id;
 }
 
 void Dictionary::Erase(TermId id) {
   const DictionaryTerm& term = *terms_[id];
   DCHECK(PostingCursor(term.postings).done());
-  if (!term.is_stem) EraseFromOrder(id);
+  EraseFromOrder(id);
   ids_.Erase(HashKey(term.text()), id);
   term_bytes_ -= AllocationSize(sizeof(DictionaryTerm) + term.text_size);
   terms_.Remove(id);
 }
 
-Dictionary::Place Dictionary::LowerBound(std::string_view text) const {
-  const auto before = [&](TermId id) { return terms_[id]->text() < text; };
+Dictionary::Place Dictionary::LowerBound(std::string_view text, bool is_stem) const {
+  const auto before = [&](TermId id) { return terms_[id]->is_stem == is_stem ? terms_[id]->text() < text : is_stem; };
   const auto run =
       std::partition_point(runs_.begin(), runs_.end() - 1, [&](const Run& one) { return before(one.back()); });
   return {run - runs_.begin(), std::partition_point(run->begin(), run->end(), before) - run->begin()};
@@ -68,7 +68,7 @@ Dictionary::Place Dictionary::LowerBound(std::string_view text) const {
 
 void Dictionary::InsertInOrder(TermId id) {
   if (runs_.empty()) runs_.emplace_back().reserve(kRunTerms);
-  const Place at = LowerBound(terms_[id]->text());
+  const Place at = LowerBound(terms_[id]->text(), terms_[id]->is_stem);
   Run& run = runs_[at.run];
   run.insert(run.begin() + at.offset, id);
   if (run.size() < kRunTerms) return;
@@ -80,7 +80,7 @@ void Dictionary::InsertInOrder(TermId id) {
 }
 
 void Dictionary::EraseFromOrder(TermId id) {
-  const Place at = LowerBound(terms_[id]->text());
+  const Place at = LowerBound(terms_[id]->text(), terms_[id]->is_stem);
   auto run = runs_.begin() + at.run;
   run->erase(run->begin() + at.offset);
   const auto fits_into_previous = [this](std::vector<Run>::iterator right) {

@@ -36,8 +36,8 @@ class Dictionary {
   const DictionaryTerm& operator[](TermId id) const { return *terms_[id]; }
   DictionaryTerm& operator[](TermId id) { return *terms_[id]; }
   TermId Find(std::string_view text, bool is_stem = false) const;
-  // Visits the terms other than stems from `first` on, in the order of their bytes.
-  void ForEachFrom(std::string_view first, TermVisitor visit) const;
+  // Visits either the stems or the other terms from `first` on, in the order of their bytes.
+  void ForEachFrom(std::string_view first, TermVisitor visit, bool stems = false) const;
 
   // Adds the term if it is missing. The addresses of other terms stay valid.
   TermId Intern(std::string_view text, bool is_stem = false);
@@ -50,14 +50,14 @@ class Dictionary {
   struct Deleter {
     void operator()(DictionaryTerm* term) const;
   };
-  // Consecutive terms in the order of their bytes. A run is never empty.
+  // Consecutive terms in the order of their bytes, with all stems last. A run is never empty.
   using Run = std::vector<TermId>;
   struct Place {
     ptrdiff_t run, offset;
   };
 
   // Returns where the text is or belongs. There must be a run.
-  Place LowerBound(std::string_view text) const;
+  Place LowerBound(std::string_view text, bool is_stem) const;
   void InsertInOrder(TermId id);
   void EraseFromOrder(TermId id);
 

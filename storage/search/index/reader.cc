@@ -92,6 +92,12 @@ void IndexReader::ForEachWordFrom(std::string_view first, TermVisitor visit) con
   content_.text.terms().ForEachFrom(first, visit);
 }
 
+void IndexReader::ForEachStemFrom(std::string_view first, TermVisitor visit) const {
+  content_.text.terms().ForEachFrom(first, visit, /*stems=*/true);
+}
+
+uint64_t IndexReader::EstimateDocuments(TermId term) const { return content_.text.terms()[term].documents; }
+
 DocSet IndexReader::MatchTerms(std::span<const TermId> terms, const FieldMask& fields) const {
   DocSetBuilder found;
   for (const TermId term : terms) {

@@ -52,6 +52,9 @@ class IndexReader {
   TermId FindStem(std::string_view stem) const;
   // Visits the words from `first` on, in the order of their bytes.
   void ForEachWordFrom(std::string_view first, TermVisitor visit) const;
+  void ForEachStemFrom(std::string_view first, TermVisitor visit) const;
+  // Takes constant time, because it also counts the documents that are left out.
+  uint64_t EstimateDocuments(TermId term) const;
   // Returns the documents that have any of the terms in any of the fields. It ignores kNoTerm.
   DocSet MatchTerms(std::span<const TermId> terms, const FieldMask& fields) const;
   // Replaces `words` with those of the document, in the order of their positions.

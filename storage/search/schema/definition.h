@@ -52,7 +52,7 @@ struct Field {
   bool no_index = false;
   bool index_empty = false;
   bool index_missing = false;
-  bool suffix_trie = false;  // WITHSUFFIXTRIE is only reported, because suffix queries work without it
+  bool suffix_trie = false;  // WITHSUFFIXTRIE builds nothing, but makes suffix and infix queries ignore stems
 
   bool no_stem = false;  // TEXT
   double weight = 1;     // TEXT
