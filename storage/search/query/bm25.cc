@@ -82,7 +82,8 @@ class Bm25Scorer {
     }
     // As in Redis, the weight of a single word does not apply to its other forms.
     for (const PlanTerm& term : plan.terms)
-      AddTerm(term, plan.FieldsOf(term), rows, term.form == PlanTerm::Form::kWritten ? weight : outer_weight);
+      AddTerm(term, plan.FieldsOf(term), rows,
+              plan.node->stem && term.form != PlanTerm::Form::kWritten ? outer_weight : weight);
     for (const PlanNode& child : plan.children) Add(child, rows, weight);
   }
 

@@ -84,13 +84,17 @@ Clause Term(const Records& visible, const std::vector<std::string>& words, bool 
   return {"", judge};
 }
 
-Clause AnyForm(const Records& visible, const Vocable& word, int columns) {
+Clause StemTerm(const Records& visible, const std::string& stem, int columns) {
   std::vector<std::string> inflected;
-  const std::string stem = word.stem;
   for (const Vocable& other : kVocabulary) {
     if (other.stem == stem && other.folded != stem) inflected.push_back(other.folded);
   }
-  std::vector<Clause> terms = {Term(visible, {word.folded}, false, columns), Term(visible, inflected, true, columns)};
+  return Term(visible, inflected, true, columns);
+}
+
+Clause AnyForm(const Records& visible, const Vocable& word, int columns) {
+  const std::string stem = word.stem;
+  std::vector<Clause> terms = {Term(visible, {word.folded}, false, columns), StemTerm(visible, stem, columns)};
   if (stem != word.folded) terms.push_back(Term(visible, {stem}, false, columns & ~(1 << kCode)));
   return Either(terms);
 }
@@ -101,7 +105,7 @@ bool CanChoose(std::span<const Evidence> rest, int slop, bool in_order, int chos
   if (rest.empty()) return chosen == 0 || high - low + 1 - chosen <= slop;
   if (rest[0].positions.empty()) return CanChoose(rest.subspan(1), slop, in_order, chosen, low, high);
   for (const int position : rest[0].positions) {
-    if (in_order && position <= high) continue;
+    if (in_order && position < high) continue;
     if (CanChoose(rest.subspan(1), slop, in_order, chosen + 1, std::min(low, position), std::max(high, position)))
       return true;
   }
@@ -271,21 +275,22 @@ Clause Generator::MakeText(const Records& visible, int dialect) {
   const std::string scope =
       std::array{"@title:", "@body:", "@title|body:", "@code:", "@code|title:", "@body|code:", ""}[columns - 1];
   const Vocable& word = kVocabulary[Below(std::size(kVocabulary))];
-  const int kind = Below(dialect == 1 ? 8 : 9);
-  if (kind < 3) return {scope + word.written, AnyForm(visible, word, columns).judge};
-  if (kind == 3) {
+  enum { kPhrase = 3, kPrefix, kSuffix, kInfix, kFuzzy, kWildcard };
+  const int kind = Below(kWildcard + (dialect == 1 ? 0 : 1));
+  if (kind < kPhrase) return {scope + word.written, AnyForm(visible, word, columns).judge};
+  if (kind == kPhrase) {
     const Vocable& next = kVocabulary[Below(std::size(kVocabulary))];
     const std::vector<Clause> words = {Term(visible, {word.folded}, false, columns),
                                        Term(visible, {next.folded}, false, columns)};
     return {fmt::format("{}\"{} {}\"", scope, word.written, next.written), Join(words, " ", 2, 0, true).judge};
   }
   std::string pattern = word.folded;
-  const int at = Below(pattern.size()), edits = kind == 7 ? 1 + Below(3) : 0;
-  if (kind == 4) pattern = pattern.substr(0, at + 1) + "*";
-  if (kind == 5) pattern = "*" + pattern.substr(at);
-  if (kind == 6) pattern = "*" + pattern.substr(at, 2) + "*";
-  if (kind == 7) pattern.replace(at, Below(3), "n");
-  if (kind == 8) {
+  const int at = Below(pattern.size()), edits = kind == kFuzzy ? 1 + Below(3) : 0;
+  if (kind == kPrefix) pattern = pattern.substr(0, at + 1) + "*";
+  if (kind == kSuffix) pattern = "*" + pattern.substr(at);
+  if (kind == kInfix) pattern = "*" + pattern.substr(at, 2) + "*";
+  if (kind == kFuzzy) pattern.replace(at, Below(3), "n");
+  if (kind == kWildcard) {
     pattern[at] = '?';
     pattern[Below(pattern.size())] = '*';
   }
@@ -294,8 +299,12 @@ Clause Generator::MakeText(const Records& visible, int dialect) {
     if (edits > 0 ? Resembles(pattern, other.folded, edits) : Globs(pattern, other.folded))
       terms.push_back(Term(visible, {other.folded}, false, columns));
   }
-  const std::string mark = kind == 8 ? "'" : std::string(edits, '%');
-  return {scope + (kind == 8 ? "w" : "") + mark + Spell(pattern) + mark, Either(terms).judge};
+  for (const char* stem : {"run", "citi", "stone"}) {
+    if (edits > 0 ? Resembles(pattern, stem, edits - 1) : (kind == kSuffix || kind == kInfix) && Globs(pattern, stem))
+      terms.push_back(StemTerm(visible, stem, columns));
+  }
+  const std::string mark = kind == kWildcard ? "'" : std::string(edits, '%');
+  return {scope + (kind == kWildcard ? "w" : "") + mark + Spell(pattern) + mark, Either(terms).judge};
 }
 
 Clause Generator::MakeFilter() {

@@ -108,7 +108,7 @@ class ProximityCheck {
       if (!budget_.Spend(present_.size())) return false;
       int64_t last = first;
       for (Operand* operand : std::span(present_).subspan(1)) {
-        while (operand->current() <= last) {
+        while (operand->current() < last) {
           if (++operand->next == operand->positions.size()) return false;
         }
         last = operand->current();

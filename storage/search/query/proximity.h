@@ -7,7 +7,8 @@
 namespace skein::storage::search {
 
 // Returns the candidates in which the operands of an intersection are close enough, and in order if it requires that.
-// The candidates must match every operand. Operands without words are ignored.
+// The candidates must match every operand. Operands without words are ignored. As in Redis, one occurrence of a word
+// can satisfy several operands.
 DocSet FilterByProximity(const PlanNode& intersection, DocSet candidates, const QueryContext& context);
 
 }  // namespace skein::storage::search

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <tuple>
 #include <utility>
 
 #include "storage/search/query/bm25.h"
@@ -10,6 +11,9 @@
 
 namespace skein::storage::search {
 namespace {
+
+// Testing one candidate is assumed to take as long as reading this many entries of an index.
+constexpr size_t kCandidateProbeCost = 16;
 
 class DocSetVectorFilter final : public VectorFilter {
  public:
@@ -25,13 +29,11 @@ class DocSetVectorFilter final : public VectorFilter {
 
 // An intersection evaluates its operands in these stages. Those whose cost depends most on the number of candidates
 // come last.
-constexpr int kIntersectionStages = 5;
-
 int IntersectionStage(const QueryNode& node) {
   using enum QueryNode::Kind;
   if (node.kind == kOptional) return 4;
   if (node.kind == kVectorRange) return 3;
-  if (node.kind == kRange || node.kind == kRadius || node.kind == kNot) return 2;
+  if (node.kind == kAll || node.kind == kRange || node.kind == kRadius || node.kind == kNot) return 2;
   return node.kind == kText || !node.children.empty() ? 1 : 0;
 }
 
@@ -105,13 +107,14 @@ DocSet QueryEvaluation::Intersect(PlanNode& plan, const DocSet& candidates, bool
   QueryMemory memory(budget_);
   DocSet docs;
   const DocSet* remaining = &candidates;
-  for (int stage = 0; stage < kIntersectionStages; ++stage) {
-    for (PlanNode& child : plan.children) {
-      if (IntersectionStage(*child.node) != stage) continue;
-      docs = Evaluate(child, *remaining, required);
-      remaining = &docs;
-      memory.Set(docs.memory());
-    }
+  std::vector<std::tuple<int, uint64_t, PlanNode*>> order;
+  for (PlanNode& child : plan.children)
+    order.emplace_back(IntersectionStage(*child.node), EstimateTermDocuments(child), &child);
+  std::sort(order.begin(), order.end());
+  for (const auto& [stage, estimate, child] : order) {
+    docs = Evaluate(*child, *remaining, required);
+    remaining = &docs;
+    memory.Set(docs.memory());
   }
   return FilterByProximity(plan, std::move(docs), context_);
 }
@@ -126,13 +129,33 @@ DocSet QueryEvaluation::Unite(PlanNode& plan, const DocSet& candidates) {
   return docs;
 }
 
-// Whether testing each candidate is likely to be faster than reading an index.
-bool QueryEvaluation::AreFew(const DocSet& candidates) const { return candidates.size() * 32 <= reader_.all().size(); }
+uint64_t QueryEvaluation::EstimateTermDocuments(const PlanNode& plan) const {
+  if (plan.node->kind != QueryNode::Kind::kText) return UINT64_MAX;
+  uint64_t documents = 0;
+  for (const PlanTerm& term : plan.terms) documents += reader_.EstimateDocuments(term.id);
+  return documents;
+}
+
+DocSet QueryEvaluation::ProbeTerms(const PlanNode& plan, const DocSet& candidates) {
+  DocSet docs;
+  for (const PlanTerm& term : plan.terms) {
+    PostingCursor postings = reader_.Postings(term.id);
+    candidates.ForEach([&](DocId doc) {
+      for (postings.Seek(doc); !postings.done() && postings->doc == doc; postings.Next()) {
+        if (plan.FieldsOf(term)[postings->field] && !reader_.HasExpired(doc, postings->field)) docs.Add(doc);
+      }
+      return budget_.Spend(1) && !postings.done();
+    });
+  }
+  return docs;
+}
 
 DocSet QueryEvaluation::SelectTerms(const PlanNode& plan, const DocSet& candidates) {
   // The budget is checked between batches, because a call of the reader cannot be interrupted.
   constexpr size_t kTermsPerBatch = 256;
   if (candidates.empty()) return {};
+  if (plan.has_text && candidates.size() * plan.terms.size() * kCandidateProbeCost <= EstimateTermDocuments(plan))
+    return ProbeTerms(plan, candidates);
   DocSet docs;
   std::vector<TermId> batch;
   for (auto term = plan.terms.begin(); term != plan.terms.end() && budget_.ok(); batch.clear()) {
@@ -150,7 +173,8 @@ DocSet QueryEvaluation::SelectRange(const QueryNode& node, const DocSet& candida
   const Definition& definition = reader_.definition();
   if (candidates.empty() || definition.fields[node.field].no_index) return {};
   // ValueOf gives only the first of the values that a JSON field may have.
-  if (definition.key_type == KeyType::kJson || !AreFew(candidates)) return reader_.MatchRange(node.field, node.range);
+  if (definition.key_type == KeyType::kJson || candidates.size() * kCandidateProbeCost > reader_.all().size())
+    return reader_.MatchRange(node.field, node.range);
   DocSet docs;
   candidates.ForEach([&](DocId doc) {
     const StoredValue value = reader_.ValueOf(doc, node.field);

@@ -30,7 +30,9 @@ class QueryEvaluation {
   DocSet SelectTerms(const PlanNode& plan, const DocSet& candidates);
   DocSet SelectRange(const QueryNode& node, const DocSet& candidates);
   DocSet SelectVectors(const VectorClause& clause, const DocSet& candidates, bool nearest);
-  bool AreFew(const DocSet& candidates) const;
+  DocSet ProbeTerms(const PlanNode& plan, const DocSet& candidates);
+  // Returns an upper bound on the matches of a text node, and the largest number for any other node.
+  uint64_t EstimateTermDocuments(const PlanNode& plan) const;
 
   const QueryContext& context_;
   const IndexReader& reader_;

@@ -11,7 +11,10 @@ class QueryPlanner {
   QueryPlanner(const QueryContext& context, QueryMemory& memory)
       : reader_(context.reader), budget_(context.budget), memory_(memory) {
     const std::vector<Field>& fields = reader_.definition().fields;
-    for (size_t id = 0; id < fields.size(); ++id) stemmed_[id] = !fields[id].no_stem;
+    for (size_t id = 0; id < fields.size(); ++id) {
+      stemmed_[id] = !fields[id].no_stem;
+      with_suffix_trie_[id] = fields[id].suffix_trie;
+    }
   }
 
   void Plan(const QueryNode& node, PlanNode& plan) {
@@ -19,13 +22,8 @@ class QueryPlanner {
     if (!budget_.Spend(1) || !memory_.Add(node.children.size() * sizeof(PlanNode))) return;
     plan.has_text = node.kind == QueryNode::Kind::kText;
     plan.has_score = plan.has_text || node.weight;
-    for (const TermPattern& pattern : node.patterns) Expand(pattern, plan);
-    if (node.stem) {
-      plan.stemmed_fields = node.text_fields & stemmed_;
-      AddTerm(*node.stem, reader_.FindStem(*node.stem), PlanTerm::Form::kStem, plan);
-      if (*node.stem != node.patterns.front().text)
-        AddTerm(*node.stem, reader_.FindWord(*node.stem), PlanTerm::Form::kStemAsWord, plan);
-    }
+    for (const TermPattern& pattern : node.patterns) Expand(pattern, PlanTerm::Form::kWritten, plan);
+    if (plan.has_text) AddStems(node, plan);
     plan.children.resize(node.children.size());
     for (size_t i = 0; i < node.children.size(); ++i) {
       Plan(*node.children[i], plan.children[i]);
@@ -41,14 +39,34 @@ class QueryPlanner {
       plan.terms.push_back({std::string(text), id, form});
   }
 
-  void Expand(const TermPattern& pattern, PlanNode& plan) {
+  // As in Redis, some patterns also match stems: `*ver` finds "rivers". For a fuzzy word, the stem counts as one edit.
+  void AddStems(const QueryNode& node, PlanNode& plan) {
+    const TermPattern& pattern = node.patterns.front();
+    const bool is_suffix_or_infix =
+        pattern.kind == TermPattern::Kind::kSuffix || pattern.kind == TermPattern::Kind::kInfix;
+    plan.stemmed_fields = node.text_fields & stemmed_;
+    if (is_suffix_or_infix) plan.stemmed_fields &= ~with_suffix_trie_;
+    if (plan.stemmed_fields.none()) return;
+    if (node.stem) {
+      AddTerm(*node.stem, reader_.FindStem(*node.stem), PlanTerm::Form::kStem, plan);
+      if (*node.stem != pattern.text)
+        AddTerm(*node.stem, reader_.FindWord(*node.stem), PlanTerm::Form::kStemAsWord, plan);
+    } else if (is_suffix_or_infix) {
+      Expand(pattern, PlanTerm::Form::kStem, plan);
+    } else if (pattern.kind == TermPattern::Kind::kFuzzy) {
+      Expand({pattern.kind, pattern.text, static_cast<uint8_t>(pattern.edits - 1)}, PlanTerm::Form::kStem, plan);
+    }
+  }
+
+  void Expand(const TermPattern& pattern, PlanTerm::Form form, PlanNode& plan) {
     const bool is_tag = plan.node->kind == QueryNode::Kind::kTags;
     const FieldId field = plan.node->field;
     if (pattern.kind == TermPattern::Kind::kExact) {
       const TermId id = is_tag ? reader_.FindTag(field, pattern.text) : reader_.FindWord(pattern.text);
-      return AddTerm(pattern.text, id, PlanTerm::Form::kWritten, plan);
+      return AddTerm(pattern.text, id, form, plan);
     }
     const auto scan = [&](std::string_view first, TermVisitor visit) {
+      if (form == PlanTerm::Form::kStem) return reader_.ForEachStemFrom(first, visit);
       return is_tag ? reader_.ForEachTagFrom(field, first, visit) : reader_.ForEachWordFrom(first, visit);
     };
     ExpandPattern(pattern, scan, budget_, [&](std::string_view text, TermId id) {
@@ -57,7 +75,7 @@ class QueryPlanner {
             fmt::format("The patterns of the query match more than {} terms; make `{}` more specific",
                         budget_.limits().expansions, QueryExcerpt(pattern.text))));
       }
-      AddTerm(text, id, PlanTerm::Form::kWritten, plan);
+      AddTerm(text, id, form, plan);
       return budget_.ok();
     });
   }
@@ -65,7 +83,7 @@ class QueryPlanner {
   const IndexReader& reader_;
   QueryBudget& budget_;
   QueryMemory& memory_;
-  FieldMask stemmed_;
+  FieldMask stemmed_, with_suffix_trie_;
   size_t expansions_ = 0;
 };
 

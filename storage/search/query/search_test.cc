@@ -20,7 +20,7 @@ class SearchRunTest : public testing::Test {
   void AddNumberedDocuments(int count) {
     for (int i = 100; i < 100 + count; ++i) {
       const std::string number = std::to_string(i);
-      PutHash(sample_.index(), number, {{"t", "word" + number}, {"n", number}});
+      PutHash(sample_.index(), number, {{"t", "word" + number}, {"u", "common"}, {"n", number}});
     }
   }
 
@@ -63,6 +63,18 @@ TEST_F(SearchRunTest, ScoresLikeRedis) {
   EXPECT_NEAR(score("run"), 0.5 * 0.64072428, 1e-7);
   EXPECT_DOUBLE_EQ(score("running=>{$weight: 3}"), 3 * score("\"running\"") + score("run"));
   EXPECT_DOUBLE_EQ(score("(run river)=>{$weight: 3}"), 3 * score("run river"));
+}
+
+TEST_F(SearchRunTest, SuffixesMatchStemsUnlessTheFieldHasASuffixTrie) {
+  Index index(DefineIndex("i SCHEMA plain TEXT trie TEXT WITHSUFFIXTRIE"));
+  PutHash(index, "1", {{"plain", "rivers"}});
+  PutHash(index, "2", {{"trie", "rivers"}});
+  QueryBudget budget;
+  const IndexReader reader(index, 0);
+  const MatchList matches =
+      FindMatches(ParseQuery(index.definition(), "*ver", {}).value(), {reader, budget}, false).value();
+  ASSERT_EQ(matches.docs.size(), 1u);
+  EXPECT_EQ(reader.KeyOf(matches.docs[0]), "1");
 }
 
 TEST_F(SearchRunTest, NeedsStatisticsOnlyToScoreWords) {
@@ -109,6 +121,9 @@ TEST_F(SearchRunTest, SelectiveQueriesSkipMostOfTheIndex) {
   AddNumberedDocuments(600);
   EXPECT_EQ(Answer("word*").total, 600u);
   EXPECT_LT(Work("%pear%"), 200u);
+  EXPECT_LT(Work("common word123"), 200u);
+  EXPECT_EQ(sample_.Page("common word123"), "123");
+  EXPECT_EQ(sample_.Page("word123 @t:common"), "");
   EXPECT_LT(Work("word12*"), 200u);
   EXPECT_LT(Work("*", "SORTBY n DESC"), 200u);
   EXPECT_EQ(sample_.Page("*", "SORTBY n DESC LIMIT 1 2"), "698697");
