@@ -102,7 +102,7 @@ Clause AnyForm(const Records& visible, const Vocable& word, int columns) {
 // Tries every choice of one position for each operand.
 bool CanChoose(std::span<const Evidence> rest, int slop, bool in_order, int chosen = 0, int low = INT32_MAX,
                int high = -1) {
-  if (rest.empty()) return chosen == 0 || high - low + 1 - chosen <= slop;
+  if (rest.empty()) return chosen < 2 || (high - low + 1 - chosen <= slop && (in_order || low < high));
   if (rest[0].positions.empty()) return CanChoose(rest.subspan(1), slop, in_order, chosen, low, high);
   for (const int position : rest[0].positions) {
     if (in_order && position < high) continue;

@@ -118,12 +118,24 @@ class ProximityCheck {
     return false;
   }
 
-  // A window can only become shorter if its first word is replaced with a later one.
+  // Returns a position beyond any slop if every operand is at its last one.
+  int64_t EarliestLaterPosition() const {
+    int64_t earliest = INT64_MAX / 2;
+    for (const Operand* operand : present_) {
+      if (operand->next + 1 < operand->positions.size())
+        earliest = std::min<int64_t>(earliest, operand->positions[operand->next + 1]);
+    }
+    return earliest;
+  }
+
+  // A window can only become shorter if its first word is replaced with a later one. As in Redis, a window without an
+  // order must have at least two words.
   bool HasWindow() {
     while (budget_.Spend(present_.size())) {
       const auto [first, last] = std::minmax_element(
           present_.begin(), present_.end(), [](Operand* a, Operand* b) { return a->current() < b->current(); });
-      if (IsWithinSlop((*first)->current(), (*last)->current())) return true;
+      const int64_t begin = (*first)->current(), end = (*last)->current();
+      if (IsWithinSlop(begin, begin < end ? end : EarliestLaterPosition())) return true;
       if (++(*first)->next == (*first)->positions.size()) break;
     }
     return false;

@@ -74,7 +74,7 @@ TEST_F(QueryLanguageTest, Proximity) {
   ExpectInBothDialects(
       {{"\"red apple\"", "a"}, {"\"apple red\"", ""}, {"(apple red)=>{$slop: 1; $inorder: true;}", "b"}});
   Expect("SLOP 0", {{"apple red", "a"}, {"apple red @n:[-5 5]", "a"}, {"(apple red)=>{$slop: -1}", "ab"}});
-  Expect("SLOP 1", {{"red apple", "ab"}});
+  Expect("SLOP 1", {{"red apple", "ab"}, {"red red", ""}, {"red (red|pear)", "c"}, {"\"red red\"", "abc"}});
   Expect("INORDER", {{"apple red", "b"}});
 }
 
