@@ -114,6 +114,16 @@ class QueryParser {
   Node NegatedUnions() { return Intersection(&QueryParser::AnyOfOperands, "-~\""); }
   Node OptionalUnions() { return Intersection(&QueryParser::AnyOfOperands, "~"); }
 
+  // As in Redis, the negation of a plain word includes the unsigned numbers that follow it.
+  Node NegatedOperand() {
+    if (!in_.AtPlainWord()) return Operand();
+    std::vector<Node> words;
+    do {
+      words.push_back(Operand());
+    } while (AtOperand() && in_.AtNumber() && in_.Peek() != '-');
+    return Combine(Kind::kAnd, std::move(words));
+  }
+
   Node Operand() {
     Node node = Primary();
     while (in_.AtArrow('{')) {
@@ -130,8 +140,9 @@ class QueryParser {
       in_.Expect(")");
       return node;
     }
-    if (!in_.AtNumber() && in_.Take("-")) return Unary(Kind::kNot, &QueryParser::NegatedUnions);
-    if (in_.Take("~")) return Unary(Kind::kOptional, &QueryParser::OptionalUnions);
+    if (!in_.AtNumber() && in_.Take("-"))
+      return Unary(Kind::kNot, &QueryParser::NegatedUnions, &QueryParser::NegatedOperand);
+    if (in_.Take("~")) return Unary(Kind::kOptional, &QueryParser::OptionalUnions, &QueryParser::Operand);
     if (in_.Peek() == '@') return FieldCondition();
     if (in_.TakeFunction("ismissing")) return conditions_.Missing();
     if (in_.AtQuote()) return Phrase();
@@ -141,10 +152,10 @@ class QueryParser {
     return Combine(Kind::kAnd, std::move(words));
   }
 
-  Node Unary(Kind kind, Rule in_dialect_1) {
+  Node Unary(Kind kind, Rule in_dialect_1, Rule in_dialect_2) {
     in_.CountClause();
     std::vector<Node> operand;
-    operand.push_back(Nested(in_dialect_1, &QueryParser::Operand));
+    operand.push_back(Nested(in_dialect_1, in_dialect_2));
     return Combine(kind, std::move(operand));
   }
 

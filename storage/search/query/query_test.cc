@@ -35,24 +35,16 @@ class QueryLanguageTest : public testing::Test {
 };
 
 TEST_F(QueryLanguageTest, Words) {
-  ExpectInBothDialects({{"*", "abcd"},
-                        {"", ""},
-                        {"RED, apple!", "ab"},
-                        {"éCOLE", "d"},
-                        {"ecole", ""},
-                        {"x\\-ray", "c"},
-                        {"red-apple", "c"},
-                        {"red'apple big'red", "b"},
-                        {"@u:red", "c"},
-                        {"@t|u:red", "abc"},
-                        {"@u:\"\"", "d"},
-                        {"~pear", "abcd"},
-                        {"red app*", "ab"},
-                        {"*ear", "c"},
-                        {"*ppl*", "ab"},
-                        {"%ecole%", "d"},
-                        {"%paer%", ""},
-                        {"%%paer%%", "c"}});
+  ExpectInBothDialects({{"*", "abcd"},         {"", ""},
+                        {"RED, apple!", "ab"}, {"éCOLE", "d"},
+                        {"ecole", ""},         {"x\\-ray", "c"},
+                        {"red-apple", "c"},    {"-red 42", "abcd"},
+                        {"(-red) 42", ""},     {"red'apple big'red", "b"},
+                        {"@u:red", "c"},       {"@t|u:red", "abc"},
+                        {"@u:\"\"", "d"},      {"~pear", "abcd"},
+                        {"red app*", "ab"},    {"*ear", "c"},
+                        {"*ppl*", "ab"},       {"%ecole%", "d"},
+                        {"%paer%", ""},        {"%%paer%%", "c"}});
   Expect("DIALECT 2", {{"w'?c*e'", "d"}, {"@u:w'*'", "ac"}});
   Expect("INFIELDS 1 u", {{"red", "c"}, {"@t:red", ""}});
 }
