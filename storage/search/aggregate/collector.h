@@ -1,0 +1,37 @@
+// The end of a stage, which must see all rows before it can give any. Errors fail the budget.
+#ifndef SKEIN_STORAGE_SEARCH_AGGREGATE_COLLECTOR_H_
+#define SKEIN_STORAGE_SEARCH_AGGREGATE_COLLECTOR_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+
+#include "absl/functional/function_ref.h"
+#include "storage/search/aggregate/request.h"
+
+namespace skein::storage::search::aggregate {
+
+struct RunOptions {
+  size_t max_groups = 1'000'000;
+  size_t max_reply_rows = kMaxReplyRows;
+  uint64_t seed = 0;  // for RANDOM_SAMPLE
+};
+
+class Collector {
+ public:
+  // The stage and the budget must outlive the collector.
+  static std::unique_ptr<Collector> Create(const Stage& stage, const RunOptions& options, QueryBudget& budget);
+  virtual ~Collector() = default;
+
+  // It may exchange the row for another one, whose buffers the caller can reuse.
+  virtual void Add(Row& row) = 0;
+  virtual void Encode(PartEncoder& out) const = 0;
+  // Has the same effect as adding the rows of the collector that was encoded.
+  virtual void Merge(PartDecoder& in) = 0;
+  // Gives away the resulting rows. Those of a range come in descending order of rank, and groups in any order.
+  virtual void Drain(absl::FunctionRef<void(Row&)> take) = 0;
+};
+
+}  // namespace skein::storage::search::aggregate
+
+#endif  // SKEIN_STORAGE_SEARCH_AGGREGATE_COLLECTOR_H_

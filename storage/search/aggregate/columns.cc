@@ -1,0 +1,111 @@
+#include "storage/search/aggregate/columns.h"
+
+#include <memory>
+#include <utility>
+
+#include "fmt/format.h"
+#include "storage/search/aggregate/clause.h"
+#include "storage/search/text/values.h"
+
+namespace skein::storage::search::aggregate {
+namespace {
+
+constexpr std::string_view kKeyProperty = "__key";
+
+bool IndexKeepsValueOf(const Field& field) {
+  return field.sortable || (field.type != FieldType::kText && field.type != FieldType::kVector);
+}
+
+}  // namespace
+
+Columns::Property* Columns::Find(std::string_view name) {
+  for (Property& property : properties_)
+    if (property.name == name) return &property;
+  return nullptr;
+}
+
+absl::Status Columns::Add(Property property) {
+  if (properties_.size() >= kMaxColumns)
+    return absl::InvalidArgumentError(fmt::format("A row may have at most {} properties", kMaxColumns));
+  properties_.push_back(std::move(property));
+  return absl::OkStatus();
+}
+
+void Columns::AddFromQuery(std::string_view name, ColumnSource source) {
+  if (Find(name) == nullptr) properties_.push_back({std::string(name), source});
+}
+
+absl::Status Columns::AddFromDocument(std::string_view source, std::string_view name, bool as_stored) {
+  using enum ColumnSource::Kind;
+  if (source == kKeyProperty) return Add({std::string(name), ColumnSource{kKey}});
+  const bool is_json = definition_.key_type == KeyType::kJson;
+  const std::optional<FieldId> id = definition_.FindField(source);
+  const Field* field = id ? &definition_.fields[*id] : nullptr;
+  // The index keeps only the first element of a JSON array, whereas LOAD gives the array.
+  if (field != nullptr && IndexKeepsValueOf(*field) && !(is_json && as_stored)) {
+    const bool lower = !as_stored && field->sortable && !field->unnormalized && !field->case_sensitive;
+    return Add({std::string(name), ColumnSource{lower ? kIndexedLowerCase : kIndexed, *id}});
+  }
+  absl::StatusOr<ContentField> content = ContentField::Resolve(definition_, source);
+  if (!content.ok()) return content.status();
+  content->as_number = is_json || (field != nullptr && field->type == FieldType::kNumeric);
+  return Add({std::string(name), ColumnSource{kLoaded}, *std::move(content)});
+}
+
+absl::Status Columns::Load(std::string_view source, std::string_view name) {
+  if (Find(name) != nullptr) return absl::OkStatus();
+  if (const Property* other = Find(source); other != nullptr && (other->source->kind == ColumnSource::Kind::kDistance ||
+                                                                 other->source->kind == ColumnSource::Kind::kScore))
+    return Add({std::string(name), other->source});
+  return AddFromDocument(source, name, true);
+}
+
+size_t Columns::Place(Property& property) {
+  if (property.column) return *property.column;
+  ColumnSource& source = sources_.emplace_back(*property.source);
+  property.column = source.column = width_++;
+  if (source.kind == ColumnSource::Kind::kLoaded) {
+    source.position = loaded_.size();
+    loaded_.push_back(std::move(property.field));
+  }
+  return source.column;
+}
+
+absl::StatusOr<size_t> Columns::Read(std::string_view name) {
+  if (Property* property = Find(name)) return Place(*property);
+  if (grouped_ || !(load_all_ || name == kKeyProperty || definition_.FindField(name)))
+    return absl::InvalidArgumentError(fmt::format("Property `{}` not loaded nor in pipeline", ExcerptForError(name)));
+  if (absl::Status added = AddFromDocument(name, name, load_all_); !added.ok()) return added;
+  return Place(properties_.back());
+}
+
+absl::StatusOr<size_t> Columns::Write(std::string_view name) {
+  if (Find(name) == nullptr) {
+    if (absl::Status added = Add({std::string(name)}); !added.ok()) return added;
+  }
+  std::optional<size_t>& column = Find(name)->column;
+  if (!column) column = width_++;
+  return *column;
+}
+
+void Columns::StartGroups() {
+  properties_.clear();
+  width_ = 0;
+  grouped_ = true;
+}
+
+void Columns::Finish(Plan& plan) {
+  auto output = std::make_shared<Output>();
+  output->content.key_type = plan.load.key_type = definition_.key_type;
+  output->content.whole = load_all_ && !grouped_;
+  for (Property& property : properties_) {
+    const bool late = !property.column && property.source->kind == ColumnSource::Kind::kLoaded;
+    output->columns.push_back({property.name, late, late ? output->content.fields.size() : Place(property)});
+    if (late) output->content.fields.push_back(std::move(property.field));
+  }
+  plan.output = std::move(output);
+  plan.sources = std::move(sources_);
+  plan.load.fields = std::move(loaded_);
+}
+
+}  // namespace skein::storage::search::aggregate

@@ -1,0 +1,147 @@
+#include "storage/search/aggregate/content.h"
+
+#include "fmt/format.h"
+#include "storage/keyspace/hash.h"
+#include "storage/keyspace/module_entry.h"
+#include "storage/modules/json/document.h"
+#include "storage/modules/json/select.h"
+#include "storage/search/text/values.h"
+
+namespace skein::storage::search::aggregate {
+namespace {
+
+constexpr size_t kContentPairBytes = 2 * sizeof(std::string);
+
+struct PathWithText {
+  explicit PathWithText(std::string_view source) : text(source), path(text) {}
+
+  const std::string text;
+  const json::Path path;
+};
+
+Value FromText(std::string_view text, bool as_number) {
+  Value value = Value::String(std::string(text));
+  if (!as_number) return value;
+  const std::optional<double> number = value.ToNumber();
+  return number ? Value::Number(*number) : value;
+}
+
+Value FromJson(const json::Value& value, bool as_number) {
+  std::string buffer;
+  switch (value.type()) {
+    case json::Type::kNull:
+      return Value::Null();
+    case json::Type::kBoolean:
+      return Value::Number(value.boolean());
+    case json::Type::kNumber:
+      return FromText(value.text(), as_number);
+    case json::Type::kString:
+      return Value::String(std::string(value.string(&buffer)));
+    default:
+      return Value::String(value.ToText());
+  }
+}
+
+struct ContentCopier {
+  bool Charge(size_t bytes) { return memory.Add(bytes) && budget.Spend(WorkFor(bytes)); }
+
+  void CopyHash(const Hash& hash, UnixMillis now) {
+    const auto live = [&](const FieldValue& pair) { return pair.expire_at == kNoExpiry || pair.expire_at >= now; };
+    for (size_t i = 0; i < request.fields.size(); ++i) {
+      FoundField found;
+      if (hash.Find(request.fields[i].identifier, &found) && live(found) && Charge(found.value.size()))
+        content.values[i] = FromText(found.value, request.fields[i].as_number);
+    }
+    if (!request.whole || !Charge(hash.size() * kContentPairBytes)) return;
+    content.whole.reserve(hash.size());
+    hash.ForEach([&](const FieldValue& pair) {
+      if (live(pair) && Charge(pair.field.size() + pair.value.size()))
+        content.whole.emplace_back(pair.field, pair.value);
+    });
+  }
+
+  void CopyJson(const json::Value& root) {
+    json::WorkBudget path_budget(root.extent());
+    for (size_t i = 0; i < request.fields.size() && budget.ok(); ++i) {
+      const ContentField& field = request.fields[i];
+      if (field.path == nullptr) continue;
+      const std::string_view error = json::SelectEach(*field.path, root, &path_budget, [&](const json::Match& match) {
+        if (Charge(match.value.text_size())) content.values[i] = FromJson(match.value, field.as_number);
+        return false;
+      });
+      if (!error.empty())
+        budget.Fail(absl::ResourceExhaustedError(
+            fmt::format("Could not load `{}`: {}", ExcerptForError(field.identifier), error)));
+      // Any other path may have visited the whole document.
+      budget.Spend(field.path->is_static() ? 1 : WorkFor(root.extent()));
+    }
+    if (request.whole && Charge(kContentPairBytes + root.text_size())) content.whole.emplace_back("$", root.ToText());
+  }
+
+  const ContentRequest& request;
+  QueryBudget& budget;
+  QueryMemory& memory;
+  Content& content;
+};
+
+}  // namespace
+
+absl::StatusOr<ContentField> ContentField::Resolve(const Definition& definition, std::string_view source) {
+  if (const std::optional<FieldId> id = definition.FindField(source))
+    return ContentField{definition.fields[*id].identifier, definition.fields[*id].path};
+  if (definition.key_type == KeyType::kHash || !source.starts_with('$'))
+    return ContentField{std::string(source), nullptr};
+  if (source.size() > kMaxNameBytes)
+    return absl::InvalidArgumentError(fmt::format("A JSON path may have at most {} bytes", kMaxNameBytes));
+  const auto parsed = std::make_shared<PathWithText>(source);
+  if (!parsed->path.error().empty())
+    return absl::InvalidArgumentError(
+        fmt::format("Invalid JSON path `{}`: {}", ExcerptForError(source), parsed->path.error()));
+  return ContentField{parsed->text, {parsed, &parsed->path}};
+}
+
+size_t Content::memory() const {
+  size_t bytes = sizeof(Content);
+  for (const Value& value : values) bytes += value.memory();
+  for (const auto& [name, value] : whole) bytes += kContentPairBytes + name.size() + value.size();
+  return bytes;
+}
+
+void Content::Encode(PartEncoder& out) const {
+  for (const Value& value : values) value.Encode(out);
+  out.Integer(whole.size());
+  for (const auto& [name, value] : whole) {
+    out.String(name);
+    out.String(value);
+  }
+}
+
+Content Content::Decode(PartDecoder& in, const ContentRequest& request) {
+  Content content;
+  content.values.resize(request.fields.size());
+  for (Value& value : content.values) value = Value::Decode(in);
+  for (size_t left = in.Count(2); left > 0 && in.ok(); --left) {
+    const std::string_view name = in.String(), value = in.String();
+    content.whole.emplace_back(name, value);
+  }
+  return content;
+}
+
+std::optional<Content> ReadContent(const ContentRequest& request, const Entry& entry, UnixMillis now,
+                                   QueryBudget& budget, QueryMemory& memory) {
+  const bool is_hash = request.key_type == KeyType::kHash;
+  if (is_hash ? entry.type() != ValueType::kHash : !ModuleEntry::Holds(entry, ModuleId::kJson)) return std::nullopt;
+  Content content;
+  content.values.resize(request.fields.size());
+  ContentCopier copier{request, budget, memory, content};
+  copier.Charge(content.memory());
+  if (is_hash) {
+    copier.CopyHash(Hash(entry), now);
+  } else {
+    copier.CopyJson(json::RootOf(ModuleEntry::BytesOf(entry)));
+  }
+  if (!budget.ok()) return std::nullopt;
+  return content;
+}
+
+}  // namespace skein::storage::search::aggregate

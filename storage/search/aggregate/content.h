@@ -1,0 +1,61 @@
+// Copies parts of a stored key, for LOAD and for the content in replies of FT.SEARCH.
+#ifndef SKEIN_STORAGE_SEARCH_AGGREGATE_CONTENT_H_
+#define SKEIN_STORAGE_SEARCH_AGGREGATE_CONTENT_H_
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "storage/base/types.h"
+#include "storage/search/aggregate/value.h"
+#include "storage/search/query/query_budget.h"
+#include "storage/search/schema/definition.h"
+
+namespace skein::storage {
+class Entry;
+}
+
+namespace skein::storage::search::aggregate {
+
+struct ContentField {
+  // `source` is the name of a field in the schema, or else a hash field or a JSON path. Fails for an invalid path.
+  static absl::StatusOr<ContentField> Resolve(const Definition& definition, std::string_view source);
+
+  std::string identifier;
+  std::shared_ptr<const json::Path> path;  // If it is null, a JSON document has no such field.
+  // Whether a JSON number, or a hash value that spells a number, is converted. Otherwise it keeps its text.
+  bool as_number = false;
+};
+
+struct ContentRequest {
+  bool empty() const { return fields.empty() && !whole; }
+
+  KeyType key_type = KeyType::kHash;
+  std::vector<ContentField> fields;
+  bool whole = false;
+};
+
+struct Content {
+  size_t memory() const;
+  void Encode(PartEncoder& out) const;
+  static Content Decode(PartDecoder& in, const ContentRequest& request);
+
+  std::vector<Value> values;  // one for each requested field
+  // If the whole document was requested: the fields of a hash, or `$` with the text of a JSON document.
+  std::vector<std::pair<std::string, std::string>> whole;
+};
+
+// The caller holds the lock of the entry's storage shard. The copy leaves out expired hash fields, and takes the first
+// match of a JSON path. It is charged to `memory`, which belongs to `budget`, before it is made.
+// Returns nothing if the entry has another type, or if the budget has failed.
+std::optional<Content> ReadContent(const ContentRequest& request, const Entry& entry, UnixMillis now,
+                                   QueryBudget& budget, QueryMemory& memory);
+
+}  // namespace skein::storage::search::aggregate
+
+#endif  // SKEIN_STORAGE_SEARCH_AGGREGATE_CONTENT_H_

@@ -1,0 +1,123 @@
+#include "storage/search/aggregate/expression.h"
+
+#include <cmath>
+#include <compare>
+#include <optional>
+#include <utility>
+
+namespace skein::storage::search::aggregate {
+namespace {
+
+// A number and a string compare as numbers if the string spells one, and otherwise as text.
+std::partial_ordering OrderOf(const Value& left, const Value& right) {
+  if (!left.exists() || !right.exists())
+    return left.exists() == right.exists() ? std::partial_ordering::equivalent : std::partial_ordering::unordered;
+  if (left.kind() == Value::Kind::kNumber || right.kind() == Value::Kind::kNumber) {
+    if (const std::optional<double> a = left.ToNumber(), b = right.ToNumber(); a && b) return *a <=> *b;
+  }
+  return left.ToText() <=> right.ToText();
+}
+
+Value CallFunction(const Function& function, std::span<const Value> arguments, QueryBudget& budget) {
+  for (const Value& argument : arguments)
+    if (!argument.exists() && !function.accepts_null) return Value::Null();
+  absl::StatusOr<Value> result = function.call(arguments);
+  if (result.ok()) return *std::move(result);
+  budget.Fail(result.status());
+  return Value::Null();
+}
+
+}  // namespace
+
+bool Expression::Compare(Op op, const Value& left, const Value& right) {
+  const std::partial_ordering order = OrderOf(left, right);
+  switch (op) {
+    case Op::kEqual:
+      return order == 0;
+    case Op::kNotEqual:
+      return order != 0;
+    case Op::kLess:
+      return order < 0;
+    case Op::kLessOrEqual:
+      return order <= 0;
+    case Op::kGreater:
+      return order > 0;
+    default:
+      return order >= 0;
+  }
+}
+
+Value Expression::Calculate(Op op, const Value& left, const Value& right, QueryBudget& budget) {
+  if (op >= Op::kEqual) return Value::Number(Compare(op, left, right));
+  if (!left.exists() || !right.exists()) return Value::Null();
+  const std::optional<double> a = left.ToNumber(), b = right.ToNumber();
+  if (!a || !b) {
+    budget.Fail(NotANumber(a ? right : left));
+    return Value::Null();
+  }
+  switch (op) {
+    case Op::kAdd:
+      return Value::Number(*a + *b);
+    case Op::kSubtract:
+      return Value::Number(*a - *b);
+    case Op::kMultiply:
+      return Value::Number(*a * *b);
+    case Op::kDivide:
+      return Value::Number(*a / *b);
+    case Op::kRemainder:
+      return Value::Number(std::fmod(*a, *b));
+    default:
+      return Value::Number(std::pow(*a, *b));
+  }
+}
+
+Value Expression::Evaluate(std::span<const Value> row, std::vector<Value>& stack, QueryBudget& budget) const {
+  QueryMemory memory(budget);
+  size_t stack_bytes = 0;
+  const auto replace = [&](size_t count, Value value) {
+    for (; count > 0; --count, stack.pop_back()) stack_bytes -= stack.back().memory();
+    memory.Set(stack_bytes += value.memory());
+    budget.Spend(WorkFor(value.memory()));
+    stack.push_back(std::move(value));
+  };
+  const auto pop_truth = [&] {
+    const bool truth = stack.back().IsTrue();
+    stack_bytes -= stack.back().memory();
+    stack.pop_back();
+    return truth;
+  };
+  for (size_t next = 0; next < code_.size() && budget.ok();) {
+    const auto& [op, operand, function] = code_[next++];
+    switch (op) {
+      case Op::kConstant:
+        replace(0, constants_[operand]);
+        break;
+      case Op::kColumn:
+        replace(0, row[operand]);
+        break;
+      case Op::kCall:
+        replace(operand, CallFunction(*function, std::span(stack).last(operand), budget));
+        break;
+      case Op::kNot:
+        replace(1, Value::Number(!stack.back().IsTrue()));
+        break;
+      case Op::kJump:
+      case Op::kJumpUnless:
+        if (op == Op::kJump || !pop_truth()) next = operand;
+        break;
+      case Op::kAnd:
+      case Op::kOr:
+        if (pop_truth() != (op == Op::kOr)) break;
+        replace(0, Value::Number(op == Op::kOr));
+        next = operand;
+        break;
+      default:
+        replace(2, Calculate(op, stack[stack.size() - 2], stack.back(), budget));
+    }
+  }
+  Value result = budget.ok() && stack.back().exists() ? std::move(stack.back()) : Value::Null();
+  stack.clear();
+  return result;
+}
+
+}  // namespace skein::storage::search::aggregate

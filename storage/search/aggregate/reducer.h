@@ -1,0 +1,62 @@
+// The functions of REDUCE. No result depends on the order of the rows, or on how they are divided among shards.
+#ifndef SKEIN_STORAGE_SEARCH_AGGREGATE_REDUCER_H_
+#define SKEIN_STORAGE_SEARCH_AGGREGATE_REDUCER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "storage/search/aggregate/row.h"
+#include "storage/search/query/query_budget.h"
+
+namespace skein::storage::search::aggregate {
+
+inline constexpr size_t kMaxSampleSize = 1000;
+
+struct SortKey {
+  size_t column = 0;
+  bool descending = false;
+};
+
+struct ReducerSpec {
+  enum class Kind : uint8_t {
+    kCount,
+    kCountDistinct,
+    kSum,
+    kAverage,
+    kDeviation,
+    kMin,
+    kMax,
+    kQuantile,
+    kToList,
+    kFirstValue,
+    kSample
+  };
+
+  Kind kind = Kind::kCount;
+  size_t column = 0;
+  std::optional<SortKey> by;  // kFirstValue
+  double quantile = 0;
+  size_t sample_size = 0;
+};
+
+// The state of one reducer for one group. The caller charges the growth of memory() to the budget after each call.
+class Reducer {
+ public:
+  // `spec` must outlive the reducer. The seed chooses random samples.
+  static std::unique_ptr<Reducer> Create(const ReducerSpec& spec, uint64_t seed);
+  virtual ~Reducer() = default;
+
+  // One list or one encoded state can be large, so both methods stop early if they exceed the budget.
+  virtual void Add(const Row& row, QueryBudget& budget) = 0;
+  virtual void Merge(PartDecoder& in, QueryBudget& budget) = 0;
+
+  virtual void Encode(PartEncoder& out) const = 0;
+  virtual Value Finish() = 0;
+  virtual size_t memory() const = 0;
+};
+
+}  // namespace skein::storage::search::aggregate
+
+#endif  // SKEIN_STORAGE_SEARCH_AGGREGATE_REDUCER_H_
