@@ -29,6 +29,9 @@ class RangeCollector final : public Collector {
     } else {
       return;
     }
+    // A reused row may have larger buffers than memory() counts.
+    row.rank.shrink_to_fit();
+    row.document.key.shrink_to_fit();
     row_bytes_ += row.memory() - heap_.back().memory();
     std::swap(row, heap_.back());
     std::push_heap(heap_.begin(), heap_.end(), Before);

@@ -35,7 +35,7 @@ bool Pipeline::RunStep(const RowStep& step, Row& row, QueryMemory& memory) {
   }
   Value value = step.expression.Evaluate(row.values, stack_, budget_);
   if (step.kind == RowStep::Kind::kFilter) return value.IsTrue();
-  row.values[step.column] = std::move(value);
+  std::swap(row.values[step.column], value);  // An assignment could keep the buffer of a large old value.
   return memory.Add(row.values[step.column].memory());
 }
 
