@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -30,12 +32,16 @@ struct DictionaryTerm {
 
 class Dictionary {
  public:
+  static constexpr size_t kPrefetchedTerms = 32;
+
   size_t size() const { return terms_.size(); }
   // Does not include what the posting lists have allocated.
   size_t memory() const;
   const DictionaryTerm& operator[](TermId id) const { return *terms_[id]; }
   DictionaryTerm& operator[](TermId id) { return *terms_[id]; }
   TermId Find(std::string_view text, bool is_stem = false) const;
+  // Overlaps the cache misses of looking up the first kPrefetchedTerms texts.
+  void Prefetch(std::span<const std::string> texts) const;
   // Visits either the stems or the other terms from `first` on, in the order of their bytes.
   void ForEachFrom(std::string_view first, TermVisitor visit, bool stems = false) const;
 
@@ -50,8 +56,12 @@ class Dictionary {
   struct Deleter {
     void operator()(DictionaryTerm* term) const;
   };
+  struct OrderedTerm {
+    uint32_t head;  // decides most comparisons without the cache misses of reading the term
+    TermId id;
+  };
   // Consecutive terms in the order of their bytes, with all stems last. A run is never empty.
-  using Run = std::vector<TermId>;
+  using Run = std::vector<OrderedTerm>;
   struct Place {
     ptrdiff_t run, offset;
   };

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/base/prefetch.h"
+
 namespace skein::storage::search {
 
 std::optional<uint32_t> NameTable::Find(uint64_t hash, absl::FunctionRef<bool(uint32_t id)> has_name) const {
@@ -11,6 +13,10 @@ std::optional<uint32_t> NameTable::Find(uint64_t hash, absl::FunctionRef<bool(ui
     if (cells_[at].hash == static_cast<uint32_t>(hash) && has_name(cells_[at].id)) return cells_[at].id;
   }
   return std::nullopt;
+}
+
+void NameTable::Prefetch(uint64_t hash) const {
+  if (!cells_.empty()) PrefetchToRead(&cells_[Home(hash)]);
 }
 
 void NameTable::Insert(uint64_t hash, uint32_t id) {

@@ -16,6 +16,7 @@ class NameTable {
   size_t memory() const { return cells_.size() * sizeof(Cell); }
   // Returns the ID with this hash for which `has_name` is true.
   std::optional<uint32_t> Find(uint64_t hash, absl::FunctionRef<bool(uint32_t id)> has_name) const;
+  void Prefetch(uint64_t hash) const;
 
   void Insert(uint64_t hash, uint32_t id);
   // The table must have the ID under this hash.

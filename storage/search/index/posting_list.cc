@@ -9,6 +9,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 #include "storage/search/index/packing.h"
 
 namespace skein::storage::search {
@@ -32,8 +33,16 @@ uint8_t* WritePosting(const Posting& previous, const Posting& posting, uint8_t* 
 inline const uint8_t* ReadPosting(const uint8_t* at, Posting* posting) {
   const uint64_t head = packing::ReadVarint(&at);
   posting->doc += static_cast<DocId>(head >> 2);
-  if ((head & kPostingHasField) != 0) posting->field = static_cast<FieldId>(packing::ReadVarint(&at));
-  posting->count = (head & kPostingHasCount) != 0 ? static_cast<uint32_t>(packing::ReadVarint(&at)) : 1;
+  // The flags are unpredictable, so values of one byte are read without branches. Both reads stay within the posting.
+  const int has_field = (head & kPostingHasField) != 0 ? 1 : 0, has_count = (head & kPostingHasCount) != 0 ? 1 : 0;
+  const int field = at[has_field - 1], count = at[has_field + has_count - 1];
+  if ((field | count) < 0x80) {
+    posting->field = static_cast<FieldId>(posting->field + has_field * (field - posting->field));
+    posting->count = 1 + has_count * (count - 1);
+    return at + has_field + has_count;
+  }
+  if (has_field != 0) posting->field = static_cast<FieldId>(packing::ReadVarint(&at));
+  posting->count = has_count != 0 ? static_cast<uint32_t>(packing::ReadVarint(&at)) : 1;
   return at;
 }
 
@@ -113,6 +122,17 @@ void PostingList::AddDocuments(const FieldMask* fields, DocSetBuilder* docs) con
     }
     docs->Add(std::span(found, count));
   }
+}
+
+void PostingList::PrefetchDirectory() const {
+  if (count_ != 0) PrefetchToRead(&blocks()[count_ - 1]);
+}
+
+void PostingList::PrefetchBlock(DocId doc) const {
+  if (count_ == 0) return;
+  const Block& block = blocks()[std::min(FindBlock(doc, 0), count_ - 1)];
+  PrefetchToRead(block.bytes());
+  PrefetchToRead(block.bytes() + block.size);
 }
 
 uint32_t PostingList::FindBlock(DocId doc, FieldId field) const {

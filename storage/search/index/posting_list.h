@@ -29,6 +29,9 @@ class PostingList {
 
   // Adds the documents that have a posting in one of the fields. Null stands for all fields.
   void AddDocuments(const FieldMask* fields, DocSetBuilder* docs) const;
+  // Calling the first for many lists, and then the second, overlaps the cache misses of changing them.
+  void PrefetchDirectory() const;
+  void PrefetchBlock(DocId doc) const;
 
   // The list must not have a posting for this document and field.
   void Insert(const Posting& posting, size_t* memory);

@@ -52,7 +52,7 @@ TEST(SearchPostingList, AgreesWithAMap) {
       const uint32_t bits = random();
       return bits >> random() % 32;
     };
-    const Posting posting{step < 300 ? step : any(), static_cast<FieldId>(any() % 3 * 500),
+    const Posting posting{step < 300 ? step : any(), static_cast<FieldId>(any() % 3 * 100),
                           step % 2 == 0 ? 1 : any() | 1};
     if (step >= 3000 || step % 4 == 3) {
       auto erased = model.lower_bound({any(), 0});

@@ -23,6 +23,14 @@ uint64_t LowestOccurrence(std::span<const uint64_t> a, std::span<const uint64_t>
   return std::min(a.empty() ? UINT64_MAX : a[0], b.empty() ? UINT64_MAX : b[0]);
 }
 
+void PrefetchPostings(const Dictionary& terms, DocId doc, std::span<const uint64_t> occurrences) {
+  // The cache would not hold all those of a long text. Terms with high IDs tend to be rare, and so not in the cache
+  // yet.
+  occurrences = occurrences.last(std::min<size_t>(occurrences.size(), 512));
+  for (const uint64_t occurrence : occurrences) terms[occurrence >> 16].postings.PrefetchDirectory();
+  for (const uint64_t occurrence : occurrences) terms[occurrence >> 16].postings.PrefetchBlock(doc);
+}
+
 }  // namespace
 
 void TextIndex::ReadWords(const StoredField& stored, uint32_t* position, std::vector<WordOccurrence>* words) {
@@ -50,6 +58,7 @@ std::string TextIndex::Encode(const Definition& definition, const PreparedField&
   std::vector<TermId> ids;
   ids.reserve(prepared.terms.size());
   for (const std::string& text : prepared.terms) {
+    if (ids.size() % Dictionary::kPrefetchedTerms == 0) terms_.Prefetch(std::span(prepared.terms).subspan(ids.size()));
     DictionaryTerm& word = terms_[ids.emplace_back(terms_.Intern(text))];
     if (word.stem_is_known || definition.fields[prepared.field].no_stem) continue;
     word.stem_is_known = true;
@@ -91,6 +100,8 @@ void TextIndex::Update(const Definition& definition, DocId doc, std::string_view
   const std::vector<uint64_t> old_occurrences = Occurrences(definition, before, &old_words);
   const std::vector<uint64_t> new_occurrences = Occurrences(definition, after, &words_);
   words_ -= old_words;
+  PrefetchPostings(terms_, doc, old_occurrences);
+  PrefetchPostings(terms_, doc, new_occurrences);
   std::vector<TermId> unused_words;
   for (std::span<const uint64_t> olds = old_occurrences, news = new_occurrences; !olds.empty() || !news.empty();) {
     const uint64_t last = LowestOccurrence(olds, news) | 0xffff;
