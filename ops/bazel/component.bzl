@@ -14,13 +14,15 @@ load(":precompiled.bzl", "sanitizer_copts", "sanitizer_deps")
 
 _STORAGE_ROOMS = "base values modules keyspace algebra rdb log shard folder import offline save follow".split(" ")
 
+_SEARCH_ROOMS = "text schema index query aggregate reply".split(" ")
+
 # A folder that is not listed is compiled by itself.
 _FOLDERS = {
     "bus": ["bus/" + room for room in BUS_ROOMS],
     "node": ["node/" + room for room in NODE_ROOMS + ["commands/docs", "http/console"]],
     "ops/admin": ["ops/admin"] + ["ops/admin/" + room for room in ["archive", "base", "data", "feed", "http", "store"]],
     "storage": ["storage"] + ["storage/" + room for room in _STORAGE_ROOMS],
-    "storage/search": ["storage/search/" + room for room in ["text", "schema", "index"]],
+    "storage/search": ["storage/search/" + room for room in _SEARCH_ROOMS],
 }
 
 # Larger units save little more time, and the compiler needs more memory.
