@@ -74,6 +74,7 @@ Clause Term(const Records& visible, const std::vector<std::string>& words, bool 
       length += kWeights[column];
       if (!counts(word, column)) return;
       frequency += is_stem ? 1 : kWeights[column];
+      evidence.positions_in_any_column.insert(position);
       if (columns >> column & 1) evidence.positions.insert(position);
     });
     if (evidence.positions.empty()) return std::nullopt;
@@ -104,7 +105,7 @@ bool CanChoose(std::span<const Evidence> rest, int slop, bool in_order, int chos
                int high = -1) {
   if (rest.empty()) return chosen < 2 || (high - low + 1 - chosen <= slop && (in_order || low < high));
   if (rest[0].positions.empty()) return CanChoose(rest.subspan(1), slop, in_order, chosen, low, high);
-  for (const int position : rest[0].positions) {
+  for (const int position : in_order ? rest[0].positions : rest[0].positions_in_any_column) {
     if (in_order && position < high) continue;
     if (CanChoose(rest.subspan(1), slop, in_order, chosen + 1, std::min(low, position), std::max(high, position)))
       return true;
@@ -121,11 +122,12 @@ Clause Join(const std::vector<Clause>& operands, const char* separator, size_t n
     std::vector<Evidence> found;
     Evidence sum;
     for (const Clause& operand : operands) {
-      const Verdict verdict = operand.judge(record);
+      Verdict verdict = operand.judge(record);
       if (!verdict) continue;
       found.push_back(*verdict);
       sum.score += verdict->score;
-      sum.positions.insert(verdict->positions.begin(), verdict->positions.end());
+      sum.positions_in_any_column.merge(verdict->positions_in_any_column);
+      sum.positions.merge(verdict->positions);
     }
     if (found.size() < needed || (slop >= 0 && !CanChoose(found, slop, in_order))) return std::nullopt;
     return sum;
@@ -348,7 +350,7 @@ Clause Generator::MakeClause(const Records& visible, int dialect, int depth) {
   if (kind == 0) return {"-(" + first.text + ")", [=](const Record& record) { return If(!first.judge(record)); }};
   if (kind == 1)
     return {"~(" + first.text + ")", [=](const Record& record) {
-              return Evidence{first.judge(record).value_or(Evidence()).score, {}};
+              return Evidence{first.judge(record).value_or(Evidence()).score, {}, {}};
             }};
   if (kind == 2) return Weighted(Either({first, MakeText(visible, dialect)}), 2.5, 0);
   std::vector<Clause> operands = {first, MakeClause(visible, dialect, Below(depth))};

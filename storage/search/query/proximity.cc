@@ -35,10 +35,16 @@ class ProximityCheck {
       operand.positions.clear();
       operand.next = 0;
     }
-    for (const WordOccurrence& word : words_) {
-      Record(doc, word, word.word, false);
-      if (has_stems_) Record(doc, word, reader_.StemOf(word), true);
+    // As in Redis, SLOP without an order uses all positions of a term that occurs in any of the wanted fields.
+    if (!in_order_) {
+      ForEachUse([&](Use& use, const WordOccurrence& word) {
+        if ((*use.fields)[word.field]) use.unrestricted_in = doc;
+      });
     }
+    ForEachUse([&](Use& use, const WordOccurrence& word) {
+      if (((*use.fields)[word.field] || use.unrestricted_in == doc) && MatchesGroup(doc, use.group))
+        Record(word.position, operands_[use.operand].positions);
+    });
     // A union has no positions if the document matches it only through a tag, for example.
     present_.clear();
     for (Operand& operand : operands_) {
@@ -58,9 +64,9 @@ class ProximityCheck {
 
   struct Use {
     TermId term;
-    bool is_stem;
     const FieldMask* fields;
     size_t operand, group;
+    std::optional<DocId> unrestricted_in = {};  // the document in which positions outside `fields` count too
   };
 
   struct Operand {
@@ -77,8 +83,8 @@ class ProximityCheck {
       group = groups_.size() - 1;
     }
     for (const PlanTerm& term : plan.terms) {
-      uses_.push_back({term.id, term.form == PlanTerm::Form::kStem, &plan.FieldsOf(term), operands_.size(), group});
-      has_stems_ |= uses_.back().is_stem;
+      uses_.push_back({term.id, &plan.FieldsOf(term), operands_.size(), group});
+      has_stems_ |= term.form == PlanTerm::Form::kStem;
     }
     for (const PlanNode& child : plan.children) AddUses(child, group);
   }
@@ -88,16 +94,22 @@ class ProximityCheck {
     return group == kNoGroup;
   }
 
-  void Record(DocId doc, const WordOccurrence& word, TermId term, bool is_stem) {
-    auto use = std::partition_point(uses_.begin(), uses_.end(), [&](const Use& other) { return other.term < term; });
-    for (; use != uses_.end() && use->term == term && budget_.Spend(1); ++use) {
-      if (use->is_stem != is_stem || !(*use->fields)[word.field] || !MatchesGroup(doc, use->group)) continue;
-      std::vector<uint32_t>& positions = operands_[use->operand].positions;
-      if (!positions.empty() && positions.back() == word.position) continue;
-      const size_t capacity = positions.capacity();
-      positions.push_back(word.position);
-      if (positions.capacity() > capacity) memory_.Add((positions.capacity() - capacity) * sizeof(uint32_t));
+  void ForEachUse(absl::FunctionRef<void(Use&, const WordOccurrence&)> visit) {
+    const auto visit_term = [&](const WordOccurrence& word, TermId term) {
+      auto use = std::partition_point(uses_.begin(), uses_.end(), [&](const Use& other) { return other.term < term; });
+      for (; use != uses_.end() && use->term == term && budget_.Spend(1); ++use) visit(*use, word);
+    };
+    for (const WordOccurrence& word : words_) {
+      visit_term(word, word.word);
+      if (has_stems_) visit_term(word, reader_.StemOf(word));
     }
+  }
+
+  void Record(uint32_t position, std::vector<uint32_t>& positions) {
+    if (!positions.empty() && positions.back() == position) return;
+    const size_t capacity = positions.capacity();
+    positions.push_back(position);
+    if (positions.capacity() > capacity) memory_.Add((positions.capacity() - capacity) * sizeof(uint32_t));
   }
 
   bool IsWithinSlop(int64_t first, int64_t last) const { return last - first + 1 - std::ssize(present_) <= slop_; }
