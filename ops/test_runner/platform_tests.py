@@ -17,7 +17,8 @@ from toolchain import architectures, bazel, sysroot, toolchains
 FOLDER = pathlib.Path.home() / ".cache" / "skein-platforms"
 PRODUCT = {name: system_tests.PROGRAMS[name] for name in ("SKEIN_NODE", "SKEIN_AOF", "SKEIN_ADMIN")}
 # The unit tests of the allocator and of the storage code that has separate versions for x86-64.
-ARM64_UNITS = ["//storage/base:tests", "//storage/values:tests", "//storage/modules:tests"]
+ARM64_UNITS = ["//storage/base:tests", "//storage/values:tests", "//storage/modules:tests",
+               "//storage/search/vector:tests"]
 
 
 def _run(*command: str | pathlib.Path) -> None:
