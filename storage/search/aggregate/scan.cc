@@ -94,8 +94,8 @@ void Scan::ForgetChanged() {
 }
 
 std::vector<DocumentRef> Scan::NextBatch(size_t most) const {
-  std::vector<DocumentRef> batch;
-  for (size_t i = 0; i < std::min(most, waiting_.size()); ++i) batch.push_back(waiting_[i].document);
+  std::vector<DocumentRef> batch(std::min(most, waiting_.size()));
+  for (size_t i = 0; i < batch.size(); ++i) batch[i] = waiting_[i].document;
   return batch;
 }
 

@@ -99,6 +99,7 @@ std::vector<std::optional<aggregate::Content>> TestServer::LoadRows(uint64_t ind
   if (result.output->content.empty()) return {};
   QueryBudget budget;
   std::vector<std::optional<aggregate::Content>> contents;
+  contents.reserve(result.rows.size());
   for (const aggregate::Row& row : result.rows)
     contents.push_back(stores_.at(index).Load(result.output->content, row.document, budget));
   CHECK(budget.ok());
