@@ -51,7 +51,7 @@ storage::Shard::OnApplied ReplicatedWrites::ForRecords(uint32_t shard) {
   began_ = ReadCycles();
   return [this, shard](const storage::EffectRow& row, const storage::AppliedEffect& effect) {
     // FLUSHALL and similar commands are in the log of every storage shard.
-    if (row.keys != 0 || shard == storage::kLibraryShard) OnEffect(row, effect);
+    if (row.shape.has_key() || shard == storage::kLibraryShard) OnEffect(row, effect);
   };
 }
 
@@ -63,7 +63,7 @@ void ReplicatedWrites::OnEffect(const storage::EffectRow& row, const storage::Ap
   Count(info);
   if (!meter_->has_monitors()) return;
   std::vector<std::string_view> argv{row.name};
-  if (row.keys != 0) argv.push_back(effect.key.bytes);
+  if (row.shape.has_key()) argv.push_back(effect.key.bytes);
   argv.insert(argv.end(), effect.words.begin(), effect.words.end());
   meter_->AddMonitorLine(*info->stats.spec, effect.db, primary_, argv);
 }

@@ -17,7 +17,7 @@ constexpr char kDataReplaced[] = "this node has replaced its data";
 // a restored string is reported uncompressed.
 bool IsWholeValue(storage::Verb verb, std::string_view event, ChangeText::Words words) {
   if (verb == storage::Verb::kSet) return event == "restore" && words[1].size() >= storage::kCompressInRecords.min_size;
-  return storage::RowOf(verb).name == "RESTORE";
+  return storage::RowOf(verb).shape.action == storage::EffectAction::kRestore;
 }
 
 }  // namespace
@@ -39,7 +39,8 @@ void ChangeTap::OnEffect(uint32_t db, storage::Verb verb, std::string_view event
     const size_t bytes = 2 * MemoryToWrite(words_);
     if (!FitsAddressSpace(bytes)) return feed_->End(storage::AllocationRefusal(bytes));
   }
-  const absl::Status status = storage::RowOf(verb).keys == 0 ? AddNodeEffect(db, verb) : AddKeyEffect(db, verb, event);
+  const absl::Status status =
+      storage::RowOf(verb).shape.has_key() ? AddKeyEffect(db, verb, event) : AddNodeEffect(db, verb);
   if (!status.ok()) return feed_->End(status);
   joiner_->OnEffect(shard_.index());
 }

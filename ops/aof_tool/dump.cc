@@ -8,13 +8,13 @@
 #include "ops/aof_tool/effect.h"
 #include "ops/aof_tool/facts.h"
 #include "ops/aof_tool/folder.h"
-#include "ops/aof_tool/item_effects.h"
 #include "ops/aof_tool/json.h"
 #include "ops/aof_tool/text.h"
 #include "storage/base/runbook.h"
 #include "storage/folder/layout.h"
 #include "storage/log/base_head.h"
 #include "storage/rdb/decoder.h"
+#include "storage/shard/slot_effects.h"
 
 namespace skein::ops {
 
@@ -144,7 +144,13 @@ class Dumper {
     }
     absl::Status OnItem(const storage::RdbItem& item) override {
       if (absl::Status status = Begin(); !status.ok()) return status;
-      if (wanted_) ForEachEffect(item, [this](const Effect& effect) { Print(effect); });
+      if (!wanted_) return absl::OkStatus();
+      using Words = storage::LoggedEffect::Words;
+      storage::ForEachPlainEffect(item, [&](storage::Verb verb, Words words, Words rest) {
+        Effect effect{item.db, {storage::RowOf(verb).name}};
+        for (const Words part : {words, rest}) effect.argv.insert(effect.argv.end(), part.begin(), part.end());
+        Print(effect);
+      });
       return absl::OkStatus();
     }
     bool wanted() const { return wanted_; }
@@ -234,8 +240,11 @@ class Dumper {
 
   void Show(uint32_t shard, const storage::RecordHeader& record, Effect effect, bool base = false) {
     const std::string number = std::to_string(storage::DatabaseNumber(effect.db));
-    // COPY names its target by ID, and never leaves a whole database.
-    if (storage::IsWhole(effect.db) && effect.argv[0] == "COPY" && effect.argv.size() > 4) effect.argv[4] = number;
+    // An effect names its target database by ID, and never leaves a whole database.
+    if (const storage::EffectRow* const row = storage::IsWhole(effect.db) ? effect.Row() : nullptr;
+        row != nullptr && row->shape.databases == 1) {
+      effect.argv[row->head_words() + row->shape.first_database] = number;
+    }
     effect.db = storage::DatabaseNumber(effect.db);
     if (form_ == Form::kResp) return ShowResp(effect);
     if (form_ == Form::kJson) return ShowJson(shard, record, effect, base);

@@ -12,12 +12,18 @@
 
 namespace skein::ops {
 
+const storage::EffectRow* Effect::Row() const {
+  const storage::EffectRow* const row = storage::FindEffect(argv[0]);
+  return row != nullptr && row->Takes(argv.size()) ? row : nullptr;
+}
+
 std::vector<std::string_view> Effect::Keys() const {
-  const std::string_view name = argv[0];
-  if (name == "FLUSHALL" || name == "FLUSHDB" || name == "SWAPDB" || argv.size() < 2) return {};
-  if (name == "LIBSET" || name == "LIBRESET" || name == "LIBDEL") return {};
-  if (name == "RENAME" || name == "COPY") return {argv.begin() + 1, argv.begin() + (argv.size() > 2 ? 3 : 2)};
-  return {argv[1]};
+  const storage::EffectRow* const row = Row();
+  if (argv.size() < 2 || (row != nullptr && !row->shape.has_key())) return {};
+  std::vector<std::string_view> keys = {argv[1]};
+  if (row == nullptr || !row->shape.writes_other_keys()) return keys;
+  for (const std::string_view other : row->shape.OtherNames(std::span(argv).subspan(2))) keys.push_back(other);
+  return keys;
 }
 
 absl::Status ForEachEffect(uint32_t db, std::string_view body, const std::function<void(const Effect&)>& fn) {
@@ -42,15 +48,13 @@ absl::Status ForEachEffect(uint32_t db, std::string_view body, const std::functi
 
 absl::StatusOr<uint32_t> HighestDatabase(uint32_t db, std::string_view body) {
   uint32_t highest = storage::DatabaseNumber(db);
-  const auto target = [&](std::string_view text) {
-    const std::optional<uint64_t> found = ParseNumber(text, UINT16_MAX);
-    if (found.has_value()) highest = std::max(highest, storage::DatabaseNumber(static_cast<uint32_t>(*found)));
-  };
   const absl::Status status = ForEachEffect(db, body, [&](const Effect& effect) {
     highest = std::max(highest, storage::DatabaseNumber(effect.db));
-    if (effect.argv[0] == "MOVE" && effect.argv.size() == 3) target(effect.argv[2]);
-    if (effect.argv[0] == "SWAPDB" && effect.argv.size() == 3) target(effect.argv[1]), target(effect.argv[2]);
-    if (effect.argv[0] == "COPY" && effect.argv.size() > 4) target(effect.argv[4]);
+    const storage::EffectRow* const row = effect.Row();
+    if (row == nullptr) return;
+    for (const uint32_t id : row->shape.NamedDatabases(std::span(effect.argv).subspan(row->head_words()))) {
+      highest = std::max(highest, storage::DatabaseNumber(id));
+    }
   });
   if (!status.ok()) return status;
   return highest;

@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "storage/shard/effect_rows.h"
 
 namespace skein::ops {
 
@@ -16,7 +17,9 @@ struct Effect {
   uint32_t db = 0;                     // its ID (storage/base/database_id.h)
   std::vector<std::string_view> argv;  // views of the body
 
-  // The keys that it changes: none for an effect on all keys of a database.
+  // Null if this release has no effect with that name and number of arguments.
+  const storage::EffectRow* Row() const;
+  // The effect's own key and the others that it writes. An effect on databases or libraries has none.
   std::vector<std::string_view> Keys() const;
 };
 

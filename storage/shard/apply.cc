@@ -65,7 +65,7 @@ class BodyReader {
 // Counts a replayed effect as a use of its key, as the command's lookup did on the primary.
 void TouchForEffect(WriteContext& context, const EffectRow& row, const AppliedEffect& effect) {
   // SET does it by itself, and expiration is not a use.
-  if (row.keys == 0 || &row == &RowOf(Verb::kSet) || &row == &RowOf(Verb::kDel) ||
+  if (!row.shape.has_key() || &row == &RowOf(Verb::kSet) || &row == &RowOf(Verb::kDel) ||
       &row == &RowOf(Verb::kProducersExpire) || effect.event == "hexpired") {
     return;
   }
@@ -109,22 +109,25 @@ absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_
       continue;
     }
     const EffectRow* const row = FindEffect(name);
-    const size_t own = 1 + (row != nullptr && row->keys > 0 ? 1 : 0);  // name and key
-    if (row == nullptr || count < own || count - own < row->least || count - own > row->most) {
+    if (row == nullptr || !row->Takes(count)) {
       return bad("unknown effect " + QuoteUserData(name.substr(0, 32)) + " with " + std::to_string(count - 1) +
                  " arguments");
     }
+    const size_t own = row->head_words();
     const LoggedEffect::Words rest = LoggedEffect::Words(words).subspan(first + own);
     if (const char* why = row->Check(rest, options.databases)) return bad(why);
     if (LeavesWholeDatabase(*row, db, rest)) return bad("an effect between a whole database and another one");
-    const ParsedEffect effect{row,
-                              db,
-                              row->keys > 0 ? Key(words[first + 1], KeySlot(db, words[first + 1])) : Key({}, kNoSlot),
-                              mark == std::string_view::npos ? row->event : word.substr(mark + 1),
-                              first + own,
-                              words.size()};
+    const ParsedEffect effect{
+        row,
+        db,
+        row->shape.has_key() ? Key(words[first + 1], KeySlot(db, words[first + 1])) : Key({}, kNoSlot),
+        mark == std::string_view::npos ? row->event : word.substr(mark + 1),
+        first + own,
+        words.size()};
     const auto is_ours = [&](uint16_t slot) { return slot % options.count == options.index; };
-    if ((row->keys > 0 && !is_ours(effect.key.slot)) || (row->keys > 1 && !is_ours(KeySlot(db, rest[0])))) {
+    const auto names_ours = [&](std::string_view key) { return is_ours(KeySlot(db, key)); };
+    if ((row->shape.has_key() && !is_ours(effect.key.slot)) ||
+        (row->shape.writes_other_keys() && !std::ranges::all_of(row->shape.OtherNames(rest), names_ours))) {
       if (SkipMisplacedKey(effect)) continue;
       return bad("a key of another shard than " + std::to_string(options.index) + " of " +
                  std::to_string(options.count));

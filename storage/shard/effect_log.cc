@@ -52,7 +52,9 @@ void EffectLog::Write(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
   NoteLevel(level);
   LoggedEffect effect(row.name, usual ? std::string_view() : event, arguments, rest, level);
   // Keys are still needed afterwards.
-  const auto releases = [&] { return row.keys == 1 && arguments.front().size() <= kKeptByCopyOnce; };
+  const auto releases = [&] {
+    return row.shape.has_key() && !row.shape.writes_other_keys() && arguments.front().size() <= kKeptByCopyOnce;
+  };
   effect.disposable = disposable && releases();
   if (deferred_ != nullptr) [[unlikely]]
     return deferred_->Append(*log_, db, slot, effect, releases());

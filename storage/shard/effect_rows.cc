@@ -293,137 +293,165 @@ const char* CheckProducedMessage(Words words, uint32_t databases) {
 }
 
 // By Verb.
-constexpr EffectRow kRows[] = {
-    {"SET", "set", 0, 1, 1, 3, CheckSet, ApplySet},
-    {"APPEND", "append", 0, 1, 1, 1, nullptr,
-     [](Shard& s, const AppliedEffect& e) { AppendString(s.context(), e.db, e.key, e.words[0]); }},
-    {"SETRANGE", "setrange", 0, 1, 2, 2, CheckRange,
-     [](Shard& s, const AppliedEffect& e) {
-       SetRange(s.context(), e.db, e.key, static_cast<size_t>(Number(e.words[0])), e.words[1], e.event);
-     }},
-    {"DEL", "del", 0, 1, 0, 0, nullptr,
-     [](Shard& s, const AppliedEffect& e) { s.Delete(e.db, e.key, e.event, /*lazy=*/true); }},
-    {"PEXPIREAT", "expire", 0, 1, 1, 1, CheckTime,
-     [](Shard& s, const AppliedEffect& e) { SetKeyExpiry(s.context(), e.db, e.key, Number(e.words[0])); }},
-    {"PERSIST", "persist", 0, 1, 0, 0, nullptr,
-     [](Shard& s, const AppliedEffect& e) { ClearKeyExpiry(s.context(), e.db, e.key); }},
-    {"RENAME", "", 0, 2, 1, 1, nullptr,
-     [](Shard& s, const AppliedEffect& e) { RenameKey(s.context(), e.db, e.key, Key(e.words[0])); }},
-    {"MOVE", "", 0, 1, 1, 1, CheckMove,
-     [](Shard& s, const AppliedEffect& e) {
-       MoveKey(s.context(), e.db, e.key, static_cast<uint32_t>(Number(e.words[0])));
-     }},
-    {"COPY", "", 0, 2, 4, 4, CheckCopy,
-     [](Shard& s, const AppliedEffect& e) {
-       CopyKey(s.context(), e.db, e.key, static_cast<uint32_t>(Number(e.words[2])), Key(e.words[0]));
-     }},
-    {"RESTORE", "restore", 1, 1, 2, 2, CheckTime, ApplyRestore},
-    {"FLUSHDB", "", 0, 0, 0, 0, nullptr, [](Shard& s, const AppliedEffect& e) { s.FlushDb(e.db, /*lazy=*/true); }},
-    {"FLUSHALL", "", 0, 0, 0, 0, nullptr, [](Shard& s, const AppliedEffect&) { s.FlushAll(/*lazy=*/true); }},
-    {"SWAPDB", "", 0, 0, 2, 2, CheckSwap,
-     [](Shard& s, const AppliedEffect& e) {
-       SwapDb(s.context(), static_cast<uint32_t>(Number(e.words[0])), static_cast<uint32_t>(Number(e.words[1])));
-     }},
-    {"HSET", "hset", 1, 1, 2, EffectRow::kAny, CheckPairs,
-     [](Shard& s, const AppliedEffect& e) { HashSet(s.context(), e.db, e.key, e.words, e.event); }},
-    {"HSETKEEP", "hset", 1, 1, 2, EffectRow::kAny, CheckPairs,
-     [](Shard& s, const AppliedEffect& e) { HashSetKeepExpiry(s.context(), e.db, e.key, e.words, e.event); }},
-    {"HDEL", "hdel", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { HashDelete(s.context(), e.db, e.key, e.words, e.event); }},
-    {"HPEXPIREAT", "hexpire", 1, 1, 2, EffectRow::kAny, CheckTime,
-     [](Shard& s, const AppliedEffect& e) {
-       HashExpire(s.context(), e.db, e.key, Number(e.words[0]), e.words.subspan(1), e.event);
-     }},
-    {"HPERSIST", "hpersist", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { HashPersist(s.context(), e.db, e.key, e.words, e.event); }},
-    {"SADD", "sadd", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { SetAdd(s.context(), e.db, e.key, e.words, e.event); }},
-    {"SREM", "srem", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { SetRemove(s.context(), e.db, e.key, e.words, e.event); }},
-    {"LPUSH", "lpush", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { ListPush(s.context(), e.db, e.key, ListEnd::kLeft, e.words); }},
-    {"RPUSH", "rpush", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { ListPush(s.context(), e.db, e.key, ListEnd::kRight, e.words); }},
-    {"LPOP", "lpop", 1, 1, 1, 1, CheckCount,
-     [](Shard& s, const AppliedEffect& e) { ListPop(s.context(), e.db, e.key, ListEnd::kLeft, Count(e.words[0])); }},
-    {"RPOP", "rpop", 1, 1, 1, 1, CheckCount,
-     [](Shard& s, const AppliedEffect& e) { ListPop(s.context(), e.db, e.key, ListEnd::kRight, Count(e.words[0])); }},
-    {"LSET", "lset", 1, 1, 2, 2, CheckCount,
-     [](Shard& s, const AppliedEffect& e) { ListSet(s.context(), e.db, e.key, Count(e.words[0]), e.words[1]); }},
-    {"LINSERT", "linsert", 1, 1, 2, 2, CheckCount,
-     [](Shard& s, const AppliedEffect& e) { ListInsert(s.context(), e.db, e.key, Count(e.words[0]), e.words[1]); }},
-    {"LREM", "lrem", 1, 1, 2, 2, CheckNumber,
-     [](Shard& s, const AppliedEffect& e) { ListRemove(s.context(), e.db, e.key, Number(e.words[0]), e.words[1]); }},
-    {"LTRIM", "ltrim", 1, 1, 2, 2, CheckCounts,
-     [](Shard& s, const AppliedEffect& e) {
-       ListTrim(s.context(), e.db, e.key, Count(e.words[0]), Count(e.words[1]));
-     }},
-    {"ZADD", "zadd", 1, 1, 2, EffectRow::kAny, CheckScores, ApplyScores},
-    {"ZREM", "zrem", 1, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { SortedSetRemove(s.context(), e.db, e.key, e.words, e.event); }},
-    {"ZREMRANGEBYRANK", "zremrangebyrank", 1, 1, 2, 2, CheckRanks,
-     [](Shard& s, const AppliedEffect& e) {
-       SortedSetRemoveRange(s.context(), e.db, e.key, static_cast<uint64_t>(Number(e.words[0])),
-                            static_cast<uint64_t>(Number(e.words[1])) + 1, e.event);
-     }},
-    {"LIBSET", "", 2, 0, 1, EffectRow::kAny, CheckLibraries,
-     [](Shard& s, const AppliedEffect& e) { s.library_store().Set(e.words); }},
-    {"LIBRESET", "", 2, 0, 0, EffectRow::kAny, CheckLibraries,
-     [](Shard& s, const AppliedEffect& e) { s.library_store().Reset(e.words); }},
-    {"LIBDEL", "", 2, 0, 1, 1, nullptr, [](Shard& s, const AppliedEffect& e) { s.library_store().Delete(e.words[0]); }},
-    {"XADD", "xadd", kStreamLevel, 1, 3, EffectRow::kAny, CheckStreamEntry,
-     [](Shard& s, const AppliedEffect& e) { StreamAdd(s.context(), e.db, e.key, Id(e.words[0]), e.words.subspan(1)); }},
-    {"XDEL", "xdel", kStreamLevel, 1, 1, EffectRow::kAny, CheckIds, ApplyStreamDelete},
-    {"XTRIM", "xtrim", kStreamLevel, 1, 2, 2, CheckStreamTrim,
-     [](Shard& s, const AppliedEffect& e) { StreamTrim(s.context(), e.db, e.key, Count(e.words[1])); }},
-    {"XSETID", "xsetid", kStreamLevel, 1, 5, 5, CheckCounters, ApplyCounters},
-    // The same effect as the other RESTORE, but a reader of level 1 would not know its payload.
-    {"RESTORE", "restore", kStreamLevel, 1, 2, 2, CheckTime, ApplyRestore},
-    {"XGCREATE", "xgroup-create", kGroupLevel, 1, 3, 3, CheckGroupPosition,
-     [](Shard& s, const AppliedEffect& e) { GroupCreate(s.context(), GroupOf(e), PositionOf(e.words.subspan(1))); }},
-    {"XGSETID", "xgroup-setid", kGroupLevel, 1, 3, 3, CheckGroupPosition,
-     [](Shard& s,
-        const AppliedEffect& e) { GroupSetPosition(s.context(), GroupOf(e), PositionOf(e.words.subspan(1))); }},
-    {"XGDESTROY", "xgroup-destroy", kGroupLevel, 1, 1, 1, nullptr,
-     [](Shard& s, const AppliedEffect& e) { GroupDestroy(s.context(), GroupOf(e)); }},
-    {"XGCONSUMER", "", kGroupLevel, 1, 4, EffectRow::kAny, CheckConsumer, ApplyConsumer},
-    {"XGDELCONSUMER", "xgroup-delconsumer", kGroupLevel, 1, 2, 2, nullptr,
-     [](Shard& s, const AppliedEffect& e) { GroupDeleteConsumer(s.context(), GroupOf(e), e.words[1]); }},
-    {"XGREAD", "", kGroupLevel, 1, 5, EffectRow::kAny, CheckGroupRead, ApplyGroupRead},
-    {"XACK", "", kGroupLevel, 1, 2, EffectRow::kAny, CheckAcknowledge,
-     [](Shard& s, const AppliedEffect& e) { GroupAcknowledge(s.context(), GroupOf(e), Ids(e.words.subspan(1))); }},
-    {"XGRELEASE", "", kGroupLevel, 1, 3, EffectRow::kAny, CheckRelease, ApplyRelease},
-    {"XGACKOLDEST", "", kGroupLevel, 1, 2, 2, CheckAcknowledgeOldest,
-     [](Shard& s, const AppliedEffect& e) { GroupAcknowledgeOldest(s.context(), GroupOf(e), Count(e.words[1])); }},
-    {"XTRIMRUNS", "xtrim", kGroupLevel, 1, 2, EffectRow::kAny, CheckRuns, ApplyRuns},
-    // RESTORE again, of a stream with consumer groups or idempotent producers.
-    {"RESTORE", "restore", kGroupLevel, 1, 2, 2, CheckTime, ApplyRestore},
-    {"XIDMPSET", "", kGroupLevel, 1, 4, 4, CheckProducerSettings, ApplyProducerSettings},
-    {"XIDMPADD", "", kGroupLevel, 1, 3, 3, CheckProducedMessage,
-     [](Shard& s, const AppliedEffect&
-                      e) { ProducersRecord(s.context(), e.db, e.key, {e.words[0], e.words[1]}, Id(e.words[2])); }},
-    {"XIDMPEXPIRE", "", kGroupLevel, 1, 2, 2, CheckCounts,
-     [](Shard& s,
-        const AppliedEffect& e) { ProducersExpire(s.context(), e.db, e.key, Number(e.words[0]), Count(e.words[1])); }},
-    // RESTORE again, of a compressed string.
-    {"RESTORE", "restore", kFormulaLevel, 1, 2, 2, CheckTime, ApplyRestore},
-    {"SUNIONSTORE", "sunionstore", kFormulaLevel, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kUnion); }},
-    {"SINTERSTORE", "sinterstore", kFormulaLevel, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kIntersection); }},
-    {"SDIFFSTORE", "sdiffstore", kFormulaLevel, 1, 1, EffectRow::kAny, nullptr,
-     [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kDifference); }},
-    {"ZUNIONSTORE", "zunionstore", kFormulaLevel, 1, 2, EffectRow::kAny, CheckSortedSetCombination,
-     [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kUnion); }},
-    {"ZINTERSTORE", "zinterstore", kFormulaLevel, 1, 2, EffectRow::kAny, CheckSortedSetCombination,
-     [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kIntersection); }},
-    {"ZDIFFSTORE", "zdiffstore", kFormulaLevel, 1, 2, EffectRow::kAny, CheckSortedSetCombination,
-     [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kDifference); }},
-    {"ZRANGESTORE", "zrangestore", kFormulaLevel, 1, 3, 3, CheckSortedSetRange, ApplySortedSetRange},
-    {"BITSTORE", "set", kFormulaLevel, 1, 2, EffectRow::kAny, CheckBitOperation, ApplyBitOperation},
-    {"PFMERGE", "pfadd", kFormulaLevel, 1, 0, EffectRow::kAny, nullptr, ApplyHllUnion},
-    {"SORTSTORE", "sortstore", kFormulaLevel, 1, 5, 6, CheckSort, ApplySort},
+constexpr EffectRow kRows[] =
+    {
+        {"SET", "set", 0, shapes::kSet, 1, 3, CheckSet, ApplySet},
+        {"APPEND", "append", 0, shapes::kModify, 1, 1, nullptr,
+         [](Shard& s, const AppliedEffect& e) { AppendString(s.context(), e.db, e.key, e.words[0]); }},
+        {"SETRANGE", "setrange", 0, shapes::kModify, 2, 2, CheckRange,
+         [](Shard& s, const AppliedEffect& e) {
+           SetRange(s.context(), e.db, e.key, static_cast<size_t>(Number(e.words[0])), e.words[1], e.event);
+         }},
+        {"DEL", "del", 0, shapes::kDelete, 0, 0, nullptr,
+         [](Shard& s, const AppliedEffect& e) { s.Delete(e.db, e.key, e.event, /*lazy=*/true); }},
+        {"PEXPIREAT", "expire", 0, shapes::kExpiry, 1, 1, CheckTime,
+         [](Shard& s, const AppliedEffect& e) { SetKeyExpiry(s.context(), e.db, e.key, Number(e.words[0])); }},
+        {"PERSIST", "persist", 0, shapes::kExpiry, 0, 0, nullptr,
+         [](Shard& s, const AppliedEffect& e) { ClearKeyExpiry(s.context(), e.db, e.key); }},
+        {"RENAME", "", 0, shapes::kRename, 1, 1, nullptr,
+         [](Shard& s, const AppliedEffect& e) { RenameKey(s.context(), e.db, e.key, Key(e.words[0])); }},
+        {"MOVE", "", 0, shapes::kMove, 1, 1, CheckMove,
+         [](Shard& s, const AppliedEffect& e) {
+           MoveKey(s.context(), e.db, e.key, static_cast<uint32_t>(Number(e.words[0])));
+         }},
+        {"COPY", "", 0, shapes::kCopy, 4, 4, CheckCopy,
+         [](Shard& s, const AppliedEffect& e) {
+           CopyKey(s.context(), e.db, e.key, static_cast<uint32_t>(Number(e.words[2])), Key(e.words[0]));
+         }},
+        {"RESTORE", "restore", 1, shapes::kRestore, 2, 2, CheckTime, ApplyRestore},
+        {"FLUSHDB", "", 0, shapes::kFlushDb, 0, 0, nullptr,
+         [](Shard& s, const AppliedEffect& e) { s.FlushDb(e.db, /*lazy=*/true); }},
+        {"FLUSHALL", "", 0, shapes::kFlushAll, 0, 0, nullptr,
+         [](Shard& s, const AppliedEffect&) { s.FlushAll(/*lazy=*/true); }},
+        {"SWAPDB", "", 0, shapes::kSwapDb, 2, 2, CheckSwap,
+         [](Shard& s, const AppliedEffect& e) {
+           SwapDb(s.context(), static_cast<uint32_t>(Number(e.words[0])), static_cast<uint32_t>(Number(e.words[1])));
+         }},
+        {"HSET", "hset", 1, shapes::kModify, 2, EffectRow::kAny, CheckPairs,
+         [](Shard& s, const AppliedEffect& e) { HashSet(s.context(), e.db, e.key, e.words, e.event); }},
+        {"HSETKEEP", "hset", 1, shapes::kModify, 2, EffectRow::kAny, CheckPairs,
+         [](Shard& s, const AppliedEffect& e) { HashSetKeepExpiry(s.context(), e.db, e.key, e.words, e.event); }},
+        {"HDEL", "hdel", 1, shapes::kModify, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { HashDelete(s.context(), e.db, e.key, e.words, e.event); }},
+        {"HPEXPIREAT", "hexpire", 1, shapes::kModify, 2, EffectRow::kAny, CheckTime,
+         [](Shard& s, const AppliedEffect& e) {
+           HashExpire(s.context(), e.db, e.key, Number(e.words[0]), e.words.subspan(1), e.event);
+         }},
+        {"HPERSIST", "hpersist", 1, shapes::kModify, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { HashPersist(s.context(), e.db, e.key, e.words, e.event); }},
+        {"SADD", "sadd", 1, shapes::kModify, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { SetAdd(s.context(), e.db, e.key, e.words, e.event); }},
+        {"SREM", "srem", 1, shapes::kModify, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { SetRemove(s.context(), e.db, e.key, e.words, e.event); }},
+        {"LPUSH", "lpush", 1, shapes::kModify, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { ListPush(s.context(), e.db, e.key, ListEnd::kLeft, e.words); }},
+        {"RPUSH", "rpush", 1, shapes::kModify, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { ListPush(s.context(), e.db, e.key, ListEnd::kRight, e.words); }},
+        {"LPOP", "lpop", 1, shapes::kModify, 1, 1, CheckCount,
+         [](Shard& s, const AppliedEffect& e) {
+           ListPop(s.context(), e.db, e.key, ListEnd::kLeft, Count(e.words[0]));
+         }},
+        {"RPOP", "rpop", 1, shapes::kModify, 1, 1, CheckCount,
+         [](Shard& s, const AppliedEffect& e) {
+           ListPop(s.context(), e.db, e.key, ListEnd::kRight, Count(e.words[0]));
+         }},
+        {"LSET", "lset", 1, shapes::kModify, 2, 2, CheckCount,
+         [](Shard& s, const AppliedEffect& e) { ListSet(s.context(), e.db, e.key, Count(e.words[0]), e.words[1]); }},
+        {"LINSERT", "linsert", 1, shapes::kModify, 2, 2, CheckCount,
+         [](Shard& s, const AppliedEffect& e) { ListInsert(s.context(), e.db, e.key, Count(e.words[0]), e.words[1]); }},
+        {"LREM", "lrem", 1, shapes::kModify, 2, 2, CheckNumber,
+         [](Shard& s, const AppliedEffect& e) {
+           ListRemove(s.context(), e.db, e.key, Number(e.words[0]), e.words[1]);
+         }},
+        {"LTRIM", "ltrim", 1, shapes::kModify, 2, 2, CheckCounts,
+         [](Shard& s, const AppliedEffect& e) {
+           ListTrim(s.context(), e.db, e.key, Count(e.words[0]), Count(e.words[1]));
+         }},
+        {"ZADD", "zadd", 1, shapes::kModify, 2, EffectRow::kAny, CheckScores, ApplyScores},
+        {"ZREM", "zrem", 1, shapes::kModify, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { SortedSetRemove(s.context(), e.db, e.key, e.words, e.event); }},
+        {"ZREMRANGEBYRANK", "zremrangebyrank", 1, shapes::kModify, 2, 2, CheckRanks,
+         [](Shard& s, const AppliedEffect& e) {
+           SortedSetRemoveRange(s.context(), e.db, e.key, static_cast<uint64_t>(Number(e.words[0])),
+                                static_cast<uint64_t>(Number(e.words[1])) + 1, e.event);
+         }},
+        {"LIBSET", "", 2, shapes::kLibraries, 1, EffectRow::kAny, CheckLibraries,
+         [](Shard& s, const AppliedEffect& e) { s.library_store().Set(e.words); }},
+        {"LIBRESET", "", 2, shapes::kLibraries, 0, EffectRow::kAny, CheckLibraries,
+         [](Shard& s, const AppliedEffect& e) { s.library_store().Reset(e.words); }},
+        {"LIBDEL", "", 2, shapes::kLibraries, 1, 1, nullptr,
+         [](Shard& s, const AppliedEffect& e) { s.library_store().Delete(e.words[0]); }},
+        {"XADD", "xadd", kStreamLevel, shapes::kModify, 3, EffectRow::kAny, CheckStreamEntry,
+         [](Shard& s, const AppliedEffect& e) {
+           StreamAdd(s.context(), e.db, e.key, Id(e.words[0]), e.words.subspan(1));
+         }},
+        {"XDEL", "xdel", kStreamLevel, shapes::kModify, 1, EffectRow::kAny, CheckIds, ApplyStreamDelete},
+        {"XTRIM", "xtrim", kStreamLevel, shapes::kModify, 2, 2, CheckStreamTrim,
+         [](Shard& s, const AppliedEffect& e) { StreamTrim(s.context(), e.db, e.key, Count(e.words[1])); }},
+        {"XSETID", "xsetid", kStreamLevel, shapes::kModify, 5, 5, CheckCounters, ApplyCounters},
+        // The same effect as the other RESTORE, but a reader of level 1 would not know its payload.
+        {"RESTORE", "restore", kStreamLevel, shapes::kRestore, 2, 2, CheckTime, ApplyRestore},
+        {"XGCREATE", "xgroup-create", kGroupLevel, shapes::kModify, 3, 3, CheckGroupPosition,
+         [](Shard& s, const AppliedEffect& e) {
+           GroupCreate(s.context(), GroupOf(e), PositionOf(e.words.subspan(1)));
+         }},
+        {"XGSETID", "xgroup-setid", kGroupLevel, shapes::kModify, 3, 3, CheckGroupPosition,
+         [](Shard& s, const AppliedEffect& e) {
+           GroupSetPosition(s.context(), GroupOf(e), PositionOf(e.words.subspan(1)));
+         }},
+        {"XGDESTROY", "xgroup-destroy", kGroupLevel, shapes::kModify, 1, 1, nullptr,
+         [](Shard& s, const AppliedEffect& e) { GroupDestroy(s.context(), GroupOf(e)); }},
+        {"XGCONSUMER", "", kGroupLevel, shapes::kModify, 4, EffectRow::kAny, CheckConsumer, ApplyConsumer},
+        {"XGDELCONSUMER", "xgroup-delconsumer", kGroupLevel, shapes::kModify, 2, 2, nullptr,
+         [](Shard& s, const AppliedEffect& e) { GroupDeleteConsumer(s.context(), GroupOf(e), e.words[1]); }},
+        {"XGREAD", "", kGroupLevel, shapes::kModify, 5, EffectRow::kAny, CheckGroupRead, ApplyGroupRead},
+        {"XACK", "", kGroupLevel, shapes::kModify, 2, EffectRow::kAny, CheckAcknowledge,
+         [](Shard& s, const AppliedEffect& e) { GroupAcknowledge(s.context(), GroupOf(e), Ids(e.words.subspan(1))); }},
+        {"XGRELEASE", "", kGroupLevel, shapes::kModify, 3, EffectRow::kAny, CheckRelease, ApplyRelease},
+        {"XGACKOLDEST", "", kGroupLevel, shapes::kModify, 2, 2, CheckAcknowledgeOldest,
+         [](Shard& s, const AppliedEffect& e) { GroupAcknowledgeOldest(s.context(), GroupOf(e), Count(e.words[1])); }},
+        {"XTRIMRUNS", "xtrim", kGroupLevel, shapes::kModify, 2, EffectRow::kAny, CheckRuns, ApplyRuns},
+        // RESTORE again, of a stream with consumer groups or idempotent producers.
+        {"RESTORE", "restore", kGroupLevel, shapes::kRestore, 2, 2, CheckTime, ApplyRestore},
+        {"XIDMPSET", "", kGroupLevel, shapes::kModify, 4, 4, CheckProducerSettings, ApplyProducerSettings},
+        {"XIDMPADD", "", kGroupLevel, shapes::kModify, 3, 3, CheckProducedMessage,
+         [](Shard& s, const AppliedEffect& e) {
+           ProducersRecord(s.context(), e.db, e.key, {e.words[0], e.words[1]}, Id(e.words[2]));
+         }},
+        {"XIDMPEXPIRE", "", kGroupLevel, shapes::kModify, 2, 2, CheckCounts,
+         [](Shard& s, const AppliedEffect&
+                          e) { ProducersExpire(s.context(), e.db, e.key, Number(e.words[0]), Count(e.words[1])); }},
+        // RESTORE again, of a compressed string.
+        {"RESTORE", "restore", kFormulaLevel, shapes::kRestore, 2, 2, CheckTime, ApplyRestore},
+        {"SUNIONSTORE", "sunionstore", kFormulaLevel, shapes::kFromAll, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kUnion); }},
+        {"SINTERSTORE", "sinterstore", kFormulaLevel, shapes::kFromAll, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kIntersection); }},
+        {"SDIFFSTORE", "sdiffstore", kFormulaLevel, shapes::kFromAll, 1, EffectRow::kAny, nullptr,
+         [](Shard& s, const AppliedEffect& e) { ApplySetCombination(s, e, SetOperation::kDifference); }},
+        {"ZUNIONSTORE", "zunionstore", kFormulaLevel, shapes::kFromCounted, 2, EffectRow::kAny,
+         CheckSortedSetCombination,
+         [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kUnion); }},
+        {"ZINTERSTORE", "zinterstore", kFormulaLevel, shapes::kFromCounted, 2, EffectRow::kAny,
+         CheckSortedSetCombination,
+         [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kIntersection); }},
+        {"ZDIFFSTORE", "zdiffstore", kFormulaLevel, shapes::kFromCounted, 2, EffectRow::kAny, CheckSortedSetCombination,
+         [](Shard& s, const AppliedEffect& e) { ApplySortedSetCombination(s, e, SetOperation::kDifference); }},
+        {"ZRANGESTORE", "zrangestore", kFormulaLevel, shapes::kFromOne, 3, 3, CheckSortedSetRange, ApplySortedSetRange},
+        {"BITSTORE", "set", kFormulaLevel, shapes::kFromAllButFirst, 2, EffectRow::kAny, CheckBitOperation,
+         ApplyBitOperation},
+        {"PFMERGE", "pfadd", kFormulaLevel, shapes::kMerge, 0, EffectRow::kAny, nullptr, ApplyHllUnion},
+        {"SORTSTORE", "sortstore", kFormulaLevel, shapes::kFromOne, 5, 6, CheckSort, ApplySort},
 };
+
+// A slot migration may have copied only some of an effect's keys. It handles a transfer (SlotExport::OnTransfer), and
+// sends the result of a formula. Any other effect on several keys would need its own handling there.
+static_assert(std::ranges::all_of(kRows, [](const EffectRow& row) {
+  return row.shape.others == KeyAccess::kNone || row.shape.action == EffectAction::kTransfer ||
+         (row.level >= kFormulaLevel && !row.shape.writes_other_keys());
+}));
+
+const EffectRow* effect_for_test = nullptr;
 
 }  // namespace
 
@@ -454,7 +482,10 @@ const EffectRow* FindEffect(std::string_view name) {
   for (const EffectRow& row : kRows) {
     if (row.name == name) return &row;
   }
+  if (effect_for_test != nullptr && effect_for_test->name == name) return effect_for_test;
   return FindModuleEffect(name);
 }
+
+void SetEffectForTest(const EffectRow* row) { effect_for_test = row; }
 
 }  // namespace skein::storage

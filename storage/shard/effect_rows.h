@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "storage/base/types.h"
+#include "storage/shard/effect_shape.h"
 
 namespace skein::storage {
 
@@ -99,7 +100,7 @@ struct EffectRow {
   std::string_view name;
   std::string_view event;  // the default, which is not logged; empty: it has none, or chooses its own
   uint8_t level;           // the record level that introduced it (storage/log/effect.h)
-  uint8_t keys;            // 0, 1 or 2; a second key directly follows the first
+  EffectShape shape;       // its scope, and the keys that it reads and writes
   size_t least, most;      // the number of arguments after the key
   // Returns an error message, or null for valid arguments. May itself be null.
   const char* (*check)(std::span<const std::string_view> words, uint32_t databases);
@@ -108,6 +109,10 @@ struct EffectRow {
   const ModuleEffect* module_effect = nullptr;
   ModuleId module = {};
 
+  // The number of words before the arguments: the name and, if the effect has one, its own key.
+  size_t head_words() const { return shape.has_key() ? 2 : 1; }
+  // Whether the effect can consist of so many words, including its name.
+  bool Takes(size_t words) const { return words >= head_words() + least && words - head_words() <= most; }
   const char* Check(std::span<const std::string_view> words, uint32_t databases) const;
   void Apply(Shard& shard, const AppliedEffect& effect) const;
 };
@@ -117,6 +122,8 @@ const EffectRow& RowOf(Verb verb);
 Verb RestoreVerbOf(const Entry& value);
 // Null: there is none.
 const EffectRow* FindEffect(std::string_view name);
+// Makes FindEffect find one more row, until it is called with null. No other thread may use the table during the call.
+void SetEffectForTest(const EffectRow* row);
 
 }  // namespace skein::storage
 

@@ -21,7 +21,8 @@ struct ModuleRows {
       rows.at(count) = RowOf(Verb::kRestore);
       rows[count++].level = module.level;
       for (const ModuleEffect& e : module.type().effects()) {
-        rows.at(count++) = {e.name, e.event, module.level, 1, e.least, e.most, nullptr, nullptr, &e, module.id};
+        rows.at(count++) = {e.name,  e.event, module.level, shapes::kModify, e.least, e.most,
+                            nullptr, nullptr, &e,           module.id};
       }
     }
   }

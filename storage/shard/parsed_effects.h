@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "storage/log/effect.h"
+#include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
@@ -27,6 +28,7 @@ struct ParsedEffects {
   std::vector<ParsedEffect> effects;
 
   LoggedEffect::Words WordsOf(const ParsedEffect& e) const { return {words.data() + e.begin, e.end - e.begin}; }
+  EffectKeys KeysOf(const ParsedEffect& e) const { return e.row->shape.Keys(e.db, e.key.bytes, WordsOf(e)); }
 };
 
 // Appends to `parsed`. DataLoss if the body is malformed, or does not fit a shard with these options.

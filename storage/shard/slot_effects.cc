@@ -26,16 +26,17 @@ namespace skein::storage {
 namespace {
 
 constexpr size_t kLargeValueBytes = size_t{256} << 10;
+constexpr size_t kExportPartBytes = size_t{64} << 10;
 
-void WriteItem(const RdbItem& item, std::string* out) {
+void AsOneEffect(const RdbItem& item, EffectSink sink) {
   const Decimal time(item.expire_at == kNoExpiry ? 0 : item.expire_at);
   if (item.type != ValueType::kString) {
     const std::string payload = EncodeDumpPayload(item, {.effort = kCompressQuickly});
-    return WriteEffect(Verb::kRestore, std::array<std::string_view, 3>{item.key, time.text(), payload}, {}, out);
+    return sink(Verb::kRestore, std::array<std::string_view, 3>{item.key, time.text(), payload}, {});
   }
   IntText scratch;
   const std::string_view words[] = {item.key, StringOf(item, &scratch), "PXAT", time.text()};
-  WriteEffect(Verb::kSet, {words, item.expire_at == kNoExpiry ? 2u : 4u}, {}, out);
+  sink(Verb::kSet, {words, item.expire_at == kNoExpiry ? 2u : 4u}, {});
 }
 
 bool IsLarge(const RdbItem& item) {
@@ -53,7 +54,7 @@ bool IsLarge(const RdbItem& item) {
 }
 
 // The key with its expiry and its producers, and a stream that never had an entry or a group.
-void WriteEmptyStream(RdbItem item, std::string* out) {
+void AsEmptyStream(RdbItem item, EffectSink sink) {
   const Stream stream(*item.entry);
   const EntryPtr empty(EntryOps::CopyAs(item.entry, {}));
   stream.groups().ForEach(
@@ -61,45 +62,47 @@ void WriteEmptyStream(RdbItem item, std::string* out) {
   if (stream.size() > 0) EntryPtr(StreamOps::RemoveOldest(empty.get(), stream.size())).reset();
   StreamOps::SetCounters(empty.get(), {});
   item.entry = empty.get();
-  WriteItem(item, out);
+  AsOneEffect(item, sink);
 }
 
-// Writes a large value as many small effects. The target and its replicas buffer, log and apply each effect as a whole,
-// so one large effect would pause them and cost several copies of the value.
-class LargeValueWriter {
+// Turns a value into many small effects.
+class ValueSplitter {
  public:
-  LargeValueWriter(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send)
-      : item_(item), out_(out), send_(send) {}
+  ValueSplitter(const RdbItem& item, EffectSink sink) : item_(item), sink_(sink) {}
 
-  void Run() {
-    if (item_.type == ValueType::kStream) return AsStream();
-    Write(Verb::kDel, {&item_.key, 1});
+  // The key must not exist, except that a stream without entries must already have been created.
+  void WriteContents() {
     if (item_.type == ValueType::kString) AsString();
     if (item_.type == ValueType::kHash) AsHash();
     if (item_.type == ValueType::kList) AsList();
     if (item_.type == ValueType::kSet) AsSet();
     if (item_.type == ValueType::kSortedSet) AsSortedSet();
+    if (item_.type == ValueType::kStream) AsStream();
     if (item_.type == ValueType::kModule) AsModule();
+  }
+
+  void WriteProducers(const StreamProducers& producers) {
+    const ProducerSettings& settings = producers.settings();
+    const uint64_t added = settings.added - producers.messages();  // each XIDMPADD counts its message again
+    Write(Verb::kProducersSet,
+          std::array<std::string_view, 5>{item_.key, std::to_string(settings.limits.seconds),
+                                          std::to_string(settings.limits.messages), std::to_string(added),
+                                          std::to_string(settings.duplicates)});
+    producers.all().ForEach([&](const Producer& producer) {
+      producer.ForEach([&](std::string_view name, StreamId id) {
+        Write(Verb::kProducersRecord, std::array{item_.key, producer.name(), name, StreamIdText(id).text()});
+      });
+    });
+  }
+
+  void WriteExpiry() {
     if (item_.expire_at != kNoExpiry) Write(Verb::kPexpireAt, std::array{item_.key, Decimal(item_.expire_at).text()});
   }
-  // An error means that an element was too large for the memory, and the output is incomplete.
-  const absl::Status& status() const { return status_; }
 
  private:
-  static constexpr size_t kPartBytes = size_t{64} << 10;
   static constexpr size_t kBatchBytes = size_t{16} << 10, kBatchWords = 1024;
 
-  void Write(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {}) {
-    if (status_.ok()) status_ = CheckEffectMemory(words, rest, /*copies=*/3);  // the output may double afterwards
-    if (!status_.ok()) return;
-    if (out_->size() >= part_begin_ + kPartBytes) {
-      if (item_.db != 0) WriteSelect(0, out_);
-      send_();
-      part_begin_ = out_->size();
-      if (item_.db != 0) WriteSelect(item_.db, out_);
-    }
-    WriteEffect(verb, words, rest, out_);
-  }
+  void Write(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {}) { sink_(verb, words, rest); }
 
   // Adds an element to the batch, whose elements become one effect. Flush ends the last batch.
   void Add(Verb verb, std::initializer_list<std::string_view> element) {
@@ -133,8 +136,8 @@ class LargeValueWriter {
       written = offset + bytes.size();
     };
     const auto add = [&](std::string_view text) {
-      for (size_t at = 0; at < text.size(); at += kPartBytes) {
-        const std::string_view part = text.substr(at, kPartBytes);
+      for (size_t at = 0; at < text.size(); at += kExportPartBytes) {
+        const std::string_view part = text.substr(at, kExportPartBytes);
         if (const auto sparse = SparseRuns(part, item_.key.size())) {
           for (const StringRun& run : *sparse) write(read + run.offset, run.bytes);
         } else {
@@ -189,7 +192,6 @@ class LargeValueWriter {
 
   void AsStream() {
     const Stream stream(*item_.entry);
-    WriteEmptyStream(item_, out_);
     std::vector<std::string_view> pairs;
     std::string numbers;
     stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
@@ -209,16 +211,28 @@ class LargeValueWriter {
   }
 
   const RdbItem& item_;
-  absl::Status status_;
-  std::string* const out_;
-  const absl::FunctionRef<void()> send_;
-  size_t part_begin_ = 0;  // in *out_, of what has been written since the last send_
+  const EffectSink sink_;
   std::string batch_text_ = std::string(kBatchBytes, '\0');
   size_t batch_bytes_ = 0;
   std::vector<std::string_view> batch_;  // views of batch_text_
 };
 
 }  // namespace
+
+void ForEachPlainEffect(const RdbItem& item, EffectSink sink) {
+  if (item.type == ValueType::kString) return AsOneEffect(item, sink);
+  const bool is_stream = item.type == ValueType::kStream;
+  if (is_stream && Stream(*item.entry).size() == 0) {
+    // Only adding an entry creates a stream.
+    sink(Verb::kStreamAdd, std::array<std::string_view, 4>{item.key, "0-1", "", ""}, {});
+    sink(Verb::kStreamTrim, std::array<std::string_view, 3>{item.key, "MAXLEN", "0"}, {});
+  }
+  ValueSplitter splitter(item, sink);
+  splitter.WriteContents();
+  if (const StreamProducers* const producers = is_stream ? Stream(*item.entry).producers() : nullptr)
+    splitter.WriteProducers(*producers);
+  splitter.WriteExpiry();
+}
 
 void WriteEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest, std::string* out) {
   const LoggedEffect effect(RowOf(verb).name, {}, words, rest, 0);
@@ -239,13 +253,33 @@ absl::Status CheckEffectMemory(LoggedEffect::Words words, LoggedEffect::Words re
 }
 
 absl::Status WriteKey(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send) {
-  if (IsLarge(item)) {
-    LargeValueWriter writer(item, out, send);
-    writer.Run();
-    return writer.status();
+  using Arguments = LoggedEffect::Words;
+  const auto write = [out](Verb verb, Arguments words, Arguments rest) { WriteEffect(verb, words, rest, out); };
+  if (!IsLarge(item)) {
+    AsOneEffect(item, write);
+    return absl::OkStatus();
   }
-  WriteItem(item, out);
-  return absl::OkStatus();
+  // The target and its replicas buffer, log and apply each effect as a whole, so one large effect would pause them and
+  // cost several copies of the value.
+  absl::Status status;
+  size_t part_begin = 0;  // in *out, of what has been written since the last `send`
+  const auto write_in_parts = [&](Verb verb, Arguments words, Arguments rest) {
+    if (status.ok()) status = CheckEffectMemory(words, rest, /*copies=*/3);  // the output may double afterwards
+    if (!status.ok()) return;
+    if (out->size() >= part_begin + kExportPartBytes) {
+      if (item.db != 0) WriteSelect(0, out);
+      send();
+      part_begin = out->size();
+      if (item.db != 0) WriteSelect(item.db, out);
+    }
+    write(verb, words, rest);
+  };
+  const bool is_stream = item.type == ValueType::kStream;
+  is_stream ? AsEmptyStream(item, write) : write_in_parts(Verb::kDel, {&item.key, 1}, {});
+  ValueSplitter splitter(item, write_in_parts);
+  splitter.WriteContents();
+  if (!is_stream) splitter.WriteExpiry();
+  return status;
 }
 
 }  // namespace skein::storage

@@ -1,4 +1,4 @@
-// How SlotExport writes effects and whole keys. Any thread.
+// Turns whole keys into the effects that create them, and writes effects for SlotExport. Any thread.
 #ifndef SKEIN_STORAGE_SHARD_SLOT_EFFECTS_H_
 #define SKEIN_STORAGE_SHARD_SLOT_EFFECTS_H_
 
@@ -12,6 +12,14 @@
 #include "storage/shard/effect_rows.h"
 
 namespace skein::storage {
+
+// Receives an effect whose arguments are `words`, which begin with the key, and then `rest`. Both are valid only during
+// the call.
+using EffectSink = absl::FunctionRef<void(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest)>;
+
+// Produces the effects that create a key that does not exist, without any DUMP payload. A string is one SET, and a
+// collection is added in batches.
+void ForEachPlainEffect(const RdbItem& item, EffectSink sink);
 
 // Returns an error if the system would refuse the memory for so many copies of a large effect.
 absl::Status CheckEffectMemory(LoggedEffect::Words words, LoggedEffect::Words rest, size_t copies);

@@ -73,14 +73,14 @@ bool SlotExport::Passed(uint32_t db, uint16_t slot, std::string_view key) const 
 void SlotExport::OnEffect(const Keyspace& keyspace, UnixMillis now, uint32_t db, uint16_t slot, Verb verb,
                           LoggedEffect::Words words, LoggedEffect::Words rest) {
   if (!status_.ok()) return;
-  if (verb == Verb::kFlushAll || verb == Verb::kFlushDb || verb == Verb::kSwapDb) {
+  if (RowOf(verb).shape.scope == EffectScope::kDatabases) {
     status_ = absl::AbortedError("the keys of the source have been flushed");
   }
   if (slot >= kSlots || !slots_[slot]) return;
   if (RowOf(verb).level > std::max(level_, kStreamLevel)) {
     status_ = TargetIsOlder(RowOf(verb).level);
-  } else if (RowOf(verb).keys == 2 || verb == Verb::kMove) {
-    OnTwoKeys(keyspace, db, slot, verb, words);
+  } else if (RowOf(verb).shape.action == EffectAction::kTransfer) {
+    OnTransfer(keyspace, db, slot, verb, words);
   } else if (Passed(db, slot, words[0])) {
     verb == Verb::kHashSetKeep ? OnHashSetKeep(keyspace, now, db, words[0], rest) : AddEffect(db, verb, words, rest);
   }
@@ -92,17 +92,17 @@ void SlotExport::OnEffect(const Keyspace& keyspace, UnixMillis now, uint32_t db,
 
 // RENAME, COPY and MOVE. The copy must end up with those of the two keys that the scan has passed, and without the
 // others.
-void SlotExport::OnTwoKeys(const Keyspace& keyspace, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words) {
-  int64_t to_db = db;
-  if (verb != Verb::kRename) ParseCanonicalInteger(words[verb == Verb::kMove ? 1 : 3], &to_db);
+void SlotExport::OnTransfer(const Keyspace& keyspace, uint32_t db, uint16_t slot, Verb verb,
+                            LoggedEffect::Words words) {
+  const EffectKeys keys = RowOf(verb).shape.Keys(db, words[0], words.subspan(1));
   const bool from = Passed(db, slot, words[0]);
-  const bool to = Passed(static_cast<uint32_t>(to_db), slot, words[verb == Verb::kMove ? 0 : 1]);
+  const bool to = Passed(keys[1].db, slot, keys[1].name);
   if (to && !from) AddValue(db, *keyspace.db(db).Find(Key(words[0], slot)));
   if (to) {
-    Require(static_cast<uint32_t>(to_db));
+    Require(keys[1].db);
     AddEffect(db, verb, words);
   }
-  if (verb == Verb::kCopy ? to && !from : from && !to) AddEffect(db, Verb::kDel, words.first(1));
+  if (keys[0].written() ? from && !to : to && !from) AddEffect(db, Verb::kDel, words.first(1));
 }
 
 // The only effect that looks at the clock. It is spelled out, since the copy has another.

@@ -53,7 +53,7 @@ class SlotExport {
   static constexpr uint32_t kScanned = UINT32_MAX;
 
   bool Passed(uint32_t db, uint16_t slot, std::string_view key) const;
-  void OnTwoKeys(const Keyspace& keyspace, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words);
+  void OnTransfer(const Keyspace& keyspace, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words);
   void OnHashSetKeep(const Keyspace& keyspace, UnixMillis now, uint32_t db, std::string_view key,
                      LoggedEffect::Words pairs);
   // Fails the export if the copy lacks the database.

@@ -24,8 +24,10 @@ absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots, uint3
   values_.resize(size());
   for (size_t i = 0; i < size(); ++i) {
     ParsedEffect& e = parsed_.effects[i];
-    if (e.row->keys == 0 || !slots[e.key.slot] ||
-        (e.row->keys == 2 && KeySlot(e.db, parsed_.words[e.begin]) != e.key.slot)) {
+    const auto in_other_slot = [&e](std::string_view key) { return KeySlot(e.db, key) != e.key.slot; };
+    if (!e.row->shape.has_key() || !slots[e.key.slot] ||
+        (e.row->shape.writes_other_keys() &&
+         std::ranges::any_of(e.row->shape.OtherNames(parsed_.WordsOf(e)), in_other_slot))) {
       return absl::DataLossError(std::string(e.row->name) + " does not refer to a key in the migrating slots");
     }
     if (!IsWhole(e.db) && e.db >= databases) return absl::DataLossError("a database is beyond cluster-databases");

@@ -6,6 +6,7 @@
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/store/split_file.h"
+#include "storage/shard/effect_rows.h"
 
 namespace skein::admin {
 namespace {
@@ -15,11 +16,13 @@ void FindFlushes(const storage::RecordHeader& header, std::string_view body, std
   for (Words words; storage::TakeResp(&body, &words) && !words.empty() && flushes->size() < kMaxFlushes;) {
     const std::string_view name = words[0].substr(0, words[0].find(':'));
     if (name == "SELECT") db = static_cast<uint32_t>(ops::ParseNumber(words.back()).value_or(0));
-    if (name == "FLUSHALL") flushes->push_back({header.time, "FLUSHALL"});
-    if (name == "FLUSHDB") flushes->push_back({header.time, fmt::format("FLUSHDB {}", storage::DatabaseNumber(db))});
-    if (name == "SWAPDB" && words.size() == 3) {
-      flushes->push_back({header.time, fmt::format("SWAPDB {} {}", words[1], words[2])});
-    }
+    const storage::EffectRow* const row = storage::FindEffect(name);
+    if (row == nullptr || row->shape.scope != storage::EffectScope::kDatabases || !row->Takes(words.size())) continue;
+    std::string text(name);
+    if (row->shape.action == storage::EffectAction::kFlushDatabase)
+      text += fmt::format(" {}", storage::DatabaseNumber(db));
+    for (size_t i = 1; i < words.size(); ++i) text += fmt::format(" {}", words[i]);
+    flushes->push_back({header.time, std::move(text)});
   }
 }
 

@@ -2,7 +2,6 @@
 
 #include <numeric>
 
-#include "ops/aof_tool/text.h"
 #include "storage/shard/effect_rows.h"
 
 namespace skein::admin {
@@ -12,16 +11,8 @@ constexpr uint32_t kGroupsPerSlot = 64;
 
 }  // namespace
 
-storage::LoggedEffect::Words OtherKeys(const storage::EffectRow& row, storage::LoggedEffect::Words words) {
-  if (row.keys == 2 || row.name == "ZRANGESTORE" || row.name == "SORTSTORE") return words.first(1);
-  if (row.level < storage::kFormulaLevel || row.name == "RESTORE") return {};
-  if (row.name == "BITSTORE") return words.subspan(1);
-  if (row.name.starts_with('Z')) return words.subspan(1, ops::ParseNumber(words[0], words.size() - 1).value_or(0));
-  return words;
-}
-
 void KeyPartition::Link(const storage::ParsedEffect& effect, storage::LoggedEffect::Words words) {
-  for (const std::string_view other : OtherKeys(*effect.row, words)) {
+  for (const std::string_view other : effect.row->shape.OtherNames(words)) {
     if (parents_.empty()) {
       parents_.resize(size_t{storage::kSlots} * kGroupsPerSlot);
       std::iota(parents_.begin(), parents_.end(), 0);

@@ -10,9 +10,6 @@
 
 namespace skein::admin {
 
-// The keys among the arguments that follow an effect's own key (storage/FORMAT.md).
-storage::LoggedEffect::Words OtherKeys(const storage::EffectRow& row, storage::LoggedEffect::Words words);
-
 class KeyPartition {
  public:
   explicit KeyPartition(size_t bins) : bins_(bins) {}

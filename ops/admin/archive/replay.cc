@@ -9,7 +9,6 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/payload_reader.h"
 #include "ops/admin/store/split_file.h"
-#include "ops/aof_tool/text.h"
 #include "storage/log/base_head.h"
 #include "storage/rdb/encoder.h"
 #include "storage/rdb/format.h"
@@ -80,7 +79,8 @@ class LogReplay final : private storage::RdbVisitor {
       parsed.effects.clear();
       RETURN_IF_ERROR(storage::ParseEffects(shape_, header.db, body, &parsed));
       for (const storage::ParsedEffect& effect : parsed.effects) {
-        if (effect.row->keys > 0 && header.lsn >= plan_->limits[storage::SlotIn(effect.db, effect.key.slot)]) continue;
+        if (effect.row->shape.has_key() && header.lsn >= plan_->limits[storage::SlotIn(effect.db, effect.key.slot)])
+          continue;
         RETURN_IF_ERROR(on_effect(header, effect, parsed.WordsOf(effect)));
       }
       return absl::OkStatus();
@@ -143,20 +143,19 @@ class LogReplay final : private storage::RdbVisitor {
 
   // Puts a large SET or RESTORE into its bin as a stored value. False for any other effect.
   absl::StatusOr<bool> StoreIfLarge(const storage::ParsedEffect& effect, EffectWords words) {
-    const auto time = [&](size_t index) { return static_cast<UnixMillis>(ops::ParseNumber(words[index]).value_or(0)); };
-    StoredValue value{.offset = values_->size()};
-    BinEntry entry{0, effect.key.bytes.size(), sizeof(value), effect.db, BinEntry::kStored};
-    std::string_view bytes;
-    if (effect.row->name == "SET" && words[0].size() > kMaxDecodedOfEffect) {
-      bytes = words[0];
+    const std::optional<storage::EffectValue> whole = effect.row->shape.NewValue(words);
+    if (!whole || whole->bytes.size() <= kMaxDecodedOfEffect) return false;
+    StoredValue value{.offset = values_->size(), .expire_at = whole->expire_at.value_or(storage::kNoExpiry)};
+    const BinEntry entry{0, effect.key.bytes.size(), sizeof(value), effect.db,
+                         whole->expire_at ? BinEntry::kStored : BinEntry::kStoredKeepingExpiry};
+    std::string_view bytes = whole->bytes;
+    if (!whole->is_payload) {
       value.type = storage::rdb::kTypeString;
       value.memory = bytes.size();
-      if (words.size() == 2) entry.kind = BinEntry::kStoredKeepingExpiry;
-      if (words.size() == 3) value.expire_at = time(2);
       char length[1 + sizeof(uint64_t)];
       RETURN_IF_ERROR(values_->Append({length, storage::PutLength(length, bytes.size())}));
-    } else if (effect.row->name == "RESTORE" && words[1].size() > kMaxDecodedOfEffect) {
-      PayloadReader payload(words[1], &records_->spooled());
+    } else {
+      PayloadReader payload(bytes, &records_->spooled());
       value.type = payload.type();
       // These types have no place in the rebuilt file.
       const uint8_t foreign = payload.valkey() ? storage::rdb::kTypeValkeyHashTimed : storage::rdb::kTypeArray;
@@ -164,9 +163,6 @@ class LogReplay final : private storage::RdbVisitor {
         return false;
       }
       bytes = payload.consumed();
-      if (time(0) != 0) value.expire_at = time(0);
-    } else {
-      return false;
     }
     RETURN_IF_ERROR(
         records_->spooled().Stream(bytes, [this](std::string_view piece) { return values_->Append(piece); }));
@@ -182,7 +178,7 @@ class LogReplay final : private storage::RdbVisitor {
       ASSIGN_OR_RETURN(const bool stored, StoreIfLarge(e, words));
       if (stored) return absl::OkStatus();
       argv = {e.row->name};
-      if (e.row->keys > 0) argv.push_back(e.key.bytes);
+      if (e.row->shape.has_key()) argv.push_back(e.key.bytes);
       argv.insert(argv.end(), words.begin(), words.end());
       size_t size = 0;
       for (const std::string_view word : argv) size += word.size() + kRespOverhead;
@@ -190,8 +186,9 @@ class LogReplay final : private storage::RdbVisitor {
       body.reserve(size + kRespOverhead);  // growing would copy a large value again
       storage::AppendResp(argv, &body);
       const BinEntry entry{header.time, 0, body.size(), e.db, BinEntry::kEffect};
-      if (e.row->keys > 0) return Put(partition_.BinOf(e.key), entry, {}, body);
-      if (e.row->name.starts_with("LIB")) return libraries_.ApplyRecord(e.db, header.time, body);
+      if (e.row->shape.has_key()) return Put(partition_.BinOf(e.key), entry, {}, body);
+      if (e.row->shape.scope == storage::EffectScope::kLibraries)
+        return libraries_.ApplyRecord(e.db, header.time, body);
       for (size_t bin = 0; bin < bins_.bins(); ++bin) RETURN_IF_ERROR(Put(bin, entry, {}, body));
       return absl::OkStatus();
     });

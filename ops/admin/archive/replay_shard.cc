@@ -1,8 +1,6 @@
 #include "ops/admin/archive/replay_shard.h"
 
-#include "ops/admin/archive/key_partition.h"
 #include "ops/admin/base/status_macros.h"
-#include "ops/aof_tool/text.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/record.h"
 #include "storage/rdb/encoder.h"
@@ -57,41 +55,42 @@ absl::Status ReplayShard::Apply(uint32_t db, storage::UnixMillis time, std::stri
 }
 
 absl::StatusOr<bool> ReplayShard::ApplyToStored(const storage::ParsedEffect& effect, EffectWords words) {
-  const std::string_view name = effect.row->name, key = effect.key.bytes;
-  const auto number = [&](size_t index) { return ops::ParseNumber(words[index]).value_or(0); };
-  if (name == "RENAME") return Transfer(effect, effect.db, words[0]);
-  if (name == "MOVE") return Transfer(effect, number(0), key);
-  if (name == "COPY") return Transfer(effect, number(2), words[0]);
-  if (name == "SWAPDB") {
-    stored_[number(0)].swap(stored_[number(1)]);
-  } else if (name == "FLUSHDB") {
+  using Action = storage::EffectAction;
+  const storage::EffectShape& shape = effect.row->shape;
+  const std::string_view key = effect.key.bytes;
+  const storage::EffectKeys keys = shape.Keys(effect.db, key, words);
+  if (shape.action == Action::kTransfer) return Transfer(keys[0], keys[1]);
+  const std::optional<storage::EffectValue> whole = shape.NewValue(words);
+  if (shape.action == Action::kSwapDatabases) {
+    const auto databases = shape.NamedDatabases(words);
+    stored_[databases[0]].swap(stored_[databases[1]]);
+  } else if (shape.action == Action::kFlushDatabase) {
     stored_[effect.db].clear();
-  } else if (name == "FLUSHALL") {
+  } else if (shape.action == Action::kFlushAll) {
     stored_.clear();
-  } else if (name == "DEL" || name == "RESTORE" || (name == "SET" && words.size() != 2)) {
+  } else if (shape.action == Action::kDelete || (whole && whole->expire_at)) {
     Take(effect.db, key);
-  } else if (name == "PEXPIREAT" || name == "PERSIST") {
+  } else if (shape.action == Action::kSetExpiry) {
     std::optional<StoredValue> value = Take(effect.db, key);
     if (!value) return true;
-    value->expire_at = words.empty() ? storage::kNoExpiry : static_cast<storage::UnixMillis>(number(0));
+    value->expire_at = storage::EffectShape::NewExpiry(words);
     stored_[effect.db].emplace(key, *value);
     return false;
   } else {
-    RETURN_IF_ERROR(Fetch(effect.db, key));
-    for (const std::string_view other : OtherKeys(*effect.row, words)) RETURN_IF_ERROR(Fetch(effect.db, other));
+    for (const storage::EffectKey& each : keys) RETURN_IF_ERROR(Fetch(each.db, each.name));
   }
   return true;
 }
 
-absl::StatusOr<bool> ReplayShard::Transfer(const storage::ParsedEffect& effect, uint32_t to_db, std::string_view to) {
-  if (InMemory(effect.db, effect.key.bytes) != nullptr) {
-    Take(to_db, to);
+absl::StatusOr<bool> ReplayShard::Transfer(const storage::EffectKey& from, const storage::EffectKey& to) {
+  if (InMemory(from.db, from.name) != nullptr) {
+    Take(to.db, to.name);
     return true;
   }
-  const std::optional<StoredValue> value = Take(effect.db, effect.key.bytes);
+  const std::optional<StoredValue> value = Take(from.db, from.name);
   if (!value) return false;
-  if (effect.row->name == "COPY") stored_[effect.db].emplace(effect.key.bytes, *value);
-  RETURN_IF_ERROR(Put(to_db, to, *value));
+  if (!from.written()) stored_[from.db].emplace(from.name, *value);
+  RETURN_IF_ERROR(Put(to.db, to.name, *value));
   return false;
 }
 

@@ -51,7 +51,7 @@ class ReplayShard {
   // Does the effect's work on the stored keys. Returns whether it must also be applied in memory.
   absl::StatusOr<bool> ApplyToStored(const storage::ParsedEffect& effect, EffectWords words);
   // The same for RENAME, MOVE and COPY.
-  absl::StatusOr<bool> Transfer(const storage::ParsedEffect& effect, uint32_t to_db, std::string_view to);
+  absl::StatusOr<bool> Transfer(const storage::EffectKey& from, const storage::EffectKey& to);
   // Moves the key into memory, if it is stored.
   absl::Status Fetch(uint32_t db, std::string_view key);
 

@@ -2,25 +2,20 @@
 
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
-#include "ops/aof_tool/text.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/parsed_effects.h"
 
 namespace skein::admin {
-namespace {
 
-void ReportEffect(const storage::ParsedEffect& effect, storage::LoggedEffect::Words words,
-                  const KeyFeed::Listener& listener) {
-  const std::string_view name = effect.row->name;
-  const auto db_in = [&](size_t index) { return static_cast<uint32_t>(ops::ParseNumber(words[index]).value_or(0)); };
-  if (effect.row->keys == 0) return name.starts_with("LIB") ? listener.on_libraries() : listener.on_all_keys();
-  if (name == "COPY") return listener.on_key(db_in(2), words[0]);
-  listener.on_key(effect.db, effect.key.bytes);
-  if (name == "MOVE") listener.on_key(db_in(0), effect.key.bytes);
-  if (effect.row->keys == 2) listener.on_key(effect.db, words[0]);
+void KeyFeed::Listener::Report(const storage::ParsedEffects& parsed) const {
+  for (const storage::ParsedEffect& effect : parsed.effects) {
+    if (effect.row->shape.scope == storage::EffectScope::kLibraries) on_libraries();
+    if (effect.row->shape.scope == storage::EffectScope::kDatabases) on_all_keys();
+    for (const storage::EffectKey& key : parsed.KeysOf(effect)) {
+      if (key.written()) on_key(key.db, key.name);
+    }
+  }
 }
-
-}  // namespace
 
 absl::Status KeyFeed::CatchUp(const Listener& listener) {
   absl::Status status = feed_ ? absl::OkStatus() : Connect(listener);
@@ -61,7 +56,7 @@ absl::Status KeyFeed::ReportRecords(const FeedMessage& message, const Listener& 
     parsed.words.clear();
     parsed.effects.clear();
     RETURN_IF_ERROR(storage::ParseEffects(shape, header.db, body, &parsed));
-    for (const storage::ParsedEffect& effect : parsed.effects) ReportEffect(effect, parsed.WordsOf(effect), listener);
+    listener.Report(parsed);
     return absl::OkStatus();
   });
 }

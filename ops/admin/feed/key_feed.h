@@ -13,6 +13,10 @@
 #include "ops/admin/feed/change_feed.h"
 #include "ops/admin/feed/record_splitter.h"
 
+namespace skein::storage {
+struct ParsedEffects;
+}  // namespace skein::storage
+
 namespace skein::admin {
 
 class KeyFeed {
@@ -23,6 +27,9 @@ class KeyFeed {
     // Any key may have changed: after a flush, and whenever the feed starts without its history.
     std::function<void()> on_all_keys;
     std::function<absl::Status()> between_messages;
+
+    // Calls the functions above for everything that these effects write.
+    void Report(const storage::ParsedEffects& parsed) const;
   };
 
   KeyFeed(Address primary, Access access) : primary_(std::move(primary)), access_(std::move(access)) {}
