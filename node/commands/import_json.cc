@@ -8,6 +8,8 @@
 
 #include "glog/logging.h"
 #include "node/commands/json/json_valkey.h"
+#include "node/util/numbers.h"
+#include "node/util/words.h"
 #include "storage/base/user_data.h"
 #include "storage/modules/json/parse.h"
 #include "storage/rdb/decoder.h"
@@ -69,9 +71,28 @@ absl::Status RunJsonMsetByKey(const JsonImport& import, const CommandSpec& spec,
   return result;
 }
 
+// RedisJSON logs a command as the client sent it, including arguments that had no effect on the document and that Skein
+// refuses from its own clients. Returns the command without them, which may be a view of *kept.
+Args WithoutIgnoredArguments(const CommandSpec& spec, Args argv, std::vector<std::string_view>* kept) {
+  if (spec.arity > 0) return argv.first(std::min<size_t>(argv.size(), spec.arity));
+  if (std::string_view(spec.name) != "json.arrpop") return argv;
+  const auto has_index = [&argv] {
+    int64_t index;
+    return argv.size() > 3 && ParseInt64(argv[3], &index);
+  };
+  if (argv.size() > 3 && IsWord(argv[2], "format") && !has_index()) {
+    *kept = {argv[0], argv[1]};
+    kept->insert(kept->end(), argv.begin() + 4, argv.end());
+    argv = *kept;
+  }
+  return argv.first(has_index() ? 4 : std::min<size_t>(argv.size(), 3));
+}
+
 }  // namespace
 
 absl::Status RunImportedJson(const JsonImport& import, const CommandSpec& spec, Args argv) {
+  std::vector<std::string_view> kept;
+  if (import.source != JsonSource::kValkey) argv = WithoutIgnoredArguments(spec, argv, &kept);
   const bool mset = std::string_view(spec.name) == "json.mset";
   if (!ArityOk(import.source == JsonSource::kRedis ? spec : AsInValkeyJson(spec), argv.size()) ||
       (mset && argv.size() % 3 != 1)) {

@@ -194,6 +194,14 @@ def test_valkeys_commands_give_valkeys_results(make_node: MakeNode) -> None:
         assert node.call("JSON.MGET", *documents, ".") == [after.encode() for _, _, after in VALKEY_RESULTS]
 
 
+def test_arguments_that_redisjson_ignored_do_not_stop_replay(make_node: MakeNode) -> None:
+    results = {"ARRPOP $ -1.0": b"[1,2]", "ARRPOP . first": b"[1,2]", "ARRPOP $ 0 surplus": b"[2,3]",
+               "ARRPOP FORMAT EXPAND $ 1": b"[1,3]", "ARRPOP FORMAT STRINGS": b"[1,2]", "ARRTRIM $ 1 1 surplus": b"[2]"}
+    commands = [["JSON." + line.split()[0], line, *line.split()[1:]] for line in results]
+    for node in replayed(make_node, {line.encode(): b"[1,2,3]" for line in results}, commands, valkey=False):
+        assert node.call("JSON.MGET", *results, ".") == list(results.values())
+
+
 def test_a_key_is_unsupported_if_valkeys_result_is_uncertain(make_node: MakeNode) -> None:
     paths = {b"slash": "$.a[0]['text/html']", b"tilde": "$.a[0]['a~1']", b"dot": "$.a[*].[?(@.n)].n",
              b"root": "$.a[?(@.n==1||@.n==$.none)].n", b"union": "$.*[0,1].n[0]", b"itself": "$[?(@.a)]"}
