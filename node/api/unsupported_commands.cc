@@ -19,6 +19,8 @@ constexpr UnsupportedCommands kUnsupported[] = {
      "Skein does not support vector sets"},
     {"cluster|syncslots trimslots", "Skein does not support the internal slot migration commands of Redis and Valkey"},
     {"xidmprecord", "Skein does not support this internal command of Redis; use XADD with IDMP"},
+    {"himport", "Skein does not support hash templates; use HSET"},
+    {"backup", "Skein does not support this command of Redis; use skein-admin backup"},
     {"client|import-source", "Skein does not support the import mode of Valkey"},
 };
 

@@ -112,6 +112,7 @@ TEST(Events, AreThoseThatRedisPublishes) {
       {{"RPUSH l a b"}, "RPOP l 5", "rpop l, del l"},
       {{"RPUSH l a b"}, "RPOP l 0", ""},
       {{"RPUSH l a b"}, "LMPOP 2 m l RIGHT COUNT 2", "rpop l, del l"},
+      {{"RPUSH l a b"}, "LMOVEM l m LEFT RIGHT COUNT 2 OBO", "rpush m, lpop l, del l"},
       {{"RPUSH l a b"}, "LMOVE l m LEFT RIGHT", "rpush m, lpop l"},
       {{"RPUSH l a"}, "RPOPLPUSH l m", "lpush m, rpop l, del l"},
       {{"RPUSH l a"}, "LMOVE l l LEFT RIGHT", "rpush l, lpop l"},

@@ -70,6 +70,7 @@ class Words {
                                            "RPOP k 2",
                                            "LMPOP 2 k k LEFT COUNT 3",
                                            "LMOVE k k LEFT RIGHT",
+                                           "LMOVEM k k LEFT LEFT COUNT 3 OBO",
                                            "RPOPLPUSH k k",
                                            "LSET k 1 v",
                                            "LINSERT k BEFORE h v",

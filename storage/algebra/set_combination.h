@@ -31,8 +31,10 @@ class SetCombination {
   KeptTexts texts_;
 };
 
-// The size of the intersection, or `limit` if that is smaller and not 0.
-uint64_t CountCommonSetMembers(std::span<const Entry* const> sets, uint64_t limit);
+// The size of the result, or `limit`, which is above 0, if that is smaller. Counting stops at the limit.
+uint64_t CountSetCombination(SetOperation operation, std::span<const Entry* const> sets, uint64_t limit);
+// The same for a union in constant memory, as a HyperLogLog estimates it.
+uint64_t EstimateSetUnion(std::span<const Entry* const> sets, uint64_t limit);
 
 }  // namespace skein::storage
 

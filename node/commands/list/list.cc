@@ -13,6 +13,7 @@ constexpr uint32_t kStores = kFlagWrite | kFlagDenyOom;
 
 constexpr CommandSpec kListCommands[] = {
     OnKeys("blmove", 6, kStores | kFlagBlocking, kAclList, RunBlmove, kKeysFromTo),
+    OnKeys("blmovem", -6, kStores | kFlagBlocking, kAclList, RunBlmovem, kKeysFromTo),
     OnKeys("blmpop", -5, kFlagWrite | kFlagBlocking | kFlagMovableKeys, kAclList, RunBlmpop,
            kTimeoutCountedKeysRwAccessDelete),
     OnKeys("blpop", -3, kFlagWrite | kFlagBlocking, kAclList, RunBlpop, kKeysTimeoutRwAccessDelete),
@@ -22,6 +23,7 @@ constexpr CommandSpec kListCommands[] = {
     OnKeys("linsert", 5, kStores, kAclList, RunLinsert, kKeyRwInsert),
     OnKeys("llen", 2, kFlagReadonly | kFlagFast, kAclList, RunLlen, kKeyRo),
     OnKeys("lmove", 5, kStores, kAclList, RunLmove, kKeysFromTo),
+    OnKeys("lmovem", -5, kStores, kAclList, RunLmovem, kKeysFromTo),
     OnKeys("lmpop", -4, kFlagWrite | kFlagMovableKeys, kAclList, RunLmpop, kCountedKeysRwAccessDelete),
     OnKeys("lpop", -2, kWriteFast, kAclList, RunLpop, kKeyRwAccessDelete),
     OnKeys("lpos", -3, kFlagReadonly, kAclList, RunLpos, kKeyRoAccess),

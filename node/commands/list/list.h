@@ -15,11 +15,13 @@ void RunLpop(Call& call);
 void RunRpop(Call& call);
 void RunLmpop(Call& call);
 void RunLmove(Call& call);
+void RunLmovem(Call& call);
 void RunRpoplpush(Call& call);
 void RunBlpop(Call& call);
 void RunBrpop(Call& call);
 void RunBlmpop(Call& call);
 void RunBlmove(Call& call);
+void RunBlmovem(Call& call);
 void RunBrpoplpush(Call& call);
 // list_elements.cc
 void RunLlen(Call& call);

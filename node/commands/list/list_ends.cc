@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "node/api/allocation_check.h"
 #include "node/commands/await.h"
@@ -120,6 +121,104 @@ void Move(Call& call, ListEnd from_end, ListEnd to_end, std::optional<int64_t> t
   storage::ListPop(call.shard->context(), call.caller.db, from, from_end, 1);
 }
 
+// The arguments of LMOVEM and BLMOVEM.
+struct BatchMove {
+  ListEnd from = ListEnd::kLeft, to = ListEnd::kLeft;
+  int64_t count = 1;
+  bool exactly = false;
+  bool keeps_order = false;  // BULK; with OBO, the elements are pushed in the order in which they were popped
+  std::optional<int64_t> timeout_ms;
+};
+
+// Writes the error if it returns nothing.
+std::optional<BatchMove> ParseBatchMove(Call& call, bool blocking) {
+  const auto refuse = [&call](std::string_view error = "ERR syntax error") {
+    call.reply->Error(error);
+    return std::nullopt;
+  };
+  BatchMove move;
+  if (!ParseEnd(call.argv[3], &move.from) || !ParseEnd(call.argv[4], &move.to)) return refuse();
+  if (blocking) move.timeout_ms = ParseTimeout(call, call.argv[5]);
+  if (blocking && !move.timeout_ms) return std::nullopt;
+  const Args options = call.argv.subspan(blocking ? 6 : 5);
+  if (options.empty()) return move;
+  move.exactly = IsWord(options[0], "exactly");
+  if (options.size() != 3 || !(move.exactly || IsWord(options[0], "count"))) return refuse();
+  if (!ParseInt64(options[1], &move.count) || move.count < 1) return refuse("ERR count should be greater than 0");
+  move.keeps_order = IsWord(options[2], "bulk");
+  if (!move.keeps_order && !IsWord(options[2], "obo")) return refuse();
+  return move;
+}
+
+// Copies `count` elements at one end into *text, and returns views of them from left to right. If there is no memory
+// for moving them, writes the error and returns none.
+std::vector<std::string_view> CopyListEnd(Call& call, const List& list, ListEnd end, uint64_t count,
+                                          std::string* text) {
+  const uint64_t first = end == ListEnd::kLeft ? 0 : list.size() - count;
+  ListElement::Scratch scratch;
+  size_t bytes = 0;
+  list.ForEach(first, first + count, [&](const ListElement& element) {
+    bytes += element.text(&scratch).size();
+    return true;
+  });
+  std::vector<std::string_view> elements;
+  if (!CheckAddressSpace(call, bytes + MemoryToWrite(bytes, count))) return elements;
+  elements.reserve(count);
+  text->resize(bytes);
+  char* at = text->data();
+  list.ForEach(first, first + count, [&](const ListElement& element) {
+    at += elements.emplace_back(at, element.text(&scratch).copy(at, std::string_view::npos)).size();
+    return true;
+  });
+  return elements;
+}
+
+// `elements` are in the order in which they are pushed, and `size` is the length of the source.
+void ApplyBatchMove(Call& call, const BatchMove& move, Args elements, uint64_t size) {
+  const Key from = call.key(1), to(call.argv[2]);
+  const auto pop = [&](ListEnd end) {
+    storage::ListPop(call.shard->context(), call.caller.db, from, end, elements.size());
+  };
+  const auto push = [&] { storage::ListPush(call.shard->context(), call.caller.db, to, move.to, elements); };
+  if (from.bytes != to.bytes || move.from != move.to || move.keeps_order || elements.size() == 1) {
+    push();
+    pop(move.from);
+  } else if (elements.size() < size) {
+    // The elements are reversed in place, so popping afterwards would remove the new ones.
+    pop(move.from);
+    push();
+  } else {
+    // The whole list is reversed. Emptying it first would delete the key and its TTL.
+    push();
+    pop(move.from == ListEnd::kLeft ? ListEnd::kRight : ListEnd::kLeft);
+  }
+}
+
+void MoveBatch(Call& call, bool blocking) {
+  const std::optional<BatchMove> move = ParseBatchMove(call, blocking);
+  if (!move) return;
+  bool refused;
+  const std::optional<List> list = AsList(call, FindToWrite(call, call.key(1)), &refused);
+  if (refused) return;
+  const auto wanted = static_cast<uint64_t>(move->count);
+  if (!list || (move->exactly && list->size() < wanted)) {
+    if (!move->timeout_ms || !Await(call, ValueType::kList, call.argv.subspan(1, 1), *move->timeout_ms))
+      call.reply->NullArray();
+    return;
+  }
+  AsList(call, FindToWrite(call, Key(call.argv[2])), &refused);
+  if (refused || !MayLogNew(call)) return;
+  std::string text;
+  std::vector<std::string_view> elements = CopyListEnd(call, *list, move->from, std::min(wanted, list->size()), &text);
+  if (elements.empty()) return;
+  // The reply has the order of the destination.
+  if (move->from == move->to && !move->keeps_order) std::ranges::reverse(elements);
+  call.reply->Array(elements.size());
+  for (const std::string_view element : elements) call.reply->Bulk(element);
+  if (move->to == ListEnd::kLeft) std::ranges::reverse(elements);
+  ApplyBatchMove(call, *move, elements, list->size());
+}
+
 }  // namespace
 
 void RunLpush(Call& call) { Push(call, ListEnd::kLeft, /*only_if_there=*/false); }
@@ -136,6 +235,9 @@ void RunLmove(Call& call) {
   if (!ParseEnd(call.argv[3], &from) || !ParseEnd(call.argv[4], &to)) return call.reply->SyntaxError();
   Move(call, from, to);
 }
+
+void RunLmovem(Call& call) { MoveBatch(call, /*blocking=*/false); }
+void RunBlmovem(Call& call) { MoveBatch(call, /*blocking=*/true); }
 
 void RunLmpop(Call& call) {
   const std::optional<PopWords> words = ParsePopWords(call, "left", "right");

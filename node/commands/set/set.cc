@@ -16,6 +16,7 @@ constexpr CommandSpec kSetCommands[] = {
     OnKeys("sadd", -3, kStores | kFlagFast, kAclSet, RunSadd, kKeyRwInsert),
     OnKeys("scard", 2, kReadsFast, kAclSet, RunScard, kKeyRo),
     OnKeys("sdiff", -2, kFlagReadonly, kAclSet, RunSdiff, kKeysRoAccess),
+    OnKeys("sdiffcard", -3, kFlagReadonly | kFlagMovableKeys, kAclSet, RunSdiffcard, kCountedKeysRoAccess),
     OnKeys("sdiffstore", -3, kStores, kAclSet, RunSdiffstore, kKeyOwFromKeys),
     OnKeys("sinter", -2, kFlagReadonly, kAclSet, RunSinter, kKeysRoAccess),
     OnKeys("sintercard", -3, kFlagReadonly | kFlagMovableKeys, kAclSet, RunSintercard, kCountedKeysRoAccess),
@@ -29,6 +30,7 @@ constexpr CommandSpec kSetCommands[] = {
     OnKeys("srem", -3, kWriteFast, kAclSet, RunSrem, kKeyRwDelete),
     OnKeys("sscan", -3, kFlagReadonly, kAclSet, RunSscan, kKeyRoAccess),
     OnKeys("sunion", -2, kFlagReadonly, kAclSet, RunSunion, kKeysRoAccess),
+    OnKeys("sunioncard", -3, kFlagReadonly | kFlagMovableKeys, kAclSet, RunSunioncard, kCountedKeysRoAccess),
     OnKeys("sunionstore", -3, kStores, kAclSet, RunSunionstore, kKeyOwFromKeys),
 };
 

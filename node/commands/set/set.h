@@ -21,6 +21,8 @@ void RunSrandmember(Call& call);
 // set_algebra.cc
 void RunSinter(Call& call);
 void RunSintercard(Call& call);
+void RunSunioncard(Call& call);
+void RunSdiffcard(Call& call);
 void RunSinterstore(Call& call);
 void RunSunion(Call& call);
 void RunSunionstore(Call& call);

@@ -46,16 +46,7 @@ void Store(Call& call, SetOperation operation) {
   call.reply->Integer(static_cast<int64_t>(size));
 }
 
-}  // namespace
-
-void RunSinter(Call& call) { Reply(call, SetOperation::kIntersection); }
-void RunSunion(Call& call) { Reply(call, SetOperation::kUnion); }
-void RunSdiff(Call& call) { Reply(call, SetOperation::kDifference); }
-void RunSinterstore(Call& call) { Store(call, SetOperation::kIntersection); }
-void RunSunionstore(Call& call) { Store(call, SetOperation::kUnion); }
-void RunSdiffstore(Call& call) { Store(call, SetOperation::kDifference); }
-
-void RunSintercard(Call& call) {
+void ReplyCardinality(Call& call, SetOperation operation) {
   int64_t count;
   if (!ParseInt64(call.argv[1], &count) || count < 1) {
     return call.reply->Error("ERR numkeys should be greater than 0");
@@ -65,13 +56,34 @@ void RunSintercard(Call& call) {
   }
   const Args options = call.argv.subspan(2 + static_cast<size_t>(count));
   int64_t limit = 0;
-  for (size_t i = 0; i < options.size(); i += 2) {
+  const bool unites = operation == SetOperation::kUnion;
+  bool approximate = false;
+  for (size_t i = 0; i < options.size(); ++i) {
+    if (unites && IsWord(options[i], "approx")) {
+      approximate = true;
+      continue;
+    }
     if (!IsWord(options[i], "limit") || i + 1 == options.size()) return call.reply->SyntaxError();
-    if (!ParseInt64(options[i + 1], &limit) || limit < 0) return call.reply->Error("ERR LIMIT can't be negative");
+    if (!ParseInt64(options[++i], &limit) || limit < 0) return call.reply->Error("ERR LIMIT can't be negative");
   }
   Sets sets;
   if (!FindSets(call, call.argv.subspan(2, static_cast<size_t>(count)), &sets)) return;
-  call.reply->Integer(static_cast<int64_t>(storage::CountCommonSetMembers(sets, static_cast<uint64_t>(limit))));
+  if (unites && !approximate && !CheckCombinationMemory(call, operation, sets, /*stores=*/false)) return;
+  const uint64_t most = limit == 0 ? UINT64_MAX : static_cast<uint64_t>(limit);
+  call.reply->Integer(static_cast<int64_t>(approximate ? storage::EstimateSetUnion(sets, most)
+                                                       : storage::CountSetCombination(operation, sets, most)));
 }
+
+}  // namespace
+
+void RunSinter(Call& call) { Reply(call, SetOperation::kIntersection); }
+void RunSunion(Call& call) { Reply(call, SetOperation::kUnion); }
+void RunSdiff(Call& call) { Reply(call, SetOperation::kDifference); }
+void RunSinterstore(Call& call) { Store(call, SetOperation::kIntersection); }
+void RunSunionstore(Call& call) { Store(call, SetOperation::kUnion); }
+void RunSdiffstore(Call& call) { Store(call, SetOperation::kDifference); }
+void RunSintercard(Call& call) { ReplyCardinality(call, SetOperation::kIntersection); }
+void RunSunioncard(Call& call) { ReplyCardinality(call, SetOperation::kUnion); }
+void RunSdiffcard(Call& call) { ReplyCardinality(call, SetOperation::kDifference); }
 
 }  // namespace skein::node

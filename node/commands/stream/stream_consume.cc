@@ -10,6 +10,7 @@
 #include "node/commands/await.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
+#include "node/commands/stream/read_budget.h"
 #include "node/commands/stream/stream.h"
 #include "storage/shard/group_effects.h"
 
@@ -24,10 +25,12 @@ using storage::StreamId;
 using streams::AsStream;
 using streams::ParseId;
 using streams::ParseNumber;
+using streams::ReadBudget;
 using streams::Refuse;
 
 struct ReadOptions {
-  uint64_t count = UINT64_MAX;
+  uint64_t count = UINT64_MAX;  // for each stream
+  uint64_t max_count = ReadBudget::kUnlimited, max_size = ReadBudget::kUnlimited;
   int64_t timeout_ms = -1;  // -1: it does not wait
   Args keys, ids;
   // Of XREADGROUP.
@@ -47,6 +50,14 @@ bool ParseMinIdle(Call& call, bool grouped, std::string_view word, int64_t* min_
   if (!grouped) return Refuse(call, "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.");
   if (!ParseInt64(word, min_idle)) return Refuse(call, "ERR min-idle-time is not an integer or out of range");
   return *min_idle >= 0 || Refuse(call, "ERR min-idle-time must be a positive integer");
+}
+
+bool ParseReadLimit(Call& call, std::string_view option, std::string_view word, uint64_t* limit) {
+  int64_t number;
+  if (!ParseInt64(word, &number) || number < 1)
+    return Refuse(call, fmt::format("ERR {} must be a positive integer", option));
+  *limit = static_cast<uint64_t>(number);
+  return true;
 }
 
 // `words` follow STREAMS.
@@ -71,7 +82,13 @@ bool ParseRead(Call& call, bool grouped, ReadOptions* read) {
       if (!ParseNumber(call, words[1], &count)) return false;
       read->count = count > 0 ? static_cast<uint64_t>(count) : UINT64_MAX;
     } else if (more > 0 && IsWord(words[0], "streams")) {
-      return ParseStreams(call, grouped, words.subspan(1), read);
+      if (!ParseStreams(call, grouped, words.subspan(1), read)) return false;
+      return read->count == UINT64_MAX || read->count <= read->max_count ||
+             Refuse(call, "ERR MAXCOUNT must be greater than or equal to COUNT");
+    } else if (more > 0 && IsWord(words[0], "maxcount")) {
+      if (!ParseReadLimit(call, "MAXCOUNT", words[1], &read->max_count)) return false;
+    } else if (more > 0 && IsWord(words[0], "maxsize")) {
+      if (!ParseReadLimit(call, "MAXSIZE", words[1], &read->max_size)) return false;
     } else if (more > 1 && IsWord(words[0], "group")) {
       if (!grouped)
         return Refuse(call, "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
@@ -110,8 +127,8 @@ struct Served {
 };
 using AllServed = absl::InlinedVector<Served, 2>;
 
-Served UpToCount(std::string_view key, const Stream& stream, uint64_t first, uint64_t count) {
-  return {key, stream, first, first + std::min(stream.size() - first, count)};
+Served UpToCount(std::string_view key, const Stream& stream, uint64_t first, uint64_t count, ReadBudget* budget) {
+  return {key, stream, first, first + budget->TakeRange(stream, first, count)};
 }
 
 void ReplyHistory(Call& call, const Stream& stream, const std::vector<StreamId>& ids) {
@@ -206,7 +223,7 @@ void ForEachClaimable(const Stream& stream, const ConsumerGroup& group, storage:
 
 // Gives the consumer the pending entries that have been idle for long enough. Invalidates `group`, if there are any.
 std::vector<ClaimedEntry> ClaimIdle(Call& call, const ReadOptions& read, const GroupRef& ref, const Stream& stream,
-                                    const ConsumerGroup& group) {
+                                    const ConsumerGroup& group, ReadBudget* budget) {
   const storage::UnixMillis now = streams::GroupClock(call);
   std::vector<ClaimedEntry> claimed;
   absl::InlinedVector<storage::Delivery, 16> deliveries;
@@ -214,7 +231,8 @@ std::vector<ClaimedEntry> ClaimIdle(Call& call, const ReadOptions& read, const G
                    [&](const storage::PendingEntry& entry, uint64_t index) {
                      claimed.push_back({index, streams::Elapsed(entry.delivery.time, now), entry.delivery.count});
                      deliveries.push_back({entry.key(), now, entry.delivery.NextCount()});
-                     return claimed.size() < read.count;
+                     budget->TakePending(stream, entry.key(), index);
+                     return claimed.size() < read.count && !budget->spent();
                    });
   if (!claimed.empty()) storage::GroupPutConsumer(call.shard->context(), ref, read.consumer, {now, now}, deliveries);
   return claimed;
@@ -238,14 +256,15 @@ int64_t TimeUntilClaim(Call& call, const ReadOptions& read, std::span<const Grou
 }
 
 // Delivers what CLAIM finds, and then the entries that the group has not read yet.
-void ServeNew(Call& call, const ReadOptions& read, const GroupRef& ref, const storage::Entry& entry, AllServed* all) {
+void ServeNew(Call& call, const ReadOptions& read, const GroupRef& ref, const storage::Entry& entry, ReadBudget* budget,
+              AllServed* all) {
   const Stream stream(entry);
   const ConsumerGroup& group = *stream.groups().Find(ref.name);
   const storage::GroupPosition before = group.position();
   std::optional<std::vector<ClaimedEntry>> claimed;
-  if (read.min_idle >= 0) claimed = ClaimIdle(call, read, ref, stream, group);
+  if (read.min_idle >= 0) claimed = ClaimIdle(call, read, ref, stream, group, budget);
   const uint64_t claims = claimed ? claimed->size() : 0;
-  Served served = UpToCount(ref.key.bytes, stream, stream.FirstUnread(before), read.count - claims);
+  Served served = UpToCount(ref.key.bytes, stream, stream.FirstUnread(before), read.count - claims, budget);
   if (served.first != served.last) {
     absl::InlinedVector<StreamId, 16> ids;
     const storage::GroupPosition position = stream.Advance(before, served.first, served.last, [&](StreamId id) {
@@ -264,7 +283,7 @@ void ServeNew(Call& call, const ReadOptions& read, const GroupRef& ref, const st
 
 // Delivers the consumer's pending entries again. Those that were deleted from the stream do not count as delivered.
 void ServeHistory(Call& call, const ReadOptions& read, const GroupRef& ref, const Stream& stream, StreamId from,
-                  AllServed* all) {
+                  ReadBudget* budget, AllServed* all) {
   const ConsumerGroup& group = *stream.groups().Find(ref.name);
   const Consumer* const consumer = group.consumers().Find(read.consumer);
   const storage::UnixMillis now = streams::GroupClock(call);
@@ -273,10 +292,12 @@ void ServeHistory(Call& call, const ReadOptions& read, const GroupRef& ref, cons
   if (consumer != nullptr) {
     consumer->pending.ForEachFrom(from, [&](const storage::PendingId& pending) {
       ids.push_back(pending.id);
-      if (stream.IndexOf(pending.id)) {
+      const std::optional<uint64_t> index = stream.IndexOf(pending.id);
+      budget->TakePending(stream, pending.id, index);
+      if (index) {
         deliveries.push_back({pending.id, now, group.pending().Find(pending.id)->delivery.NextCount()});
       }
-      return ids.size() < read.count;
+      return ids.size() < read.count && !budget->spent();
     });
   }
   if (deliveries.empty()) {
@@ -293,14 +314,15 @@ void RunXread(Call& call) {
   ReadOptions read;
   if (!ParseRead(call, /*grouped=*/false, &read)) return;
   std::vector<StreamId> after(read.keys.size());
+  ReadBudget budget(read.max_count, read.max_size);
   AllServed all;
   for (size_t i = 0; i < read.keys.size(); ++i) {
     bool refused;
     const std::optional<Stream> stream = AsStream(call, FindToRead(call, storage::Key(read.keys[i])), &refused);
     if (refused || !ParseStart(call, read, i, stream, &after[i])) return;
-    if (!stream) continue;
+    if (!stream || budget.spent()) continue;
     const uint64_t first = stream->CountUpTo(after[i]);
-    if (first < stream->size()) all.push_back(UpToCount(read.keys[i], *stream, first, read.count));
+    if (first < stream->size()) all.push_back(UpToCount(read.keys[i], *stream, first, read.count, &budget));
   }
   if (!all.empty()) return ReplyServed(call, all);
   if (read.timeout_ms < 0 || !Await(call, storage::ValueType::kStream, read.keys, read.timeout_ms, std::move(after))) {
@@ -322,14 +344,16 @@ void RunXreadgroup(Call& call) {
     if (!ParseGroupStart(call, read.ids[i], &source.after)) return;
   }
   if (!streams::MayChangeGroup(call, read.consumer)) return;
+  ReadBudget budget(read.max_count, read.max_size);
   AllServed all;
   for (const GroupSource& source : sources) {
+    if (budget.spent()) break;
     // A key may be named twice, so each turn looks at its group anew.
     const GroupRef ref{call.caller.db, source.key, *read.group};
     if (const std::optional<StreamId> from = source.after.Next()) {
-      ServeHistory(call, read, ref, Stream(*source.entry), *from, &all);
+      ServeHistory(call, read, ref, Stream(*source.entry), *from, &budget, &all);
     } else {
-      ServeNew(call, read, ref, *source.entry, &all);
+      ServeNew(call, read, ref, *source.entry, &budget, &all);
     }
   }
   if (!all.empty()) return ReplyServed(call, all);

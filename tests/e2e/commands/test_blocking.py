@@ -56,6 +56,27 @@ def test_what_one_moves_wakes_the_next(node):
         assert node.call("DBSIZE") == 0
 
 
+def test_blmovem_waits_for_enough_elements_without_reserving_them(node):
+    move = ["BLMOVEM", "{t}from", "{t}to", "LEFT", "RIGHT"]
+    with clients(node, 2) as (exact, modest):
+        wait(node, exact, *move, 0, "EXACTLY", 3, "BULK")
+        wait(node, modest, *move, 0, "COUNT", 5, "BULK")
+        node.call("RPUSH", "{t}from", "a", "b")
+        assert modest.reply() == [b"a", b"b"]
+        node.call("RPUSH", "{t}from", "c", "e")
+        assert modest.call(*move, 0.01, "EXACTLY", 3, "OBO") is None
+        node.call("LINSERT", "{t}from", "AFTER", "c", "d")
+        assert exact.reply() == [b"c", b"d", b"e"]
+    assert node.call("LRANGE", "{t}to", 0, -1) == [b"a", b"b", b"c", b"d", b"e"]
+
+
+def test_a_woken_xread_keeps_its_limit(node):
+    with clients(node, 2) as (reader, writer):
+        wait(node, reader, "XREAD", "MAXCOUNT", 1, "BLOCK", 0, "STREAMS", "s", "$")
+        writer.pipeline([["MULTI"], ["XADD", "s", 1, "f", "v"], ["XADD", "s", 2, "f", "v"], ["EXEC"]])
+        assert reader.reply() == [[b"s", [[b"1-0", [b"f", b"v"]]]]]
+
+
 @pytest.mark.core
 def test_only_what_is_left_by_a_transaction_is_there(node):
     with clients(node, 2) as (waiting, other):
