@@ -60,6 +60,18 @@ std::vector<std::string> FormatEvents(const Config& config) {
   return {FormatKeyspaceEvents(config.notify_keyspace_events)};
 }
 
+// The configuration of Valkey 9.2 can name a codec. Skein always compresses with LZF.
+absl::Status ParseRdbCompression(const std::vector<std::string>& arguments, Config* config) {
+  if (arguments.size() != 1) return absl::InvalidArgumentError("wrong number of arguments");
+  const std::string word = Lower(arguments[0]);
+  const bool compresses = word == "yes" || word == "lzf" || word == "lz4" || word == "zstd";
+  if (!compresses && word != "no") return absl::InvalidArgumentError("argument must be 'yes' or 'no'");
+  config->rdbcompression = compresses;
+  return absl::OkStatus();
+}
+
+std::vector<std::string> FormatRdbCompression(const Config& config) { return {config.rdbcompression ? "yes" : "no"}; }
+
 // Pairs of seconds and changes; "" clears the earlier ones.
 absl::Status ParseSave(const std::vector<std::string>& arguments, Config* config) {
   const std::vector<std::string> list = SplitBlanks(Join(arguments, " "));

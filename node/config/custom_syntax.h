@@ -18,6 +18,10 @@ std::vector<std::string> FormatPercentiles(const Config& config);
 absl::Status ParseEvents(const std::vector<std::string>& arguments, Config* config);
 std::vector<std::string> FormatEvents(const Config& config);
 
+// rdbcompression
+absl::Status ParseRdbCompression(const std::vector<std::string>& arguments, Config* config);
+std::vector<std::string> FormatRdbCompression(const Config& config);
+
 // save
 absl::Status ParseSave(const std::vector<std::string>& arguments, Config* config);
 std::vector<std::string> FormatSave(const Config& config);

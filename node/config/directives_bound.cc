@@ -143,8 +143,9 @@ void AddData(std::vector<Directive>* rows) {
            .flags = Directive::kProtected,
            .field = &Config::dbfilename,
            .help = "Name of the RDB snapshot file in dir."},
-          Bool("rdbcompression", &Config::rdbcompression, 0,
-               "Compress long strings in RDB files and AOF base files with LZF."),
+          Custom("rdbcompression", 0, ParseRdbCompression, FormatRdbCompression,
+                 "Compress long strings in RDB files and AOF base files with LZF. Valkey's values lzf, lz4 and zstd "
+                 "mean yes."),
           Bool("rdbchecksum", &Config::rdbchecksum, kImmutable,
                "Protect RDB files with a checksum. AOF base files always have one."),
           Enum("rdb-dialect", &Config::rdb_dialect, {"redis", "valkey"}, 0,

@@ -10,6 +10,7 @@
 #include "storage/base/copy_once.h"
 #include "storage/base/user_data.h"
 #include "storage/keyspace/value_type.h"
+#include "storage/rdb/compressed_file.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/input.h"
@@ -85,11 +86,14 @@ class PayloadInput : public RdbInput {
 // One reading of one file.
 class Reading {
  public:
-  Reading(RdbFileInput* in, const RdbDecoderOptions& options, RdbVisitor* visitor)
+  // `decompressed`: the input comes from a compressed file, which has its own checksums, and from which a visitor
+  // cannot read a large value later.
+  Reading(RdbFileInput* in, bool decompressed, const RdbDecoderOptions& options, RdbVisitor* visitor)
       : in_(in),
         options_(options),
         visitor_(visitor),
-        max_decoded_(visitor->max_decoded()),
+        verify_checksum_(options.verify_checksum && !decompressed),
+        max_decoded_(decompressed ? UINT64_MAX : visitor->max_decoded()),
         reader_(in, options.max_string) {}
 
   absl::Status Run();
@@ -128,6 +132,7 @@ class Reading {
   RdbFileInput* const in_;
   const RdbDecoderOptions& options_;
   RdbVisitor* const visitor_;
+  const bool verify_checksum_;
   const uint64_t max_decoded_;
   RdbReader reader_;
   RdbInfo info_;
@@ -372,15 +377,13 @@ absl::Status Reading::End() {
   const uint64_t computed = in_->Checksum();
   uint64_t expected = 0;
   if (info_.version >= rdb::kFirstVersionWithChecksum && !reader_.Little(&expected)) return reader_.status();
-  info_.size = in_->offset();
-  if (!options_.verify_checksum || expected == 0 || expected == computed) return absl::OkStatus();
+  if (!verify_checksum_ || expected == 0 || expected == computed) return absl::OkStatus();
   return absl::DataLossError(
       fmt::format("the checksum is {:016x}, but the computed one is {:016x}", expected, computed));
 }
 
 absl::Status Reading::Run() {
-  const uint64_t start = in_->offset();
-  element_ = start;
+  element_ = in_->offset();
   absl::Status status = ReadHead();
   while (status.ok()) {
     element_ = in_->offset();
@@ -392,9 +395,7 @@ absl::Status Reading::Run() {
     }
     switch (code) {
       case rdb::kEof:
-        status = End();
-        info_.size -= start;
-        return status;
+        return End();
       case rdb::kSelectDb:
         status = SelectDb();
         break;
@@ -448,18 +449,28 @@ absl::StatusOr<RdbInfo> ReadRdb(File* file, const std::string& path, uint64_t of
   const absl::StatusOr<uint64_t> size = file->Size();
   if (!size.ok()) return size.status();
   RdbFileInput in(file, offset, *size, options.verify_checksum, options.progress);
-  Reading reading(&in, options, visitor);
-  const absl::Status read = reading.Run();
+  const bool compressed = in.Peek(rdb::kHeadSize).starts_with(rdb::kCompressedMagic);
+  RdbInfo info;
+  uint64_t element = 0;
+  const auto decode = [&](RdbFileInput* plain) {
+    Reading reading(plain, compressed, options, visitor);
+    absl::Status decoded = reading.Run();
+    info = reading.info();
+    element = reading.element();
+    return decoded;
+  };
+  const absl::Status read = compressed ? ReadCompressedFile(&in, options.verify_checksum, decode) : decode(&in);
   // What the file layer says is the cause, whatever it looked like from above.
   const absl::Status& status = in.status().ok() ? read : in.status();
   if (!status.ok()) {
-    absl::Status located(status.code(),
-                         fmt::format("{}: at byte {}: {}", path, reading.element(), std::string(status.message())));
+    absl::Status located(status.code(), fmt::format("{}: at {}byte {}: {}", path, compressed ? "decompressed " : "",
+                                                    element, std::string(status.message())));
     if (IsSkippable(status)) located.SetPayload(kSkippable, absl::Cord());
     return located;
   }
   if (options.progress) options.progress(in.offset());
-  return reading.info();
+  info.size = in.offset() - offset;
+  return info;
 }
 
 bool IsSkippable(const absl::Status& status) { return status.GetPayload(kSkippable).has_value(); }
@@ -472,7 +483,7 @@ std::string RdbUnsupported::Describe() const {
 
 bool LooksLikeRdb(std::string_view head) {
   Head parsed{};
-  return ParseHead(head, &parsed);
+  return ParseHead(head, &parsed) || head.starts_with(rdb::kCompressedMagic);
 }
 
 absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStorage* storage, uint64_t max_string,

@@ -65,6 +65,7 @@ class RdbVisitor {
 
   // A value of more bytes than this, as written or decompressed, is read in constant memory. Instead of OnItem, it gets
   // the calls below, in order, with an item that has no value. Only its layout and compression are checked.
+  // This does not apply to a file that is compressed as a whole.
   virtual uint64_t max_decoded() const { return UINT64_MAX; }
   virtual absl::Status OnLargeValueBegin(const RdbItem& /*item*/, uint8_t /*type*/) { return absl::OkStatus(); }
   virtual void OnLargeValueBytes(std::string_view /*bytes*/) {}
@@ -103,7 +104,7 @@ absl::StatusOr<RdbInfo> ReadRdb(File* file, const std::string& path, uint64_t of
 // Whether this error of ReadRdb is one that `skip_unsupported` avoids.
 bool IsSkippable(const absl::Status& status);
 
-// Whether the bytes are the start of an RDB ("REDIS" or "VALKEY" and a number).
+// Whether the bytes are the start of an RDB ("REDIS" or "VALKEY" and a number), or of a compressed one.
 bool LooksLikeRdb(std::string_view head);
 
 // What a decoded payload needs to live on: decompressed bytes, a value that is no string.

@@ -11,6 +11,8 @@ namespace skein::storage::rdb {
 inline constexpr std::string_view kRedisMagic = "REDIS";    // and four digits
 inline constexpr std::string_view kValkeyMagic = "VALKEY";  // and three
 inline constexpr size_t kHeadSize = 9;
+// Valkey 9.2 can compress a whole file, which then begins with this (compressed_file.h).
+inline constexpr std::string_view kCompressedMagic = "VCS";
 
 // Valkey left versions 12 to 79 to others, and began its own magic with 80. A new version only adds types and opcodes,
 // so versions after kMaxRedisVersion and kValkeyVersion are read as long as they use none of them.

@@ -126,7 +126,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace skein::storage;  // NOLINT: the whole file is about it
   std::string_view bytes(reinterpret_cast<const char*>(data), size);
   // A file as it is: the corpus is real files.
-  if (bytes.starts_with("REDIS") || bytes.starts_with("VALKEY")) {
+  if (bytes.starts_with("REDIS") || bytes.starts_with("VALKEY") || bytes.starts_with("VCS")) {
     ReadFile(bytes, true);
     ReadFile(bytes, false);
     return 0;

@@ -159,7 +159,7 @@ absl::StatusOr<SpooledStream> SpoolAny(std::FILE* in) {
     return SpooledStream{std::move(spool), nullptr};
   }
   if (bytes.empty()) return absl::DataLossError("standard input is empty");
-  if (!bytes.starts_with("REDIS") && !bytes.starts_with("VALKEY")) {
+  if (!bytes.starts_with("REDIS") && !bytes.starts_with("VALKEY") && !bytes.starts_with("VCS")) {
     return absl::DataLossError("standard input is neither a backup stream nor an RDB file; is it compressed?");
   }
   for (; !bytes.empty(); bytes = ReadBytes(in, kMaxFrameBytes)) RETURN_IF_ERROR(spool->Append("rdb", bytes));
