@@ -141,8 +141,20 @@ bool Selector::AllowsKey(std::string_view key, uint32_t key_spec_flags) const {
 }
 
 bool Selector::AllowsReading(uint32_t db, std::string_view key) const {
-  return (!databases_ || std::ranges::binary_search(*databases_, int64_t{storage::DatabaseNumber(db)})) &&
-         (all_keys_ || AllowsKey(key, KeySpec::kAccess));
+  return AllowsDatabase(db) && (all_keys_ || AllowsKey(key, KeySpec::kAccess));
+}
+
+bool Selector::AllowsDatabase(uint32_t db) const {
+  return !databases_ || std::ranges::binary_search(*databases_, int64_t{storage::DatabaseNumber(db)});
+}
+
+bool Selector::ReadsAllNames() const {
+  const auto is_all = [](const KeyPattern& pattern) { return pattern.glob == "*" && (pattern.access & kRead) != 0; };
+  return all_keys_ || std::ranges::any_of(keys_, is_all);
+}
+
+bool Selector::ReadsSomeKeys() const {
+  return all_keys_ || std::ranges::any_of(keys_, [](const KeyPattern& each) { return (each.access & kRead) != 0; });
 }
 
 Denial Selector::CheckKeys(const CommandSpec& spec, Args argv) const {
@@ -155,8 +167,7 @@ Denial Selector::CheckKeys(const CommandSpec& spec, Args argv) const {
 }
 
 Denial Selector::CheckSortPatterns(Args argv) const {
-  const auto reads_all = [](const KeyPattern& pattern) { return pattern.glob == "*" && (pattern.access & kRead) != 0; };
-  if (std::ranges::any_of(keys_, reads_all)) return {};
+  if (ReadsAllNames()) return {};
   for (uint32_t i = 2; i + 1 < argv.size(); ++i) {
     const bool by = IsWord(argv[i], "by");
     if (IsWord(argv[i], "get") || (by && argv[i + 1].find('*') != std::string_view::npos))

@@ -33,6 +33,10 @@ class Selector {
   // A pattern, as in PSUBSCRIBE, must equal an allowed one.
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   bool AllowsReading(uint32_t db, std::string_view key) const;
+  bool AllowsDatabase(uint32_t db) const;
+  // Whether it may read every key of every database.
+  bool ReadsEverything() const { return !databases_ && ReadsAllNames(); }
+  bool ReadsSomeKeys() const;
   bool ReachesData() const { return all_keys_ || !keys_.empty() || commands_.BypassesKeyPatterns(); }
 
   // These return rules that reproduce the permissions.
@@ -61,6 +65,7 @@ class Selector {
   // The usual case: the only key is the first argument, and a pattern allows all access to it.
   bool AllowsOnlyKey(const CommandSpec& spec, Args argv) const;
   bool AllowsKey(std::string_view key, uint32_t key_spec_flags) const;
+  bool ReadsAllNames() const;
   Denial CheckKeys(const CommandSpec& spec, Args argv) const;
   Denial CheckSortPatterns(Args argv) const;
   Denial CheckChannels(const CommandSpec& spec, Args argv) const;

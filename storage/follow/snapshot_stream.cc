@@ -62,6 +62,11 @@ SnapshotStream::~SnapshotStream() {
 
 void SnapshotStream::Cancel() { queue_->Interrupt(); }
 
+void SnapshotStream::Restrict(KeyFilter wanted, bool libraries) {
+  wanted_ = std::move(wanted);
+  libraries_ = libraries;
+}
+
 void SnapshotStream::Head(const SaveQueue::Begun& begun) {
   encoder_.Begin(begun.start.timed_fields);
   encoder_.Aux("redis-ver", env_.save.redis_version);
@@ -76,7 +81,8 @@ void SnapshotStream::Head(const SaveQueue::Begun& begun) {
                  .history = begun_->history,
                  .dependencies = begun.dependencies},
                 &encoder_);
-  encoder_.AddLibraries(begun.start.libraries);
+  if (libraries_) encoder_.AddLibraries(begun.start.libraries);
+  if (wanted_) return;
   for (const SnapshotStart::Db& db : begun.start.databases) encoder_.SizeHint(db.db, db.keys, db.expiring);
 }
 
@@ -96,7 +102,7 @@ absl::Status SnapshotStream::Encode(SnapshotChunk& chunk, Take take) {
     return status.ok();
   });
   chunk.ForEachOnce([&](const RdbItem& item) {
-    if (status.ok()) encoder_.Add(item);
+    if (status.ok() && (!wanted_ || wanted_(item.db, item.key))) encoder_.Add(item);
   });
   encoder_.set_drain(nullptr);
   keys_.fetch_add(chunk.keys(), std::memory_order_relaxed);
