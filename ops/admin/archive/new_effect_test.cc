@@ -1,6 +1,7 @@
 // Import and restore to a time handle an effect that they have never heard of, from its row alone.
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <map>
 #include <set>
 #include <string>
@@ -65,6 +66,7 @@ TEST_F(NewEffect, RestoreDecodesBothStoredValues) {
     }
     std::map<std::string, std::string> strings;
   } restored;
+  setenv("TMPDIR", testing::TempDir().c_str(), /*overwrite=*/1);
   const auto values = ScratchFile::Create();
   ASSERT_TRUE(values.ok()) << values.status();
   ASSERT_TRUE((*values)->Append("\4milk\4tea ").ok());
