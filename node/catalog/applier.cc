@@ -20,16 +20,8 @@ constexpr int64_t kWriteAgainMs = 200;
 // Runs `fn` on the first `count` loops.
 void RunOnLoopsAndWait(const PerLoop<Loop>& loops, uint32_t count, MessageKind kind,
                        const std::function<void(Loop&)>& fn) {
-  std::vector<std::future<void>> results;
-  for (uint32_t i = 0; i < count; ++i) {
-    const auto done = std::make_shared<std::promise<void>>();
-    results.push_back(done->get_future());
-    const auto run = [fn, done](Loop& loop) {
-      fn(loop);
-      done->set_value();
-    };
-    loops.Post(i, run, kind);
-  }
+  std::vector<std::future<void>> results(count);
+  for (uint32_t i = 0; i < count; ++i) results[i] = loops.Ask(i, fn, kind);
   const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(kAwaitLoopsMs);
   for (const std::future<void>& result : results) result.wait_until(until);
 }

@@ -83,18 +83,15 @@ absl::Status MigrationWorker::Until(const std::function<bool()>& done, std::stri
 }
 
 absl::Status MigrationWorker::OnShard(uint32_t shard, const ShardStep& step) {
-  auto result = std::make_shared<std::promise<absl::Status>>();
-  std::future<absl::Status> future = result->get_future();
   const int64_t posted = ReadClockNanos(CLOCK_MONOTONIC);
-  loops_->Post(node_->LoopOf(shard), [this, shard, &step, result, posted](LoopMigration& home) {
+  const auto run = [&](LoopMigration& home) {
     const MigrationParts& parts = home.parts();
-    if (node_->shard_count() != shards_)
-      return result->set_value(absl::AbortedError("this node's data set has been replaced"));
+    if (node_->shard_count() != shards_) return absl::AbortedError("this node's data set has been replaced");
     ShardHost& host = node_->shards().at(shard);
     pace_.Note(ReadClockNanos(CLOCK_MONOTONIC) - posted, parts.loop->now_mono_ms() - host.state().last_command_ms);
-    result->set_value(step(parts, host));
-  });
-  return future.get();
+    return step(parts, host);
+  };
+  return loops_->Ask(node_->LoopOf(shard), run).get();
 }
 
 absl::Status MigrationWorker::Write(uint32_t shard, const ShardStep& step) {

@@ -1,26 +1,11 @@
 #include "node/runtime/loops.h"
 
-#include <memory>
-
 namespace skein::node {
 
 void Loops::RunOnAll(const std::function<void(uint32_t)>& fn) const {
-  struct Round {
-    explicit Round(uint32_t loops) : left(loops) {}
-    storage::Mutex mutex;
-    storage::CondVar done;
-    uint32_t left ABSL_GUARDED_BY(mutex);
-  };
-  const auto round = std::make_shared<Round>(count());
-  for (uint32_t i = 0; i < count(); ++i) {
-    Post(i, [&fn, round, i] {
-      fn(i);
-      const storage::MutexLock lock(&round->mutex);
-      if (--round->left == 0) round->done.SignalAll();
-    });
-  }
-  const storage::MutexLock lock(&round->mutex);
-  while (round->left != 0) round->done.Wait(&round->mutex);
+  std::vector<std::future<void>> results(count());
+  for (uint32_t i = 0; i < count(); ++i) results[i] = Ask(i, [&fn, i] { fn(i); });
+  for (const std::future<void>& result : results) result.wait();
 }
 
 void Loops::Wake(LoopSet loops) const {

@@ -5,6 +5,9 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <future>
+#include <memory>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -28,6 +31,23 @@ class Loops {
 
   void Post(uint32_t loop, std::function<void()> fn, MessageKind kind = MessageKind::kControl) const {
     at(loop).Post(std::move(fn), kind);
+  }
+  // Posts `fn`, and returns its future result. This is how a background thread waits for a loop. A loop must never wait
+  // for the result, or for a thread that does. If `fn` holds references, the caller must wait until it has run.
+  template <typename F, typename Result = std::invoke_result_t<F>>
+  std::future<Result> Ask(uint32_t loop, const F& fn, MessageKind kind = MessageKind::kControl) const {
+    const auto promise = std::make_shared<std::promise<Result>>();
+    std::future<Result> future = promise->get_future();
+    const auto run = [fn, promise] {
+      if constexpr (std::is_void_v<Result>) {
+        fn();
+        promise->set_value();
+      } else {
+        promise->set_value(fn());
+      }
+    };
+    Post(loop, run, kind);
+    return future;
   }
   // Runs `fn` as a control message on every loop, with its index, and waits for all. Not on a loop's thread.
   void RunOnAll(const std::function<void(uint32_t loop)>& fn) const;
@@ -66,6 +86,11 @@ class PerLoop {
   void Post(uint32_t loop, std::function<void(T&)> fn, MessageKind kind = MessageKind::kControl) const {
     loops_->Post(
         loop, [part = parts_[loop], fn = std::move(fn)] { fn(*part); }, kind);
+  }
+  template <typename F>
+  auto Ask(uint32_t loop, const F& fn, MessageKind kind = MessageKind::kControl) const {
+    return loops_->Ask(
+        loop, [part = parts_[loop], fn] { return fn(*part); }, kind);
   }
 
  private:
