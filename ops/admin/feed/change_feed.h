@@ -15,8 +15,11 @@
 #include "ops/admin/base/connection.h"
 #include "ops/admin/feed/record_verifier.h"
 #include "storage/base/types.h"
+#include "storage/log/slot_mark.h"
 
 namespace skein::admin {
+
+using SteadyTime = std::chrono::steady_clock::time_point;
 
 // Which fields are set depends on the kind.
 struct FeedMessage {
@@ -24,6 +27,8 @@ struct FeedMessage {
 
   // Returns nothing if it is malformed, or its storage shard is not below `shards`. With 0, only kBegin is valid.
   static std::optional<FeedMessage> Parse(Reply reply, uint32_t shards);
+  // Sets `owned`, `open` and `changes`. Returns false if one of them is malformed.
+  bool ParseSlots(const storage::SlotMark& mark);
 
   Kind kind = Kind::kBegin;
   uint32_t shard = 0;  // the storage shard; kBegin: their number
@@ -33,7 +38,11 @@ struct FeedMessage {
   std::string bytes;
   bool exact = false;
   std::vector<SlotRange> owned, open;
+  // The slots that are known to change exactly here, each with its RoleChange::label.
+  std::vector<std::pair<std::string, std::vector<SlotRange>>> changes;
   std::vector<std::string> positions;
+  SteadyTime asked;            // The checkpoint covers everything that was logged before this time.
+  bool clock_stepped = false;  // The primary's clock has been set since the feed's previous checkpoint.
 };
 
 // "0-99,200-200".

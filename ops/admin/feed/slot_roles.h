@@ -1,0 +1,49 @@
+// What a shard's log says about the ownership of slots, for live feeds and archives alike. Pure.
+#ifndef SKEIN_OPS_ADMIN_FEED_SLOT_ROLES_H_
+#define SKEIN_OPS_ADMIN_FEED_SLOT_ROLES_H_
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ops/admin/feed/change_feed.h"
+#include "storage/log/record.h"
+
+namespace skein::admin {
+
+// A shard's relation to a slot. The last two occur only in key-by-key migrations.
+enum class SlotRole : char { kNone = 'n', kOwner = 'o', kMigrating = 'm', kImporting = 'i' };
+
+struct RoleChange {
+  uint32_t shard = 0;  // the storage shard. The change applies to those slots of `ranges` that belong to it
+  storage::Lsn lsn = 0;
+  storage::UnixMillis time = 0;
+  SlotRole role = SlotRole::kNone;
+  bool exact = false;  // false: the time of the change is unknown, as after a promotion
+  std::vector<SlotRange> ranges;
+  // For kOwner and kNone, the ID of the handover. For kMigrating, the ID of the target's shard. Empty if unknown.
+  std::string label = "";
+
+  // The ID of the handover in which the slots leave or arrive with all their keys, or "". The log that takes them
+  // continues the log that gives them under the same ID.
+  std::string_view gives() const { return role == SlotRole::kNone ? std::string_view(label) : ""; }
+  std::string_view takes() const { return role == SlotRole::kOwner ? std::string_view(label) : ""; }
+  Slots SlotsAmong(uint32_t storage_shards) const;
+};
+
+Slots SlotsOfRanges(const std::vector<SlotRange>& ranges);
+// The slots of `ranges` that belong to one storage shard.
+Slots SlotsOfLog(uint32_t log, uint32_t storage_shards, const std::vector<SlotRange>& ranges = {{0, kSlots - 1}});
+
+// The kSlotChange message that an ownership record stands for, or nothing for another record. DataLoss if it is
+// malformed.
+absl::StatusOr<std::optional<FeedMessage>> SlotChangeIn(uint32_t log, const storage::RecordHeader& header,
+                                                        std::string_view body);
+// How a kSlotChange message differs from the roles `before`, which has one for each slot.
+std::vector<RoleChange> RoleChangesOf(const FeedMessage& message, uint32_t storage_shards,
+                                      const std::vector<SlotRole>& before);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_FEED_SLOT_ROLES_H_
