@@ -166,6 +166,7 @@ absl::StatusOr<std::string> Drain(Cluster& cluster, const Node& node, const Argu
 }
 
 absl::Status RunDrain(const Arguments& arguments, Output& output) {
+  RETURN_IF_ERROR(Address::Parse(arguments.operands()[0]).status());  // It names the node, so it cannot be a list.
   ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(arguments.operands()[0], arguments));
   if (!cluster.map().clustered || cluster.map().Myself() == nullptr) return NotClustered(cluster.entry());
   const Node node = *cluster.map().Myself();

@@ -116,10 +116,12 @@ absl::Status FollowEvents(Cluster& cluster, Address source, const Words& request
                           Output& output) {
   std::set<std::string> seen;
   PrintUnseenEvents(first, &seen, output);
+  Address entry = cluster.entry();
   for (bool failing = false;;) {
     if (std::ferror(stdout) != 0) return absl::OkStatus();  // main reports it, unless the reader has just left
     RETURN_IF_ERROR(Sleep(kEventPollTime));
     cluster.Refresh().IgnoreError();  // the request reports the same error
+    if (cluster.map().Named(source.Text()).empty() || cluster.entry() != entry) source = entry = cluster.entry();
     const absl::StatusOr<std::vector<Reply>> events = EventsOfCluster(cluster, &source, request);
     if (IsPermanentRefusal(events.status())) return events.status();
     if (events.ok()) PrintUnseenEvents(*events, &seen, output);
@@ -131,11 +133,11 @@ absl::Status FollowEvents(Cluster& cluster, Address source, const Words& request
 absl::Status RunEvents(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const std::vector<std::string> words, TimelineRequest(arguments));
   const Words request(words.begin(), words.end());
-  ASSIGN_OR_RETURN(const Address entry, Address::Parse(arguments.operands()[0]));
+  ASSIGN_OR_RETURN(const std::vector<Address> seeds, Address::ParseList(arguments.operands()[0]));
   ASSIGN_OR_RETURN(Access access, ReadAccess(arguments, Side::kTarget));
   // A silent node must not delay the news of its own failure.
   if (arguments.Has("--follow")) access.connect_timeout = access.timeout = kStatusTimeout;
-  ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(entry, access));
+  ASSIGN_OR_RETURN(Cluster cluster, Cluster::OpenAny(seeds, access));
   if (!cluster.map().clustered) return NotClustered(cluster.entry());
   Address source = cluster.entry();
   ASSIGN_OR_RETURN(const std::vector<Reply> events, EventsOfCluster(cluster, &source, request));

@@ -59,6 +59,7 @@ absl::Status ReadClusterStatus(Connection& connection, StatusDetail detail, Node
     node->id = id.text;
   }
   node->epoch = InfoNumber(info.text, "cluster_current_epoch");
+  node->cluster_id = InfoField(info.text, "cluster_id");
   node->cluster_state = InfoField(info.text, "cluster_state");
   node->quorum_state = InfoField(info.text, "cluster_quorum_state");
   if (node->quorum_state == "off") node->quorum_state.clear();
@@ -90,7 +91,10 @@ absl::Status ReadNodeStatus(Access access, StatusDetail detail, NodeStatus* node
     node->slots.set();
     node->cluster_state = "ok";
   }
-  if (identities != nullptr && identities->clustered()) RETURN_IF_ERROR(identities->Check(node->address, node->id));
+  if (identities != nullptr && identities->clustered()) {
+    RETURN_IF_ERROR(identities->Check(node->address, node->id));
+    RETURN_IF_ERROR(identities->CheckClusterId(node->address, node->cluster_id));
+  }
   node->state = NodeStatus::State::kUp;
   node->keys = KeysInInfo(info);  // DBSIZE would wait while the shard cannot commit
   node->memory = InfoNumber(info, "used_memory");

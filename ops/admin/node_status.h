@@ -43,6 +43,7 @@ struct NodeStatus {
   int links_out = 0;
   int links_in = 0;
   int64_t epoch = 0;
+  std::string cluster_id;
   std::string cluster_state;
   std::string quorum_state;  // of write-commit quorum; empty if it is off
   bool in_memory = false;    // it holds a copy under write-commit quorum-memory

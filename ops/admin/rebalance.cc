@@ -340,11 +340,12 @@ absl::Status CarryOut(Cluster& cluster, const Plan& plan, const RebalanceOptions
 
 absl::Status RunRebalance(const Arguments& arguments, Output& output) {
   if (!output.json()) SetInterruptMessage(kStoppedMessage);
-  ASSIGN_OR_RETURN(const Address entry, Address::Parse(arguments.operands()[0]));
+  ASSIGN_OR_RETURN(const std::vector<Address> seeds, Address::ParseList(arguments.operands()[0]));
   ASSIGN_OR_RETURN(const RebalanceOptions options, ReadRebalanceOptions(arguments));
   ASSIGN_OR_RETURN(Access access, ReadAccess(arguments));
   access.timeout = std::chrono::seconds(10);
-  ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(entry, access));
+  ASSIGN_OR_RETURN(Cluster cluster, Cluster::OpenAny(seeds, access));
+  const Address entry = cluster.entry();
   if (!cluster.map().clustered) return absl::AbortedError(NotClustered(entry).message());
   ASSIGN_OR_RETURN(const Reply info, cluster.Call(entry, {"CLUSTER", "INFO"}));
   if (InfoField(info.text, "cluster_sharding") == "no") {

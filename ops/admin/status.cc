@@ -289,7 +289,8 @@ absl::StatusOr<Cluster> Discover(const std::vector<Address>& seeds, const Access
 absl::Status RunStatus(const Arguments& arguments, Output& output) {
   std::vector<Address> addresses;
   for (const std::string& operand : arguments.operands()) {
-    ASSIGN_OR_RETURN(addresses.emplace_back(), Address::Parse(operand));
+    ASSIGN_OR_RETURN(const std::vector<Address> listed, Address::ParseList(operand));
+    addresses.insert(addresses.end(), listed.begin(), listed.end());
   }
   ASSIGN_OR_RETURN(Access access, ReadAccess(arguments));
   access.connect_timeout = access.timeout = kStatusTimeout;
@@ -298,6 +299,7 @@ absl::Status RunStatus(const Arguments& arguments, Output& output) {
   std::optional<Cluster> cluster;
   if (!arguments.Has("--no-discovery")) {
     ASSIGN_OR_RETURN(cluster, Discover(addresses, access));
+    cluster->set_seeds(addresses);
     access = cluster->access();
   }
   while (true) {

@@ -11,7 +11,6 @@
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
-#include "ops/admin/data/target.h"
 #include "ops/admin/http/client.h"
 #include "storage/base/thread.h"
 
@@ -19,58 +18,14 @@ namespace skein::admin {
 namespace {
 
 constexpr double kMillisPerHour = 3'600'000, kMaxHours = 1'000'000;
-// A primary that hangs must not keep the follower from finding its successor.
-constexpr std::chrono::seconds kFollowTimeout(5);
 
-// Finds the primaries, including those without slots: a migration may give them some at any moment.
-class PrimaryFinder {
- public:
-  explicit PrimaryFinder(const Cluster& opened)
-      : cluster_(opened.access(), opened.entry(), opened.map()),
-        single_(Cluster(opened.access(), opened.entry(), opened.map())) {
-    single_.set_read_only();
+// For the metric.
+void ReportArchived(PrimaryFinder& finder, UnixMillis archived) {
+  const std::string seconds = std::to_string(archived / 1000);
+  for (const auto& [id, address] : finder.primaries()) {
+    finder.cluster().Try(address, {"REPLCONF", "backup-archived", seconds}).IgnoreError();
   }
-
-  // After a failure, the primaries that were known stay.
-  absl::Status Refresh(const Follower& follower) {
-    if (!cluster_.map().clustered) {
-      RETURN_IF_ERROR(single_.Refresh());
-      primaries_ = {{"standalone", single_.all()[0].address}};
-      return absl::OkStatus();
-    }
-    RETURN_IF_ERROR(cluster_.Refresh());
-    primaries_.clear();
-    for (const Node* const node : cluster_.map().Primaries()) {
-      if (node->failed) continue;
-      std::string id = follower.ShardAt(node->address);
-      if (id.empty()) {
-        const absl::StatusOr<Reply> reply = cluster_.Try(node->address, {"CLUSTER", "MYSHARDID"});
-        if (!reply.ok()) continue;
-        if (absl::Status status = StatusOf(node->address, *reply); IsPermanentRefusal(status)) return status;
-        if (reply->is_error()) continue;
-        id = reply->text;
-      }
-      // A primary that has just been replaced can still be listed, without slots.
-      if (node->slots.any() || !primaries_.contains(id)) primaries_[id] = node->address;
-    }
-    return absl::OkStatus();
-  }
-
-  // For the metric.
-  void Report(UnixMillis archived) {
-    const std::string seconds = std::to_string(archived / 1000);
-    for (const auto& [id, address] : primaries_) {
-      cluster_.Try(address, {"REPLCONF", "backup-archived", seconds}).IgnoreError();
-    }
-  }
-
-  const Follower::PrimaryByShard& primaries() const { return primaries_; }
-
- private:
-  Cluster cluster_;
-  Primaries single_;
-  Follower::PrimaryByShard primaries_;
-};
+}
 
 // Deletes old chains in the background, because one can have tens of thousands of objects.
 class Pruner {
@@ -164,13 +119,6 @@ class ChainAuditor {
   storage::Thread job_;
 };
 
-absl::StatusOr<Cluster> OpenFollowed(const Arguments& arguments) {
-  ASSIGN_OR_RETURN(const Address entry, Address::Parse(arguments.operands()[0]));
-  ASSIGN_OR_RETURN(Access access, ReadAccess(arguments));
-  access.timeout = kFollowTimeout;
-  return Cluster::Open(entry, access);
-}
-
 absl::StatusOr<std::string> FollowedName(Cluster& cluster, const Arguments& arguments) {
   constexpr size_t kIdDigits = 12, kMaxName = 100;
   std::string name = arguments.Value("--cluster-name");
@@ -193,11 +141,11 @@ absl::Status KeepFollowing(Follower& follower, PrimaryFinder& finder, Pruner& pr
   UnixMillis reported = before;
   for (Clock::time_point next_refresh;;) {
     if (Clock::now() >= next_refresh) {
-      RETURN_IF_ERROR(patience.Endure(finder.Refresh(follower)));
+      RETURN_IF_ERROR(patience.Endure(finder.Refresh([&](const Address& at) { return follower.ShardAt(at); })));
       next_refresh = Clock::now() + std::chrono::milliseconds(500);
       if (const UnixMillis archived = follower.ArchivedUntil(); archived > reported) {
         if (std::exchange(reported, archived) == before) output.Say("Following; all slots are being archived.");
-        finder.Report(archived);
+        ReportArchived(finder, archived);
         pruner.Step(follower);
       }
     }
@@ -220,7 +168,8 @@ absl::Status RunFollow(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const double keep_hours, arguments.Decimal("--keep-hours", 0, 0.001, kMaxHours));
   const auto open_archive = [&] { return OpenStore(location, retry_limit, &output); };
   ASSIGN_OR_RETURN(std::unique_ptr<Store> archive, open_archive());
-  ASSIGN_OR_RETURN(Cluster cluster, OpenFollowed(arguments));
+  Patience patience(retry_limit, &output);
+  ASSIGN_OR_RETURN(Cluster cluster, OpenFollowed(arguments.operands()[0], arguments, "", patience));
   ASSIGN_OR_RETURN(const std::string name, FollowedName(cluster, arguments));
   if (arguments.dry_run()) {
     output.Say(fmt::format("Would archive the changes of the cluster {} to {}.", name, archive->Text()));
@@ -237,11 +186,10 @@ absl::Status RunFollow(const Arguments& arguments, Output& output) {
   DeferInterrupts();
   Follower follower({name, cluster.access(), static_cast<int64_t>(snapshot_hours * kMillisPerHour), open_archive},
                     std::move(chains), &output);
-  PrimaryFinder finder(cluster);
+  PrimaryFinder finder(std::move(cluster));
   Pruner pruner(std::move(archive), name, static_cast<int64_t>(keep_hours * kMillisPerHour), &output);
   ASSIGN_OR_RETURN(std::unique_ptr<Store> audited, open_archive());
   ChainAuditor auditor(std::move(audited), &output);
-  Patience patience(retry_limit, &output);
   const absl::Status ended = KeepFollowing(follower, finder, pruner, auditor, patience, output);
   const absl::Status finished = follower.Finish();
   if (const UnixMillis archived = follower.ArchivedUntil(); archived != 0) {

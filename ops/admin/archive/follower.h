@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "ops/admin/archive/track.h"
-#include "ops/admin/data/patience.h"
+#include "ops/admin/data/primary_finder.h"
 
 namespace skein::admin {
 
@@ -23,7 +23,6 @@ class Follower {
     int64_t snapshot_interval_ms = 0;
     StoreOpener open_archive;
   };
-  using PrimaryByShard = std::map<std::string, Address>;
 
   // `chains` are the cluster's existing chains. `output` outlives this object.
   Follower(Options options, std::vector<Chain> chains, Output* output)

@@ -10,6 +10,7 @@
 #include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "ops/admin/base/output.h"
+#include "ops/admin/base/reply.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/aof_tool/text.h"
 
@@ -79,10 +80,21 @@ absl::StatusOr<Address> Address::Parse(std::string_view text) {
   if (host.find('@') != std::string_view::npos) {  // A URL may contain a password, so it is not repeated.
     return absl::InvalidArgumentError("expected HOST:PORT, not a URL; credentials have their own options, see --help");
   }
-  if (host.empty() || port == 0 || host.find('/') != std::string_view::npos) {
+  if (host.empty() || port == 0 || host.find_first_of("/,") != std::string_view::npos) {
     return absl::InvalidArgumentError(fmt::format("'{}' is not HOST:PORT", text));
   }
   return Address{std::string(host), static_cast<uint16_t>(port)};
+}
+
+absl::StatusOr<std::vector<Address>> Address::ParseList(std::string_view text) {
+  std::vector<std::string_view> parts = Split(text, ", ");
+  // A URL stays whole, so that the error does not quote a part of its password.
+  if (parts.empty() || text.find('@') != std::string_view::npos) parts.assign(1, text);
+  std::vector<Address> addresses;
+  for (const std::string_view part : parts) {
+    ASSIGN_OR_RETURN(addresses.emplace_back(), Parse(part));
+  }
+  return addresses;
 }
 
 std::string Address::Text() const { return host + ":" + std::to_string(port); }

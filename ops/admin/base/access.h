@@ -26,6 +26,8 @@ struct Address {
 
   // "HOST:PORT" or "[IPV6]:PORT". InvalidArgument otherwise.
   static absl::StatusOr<Address> Parse(std::string_view text);
+  // One or more addresses, separated by commas.
+  static absl::StatusOr<std::vector<Address>> ParseList(std::string_view text);
   // "HOST:PORT", as in CLUSTER NODES and MOVED.
   std::string Text() const;
   auto operator<=>(const Address&) const = default;

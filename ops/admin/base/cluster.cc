@@ -1,11 +1,25 @@
 #include "ops/admin/base/cluster.h"
 
+#include <algorithm>
+#include <optional>
 #include <vector>
 
+#include "fmt/format.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
+namespace {
+
+// For nodes without a cluster ID: whether the node that reports `now` is still in the cluster of `before`.
+bool ContinuesCluster(const ClusterMap& before, const ClusterMap& now) {
+  if (before.nodes.size() <= 1) return true;
+  if (now.nodes.size() == 1) return now.Assigned().any();
+  return std::ranges::any_of(now.nodes,
+                             [&](const Node& node) { return !node.myself && before.Find(node.id) != nullptr; });
+}
+
+}  // namespace
 
 absl::StatusOr<Cluster> Cluster::Open(const Address& entry, const Access& access) {
   Cluster cluster(access, entry, {});
@@ -13,10 +27,46 @@ absl::StatusOr<Cluster> Cluster::Open(const Address& entry, const Access& access
   return cluster;
 }
 
+absl::StatusOr<Cluster> Cluster::OpenAny(const std::vector<Address>& seeds, const Access& access,
+                                         const std::string& cluster_id) {
+  std::optional<Cluster> chosen;
+  absl::Status failure;
+  for (const Address& seed : seeds) {
+    absl::StatusOr<Cluster> found = Open(seed, access);
+    if (!found.ok()) {
+      // A temporary failure takes precedence, because that seed may yet answer.
+      if (!absl::IsUnavailable(failure)) failure = found.status();
+    } else if (!cluster_id.empty() && found->id() != cluster_id) {
+      if (found->map().clustered && found->id().empty()) failure.Update(NotAMember(seed, ""));
+    } else if (!chosen || (chosen->map().Assigned().none() && found->map().Assigned().any())) {
+      chosen.emplace(*std::move(found));
+      if (!cluster_id.empty()) break;
+    } else if (!found->id().empty() && !chosen->id().empty() && found->id() != chosen->id()) {
+      return absl::FailedPreconditionError(fmt::format("{} and {} belong to different clusters; check the addresses",
+                                                       chosen->entry().Text(), seed.Text()));
+    }
+  }
+  if (!chosen || chosen->map().Assigned().none()) RETURN_IF_ERROR(failure);
+  if (!chosen) return absl::NotFoundError("no given address leads to the cluster " + cluster_id);
+  chosen->set_seeds(seeds);
+  return *std::move(chosen);
+}
+
 absl::StatusOr<Cluster> Cluster::Open(std::string_view entry, const Arguments& arguments, Side side) {
-  ASSIGN_OR_RETURN(const Address address, Address::Parse(entry));
+  ASSIGN_OR_RETURN(const std::vector<Address> seeds, Address::ParseList(entry));
   ASSIGN_OR_RETURN(const Access access, ReadAccess(arguments, side));
-  return Open(address, access);
+  return OpenAny(seeds, access);
+}
+
+std::string Cluster::id() const { return access_.identities != nullptr ? access_.identities->cluster_id() : ""; }
+
+absl::StatusOr<std::string> Cluster::ReadClusterInfo(const Address& address) {
+  const bool required = !id().empty();
+  if (!required && !reports_id_) return std::string();
+  const absl::StatusOr<Reply> info = Call(address, {"CLUSTER", "INFO"});
+  if (!info.ok() && (required || !IsPermanentRefusal(info.status()))) return info.status();
+  reports_id_ = info.ok() && info->text.find("cluster_id:") != std::string::npos;
+  return info.ok() ? info->text : std::string();
 }
 
 absl::Status Cluster::AdoptMap(std::string_view nodes, const Address& asked) {
@@ -27,6 +77,17 @@ absl::Status Cluster::AdoptMap(std::string_view nodes, const Address& asked) {
     access_.identities = std::make_shared<Identities>(/*clustered=*/true, asked, myself->id);
   // CLUSTER RESET HARD changes the ID behind an open connection.
   RETURN_IF_ERROR(access_.identities->Check(asked, myself->id));
+  // The ID is read after the map, so that a reset between the two commands is noticed.
+  ASSIGN_OR_RETURN(const std::string info, ReadClusterInfo(asked));
+  const std::string cluster_id = InfoField(info, "cluster_id");
+  absl::Status member = access_.identities->CheckClusterId(asked, cluster_id);
+  if ((cluster_id.empty() || id().empty()) && !ContinuesCluster(map_, map)) member = NotAMember(asked, cluster_id);
+  if (!member.ok()) {
+    connections_.erase(asked);
+    return member;
+  }
+  access_.identities->LearnClusterId(cluster_id);
+  entry_is_down_ = InfoField(info, "cluster_state") == "fail";
   // A node that is alone may not know the address at which it is reached.
   if (map.nodes.size() == 1) map.nodes[0].address = asked;
   access_.identities->ExpectCluster(map);
@@ -49,6 +110,7 @@ absl::Status Cluster::ReadMap(const Address& address) {
                                            " is a proxy-port, which hides the cluster: give a node's ordinary port");
     }
     if (InfoField(info->text, "cluster_sharding") == "no") return nodes.status();
+    if (!id().empty()) return NotAMember(address, "");
     if (access_.identities == nullptr) {
       ASSIGN_OR_RETURN(const Reply server, Call(address, {"INFO", "server"}));
       access_.identities = std::make_shared<Identities>(/*clustered=*/false, address, InfoField(server.text, "run_id"));
@@ -59,17 +121,48 @@ absl::Status Cluster::ReadMap(const Address& address) {
   return absl::OkStatus();
 }
 
+// A seed may be a name that now leads to a member which the map does not have, so only the cluster ID is checked.
+absl::Status Cluster::ReadMapOfSeed(const Address& seed) {
+  if (id().empty()) return ReadMap(seed);
+  Access unchecked = access_;
+  unchecked.identities = nullptr;
+  ASSIGN_OR_RETURN(Cluster found, OpenAny({seed}, unchecked, id()));
+  map_ = std::move(found.map_);
+  entry_ = map_.Myself()->address;
+  entry_is_down_ = found.entry_is_down_;
+  access_.identities->ExpectCluster(map_);
+  return absl::OkStatus();
+}
+
 absl::Status Cluster::Refresh() {
-  absl::Status first = ReadMap(entry_);
-  if (first.ok()) return first;
-  std::vector<Address> others;
+  std::vector<Address> members = {entry_}, seeds = seeds_;
   for (const Node& node : map_.nodes) {
-    if (!node.failed && node.address != entry_) others.push_back(node.address);
+    if (!node.failed && node.address != entry_) members.push_back(node.address);
   }
-  for (const Address& address : others) {
-    if (ReadMap(address).ok()) return absl::OkStatus();
+  absl::Status first;
+  for (const Address& address : members) {
+    absl::Status status = ReadMap(address);
+    if (status.ok()) return status;
+    if (!IsWrongNode(status)) std::erase(seeds, address);
+    first.Update(status);
+  }
+  for (const Address& seed : seeds) {
+    if (ReadMapOfSeed(seed).ok()) return absl::OkStatus();
   }
   return first;
+}
+
+void Cluster::SeekHealthyEntry() {
+  if (!entry_is_down_) return;
+  const Node other = map_.nodes[next_member_++ % map_.nodes.size()];
+  if (other.myself || other.failed) return;
+  if (InfoField(ReadClusterInfo(other.address).value_or(""), "cluster_state") != "ok") return;
+  ReadMap(other.address).IgnoreError();  // the current map stays
+}
+
+absl::Status Cluster::Verify(const Address& address) {
+  ASSIGN_OR_RETURN(Connection* const connection, Connect(address));
+  return access_.identities != nullptr ? access_.identities->Verify(*connection) : absl::OkStatus();
 }
 
 absl::StatusOr<Connection*> Cluster::Connect(const Address& address) {

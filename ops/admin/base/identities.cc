@@ -33,10 +33,23 @@ void Identities::ExpectServer(const Address& address, const std::string& run_id)
   expected_[address].insert(run_id);
 }
 
+void Identities::LearnClusterId(const std::string& cluster_id) {
+  const storage::MutexLock lock(&mutex_);
+  if (cluster_id_.empty()) cluster_id_ = cluster_id;
+}
+
+std::string Identities::cluster_id() const {
+  const storage::MutexLock lock(&mutex_);
+  return cluster_id_;
+}
+
 absl::Status Identities::Verify(Connection& connection) const {
   if (clustered_) {
     ASSIGN_OR_RETURN(const Node node, AskIdentity(connection));
-    return Check(connection.address(), node.id);
+    RETURN_IF_ERROR(Check(connection.address(), node.id));
+    if (cluster_id().empty()) return absl::OkStatus();
+    ASSIGN_OR_RETURN(const Reply info, connection.Call({"CLUSTER", "INFO"}));
+    return CheckClusterId(connection.address(), InfoField(info.text, "cluster_id"));
   }
   ASSIGN_OR_RETURN(const Reply info, connection.Call({"INFO", "server"}));
   return Check(connection.address(), InfoField(info.text, "run_id"));
@@ -55,6 +68,19 @@ absl::Status Identities::Check(const Address& address, const std::string& id) co
       "{} {}: found {} instead of {}; every node must be reachable from this host at its address in CLUSTER NODES",
       address.Text(), kWrongNode, id.empty() ? "a server without cluster mode" : id,
       listed != expected_.end() ? *listed->second.begin() : "a member of the cluster"));
+}
+
+absl::Status Identities::CheckClusterId(const Address& address, const std::string& cluster_id) const {
+  const storage::MutexLock lock(&mutex_);
+  // A node that is just joining has no ID yet, and neither has one of an early release.
+  if (cluster_id_.empty() || cluster_id.empty() || cluster_id == cluster_id_) return absl::OkStatus();
+  return NotAMember(address, cluster_id);
+}
+
+absl::Status NotAMember(const Address& address, const std::string& now_in) {
+  return absl::UnavailableError(
+      fmt::format("{} {}: {}", address.Text(), kWrongNode,
+                  now_in.empty() ? "it is not a member of the cluster" : "it belongs to another cluster, " + now_in));
 }
 
 bool IsWrongNode(const absl::Status& status) {

@@ -13,7 +13,8 @@
 
 namespace skein::admin {
 
-// A cluster node is identified by its node ID, and a single server by its run_id. Thread-safe.
+// A cluster node is identified by its node ID and its cluster ID, because CLUSTER RESET keeps the node ID. A single
+// server is identified by its run_id. Thread-safe.
 class Identities {
  public:
   // `id` is that of the node which has answered at the address that the user gave.
@@ -23,11 +24,18 @@ class Identities {
   void ExpectCluster(const ClusterMap& map);
   void ExpectServer(const Address& address, const std::string& run_id);
 
-  // Asks the server for its ID, and checks it.
+  // Does nothing if a cluster ID is expected already.
+  void LearnClusterId(const std::string& cluster_id);
+  // Empty until a node has reported one. Redis and Valkey have none.
+  std::string cluster_id() const;
+
+  // Asks the server for its IDs, and checks them.
   absl::Status Verify(Connection& connection) const;
   // Unavailable for a wrong node, because a newer map may explain it. Any member is accepted at an address that the map
   // does not list, such as a host name in a redirection.
   absl::Status Check(const Address& address, const std::string& id) const;
+  // Likewise for the cluster ID that the node at this address reports.
+  absl::Status CheckClusterId(const Address& address, const std::string& cluster_id) const;
 
   bool clustered() const { return clustered_; }
 
@@ -38,8 +46,11 @@ class Identities {
   mutable storage::Mutex mutex_;
   // A node that has been replaced shares its address with its successor.
   std::map<Address, std::set<std::string>> expected_ ABSL_GUARDED_BY(mutex_);
+  std::string cluster_id_ ABSL_GUARDED_BY(mutex_);
 };
 
+// The error for a node that has left the cluster. `now_in` is the ID of its new cluster, or empty.
+absl::Status NotAMember(const Address& address, const std::string& now_in);
 bool IsWrongNode(const absl::Status& status);
 
 // The server's own line of CLUSTER NODES. The ID is empty without cluster mode. Unavailable while it is loading or

@@ -77,6 +77,11 @@ absl::Status WithMessage(const absl::Status& status, std::string_view message) {
   return ClassifiedStatus(status.code(), std::string(message), ErrorOf(status));
 }
 
+absl::Status OutlastingFaults(const absl::Status& status) {
+  if (ErrorOf(status) != ServerError::kFault) return status;
+  return ClassifiedStatus(absl::StatusCode::kUnavailable, std::string(status.message()), ServerError::kFault);
+}
+
 bool IsPermanentRefusal(const absl::Status& status) {
   const ServerError error = ErrorOf(status);
   return absl::IsUnauthenticated(status) || error == ServerError::kDenied || error == ServerError::kUnsupported;

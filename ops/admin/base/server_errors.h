@@ -31,6 +31,9 @@ ServerError ErrorOf(const absl::Status& status);
 absl::Status StatusOf(const Address& address, const Reply& reply);
 // Replaces the message of an error, and keeps its code and class.
 absl::Status WithMessage(const absl::Status& status, std::string_view message);
+// Makes a kFault Unavailable too. A tool that follows a cluster outlasts those, because it can continue after a repair
+// or a failover.
+absl::Status OutlastingFaults(const absl::Status& status);
 
 // Whether the server would refuse the command in any state of the cluster. This ends even the loops that retry more
 // than temporary errors.

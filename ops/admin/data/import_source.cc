@@ -22,8 +22,14 @@ absl::StatusOr<ImportSource> ImportSource::Open(std::string_view operand, const 
     ASSIGN_OR_RETURN(Sentinels opened, Sentinels::Open(operand, arguments, access));
     sentinels = std::make_unique<Sentinels>(std::move(opened));
   }
-  ASSIGN_OR_RETURN(const Address entry, sentinels ? sentinels->Locate() : Address::Parse(operand));
-  absl::StatusOr<Cluster> cluster = Cluster::Open(entry, access);
+  std::vector<Address> seeds;
+  if (sentinels) {
+    ASSIGN_OR_RETURN(seeds.emplace_back(), sentinels->Locate());
+  } else {
+    ASSIGN_OR_RETURN(seeds, Address::ParseList(operand));
+  }
+  const Address& entry = seeds[0];
+  absl::StatusOr<Cluster> cluster = Cluster::OpenAny(seeds, access);
   if (absl::IsAborted(cluster.status()) && IsSentinel(entry, access)) {
     return absl::FailedPreconditionError(
         entry.Text() + " is a Sentinel; add --sentinel NAME, with a name that SENTINEL MASTERS lists");
