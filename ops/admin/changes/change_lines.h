@@ -1,0 +1,60 @@
+// Writes the JSON lines of skein-admin changes. docs/change-format.md specifies them. Used by one thread.
+#ifndef SKEIN_OPS_ADMIN_CHANGES_CHANGE_LINES_H_
+#define SKEIN_OPS_ADMIN_CHANGES_CHANGE_LINES_H_
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "ops/admin/changes/listener.h"
+
+namespace skein::admin {
+
+inline constexpr int kChangeFormatVersion = 1;
+
+// It passes a long line on in pieces, so its memory does not depend on the size of values.
+class ChangeLines final : public ChangeListener {
+ public:
+  using Writer = std::function<absl::Status(std::string_view bytes)>;
+
+  explicit ChangeLines(Writer write) : write_(std::move(write)) {}
+
+  absl::Status Start(std::string_view cluster_id, bool snapshots, const Slots& unsynced);
+  absl::Status Checkpoint(std::string_view cursor, bool complete);
+  absl::Status Flush();
+  // Whether a line has carried a change, a snapshot or a loss.
+  bool has_data() const { return has_data_; }
+
+  absl::Status OnChange(const Change& change) override;
+  absl::Status OnResync(const Slots& slots, ResyncReason why) override;
+  absl::Status OnSnapshot(const Slots& slots, storage::UnixMillis time) override;
+  // The format covers only keys.
+  absl::Status OnLibrary(std::string_view /*source*/) override { return absl::OkStatus(); }
+  absl::Status OnKey(const storage::RdbItem& item) override;
+  absl::Status OnSynced(const Slots& slots) override;
+
+ private:
+  // Writes a RESTORE as the operations that create its value.
+  absl::Status PutRestored(const Operation& operation, const storage::EffectValue& value);
+  // `rest` continues the operation's arguments.
+  void PutOperation(const Operation& operation, storage::LoggedEffect::Words rest = {});
+  void PutOtherKeys(const Operation& operation);
+  void PutKey(uint32_t db, std::string_view key);
+  void PutBytes(std::string_view bytes);
+  void BeginOperations(std::string_view head);
+  absl::Status EndLine(std::string_view text);
+  void FlushLongLine();
+
+  const Writer write_;
+  std::string buffer_;
+  uint64_t flushed_ = 0, line_start_ = 0;  // offsets in the output
+  bool has_operation_ = false;             // in the current line
+  bool has_data_ = false;
+  absl::Status status_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_CHANGES_CHANGE_LINES_H_

@@ -1,0 +1,39 @@
+// What a LiveReader delivers. An error from any method ends the reader.
+#ifndef SKEIN_OPS_ADMIN_CHANGES_LISTENER_H_
+#define SKEIN_OPS_ADMIN_CHANGES_LISTENER_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "ops/admin/changes/change.h"
+#include "storage/rdb/item.h"
+
+namespace skein::admin {
+
+enum class ResyncReason : uint8_t {
+  kNoHistory,     // see SlotLoss
+  kKeyByKey,      // see SlotLoss
+  kNoHandover,    // see SlotLoss
+  kSelection,     // The selected keys or the user's key rules have changed.
+  kUnknownValue,  // The next change computes a key from one that the listener does not have.
+};
+
+// A slot is *synced* while the listener has received enough to know all its changes. At first, none is.
+class ChangeListener {
+ public:
+  virtual absl::Status OnChange(const Change& change) = 0;
+  // These slots are no longer synced. Some of their changes may still be delivered.
+  virtual absl::Status OnResync(const Slots& slots, ResyncReason why) = 0;
+  // The libraries and keys up to the next OnSynced replace the contents of these slots. No change comes in between.
+  virtual absl::Status OnSnapshot(const Slots& slots, storage::UnixMillis time) = 0;
+  virtual absl::Status OnLibrary(std::string_view source) = 0;
+  virtual absl::Status OnKey(const storage::RdbItem& item) = 0;
+  virtual absl::Status OnSynced(const Slots& slots) = 0;
+
+ protected:
+  ~ChangeListener() = default;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_CHANGES_LISTENER_H_
