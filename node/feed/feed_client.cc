@@ -187,9 +187,11 @@ absl::Status FeedClient::SendRecords(uint32_t shard) {
     }
   }
   for (const LogTap::SlotEvent& event : tap.TakeSlotEvents()) {
-    absl::Status status = Send({"slots", index, std::to_string(event.lsn), std::to_string(event.time),
-                                event.exact ? "1" : "0", event.owned, event.open});
-    if (!status.ok()) return status;
+    const std::string lsn = std::to_string(event.lsn), time = std::to_string(event.time);
+    std::vector<std::string_view> words = {"slots", index, lsn, time, event.exact ? "1" : "0"};
+    words.insert(words.end(), {event.mark.owned, event.mark.open});
+    if (request_.version >= 2) words.emplace_back(event.mark.changes);
+    if (absl::Status status = Send(words); !status.ok()) return status;
   }
   return absl::OkStatus();
 }

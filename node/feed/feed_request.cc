@@ -35,8 +35,11 @@ std::string FeedPosition::Text() const {
 }
 
 absl::StatusOr<FeedRequest> FeedRequest::Parse(std::span<const std::string_view> argv) {
-  if (argv[1] != "1") return absl::InvalidArgumentError("ERR unsupported CHANGEFEED version; this node supports 1");
+  if (argv[1] != "1" && argv[1] != "2") {
+    return absl::InvalidArgumentError("ERR unsupported CHANGEFEED version; this node supports 1 and 2");
+  }
   FeedRequest request;
+  request.version = argv[1] == "1" ? 1 : 2;
   request.snapshot = IsWord(argv[2], "SNAPSHOT");
   if (argv.size() == 3 && (request.snapshot || IsWord(argv[2], "NOW"))) return request;
   if (argv.size() == 3 || !IsWord(argv[2], "FROM")) return absl::InvalidArgumentError("ERR syntax error");

@@ -22,6 +22,7 @@ struct FeedPosition {
 };
 
 struct FeedRequest {
+  int version = 1;
   bool snapshot = false;
   std::vector<FeedPosition> from;  // by storage shard; empty: the present ends of the logs
 

@@ -70,15 +70,13 @@ absl::Status LogTap::Attach(LoopReplication& loop, const std::optional<FeedPosit
   if (absl::Status status = CheckServesFeed(loop, host); !status.ok()) return status;
   storage::Log& log = *host.log();
   lsn_ = from ? from->lsn : log.end();
-  if (from && storage::CommonPoint(log.history(), log.end(), {from->reign}, lsn_) != lsn_) {
+  if (from && lsn_ != 0 && storage::CommonPoint(log.history(), log.end(), {from->reign}, lsn_) != lsn_) {
     return absl::NotFoundError(
         fmt::format("NOHISTORY the log of storage shard {} does not continue the one that was read", shard_));
   }
   if (!loop.config().appendonly || !node_->data().logged()) log.KeepBacklog(BacklogOfShard(loop.config()));
   log.Kick();
   if (log.backlog() != nullptr) cursor_ = log.backlog()->Pin(lsn_);
-  // The first checkpoint can only be restored if the slots are known from before its time.
-  loop.slot_journal().Note(loop.home());
   goal_ = {log.history().back(), lsn_};
   replacements_ = loop.exports().replacements();
   data_bytes_ = host.shard()->memory().live;
@@ -93,8 +91,7 @@ absl::Status LogTap::Observe(LoopReplication& loop, bool advance) {
   if (advance) {
     log.Kick();
     goal_.lsn = log.end();
-    loop.slot_journal().Note(loop.home());
-    CollectSlotEvents(loop.slot_journal());
+    CollectSlotEvents(loop.home().slot_journal());
   }
   committed_ = loop.exports().Limit(host, goal_.lsn);
   return absl::OkStatus();
@@ -107,7 +104,7 @@ void LogTap::CollectSlotEvents(const SlotJournal& journal) {
     if (entry.number <= last_slot_entry_) continue;
     // Of those before the first record, only the last one matters.
     if (last_slot_entry_ == 0 && i + 1 < entries.size() && entries[i + 1].ends.at(shard_) < lsn_) continue;
-    slot_events_.push_back({entry.ends.at(shard_), entry.time, i > 0, entry.owned, entry.open});
+    slot_events_.push_back({entry.ends.at(shard_), entry.time, i > 0, entry.mark});
     last_slot_entry_ = entry.number;
   }
 }

@@ -44,7 +44,7 @@ class LogTap {
     storage::Lsn lsn;
     storage::UnixMillis time;
     bool exact;  // the slots changed at this point, and not at some earlier one
-    std::string owned, open;
+    storage::SlotMark mark;
   };
   // The changes of slot ownership up to the goal, each returned once.
   std::vector<SlotEvent> TakeSlotEvents() { return std::exchange(slot_events_, {}); }

@@ -65,7 +65,6 @@ void LoopReplication::ShareUseHints() {
 }
 
 void LoopReplication::OnTopology(const bus::Topology& topology) {
-  slot_journal_.Note(*home_);
   bus::Capabilities shared = bus::Capabilities::OfThisRelease();
   for (const bus::TopologyNode& node : topology.nodes) {
     if (node.shard_id() == topology.me().shard_id()) shared = shared.SharedWith(node.capabilities);
@@ -291,7 +290,6 @@ void LoopReplication::OnProgress() {
 }
 
 void LoopReplication::Tick() {
-  slot_journal_.Note(*home_);
   if (loop_->config().access_rule().evicts_by_use) ShareUseHints();
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Tick();
   for (size_t i = 0; i < receivers_.size(); ++i) receivers_[i]->Tick();

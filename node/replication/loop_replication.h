@@ -18,7 +18,6 @@
 #include "node/replication/recovery/flow_inquiry.h"
 #include "node/replication/send/export_gate.h"
 #include "node/replication/send/flow_sender.h"
-#include "node/replication/send/slot_journal.h"
 #include "node/replication/wire/name_lookup.h"
 #include "node/replies/commit_queue.h"
 #include "node/shards/home_shards.h"
@@ -45,7 +44,6 @@ class LoopReplication final : public LogFollowers {
   HomeShards& home() const { return *home_; }
   CommitQueue& commits() const { return *commits_; }
   ExportGate& exports() { return exports_; }
-  SlotJournal& slot_journal() { return slot_journal_; }
   ReplicatedWrites& replicated_writes() { return replicated_writes_; }
   uint32_t index() const { return loop_->index(); }
   uv_loop_t* uv() const { return loop_->uv(); }
@@ -130,7 +128,6 @@ class LoopReplication final : public LogFollowers {
   LocalCopy* const copy_;
   FlowEvents* const events_;
   ExportGate exports_{loop_, home_, commits_};
-  SlotJournal slot_journal_;
   ReplicatedWrites replicated_writes_;
   NameLookup names_;
   std::vector<std::unique_ptr<FlowSender>> senders_;

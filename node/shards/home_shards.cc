@@ -53,6 +53,7 @@ HomeShards::HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, c
 
 void HomeShards::Reset() {
   hosts_.clear();
+  slot_journal_.Clear();
   for (ShardHost* host : locks_->shards().hosts()) {
     if (host->home == loop_->index()) hosts_.push_back(host);
   }
@@ -84,6 +85,7 @@ void HomeShards::Distribute() {
     host->shard()->migration().pinned_slots().set_hidden(routing().hidden());
     UpdateSealedSlots(*host);
   }
+  slot_journal_.Note(gate_, hosts_, locks_->shards().count(), frozen() || loop_->draining());
 }
 
 void HomeShards::ApplyTopology(bus::TopologyPtr topology) {

@@ -15,6 +15,7 @@
 #include "node/api/node.h"
 #include "node/runtime/event_loop.h"
 #include "node/shards/shard_locks.h"
+#include "node/shards/slot_journal.h"
 #include "node/shards/write_gate.h"
 
 namespace skein::node {
@@ -41,6 +42,7 @@ class HomeShards {
   const WriteGate& gate() const { return gate_; }
   const Routing& routing() const { return *gate_.routing; }
   const bus::Topology* topology() const { return routing().topology(); }
+  const SlotJournal& slot_journal() const { return slot_journal_; }
   bool frozen() const { return frozen_until_ms_ != 0; }
   // See FreezeSlots. Null: none.
   const storage::SlotSet* frozen_slots() const { return frozen_slots_.get(); }
@@ -87,6 +89,7 @@ class HomeShards {
   Observer* const observer_;
   std::vector<ShardHost*> hosts_;
   WriteGate gate_;
+  SlotJournal slot_journal_;
   int64_t frozen_until_ms_ = 0;  // CLOCK_MONOTONIC; 0: it is not frozen
   std::shared_ptr<const storage::SlotSet> frozen_slots_;
 };

@@ -8,7 +8,6 @@
 #include "storage/base/database_id.h"
 #include "storage/log/effect.h"
 #include "storage/log/record.h"
-#include "storage/log/unit.h"
 
 namespace skein::ops {
 
@@ -33,7 +32,7 @@ absl::Status ForEachEffect(uint32_t db, std::string_view body, const std::functi
     if (!storage::TakeResp(&body, &effect.argv) || effect.argv.empty()) {
       return absl::DataLossError("the record's body is not a list of effects");
     }
-    if ((effect.argv[0] == "SELECT" || effect.argv[0].starts_with(storage::kUnitEffect)) && effect.argv.size() == 2) {
+    if ((effect.argv[0] == "SELECT" || effect.argv[0].starts_with("SELECT:")) && effect.argv.size() == 2) {
       const std::optional<uint64_t> selected = ParseNumber(effect.argv[1], UINT16_MAX);
       if (!selected.has_value()) return absl::DataLossError("the record's body selects no database");
       effect.db = static_cast<uint32_t>(*selected);

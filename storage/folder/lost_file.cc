@@ -10,6 +10,7 @@
 #include "storage/base/wall_clock.h"
 #include "storage/log/records.h"
 #include "storage/log/reset_mark.h"
+#include "storage/log/slot_mark.h"
 
 namespace skein::storage {
 namespace {
@@ -43,7 +44,9 @@ absl::Status CopyLostRecords(absl::FunctionRef<absl::StatusOr<std::string_view>(
     if (absl::Status status = TakeRecords(*bytes, header.start_lsn + copied, &taken, nullptr); !status.ok())
       return status;
     for (const RecordView& record : taken)
-      *records += record.header.kind == RecordKind::kData && !HasResetMark(record.body()) ? 1 : 0;
+      *records +=
+          record.header.kind == RecordKind::kData && !HasResetMark(record.body()) && !ReadSlotMark(record.body()) ? 1
+                                                                                                                  : 0;
     if (absl::Status status = file->WriteAt(head.size() + copied, *bytes); !status.ok()) return status;
     copied += bytes->size();
   }

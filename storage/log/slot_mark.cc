@@ -1,12 +1,20 @@
 #include "storage/log/slot_mark.h"
 
+#include "glog/logging.h"
+#include "storage/log/record.h"
+
 namespace skein::storage {
 
 void AppendSlotMark(const SlotMark& mark, UnixMillis time, Log* log) {
   const std::string name = std::string(kSlotMarkEffect) + mark.owned + "/" + mark.open + "/" + mark.changes;
-  const std::string_view db = "0";
-  log->AppendEffect(0, kNoSlot, LoggedEffect(name, {}, {&db, 1}, {}, kSlotMarkLevel));
-  log->EndRecord(time);
+  // AppendEffect takes only short names.
+  std::string record(kRecordHeaderSize, '\0');
+  AppendResp({name, "0"}, &record);
+  const uint64_t size = record.size() - kRecordHeaderSize;
+  EncodeRecordHeaderUnsummed({.level = kSlotMarkLevel, .lsn = log->end(), .time = time, .body_size = size},
+                             record.data());
+  const absl::Status appended = log->AppendRecords(record, /*disposable=*/false);
+  CHECK(appended.ok()) << appended;
 }
 
 std::optional<SlotMark> ReadSlotMark(std::string_view body) {

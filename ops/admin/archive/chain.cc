@@ -65,14 +65,6 @@ void AddSlotOfShard(int slot, int shards, std::vector<SlotRange>* ranges) {
   ranges->back().last = slot;
 }
 
-Slots SlotsOfRanges(const std::vector<SlotRange>& ranges) {
-  Slots slots;
-  for (const SlotRange range : ranges) {
-    for (int slot = range.first; slot <= range.last; ++slot) slots.set(slot);
-  }
-  return slots;
-}
-
 // NotFound if its snapshot is incomplete or being deleted, or no manifest is intact.
 absl::StatusOr<Chain> ReadChain(Store& folder, Output& output) {
   RETURN_IF_ERROR(ReadManifestText(*folder.Child(SegmentName(0))).status());

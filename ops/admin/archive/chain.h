@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "ops/admin/data/whole_databases.h"
-#include "ops/admin/feed/change_feed.h"
+#include "ops/admin/feed/slot_roles.h"
 #include "ops/admin/store/store.h"
 
 namespace skein::admin {
@@ -22,18 +22,6 @@ using storage::UnixMillis;
 
 // Opens the archive. Each thread needs its own Store.
 using StoreOpener = std::function<absl::StatusOr<std::unique_ptr<Store>>()>;
-
-// A shard's relation to a slot. The last two occur only in key-by-key migrations.
-enum class SlotRole : char { kNone = 'n', kOwner = 'o', kMigrating = 'm', kImporting = 'i' };
-
-struct RoleChange {
-  uint32_t shard = 0;  // the storage shard. The change applies to those slots of `ranges` that belong to it
-  Lsn lsn = 0;
-  UnixMillis time = 0;
-  SlotRole role = SlotRole::kNone;
-  bool exact = false;  // false: the time of the change is unknown, as after a promotion
-  std::vector<SlotRange> ranges;
-};
 
 struct Flush {
   UnixMillis time = 0;

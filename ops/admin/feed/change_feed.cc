@@ -1,5 +1,7 @@
 #include "ops/admin/feed/change_feed.h"
 
+#include <algorithm>
+
 #include "fmt/format.h"
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
@@ -30,19 +32,35 @@ std::optional<storage::Lsn> LsnOfPosition(std::string_view position) {
   return ops::ParseNumber(position.substr(position.rfind(':') + 1));
 }
 
+std::vector<std::string> PositionsOfLogStart(uint32_t storage_shards) {
+  return std::vector<std::string>(storage_shards, std::string(32, '0') + ":0:0:0");
+}
+
+bool FeedMessage::ParseSlots(const storage::SlotMark& mark) {
+  bool valid = true;
+  const auto ranges = [&valid](std::string_view text) {
+    const auto parsed = ParseSlotRanges(text);
+    valid = valid && parsed.has_value();
+    return parsed.value_or(std::vector<SlotRange>());
+  };
+  owned = ranges(mark.owned);
+  open = ranges(mark.open);
+  for (const std::string_view change : Split(mark.changes, ";")) {
+    const size_t end = change.find_first_not_of("0123456789abcdef");
+    if (end == std::string_view::npos || change[end] != '=') return false;
+    changes.emplace_back(change.substr(0, end), ranges(change.substr(end + 1)));
+  }
+  return valid;
+}
+
 std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
   constexpr uint64_t kMaxShards = 1024, kMaxDatabases = 65535;
   FeedMessage message;
   bool valid = true;
-  const auto number = [&](size_t index, uint64_t max = INT64_MAX) {
+  const auto number = [&](size_t index, uint64_t max = INT64_MAX / 2) {
     const std::optional<uint64_t> parsed = ops::ParseNumber(reply.At(index).text, max);
     valid = valid && parsed.has_value();
     return parsed.value_or(0);
-  };
-  const auto ranges = [&](size_t index) {
-    const auto parsed = ParseSlotRanges(reply.At(index).text);
-    valid = valid && parsed.has_value();
-    return parsed.value_or(std::vector<SlotRange>());
   };
   const auto is = [&](std::string_view name, size_t words, Kind kind) {
     message.kind = kind;
@@ -70,12 +88,11 @@ std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
   } else if (is("records", 4, Kind::kRecords)) {
     message.lsn = number(2);
     message.bytes = std::move(reply.elements[3].text);
-  } else if (is("slots", 7, Kind::kSlotChange)) {
+  } else if (is("slots", 7, Kind::kSlotChange) || is("slots", 8, Kind::kSlotChange)) {
     message.lsn = number(2);
     message.time = static_cast<storage::UnixMillis>(number(3));
     message.exact = number(4, 1) == 1;
-    message.owned = ranges(5);
-    message.open = ranges(6);
+    valid = valid && message.ParseSlots({reply.At(5).text, reply.At(6).text, reply.At(7).text});
   } else {
     valid = false;
   }
@@ -85,12 +102,16 @@ std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
 absl::StatusOr<ChangeFeed> ChangeFeed::Open(const Address& primary, const Access& access,
                                             const std::vector<std::string>& positions, bool snapshot) {
   ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(primary, access));
-  Words request = {"CHANGEFEED", "1", !positions.empty() ? "FROM" : snapshot ? "SNAPSHOT" : "NOW"};
+  Words request = {"CHANGEFEED", "2", !positions.empty() ? "FROM" : snapshot ? "SNAPSHOT" : "NOW"};
   request.insert(request.end(), positions.begin(), positions.end());
-  connection->Queue(request);
-  RETURN_IF_ERROR(connection->Flush());
   ChangeFeed feed(std::move(connection));
-  ASSIGN_OR_RETURN(const FeedMessage begin, feed.Receive());
+  feed.asked_ = SteadyTime::clock::now();
+  ASSIGN_OR_RETURN(Reply first, feed.connection_->Try(request));
+  if (first.is_error() && first.text.starts_with("ERR unsupported CHANGEFEED version")) {
+    request[1] = "1";
+    ASSIGN_OR_RETURN(first, feed.connection_->Try(request));
+  }
+  ASSIGN_OR_RETURN(const FeedMessage begin, feed.Interpret(std::move(first)));
   feed.databases_ = static_cast<uint32_t>(begin.number);
   feed.ends_.resize(begin.shard);
   feed.verifiers_.resize(begin.shard);
@@ -108,6 +129,10 @@ absl::Status ChangeFeed::Malformed() const {
 
 absl::StatusOr<FeedMessage> ChangeFeed::Receive() {
   ASSIGN_OR_RETURN(Reply reply, connection_->Receive());
+  return Interpret(std::move(reply));
+}
+
+absl::StatusOr<FeedMessage> ChangeFeed::Interpret(Reply reply) const {
   if (reply.is_error()) {
     const absl::Status status = StatusOf(connection_->address(), reply);
     const std::string text = Message(status);
@@ -136,10 +161,29 @@ absl::StatusOr<std::optional<FeedMessage>> ChangeFeed::Next(std::chrono::millise
   for (size_t shard = 0; shard < message.positions.size(); ++shard) {
     if (LsnOfPosition(message.positions[shard]) != ends_[shard]) return Malformed();
   }
+  if (message.kind == FeedMessage::Kind::kCheckpoint) TimeCheckpoint(&message);
   return std::optional(std::move(message));
 }
 
+void ChangeFeed::TimeCheckpoint(FeedMessage* checkpoint) {
+  const SteadyTime now = SteadyTime::clock::now();
+  if (timed_request_ && checkpoint->number >= timed_request_->first) {
+    asked_ = timed_request_->second;
+    timed_request_.reset();
+  }
+  RecordTimes all;
+  for (RecordVerifier& verifier : verifiers_) {
+    const RecordTimes times = verifier.TakeTimes();
+    all = {std::max(all.latest, times.latest), all.went_back || times.went_back};
+  }
+  checkpoint->asked = asked_;
+  checkpoint->clock_stepped = clock_.Stepped(checkpoint->time, asked_, now, all.latest) || all.went_back;
+  // The next call reports a broken connection.
+  if (!timed_request_ && now - asked_ >= std::chrono::seconds(1)) RequestCheckpoint().IgnoreError();
+}
+
 absl::StatusOr<uint64_t> ChangeFeed::RequestCheckpoint() {
+  if (!timed_request_) timed_request_ = {requests_ + 1, SteadyTime::clock::now()};
   connection_->QueueRaw("\n");
   RETURN_IF_ERROR(connection_->Flush());
   return ++requests_;

@@ -13,13 +13,12 @@
 
 #include "ops/admin/base/cluster_map.h"
 #include "ops/admin/base/connection.h"
+#include "ops/admin/feed/clock_watch.h"
 #include "ops/admin/feed/record_verifier.h"
 #include "storage/base/types.h"
 #include "storage/log/slot_mark.h"
 
 namespace skein::admin {
-
-using SteadyTime = std::chrono::steady_clock::time_point;
 
 // Which fields are set depends on the kind.
 struct FeedMessage {
@@ -49,6 +48,8 @@ struct FeedMessage {
 std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text);
 std::string SlotRangesText(const std::vector<SlotRange>& ranges);
 std::optional<storage::Lsn> LsnOfPosition(std::string_view position);
+// The positions before the first records of a shard. Nodes of release 0.4.0 answer them with NOHISTORY.
+std::vector<std::string> PositionsOfLogStart(uint32_t storage_shards);
 
 // Used by one thread, and not again after an error. OutOfRange means that the primary cannot continue from the given
 // positions or its AOF is damaged, and Unavailable that another attempt may succeed.
@@ -71,13 +72,19 @@ class ChangeFeed {
  private:
   explicit ChangeFeed(std::unique_ptr<Connection> connection) : connection_(std::move(connection)) {}
   absl::StatusOr<FeedMessage> Receive();
+  absl::StatusOr<FeedMessage> Interpret(Reply reply) const;
   absl::Status Malformed() const;
+  // Sets `asked` and `clock_stepped`, and asks for another checkpoint once per second to keep them precise.
+  void TimeCheckpoint(FeedMessage* checkpoint);
 
   std::unique_ptr<Connection> connection_;
   uint32_t databases_ = 0;
   std::vector<storage::Lsn> ends_;
   std::vector<RecordVerifier> verifiers_;
   uint64_t requests_ = 0;
+  SteadyTime asked_;                                              // before every checkpoint that is yet to come
+  std::optional<std::pair<uint64_t, SteadyTime>> timed_request_;  // one that has not been answered
+  ClockWatch clock_;
 };
 
 }  // namespace skein::admin

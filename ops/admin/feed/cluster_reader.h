@@ -6,9 +6,11 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "ops/admin/feed/shard_logs.h"
@@ -48,18 +50,19 @@ class ClusterReader {
   std::vector<std::string> ShardIds() const;
   // The positions from which a new feed of this shard must continue, or none if it can start anywhere.
   std::vector<std::string> Positions(const std::string& shard_id) const;
-  // Call it for each new feed, with ChangeFeed::ends(). What is unread of the previous feed is discarded. Advance must
-  // not run between Positions and Attach.
-  void Attach(const std::string& shard_id, const std::vector<storage::Lsn>& starts);
+  // Call it for each new feed, with ChangeFeed::ends(). What is unread of the previous feed is discarded. Returns
+  // false, without effect, if Advance has read beyond `starts` since Positions was called. The feed must then be
+  // reopened.
+  bool Attach(const std::string& shard_id, const std::vector<storage::Lsn>& starts);
   // Queues a message of an attached shard; snapshots are ignored. Records become readable at the next checkpoint.
   absl::Status Add(const std::string& shard_id, const FeedMessage& message);
-  // Whether so much is waiting for another shard or a Hold that the caller should not read this feed for now.
+  // Whether so much is unread that the caller should not read this feed for now.
   bool Full(const std::string& shard_id) const;
   // Forgets a shard that has left the cluster or whose feed cannot continue. The next Advance reports its slots.
   void Remove(const std::string& shard_id);
 
-  // Delivers up to `limit` transactions, and returns whether more may be ready. `listed` is when the caller last began
-  // to look for shards that it has not attached.
+  // Delivers up to `limit` transactions of each shard, and returns whether more may be ready. `listed` is when the
+  // caller last began to look for shards that it has not attached.
   absl::StatusOr<bool> Advance(Sink& sink, SteadyTime now, SteadyTime listed, size_t limit = 1024);
 
   // ---- Beginning to follow slots. `log` is a storage shard.
@@ -68,11 +71,12 @@ class ClusterReader {
   Slots Followable(const std::string& shard_id) const { return order_.Followable(shard_id); }
   // Follows those of them that are in this log from its present position on, and returns them.
   Slots Follow(const std::string& shard_id, uint32_t log);
-  // Keeps a log from being read beyond `lsn`, such as that of a snapshot. kNoLimit or Attach ends that.
+  // Keeps a log from being read beyond `lsn`, such as that of a snapshot. kNoLimit or Attach ends that. Logs can
+  // wait for each other, so release each one as soon as it is there. Later records wait in a temporary file.
   void Hold(const std::string& shard_id, uint32_t log, storage::Lsn lsn);
   // Whether the log has been read exactly up to `lsn`, including the changes of ownership there.
   bool IsAt(const std::string& shard_id, uint32_t log, storage::Lsn lsn) const;
-  // Whether the shard's feed has sent a checkpoint, and everything before its last one has been delivered.
+  // Whether the shard's feed has sent a checkpoint, and every whole transaction before its last one has been delivered.
   bool CaughtUp(const std::string& shard_id) const;
 
  private:
@@ -84,17 +88,21 @@ class ClusterReader {
     ShardLogs records;
     std::vector<Log> logs;
     std::optional<SteadyTime> current;  // the feed has sent everything that was logged before this time
+    bool starved = false;               // the last Advance ran out of its records
   };
+  // The shard, storage shard and LSN at which a log waits for the other side of a handover.
+  using Wait = std::tuple<std::string, uint32_t, storage::Lsn>;
   // What one call of Advance has done and found.
   struct Pass {
     Sink* sink;
     size_t limit;
-    bool stop_waiting = false;  // the next log that would wait for a handover gives up
-    bool moved = false;         // a change of ownership has been applied
+    std::optional<Wait> abandoned;
+    bool more = false;
     bool held = false;
-    std::string waits = "";  // identifies the positions at which logs wait for handovers
+    std::set<Wait> waits = {};
   };
 
+  bool ParseEntry(std::string_view kind, const std::string& name, std::string_view value);
   absl::Status ReadShard(const std::string& id, Shard& shard, Pass& pass);
   // Applies the changes of ownership at the head of a log. Returns whether a data record follows and may be read.
   absl::StatusOr<bool> PrepareLog(const std::string& id, Shard& shard, uint32_t log, Pass& pass);
@@ -104,7 +112,8 @@ class ClusterReader {
 
   std::map<std::string, Shard> shards_;
   SlotOrder order_;
-  std::string waits_;
+  std::set<Wait> waits_;
+  std::optional<Wait> abandoned_;  // the next Advance ends this wait, and loses its slots
   SteadyTime waiting_since_;
 };
 

@@ -1,5 +1,7 @@
 #include "ops/admin/feed/record_verifier.h"
 
+#include <algorithm>
+
 #include "storage/log/record.h"
 
 namespace skein::admin {
@@ -25,13 +27,19 @@ bool RecordVerifier::Add(std::string_view bytes) {
 }
 
 bool RecordVerifier::StartBody() {
+  constexpr storage::UnixMillis kLongestWaitMs = 60'000;
   body_left_ = storage::RawBodySize(header_.data());
   checksum_ = 0;
   expected_.reset();
-  if (!storage::HasChecksums(header_.data())) return true;
-  const absl::StatusOr<storage::RecordHeader> header = storage::DecodeRecordHeader(header_);
-  if (header.ok()) expected_ = header->body_crc;
-  return !absl::IsDataLoss(header.status());  // RecordSplitter reports the records of a newer release
+  const bool summed = storage::HasChecksums(header_.data());
+  const auto header = summed ? storage::DecodeRecordHeader(header_) : storage::DecodeRecordHeaderUnsummed(header_);
+  // The code that decodes the records reports those of a newer release.
+  if (!header.ok()) return !summed || !absl::IsDataLoss(header.status());
+  if (summed) expected_ = header->body_crc;
+  if (header->kind == storage::RecordKind::kData) {
+    times_ = {std::max(times_.latest, header->time), times_.went_back || header->time < times_.latest - kLongestWaitMs};
+  }
+  return true;
 }
 
 }  // namespace skein::admin

@@ -28,7 +28,7 @@ struct LogRecord {
 
 class ShardLogs {
  public:
-  // Says whether the head of a log may be read now. It may first Skip records.
+  // Calls Head, and says whether there is one that may be read now. It may first Skip records.
   using Gate = absl::FunctionRef<absl::StatusOr<bool>(uint32_t log)>;
 
   ShardLogs() = default;

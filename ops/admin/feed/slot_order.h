@@ -47,6 +47,7 @@ class SlotOrder {
   };
 
   Slots InHandover(std::string_view id) const;
+  Slots Owned() const;
   void Take(Shard& shard, const Slots& slots, std::string_view handover);
   void Give(Shard& shard, const Slots& slots, const RoleChange& change);
   void Lose(const Slots& slots, SlotLoss why);

@@ -29,9 +29,16 @@ struct RoleChange {
   // continues the log that gives them under the same ID.
   std::string_view gives() const { return role == SlotRole::kNone ? std::string_view(label) : ""; }
   std::string_view takes() const { return role == SlotRole::kOwner ? std::string_view(label) : ""; }
-  Slots SlotsAmong(uint32_t storage_shards) const;
 };
 
+template <typename F>
+void ForEachSlotOfLog(uint32_t log, uint32_t storage_shards, const std::vector<SlotRange>& ranges, F&& fn) {
+  const int step = static_cast<int>(storage_shards);
+  for (const SlotRange range : ranges) {
+    const int first = range.first + (static_cast<int>(log) + step - range.first % step) % step;
+    for (int slot = first; slot <= range.last; slot += step) fn(slot);
+  }
+}
 Slots SlotsOfRanges(const std::vector<SlotRange>& ranges);
 // The slots of `ranges` that belong to one storage shard.
 Slots SlotsOfLog(uint32_t log, uint32_t storage_shards, const std::vector<SlotRange>& ranges = {{0, kSlots - 1}});

@@ -355,7 +355,7 @@ def test_only_committed_changes_are_sent(make_cluster: Factory, make_node: Facto
         replica.process.send_signal(signal.SIGCONT)
         while b"uncommitted" not in feed.reply()[-1]:
             pass
-    for words, error in [((2, "NOW"), "version"), ((1, "FROM", "x"), "invalid position"), ((1, "FROM"), "syntax"),
+    for words, error in [((3, "NOW"), "version"), ((1, "FROM", "x"), "invalid position"), ((1, "FROM"), "syntax"),
                          ((1, "FROM", "0" * 32 + ":0:0:200"), "NOHISTORY")]:
         with pytest.raises(resp.Error, match=error):
             nodes[0].call("CHANGEFEED", *words)
