@@ -11,6 +11,8 @@
 namespace skein::admin {
 namespace {
 
+constexpr char kOtherCluster[] = "no given address leads to the cluster ";
+
 // For nodes without a cluster ID: whether the node that reports `now` is still in the cluster of `before`.
 bool ContinuesCluster(const ClusterMap& before, const ClusterMap& now) {
   if (before.nodes.size() <= 1) return true;
@@ -20,6 +22,10 @@ bool ContinuesCluster(const ClusterMap& before, const ClusterMap& now) {
 }
 
 }  // namespace
+
+bool IsOtherCluster(const absl::Status& status) {
+  return absl::IsNotFound(status) && Message(status).starts_with(kOtherCluster);
+}
 
 absl::StatusOr<Cluster> Cluster::Open(const Address& entry, const Access& access) {
   Cluster cluster(access, entry, {});
@@ -47,7 +53,7 @@ absl::StatusOr<Cluster> Cluster::OpenAny(const std::vector<Address>& seeds, cons
     }
   }
   if (!chosen || chosen->map().Assigned().none()) RETURN_IF_ERROR(failure);
-  if (!chosen) return absl::NotFoundError("no given address leads to the cluster " + cluster_id);
+  if (!chosen) return absl::NotFoundError(kOtherCluster + cluster_id);
   chosen->set_seeds(seeds);
   return *std::move(chosen);
 }

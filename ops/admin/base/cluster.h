@@ -67,6 +67,9 @@ class Cluster {
   std::map<Address, std::unique_ptr<Connection>> connections_;
 };
 
+// Whether OpenAny has failed because all seeds lead to other clusters.
+bool IsOtherCluster(const absl::Status& status);
+
 // The refusal of a command that needs cluster mode.
 inline absl::Status NotClustered(const Address& address) {
   return absl::FailedPreconditionError(address.Text() + " is a single server: it has cluster support disabled");

@@ -22,6 +22,14 @@ void OnSignal(int /*number*/) {
   _exit(130);
 }
 
+absl::Status SleepUnless(bool (*ended)(), std::chrono::milliseconds time) {
+  using Clock = std::chrono::steady_clock;
+  for (const auto end = Clock::now() + time; !ended() && Clock::now() < end;) {
+    std::this_thread::sleep_until(std::min(end, Clock::now() + std::chrono::milliseconds(20)));
+  }
+  return ended() ? CheckInterrupt() : absl::OkStatus();
+}
+
 }  // namespace
 
 void DeferInterrupts() { signals_deferred = 2; }
@@ -31,13 +39,8 @@ bool Aborted() { return signals_received > 1; }
 
 absl::Status CheckInterrupt() { return Interrupted() ? absl::CancelledError("interrupted") : absl::OkStatus(); }
 
-absl::Status Sleep(std::chrono::milliseconds time) {
-  using Clock = std::chrono::steady_clock;
-  for (const auto end = Clock::now() + time; !Interrupted() && Clock::now() < end;) {
-    std::this_thread::sleep_until(std::min(end, Clock::now() + std::chrono::milliseconds(20)));
-  }
-  return CheckInterrupt();
-}
+absl::Status Sleep(std::chrono::milliseconds time) { return SleepUnless(Interrupted, time); }
+absl::Status SleepUnlessAborted(std::chrono::milliseconds time) { return SleepUnless(Aborted, time); }
 
 void InstallSignalHandlers() {
   struct sigaction action {};

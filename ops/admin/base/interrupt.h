@@ -20,6 +20,8 @@ bool Aborted();
 absl::Status CheckInterrupt();
 // Returns Cancelled early if Interrupted().
 absl::Status Sleep(std::chrono::milliseconds time);
+// For work that the first signal must not cut short. Returns Cancelled early if Aborted().
+absl::Status SleepUnlessAborted(std::chrono::milliseconds time);
 
 // A literal to print on standard output if a signal ends the program.
 void SetInterruptMessage(const char* text);

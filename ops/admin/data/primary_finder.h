@@ -17,7 +17,7 @@ namespace skein::admin {
 using PrimaryByShard = std::map<std::string, Address>;
 
 // Opens the cluster of an operand HOST:PORT[,HOST:PORT...], and waits out temporary errors. `cluster_id` is that of an
-// earlier run, or empty. NotFound if all addresses lead to other clusters.
+// earlier run, or empty. IsOtherCluster tells whether all addresses lead to other clusters.
 absl::StatusOr<Cluster> OpenFollowed(std::string_view operand, const Arguments& arguments,
                                      const std::string& cluster_id, Patience& patience);
 

@@ -110,6 +110,8 @@ absl::StatusOr<HttpResponse> HttpClient::Send(const HttpRequest& request) {
   response.etag = ResponseHeader(curl, "ETag");
   response.location = ResponseHeader(curl, "Location");
   response.encryption = ResponseHeader(curl, "x-amz-server-side-encryption");
+  if (const std::time_t date = curl_getdate(ResponseHeader(curl, "Date").c_str(), nullptr); date > 0)
+    response.date = date;
   curl_easy_reset(curl);  // drops the pointers to this frame, and keeps the connections
   if (code != CURLE_OK) return TransferError(code, detail);
   return response;

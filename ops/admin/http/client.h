@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <ctime>
 #include <memory>
 #include <optional>
 #include <string>
@@ -35,6 +36,7 @@ struct HttpResponse {
   std::string location;                 // of a redirection
   std::string encryption;               // x-amz-server-side-encryption
   std::chrono::seconds retry_after{0};  // at most an hour
+  std::optional<std::time_t> date;      // the server's time
 
   bool ok() const { return status / 100 == 2; }
   // Whether the same request may succeed later.

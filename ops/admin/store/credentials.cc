@@ -14,6 +14,7 @@
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/http/client.h"
+#include "ops/admin/store/store_errors.h"
 #include "ops/admin/store/xml.h"
 #include "storage/base/file.h"
 #include "storage/base/wall_clock.h"
@@ -91,9 +92,7 @@ absl::Status ServiceRefusal(const HttpResponse& response) {
   const std::string code = error.Field("Code");
   const std::string text = code.empty() ? fmt::format("HTTP status {}", response.status)
                                         : fmt::format("{} ({})", code, error.Field("Message"));
-  if (response.temporary() || code == "IDPCommunicationError" || code == "Throttling") {
-    return absl::UnavailableError(text);
-  }
+  if (StoreErrorOf(response, code) == StoreError::kTemporary) return absl::UnavailableError(text);
   return absl::AbortedError(text + "; check the token, and that the role trusts it");
 }
 

@@ -1,4 +1,6 @@
 // Backups in the file system.
+#include <unistd.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <utility>
@@ -94,19 +96,52 @@ class FolderStore final : public Store {
     return names;
   }
 
-  absl::StatusOr<std::vector<std::string>> ListNested() override {
+  absl::StatusOr<NamePage> ListFrom(const std::string& first) override {
+    ASSIGN_OR_RETURN(std::vector<std::string> names, List());
+    names.erase(names.begin(), std::ranges::lower_bound(names, first));
+    return NamePage{std::move(names), false};
+  }
+
+  absl::Status ListNested(VisitFile visit) override {
     ASSIGN_OR_RETURN(const std::vector<std::string> names, List());
-    std::vector<std::string> paths;
     for (const std::string& name : names) {
       if (std::error_code ignored; std::filesystem::is_regular_file(Path(name), ignored)) continue;
       ASSIGN_OR_RETURN(const std::vector<std::string> files, Child(name)->List());
-      for (const std::string& file : files) paths.push_back(storage::JoinPath(name, file));
+      for (const std::string& file : files) RETURN_IF_ERROR(visit(name, file));
     }
-    std::ranges::sort(paths);
-    return paths;
+    return absl::OkStatus();
   }
 
   std::unique_ptr<Store> Child(const std::string& name) const override { return OpenFolder(Path(name)); }
+  std::unique_ptr<Store> Clone(OnSignal /*on_signal*/) const override { return OpenFolder(folder_); }
+
+  absl::StatusOr<std::string> Read(const std::string& name) override {
+    ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, Open(name));
+    ASSIGN_OR_RETURN(const uint64_t size, file->Size());
+    std::string bytes(std::min(size, kMaxManifestBytes), '\0');
+    RETURN_IF_ERROR(file->ReadAt(0, bytes.data(), bytes.size()).status());
+    return bytes;
+  }
+
+  absl::Status Write(const std::string& name, std::string_view bytes) override {
+    RETURN_IF_ERROR(Prepare());
+    return fs_.ReplaceFile(Path(name), bytes);
+  }
+
+  absl::Status Remove(const std::string& name) override {
+    if (absl::Status status = fs_.RemoveFile(Path(name)); !absl::IsNotFound(status)) RETURN_IF_ERROR(status);
+    rmdir(folder_.c_str());  // This fails unless the folder is empty.
+    return absl::OkStatus();
+  }
+
+  absl::Status Publish(const std::vector<std::string>& names, std::string_view manifest) override {
+    const auto find_manifest = [this] { return Open(std::string(kManifestName)).status(); };
+    if (find_manifest().ok()) return absl::AlreadyExistsError(Path(kManifestName) + " exists already");
+    absl::Status status = Commit(names, manifest);
+    // On a full disk, repeated attempts must not use up the space that has been freed for them.
+    if (absl::IsResourceExhausted(status) && absl::IsNotFound(find_manifest())) Delete().IgnoreError();
+    return status;
+  }
 
   absl::StatusOr<uint64_t> FileSize(const std::string& name) override {
     std::error_code error;

@@ -4,6 +4,7 @@
 #include <openssl/hmac.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 #include <ctime>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/reply.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/store/store_errors.h"
 #include "ops/admin/store/xml.h"
 #include "storage/base/backoff.h"
 
@@ -23,7 +25,9 @@ namespace {
 
 constexpr storage::Backoff<std::chrono::milliseconds> kS3Backoff{std::chrono::milliseconds(100),
                                                                  std::chrono::seconds(5)};
-constexpr int kMaxListPages = 1000;
+constexpr std::string_view kListResult = "ListBucketResult";
+// Stores accept signatures that are 5 to 15 minutes off.
+constexpr std::time_t kMaxSkewSeconds = 240;
 constexpr int kMaxRedirects = 5;
 
 // Empty if OpenSSL does not offer the algorithm.
@@ -46,26 +50,37 @@ std::string HmacSha256(std::string_view key, std::string_view bytes) {
   return {digest, digest + size};
 }
 
-// Unavailable if another attempt may succeed.
+bool IsResult(const XmlElement& root, std::string_view result) {
+  // Some versions of rclone leave out the suffix.
+  if (root.name == result || root.name + "Result" == result) return true;
+  // Stores name the root of a listing differently, but an unrelated page must not pass for an empty bucket.
+  return result == kListResult && (!root.Field("IsTruncated").empty() || !root.Field("KeyCount").empty());
+}
+
+// Unavailable or ResourceExhausted if another attempt may succeed.
 absl::Status CheckResponse(const S3Request& request, const HttpResponse& response) {
   if (response.ok() && request.result.empty()) return absl::OkStatus();
   const XmlElement root = XmlElement::Parse(response.body);
-  // Some versions of rclone leave out the suffix.
-  if (response.ok() && (root.name == request.result || root.name + "Result" == request.result)) return absl::OkStatus();
+  if (response.ok() && IsResult(root, request.result)) return absl::OkStatus();
   const std::string code = root.Field("Code");
   const std::string text = code.empty() ? fmt::format("HTTP status {} without an S3 response", response.status)
                                         : fmt::format("{} ({})", code, root.Field("Message"));
-  if (response.ok() || response.temporary()) return absl::UnavailableError(text);
-  for (const char* temporary : {"RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch",
-                                "OperationAborted", "ConditionalRequestConflict"}) {
-    if (code == temporary) return absl::UnavailableError(text);
-  }
-  if (response.status == 409 && code.empty()) return absl::UnavailableError(text);
-  if (code == "ExpiredToken" || code == "TokenRefreshRequired") return absl::UnauthenticatedError(text);
-  if (code == "NoSuchKey" || code == "NoSuchUpload") return absl::NotFoundError(text);
-  if (response.status == 412) return absl::DataLossError("the object was replaced while it was being read");
-  if (code == "NoSuchBucket" || code == "AuthorizationHeaderMalformed" || response.status / 100 == 3) {
-    return absl::FailedPreconditionError(text + "; check the bucket's name, AWS_REGION and AWS_ENDPOINT_URL");
+  switch (StoreErrorOf(response, code)) {
+    case StoreError::kTemporary:
+      return absl::UnavailableError(text);
+    case StoreError::kExpiredKeys:
+      return absl::UnauthenticatedError(text);
+    case StoreError::kFull:
+      return absl::ResourceExhaustedError(text);
+    case StoreError::kMissing:
+      return absl::NotFoundError(text);
+    case StoreError::kConditionFailed:
+      if (request.method == "PUT") return absl::AlreadyExistsError("the object exists already");
+      return absl::DataLossError("the object was replaced while it was being read");
+    case StoreError::kWrongPlace:
+      return absl::FailedPreconditionError(text + "; check the bucket's name, AWS_REGION and AWS_ENDPOINT_URL");
+    case StoreError::kRefused:
+      break;
   }
   return absl::AbortedError(response.status == 403 ? text + "; check the credentials and their permissions" : text);
 }
@@ -129,24 +144,50 @@ HttpRequest SignS3Request(const S3Settings& settings, const Credentials& keys, c
   return http;
 }
 
-S3Client::S3Client(const S3Settings& settings, std::chrono::seconds retry_limit, Output* output)
-    : S3Client(settings, std::make_shared<CredentialCache>(settings.credentials, settings.ca_file, output), retry_limit,
-               output) {}
+struct S3Client::Shared {
+  Shared(const S3Settings& settings, Output* output) : credentials(settings.credentials, settings.ca_file, output) {}
 
-S3Client::S3Client(S3Settings settings, std::shared_ptr<CredentialCache> credentials, std::chrono::seconds retry_limit,
-                   Output* output)
+  CredentialCache credentials;
+  std::atomic<std::time_t> skew = 0;  // the seconds by which the store's clock is ahead
+  std::atomic<bool> refuses_conditions = false;
+};
+
+S3Client::S3Client(const S3Settings& settings, std::chrono::seconds retry_limit, Output* output)
+    : S3Client(settings, std::make_shared<Shared>(settings, output), retry_limit, OnSignal::kGiveUp, output) {}
+
+S3Client::S3Client(S3Settings settings, std::shared_ptr<Shared> shared, std::chrono::seconds retry_limit,
+                   OnSignal on_signal, Output* output)
     : settings_(std::move(settings)),
-      credentials_(std::move(credentials)),
+      shared_(std::move(shared)),
       retry_limit_(retry_limit),
+      on_signal_(on_signal),
       output_(output),
       http_({.ca_file = settings_.ca_file, .use_proxy = true, .timeout = std::chrono::seconds(60)}) {}
 
+absl::StatusOr<HttpResponse> S3Client::Send(const S3Settings& settings, const Credentials& keys,
+                                            const S3Request& request) {
+  const auto send = [&](std::time_t skew) {
+    const std::string time = fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(std::time(nullptr) + skew));
+    return http_.Send(SignS3Request(settings, keys, request, time));
+  };
+  const std::time_t assumed = shared_->skew;
+  absl::StatusOr<HttpResponse> response = send(assumed);
+  // The error code for a wrong time differs between stores, so the date of the refusal decides.
+  if (!response.ok() || response->status < 400 || response->status > 403 || !response->date) return response;
+  const std::time_t skew = *response->date - std::time(nullptr);
+  if (std::abs(skew - assumed) <= kMaxSkewSeconds) return response;
+  if (shared_->skew.exchange(skew) == assumed) {
+    output_->Warn(fmt::format("warning: the clocks of {} and this host differ by {} s; signing with the store's time",
+                              settings.host, std::abs(skew)));
+  }
+  return send(skew);
+}
+
 absl::StatusOr<HttpResponse> S3Client::Attempt(const S3Request& request, absl::Status* verdict) {
-  ASSIGN_OR_RETURN(const Credentials keys, credentials_->Get());
+  ASSIGN_OR_RETURN(const Credentials keys, shared_->credentials.Get());
   S3Settings settings = settings_;  // a redirection holds for one request only
   for (int redirects = 0; redirects <= kMaxRedirects; ++redirects) {
-    const std::string time = fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(std::time(nullptr)));
-    absl::StatusOr<HttpResponse> response = http_.Send(SignS3Request(settings, keys, request, time));
+    absl::StatusOr<HttpResponse> response = Send(settings, keys, request);
     if (absl::IsFailedPrecondition(response.status())) {
       return absl::FailedPreconditionError(Message(response.status()) + "; check AWS_ENDPOINT_URL and AWS_CA_BUNDLE");
     }
@@ -157,8 +198,8 @@ absl::StatusOr<HttpResponse> S3Client::Attempt(const S3Request& request, absl::S
     }
     *verdict = CheckResponse(request, *response);
     if (absl::IsUnauthenticated(*verdict)) {
-      *verdict = credentials_->Reject(keys) ? absl::UnavailableError(verdict->message())
-                                            : absl::AbortedError(Message(*verdict) + "; renew the credentials");
+      *verdict = shared_->credentials.Reject(keys) ? absl::UnavailableError(verdict->message())
+                                                   : absl::AbortedError(Message(*verdict) + "; renew the credentials");
     }
     return response;
   }
@@ -170,47 +211,72 @@ absl::StatusOr<HttpResponse> S3Client::Call(const S3Request& request) {
   for (std::chrono::milliseconds backoff = kS3Backoff.first;; backoff = kS3Backoff.Next(backoff)) {
     absl::Status status;
     absl::StatusOr<HttpResponse> response = Attempt(request, &status);
+    const bool full = absl::IsResourceExhausted(status);
     status.Update(response.status());
     if (status.ok()) return response;
     const std::string text =
         fmt::format("{} {} at {}: {}", request.method, Url(request.key), settings_.host, Message(status));
-    if (!absl::IsUnavailable(status)) return absl::Status(status.code(), text);
+    if (!absl::IsUnavailable(status) && !full) return absl::Status(status.code(), text);
 
     const auto now = std::chrono::steady_clock::now();
     if (backoff == kS3Backoff.first) deadline = now + retry_limit_;
     const auto pause = response.ok() ? std::max<std::chrono::milliseconds>(backoff, response->retry_after) : backoff;
     if (!request.retry || now + pause > deadline) {
-      return absl::DeadlineExceededError(fmt::format("{}; gave up (--retry-for is {} s)", text, retry_limit_.count()));
+      return absl::Status(full ? status.code() : absl::StatusCode::kDeadlineExceeded,
+                          fmt::format("{}; gave up (--retry-for is {} s)", text, retry_limit_.count()));
     }
     if (backoff == kS3Backoff.first) output_->Warn(text + "; retrying");
-    RETURN_IF_ERROR(Sleep(pause));
+    RETURN_IF_ERROR(on_signal_ == OnSignal::kGiveUp ? Sleep(pause) : SleepUnlessAborted(pause));
   }
 }
 
-absl::StatusOr<std::vector<S3Object>> S3Client::List(const std::string& prefix, bool recursive) {
-  S3Request request{.query = {{"list-type", "2"}, {"prefix", prefix}}, .result = "ListBucketResult"};
-  if (!recursive) request.query["delimiter"] = "/";
-  std::vector<S3Object> objects;
-  for (int pages = 0; pages < kMaxListPages; ++pages) {
-    ASSIGN_OR_RETURN(const HttpResponse response, Call(request));
-    const XmlElement page = XmlElement::Parse(response.body);
-    for (const XmlElement& entry : page.children) {
-      std::string key = entry.Field(entry.name == "CommonPrefixes" ? "Prefix" : "Key");
-      if (key.empty() || !key.starts_with(prefix)) continue;
-      objects.push_back({std::move(key), ops::ParseNumber(entry.Field("Size")).value_or(0), entry.Field("ETag")});
-    }
-    if (page.Field("IsTruncated") != "true") return objects;
-    request.query["continuation-token"] = page.Field("NextContinuationToken");
+absl::StatusOr<HttpResponse> S3Client::PutIfAbsent(const S3Request& put) {
+  if (shared_->refuses_conditions) return Call(put);
+  S3Request conditional = put;
+  conditional.headers.emplace("if-none-match", "*");
+  absl::StatusOr<HttpResponse> response = Call(conditional);
+  if (absl::IsAlreadyExists(response.status())) {
+    // An attempt whose response was lost may have created it.
+    absl::StatusOr<HttpResponse> stored = Call({.key = put.key});
+    if (stored.ok() ? stored->body == put.body : !absl::IsNotFound(stored.status())) return stored;
+  } else if (absl::IsAborted(response.status())) {
+    // Stores refuse the header with various errors, so only a request without it shows whether it is the cause.
+    response = Call(put);
+    if (response.ok()) shared_->refuses_conditions = true;
   }
-  return absl::ResourceExhaustedError(Url(prefix) + " has too many objects; give the backups a prefix of their own");
+  return response;
+}
+
+absl::StatusOr<std::vector<S3Object>> S3Client::NextPage(S3Listing* listing) {
+  S3Request request{.query = {{"list-type", "2"}, {"prefix", listing->prefix}}, .result = kListResult};
+  if (!listing->recursive) request.query.emplace("delimiter", "/");
+  if (!listing->token.empty()) {
+    request.query.emplace("continuation-token", listing->token);
+  } else if (!listing->start_after.empty()) {
+    request.query.emplace("start-after", listing->start_after);
+  }
+  ASSIGN_OR_RETURN(const HttpResponse response, Call(request));
+  const XmlElement page = XmlElement::Parse(response.body);
+  std::vector<S3Object> objects;
+  for (const XmlElement& entry : page.children) {
+    std::string key = entry.Field(entry.name == "CommonPrefixes" ? "Prefix" : "Key");
+    if (key.empty() || !key.starts_with(listing->prefix)) continue;
+    objects.push_back({std::move(key), ops::ParseNumber(entry.Field("Size")).value_or(0), entry.Field("ETag")});
+  }
+  listing->complete = page.Field("IsTruncated") != "true";
+  const std::string previous = std::exchange(listing->token, page.Field("NextContinuationToken"));
+  if (listing->complete || (!listing->token.empty() && listing->token != previous)) return objects;
+  return absl::AbortedError("the listing of " + Url(listing->prefix) +
+                            " does not advance; the store must support ListObjectsV2");
 }
 
 absl::StatusOr<S3Object> S3Client::Find(const std::string& key) {
   // Unlike HEAD, a listing explains its errors.
-  ASSIGN_OR_RETURN(const std::vector<S3Object> objects, List(key));
-  const auto found = std::ranges::find(objects, key, &S3Object::key);
-  if (found == objects.end()) return absl::NotFoundError(Url(key) + " does not exist");
-  return *found;
+  for (S3Listing listing{.prefix = key}; !listing.complete;) {
+    ASSIGN_OR_RETURN(const std::vector<S3Object> objects, NextPage(&listing));
+    if (const auto found = std::ranges::find(objects, key, &S3Object::key); found != objects.end()) return *found;
+  }
+  return absl::NotFoundError(Url(key) + " does not exist");
 }
 
 }  // namespace skein::admin

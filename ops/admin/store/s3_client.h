@@ -13,6 +13,7 @@
 #include "ops/admin/base/output.h"
 #include "ops/admin/http/client.h"
 #include "ops/admin/store/s3_settings.h"
+#include "ops/admin/store/store.h"
 
 namespace skein::admin {
 
@@ -32,31 +33,48 @@ struct S3Object {
   std::string etag;
 };
 
+struct S3Listing {
+  std::string prefix;
+  bool recursive = false;        // false: each key ends at its next slash
+  std::string start_after = {};  // Some stores ignore this.
+  std::string token = {};        // of the next page
+  bool complete = false;
+};
+
 // Used by one thread at a time. Errors are NotFound for a missing object or upload, and never Unavailable.
 class S3Client {
  public:
   // `output` outlives this object.
   S3Client(const S3Settings& settings, std::chrono::seconds retry_limit, Output* output);
   // A client with connections of its own. May be called on any thread.
-  S3Client Clone() const { return {settings_, credentials_, retry_limit_, output_}; }
+  S3Client Clone(OnSignal on_signal) const { return {settings_, shared_, retry_limit_, on_signal, output_}; }
+  S3Client Clone() const { return Clone(on_signal_); }
 
   absl::StatusOr<HttpResponse> Call(const S3Request& request);
-  // The keys that start with `prefix`, each up to its next slash unless `recursive`.
-  absl::StatusOr<std::vector<S3Object>> List(const std::string& prefix, bool recursive = false);
+  // A PUT that is AlreadyExists if the object has other contents. A store without conditional writes replaces it.
+  absl::StatusOr<HttpResponse> PutIfAbsent(const S3Request& put);
+  // Advances a listing that is not complete.
+  absl::StatusOr<std::vector<S3Object>> NextPage(S3Listing* listing);
   absl::StatusOr<S3Object> Find(const std::string& key);
 
   std::string Url(const std::string& key) const { return "s3://" + settings_.bucket + "/" + key; }
   const S3Settings& settings() const { return settings_; }
 
  private:
-  S3Client(S3Settings settings, std::shared_ptr<CredentialCache> credentials, std::chrono::seconds retry_limit,
+  // What a client and its clones know of the store.
+  struct Shared;
+
+  S3Client(S3Settings settings, std::shared_ptr<Shared> shared, std::chrono::seconds retry_limit, OnSignal on_signal,
            Output* output);
+  // Signs and sends the request, and again if the store has refused it because the clocks differ.
+  absl::StatusOr<HttpResponse> Send(const S3Settings& settings, const Credentials& keys, const S3Request& request);
   // One attempt, which follows temporary redirections. An error response is a value, and sets *verdict.
   absl::StatusOr<HttpResponse> Attempt(const S3Request& request, absl::Status* verdict);
 
   S3Settings settings_;
-  std::shared_ptr<CredentialCache> credentials_;  // shared with the clones
+  std::shared_ptr<Shared> shared_;
   std::chrono::seconds retry_limit_;
+  OnSignal on_signal_;
   Output* output_;
   HttpClient http_;
 };

@@ -3,7 +3,6 @@
 #include <cstdlib>
 #include <map>
 #include <random>
-#include <set>
 #include <utility>
 
 #include "fmt/format.h"
@@ -22,6 +21,8 @@ constexpr size_t kPartBytes = size_t{8} << 20;
 constexpr int kMaxParts = 10000;  // the limit of S3
 static_assert(kVolumeBytes <= uint64_t{kPartBytes} * kMaxParts);
 constexpr size_t kMaxParallelUploads = 4;
+// A chain of one year has 8 million segments.
+constexpr size_t kMaxListedNames = 16'000'000;
 
 // The headers of a request that creates an object.
 std::map<std::string, std::string> EncryptionHeaders(const S3Settings& settings) {
@@ -40,9 +41,9 @@ absl::Status CheckEncrypted(const S3Client& client, const std::string& key, std:
                   client.Url(key), wanted));
 }
 
-absl::Status PutObject(S3Client& client, const std::string& key, std::string_view body) {
+absl::Status PutObject(S3Client& client, const std::string& key, std::string_view body, bool if_absent = false) {
   const S3Request put{.method = "PUT", .key = key, .headers = EncryptionHeaders(client.settings()), .body = body};
-  ASSIGN_OR_RETURN(const HttpResponse response, client.Call(put));
+  ASSIGN_OR_RETURN(const HttpResponse response, if_absent ? client.PutIfAbsent(put) : client.Call(put));
   absl::Status status = CheckEncrypted(client, key, response.encryption);
   if (!status.ok()) client.Call({.method = "DELETE", .key = key, .retry = false}).IgnoreError();
   return status;
@@ -238,45 +239,83 @@ class S3Store final : public Store {
   }
 
   absl::StatusOr<std::vector<std::string>> List() override {
-    ASSIGN_OR_RETURN(const std::vector<S3Object> objects, client_->List(prefix_));
-    std::set<std::string> names;
-    for (const S3Object& object : objects) {
-      const std::string rest = object.key.substr(prefix_.size());
-      names.insert(rest.substr(0, rest.find('/')));
-    }
-    names.erase("");  // the placeholder of a folder
-    return std::vector<std::string>(names.begin(), names.end());
+    ASSIGN_OR_RETURN(NamePage all, ListNames("", /*to_the_end=*/true));
+    return std::move(all.names);
   }
 
-  absl::StatusOr<std::vector<std::string>> ListNested() override {
-    ASSIGN_OR_RETURN(const std::vector<S3Object> objects, client_->List(prefix_, /*recursive=*/true));
-    std::vector<std::string> paths;
-    for (const S3Object& object : objects) {
-      std::string path = object.key.substr(prefix_.size());
-      if (std::ranges::count(path, '/') == 1 && !path.ends_with('/')) paths.push_back(std::move(path));
+  absl::StatusOr<NamePage> ListFrom(const std::string& first) override {
+    return ListNames(first, /*to_the_end=*/false);
+  }
+
+  absl::Status ListNested(VisitFile visit) override {
+    for (S3Listing listing{.prefix = prefix_, .recursive = true}; !listing.complete;) {
+      ASSIGN_OR_RETURN(const std::vector<S3Object> objects, client_->NextPage(&listing));
+      for (const S3Object& object : objects) {
+        const std::string path = object.key.substr(prefix_.size());
+        if (std::ranges::count(path, '/') != 1 || path.ends_with('/')) continue;
+        RETURN_IF_ERROR(visit(path.substr(0, path.find('/')), path.substr(path.find('/') + 1)));
+      }
     }
-    std::ranges::sort(paths);
-    return paths;
+    return absl::OkStatus();
   }
 
   std::unique_ptr<Store> Child(const std::string& name) const override {
     return std::make_unique<S3Store>(client_, prefix_ + name + "/");
   }
 
+  std::unique_ptr<Store> Clone(OnSignal on_signal) const override {
+    return std::make_unique<S3Store>(std::make_shared<S3Client>(client_->Clone(on_signal)), prefix_);
+  }
+
+  absl::StatusOr<std::string> Read(const std::string& name) override {
+    ASSIGN_OR_RETURN(HttpResponse response, client_->Call({.key = prefix_ + name}));
+    return std::move(response.body);
+  }
+
+  absl::Status Write(const std::string& name, std::string_view bytes) override {
+    return PutObject(*client_, prefix_ + name, bytes);
+  }
+
+  absl::Status Remove(const std::string& name) override {
+    const absl::Status status = client_->Call({.method = "DELETE", .key = prefix_ + name}).status();
+    return absl::IsNotFound(status) ? absl::OkStatus() : status;
+  }
+
+  absl::Status Publish(const std::vector<std::string>& /*names*/, std::string_view manifest) override {
+    return PutObject(*client_, prefix_ + std::string(kManifestName), manifest, /*if_absent=*/true);
+  }
+
   absl::Status Delete() override {
     ASSIGN_OR_RETURN(std::vector<std::string> names, List());
-    std::erase_if(names, [](const std::string& name) {
-      return !name.starts_with("part-") || !(name.ends_with(".rdb") || name.ends_with(".log"));
-    });
-    names.emplace(names.begin(), kManifestName);
-    for (const std::string& name : names) {
-      const absl::Status status = client_->Call({.method = "DELETE", .key = prefix_ + name}).status();
-      if (!absl::IsNotFound(status)) RETURN_IF_ERROR(status);
-    }
+    std::erase_if(names, [](const std::string& name) { return !IsDataFileName(name); });
+    RETURN_IF_ERROR(Remove(std::string(kManifestName)));
+    for (const std::string& name : names) RETURN_IF_ERROR(Remove(name));
     return absl::OkStatus();
   }
 
  private:
+  absl::StatusOr<NamePage> ListNames(const std::string& first, bool to_the_end) {
+    S3Listing listing{.prefix = prefix_, .start_after = first.empty() ? "" : prefix_ + first};
+    std::vector<std::string> names;
+    while (!listing.complete && (to_the_end || names.empty())) {
+      ASSIGN_OR_RETURN(const std::vector<S3Object> objects, client_->NextPage(&listing));
+      for (const S3Object& object : objects) {
+        const std::string rest = object.key.substr(prefix_.size());
+        std::string name = rest.substr(0, rest.find('/'));
+        if (name.empty()) continue;  // the placeholder of a folder
+        // If the store ignores start-after, every further call would begin at the first page again.
+        to_the_end = to_the_end || name < first;
+        if (name >= first) names.push_back(std::move(name));
+      }
+      if (names.size() > kMaxListedNames) {
+        return absl::AbortedError(Text() + " has too many objects; give the backups a prefix of their own");
+      }
+    }
+    std::ranges::sort(names);
+    names.erase(std::unique(names.begin(), names.end()), names.end());
+    return NamePage{std::move(names), !listing.complete};
+  }
+
   const std::shared_ptr<S3Client> client_;
   const std::string prefix_;
 };

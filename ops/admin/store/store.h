@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "ops/admin/base/output.h"
 #include "storage/base/file.h"
@@ -20,6 +21,11 @@ namespace skein::admin {
 
 inline constexpr std::string_view kManifestName = "MANIFEST";
 inline constexpr uint64_t kMaxManifestBytes = uint64_t{16} << 20;
+
+// Apart from manifests, only such objects are ever deleted from a bucket.
+inline bool IsDataFileName(std::string_view name) {
+  return name.starts_with("part-") && (name.ends_with(".rdb") || name.ends_with(".log"));
+}
 
 // One file of a new backup. Used by one thread. Destroying it before Finish has succeeded abandons the file.
 class FileWriter {
@@ -31,7 +37,7 @@ class FileWriter {
   virtual absl::Status Finish() = 0;
 };
 
-// Errors are never Unavailable: temporary failures have already been retried.
+// Errors are never Unavailable: temporary failures have already been retried. ResourceExhausted means that it is full.
 class BackupWriter {
  public:
   virtual ~BackupWriter() = default;
@@ -64,15 +70,43 @@ class BackupReader {
   virtual absl::StatusOr<std::vector<std::string>> RequiredNames() { return std::vector<std::string>(); }
 };
 
+// Whether the first SIGINT or SIGTERM ends the retries of a request. The second always does.
+enum class OnSignal : uint8_t { kGiveUp, kKeepRetrying };
+
+struct NamePage {
+  std::vector<std::string> names;  // sorted
+  bool more = false;               // whether later names may exist; then `names` is not empty
+};
+
 // A folder or prefix that holds one backup, or a series of them.
 class Store : public BackupWriter, public BackupReader {
  public:
   std::string Text() const override = 0;
   // The names of its files and subfolders, sorted. None if it does not exist.
   virtual absl::StatusOr<std::vector<std::string>> List() = 0;
-  // The files in its subfolders, as "SUBFOLDER/FILE", sorted. Object storage takes one request for a thousand.
-  virtual absl::StatusOr<std::vector<std::string>> ListNested() = 0;
+  // As much of List as one request gives, from the subfolder `first` on, which need not exist.
+  virtual absl::StatusOr<NamePage> ListFrom(const std::string& first) = 0;
+  // Visits the files in its subfolders, in any order. `visit` may remove them. Object storage takes one request for a
+  // thousand.
+  using VisitFile = absl::FunctionRef<absl::Status(const std::string& subfolder, const std::string& file)>;
+  virtual absl::Status ListNested(VisitFile visit) = 0;
+  // It is used by the same thread as this object.
   virtual std::unique_ptr<Store> Child(const std::string& name) const = 0;
+  // The same store for another thread, with shared credentials. Any thread may call this.
+  virtual std::unique_ptr<Store> Clone(OnSignal on_signal) const = 0;
+  std::unique_ptr<Store> Clone() const { return Clone(OnSignal::kGiveUp); }
+
+  // The next four methods take one request each, and list nothing.
+  // Reads a file of up to kMaxManifestBytes. NotFound if there is none.
+  virtual absl::StatusOr<std::string> Read(const std::string& name) = 0;
+  // Creates or replaces a small file atomically.
+  virtual absl::Status Write(const std::string& name, std::string_view bytes) = 0;
+  // Succeeds if the file does not exist. A folder goes with its last file, as a prefix does.
+  virtual absl::Status Remove(const std::string& name) = 0;
+  // Like Commit, for files that nobody else deletes. AlreadyExists if there is a different manifest, unless the store
+  // lacks conditional writes.
+  virtual absl::Status Publish(const std::vector<std::string>& names, std::string_view manifest) = 0;
+
   // Needs no permission to read the file.
   virtual absl::StatusOr<uint64_t> FileSize(const std::string& name) = 0;
   // The object that has the name of this prefix. NotFound if there is none.
