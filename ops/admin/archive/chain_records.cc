@@ -43,7 +43,8 @@ absl::Status ChainRecords::Download(const StoreOpener& open_archive, UnixMillis 
   // The manifest of the last segment that is read tells whether any before it is missing.
   std::vector<Chain::Log> expected = chain_->logs;
   if (const auto last = std::ranges::upper_bound(segments, SegmentName(time + kMarginMs)); last != segments.end()) {
-    if (const absl::StatusOr<Chain> there = ReadSegmentManifest(*folder->Child(*last)); there.ok()) {
+    if (const absl::StatusOr<Chain> there = ReadSegmentManifest(*folder->Child(*last));
+        there.ok() && chain_->Continues(*there, *last)) {
       expected = there->logs;
       segments.erase(last + 1, segments.end());
     }
