@@ -7,8 +7,6 @@
 #include <utility>
 
 #include "fmt/format.h"
-#include "ops/admin/archive/missing_files.h"
-#include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/manifest.h"
 
@@ -71,27 +69,6 @@ Slots SlotsOfRanges(const std::vector<SlotRange>& ranges) {
     for (int slot = range.first; slot <= range.last; ++slot) slots.set(slot);
   }
   return slots;
-}
-
-// NotFound if its snapshot is incomplete or being deleted, or no manifest is intact.
-absl::StatusOr<Chain> ReadChain(Store& folder, Output& output) {
-  RETURN_IF_ERROR(ReadManifestText(*folder.Child(SegmentName(0))).status());
-  bool damaged = false;
-  // The follower deletes a segment without records once there is a later one, so list again if that has happened.
-  for (const bool last_attempt : {false, true}) {
-    ASSIGN_OR_RETURN(const std::vector<std::string> segments, folder.List());
-    for (auto segment = segments.rbegin(); segment != segments.rend(); ++segment) {
-      if (!ops::ParseNumber(*segment)) continue;
-      absl::StatusOr<Chain> chain = ReadSegmentManifest(*folder.Child(*segment));
-      if (chain.ok()) chain->damaged = damaged;
-      if (!absl::IsNotFound(chain.status()) && !absl::IsDataLoss(chain.status())) return chain;
-      if (!last_attempt) break;
-      if (absl::IsDataLoss(chain.status()) && !std::exchange(damaged, true)) {
-        output.Warn("warning: ignoring damaged changes: " + Message(chain.status()));
-      }
-    }
-  }
-  return absl::NotFoundError(folder.Text() + " has no intact manifest");
 }
 
 }  // namespace
@@ -203,50 +180,5 @@ std::optional<std::string> ClusterOfChain(std::string_view name) {
 
 std::string SegmentName(UnixMillis after) { return fmt::format("{:013}", after); }
 std::string SnapshotName(uint32_t shard) { return fmt::format("part-{}.rdb", shard); }
-
-absl::StatusOr<std::string> ReadManifestText(Store& folder) {
-  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, folder.Open(std::string(kManifestName)));
-  ASSIGN_OR_RETURN(const uint64_t size, file->Size());
-  std::string text(std::min(size, kMaxManifestBytes), '\0');
-  RETURN_IF_ERROR(file->ReadAt(0, text.data(), text.size()).status());
-  return text;
-}
-
-absl::StatusOr<Chain> ReadSegmentManifest(Store& segment) {
-  ASSIGN_OR_RETURN(const std::string text, ReadManifestText(segment));
-  absl::StatusOr<Chain> chain = Chain::Parse(text);
-  if (chain.ok()) return chain;
-  return absl::Status(chain.status().code(),
-                      fmt::format("{}/{}: {}", segment.Text(), kManifestName, Message(chain.status())));
-}
-
-absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster,
-                                              Output& output) {
-  ASSIGN_OR_RETURN(const std::vector<std::string> names, archive.List());
-  std::vector<Chain> chains;
-  for (const std::string& name : names) {
-    const std::optional<std::string> owner = ClusterOfChain(name);
-    if (!owner || (cluster && owner != cluster)) continue;
-    RETURN_IF_ERROR(CheckInterrupt());
-    absl::StatusOr<Chain> chain = ReadChain(*archive.Child(name), output);
-    if (absl::IsNotFound(chain.status())) continue;
-    RETURN_IF_ERROR(chain.status());
-    chain->name = name;
-    chains.push_back(*std::move(chain));
-    RETURN_IF_ERROR(TruncateAtMissingFile(archive, &chains.back(), output));
-  }
-  return chains;
-}
-
-absl::Status DeleteChain(Store& archive, const std::string& name) {
-  const std::unique_ptr<Store> folder = archive.Child(name);
-  ASSIGN_OR_RETURN(const std::vector<std::string> segments, folder->List());
-  // The first goes first, so that what is left never passes for a chain.
-  for (const std::string& segment : segments) {
-    RETURN_IF_ERROR(CheckInterrupt());
-    if (ops::ParseNumber(segment)) RETURN_IF_ERROR(folder->Child(segment)->Delete());
-  }
-  return folder->Delete();
-}
 
 }  // namespace skein::admin

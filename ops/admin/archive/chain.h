@@ -77,6 +77,10 @@ struct Chain {
   DatabaseSet WholeAt(UnixMillis time) const;
   // The name of the segment's .log file, if it has one.
   std::string LogNameIn(const std::string& segment) const;
+  // Whether `other`, the manifest of that segment, is a part of this chain. That of a replaced follower may not be.
+  bool Continues(const Chain& other, const std::string& segment) const {
+    return other.LogNameIn(segment) == LogNameIn(segment);
+  }
   // The latest role for each slot.
   std::vector<SlotRole> LastRoles() const;
   template <typename F>
@@ -106,10 +110,15 @@ std::string RandomToken();
 // NotFound if the folder has none.
 absl::StatusOr<std::string> ReadManifestText(Store& folder);
 absl::StatusOr<Chain> ReadSegmentManifest(Store& segment);
+// Which chains are checked for missing files. That takes one request for 500 segments in object storage.
+enum class Audit : uint8_t {
+  kRecent,  // the newest 200,000 segments and each shard's newest chain; of older chains, only the snapshots
+  kEveryFile,
+};
 // The complete chains of one cluster, or of all. A chain ends, with a warning, before a damaged manifest or a missing
 // file.
-absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster,
-                                              Output& output);
+absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster, Output& output,
+                                              Audit audit = Audit::kRecent);
 absl::Status DeleteChain(Store& archive, const std::string& name);
 
 }  // namespace skein::admin

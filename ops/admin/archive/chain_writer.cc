@@ -91,20 +91,43 @@ absl::Status ChainWriter::AddCheckpoint(const FeedMessage& message) {
   return absl::OkStatus();
 }
 
-absl::Status ChainWriter::Commit() {
+absl::Status ChainWriter::Publish(const Fence& fence) {
+  absl::Status status = fence.Check(*archive_);
+  // A store without conditional writes would not report the late segment of the previous follower.
+  if (status.ok() && !has_committed_) {
+    const absl::Status read = ReadManifestText(*segment_).status();
+    if (!absl::IsNotFound(read)) status = read.ok() ? absl::AlreadyExistsError("") : read;
+  }
+  if (status.ok()) {
+    status = segment_->Publish(files_, chain_.Text());
+    if (!absl::IsAlreadyExists(status))
+      return status;  // The manifest may exist even after a failure, so the files stay.
+  }
+  segment_->Discard(files_);
+  if (!absl::IsAlreadyExists(status)) return status;
+  // Any later conflict is with a follower of release 0.4.0, which ignores the fence.
+  return has_committed_ ? ReplacedByAnotherFollower(*archive_) : AdoptLateSegment();
+}
+
+absl::Status ChainWriter::AdoptLateSegment() {
+  absl::StatusOr<Chain> late = ReadSegmentManifest(*segment_);
+  if (absl::IsNotFound(late.status())) return ReplacedByAnotherFollower(*archive_);
+  RETURN_IF_ERROR(late.status());
+  late->name = chain_.name;
+  chain_ = *std::move(late);
+  return absl::AlreadyExistsError("the previous follower has completed " + segment_->Text());
+}
+
+absl::Status ChainWriter::Commit(const Fence& fence) {
   RETURN_IF_ERROR(OpenSegment());
   if (log_) RETURN_IF_ERROR(log_->Finish());
   log_.reset();
-  // Only another follower can have got there first. Object storage has no lock to prevent that.
-  if (ReadManifestText(*segment_).ok()) {
-    segment_->Discard(files_);
-    return absl::AbortedError("another backup --follow is writing to " + archive_->Text());
-  }
   chain_.data_files += files_.size();
-  RETURN_IF_ERROR(segment_->Commit(files_, chain_.Text()));
+  RETURN_IF_ERROR(Publish(fence));
+  has_committed_ = true;
   if (segment_name_ == SegmentName(0)) RETURN_IF_ERROR(SyncArchive());
   // Each manifest describes the whole chain, so an idle cluster leaves nothing behind.
-  if (empty_segment_ != nullptr) empty_segment_->Delete().IgnoreError();
+  if (empty_segment_ != nullptr) empty_segment_->Remove(std::string(kManifestName)).IgnoreError();
   empty_segment_ = files_.empty() ? std::move(segment_) : nullptr;
   segment_ = nullptr;
   segment_name_ = SegmentName(chain_.until);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "ops/admin/archive/chain.h"
+#include "ops/admin/archive/fence.h"
 #include "ops/admin/archive/segment_log.h"
 #include "ops/admin/feed/record_splitter.h"
 
@@ -25,7 +26,9 @@ class ChainWriter {
   // Whether no record has arrived since the last checkpoint.
   bool at_checkpoint() const { return !log_ || log_->at_checkpoint(); }
   // Completes a segment that ends at the last checkpoint. Unless at_checkpoint(), Add must not be called again.
-  absl::Status Commit();
+  // AlreadyExists if the previous follower has completed it after all. This writer is then finished, and chain() is
+  // what that follower has left.
+  absl::Status Commit(const Fence& fence);
   // Instead of Commit: removes a snapshot that has not been committed, as far as it can.
   void Abandon();
 
@@ -34,6 +37,8 @@ class ChainWriter {
 
  private:
   absl::Status OpenSegment();
+  absl::Status Publish(const Fence& fence);
+  absl::Status AdoptLateSegment();
   absl::Status SyncArchive();
   absl::Status AddSnapshot(const FeedMessage& message);
   absl::Status AddRecords(const FeedMessage& message);
@@ -58,6 +63,7 @@ class ChainWriter {
   std::optional<SegmentLogWriter> log_;
   bool has_progress_ = false;
 
+  bool has_committed_ = false;
   std::unique_ptr<Store> empty_segment_;  // the previous one, if it has only a manifest
 };
 

@@ -13,9 +13,11 @@ void AddFollow(Command& backup) {
   backup.options.push_back(
       {"--keep-hours", "HOURS", "with --follow: delete what restoring so many hours does not need"});
   backup.options.push_back({"--snapshot-hours", "HOURS", "with --follow: the time between snapshots (default 24)"});
+  backup.options.push_back({"--new-cluster", "", "with --follow: continue the --cluster-name of a replaced cluster"});
   backup.examples.emplace_back("skein-admin backup 127.0.0.1:7000 s3://backups/shop --follow --keep-hours 168");
   backup.run = [](const Arguments& arguments, Output& output) {
     if (arguments.Has("--follow")) return RunFollow(arguments, output);
+    if (arguments.Has("--new-cluster")) return absl::InvalidArgumentError("--new-cluster needs --follow");
     if (!arguments.Has("--keep-hours") && !arguments.Has("--snapshot-hours")) return RunBackup(arguments, output);
     return absl::InvalidArgumentError("--keep-hours and --snapshot-hours need --follow");
   };

@@ -7,7 +7,7 @@
 #include "ops/admin/archive/commands.h"
 #include "ops/admin/archive/follower.h"
 #include "ops/admin/archive/missing_files.h"
-#include "ops/admin/archive/timeline.h"
+#include "ops/admin/archive/pruner.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
@@ -27,64 +27,13 @@ void ReportArchived(PrimaryFinder& finder, UnixMillis archived) {
   }
 }
 
-// Deletes old chains in the background, because one can have tens of thousands of objects.
-class Pruner {
- public:
-  // With `keep_ms` 0, it deletes nothing.
-  Pruner(std::unique_ptr<Store> archive, std::string cluster, int64_t keep_ms, Output* output)
-      : archive_(std::move(archive)), cluster_(std::move(cluster)), keep_ms_(keep_ms), output_(output) {}
-
-  void Step(Follower& follower) {
-    const bool busy = job_.joinable() && !job_.finished();
-    if (keep_ms_ == 0 || busy || Clock::now() < next_) return;
-    next_ = Clock::now() + std::chrono::milliseconds(std::clamp<int64_t>(keep_ms_ / 10, 1000, 3'600'000));
-    const UnixMillis cutoff = RetentionCutoff(Timeline(follower.chains()).Restorable(), keep_ms_);
-    if (cutoff == 0) return;
-    job_.Join();
-    if (const absl::Status reserved = job_.Reserve("prune"); !reserved.ok()) {
-      return output_->Warn("warning: cannot delete old changes: " + Message(reserved));
-    }
-    job_.Run([this, cutoff, names = follower.TakeChainsBefore(cutoff)] {
-      failed_.insert(failed_.end(), names.begin(), names.end());
-      AddIncomplete(cutoff, &failed_);
-      std::erase_if(failed_, [this](const std::string& name) { return Delete(name); });
-    });
-  }
-
- private:
-  // Chains whose snapshot or deletion was interrupted. A snapshot that is a day older than the cutoff is not running.
-  void AddIncomplete(UnixMillis cutoff, std::vector<std::string>* names) {
-    const std::string limit = NewChainName(cluster_, cutoff - 24 * static_cast<int64_t>(kMillisPerHour));
-    for (const std::string& name : archive_->List().value_or(std::vector<std::string>())) {
-      if (name >= limit || ClusterOfChain(name) != cluster_ || std::ranges::count(*names, name) != 0) continue;
-      const std::unique_ptr<Store> first = archive_->Child(name)->Child(SegmentName(0));
-      if (absl::IsNotFound(ReadManifestText(*first).status())) names->push_back(name);
-    }
-  }
-
-  bool Delete(const std::string& name) {
-    const absl::Status status = DeleteChain(*archive_, name);
-    if (status.ok()) output_->Say(fmt::format("Deleted {}.", archive_->Child(name)->Text()));
-    if (!status.ok() && !Interrupted()) output_->Warn("warning: cannot delete old changes: " + Message(status));
-    return status.ok();
-  }
-
-  const std::unique_ptr<Store> archive_;
-  const std::string cluster_;
-  const int64_t keep_ms_;
-  Output* const output_;
-  Clock::time_point next_;
-  std::vector<std::string> failed_;  // the job's: chains that are yet to be deleted
-  storage::Thread job_;
-};
-
 // Looks for missing files in the background, because listing a long chain would delay its next segment.
 class ChainAuditor {
  public:
   ChainAuditor(std::unique_ptr<Store> archive, Output* output) : archive_(std::move(archive)), output_(output) {}
 
   void Step(Follower& follower) {
-    constexpr std::chrono::milliseconds kMinInterval(4000), kIntervalPerFile(30);
+    constexpr std::chrono::milliseconds kMaxPause(600'000), kPausePerFile(30);
     if (job_.finished()) {
       job_.Join();
       for (Chain& chain : std::exchange(damaged_, {})) follower.NoteDamage(std::move(chain));
@@ -93,7 +42,8 @@ class ChainAuditor {
     std::vector<Chain> chains = follower.OpenChains();
     if (chains.empty()) return;
     const auto files = static_cast<int64_t>(std::ranges::max_element(chains, {}, &Chain::data_files)->data_files);
-    next_ = Clock::now() + kMinInterval + files * kIntervalPerFile;
+    next_ = Clock::now() + std::max<std::chrono::milliseconds>(pause_, files * kPausePerFile);
+    pause_ = std::min(pause_ * 3 / 2, kMaxPause);
     const absl::Status started = job_.Start(
         "audit", [this, chains = std::move(chains)]() mutable { damaged_ = FindDamaged(std::move(chains)); });
     if (!started.ok()) output_->Warn("warning: cannot check the archive for missing files: " + Message(started));
@@ -115,23 +65,47 @@ class ChainAuditor {
   const std::unique_ptr<Store> archive_;
   Output* const output_;
   Clock::time_point next_;
-  std::vector<Chain> damaged_;  // written by the job, and read after it has been joined
+  std::chrono::milliseconds pause_{4000};  // It grows, because listings are billed even if nothing changes.
+  std::vector<Chain> damaged_;             // written by the job, and read after it has been joined
   storage::Thread job_;
 };
 
-absl::StatusOr<std::string> FollowedName(Cluster& cluster, const Arguments& arguments) {
-  constexpr size_t kIdDigits = 12, kMaxName = 100;
-  std::string name = arguments.Value("--cluster-name");
-  if (!arguments.Has("--cluster-name")) {
-    ASSIGN_OR_RETURN(const Reply info, cluster.Try(cluster.entry(), {"CLUSTER", "INFO"}));
-    name = InfoField(info.text, "cluster_id").substr(0, kIdDigits);
-    if (name.empty()) {
-      return absl::FailedPreconditionError(
-          "--follow needs --cluster-name here, because the node reports no cluster ID");
-    }
+// A name in the archive stays with one cluster, wherever the addresses lead by now.
+absl::StatusOr<Cluster> OpenArchivedCluster(Store& archive, const Arguments& arguments, Patience& patience) {
+  constexpr size_t kMaxName = 100;
+  const std::string name = arguments.Value("--cluster-name");
+  if (arguments.Has("--cluster-name") && (name.empty() || name.size() > kMaxName || PercentEncoded(name) != name)) {
+    return absl::InvalidArgumentError("--cluster-name takes 1 to 100 letters, digits, dots, dashes and underscores");
   }
-  if (!name.empty() && name.size() <= kMaxName && PercentEncoded(name) == name) return name;
-  return absl::InvalidArgumentError("--cluster-name takes 1 to 100 letters, digits, dots, dashes and underscores");
+  std::string id;
+  if (!name.empty() && !arguments.Has("--new-cluster")) {
+    ASSIGN_OR_RETURN(id, Fence::RecordedClusterId(archive, name));
+  }
+  absl::StatusOr<Cluster> cluster = OpenFollowed(arguments.operands()[0], arguments, id, patience);
+  if (!IsOtherCluster(cluster.status())) return cluster;
+  return absl::FailedPreconditionError(fmt::format(
+      "{}, which {} has archived as {}; check the addresses, or pass --new-cluster if that cluster has been replaced",
+      Message(cluster.status()), archive.Text(), name));
+}
+
+absl::StatusOr<std::string> FollowedName(const Cluster& cluster, const Arguments& arguments) {
+  constexpr size_t kIdDigits = 12;
+  std::string name = arguments.Value("--cluster-name", PercentEncoded(cluster.id().substr(0, kIdDigits)));
+  if (!name.empty()) return name;
+  return absl::FailedPreconditionError("--follow needs --cluster-name here, because the node reports no cluster ID");
+}
+
+// Replaces any other follower, and returns the chains to continue.
+absl::StatusOr<std::vector<Chain>> TakeOver(Store& archive, const std::string& name, const Fence& fence, Pruner& pruner,
+                                            Output& output) {
+  const absl::Status taken = fence.Take(archive);
+  if (!absl::IsResourceExhausted(taken)) RETURN_IF_ERROR(taken);
+  ASSIGN_OR_RETURN(std::vector<Chain> chains, ReadChains(archive, name, output));
+  // Deleting from a bucket can take hours, so it delays the start only if the bucket is full.
+  if (!taken.ok() || !IsUrl(archive.Text())) pruner.PruneFirst(&chains);
+  if (taken.ok()) return chains;
+  RETURN_IF_ERROR(fence.Take(archive));
+  return ReadChains(archive, name, output);
 }
 
 // Until a signal or a lasting failure.
@@ -146,11 +120,11 @@ absl::Status KeepFollowing(Follower& follower, PrimaryFinder& finder, Pruner& pr
       if (const UnixMillis archived = follower.ArchivedUntil(); archived > reported) {
         if (std::exchange(reported, archived) == before) output.Say("Following; all slots are being archived.");
         ReportArchived(finder, archived);
-        pruner.Step(follower);
       }
     }
     auditor.Step(follower);
     RETURN_IF_ERROR(follower.Step(finder.primaries()));
+    pruner.Step(follower);
     RETURN_IF_ERROR(Sleep(std::chrono::milliseconds(100)));
   }
 }
@@ -166,10 +140,9 @@ absl::Status RunFollow(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
   ASSIGN_OR_RETURN(const double snapshot_hours, arguments.Decimal("--snapshot-hours", 24, 0.001, kMaxHours));
   ASSIGN_OR_RETURN(const double keep_hours, arguments.Decimal("--keep-hours", 0, 0.001, kMaxHours));
-  const auto open_archive = [&] { return OpenStore(location, retry_limit, &output); };
-  ASSIGN_OR_RETURN(std::unique_ptr<Store> archive, open_archive());
+  ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, OpenStore(location, retry_limit, &output));
   Patience patience(retry_limit, &output);
-  ASSIGN_OR_RETURN(Cluster cluster, OpenFollowed(arguments.operands()[0], arguments, "", patience));
+  ASSIGN_OR_RETURN(Cluster cluster, OpenArchivedCluster(*archive, arguments, patience));
   ASSIGN_OR_RETURN(const std::string name, FollowedName(cluster, arguments));
   if (arguments.dry_run()) {
     output.Say(fmt::format("Would archive the changes of the cluster {} to {}.", name, archive->Text()));
@@ -177,21 +150,22 @@ absl::Status RunFollow(const Arguments& arguments, Output& output) {
   }
   umask(arguments.Has("--group-readable") ? 0027 : 0077);
   // Not the lock of the folder itself, so that backup --keep can share it.
-  const std::unique_ptr<Store> lock_folder = archive->Child("follower-" + name);
+  const std::unique_ptr<Store> lock_folder = archive->Child(Fence::FolderName(name));
   RETURN_IF_ERROR(archive->Prepare());
   RETURN_IF_ERROR(lock_folder->Prepare());
   ASSIGN_OR_RETURN(const std::unique_ptr<storage::FileLock> lock, lock_folder->Lock());
-  ASSIGN_OR_RETURN(std::vector<Chain> chains, ReadChains(*archive, name, output));
+  const Fence fence(name, cluster.id());
+  Pruner pruner(archive->Clone(), fence, name, static_cast<int64_t>(keep_hours * kMillisPerHour), &output);
+  ASSIGN_OR_RETURN(std::vector<Chain> chains, TakeOver(*archive, name, fence, pruner, output));
 
   DeferInterrupts();
-  Follower follower({name, cluster.access(), static_cast<int64_t>(snapshot_hours * kMillisPerHour), open_archive},
-                    std::move(chains), &output);
+  const auto snapshot_ms = static_cast<int64_t>(snapshot_hours * kMillisPerHour);
+  Follower follower({name, cluster.access(), snapshot_ms, retry_limit, archive.get(), fence}, std::move(chains),
+                    &output);
   PrimaryFinder finder(std::move(cluster));
-  Pruner pruner(std::move(archive), name, static_cast<int64_t>(keep_hours * kMillisPerHour), &output);
-  ASSIGN_OR_RETURN(std::unique_ptr<Store> audited, open_archive());
-  ChainAuditor auditor(std::move(audited), &output);
+  ChainAuditor auditor(archive->Clone(), &output);
   const absl::Status ended = KeepFollowing(follower, finder, pruner, auditor, patience, output);
-  const absl::Status finished = follower.Finish();
+  const absl::Status finished = follower.Finish(absl::IsCancelled(ended) ? finder.primaries() : PrimaryByShard());
   if (const UnixMillis archived = follower.ArchivedUntil(); archived != 0) {
     output.Say(fmt::format("Archived up to {}.", ops::TimeText(archived)));
   }

@@ -12,6 +12,8 @@ namespace {
 constexpr std::chrono::milliseconds kReconnectPause(300);
 // After a snapshot that has failed, because each attempt costs the primary as much as a new replica.
 constexpr std::chrono::seconds kSnapshotPause(10);
+// A supervisor kills a process that takes long to stop, and the next follower reads what this one has missed.
+constexpr std::chrono::seconds kReconnectAtStop(5);
 // Every segment repeats these lines of the manifest, so a chain that has more is replaced.
 constexpr size_t kMaxManifestLines = kMaxFlushes - 500;
 
@@ -46,6 +48,11 @@ const Chain* Follower::Newest(const std::string& shard_id) const {
   return newest;
 }
 
+const Chain* Follower::Continuable(const std::string& shard_id) const {
+  const Chain* const chain = Newest(shard_id);
+  return chain == nullptr || chain->damaged || broken_.contains(chain->name) ? nullptr : chain;
+}
+
 std::string Follower::ShardAt(const Address& address) const {
   for (const auto& [id, shard] : shards_) {
     if (shard.current != nullptr && shard.current->primary() == address) return id;
@@ -62,7 +69,7 @@ absl::Status Follower::Step(const PrimaryByShard& primaries) {
       if (*track != nullptr && (primary == primaries.end() || primary->second != (*track)->primary())) (*track)->Stop();
     }
     if (shard.current == nullptr) shard.current = std::move(shard.successor);
-    if (primary != primaries.end()) RETURN_IF_ERROR(Advance(id, primary->second, shard));
+    if (primary != primaries.end()) Advance(id, primary->second, shard);
   }
   std::erase_if(shards_, [&](const auto& entry) { return !entry.second.current && !primaries.contains(entry.first); });
   return absl::OkStatus();
@@ -74,6 +81,7 @@ absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track
   if (std::optional<Chain> chain = track->TakeProgress()) {
     NoteProgress(*std::move(chain), track->primary());
     shard.last_warning.clear();
+    shard.full_since.reset();
   }
   if (const Chain* const chain = Named(track->chain_name()); chain != nullptr && chain->damaged) track->Stop();
   if (!outcome) return absl::OkStatus();
@@ -81,6 +89,7 @@ absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track
   if (track->connected() && Named(name) == nullptr) shard.next_snapshot = Clock::now() + kSnapshotPause;
   track.reset();
   shard.next_attempt = Clock::now() + kReconnectPause;
+  shard.failure = *outcome;
   if (outcome->ok()) return absl::OkStatus();
   if (absl::IsOutOfRange(*outcome)) {
     broken_.insert(name);
@@ -88,6 +97,12 @@ absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track
       WarnOfGap(*ended, *Newest(ended->shard_id), *output_);
       return absl::OkStatus();
     }
+  } else if (absl::IsResourceExhausted(*outcome)) {
+    // Retention or an operator may make room. The message names a new file each time, so it is printed only once.
+    if (!shard.full_since) output_->Warn(Message(*outcome) + "; retrying");
+    shard.full_since = shard.full_since.value_or(Clock::now());
+    if (Clock::now() - *shard.full_since < options_.retry_limit) return absl::OkStatus();
+    return absl::ResourceExhaustedError(Message(*outcome) + "; make room, or start again with a lower --keep-hours");
   } else if (!absl::IsUnavailable(*outcome)) {
     return *outcome;
   }
@@ -109,58 +124,85 @@ void Follower::NoteProgress(Chain chain, const Address& primary) {
   chains_.push_back(std::move(chain));
 }
 
-absl::Status Follower::Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard) {
+void Follower::Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard) {
   if (shard.current == nullptr) {
-    const Chain* chain = Newest(shard_id);
-    if (chain != nullptr && (chain->damaged || broken_.contains(chain->name))) chain = nullptr;
-    if (Clock::now() < shard.next_attempt || (chain == nullptr && Clock::now() < shard.next_snapshot)) {
-      return absl::OkStatus();
-    }
-    ASSIGN_OR_RETURN(shard.current, Start(shard_id, primary, chain));
-    return absl::OkStatus();
+    const Chain* const chain = Continuable(shard_id);
+    if (Clock::now() < shard.next_attempt || (chain == nullptr && Clock::now() < shard.next_snapshot)) return;
+    shard.current = Start(shard_id, primary, chain);
+    return;
   }
   const Chain* const current = Named(shard.current->chain_name());
-  if (current == nullptr || current->damaged) return absl::OkStatus();
+  if (current == nullptr || current->damaged) return;
   if (shard.successor != nullptr) {
     const Chain* const next = Named(shard.successor->chain_name());
     if (next != nullptr && !next->damaged && current->until >= next->from) shard.current->Stop();
-    return absl::OkStatus();
+    return;
   }
   // A restart or a lost connection can interrupt the previous chain before it has reached this one's snapshot.
   if (const Chain* const previous = PreviousChain(chains_, *current);
       previous != nullptr && previous->until < current->from && !previous->damaged &&
       !broken_.contains(previous->name) && current == Newest(shard_id) && Clock::now() >= shard.next_attempt) {
-    ASSIGN_OR_RETURN(shard.successor, Start(shard_id, primary, previous));
+    shard.successor = Start(shard_id, primary, previous);
     shard.current.swap(shard.successor);
-    return absl::OkStatus();
+    return;
   }
   const bool due = current->until - current->from >= options_.snapshot_interval_ms ||
                    current->roles.size() / current->logs.size() + current->flushes.size() + current->log_names.size() +
                            current->whole.size() >=
                        kMaxManifestLines;
-  if (!due || Clock::now() < shard.next_snapshot) return absl::OkStatus();
-  ASSIGN_OR_RETURN(shard.successor, Start(shard_id, primary, nullptr));
-  return absl::OkStatus();
+  if (!due || Clock::now() < shard.next_snapshot) return;
+  shard.successor = Start(shard_id, primary, nullptr);
 }
 
-absl::StatusOr<std::unique_ptr<Track>> Follower::Start(const std::string& shard_id, const Address& primary,
-                                                       const Chain* chain) {
+std::unique_ptr<Track> Follower::Start(const std::string& shard_id, const Address& primary, const Chain* chain) {
   Chain fresh;
   fresh.name = NewChainName(options_.cluster, storage::WallClock());
   fresh.cluster = options_.cluster;
   fresh.shard_id = shard_id;
-  ASSIGN_OR_RETURN(std::unique_ptr<Store> archive, options_.open_archive());
-  return std::make_unique<Track>(primary, options_.access, std::move(archive), chain != nullptr ? *chain : fresh);
+  return std::make_unique<Track>(primary, options_.access, options_.archive->Clone(OnSignal::kKeepRetrying),
+                                 options_.fence, &pace_, chain != nullptr ? *chain : fresh);
 }
 
-absl::Status Follower::Finish() {
+bool Follower::WindDown(const std::string& shard_id, const Address* primary, ShardTracks& shard, absl::Status* status) {
+  for (std::unique_ptr<Track>* const track : {&shard.current, &shard.successor}) {
+    if (*track != nullptr) (*track)->Stop();
+    status->Update(Collect(shard, *track));
+  }
+  if (shard.current != nullptr || shard.successor != nullptr) return true;
+  if (shard.failure.ok()) return false;
+  const Chain* const chain = Continuable(shard_id);
+  if (primary != nullptr && chain != nullptr && !IsConnectionRefused(shard.failure)) {
+    if (Clock::now() >= shard.next_attempt) shard.current = Start(shard_id, *primary, chain);
+    return true;
+  }
+  if (absl::IsResourceExhausted(shard.failure)) status->Update(shard.failure);
+  if (status->ok())
+    output_->Warn("warning: the last changes of a shard may not be archived: " + Message(shard.failure));
+  return false;
+}
+
+absl::Status Follower::Finish(const PrimaryByShard& primaries) {
+  const Clock::time_point deadline = Clock::now() + std::min(kReconnectAtStop, options_.retry_limit);
+  for (auto& [id, shard] : shards_) {
+    // A shard that is between two connections gets another attempt, however the last one has ended.
+    if (shard.current == nullptr && !shard.full_since) shard.failure = absl::UnavailableError("its feed is not open");
+  }
   absl::Status status;
   // A failure leaves the other tracks to finish.
   while (!shards_.empty()) {
-    status.Update(Step({}));
+    for (auto shard = shards_.begin(); shard != shards_.end();) {
+      const auto primary = primaries.find(shard->first);
+      const bool reconnect = primary != primaries.end() && status.ok() && Clock::now() < deadline;
+      const bool busy = WindDown(shard->first, reconnect ? &primary->second : nullptr, shard->second, &status);
+      shard = busy ? std::next(shard) : shards_.erase(shard);
+    }
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   return status;
+}
+
+bool Follower::StoreIsFull() const {
+  return std::ranges::any_of(shards_, [](const auto& entry) { return entry.second.full_since.has_value(); });
 }
 
 UnixMillis Follower::ArchivedUntil() const {

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -21,7 +22,9 @@ class Follower {
     std::string cluster;
     Access access;
     int64_t snapshot_interval_ms = 0;
-    StoreOpener open_archive;
+    std::chrono::seconds retry_limit{0};
+    const Store* archive = nullptr;  // outlives the follower
+    Fence fence;
   };
 
   // `chains` are the cluster's existing chains. `output` outlives this object.
@@ -30,8 +33,11 @@ class Follower {
 
   // Collects progress, and starts and stops tracks. Does not wait. An error is final.
   absl::Status Step(const PrimaryByShard& primaries);
-  // Archives the last changes, and waits for that.
-  absl::Status Finish();
+  // Archives the last changes, and waits for that. For a few seconds, it reconnects to those of `primaries` whose feed
+  // fails.
+  absl::Status Finish(const PrimaryByShard& primaries);
+  // Whether a shard is waiting for room in the store.
+  bool StoreIsFull() const;
 
   // The shard whose feed is being read at this address, or "".
   std::string ShardAt(const Address& address) const;
@@ -51,20 +57,27 @@ class Follower {
     std::unique_ptr<Track> successor;  // takes a new snapshot while `current` goes on
     Clock::time_point next_attempt, next_snapshot;
     std::string last_warning;
+    absl::Status failure;                         // of the track that has ended last
+    std::optional<Clock::time_point> full_since;  // until the shard's next segment
   };
 
   absl::Status Collect(ShardTracks& shard, std::unique_ptr<Track>& track);
+  // One step of Finish. False once nothing more can be done for the shard. It reconnects unless `primary` is null.
+  bool WindDown(const std::string& shard_id, const Address* primary, ShardTracks& shard, absl::Status* status);
   void NoteProgress(Chain chain, const Address& primary);
-  absl::Status Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard);
+  void Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard);
   // Continues `chain`, or starts a new one if it is null.
-  absl::StatusOr<std::unique_ptr<Track>> Start(const std::string& shard_id, const Address& primary, const Chain* chain);
+  std::unique_ptr<Track> Start(const std::string& shard_id, const Address& primary, const Chain* chain);
   const Chain* Named(const std::string& name) const;
   const Chain* Newest(const std::string& shard_id) const;
+  // The newest chain, or null if the shard needs a snapshot.
+  const Chain* Continuable(const std::string& shard_id) const;
 
   const Options options_;
   std::vector<Chain> chains_;
   Output* const output_;
   std::set<std::string> broken_;  // chains that cannot be continued
+  SegmentPace pace_{Clock::now()};
   std::map<std::string, ShardTracks> shards_;
 };
 

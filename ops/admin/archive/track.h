@@ -9,6 +9,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "ops/admin/archive/chain_writer.h"
+#include "ops/admin/archive/segment_pace.h"
 #include "storage/base/mutex.h"
 #include "storage/base/thread.h"
 
@@ -16,8 +17,8 @@ namespace skein::admin {
 
 class Track {
  public:
-  // A chain without logs begins with a snapshot.
-  Track(Address primary, Access access, std::unique_ptr<Store> archive, Chain chain);
+  // A chain without logs begins with a snapshot. `pace` outlives this object.
+  Track(Address primary, Access access, std::unique_ptr<Store> archive, Fence fence, SegmentPace* pace, Chain chain);
   // Stops, and waits for the thread.
   ~Track();
   Track(const Track&) = delete;
@@ -43,6 +44,8 @@ class Track {
   const Address primary_;
   const Access access_;
   const std::unique_ptr<Store> archive_;
+  const Fence fence_;
+  SegmentPace* const pace_;
   const std::string chain_name_;
   std::atomic<bool> stopping_ = false, connected_ = false;
   mutable storage::Mutex mutex_;
