@@ -15,7 +15,7 @@ std::atomic<int> signals_received{0};
 std::atomic<int> signals_deferred{0};
 std::atomic<const char*> interrupt_message{""};
 
-void OnSignal(int /*number*/) {
+void CountSignal(int /*number*/) {
   if (++signals_received <= signals_deferred) return;
   const char* const text = interrupt_message;
   [[maybe_unused]] const ssize_t written = write(STDOUT_FILENO, text, std::strlen(text));
@@ -44,7 +44,7 @@ absl::Status SleepUnlessAborted(std::chrono::milliseconds time) { return SleepUn
 
 void InstallSignalHandlers() {
   struct sigaction action {};
-  action.sa_handler = OnSignal;
+  action.sa_handler = CountSignal;
   action.sa_flags = SA_RESTART;
   sigaction(SIGINT, &action, nullptr);
   sigaction(SIGTERM, &action, nullptr);
