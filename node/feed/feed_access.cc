@@ -50,7 +50,7 @@ absl::Status FeedAccess::Recheck() {
 }
 
 bool FeedAccess::Copies(uint32_t shard, uint32_t shards) const {
-  if (!view_) return false;
+  if (!view_) return true;
   const auto& copied = view_->selection().copied;
   for (size_t slot = shard; slot < copied.size(); slot += shards) {
     if (copied[slot]) return true;

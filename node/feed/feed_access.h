@@ -31,7 +31,7 @@ class FeedAccess {
   // Fails if the user has changed so that the feed would be refused now, or would show other keys.
   absl::Status Recheck();
 
-  // Whether COPY names a slot of this storage shard.
+  // Whether a snapshot covers any slot of this storage shard.
   bool Copies(uint32_t shard, uint32_t shards) const;
   // Limits the snapshot of a READABLE feed to the visible keys in the slots of COPY. This object outlives `stream`.
   void Restrict(storage::SnapshotStream* stream) const;

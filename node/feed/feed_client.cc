@@ -22,11 +22,13 @@ constexpr size_t kFeedPieceBytes = size_t{1} << 20;
 
 }  // namespace
 
-FeedClient::FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, storage::Thread thread)
+FeedClient::FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, FeedAccess access,
+                       storage::Thread thread)
     : node_(node),
       connection_(std::move(connection)),
       described_(connection_.Describe()),
       request_(std::move(request)),
+      access_(std::move(access)),
       sent_ms_(ReadMonoMs()),
       thread_(std::move(thread)) {
   thread_.Run([this] { Run(); });
@@ -64,7 +66,10 @@ void FeedClient::Run() {
 
 absl::Status FeedClient::Serve() {
   absl::Status status = OpenTaps();
-  if (status.ok()) status = Send({"begin", std::to_string(taps_.size()), std::to_string(node_->data().databases())});
+  if (!status.ok()) return status;
+  std::vector<std::string> begin = {"begin", std::to_string(taps_.size()), std::to_string(node_->data().databases())};
+  if (access_.view() != nullptr) begin.push_back(access_.view()->Digest());
+  status = Send({begin.begin(), begin.end()});
   for (uint32_t i = 0; i < taps_.size() && status.ok(); ++i) {
     status = Send({"start", std::to_string(i), std::to_string(taps_[i]->lsn())});
   }
@@ -116,6 +121,7 @@ absl::Status FeedClient::SendSnapshots() {
                                                .expendable = true});
   inside_message_ = true;  // the writer may hold the rest of one
   for (uint32_t shard = 0; shard < taps_.size(); ++shard) {
+    if (!access_.Copies(shard, static_cast<uint32_t>(taps_.size()))) continue;
     if (absl::Status status = SendSnapshot(shard); !status.ok()) return status;
   }
   if (absl::Status status = snapshot_writer_->Flush(); !status.ok()) return status;
@@ -135,6 +141,7 @@ absl::Status FeedClient::SendSnapshot(uint32_t shard) {
     stream_ = running;
     if (running != nullptr && ended_) running->Cancel();
   };
+  access_.Restrict(stream.get());
   watch(stream.get());
   int64_t polled_ms = ReadMonoMs();
   absl::Status status = stream->Read([&](std::string_view bytes) {
@@ -181,6 +188,12 @@ absl::Status FeedClient::SendRecords(uint32_t shard) {
     const absl::StatusOr<std::string_view> bytes = tap.Read();
     if (!bytes.ok()) return bytes.status();
     if (bytes->empty()) break;
+    if (access_.view() != nullptr) {
+      const auto send = [&](std::string_view visible) { return Send({"selected", index, visible}); };
+      if (absl::Status status = access_.Filter(shard, *bytes, send); !status.ok()) return status;
+      if (ended_) return absl::CancelledError("cancelled");
+      continue;
+    }
     for (size_t at = 0; at < bytes->size(); at += kFeedPieceBytes) {
       absl::Status status = Send({"records", index, std::to_string(lsn + at), bytes->substr(at, kFeedPieceBytes)});
       if (!status.ok()) return status;
@@ -198,6 +211,7 @@ absl::Status FeedClient::SendRecords(uint32_t shard) {
 
 absl::Status FeedClient::Send(const std::vector<std::string_view>& words) {
   if (!WithinLimit() || ended_) return absl::CancelledError("cancelled");
+  if (absl::Status allowed = access_.Recheck(); !allowed.ok()) return allowed;
   message_.clear();
   storage::AppendResp(words, &message_);
   sent_ms_ = ReadMonoMs();

@@ -12,6 +12,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
+#include "node/feed/feed_access.h"
 #include "node/feed/feed_request.h"
 #include "node/feed/log_tap.h"
 #include "node/replication/send/snapshot_writer.h"
@@ -24,7 +25,7 @@ namespace skein::node {
 class FeedClient {
  public:
   // `thread` has been reserved.
-  FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, storage::Thread thread);
+  FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, FeedAccess access, storage::Thread thread);
   // Joins the thread. Until finished(), that thread may wait for the event loops, so they must be running.
   ~FeedClient() { thread_.Join(); }
   FeedClient(const FeedClient&) = delete;
@@ -60,6 +61,7 @@ class FeedClient {
   NewFlow connection_;
   const FlowClient described_;
   const FeedRequest request_;
+  FeedAccess access_;
   std::vector<std::unique_ptr<LogTap>> taps_;
   std::optional<Round> round_;
   uint64_t requests_ = 0;

@@ -14,7 +14,10 @@ FeedClients::~FeedClients() = default;
 
 void FeedClients::Begin(Call& call) {
   constexpr size_t kMaxFeeds = 8;  // each has a thread
-  absl::StatusOr<FeedRequest> request = FeedRequest::Parse(call.argv);
+  Args argv = call.argv;
+  absl::StatusOr<FeedAccess> access = FeedAccess::Open(node_->acl(), call.session->state().account, call.spec, &argv);
+  if (!access.ok()) return call.reply->Error(TextOf(access.status()));
+  absl::StatusOr<FeedRequest> request = FeedRequest::Parse(argv);
   if (!request.ok()) return call.reply->Error(TextOf(request.status()));
   auto& session = static_cast<ClientSession&>(*call.session);
   if (session.output_bytes() != 0) return call.reply->Error("ERR CHANGEFEED is invalid with pending output");
@@ -27,7 +30,8 @@ void FeedClients::Begin(Call& call) {
   if (const absl::Status reserved = thread.Reserve("changefeed"); !reserved.ok()) {
     return call.reply->Error("TRYAGAIN " + std::string(reserved.message()));
   }
-  clients_.push_back(std::make_unique<FeedClient>(node_, DetachFlow(call), *std::move(request), std::move(thread)));
+  clients_.push_back(std::make_unique<FeedClient>(node_, DetachFlow(call), *std::move(request), *std::move(access),
+                                                  std::move(thread)));
 }
 
 void FeedClients::List(std::vector<FlowClient>* clients) const {

@@ -19,8 +19,8 @@ struct FeedSelection {
   static constexpr size_t kMaxPatternBytes = size_t{64} << 10;  // of all patterns together
 
   std::set<std::string> matched, excluded;
-  std::set<uint32_t> databases;         // their numbers; an empty set selects all
-  std::bitset<storage::kSlots> copied;  // the slots of which the feed begins with a snapshot
+  std::set<uint32_t> databases;  // their numbers; an empty set selects all
+  std::bitset<storage::kSlots> copied = std::bitset<storage::kSlots>().set();  // the slots that a snapshot covers
 
   // Returns nothing unless the first argument is READABLE. Otherwise it shortens *argv so that the version is at index
   // 1, as FeedRequest::Parse expects. The message of an error is the reply.

@@ -30,11 +30,16 @@ class VisibleBody {
     return true;
   }
 
-  absl::Status Write(storage::RecordHeader header, RecordFilter::Sink sink) const {
+  absl::Status Write(storage::RecordHeader header, RecordFilter::Sink sink) {
     if (!needed_) return absl::OkStatus();
-    header.body_size = 0;
-    header.body_crc = 0;
-    for (const std::string_view piece : pieces_) header.body_size += piece.size();
+    uint64_t size = 0;
+    for (const std::string_view piece : pieces_) size += piece.size();
+    if (size != header.body_size) {
+      std::string& note = substitutes_.emplace_front();
+      storage::AppendResp({"SELECT:size/" + std::to_string(header.body_size), std::to_string(header.db)}, &note);
+      pieces_.insert(pieces_.begin(), note);
+      header.body_size = size + note.size();
+    }
     char head[storage::kRecordHeaderSize] = {};
     storage::EncodeRecordHeaderUnsummed(header, head);
     absl::Status status = sink({head, sizeof(head)});
