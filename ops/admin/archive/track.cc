@@ -3,9 +3,9 @@
 #include <utility>
 #include <vector>
 
-#include "ops/admin/base/identities.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/patience.h"
+#include "ops/admin/feed/membership_watch.h"
 
 namespace skein::admin {
 namespace {
@@ -36,25 +36,6 @@ class WholeDatabaseWatch {
   UnixMillis observed_;  // by the primary's clock
   Clock::time_point next_;
   bool sharded_ = true;
-};
-
-// A feed outlasts CLUSTER RESET. What the node logs in another cluster counts only once it has slots there, so its
-// identity is checked again before a change of its slots is archived.
-class MembershipWatch {
- public:
-  explicit MembershipWatch(Cluster* node) : node_(node) {}
-
-  absl::Status Admit(const FeedMessage& message) {
-    if (message.kind == FeedMessage::Kind::kSlotChange) due_ = !message.owned.empty() && !node_->id().empty();
-    if (message.kind != FeedMessage::Kind::kCheckpoint || !std::exchange(due_, false)) return absl::OkStatus();
-    // The last changes of a node that has just failed must still be archived.
-    const absl::Status status = node_->Verify(node_->entry());
-    return IsWrongNode(status) ? status : absl::OkStatus();
-  }
-
- private:
-  Cluster* const node_;
-  bool due_ = false;
 };
 
 }  // namespace

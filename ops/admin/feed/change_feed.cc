@@ -67,7 +67,8 @@ std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
     return reply.At(0).text == name && reply.elements.size() == words;
   };
   if (shards == 0) {
-    valid = is("begin", 3, Kind::kBegin);
+    valid = is("begin", 3, Kind::kBegin) || is("begin", 4, Kind::kBegin);
+    message.bytes = reply.At(3).text;
     message.shard = static_cast<uint32_t>(number(1, kMaxShards));
     message.number = number(2, kMaxDatabases);
     return valid && message.shard != 0 && message.number != 0 ? std::optional(std::move(message)) : std::nullopt;
@@ -81,7 +82,7 @@ std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
   message.shard = static_cast<uint32_t>(number(1, shards - 1));
   if (is("start", 3, Kind::kStart)) {
     message.lsn = number(2);
-  } else if (is("snapshot", 3, Kind::kSnapshot)) {
+  } else if (is("snapshot", 3, Kind::kSnapshot) || is("selected", 3, Kind::kRecords)) {
     message.bytes = std::move(reply.elements[2].text);
   } else if (is("snapshot-end", 3, Kind::kSnapshotEnd)) {
     message.number = number(2);
@@ -100,19 +101,23 @@ std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
 }
 
 absl::StatusOr<ChangeFeed> ChangeFeed::Open(const Address& primary, const Access& access,
-                                            const std::vector<std::string>& positions, bool snapshot) {
+                                            const std::vector<std::string>& positions, bool snapshot,
+                                            const std::vector<std::string>& readable) {
   ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(primary, access));
   Words request = {"CHANGEFEED", "2", !positions.empty() ? "FROM" : snapshot ? "SNAPSHOT" : "NOW"};
   request.insert(request.end(), positions.begin(), positions.end());
+  request.insert(request.begin() + 1, readable.begin(), readable.end());
   ChangeFeed feed(std::move(connection));
   feed.asked_ = SteadyTime::clock::now();
   ASSIGN_OR_RETURN(Reply first, feed.connection_->Try(request));
   if (first.is_error() && first.text.starts_with("ERR unsupported CHANGEFEED version")) {
+    if (!readable.empty()) return absl::FailedPreconditionError(primary.Text() + " must run Skein 0.5.0 or later");
     request[1] = "1";
     ASSIGN_OR_RETURN(first, feed.connection_->Try(request));
   }
   ASSIGN_OR_RETURN(const FeedMessage begin, feed.Interpret(std::move(first)));
   feed.databases_ = static_cast<uint32_t>(begin.number);
+  feed.view_ = begin.bytes;
   feed.ends_.resize(begin.shard);
   feed.verifiers_.resize(begin.shard);
   for (uint32_t shard = 0; shard < begin.shard; ++shard) {
@@ -150,16 +155,20 @@ absl::StatusOr<std::optional<FeedMessage>> ChangeFeed::Next(std::chrono::millise
   ASSIGN_OR_RETURN(const bool readable, connection_->Readable(wait));
   if (!readable) return std::optional<FeedMessage>();
   ASSIGN_OR_RETURN(FeedMessage message, Receive());
+  message.selected = !view_.empty();
   if (message.kind == FeedMessage::Kind::kRecords) {
+    if (message.selected) message.lsn = ends_[message.shard];
     if (message.lsn != ends_[message.shard]) return Malformed();
     if (!verifiers_[message.shard].Add(message.bytes)) {
       return absl::OutOfRangeError(fmt::format("{}: the AOF of storage shard {} has a wrong checksum near LSN {}",
                                                connection_->address().Text(), message.shard, message.lsn));
     }
-    ends_[message.shard] += message.bytes.size();
+    if (!message.selected) ends_[message.shard] += message.bytes.size();
   }
   for (size_t shard = 0; shard < message.positions.size(); ++shard) {
-    if (LsnOfPosition(message.positions[shard]) != ends_[shard]) return Malformed();
+    const std::optional<storage::Lsn> end = LsnOfPosition(message.positions[shard]);
+    if (message.selected) ends_[shard] = std::max(ends_[shard], end.value_or(0));
+    if (end != ends_[shard]) return Malformed();
   }
   if (message.kind == FeedMessage::Kind::kCheckpoint) TimeCheckpoint(&message);
   return std::optional(std::move(message));

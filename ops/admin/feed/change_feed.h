@@ -36,6 +36,7 @@ struct FeedMessage {
   uint64_t number = 0;  // kBegin: databases; kSnapshotEnd: bytes of memory; kCheckpoint: requests that it answers
   std::string bytes;
   bool exact = false;
+  bool selected = false;  // It is from a READABLE feed, whose records have gaps.
   std::vector<SlotRange> owned, open;
   // The slots that are known to change exactly here, each with its RoleChange::label.
   std::vector<std::pair<std::string, std::vector<SlotRange>>> changes;
@@ -48,6 +49,7 @@ struct FeedMessage {
 std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text);
 std::string SlotRangesText(const std::vector<SlotRange>& ranges);
 std::optional<storage::Lsn> LsnOfPosition(std::string_view position);
+inline std::string_view ReignOfPosition(std::string_view position) { return position.substr(0, position.rfind(':')); }
 // The positions before the first records of a shard. Nodes of release 0.4.0 answer them with NOHISTORY.
 std::vector<std::string> PositionsOfLogStart(uint32_t storage_shards);
 
@@ -56,8 +58,10 @@ std::vector<std::string> PositionsOfLogStart(uint32_t storage_shards);
 class ChangeFeed {
  public:
   // Continues after a checkpoint's `positions`. If there are none, it starts now, with or without a snapshot.
+  // `readable` is the word READABLE with its options, or empty for a feed of the complete logs.
   static absl::StatusOr<ChangeFeed> Open(const Address& primary, const Access& access,
-                                         const std::vector<std::string>& positions, bool snapshot);
+                                         const std::vector<std::string>& positions, bool snapshot,
+                                         const std::vector<std::string>& readable = {});
 
   // Nothing if no message arrives within `wait`.
   absl::StatusOr<std::optional<FeedMessage>> Next(std::chrono::milliseconds wait);
@@ -68,6 +72,8 @@ class ChangeFeed {
   uint32_t databases() const { return databases_; }
   // By storage shard, the end of the records that Next has returned.
   const std::vector<storage::Lsn>& ends() const { return ends_; }
+  // The digest of the keys that a READABLE feed shows. The ends of such a feed advance only at checkpoints.
+  const std::string& view() const { return view_; }
 
  private:
   explicit ChangeFeed(std::unique_ptr<Connection> connection) : connection_(std::move(connection)) {}
@@ -79,6 +85,7 @@ class ChangeFeed {
 
   std::unique_ptr<Connection> connection_;
   uint32_t databases_ = 0;
+  std::string view_;
   std::vector<storage::Lsn> ends_;
   std::vector<RecordVerifier> verifiers_;
   uint64_t requests_ = 0;

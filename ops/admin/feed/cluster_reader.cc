@@ -8,11 +8,6 @@
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
-namespace {
-
-std::string_view ReignOfPosition(std::string_view position) { return position.substr(0, position.rfind(':')); }
-
-}  // namespace
 
 std::string ClusterReader::Cursor() const {
   std::string text;
@@ -81,6 +76,9 @@ bool ClusterReader::Attach(const std::string& shard_id, const std::vector<storag
 absl::Status ClusterReader::Add(const std::string& shard_id, const FeedMessage& message) {
   using Kind = FeedMessage::Kind;
   Shard& shard = shards_.at(shard_id);
+  if (message.kind == Kind::kRecords && message.selected) {
+    return shard.records.AppendSelected(message.shard, message.bytes);
+  }
   if (message.kind == Kind::kRecords) return shard.records.Append(message.shard, message.lsn, message.bytes);
   if (message.kind == Kind::kSlotChange) {
     Log& log = shard.logs[message.shard];
@@ -94,6 +92,7 @@ absl::Status ClusterReader::Add(const std::string& shard_id, const FeedMessage& 
     shard.current = message.asked;
     shard.starved = false;
     for (uint32_t log = 0; log < shard.records.size(); ++log) {
+      if (message.selected) shard.records.SealSelected(log, LsnOfPosition(message.positions[log]).value_or(0));
       if (shard.records.reign(log).empty()) shard.records.set_reign(log, ReignOfPosition(message.positions[log]));
     }
   }

@@ -5,6 +5,7 @@
 
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/aof_tool/text.h"
 
 namespace skein::admin {
 namespace {
@@ -16,6 +17,19 @@ std::string UnitEffectsIn(std::string_view body) {
     if (words[0].starts_with(storage::kUnitEffect)) storage::AppendResp(words, &effects);
   }
   return effects;
+}
+
+// The size that the body of a record from a READABLE feed has in the log.
+uint64_t LoggedSizeOf(std::string_view body) {
+  constexpr std::string_view kNote = "SELECT:size/";
+  constexpr size_t kMaxNoteBytes = 64;
+  std::string_view start = body.substr(0, kMaxNoteBytes);
+  std::vector<std::string_view> words;
+  if (start.find(kNote) == std::string_view::npos || !storage::TakeResp(&start, &words) ||
+      !words[0].starts_with(kNote)) {
+    return body.size();
+  }
+  return ops::ParseNumber(words[0].substr(kNote.size())).value_or(body.size());
 }
 
 absl::StatusOr<SpooledBytes> CopyOfLog(LogSpool& log, storage::Lsn lsn, uint64_t size) {
@@ -41,30 +55,46 @@ absl::Status ShardLogs::Append(uint32_t log, storage::Lsn lsn, std::string_view 
 }
 
 void ShardLogs::Seal() {
-  for (Log& log : logs_) log.sealed = log.bytes.end();
+  for (Log& log : logs_) log.sealed = log.sealed_offset = log.bytes.end();
+}
+
+void ShardLogs::SealSelected(uint32_t log, storage::Lsn end) {
+  logs_[log].selected = true;
+  logs_[log].sealed = end;
+  logs_[log].sealed_offset = logs_[log].bytes.end();
 }
 
 absl::Status ShardLogs::Trim() {
-  for (Log& log : logs_) RETURN_IF_ERROR(log.bytes.Trim(log.lsn));
+  for (Log& log : logs_) RETURN_IF_ERROR(log.bytes.Trim(log.offset));
   return absl::OkStatus();
 }
 
 void ShardLogs::Rewind(uint32_t log, storage::Lsn lsn) {
-  logs_[log].lsn = lsn;
+  logs_[log].lsn = logs_[log].offset = lsn;
   logs_[log].head.reset();
 }
 
-void ShardLogs::Skip(uint32_t log) { Rewind(log, logs_[log].head->header.end()); }
+void ShardLogs::Skip(uint32_t log) {
+  Log& state = logs_[log];
+  if (!state.head) return;
+  state.lsn = state.head->header.end();
+  state.offset += storage::kRecordHeaderSize + state.head->body.view().size();
+  state.head.reset();
+}
 
 absl::StatusOr<LogRecord> ShardLogs::Load(uint32_t log) {
   LogSpool& bytes = logs_[log].bytes;
+  const uint64_t offset = logs_[log].offset;
   LogRecord record;
   record.log = log;
   record.reign = logs_[log].reign;
-  ASSIGN_OR_RETURN(const SpooledBytes header, CopyOfLog(bytes, lsn(log), storage::kRecordHeaderSize));
+  ASSIGN_OR_RETURN(const SpooledBytes header, CopyOfLog(bytes, offset, storage::kRecordHeaderSize));
   ASSIGN_OR_RETURN(record.header, storage::DecodeRecordHeaderUnsummed(header.view()));
-  if (record.header.lsn != lsn(log)) return absl::DataLossError(fmt::format("no record starts at LSN {}", lsn(log)));
-  ASSIGN_OR_RETURN(record.body, CopyOfLog(bytes, lsn(log) + storage::kRecordHeaderSize, record.header.body_size));
+  if (logs_[log].selected ? record.header.lsn < lsn(log) : record.header.lsn != lsn(log)) {
+    return absl::DataLossError(fmt::format("no record starts at LSN {}", lsn(log)));
+  }
+  ASSIGN_OR_RETURN(record.body, CopyOfLog(bytes, offset + storage::kRecordHeaderSize, record.header.body_size));
+  if (logs_[log].selected) record.header.body_size = LoggedSizeOf(record.body.view());
   if (size() > 1 && record.header.slot == storage::kNoSlot) {
     const std::string effects = UnitEffectsIn(record.body.view());
     ASSIGN_OR_RETURN(record.unit, storage::ReadUnitParts(record.header, effects, log, size()));
@@ -75,10 +105,12 @@ absl::StatusOr<LogRecord> ShardLogs::Load(uint32_t log) {
 
 absl::StatusOr<const LogRecord*> ShardLogs::Head(uint32_t log, storage::Lsn limit) {
   std::optional<LogRecord>& head = logs_[log].head;
-  for (; lsn(log) < std::min(limit, end(log)); Skip(log)) {
-    if (!head) {
+  for (limit = std::min(limit, end(log)); lsn(log) < limit; Skip(log)) {
+    if (!head && logs_[log].offset < logs_[log].sealed_offset) {
       ASSIGN_OR_RETURN(head, Load(log));
     }
+    logs_[log].lsn = head ? std::min(head->header.lsn, limit) : limit;  // This passes the records that are left out.
+    if (!head || lsn(log) == limit) break;
     if (head->header.kind == storage::RecordKind::kData) return &*head;
     if (head->header.kind != storage::RecordKind::kReign) continue;
     ASSIGN_OR_RETURN(const storage::Reign begun, storage::DecodeReignRecord(head->header, head->body.view()));
