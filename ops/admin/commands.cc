@@ -6,6 +6,7 @@
 #include "node/util/version.h"
 #include "ops/admin/archive/commands.h"
 #include "ops/admin/base/output.h"
+#include "ops/admin/changes/command.h"
 #include "ops/admin/data/commands.h"
 
 namespace skein::admin {
@@ -16,6 +17,7 @@ std::vector<Command> Commands() {
                                    RestartCommand(), RebalanceCommand(), DrainCommand(),  ConfigCommand(),
                                    AclCommand(),     DatabaseCommand()};
   for (Command& command : WithArchiveCommands(DataCommands())) commands.push_back(std::move(command));
+  commands.push_back(ChangesCommand());
   commands.push_back(KubernetesCommand());
   return commands;
 }

@@ -18,7 +18,7 @@ _STORAGE_ROOMS = "base values modules keyspace algebra rdb log shard folder impo
 _FOLDERS = {
     "bus": ["bus/" + room for room in BUS_ROOMS],
     "node": ["node/" + room for room in NODE_ROOMS + ["commands/docs", "http/console"]],
-    "ops/admin": ["ops/admin"] + ["ops/admin/" + room for room in ["archive", "base", "data", "feed", "http", "store"]],
+    "ops/admin": ["ops/admin"] + ["ops/admin/" + room for room in ["archive", "base", "changes", "data", "feed", "http", "store"]],
     "storage": ["storage"] + ["storage/" + room for room in _STORAGE_ROOMS],
 }
 

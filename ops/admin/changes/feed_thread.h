@@ -1,0 +1,68 @@
+// Reads the READABLE change feed of one primary on a thread of its own, until the connection ends.
+#ifndef SKEIN_OPS_ADMIN_CHANGES_FEED_THREAD_H_
+#define SKEIN_OPS_ADMIN_CHANGES_FEED_THREAD_H_
+
+#include <atomic>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "ops/admin/changes/wakeup.h"
+#include "ops/admin/feed/change_feed.h"
+#include "storage/base/thread.h"
+
+namespace skein::admin {
+
+// It stops reading while a megabyte of messages has not been taken.
+class FeedThread {
+ public:
+  struct Request {
+    Address primary;
+    Access access;
+    std::vector<std::string> readable;        // as for ChangeFeed::Open
+    std::vector<std::string> positions = {};  // Without any, the feed starts now.
+    bool try_log_start = false;               // It starts at the first records instead, if the node still has them.
+    bool copy = false;                        // It delivers only snapshots, and ends at the checkpoint after them.
+  };
+  struct Opening {
+    std::vector<storage::Lsn> starts;
+    std::string view;
+    bool now = false;  // The starts are the ends of the logs.
+  };
+
+  // `wakeup` is signaled whenever there is news, and outlives this object.
+  FeedThread(Request request, Wakeup* wakeup);
+  // Waits for the thread, which can take as long as a timeout of the connection.
+  ~FeedThread();
+  FeedThread(const FeedThread&) = delete;
+  FeedThread& operator=(const FeedThread&) = delete;
+
+  const Address& primary() const { return request_.primary; }
+  void Stop();
+
+  // Nothing until the primary has accepted the request.
+  std::optional<Opening> opening() const;
+  std::vector<FeedMessage> Take();
+  // The result of ChangeFeed, once the thread has ended and all messages have been taken.
+  std::optional<absl::Status> outcome() const;
+
+ private:
+  absl::Status Run();
+  absl::StatusOr<ChangeFeed> Connect();
+  void Publish(FeedMessage message);
+
+  const Request request_;
+  Wakeup* const wakeup_;
+  std::atomic<bool> stopping_ = false;
+  mutable storage::Mutex mutex_;
+  storage::CondVar room_;
+  std::optional<Opening> opening_ ABSL_GUARDED_BY(mutex_);
+  std::vector<FeedMessage> messages_ ABSL_GUARDED_BY(mutex_);
+  size_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::optional<absl::Status> outcome_ ABSL_GUARDED_BY(mutex_);
+  storage::Thread thread_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_CHANGES_FEED_THREAD_H_

@@ -1,0 +1,60 @@
+// Reads the committed changes of a running cluster, through failovers and resharding. It knows no output format.
+#ifndef SKEIN_OPS_ADMIN_CHANGES_LIVE_READER_H_
+#define SKEIN_OPS_ADMIN_CHANGES_LIVE_READER_H_
+
+#include <chrono>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "ops/admin/changes/shard_source.h"
+
+namespace skein::admin {
+
+// Used by one thread, which also runs the listener.
+class LiveReader final : private ClusterReader::Sink {
+ public:
+  struct Options {
+    ChangeCursor from;                   // For a new stream, only `copies` is set.
+    std::vector<std::string> selection;  // the options of CHANGEFEED READABLE
+    std::chrono::seconds retry_limit;    // for how long no node at all may answer
+  };
+
+  // `listener` and `output` outlive the result.
+  static absl::StatusOr<std::unique_ptr<LiveReader>> Open(Cluster cluster, const Options& options,
+                                                          ChangeListener* listener, Output* output);
+  ~LiveReader();
+  LiveReader(const LiveReader&) = delete;
+  LiveReader& operator=(const LiveReader&) = delete;
+
+  // Waits briefly for news, and delivers some of what is ready. An error is final, and leaves no valid cursor.
+  absl::Status Step();
+
+  // The position after everything that has been delivered.
+  ChangeCursor Cursor() const;
+  Slots Unsynced() const { return context_.Unsynced(); }
+  // Whether every shard is being read, every slot is synced, and all that was committed before Open has been delivered.
+  bool Complete() const;
+  // Unavailable, with the reason, if the stream cannot become complete until something changes in the cluster.
+  absl::Status Obstacle() const;
+
+ private:
+  LiveReader(Cluster cluster, const Options& options, ClusterReader reader, ChangeListener* listener, Output* output);
+
+  absl::Status FeedAll();
+  absl::Status ReadAhead();
+  absl::Status OnTransaction(const Transaction& transaction) override;
+  absl::Status OnLost(const Slots& slots, SlotLoss why) override;
+
+  LiveContext context_;
+  ShardWatch watch_;
+  std::shared_ptr<const ShardListing> listing_;
+  Clock::time_point all_attached_;  // when the last listing began of which the reader has every shard
+  std::map<std::string, ShardSource> sources_;
+  Change change_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_CHANGES_LIVE_READER_H_

@@ -1,0 +1,48 @@
+// A snapshot of some slots of one primary. It is downloaded into temporary files before any of it is delivered, so that
+// it holds only committed changes, and a slow consumer does not keep it open on the node. Used by one thread.
+#ifndef SKEIN_OPS_ADMIN_CHANGES_SLOT_COPY_H_
+#define SKEIN_OPS_ADMIN_CHANGES_SLOT_COPY_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "ops/admin/base/scratch_file.h"
+#include "ops/admin/changes/feed_thread.h"
+#include "ops/admin/changes/listener.h"
+#include "storage/log/base_head.h"
+
+namespace skein::admin {
+
+class SlotCopy {
+ public:
+  SlotCopy(FeedThread::Request request, const Slots& slots, Wakeup* wakeup);
+
+  const Slots& slots() const { return slots_; }
+  // Stores what has arrived, without waiting. Unavailable if the download has failed.
+  absl::Status Receive();
+  bool complete() const { return !positions_.empty(); }
+
+  // ---- Once it is complete
+  // Whether it is from the same logs, and shows the same keys, as a feed with this checkpoint and view.
+  bool Matches(const std::vector<std::string>& positions, const std::string& view) const;
+  // The LSN of each storage shard's snapshot, for those that have any of the slots.
+  absl::StatusOr<std::map<uint32_t, storage::Lsn>> ReadLsns();
+  // Delivers these slots of one storage shard, from OnSnapshot to OnSynced, and deletes its file. `between_keys` runs
+  // now and then.
+  absl::Status Deliver(uint32_t log, const Slots& slots, ChangeListener& listener,
+                       absl::FunctionRef<absl::Status()> between_keys);
+
+ private:
+  const Slots slots_;
+  FeedThread feed_;
+  std::map<uint32_t, std::unique_ptr<ScratchFile>> files_;  // by storage shard
+  std::vector<std::string> positions_;                      // of the checkpoint after the snapshots
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_CHANGES_SLOT_COPY_H_
