@@ -49,6 +49,7 @@
   ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
                        Skein: lost writes, cutover time, and the tool's memory, also at ten times the size
   ops/bench archive    a primary's CPU time per write with skein-admin backup --follow, against that with a replica
+  ops/bench changes    the delay and rate of skein-admin changes, and the write rate while its consumer stalls
   ops/bench stalls     the slowest command while tables and large values grow, shrink and are saved (Skein alone), and
                        the longest pause that a group with a million pending entries causes; --only tables,groups
   ops/bench storm      Skein alone: the effect of heavy cluster bus traffic, with bus-io-threads auto and 0
@@ -71,12 +72,12 @@ from typing import Sequence
 import launcher
 import resp
 import terminal
-from benchmarks import (bench_acl, bench_archive, bench_bus, bench_clients, bench_commands, bench_cores, bench_datasets,
-                        bench_defrag, bench_expiry, bench_failover, bench_hit_rate, bench_idle, bench_import,
-                        bench_json, bench_latency, bench_loads, bench_log, bench_memory, bench_migration, bench_peers,
-                        bench_proxy, bench_pubsub, bench_quorum, bench_replication, bench_scaling, bench_scripts,
-                        bench_snapshot, bench_stalls, bench_steady, bench_storm, bench_threads, bench_unsharded,
-                        servers, termination)
+from benchmarks import (bench_acl, bench_archive, bench_bus, bench_changes, bench_clients, bench_commands, bench_cores,
+                        bench_datasets, bench_defrag, bench_expiry, bench_failover, bench_hit_rate, bench_idle,
+                        bench_import, bench_json, bench_latency, bench_loads, bench_log, bench_memory, bench_migration,
+                        bench_peers, bench_proxy, bench_pubsub, bench_quorum, bench_replication, bench_scaling,
+                        bench_scripts, bench_snapshot, bench_stalls, bench_steady, bench_storm, bench_threads,
+                        bench_unsharded, servers, termination)
 from benchmarks.bench_peers import Row
 
 PIPELINES = (1, 16, 64)
@@ -156,7 +157,7 @@ def main() -> int:
     parser.add_argument("what", nargs="?",
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
-                                 "threads", "acl", "quorum", "unsharded", "import", "archive",
+                                 "threads", "acl", "quorum", "unsharded", "import", "archive", "changes",
                                  "loads", "defrag", "datasets",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
                                  "pubsub", "proxy", "bus", "all"))
@@ -265,7 +266,7 @@ def main() -> int:
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
              "datasets": bench_datasets.datasets, "bus": bench_bus.bus,
-             "proxy": bench_proxy.proxy, "archive": bench_archive.archive,
+             "proxy": bench_proxy.proxy, "archive": bench_archive.archive, "changes": bench_changes.changes,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow, "json": bench_json.documents,
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
