@@ -9,8 +9,8 @@ PROGRAM = bazel.ROOT / "ops" / "chaos" / "skein-chaos"
 # The modules of ops/lib that it imports.
 LIBRARY = ("digests", "faulty_disk", "launcher", "peers", "ports", "process", "redis_server", "resp", "sanitizers",
            "terminal")
-# The production campaign takes its configuration from these files.
-DATA = ("docs/production.md", "deploy/monitoring/alerts.yaml")
+# The production campaign takes its configuration and its consumer of changes from these files.
+DATA = ("docs/production.md", "deploy/monitoring/alerts.yaml", "docs/examples/mirror.py", "docs/examples/mirror_ops.py")
 
 
 def write(folder: pathlib.Path, documents: pathlib.Path) -> None:

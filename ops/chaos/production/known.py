@@ -18,13 +18,7 @@ class Known:
     event: str = ""  # a regular expression that an event of the round must contain
 
 
-KNOWN = (
-    Known("a clock step makes the archive restore the data of another time",
-          r"archive behind: |restore differs: .*(: it (has|lacks) write |\((stale read|value from the future)\)$)",
-          r"^clocks: "),
-    Known("the follower stops archiving when the node that it was given leaves",
-          r"(archive behind|follower exited): ", r"^remove the follower's node"),
-)
+KNOWN: tuple[Known, ...] = ()
 
 
 def match(finding: Finding, events: Sequence[str]) -> str:

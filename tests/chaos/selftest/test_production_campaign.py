@@ -18,6 +18,7 @@ from errors import Unexpected, await_true
 from judge.linear import SharedKey
 from messaging import Messaging
 from production import command, manual
+from production.checks import changes
 from production.checks.monitoring import long_outage, outages
 from production.cluster import ADMIN, APP
 from production.plugins import BASIC, Step
@@ -101,6 +102,7 @@ def findings_fixture(tmp_path_factory: pytest.TempPathFactory) -> str:
             note(self, record, reply)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Messaging, "_note", miss_some_messages)
+        patch.setattr(changes, "OPTIONS", (*changes.OPTIONS, "--exclude", "*whole:1:second"))
         try:
             site = open_site(page, options, options.node, {}, tmp_path_factory.mktemp("site"), random.Random(1), undo)
             play(site, trial, [Step("planted", BASIC, "", plant_faults)])
@@ -111,7 +113,7 @@ def findings_fixture(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 @pytest.mark.parametrize("finding", [
     "lost: .*shared", "node aborted: ", "message lost: ", "restore differs: .*shared", "archive behind: ",
-    "lost: .*whole:0", "torn write: .*whole:1", "restore differs: .*whole:0",
+    "lost: .*whole:0", "torn write: .*whole:1", "restore differs: .*whole:0", "mirror differs: .*whole:1:second",
     "revoked login works: .* the ordinary port of node-5", "revoked login works: .* the proxy-port of node-0",
     "revoked login works: .* the console of", "revoked session lasts: .* the ordinary port",
     "revoked session lasts: .* the proxy-port", "unreported outage: the doctor saw no problem"])

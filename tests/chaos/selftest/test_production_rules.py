@@ -3,6 +3,7 @@
 import contextlib
 import math
 import pathlib
+import random
 import shutil
 import subprocess
 import time
@@ -16,7 +17,7 @@ from judge.history import Finding, Outcome
 from judge.linear import SharedKey
 from packages import package_chaos
 from production import admin, alerts, command, known, manual, plugins, rounds, site
-from production.checks import archive, caches, data, logins, monitoring, proxy
+from production.checks import archive, caches, changes, data, logins, monitoring, proxy
 from record import Trial
 
 ACKNOWLEDGED, UNKNOWN, REFUSED = Outcome.ACKNOWLEDGED, Outcome.UNKNOWN, Outcome.REFUSED
@@ -77,6 +78,26 @@ def test_a_restore_has_exactly_the_writes_of_its_time(restored: list[int], words
     key = key_with((1, 2, ACKNOWLEDGED), (4, 6, ACKNOWLEDGED), (7, 8, ACKNOWLEDGED))
     found = archive.difference(key, restored, [1, 2, 3], 5)
     assert words in found and bool(found) == bool(words)
+
+
+def test_the_ends_of_every_listed_period_are_restored() -> None:
+    chosen = archive.times_to_restore([(0, 2000), (5000, 9000)], 1000, 8000, [2500, 6000], random.Random(1))
+    assert {2000, 5000, 8000} < set(chosen) and any(6000 <= millis < 7000 for millis in chosen)
+    assert all(1000 <= millis <= 2000 or 5000 <= millis <= 8000 for millis in chosen)
+    assert not archive.times_to_restore([(0, 900)], 1000, 8000, [500], random.Random(1))
+
+
+@pytest.mark.parametrize("period, possible", [((10, 20), True), ((9, 20), False), ((15, 21), False)])
+def test_a_listed_time_lies_within_the_round(period: tuple[int, int], possible: bool) -> None:
+    assert bool(archive.impossible_periods([period], 10, 20)) != possible
+
+
+def test_a_mirror_differs_by_any_key_value_or_expiration_time() -> None:
+    stored = {(0, name): ("string", b"1", -1) for name in (b"same", b"value", b"expiry", b"missing")}
+    mirrored = {(0, b"same"): ("string", bytearray(b"1"), -1), (0, b"value"): ("string", b"11", -1),
+                (0, b"expiry"): ("string", b"1", 5), (1, b"extra"): ("string", b"1", -1)}
+    found = [str(one).split(": ")[1] for one in changes.differences(mirrored, stored)]
+    assert found == ["expiry", "missing", "value", "extra"]
 
 
 @pytest.mark.parametrize("final, late", [([1, 2, 3], False), ([2, 1, 3], False), ([2, 3], False), ([2, 3, 1], True)])
@@ -200,19 +221,3 @@ def test_a_follower_must_not_crash_when_it_is_stopped(on_stop: str, crashes: int
     finally:
         follower.stop()
     assert len(follower.crashes) == crashes and not follower.exits
-
-
-UNFIT = "writes do not resume: hung-syncs-then-primary: node-0 restarted while its replica node-3 has a hung disk, "
-
-
-@pytest.mark.parametrize("finding, event, excused", [
-    (UNFIT + "and the shard of node-0 accepts no writes", "", False),
-    ("late write: key: INDOUBT the connection to the primary of its slot was lost", "", False),
-    ("restore differs: key: it lacks write 1", "clocks: node-1 +60 s", True),
-    ("restore differs: key: write 1 (value from the future)", "clocks: node-1 +60 s", True),
-    ("restore differs: key: its value is not a prefix of the final one", "clocks: node-1 +60 s", False),
-    ("restore differs: key: writes 1 and 2 (partial transaction)", "clocks: node-1 +60 s", False),
-    ("follower exited: max number of clients", "step descriptor-limit", False)])
-def test_a_known_fault_excuses_no_similar_one(finding: str, event: str, excused: bool) -> None:
-    kind, words = finding.split(": ", 1)
-    assert bool(known.match(Finding(kind, "", words), [event])) == excused

@@ -3,6 +3,7 @@
 import contextlib
 import datetime
 import json
+import random
 import time
 from typing import Sequence
 
@@ -20,7 +21,7 @@ from production.whole_load import DATABASE, parts_of
 from shared import values_of
 
 DIFFERS, BEHIND, EXITED = "restore differs", "archive behind", "follower exited"
-_RESTORES = 3
+_SAMPLES, _EDGES = 2, 8
 _MARGIN = 0.005  # seconds; the archive's times have a resolution of one millisecond
 
 
@@ -35,6 +36,26 @@ def difference(key: SharedKey, restored: Sequence[int], final: Sequence[int], mo
         if write.number not in present and write.outcome is Outcome.ACKNOWLEDGED and write.ended < moment - _MARGIN:
             return "it lacks write %d, which was acknowledged %.3f s earlier" % (write.number, moment - write.ended)
     return ""
+
+
+def times_to_restore(periods: Sequence[tuple[int, int]], first: int, last: int, events: Sequence[int],
+                     chance: random.Random) -> list[int]:
+    """Chooses among the listed milliseconds from `first` to `last`. Errors are most likely at the ends of a period and
+    in the second after an event, so those are tried besides random ones and the last one."""
+    listed = {millis for low, high in periods for millis in range(max(low, first), min(high, last) + 1)}
+    edges = {millis for period in periods for millis in period}
+    eventful = {millis + chance.randrange(1000) for millis in events}
+    chosen = set(sorted(listed)[-1:])
+    for times, count in (edges & listed, _EDGES), (eventful & listed, _SAMPLES), (listed, _SAMPLES):
+        chosen.update(chance.sample(sorted(times), min(count, len(times))))
+    return sorted(chosen)
+
+
+def impossible_periods(periods: Sequence[tuple[int, int]], began: int, now: int) -> list[Finding]:
+    """No data belongs to a time before the cluster was started, or to one that has not come yet."""
+    return [Finding(DIFFERS, "", "the times from %+.3f s to %+.3f s are listed, but the round has lasted %.3f s"
+                    % ((low - began) / 1000, (high - began) / 1000, (now - began) / 1000))
+            for low, high in periods if low < began or high > now]
 
 
 class Archive(Check):
@@ -59,7 +80,11 @@ class Archive(Check):
         if not current or not any(last >= goal * 1000 for _, last in periods):
             found.append(Finding(BEHIND, "", "the end of the round %s; the follower last said: %s" % (
                 "is reported as archived, but is not listed" if current else "is not archived", said)))
+        found += impossible_periods(periods, self._millis(stage.trial.began), int(time.time() * 1000))
         return found + self._restore_some(periods)
+
+    def _millis(self, moment: float) -> int:
+        return int((moment + self._epoch) * 1000)
 
     def _reported(self) -> int:
         return max(int(node.info("persistence").get("last_archived_time", 0)) for node in self.stage.fleet.nodes)
@@ -74,11 +99,10 @@ class Archive(Check):
                 for changes in listing["changes"] for one in changes["restorable"]]
 
     def _restore_some(self, periods: list[tuple[int, int]]) -> list[Finding]:
-        """Restores the last listed time of the round, and random ones."""
         stage, setup = self.stage, self.stage.site.setup
-        first, last = (int((at + self._epoch) * 1000) for at in (stage.trial.struck, stage.trial.ended))
-        listed = [millis for low, high in periods for millis in range(max(low, first), min(high, last) + 1)]
-        if not listed:
+        chosen = times_to_restore(periods, self._millis(stage.trial.struck), self._millis(stage.trial.ended),
+                                  [self._millis(moment) for moment, _ in stage.trial.events], stage.random)
+        if not chosen:
             return [Finding(BEHIND, "", "no time of the round is listed, so none was restored")]
         final, found = final_values(stage), []
         target = launcher.Server(setup.binary, setup.folder / "restored", 7000, cluster_enabled="no", client_loops=1)
@@ -87,7 +111,7 @@ class Archive(Check):
                 stack.enter_context(target)
             except launcher.NotReady as error:
                 raise Unexpected(str(error)) from None
-            for millis in (*stage.random.choices(listed, k=_RESTORES - 1), listed[-1]):
+            for millis in chosen:
                 found += self._restore(target, millis, final)
         return found
 
