@@ -17,7 +17,8 @@ from support import clusters, harness, runbooks
 from support.wire import Wire
 
 # The modules with further fixtures and hooks.
-pytest_plugins = ["support." + name for name in ("browser", "buckets", "client_ports", "client_processes", "extras",
+pytest_plugins = ["support." + name for name in ("browser", "buckets", "change_streams", "client_ports",
+                                                 "client_processes", "extras",
                                                  "followers", "imports", "loading", "node_faults", "ops_scripts",
                                                  "quorum_trio", "replica_groups")]
 

@@ -13,6 +13,7 @@ absl::StatusOr<std::string> ReadCursorText(const std::string& path) {
 }
 
 absl::StatusOr<CursorFile> CursorFile::Open(const std::string& path) {
+  if (path.empty()) return absl::InvalidArgumentError("--cursor-file needs a file name");
   absl::StatusOr<std::unique_ptr<storage::FileLock>> lock = storage::RealFileSystem()->Lock(path + ".lock");
   if (absl::IsFailedPrecondition(lock.status())) {
     return absl::FailedPreconditionError(path + " is in use by another process; give each consumer its own file");
