@@ -8,9 +8,11 @@
 namespace skein::ops {
 
 absl::StatusOr<storage::UnixMillis> ParseRestoreTime(std::string_view text) {
+  if (text.starts_with('@')) text.remove_prefix(1);
+  if ((text.size() == 16 || text.size() == 19) && ParseNumber(text)) text = text.substr(0, 13);
   const std::optional<storage::UnixMillis> time = ParseTime(text);
   const std::string_view whole = text.substr(0, text.find('.'));
-  const bool is_date = whole.find('-') != std::string_view::npos;
+  const bool is_date = !ParseNumber(whole);
   if (time && (is_date || whole.size() == 10 || whole.size() == 13)) return *time;
   return absl::InvalidArgumentError(
       "--to-time: '" + std::string(text) + (time ? "' is ambiguous" : "' is not a valid time") +

@@ -9,8 +9,8 @@
 
 namespace skein::ops {
 
-// As ParseTime, but a number must have 10 digits (seconds) or 13 (milliseconds): any other is more likely a date, such
-// as 20261229. InvalidArgument, with the forms that are accepted.
+// As ParseTime, but a number must have 10, 13, 16 or 19 digits (seconds to nanoseconds), and may follow an @. Any other
+// is more likely a date, such as 20261229. InvalidArgument, with the forms that are accepted.
 absl::StatusOr<storage::UnixMillis> ParseRestoreTime(std::string_view text);
 
 }  // namespace skein::ops

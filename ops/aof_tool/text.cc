@@ -1,5 +1,6 @@
 #include "ops/aof_tool/text.h"
 
+#include <algorithm>
 #include <charconv>
 #include <chrono>
 #include <cstdio>
@@ -38,7 +39,7 @@ bool Take(std::string_view* text, std::string_view any_of) {
 
 // "004" of ".004": what is finer than a millisecond is dropped.
 bool TakeFraction(std::string_view* text, UnixMillis* millis) {
-  if (!Take(text, ".")) return true;
+  if (!Take(text, ".,")) return true;
   size_t digits = 0;
   for (UnixMillis unit = 100; !text->empty() && text->front() >= '0' && text->front() <= '9'; unit /= 10, ++digits) {
     *millis += (text->front() - '0') * unit;
@@ -47,34 +48,98 @@ bool TakeFraction(std::string_view* text, UnixMillis* millis) {
   return digits > 0;
 }
 
-std::optional<UnixMillis> ParseDate(std::string_view text) {
-  int year, month, day, hour, minute, second;
-  if (!TakeNumber(&text, 4, &year) || !Take(&text, "-") || !TakeNumber(&text, 2, &month) || !Take(&text, "-") ||
-      !TakeNumber(&text, 2, &day) || !Take(&text, "Tt ") || !TakeNumber(&text, 2, &hour) || !Take(&text, ":") ||
-      !TakeNumber(&text, 2, &minute) || !Take(&text, ":") || !TakeNumber(&text, 2, &second)) {
-    return std::nullopt;
+// Takes one of the three-letter `names` off the front, and returns its number from 1, or 0.
+int TakeName(std::string_view* text, std::string_view names) {
+  for (size_t at = 0; at < names.size(); at += 4) {
+    if (!text->starts_with(names.substr(at, 3))) continue;
+    text->remove_prefix(3);
+    return static_cast<int>(at / 4 + 1);
   }
-  const std::chrono::year_month_day date(std::chrono::year(year), std::chrono::month(static_cast<unsigned>(month)),
-                                         std::chrono::day(static_cast<unsigned>(day)));
-  if (!date.ok() || hour > 23 || minute > 59 || second > 60) return std::nullopt;
+  return 0;
+}
+
+// Other names of zones are ambiguous, and so is "UTC+2", which POSIX places west of Greenwich.
+bool TakeZone(std::string_view* text, int* minutes_east) {
+  Take(text, " ");
+  if (Take(text, "Zz") || TakeName(text, "UTC GMT utc") != 0) return true;
+  const int sign = text->starts_with('-') ? -1 : 1;
+  int hours = 0, minutes = 0;
+  if (!Take(text, "+-") || !TakeNumber(text, 2, &hours)) return false;
+  if ((Take(text, ":") || (!text->empty() && text->front() != ' ')) && !TakeNumber(text, 2, &minutes)) return false;
+  *minutes_east = sign * (hours * 60 + minutes);
+  // Go prints the name of the zone after its offset.
+  if (text->size() > 3 && text->front() == ' ' &&
+      std::ranges::all_of(text->substr(1), [](char c) { return c >= 'A' && c <= 'Z'; })) {
+    *text = {};
+  }
+  return hours <= 23 && minutes <= 59;
+}
+
+struct DateFields {
+  int year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0, minutes_east = 0;
   UnixMillis millis = 0;
-  if (!TakeFraction(&text, &millis)) return std::nullopt;
-  int offset = 0;  // minutes east
-  if (text.empty()) return std::nullopt;
-  const char zone = text.front();
-  if (Take(&text, "+-")) {
-    int hours, minutes;
-    if (!TakeNumber(&text, 2, &hours) || !Take(&text, ":") || !TakeNumber(&text, 2, &minutes) || hours > 23 ||
-        minutes > 59) {
-      return std::nullopt;
-    }
-    offset = (hours * 60 + minutes) * (zone == '-' ? -1 : 1);
-  } else if (!Take(&text, "Zz")) {
-    return std::nullopt;
+};
+
+bool TakeHalfOfDay(std::string_view* text, int* hour) {
+  const int half = TakeName(text, " AM, PM");
+  if (half == 0) return true;
+  if (*hour == 0 || *hour > 12) return false;
+  *hour = *hour % 12 + 12 * (half - 1);
+  return true;
+}
+
+// The letters are those of strftime, except that T separates the date from the time.
+bool TakeDateField(char letter, std::string_view* text, DateFields* fields) {
+  switch (letter) {
+    case 'Y':
+      return TakeNumber(text, 4, &fields->year);
+    case 'm':
+      return TakeNumber(text, 2, &fields->month);
+    case 'b':
+      fields->month = TakeName(text, "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec");
+      return fields->month != 0;
+    case 'd':
+      return TakeNumber(text, 2, &fields->day);
+    case 'e':
+      Take(text, " ");
+      return TakeNumber(text, 2, &fields->day) || TakeNumber(text, 1, &fields->day);
+    case 'T':
+      return Take(text, "Tt ");
+    case 'H':
+      return TakeNumber(text, 2, &fields->hour);
+    case 'M':
+      return TakeNumber(text, 2, &fields->minute);
+    case 'S':
+      return TakeNumber(text, 2, &fields->second) && TakeFraction(text, &fields->millis) &&
+             TakeHalfOfDay(text, &fields->hour);
+    case 'z':
+      return TakeZone(text, &fields->minutes_east);
+    default:
+      return Take(text, {&letter, 1});
   }
-  if (!text.empty()) return std::nullopt;
+}
+
+std::optional<UnixMillis> ParseDateAs(std::string_view form, std::string_view text) {
+  DateFields f;
+  for (const char letter : form) {
+    if (!TakeDateField(letter, &text, &f)) return std::nullopt;
+  }
+  const auto date = std::chrono::year(f.year) / f.month / f.day;
+  if (!text.empty() || !date.ok() || f.hour > 23 || f.minute > 59 || f.second > 60) return std::nullopt;
   const UnixMillis days = std::chrono::sys_days(date).time_since_epoch().count();
-  return days * kDay + ((hour * 60 + minute - offset) * 60 + second) * kSecond + millis;
+  return days * kDay + ((f.hour * 60 + f.minute - f.minutes_east) * 60 + f.second) * kSecond + f.millis;
+}
+
+std::optional<UnixMillis> ParseDate(std::string_view text) {
+  if (TakeName(&text, "Mon Tue Wed Thu Fri Sat Sun") != 0) {
+    Take(&text, ",");
+    Take(&text, " ");
+  }
+  for (const char* const form : {"Y-m-dTH:M:Sz", "Y-m-dTH:Mz", "Y-m-dTH-M-Sz", "YmdTHMSz", "Y/m/d H:M:Sz",
+                                 "b e H:M:Sz Y", "b e H:M:S Yz", "e b Y H:M:Sz", "e b H:M:Sz Y", "d/b/Y:H:M:Sz"}) {
+    if (const std::optional<UnixMillis> time = ParseDateAs(form, text)) return time;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -101,7 +166,7 @@ std::optional<uint64_t> ParseNumber(std::string_view text, uint64_t max) {
 }
 
 std::optional<UnixMillis> ParseTime(std::string_view text) {
-  if (text.size() > 4 && text[4] == '-') return ParseDate(text);
+  if (text.find_first_not_of("0123456789.") != std::string_view::npos) return ParseDate(text);
   const size_t point = text.find('.');
   const std::optional<uint64_t> whole = ParseNumber(text.substr(0, point), kFirstMillis * kFirstMillis / 1'000'000);
   if (!whole.has_value()) return std::nullopt;

@@ -13,8 +13,8 @@ namespace skein::ops {
 
 // "2026-11-22T01:02:03.004Z". A time outside the years 0 to 9999 is shown as milliseconds.
 std::string TimeText(storage::UnixMillis time);
-// RFC 3339 ("2026-11-22T01:02:03Z", with a fraction, with an offset; a blank for the T), or a number: seconds since
-// 1970, with a fraction if need be, milliseconds from 100,000,000,000 on. Nothing if it is neither.
+// A date and time with an offset, Z, UTC or GMT, as ISO 8601, RFC 2822, date, Git or an access log has it. Or a number:
+// seconds since 1970, with a fraction if need be, milliseconds from 100,000,000,000 on. Nothing if it is neither.
 std::optional<storage::UnixMillis> ParseTime(std::string_view text);
 
 // A number without sign, at most `max`.
