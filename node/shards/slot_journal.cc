@@ -12,9 +12,9 @@ namespace {
 // A failover moves no slot out of the shard. The former primary is about to replicate its successor's log.
 bool HasSuccessorInShard(const bus::Topology* topology) {
   if (topology == nullptr || topology->me().slot_count != 0) return false;
-  return topology->unsharded || std::ranges::any_of(topology->nodes, [topology](const bus::TopologyNode& node) {
-           return node.slot_count != 0 && node.shard_id() == topology->me().shard_id();
-         });
+  return std::ranges::any_of(topology->nodes, [topology](const bus::TopologyNode& node) {
+    return node.slot_count != 0 && node.shard_id() == topology->me().shard_id();
+  });
 }
 
 bool HasSlotOfHost(const bus::SlotSet& slots, const ShardHost& host, uint32_t storage_shards) {
