@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "ops/admin/archive/flushes.h"
 #include "ops/admin/archive/timeline.h"
 
 namespace skein::admin {
@@ -83,6 +84,101 @@ TEST(Timeline, AMigrationThatNoNodeRemembersLeavesAGap) {
   chains[0].until = 9000;
   ChangeSlots(chains[1], 700, 3000, "0-0");
   EXPECT_EQ(Timeline(chains).Restorable(), (std::vector<Period>{{10, 1000}, {3000, 9000}}));
+}
+
+void LogMark(Chain& chain, Lsn lsn, UnixMillis time, const storage::SlotMark& mark) {
+  FeedMessage message;
+  message.lsn = lsn;
+  message.time = time;
+  ASSERT_TRUE(message.ParseSlots(mark));
+  chain.NoteSlots(message);
+  chain = Chain::Parse(chain.Text()).value();
+}
+
+// `seen` is the follower's time if the feed has noticed a step.
+void Checkpoint(Chain& chain, Lsn lsn, UnixMillis time, UnixMillis seen = 0, const std::vector<Flush>& flushes = {}) {
+  FeedMessage message;
+  message.time = time;
+  message.positions = {"position:" + std::to_string(lsn)};
+  message.clock_stepped = seen != 0;
+  const UnixMillis segment = chain.SegmentTime();
+  chain.NoteCheckpoint(message, flushes, seen);
+  chain = Chain::Parse(chain.Text()).value();
+  EXPECT_GT(chain.SegmentTime(), segment);
+}
+
+TEST(Timeline, HandoversOrderOwnersWhateverTheirClocksSay) {
+  const Period all{10, 90'000};
+  std::vector<Chain> chains = {ChainOf("a", all, "0-16383"), ChainOf("b", all, ""), ChainOf("c", all, "")};
+  LogMark(chains[0], 500, 1000, {"1-16383", "", "1=0-0"});
+  LogMark(chains[1], 600, 61'000, {"0-0", "", "1=0-0"});
+  LogMark(chains[1], 700, 62'000, {"", "", "2=0-0"});
+  LogMark(chains[2], 800, 2000, {"0-0", "", "2=0-0"});
+  EXPECT_EQ(Timeline(chains).Restorable(), std::vector{all});
+  EXPECT_EQ(SourcesOfSlot0(chains, 1500), "a<500");
+  EXPECT_EQ(SourcesOfSlot0(chains, 61'500), "c");
+  EXPECT_TRUE(chains[1].Text().starts_with("skein-changes 1\n"));
+  chains.erase(chains.begin() + 1);
+  EXPECT_EQ(SourcesOfSlot0(chains, 1500), "refused");
+}
+
+TEST(Timeline, AMigratingSlotIsCoveredWhileItsTargetIsArchived) {
+  std::vector<Chain> chains = {ChainOf("a", {10, 9000}, "0-16383"), ChainOf("b", {10, 5000}, "")};
+  LogMark(chains[0], 400, 800, {"0-16383", "0-0", "b=0-0"});
+  EXPECT_EQ(Timeline(chains).Latest(), 5000);
+  EXPECT_EQ(RangesText(Timeline(chains).Uncovered(5001)), "0");
+  EXPECT_EQ(SourcesOfSlot0(chains, 900), "a");
+  LogMark(chains[1], 400, 700, {"0-0", "", "=0-0"});
+  EXPECT_EQ(SourcesOfSlot0(chains, 900), "b");
+}
+
+TEST(Timeline, TheTimesOfAClockThatWasBrieflyWrongAreLeftOut) {
+  for (const UnixMillis wrong : {5000, 900'000}) {
+    std::vector<Chain> chains = {ChainOf("a", {100'000, 110'000}, "0-16383")};
+    Checkpoint(chains[0], 200, wrong, wrong);
+    Checkpoint(chains[0], 300, wrong + 800, 0, {{wrong + 1, "FLUSHALL"}});
+    Checkpoint(chains[0], 400, 111'000, 111'000);
+    Checkpoint(chains[0], 500, 120'000);
+    const Timeline timeline(chains);
+    EXPECT_EQ(timeline.Restorable(), (std::vector<Period>{{100'000, 110'000}, {111'000, 120'000}}));
+    EXPECT_EQ(timeline.Plan(110'000).value()[0].ceilings[0], 100u);
+    EXPECT_EQ(timeline.Plan(111'000).value()[0].floors[0], 400u);
+    EXPECT_EQ(FlushesOf(chains).at(0).time, 110'001);
+    EXPECT_EQ(LastTimeOf(chains[0]), 120'000);
+  }
+}
+
+TEST(Timeline, ARepeatedTimeMeansItsLastOccurrence) {
+  std::vector<Chain> chains = {ChainOf("a", {10, 90'000}, "0-16383")};
+  EXPECT_EQ(Timeline(chains).Restorable(50'000), (std::vector<Period>{{10, 50'000}}));
+  Checkpoint(chains[0], 200, 50'000);
+  Checkpoint(chains[0], 300, 60'000);
+  EXPECT_EQ(Timeline(chains).Restorable(), (std::vector<Period>{{10, 60'000}}));
+  EXPECT_EQ(Timeline(chains).Plan(55'000).value()[0].floors[0], 200u);
+}
+
+TEST(Timeline, AChainFromTheFutureYieldsToALaterOne) {
+  std::vector<Chain> chains = {ChainOf("a", {8000, 9000}, "0-16383"), ChainOf("a", {10, 20}, "0-16383")};
+  chains[1].min_rank = chains[0].Rank() + 1;
+  EXPECT_EQ(Timeline(chains).Latest(), 20);
+  Checkpoint(chains[1], 200, 8500);
+  EXPECT_EQ(Timeline(chains).Plan(8200).value()[0].chain, &chains[1]);
+}
+
+TEST(Flushes, ThePartsOfSeveralShardsAreOneEntry) {
+  using Times = std::vector<UnixMillis>;
+  const auto listed = [](const Times& a, const Times& b) {
+    std::vector<Chain> chains = {ChainOf("a", {1, 9'000'000}, ""), ChainOf("b", {1, 9'000'000}, "")};
+    for (const UnixMillis second : a) chains[0].NoteFlush({second * 1000, "FLUSHALL"});
+    for (const UnixMillis second : b) chains[1].NoteFlush({second * 1000, "FLUSHALL"});
+    Times seconds;
+    for (const Flush& flush : FlushesOf(chains)) seconds.push_back(flush.time / 1000);
+    return seconds;
+  };
+  EXPECT_EQ(listed({13}, {10}), (Times{10}));
+  EXPECT_EQ(listed({10, 15}, {40, 45}), (Times{10, 15}));
+  EXPECT_EQ(listed({10, 103}, {100}), (Times{10, 100}));
+  EXPECT_EQ(listed({10}, {5000}), (Times{10, 5000}));
 }
 
 TEST(Timeline, GapsDoNotCountForRetention) {

@@ -15,10 +15,12 @@ namespace {
 
 constexpr std::string_view kChainHead = "skein-changes 1\n";
 constexpr std::string_view kChainHeadWithWholeDatabases = "skein-changes 2\n";
+constexpr std::string_view kChainHeadWithClockSteps = "skein-changes 3\n";
 constexpr std::string_view kChainPrefix = "changes-";
 
 // False if the line is malformed.
 bool ParseChainLine(std::string_view line, Chain* chain) {
+  constexpr uint64_t kLastTime = 9'999'999'999'999;
   const Words words = Split(line, " ");
   bool valid = true;
   const auto number = [&](size_t index, uint64_t max = INT64_MAX / 2) {
@@ -26,7 +28,7 @@ bool ParseChainLine(std::string_view line, Chain* chain) {
     valid = valid && parsed.has_value();
     return parsed.value_or(0);
   };
-  const auto time = [&](size_t index) { return static_cast<UnixMillis>(number(index)); };
+  const auto time = [&](size_t index) { return static_cast<UnixMillis>(number(index, kLastTime)); };
   const auto is = [&](std::string_view name, size_t size) { return words.size() == size && words[0] == name; };
   if (is("source", 4)) {
     chain->cluster = words[1];
@@ -37,7 +39,7 @@ bool ParseChainLine(std::string_view line, Chain* chain) {
     chain->until = time(2);
   } else if (is("data-files", 2)) {
     chain->data_files = number(1);
-  } else if (is("log", 4) && LsnOfPosition(words[3])) {
+  } else if (is("log", 4) && chain->steps.empty() && LsnOfPosition(words[3])) {
     chain->logs.push_back({number(1), number(2), std::string(words[3])});
   } else if (is("files", 3) && words[2].find('/') == std::string_view::npos) {
     chain->log_names.push_back({std::string(words[1]), std::string(words[2])});
@@ -45,7 +47,16 @@ bool ParseChainLine(std::string_view line, Chain* chain) {
     const auto ranges = ParseSlotRanges(words[6]);
     if (!ranges) return false;
     chain->roles.push_back({static_cast<uint32_t>(number(1, chain->logs.size() - 1)), number(2), time(3),
-                            static_cast<SlotRole>(words[4][0]), number(5, 1) == 1, *ranges});
+                            static_cast<SlotRole>(words[4][0]), number(5, 1) == 1, *ranges,
+                            std::string(words[4].substr(std::min<size_t>(words[4].size(), 2)))});
+  } else if (is("rank", 2)) {
+    chain->min_rank = time(1);
+  } else if (is("step", 5 + 2 * chain->logs.size())) {
+    chain->steps.push_back({time(1), time(2), time(3), number(4), {}, {}});
+    for (size_t index = 5; index < words.size(); index += 2) {
+      chain->steps.back().ends.push_back(number(index));
+      chain->steps.back().starts.push_back(number(index + 1));
+    }
   } else if (is("whole", 3)) {
     const std::optional<DatabaseSet> whole = ParseDatabaseSet(words[2] == "none" ? "" : words[2]);
     if (!whole) return false;
@@ -71,7 +82,8 @@ absl::StatusOr<Chain> Chain::Parse(std::string_view text) {
       text.substr(end) != "sha256 " + Sha256().Add(text.substr(0, end)).Finish() + "\n") {
     return absl::DataLossError("it does not match its checksum");
   }
-  if (!text.starts_with(kChainHead) && !text.starts_with(kChainHeadWithWholeDatabases)) {
+  if (!text.starts_with(kChainHead) && !text.starts_with(kChainHeadWithWholeDatabases) &&
+      !text.starts_with(kChainHeadWithClockSteps)) {
     return absl::FailedPreconditionError("it needs a newer release of skein-admin");
   }
   Chain chain;
@@ -83,15 +95,25 @@ absl::StatusOr<Chain> Chain::Parse(std::string_view text) {
 }
 
 std::string Chain::Text() const {
-  std::string text =
-      fmt::format("{}source {} {} {}\ntimes {} {}\n", whole.empty() ? kChainHead : kChainHeadWithWholeDatabases,
-                  cluster, shard_id, databases, from, until);
+  std::string text(!steps.empty() || min_rank > from ? kChainHeadWithClockSteps
+                   : !whole.empty()                  ? kChainHeadWithWholeDatabases
+                                                     : kChainHead);
+  text += fmt::format("source {} {} {}\ntimes {} {}\n", cluster, shard_id, databases, from, until);
+  if (min_rank > from) text += fmt::format("rank {}\n", min_rank);
   if (data_files != 0) text += fmt::format("data-files {}\n", data_files);
   for (const Log& log : logs) text += fmt::format("log {} {} {}\n", log.start, log.memory, log.position);
   for (const LogName& names : log_names) text += fmt::format("files {} {}\n", names.segment, names.file);
   for (const RoleChange& change : roles) {
-    text += fmt::format("slots {} {} {} {} {} {}\n", change.shard, change.lsn, change.time,
-                        static_cast<char>(change.role), change.exact ? 1 : 0, SlotRangesText(change.ranges));
+    // Release 0.4.0 reads only the first letter of the role.
+    const std::string role = static_cast<char>(change.role) + (change.label.empty() ? "" : ":" + change.label);
+    text += fmt::format("slots {} {} {} {} {} {}\n", change.shard, change.lsn, change.time, role, change.exact ? 1 : 0,
+                        SlotRangesText(change.ranges));
+  }
+  for (const ClockStep& step : steps) {
+    text += fmt::format("step {} {} {} {}", step.before, step.after, step.seen, step.flushes);
+    for (size_t shard = 0; shard < logs.size(); ++shard)
+      text += fmt::format(" {} {}", step.ends[shard], step.starts[shard]);
+    text += "\n";
   }
   for (const Flush& flush : flushes) text += fmt::format("flush {} {}\n", flush.time, flush.command);
   for (const auto& [after, numbers] : whole) {
@@ -115,29 +137,52 @@ void Chain::NoteSlots(const FeedMessage& message) {
   const auto last = std::find_if(roles.rbegin(), roles.rend(), [&](const auto& c) { return c.shard == message.shard; });
   // A feed that continues repeats the last changes.
   if (last != roles.rend() && std::pair(message.lsn, message.time) < std::pair(last->lsn, last->time)) return;
+  const bool repeated = last != roles.rend() && message.lsn == last->lsn && message.time == last->time;
   const std::vector<SlotRole> before = LastRoles();
-  const Slots owned = SlotsOfRanges(message.owned), open = SlotsOfRanges(message.open);
-  const int shards = static_cast<int>(logs.size());
-  std::map<SlotRole, std::vector<SlotRange>> changed;
-  std::vector<SlotRange> doubtful;
-  for (int slot = static_cast<int>(message.shard); slot < kSlots; slot += shards) {
-    const SlotRole role = owned[slot] ? (open[slot] ? SlotRole::kMigrating : SlotRole::kOwner)
-                                      : (open[slot] ? SlotRole::kImporting : SlotRole::kNone);
-    if (role == before[slot]) continue;
-    AddSlotOfShard(slot, shards, &changed[role]);
-    if (!message.exact && before[slot] != SlotRole::kNone) AddSlotOfShard(slot, shards, &doubtful);
-  }
-  if (!doubtful.empty()) {
-    const Lsn archived = LsnOfPosition(logs[message.shard].position).value_or(0);
-    roles.push_back({message.shard, archived, until, SlotRole::kNone, false, std::move(doubtful)});
-  }
-  for (auto& [role, ranges] : changed) {
-    roles.push_back({message.shard, message.lsn, message.time, role, message.exact, std::move(ranges)});
+  for (RoleChange& change : RoleChangesOf(message, static_cast<uint32_t>(logs.size()), before)) {
+    std::vector<SlotRange> doubtful;
+    bool differs = false;
+    ForEachSlot(change, [&](int slot) {
+      differs = differs || before[slot] != change.role;
+      if (!change.exact && before[slot] != SlotRole::kNone)
+        AddSlotOfShard(slot, static_cast<int>(logs.size()), &doubtful);
+    });
+    if (!doubtful.empty()) {
+      const Lsn archived = LsnOfPosition(logs[message.shard].position).value_or(0);
+      roles.push_back({message.shard, archived, until, SlotRole::kNone, false, std::move(doubtful)});
+    }
+    if (differs || !repeated) roles.push_back(std::move(change));
   }
 }
 
+UnixMillis Chain::SegmentTime(UnixMillis time, size_t era) const {
+  for (size_t i = 0; i < era; ++i) time += 1 - steps[i].size();
+  return time;
+}
+
+void Chain::NoteCheckpoint(const FeedMessage& checkpoint, std::vector<Flush> new_flushes, UnixMillis now) {
+  if (from == 0) {
+    from = checkpoint.time;
+    until = from - 1;
+  }
+  const bool stepped = checkpoint.clock_stepped || checkpoint.time < until - kMinClockStepMs;
+  for (Flush& flush : new_flushes) {
+    if (stepped) flush.time = until + 1;
+    NoteFlush(flush);
+  }
+  ClockStep step{until, checkpoint.time, now, flushes.size(), {}, {}};
+  for (size_t shard = 0; shard < logs.size(); ++shard) {
+    step.ends.push_back(LsnOfPosition(logs[shard].position).value_or(logs[shard].start));
+    logs[shard].position = checkpoint.positions[shard];
+    step.starts.push_back(LsnOfPosition(logs[shard].position).value_or(0));
+  }
+  if (stepped) steps.push_back(std::move(step));
+  until = stepped ? checkpoint.time : std::max(until, checkpoint.time);
+}
+
 void Chain::NoteFlush(const Flush& flush) {
-  for (Flush& known : flushes) {
+  for (size_t i = steps.empty() ? 0 : steps.back().flushes; i < flushes.size(); ++i) {
+    Flush& known = flushes[i];
     if (known.command != flush.command || std::abs(known.time - flush.time) > kSameFlushMs) continue;
     known.time = std::min(known.time, flush.time);
     return;

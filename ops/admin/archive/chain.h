@@ -2,6 +2,7 @@
 #ifndef SKEIN_OPS_ADMIN_ARCHIVE_CHAIN_H_
 #define SKEIN_OPS_ADMIN_ARCHIVE_CHAIN_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -28,6 +29,16 @@ struct Flush {
   std::string command;  // "FLUSHALL", "FLUSHDB 3" or "SWAPDB 0 1"
 };
 
+// The primary's clock was set between two checkpoints, or a primary with an earlier clock has taken over.
+struct ClockStep {
+  UnixMillis before = 0, after = 0;  // the times of the two checkpoints
+  UnixMillis seen = 0;               // the follower's clock at the second
+  size_t flushes = 0;                // the number of the chain's flushes before the second
+  std::vector<Lsn> ends, starts;     // by storage shard, the positions of the first and the second
+
+  UnixMillis size() const { return after - before; }
+};
+
 // The manifest of a segment, which describes its whole chain up to there.
 struct Chain {
   struct Log {
@@ -44,18 +55,29 @@ struct Chain {
   bool damaged = false;  // not in the manifest: a file is missing or damaged, so the chain cannot be continued
   std::string cluster, shard_id;
   uint32_t databases = 0;
-  UnixMillis from = 0, until = 0;  // the first and last restorable time; 0 before the first checkpoint
+  UnixMillis from = 0, until = 0;  // the times of the first and last checkpoint; 0 before the first
+  UnixMillis min_rank = 0;         // above the Rank of the shard's previous chain
   std::vector<Log> logs;           // by storage shard
   uint64_t data_files = 0;         // the number of .rdb and .log files in all its segments
   std::vector<LogName> log_names;
   std::vector<RoleChange> roles;
   std::vector<Flush> flushes;
+  std::vector<ClockStep> steps;
   std::map<UnixMillis, DatabaseSet> whole;  // the whole databases after each of these times
 
   // DataLoss if it is damaged, and FailedPrecondition if it is of a newer release.
   static absl::StatusOr<Chain> Parse(std::string_view text);
   std::string Text() const;
 
+  // Orders the chains of a shard as they were written, whatever the clock has done.
+  UnixMillis Rank() const { return std::max(from, min_rank); }
+  // Takes the first `era` steps out of a time, so that the results ascend. Without arguments, that time is `until`.
+  UnixMillis SegmentTime(UnixMillis time, size_t era) const;
+  UnixMillis SegmentTime() const { return SegmentTime(until, steps.size()); }
+
+  // Advances `until` and the positions, and records the flushes since the last checkpoint and a step of the clock.
+  // `now` is the follower's time.
+  void NoteCheckpoint(const FeedMessage& checkpoint, std::vector<Flush> new_flushes, UnixMillis now);
   // Records the role changes in a kSlotChange message. Call it before `until` and the positions advance.
   void NoteSlots(const FeedMessage& message);
   // The same flush of several storage shards counts once.
@@ -73,23 +95,19 @@ struct Chain {
   std::vector<SlotRole> LastRoles() const;
   template <typename F>
   void ForEachSlot(const RoleChange& change, F&& fn) const {
-    for (const SlotRange range : change.ranges) {
-      for (int slot = range.first; slot <= range.last; ++slot) {
-        if (static_cast<size_t>(slot) % logs.size() == change.shard) fn(slot);
-      }
-    }
+    ForEachSlotOfLog(change.shard, static_cast<uint32_t>(logs.size()), change.ranges, fn);
   }
 };
 
 // A manifest lists no more flushes than this.
 inline constexpr size_t kMaxFlushes = 2000;
-// Flushes of one command on several storage shards or primaries are at most this far apart.
+// Flushes of one command on several storage shards are at most this far apart.
 inline constexpr UnixMillis kSameFlushMs = 1000;
 
 std::string NewChainName(std::string_view cluster, UnixMillis now);
 // Nothing if the name is not that of a chain.
 std::optional<std::string> ClusterOfChain(std::string_view name);
-// A segment is named after the `until` of the one before it. The first, at 0, has the snapshot.
+// A segment is named after the SegmentTime of the one before it. The first, at 0, has the snapshot.
 std::string SegmentName(UnixMillis after);
 std::string SnapshotName(uint32_t shard);
 // Eight hexadecimal digits.

@@ -6,43 +6,31 @@
 #include "ops/admin/archive/segment_log.h"
 #include "ops/admin/base/status_macros.h"
 #include "storage/base/thread.h"
-#include "storage/log/unit.h"
 
 namespace skein::admin {
-namespace {
-
-// The effects of a record that name the parts of its unit. Searching a spooled body would make all of it resident.
-std::string UnitEffectsOf(std::string_view body) {
-  std::string effects;
-  for (std::vector<std::string_view> words; storage::TakeResp(&body, &words);) {
-    if (words[0].starts_with(storage::kUnitEffect)) storage::AppendResp(words, &effects);
-  }
-  return effects;
-}
-
-}  // namespace
 
 absl::StatusOr<ChainRecords> ChainRecords::Fetch(const StoreOpener& open_archive, const ChainPlan& plan,
-                                                 UnixMillis time, Output& output) {
-  ASSIGN_OR_RETURN(std::unique_ptr<ScratchFile> file, ScratchFile::Create());
-  ChainRecords records(plan.chain, BinSpool(std::move(file), plan.chain->logs.size()));
-  for (const Chain::Log& log : plan.chain->logs) records.cuts_.push_back(log.start);
-  RETURN_IF_ERROR(records.Download(open_archive, time, output));
-  RETURN_IF_ERROR(records.Cut(plan, time));
+                                                 Output& output) {
+  std::vector<Lsn> starts;
+  for (const Chain::Log& log : plan.chain->logs) starts.push_back(log.start);
+  ChainRecords records(plan.chain, starts);
+  RETURN_IF_ERROR(records.Download(open_archive, plan.segment_time, output));
+  RETURN_IF_ERROR(records.Cut(plan));
   return records;
 }
 
-absl::Status ChainRecords::Download(const StoreOpener& open_archive, UnixMillis time, Output& output) {
+absl::Status ChainRecords::Download(const StoreOpener& open_archive, UnixMillis segment_time, Output& output) {
   // A record has the time at which its command began, so it can follow a checkpoint with a later time.
   constexpr UnixMillis kMarginMs = 1000;
   ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, open_archive());
   const std::unique_ptr<Store> folder = archive->Child(chain_->name);
   ASSIGN_OR_RETURN(std::vector<std::string> segments, folder->List());
-  const std::string next = SegmentName(chain_->until);
+  const std::string next = SegmentName(chain_->SegmentTime());
   std::erase_if(segments, [&](const std::string& name) { return !ops::ParseNumber(name) || name >= next; });
   // The manifest of the last segment that is read tells whether any before it is missing.
   std::vector<Chain::Log> expected = chain_->logs;
-  if (const auto last = std::ranges::upper_bound(segments, SegmentName(time + kMarginMs)); last != segments.end()) {
+  if (const auto last = std::ranges::upper_bound(segments, SegmentName(segment_time + kMarginMs));
+      last != segments.end()) {
     if (const absl::StatusOr<Chain> there = ReadSegmentManifest(*folder->Child(*last));
         there.ok() && chain_->Continues(*there, *last)) {
       expected = there->logs;
@@ -50,10 +38,11 @@ absl::Status ChainRecords::Download(const StoreOpener& open_archive, UnixMillis 
     }
   }
   RETURN_IF_ERROR(DownloadSegments(open_archive, segments, output));
-  for (size_t shard = 0; shard < cuts_.size(); ++shard) {
-    if (shard < expected.size() && LsnOfPosition(expected[shard].position) == cuts_[shard]) continue;
+  logs_.Seal();
+  for (uint32_t shard = 0; shard < logs_.size(); ++shard) {
+    if (shard < expected.size() && LsnOfPosition(expected[shard].position) == logs_.end(shard)) continue;
     return absl::DataLossError(fmt::format("{} lacks the changes of storage shard {} from LSN {} on; a file is missing",
-                                           folder->Text(), shard, cuts_[shard]));
+                                           folder->Text(), shard, logs_.end(shard)));
   }
   return absl::OkStatus();
 }
@@ -79,9 +68,7 @@ absl::Status ChainRecords::DownloadSegments(const StoreOpener& open_archive, con
     if (!lane.thread.Start("download", open).ok()) open();  // the download is then only slower
   };
   const auto add_piece = [this](uint32_t shard, Lsn lsn, std::string_view bytes) {
-    if (shard >= cuts_.size() || lsn != cuts_[shard]) return absl::DataLossError("the changes before it are missing");
-    cuts_[shard] += bytes.size();
-    return spool_.Append(shard, {bytes});
+    return logs_.Append(shard, lsn, bytes);
   };
   for (size_t i = 0; i < lanes.size(); ++i) {
     ASSIGN_OR_RETURN(lanes[i].archive, open_archive());
@@ -100,40 +87,30 @@ absl::Status ChainRecords::DownloadSegments(const StoreOpener& open_archive, con
   return absl::OkStatus();
 }
 
-absl::Status ChainRecords::Cut(const ChainPlan& plan, UnixMillis time) {
-  const auto shards = static_cast<uint32_t>(cuts_.size());
-  // Each log ends before its first record that is too late, or that is a part of a unit of which another is cut off.
-  for (bool again = true; std::exchange(again, false);) {
-    bool has_units = false;
-    for (uint32_t shard = 0; shard < shards; ++shard) {
-      RETURN_IF_ERROR(Read(shard, [&](const storage::RecordHeader& header, std::string_view body) -> absl::Status {
-        bool counts = header.time <= time || header.lsn < plan.floors[shard];
-        const std::string unit = counts && header.slot == storage::kNoSlot ? UnitEffectsOf(body) : "";
-        if (!unit.empty()) {
-          ASSIGN_OR_RETURN(const storage::UnitParts parts, storage::ReadUnitParts(header, unit, shard, shards));
-          counts = std::ranges::all_of(parts, [&](const storage::UnitPart& p) { return p.lsn < cuts_[p.shard]; });
-          has_units = true;
-        }
-        if (!counts) {
-          cuts_[shard] = header.lsn;
-          again = true;
-        }
-        return absl::OkStatus();
-      }));
-    }
-    again = again && has_units;
+// Each log ends before its first record that is too late, or whose transaction has a part behind such a record.
+absl::Status ChainRecords::Cut(const ChainPlan& plan) {
+  const auto counts = [&](uint32_t shard) -> absl::StatusOr<bool> {
+    ASSIGN_OR_RETURN(const LogRecord* const head, logs_.Head(shard, plan.ceilings[shard]));
+    return head != nullptr && (head->header.time <= plan.time || head->header.lsn < plan.floors[shard]);
+  };
+  while (true) {
+    ASSIGN_OR_RETURN(const std::span<const LogRecord* const> parts, logs_.Next(counts));
+    if (parts.empty()) break;
+    for (const LogRecord* const part : parts) logs_.Skip(part->log);
+  }
+  for (uint32_t shard = 0; shard < logs_.size(); ++shard) {
+    cuts_.push_back(logs_.lsn(shard));
+    logs_.Rewind(shard, chain_->logs[shard].start);
   }
   return absl::OkStatus();
 }
 
 absl::Status ChainRecords::Read(uint32_t shard, RecordSplitter::OnRecord on_record) {
-  splitter_ = RecordSplitter(chain_->logs[shard].start);
-  return spool_.Read(shard, [&](std::string_view chunk) {
-    return splitter_.Add(chunk, [&](const storage::RecordHeader& header, std::string_view body) {
-      const bool counts = header.kind == storage::RecordKind::kData && header.lsn < cuts_[shard];
-      return counts ? on_record(header, body) : absl::OkStatus();
-    });
-  });
+  for (logs_.Rewind(shard, chain_->logs[shard].start);; logs_.Skip(shard)) {
+    ASSIGN_OR_RETURN(current_, logs_.Head(shard, cuts_[shard]));
+    if (current_ == nullptr) return absl::OkStatus();
+    RETURN_IF_ERROR(on_record(current_->header, current_->body.view()));
+  }
 }
 
 }  // namespace skein::admin

@@ -6,6 +6,7 @@
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/store/split_file.h"
+#include "storage/base/wall_clock.h"
 #include "storage/shard/effect_rows.h"
 
 namespace skein::admin {
@@ -36,7 +37,7 @@ ChainWriter::ChainWriter(Store* archive, Chain chain, const ChangeFeed& feed)
   }
   chain_.databases = std::max(chain_.databases, feed.databases());
   for (const Lsn start : feed.ends()) splitters_.emplace_back(start, /*skip_single_slot=*/true);
-  segment_name_ = SegmentName(chain_.until);
+  segment_name_ = SegmentName(chain_.SegmentTime());
   chain_.log_names.push_back({segment_name_, log_name_});
 }
 
@@ -76,19 +77,22 @@ absl::Status ChainWriter::AddRecords(const FeedMessage& message) {
   }
   RETURN_IF_ERROR(log_->Append(message.shard, message.lsn, message.bytes));
   return splitters_[message.shard].Add(message.bytes, [&](const storage::RecordHeader& header, std::string_view body) {
-    if (header.kind == storage::RecordKind::kData) FindFlushes(header, body, &flushes_);
+    if (header.kind != storage::RecordKind::kData) return absl::OkStatus();
+    FindFlushes(header, body, &flushes_);
+    ASSIGN_OR_RETURN(std::optional<FeedMessage> change, SlotChangeIn(message.shard, header, body));
+    if (change) slot_changes_.push_back(*std::move(change));
     return absl::OkStatus();
   });
 }
 
 absl::Status ChainWriter::AddCheckpoint(const FeedMessage& message) {
   if (snapshots_missing_ != 0) return absl::InternalError("the change feed lacks a snapshot");
+  // They come from two sources: the ownership records, and the messages that follow those records.
+  std::ranges::stable_sort(slot_changes_, {}, &FeedMessage::lsn);
   for (const FeedMessage& change : std::exchange(slot_changes_, {})) chain_.NoteSlots(change);
-  for (const Flush& flush : std::exchange(flushes_, {})) chain_.NoteFlush(flush);
-  for (size_t shard = 0; shard < chain_.logs.size(); ++shard) chain_.logs[shard].position = message.positions[shard];
-  if (chain_.from == 0) chain_.from = message.time;
-  // Segment names must ascend, even if the primary's clock goes back.
-  chain_.until = std::max(message.time, chain_.until + (has_progress_ ? 0 : 1));
+  chain_.NoteCheckpoint(message, std::exchange(flushes_, {}), storage::WallClock());
+  // Segment names must ascend, even if the primary's clock has not advanced.
+  if (SegmentName(chain_.SegmentTime()) == segment_name_) ++chain_.until;
   if (log_) log_->Checkpoint();
   has_progress_ = true;
   return absl::OkStatus();
@@ -133,7 +137,7 @@ absl::Status ChainWriter::Commit(const Fence& fence) {
   if (empty_segment_ != nullptr) empty_segment_->Remove(std::string(kManifestName)).IgnoreError();
   empty_segment_ = files_.empty() ? std::move(segment_) : nullptr;
   segment_ = nullptr;
-  segment_name_ = SegmentName(chain_.until);
+  segment_name_ = SegmentName(chain_.SegmentTime());
   files_.clear();
   has_progress_ = false;
   return absl::OkStatus();

@@ -4,16 +4,20 @@
 
 #include <vector>
 
+#include "ops/admin/archive/chain.h"
 #include "ops/admin/base/command.h"
 
 namespace skein::admin {
 
-// Adds the options to `backup` and `restore`, and appends `backups`.
+// Adds the options to `backup`, `restore` and `verify`, and appends `backups`.
 std::vector<Command> WithArchiveCommands(std::vector<Command> commands);
 
 absl::Status RunFollow(const Arguments& arguments, Output& output);
 absl::Status RunRestoreToTime(const Arguments& arguments, Output& output);
 absl::Status RunListBackups(const Arguments& arguments, Output& output);
+absl::Status RunVerifyArchive(Store& archive, const std::optional<std::string>& cluster, Output& output);
+// Prints the restorable times of each cluster, and returns the same for --json.
+Json ListArchivedChanges(std::vector<Chain> chains, Output& output);
 
 }  // namespace skein::admin
 

@@ -5,14 +5,17 @@
 
 #include "fmt/format.h"
 #include "ops/admin/archive/commands.h"
+#include "ops/admin/archive/coverage.h"
 #include "ops/admin/archive/follower.h"
 #include "ops/admin/archive/missing_files.h"
 #include "ops/admin/archive/pruner.h"
+#include "ops/admin/archive/timeline.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
 #include "ops/admin/http/client.h"
 #include "storage/base/thread.h"
+#include "storage/base/wall_clock.h"
 
 namespace skein::admin {
 namespace {
@@ -111,16 +114,12 @@ absl::StatusOr<std::vector<Chain>> TakeOver(Store& archive, const std::string& n
 // Until a signal or a lasting failure.
 absl::Status KeepFollowing(Follower& follower, PrimaryFinder& finder, Pruner& pruner, ChainAuditor& auditor,
                            Patience& patience, Output& output) {
-  const UnixMillis before = follower.ArchivedUntil();
-  UnixMillis reported = before;
+  CoverageWatch coverage(&follower, &output);
   for (Clock::time_point next_refresh;;) {
     if (Clock::now() >= next_refresh) {
       RETURN_IF_ERROR(patience.Endure(finder.Refresh([&](const Address& at) { return follower.ShardAt(at); })));
       next_refresh = Clock::now() + std::chrono::milliseconds(500);
-      if (const UnixMillis archived = follower.ArchivedUntil(); archived > reported) {
-        if (std::exchange(reported, archived) == before) output.Say("Following; all slots are being archived.");
-        ReportArchived(finder, archived);
-      }
+      if (const auto archived = coverage.Update(storage::WallClock())) ReportArchived(finder, *archived);
     }
     auditor.Step(follower);
     RETURN_IF_ERROR(follower.Step(finder.primaries()));
@@ -166,7 +165,7 @@ absl::Status RunFollow(const Arguments& arguments, Output& output) {
   ChainAuditor auditor(archive->Clone(), &output);
   const absl::Status ended = KeepFollowing(follower, finder, pruner, auditor, patience, output);
   const absl::Status finished = follower.Finish(absl::IsCancelled(ended) ? finder.primaries() : PrimaryByShard());
-  if (const UnixMillis archived = follower.ArchivedUntil(); archived != 0) {
+  if (const UnixMillis archived = Timeline(follower.chains()).Latest(); archived != 0) {
     output.Say(fmt::format("Archived up to {}.", ops::TimeText(archived)));
   }
   return absl::IsCancelled(ended) ? finished : ended;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fmt/format.h"
+#include "ops/admin/archive/eras.h"
 #include "ops/admin/base/status_macros.h"
 #include "storage/base/wall_clock.h"
 
@@ -21,10 +22,24 @@ constexpr size_t kMaxManifestLines = kMaxFlushes - 500;
 const Chain* PreviousChain(const std::vector<Chain>& chains, const Chain& next) {
   const Chain* previous = nullptr;
   for (const Chain& chain : chains) {
-    if (chain.shard_id != next.shard_id || chain.from >= next.from) continue;
-    if (previous == nullptr || chain.from > previous->from) previous = &chain;
+    if (chain.shard_id != next.shard_id || chain.Rank() >= next.Rank()) continue;
+    if (previous == nullptr || chain.Rank() > previous->Rank()) previous = &chain;
   }
   return previous;
+}
+
+// Whether a chain has reached the snapshot of the next one. Once the clock has gone back, it never will.
+bool HasReached(const Chain& chain, const Chain& next) {
+  return chain.until >= next.from || std::ranges::any_of(next.steps, [](const ClockStep& s) { return s.size() < 0; });
+}
+
+void WarnOfSteps(const Chain* known, const Chain& chain, const Address& primary, Output& output) {
+  for (size_t i = known == nullptr ? 0 : known->steps.size(); i < chain.steps.size(); ++i) {
+    output.Warn(
+        fmt::format("warning: the clock of {} was set between its readings {} and {}; all changes are archived, "
+                    "but some times around them cannot be restored",
+                    primary.Text(), ops::TimeText(chain.steps[i].before), ops::TimeText(chain.steps[i].after)));
+  }
 }
 
 void WarnOfGap(const Chain& before, const Chain& after, Output& output) {
@@ -43,7 +58,7 @@ const Chain* Follower::Named(const std::string& name) const {
 const Chain* Follower::Newest(const std::string& shard_id) const {
   const Chain* newest = nullptr;
   for (const Chain& chain : chains_) {
-    if (chain.shard_id == shard_id && (newest == nullptr || chain.from > newest->from)) newest = &chain;
+    if (chain.shard_id == shard_id && (newest == nullptr || chain.Rank() > newest->Rank())) newest = &chain;
   }
   return newest;
 }
@@ -112,6 +127,7 @@ absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track
 }
 
 void Follower::NoteProgress(Chain chain, const Address& primary) {
+  WarnOfSteps(Named(chain.name), chain, primary, *output_);
   if (const auto known = std::ranges::find(chains_, chain.name, &Chain::name); known != chains_.end()) {
     if (!known->damaged) *known = std::move(chain);
     return;
@@ -135,20 +151,20 @@ void Follower::Advance(const std::string& shard_id, const Address& primary, Shar
   if (current == nullptr || current->damaged) return;
   if (shard.successor != nullptr) {
     const Chain* const next = Named(shard.successor->chain_name());
-    if (next != nullptr && !next->damaged && current->until >= next->from) shard.current->Stop();
+    if (next != nullptr && !next->damaged && HasReached(*current, *next)) shard.current->Stop();
     return;
   }
   // A restart or a lost connection can interrupt the previous chain before it has reached this one's snapshot.
   if (const Chain* const previous = PreviousChain(chains_, *current);
-      previous != nullptr && previous->until < current->from && !previous->damaged &&
+      previous != nullptr && !HasReached(*previous, *current) && !previous->damaged &&
       !broken_.contains(previous->name) && current == Newest(shard_id) && Clock::now() >= shard.next_attempt) {
     shard.successor = Start(shard_id, primary, previous);
     shard.current.swap(shard.successor);
     return;
   }
-  const bool due = current->until - current->from >= options_.snapshot_interval_ms ||
+  const bool due = current->SegmentTime() - current->from >= options_.snapshot_interval_ms ||
                    current->roles.size() / current->logs.size() + current->flushes.size() + current->log_names.size() +
-                           current->whole.size() >=
+                           current->whole.size() + current->steps.size() >=
                        kMaxManifestLines;
   if (!due || Clock::now() < shard.next_snapshot) return;
   shard.successor = Start(shard_id, primary, nullptr);
@@ -159,6 +175,7 @@ std::unique_ptr<Track> Follower::Start(const std::string& shard_id, const Addres
   fresh.name = NewChainName(options_.cluster, storage::WallClock());
   fresh.cluster = options_.cluster;
   fresh.shard_id = shard_id;
+  if (const Chain* const newest = Newest(shard_id)) fresh.min_rank = newest->Rank() + 1;
   return std::make_unique<Track>(primary, options_.access, options_.archive->Clone(OnSignal::kKeepRetrying),
                                  options_.fence, &pace_, chain != nullptr ? *chain : fresh);
 }
@@ -205,22 +222,6 @@ bool Follower::StoreIsFull() const {
   return std::ranges::any_of(shards_, [](const auto& entry) { return entry.second.full_since.has_value(); });
 }
 
-UnixMillis Follower::ArchivedUntil() const {
-  std::vector<const Chain*> newest_first;
-  newest_first.reserve(chains_.size());
-  for (const Chain& chain : chains_) newest_first.push_back(&chain);
-  std::ranges::sort(newest_first, std::greater(), &Chain::until);
-  Slots covered;
-  for (const Chain* const chain : newest_first) {
-    const std::vector<SlotRole> roles = chain->LastRoles();
-    for (int slot = 0; slot < kSlots; ++slot) {
-      if (roles[slot] == SlotRole::kOwner || roles[slot] == SlotRole::kMigrating) covered.set(slot);
-    }
-    if (covered.all()) return chain->until;
-  }
-  return 0;
-}
-
 std::vector<Chain> Follower::OpenChains() const {
   std::vector<Chain> open;
   for (const auto& [id, shard] : shards_) {
@@ -242,7 +243,7 @@ std::vector<std::string> Follower::TakeChainsBefore(UnixMillis cutoff) {
     const bool in_use = shard != shards_.end() &&
                         (Newest(chain.shard_id) == &chain ||
                          (shard->second.current != nullptr && shard->second.current->chain_name() == chain.name));
-    if (chain.until < cutoff && !in_use) names.push_back(chain.name);
+    if (LastTimeOf(chain) < cutoff && !in_use) names.push_back(chain.name);
   }
   std::erase_if(chains_, [&](const Chain& chain) { return std::ranges::count(names, chain.name) != 0; });
   for (const std::string& name : names) broken_.erase(name);

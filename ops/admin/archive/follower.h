@@ -41,8 +41,6 @@ class Follower {
 
   // The shard whose feed is being read at this address, or "".
   std::string ShardAt(const Address& address) const;
-  // The latest time at which every slot is archived; 0: none.
-  UnixMillis ArchivedUntil() const;
   const std::vector<Chain>& chains() const { return chains_; }
   // The intact chains that are being extended.
   std::vector<Chain> OpenChains() const;

@@ -4,10 +4,12 @@
 
 #include "fmt/format.h"
 #include "ops/admin/archive/commands.h"
+#include "ops/admin/archive/flushes.h"
 #include "ops/admin/archive/timeline.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/manifest.h"
+#include "storage/base/wall_clock.h"
 
 namespace skein::admin {
 namespace {
@@ -37,23 +39,23 @@ absl::StatusOr<bool> ListBackup(Store& backup, Json* list, Output& output) {
   return true;
 }
 
-// One command sent to all primaries appears once, at its earliest time.
-std::vector<Flush> FlushesOf(const std::vector<Chain>& chains) {
-  std::vector<Flush> all, distinct;
-  for (const Chain& chain : chains) all.insert(all.end(), chain.flushes.begin(), chain.flushes.end());
-  std::ranges::sort(all, {}, &Flush::time);
-  std::map<std::string, UnixMillis> listed;
-  for (const Flush& flush : all) {
-    UnixMillis& last = listed[flush.command];
-    if (flush.time - last <= kSameFlushMs) continue;
-    last = flush.time;
-    distinct.push_back(flush);
+Json ListClockSteps(const std::vector<Chain>& chains, Output& output) {
+  Json steps = Json::Array();
+  for (const Chain& chain : chains) {
+    for (const ClockStep& step : chain.steps) {
+      const std::string seen = ops::TimeText(step.seen);
+      output.Say(
+          fmt::format("  The clock of shard {} was set, which the follower noticed at {}.", chain.shard_id, seen));
+      steps.Add(Json::Object().Set("noticed", seen).Set("shard", chain.shard_id).Set("milliseconds", step.size()));
+    }
   }
-  return distinct;
+  return steps;
 }
 
 Json ListChanges(const std::string& cluster, const std::vector<Chain>& chains, Output& output) {
-  const std::vector<Period> restorable = Timeline(chains).Restorable();
+  const UnixMillis now = storage::WallClock();
+  const Timeline timeline(chains);
+  const std::vector<Period> restorable = timeline.Restorable(now);
   std::multimap<UnixMillis, std::string> lines;
   Json periods = Json::Array(), flushes = Json::Array();
   for (size_t i = 0; i < restorable.size(); ++i) {
@@ -65,6 +67,7 @@ Json ListChanges(const std::string& cluster, const std::vector<Chain>& chains, O
                                                        ops::TimeText(restorable[i + 1].from - 1)));
   }
   for (const Flush& flush : FlushesOf(chains)) {
+    if (flush.time > now) break;
     const std::string time = ops::TimeText(flush.time);
     Json entry = Json::Object().Set("time", time).Set("command", flush.command);
     std::string line = fmt::format("{}  {}", time, flush.command);
@@ -78,18 +81,34 @@ Json ListChanges(const std::string& cluster, const std::vector<Chain>& chains, O
     flushes.Add(entry);
   }
   output.Say(fmt::format("Changes of the cluster {}:", cluster));
-  if (restorable.empty()) output.Say("  no time can be restored, because some slots have not been archived");
+  if (timeline.Latest() == 0) output.Say("  no time can be restored, because some slots have not been archived");
   for (const auto& [time, line] : lines) output.Say("  " + line);
-  return Json::Object().Set("cluster", cluster).Set("restorable", periods).Set("flushes", flushes);
+  if (timeline.Latest() > now + kMinClockStepMs) {
+    output.Say(
+        "  The newest changes are dated in the future; check the clocks. restore --to-time latest includes them.");
+  }
+  return Json::Object()
+      .Set("cluster", cluster)
+      .Set("restorable", periods)
+      .Set("flushes", flushes)
+      .Set("clock_steps", ListClockSteps(chains, output));
 }
 
 }  // namespace
+
+Json ListArchivedChanges(std::vector<Chain> chains, Output& output) {
+  std::map<std::string, std::vector<Chain>> by_cluster;
+  for (Chain& chain : chains) by_cluster[chain.cluster].push_back(std::move(chain));
+  Json archives = Json::Array();
+  for (const auto& [cluster, its_chains] : by_cluster) archives.Add(ListChanges(cluster, its_chains, output));
+  return archives;
+}
 
 absl::Status RunListBackups(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
   ASSIGN_OR_RETURN(const std::unique_ptr<Store> store, OpenStore(arguments.operands()[0], retry_limit, &output));
   ASSIGN_OR_RETURN(const std::vector<std::string> names, store->List());
-  Json backups = Json::Array(), archives = Json::Array();
+  Json backups = Json::Array();
   bool any = false;
   for (const std::string& name : names) {
     const bool in_series = name.size() >= 20 && name[10] == 'T' && name[19] == 'Z';
@@ -102,9 +121,7 @@ absl::Status RunListBackups(const Arguments& arguments, Output& output) {
   if (!any && chains.empty()) {
     return absl::FailedPreconditionError(store->Text() + " has no complete backup and no archived changes");
   }
-  std::map<std::string, std::vector<Chain>> by_cluster;
-  for (Chain& chain : chains) by_cluster[chain.cluster].push_back(std::move(chain));
-  for (const auto& [cluster, its_chains] : by_cluster) archives.Add(ListChanges(cluster, its_chains, output));
+  const Json archives = ListArchivedChanges(std::move(chains), output);
   output.Result(Json::Object().Set("backups", backups).Set("changes", archives));
   return absl::OkStatus();
 }

@@ -16,7 +16,7 @@ struct ChainListing {
   std::vector<UnixMillis> data_files;  // a segment appears once for each
 
   bool HasAllFilesOf(const Chain& chain) const {
-    const auto end = std::ranges::lower_bound(data_files, SegmentName(chain.until), {}, SegmentName);
+    const auto end = std::ranges::lower_bound(data_files, SegmentName(chain.SegmentTime()), {}, SegmentName);
     return !manifests.empty() && manifests[0] == 0 &&
            static_cast<uint64_t>(end - data_files.begin()) >= chain.data_files;
   }
@@ -29,7 +29,7 @@ bool IsDataFileOf(const Chain& chain, const std::string& segment, std::string_vi
 }
 
 absl::StatusOr<ChainListing> ListChain(Store& folder, const Chain& chain) {
-  const std::string next = SegmentName(chain.until);
+  const std::string next = SegmentName(chain.SegmentTime());
   ChainListing listing;
   const auto add = [&](const std::string& segment, const std::string& file) {
     if (const std::optional<uint64_t> number = ops::ParseNumber(segment, INT64_MAX); number && segment < next) {
@@ -80,6 +80,7 @@ absl::Status TruncateAtMissingFile(Store& archive, Chain* chain, Output& output)
     *chain = *std::move(intact);
   } else {
     chain->roles.clear();
+    chain->steps.clear();
     chain->until = chain->from;
   }
   chain->damaged = true;

@@ -41,10 +41,7 @@ Pruner::Pruner(std::unique_ptr<Store> archive, Fence fence, std::string cluster,
 UnixMillis Pruner::Cutoff(const std::vector<Chain>& chains) {
   const UnixMillis now =
       clock_.Read(storage::WallClock(), Clock::now().time_since_epoch() / std::chrono::milliseconds(1));
-  std::vector<Period> past = Timeline(chains).Restorable();
-  std::erase_if(past, [now](Period period) { return period.from > now; });
-  if (!past.empty()) past.back().until = std::min(past.back().until, now);
-  return RetentionCutoff(past, keep_ms_);
+  return RetentionCutoff(Timeline(chains).Restorable(now), keep_ms_);
 }
 
 void Pruner::PruneFirst(std::vector<Chain>* chains) {
@@ -58,7 +55,7 @@ void Pruner::PruneFirst(std::vector<Chain>* chains) {
   }
   const UnixMillis cutoff = Cutoff(*chains);
   for (const Chain& chain : *chains) {
-    if (chain.until < cutoff) queued_.insert(chain.name);
+    if (LastTimeOf(chain) < cutoff) queued_.insert(chain.name);
   }
   std::erase_if(*chains, [this](const Chain& chain) { return queued_.contains(chain.name); });
   DeleteQueued();

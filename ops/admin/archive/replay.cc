@@ -5,6 +5,7 @@
 #include "ops/admin/archive/chain_records.h"
 #include "ops/admin/archive/key_partition.h"
 #include "ops/admin/archive/replay_shard.h"
+#include "ops/admin/archive/spool.h"
 #include "ops/admin/base/spilling_heap.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/payload_reader.h"
@@ -241,12 +242,12 @@ class LogReplay final : private storage::RdbVisitor {
 
 }  // namespace
 
-absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, UnixMillis time,
-                         storage::RdbVisitor* visitor, Output& output) {
+absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, storage::RdbVisitor* visitor,
+                         Output& output) {
   const SpillingHeap heap;
   ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, open_archive());
   const std::unique_ptr<Store> folder = archive->Child(plan.chain->name);
-  ASSIGN_OR_RETURN(ChainRecords records, ChainRecords::Fetch(open_archive, plan, time, output));
+  ASSIGN_OR_RETURN(ChainRecords records, ChainRecords::Fetch(open_archive, plan, output));
   for (uint32_t shard = 0; shard < plan.chain->logs.size(); ++shard) {
     ASSIGN_OR_RETURN(std::unique_ptr<ScratchFile> scratch, ScratchFile::Create());
     ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> values, ScratchFile::Create());

@@ -10,8 +10,8 @@ namespace skein::admin {
 
 // Gives `visitor` the function libraries, and the keys of the plan's slots, including those that have expired.
 // Any key may come through OnLargeValue, without preceding calls of OnLargeValueBytes.
-absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, UnixMillis time,
-                         storage::RdbVisitor* visitor, Output& output);
+absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, storage::RdbVisitor* visitor,
+                         Output& output);
 
 }  // namespace skein::admin
 

@@ -11,6 +11,7 @@
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/target.h"
 #include "ops/aof_tool/restore_time.h"
+#include "storage/base/wall_clock.h"
 #include "storage/rdb/encoder.h"
 
 namespace skein::admin {
@@ -82,9 +83,9 @@ absl::Status NotCovered(const Store& archive, const std::vector<Period>& restora
                                                    archive.Text(), ops::TimeText(time), fmt::join(nearest, ", and ")));
 }
 
-// The chains of the one cluster that covers this time.
-absl::StatusOr<std::vector<Chain>> ChooseChains(Store& archive, const Arguments& arguments, UnixMillis time,
-                                                Output& output) {
+// The chains of the one cluster that covers this time. Without a time, there must be only one cluster.
+absl::StatusOr<std::vector<Chain>> ChooseChains(Store& archive, const Arguments& arguments,
+                                                std::optional<UnixMillis> time, Output& output) {
   std::optional<std::string> cluster;
   if (arguments.Has("--cluster-name")) cluster = arguments.Value("--cluster-name");
   ASSIGN_OR_RETURN(std::vector<Chain> chains, ReadChains(archive, cluster, output));
@@ -99,15 +100,23 @@ absl::StatusOr<std::vector<Chain>> ChooseChains(Store& archive, const Arguments&
   std::vector<std::string> names, active;
   for (const auto& [name, its_chains] : by_cluster) {
     names.push_back(name);
-    if (std::ranges::min(its_chains, {}, &Chain::from).from <= time &&
-        time <= std::ranges::max(its_chains, {}, &Chain::until).until) {
-      active.push_back(name);
-    }
+    const bool begun = std::ranges::any_of(its_chains, [time](const Chain& chain) { return chain.from <= time; });
+    const bool ended = std::ranges::all_of(its_chains, [time](const Chain& chain) { return LastTimeOf(chain) < time; });
+    if (time && begun && !ended) active.push_back(name);
   }
   if (names.size() == 1 || active.size() == 1) return std::move(by_cluster[names.size() == 1 ? names[0] : active[0]]);
   return absl::FailedPreconditionError(
       fmt::format("{} has the changes of several clusters; pass --cluster-name with one of: {}", archive.Text(),
                   fmt::join(names, ", ")));
+}
+
+void WarnOfLaterChanges(const std::vector<Chain>& chains, const Timeline& timeline, Output& output) {
+  constexpr UnixMillis kUsualDifferenceMs = 60'000;
+  const UnixMillis end = std::ranges::max_element(chains, {}, &Chain::until)->until;
+  const Slots missing = timeline.Uncovered(end);
+  if (end - timeline.Latest() <= kUsualDifferenceMs || missing.none()) return;
+  output.Warn(fmt::format("warning: the changes from {} to {} are left out, because the archive lacks the slots {}",
+                          ops::TimeText(timeline.Latest()), ops::TimeText(end), RangesText(missing)));
 }
 
 // What restore would otherwise refuse only after the long rebuild.
@@ -130,32 +139,42 @@ absl::Status RunRestoreToTime(const Arguments& arguments, Output& output) {
   if (arguments.operands().size() != 2 || arguments.operands()[0] == "-") {
     return absl::InvalidArgumentError("--to-time needs the folder or S3 prefix of backup --follow, and the target");
   }
-  for (const char* const option : {"--latest", "--shared-state"}) {
-    if (arguments.Has(option)) return absl::InvalidArgumentError(fmt::format("{} does not apply to --to-time", option));
+  if (arguments.Has("--shared-state"))
+    return absl::InvalidArgumentError("--shared-state does not apply to archived changes");
+  std::optional<UnixMillis> wanted;
+  if (arguments.Value("--to-time", "latest") != "latest") {
+    if (arguments.Has("--latest")) return absl::InvalidArgumentError("--latest does not apply to --to-time");
+    ASSIGN_OR_RETURN(wanted, ops::ParseRestoreTime(arguments.Value("--to-time")));
   }
-  ASSIGN_OR_RETURN(const UnixMillis time, ops::ParseRestoreTime(arguments.Value("--to-time")));
   ASSIGN_OR_RETURN(const KeySelection selection, KeySelection::Read(arguments));
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
   const StoreOpener open_archive = [&] { return OpenStore(arguments.operands()[0], retry_limit, &output); };
   ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, open_archive());
-  ASSIGN_OR_RETURN(const std::vector<Chain> chains, ChooseChains(*archive, arguments, time, output));
-  const std::optional<std::vector<ChainPlan>> plans = Timeline(chains).Plan(time);
-  if (!plans) return NotCovered(*archive, Timeline(chains).Restorable(), time);
+  ASSIGN_OR_RETURN(const std::vector<Chain> chains, ChooseChains(*archive, arguments, wanted, output));
+  const Timeline timeline(chains);
+  const UnixMillis time = wanted.value_or(timeline.Latest()), now = storage::WallClock();
+  const std::optional<std::vector<ChainPlan>> plans = timeline.Plan(time);
+  if (!plans && !wanted) {
+    return absl::FailedPreconditionError(archive->Text() + " has no time at which all slots were archived");
+  }
+  if (!plans || wanted > now) return NotCovered(*archive, timeline.Restorable(now), time);
+  if (!wanted) WarnOfLaterChanges(chains, timeline, output);
   if (!arguments.Has("--askpass")) RETURN_IF_ERROR(CheckTargetEarly(arguments, selection));  // it would ask twice
 
   output.Say(fmt::format("Rebuilding the data of the cluster {} as of {}.", chains[0].cluster, ops::TimeText(time)));
   ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> keys, ScratchFile::Create());
   ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> libraries, ScratchFile::Create());
   RebuiltData data(&selection, keys.get());
-  for (const ChainPlan& plan : *plans) RETURN_IF_ERROR(ReplayChain(open_archive, plan, time, &data, output));
+  for (const ChainPlan& plan : *plans) RETURN_IF_ERROR(ReplayChain(open_archive, plan, &data, output));
   RETURN_IF_ERROR(data.Finish(libraries.get()));
 
   Arguments of_files = arguments;
   of_files.set_operands({libraries->path(), keys->path(), arguments.operands()[1]});
   of_files.Remove("--cluster-name");
+  of_files.Remove("--latest");
   DatabaseSet whole;
   for (const ChainPlan& plan : *plans) whole.merge(plan.chain->WholeAt(time));
-  return RestoreFiles(of_files, whole, output);
+  return RestoreFiles(of_files, &whole, output);
 }
 
 }  // namespace skein::admin

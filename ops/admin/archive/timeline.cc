@@ -2,18 +2,14 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
+#include <tuple>
 #include <utility>
+
+#include "ops/admin/feed/shard_logs.h"
 
 namespace skein::admin {
 namespace {
-
-// A slot takes milliseconds to change hands, plus the difference between two clocks. In a longer time, a shard that is
-// not in the archive could have had it.
-constexpr UnixMillis kMaxTransitMs = 10'000;
-constexpr Lsn kNoLimit = ~Lsn{0};
-
-Period Overlap(Period a, Period b) { return {std::max(a.from, b.from), std::min(a.until, b.until)}; }
-bool Includes(Period period, UnixMillis time) { return period.from <= time && time <= period.until; }
 
 std::vector<Period> Merged(std::vector<Period> periods) {
   std::ranges::sort(periods, {}, &Period::from);
@@ -28,93 +24,108 @@ std::vector<Period> Merged(std::vector<Period> periods) {
 std::vector<Period> Intersection(const std::vector<Period>& a, const std::vector<Period>& b) {
   std::vector<Period> both;
   for (size_t i = 0, j = 0; i < a.size() && j < b.size(); a[i].until < b[j].until ? ++i : ++j) {
-    if (const Period period = Overlap(a[i], b[j]); period.from <= period.until) both.push_back(period);
+    if (const Period period = a[i].Overlap(b[j]); !period.empty()) both.push_back(period);
   }
   return both;
 }
 
-}  // namespace
-
-Timeline::Timeline(std::span<const Chain> chains) : tenures_(kSlots) {
-  for (const Chain& chain : chains) AddChain(chain);
-}
-
-void Timeline::AddChain(const Chain& chain) {
-  std::vector<const RoleChange*> open(kSlots);
-  const auto close = [&](int slot, const RoleChange* next) {
-    const RoleChange* const began = std::exchange(open[slot], next);
-    if (began == nullptr || began->role == SlotRole::kNone) return;
-    const Period period{std::max(began->time, chain.from), next != nullptr ? next->time : chain.until};
-    if (period.from > period.until) return;
-    tenures_[slot].push_back({&chain, began->role, period, began->lsn, next != nullptr ? next->lsn : kNoLimit,
-                              began->exact && began->time >= chain.from,
-                              next != nullptr && next->exact && next->role == SlotRole::kNone});
-  };
-  for (const RoleChange& change : chain.roles) chain.ForEachSlot(change, [&](int slot) { close(slot, &change); });
-  for (int slot = 0; slot < kSlots; ++slot) close(slot, nullptr);
-}
-
-std::vector<Timeline::Cover> Timeline::Covers(int slot) const {
-  std::vector<Cover> covers;
-  for (const Tenure& owner : tenures_[slot]) {
-    if (owner.role == SlotRole::kImporting) continue;
-    if (owner.role == SlotRole::kOwner) covers.push_back({owner.period, &owner, false});
-    if (owner.role == SlotRole::kOwner && !owner.exact_loss) continue;
-    for (const Tenure& other : tenures_[slot]) {
-      const Period shared = Overlap(owner.period, other.period);
-      const Period transit{owner.period.until, other.period.from};
-      if (other.role == SlotRole::kImporting) {
-        if (owner.role == SlotRole::kMigrating && shared.from <= shared.until)
-          covers.push_back({shared, &owner, false});
-      } else if (owner.exact_loss && other.exact_gain && transit.from < transit.until &&
-                 transit.until - transit.from <= kMaxTransitMs) {
-        covers.push_back({transit, &owner, true});
-      }
+// Gives two slots the same number if every role change applies to both or to neither.
+std::vector<uint64_t> NumberSlotsByHistory(std::span<const Chain> chains) {
+  std::vector<uint64_t> numbers(kSlots);
+  uint64_t last = 0;
+  std::set<std::tuple<size_t, uint32_t, std::string>> seen;
+  for (const Chain& chain : chains) {
+    for (const RoleChange& change : chain.roles) {
+      if (!seen.emplace(chain.logs.size(), change.shard, SlotRangesText(change.ranges)).second) continue;
+      std::map<uint64_t, uint64_t> renumbered;
+      chain.ForEachSlot(change,
+                        [&](int slot) { numbers[slot] = renumbered.try_emplace(numbers[slot], ++last).first->second; });
     }
   }
-  return covers;
+  return numbers;
 }
 
-std::vector<Period> Timeline::Restorable() const {
-  std::vector<Period> all, previous;
+ChainPlan PlanWithoutSlots(const Era& era, UnixMillis time) {
+  const size_t logs = era.chain->logs.size();
+  return {.chain = era.chain,
+          .limits = std::vector<Lsn>(kSlots),
+          .floors = era.opening() != nullptr ? era.opening()->starts : std::vector<Lsn>(logs),
+          .ceilings = era.closing() != nullptr ? era.closing()->ends : std::vector<Lsn>(logs, kNoLimit),
+          .time = time,
+          .segment_time = era.chain->SegmentTime(time, era.index)};
+}
+
+}  // namespace
+
+ChainPlan WholeChain(const Chain& chain) {
+  const std::vector<Lsn> everything(chain.logs.size(), kNoLimit);
+  return {&chain, std::vector<Lsn>(kSlots, kNoLimit), everything, everything, chain.until, chain.SegmentTime()};
+}
+
+Timeline::Timeline(std::span<const Chain> chains) : chains_(chains), eras_(ErasOf(chains)) {
+  const std::vector<uint64_t> numbers = NumberSlotsByHistory(chains);
+  std::map<uint64_t, Group> groups;
+  std::vector<Group*> by_first_slot(kSlots);
   for (int slot = 0; slot < kSlots; ++slot) {
-    std::vector<Period> periods;
-    for (const Cover& cover : Covers(slot)) periods.push_back(cover.period);
-    if (slot > 0 && periods == previous) continue;
-    all = slot == 0 ? Merged(periods) : Intersection(all, Merged(periods));
-    previous = std::move(periods);
+    Group& group = groups[numbers[slot]];
+    if (group.slots.empty()) by_first_slot[slot] = &group;
+    group.slots.push_back(slot);
   }
-  return all;
+  for (size_t i = 0; i < chains.size(); ++i) {
+    for (const RoleChange& change : chains[i].roles) {
+      chains[i].ForEachSlot(change, [&](int slot) {
+        if (by_first_slot[slot] != nullptr) by_first_slot[slot]->changes.push_back({i, &change});
+      });
+    }
+  }
+  covered_ = {{0, INT64_MAX}};
+  for (auto& [number, group] : groups) {
+    covered_ = Intersection(covered_, Merged(SlotHistory(eras_, group.changes).Covered()));
+    groups_.push_back(std::move(group));
+  }
+}
+
+std::vector<Period> Timeline::Restorable(UnixMillis now) const { return Intersection(covered_, {{0, now}}); }
+
+UnixMillis Timeline::Latest() const {
+  // Older chains can have later times, from a clock that was ahead.
+  std::map<std::string_view, std::pair<UnixMillis, UnixMillis>> newest;  // by shard: the chain's rank and end
+  for (const Chain& chain : chains_) {
+    newest[chain.shard_id] = std::max(newest[chain.shard_id], std::pair(chain.Rank(), chain.until));
+  }
+  UnixMillis present = 0;
+  for (const auto& [id, chain] : newest) present = std::max(present, chain.second);
+  const std::vector<Period> periods = Restorable(present);
+  return periods.empty() ? 0 : periods.back().until;
+}
+
+Slots Timeline::Uncovered(UnixMillis time) const {
+  Slots slots;
+  for (const Group& group : groups_) {
+    if (!SlotHistory(eras_, group.changes).SourcesAt(time).empty()) continue;
+    for (const int slot : group.slots) slots.set(slot);
+  }
+  return slots;
 }
 
 std::optional<std::vector<ChainPlan>> Timeline::Plan(UnixMillis time) const {
-  std::map<const Chain*, ChainPlan> plans;
-  const auto take = [&](int slot, const Tenure& tenure) {
-    const Chain& chain = *tenure.chain;
-    ChainPlan& plan = plans[&chain];
-    if (plan.chain == nullptr) plan = {&chain, std::vector<Lsn>(kSlots), std::vector<Lsn>(chain.logs.size())};
-    plan.limits[slot] = std::max<Lsn>(tenure.limit, 1);
-    Lsn& floor = plan.floors[static_cast<size_t>(slot) % chain.logs.size()];
-    floor = std::max(floor, tenure.first);
-  };
-  // Of two that claim a slot, the later has it: their clocks differ, or one is a newer chain of the same shard.
-  const auto rank = [](const Cover& cover) {
-    return std::tuple(!cover.in_transit, cover.owner->period.from, cover.owner->chain->from);
-  };
-  for (int slot = 0; slot < kSlots; ++slot) {
-    std::vector<Cover> covers = Covers(slot);
-    std::erase_if(covers, [&](const Cover& cover) { return !Includes(cover.period, time); });
-    if (covers.empty()) return std::nullopt;
-    const Tenure& owner = *std::ranges::max(covers, {}, rank).owner;
-    take(slot, owner);
-    for (const Tenure& other : tenures_[slot]) {
-      const bool imports = other.role == SlotRole::kImporting && Includes(other.period, time);
-      if (imports && other.chain->shard_id != owner.chain->shard_id) take(slot, other);
+  std::map<std::pair<const Chain*, size_t>, ChainPlan> plans;
+  for (const Group& group : groups_) {
+    const SlotHistory history(eras_, group.changes);
+    const std::vector<const SlotHistory::Tenure*> sources = history.SourcesAt(time);
+    if (sources.empty()) return std::nullopt;
+    for (const SlotHistory::Tenure* const tenure : sources) {
+      ChainPlan& plan = plans[{tenure->era->chain, tenure->era->index}];
+      if (plan.chain == nullptr) plan = PlanWithoutSlots(*tenure->era, time);
+      const bool leaves = tenure->ended != nullptr;
+      for (const int slot : group.slots) plan.limits[slot] = leaves ? std::max<Lsn>(tenure->ended->lsn, 1) : kNoLimit;
+      Lsn& floor = plan.floors[tenure->began->shard];
+      floor = std::max(floor, tenure->began->lsn);
     }
   }
   std::vector<ChainPlan> result;
   result.reserve(plans.size());
-  for (auto& [chain, plan] : plans) result.push_back(std::move(plan));
+  for (auto& [era, plan] : plans) result.push_back(std::move(plan));
   return result;
 }
 

@@ -7,55 +7,50 @@
 #include <span>
 #include <vector>
 
-#include "ops/admin/archive/chain.h"
+#include "ops/admin/archive/slot_history.h"
 
 namespace skein::admin {
-
-// Includes both ends.
-struct Period {
-  UnixMillis from = 0, until = 0;
-  bool operator==(const Period&) const = default;
-};
 
 // What to take from one chain.
 struct ChainPlan {
   const Chain* chain = nullptr;
   // By slot: effects are replayed up to this LSN, at which the slot left the shard. 0: another chain has the slot.
   std::vector<Lsn> limits;
-  // By storage shard: the records before this LSN are replayed regardless of time, because they import slots.
+  // By storage shard: the records before this LSN are replayed regardless of time, because they import slots or
+  // precede a clock step.
   std::vector<Lsn> floors;
+  // By storage shard: the records from this LSN on are never replayed, because they follow a clock step.
+  std::vector<Lsn> ceilings;
+  UnixMillis time = 0;          // Between the two, a log ends before its first record that is later than this.
+  UnixMillis segment_time = 0;  // the same as a Chain::SegmentTime
 };
+// The plan that replays all records of all slots.
+ChainPlan WholeChain(const Chain& chain);
 
 class Timeline {
  public:
   // The chains outlive this object and its plans.
   explicit Timeline(std::span<const Chain> chains);
 
-  // The periods in which every slot is covered, oldest first.
-  std::vector<Period> Restorable() const;
+  // The periods up to `now` in which every slot is covered, oldest first.
+  std::vector<Period> Restorable(UnixMillis now = INT64_MAX) const;
+  // The time of the newest state that is covered, or 0. It does not depend on this machine's clock.
+  UnixMillis Latest() const;
+  Slots Uncovered(UnixMillis time) const;
   // Nothing if a slot is not covered at that time.
   std::optional<std::vector<ChainPlan>> Plan(UnixMillis time) const;
 
  private:
-  // A period in which a chain has one role for a slot.
-  struct Tenure {
-    const Chain* chain;
-    SlotRole role;
-    Period period;
-    Lsn first, limit;
-    bool exact_gain, exact_loss;
-  };
-  // A period in which a slot can be restored from `owner`.
-  struct Cover {
-    Period period;
-    const Tenure* owner;
-    bool in_transit;  // the owner has lost it, and the next one has not gained it yet
+  // Slots that have always changed hands together.
+  struct Group {
+    std::vector<int> slots;
+    std::vector<SlotHistory::Change> changes;
   };
 
-  void AddChain(const Chain& chain);
-  std::vector<Cover> Covers(int slot) const;
-
-  std::vector<std::vector<Tenure>> tenures_;  // by slot
+  const std::span<const Chain> chains_;
+  const std::vector<std::vector<Era>> eras_;
+  std::vector<Group> groups_;
+  std::vector<Period> covered_;
 };
 
 // The time before which nothing is needed to keep `milliseconds` of restorable time. 0 if there is not that much.

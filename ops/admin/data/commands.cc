@@ -13,7 +13,9 @@ Option RetryOption() {
 }
 Option SkipOption() { return {"--skip-unsupported", "", "leave out keys of types that Skein lacks, and list them"}; }
 Option MemoryOption() { return {"--ignore-memory", "", "proceed although the data seems too large for the target"}; }
-Option LatestOption() { return {"--latest", "", "use the newest complete backup of a series (backup --keep)"}; }
+Option LatestOption() {
+  return {"--latest", "", "use the newest backup of a series, or else the newest archived changes"};
+}
 Option ClusterNameOption() { return {"--cluster-name", "NAME", "the cluster's name in a series, instead of its ID"}; }
 
 Command BackupCommand() {
@@ -65,6 +67,7 @@ Command RestoreCommand() {
                   ClusterNameOption(),
                   {"--shared-state", "", "also replace all users and shared settings with those of the backup"},
                   {"--skip-functions", "", "leave out the function libraries"},
+                  {"--with-functions", "", "restore the function libraries even if keys are selected"},
                   SkipOption(),
                   MemoryOption(),
                   RetryOption()},

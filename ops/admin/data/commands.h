@@ -16,7 +16,8 @@ absl::Status RunBackup(const Arguments& arguments, Output& output);
 absl::Status RunVerify(const Arguments& arguments, Output& output);
 absl::Status RunRestore(const Arguments& arguments, Output& output);
 // The same for files without a manifest that are from a cluster with these whole databases.
-absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet& whole, Output& output);
+// `whole` is null unless the files were rebuilt from archived changes.
+absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, Output& output);
 absl::Status RunImport(const Arguments& arguments, Output& output);
 
 // The value of --retry-for.

@@ -158,9 +158,9 @@ absl::Status RunVerify(const Arguments& arguments, Output& output) {
   return absl::OkStatus();
 }
 
-absl::Status RunRestore(const Arguments& arguments, Output& output) { return RestoreFiles(arguments, {}, output); }
+absl::Status RunRestore(const Arguments& arguments, Output& output) { return RestoreFiles(arguments, nullptr, output); }
 
-absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet& whole, Output& output) {
+absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, Output& output) {
   const bool replace = arguments.Has("--replace");
   const bool merge = arguments.Has("--merge");
   if (replace && merge) return absl::InvalidArgumentError("--replace and --merge cannot be combined");
@@ -174,12 +174,16 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet& whole, 
   ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
   ASSIGN_OR_RETURN(RdbFiles files, RdbFiles::Open(operands.first(operands.size() - 1), arguments, &output));
   files.Select(selection);
-  files.DeclareWhole(whole);
-  files.set_from_skein(arguments.Has("--to-time"));
+  if (whole != nullptr) files.DeclareWhole(*whole);
+  files.set_from_skein(whole != nullptr);
   // From now on, no backup of the target can displace the one that is being read.
   RETURN_IF_ERROR(target.Lock("restore", arguments.dry_run(), &output));
   ASSIGN_OR_RETURN(RdbContents contents, files.Verify(target.primaries().whole()));
   if (arguments.Has("--skip-functions")) contents.libraries.clear();
+  if (!selection.everything() && !arguments.Has("--with-functions") && !contents.libraries.empty()) {
+    output.Say("Function libraries are left out because keys are selected; --with-functions restores them.");
+    contents.libraries.clear();
+  }
   if (!selection.everything() && contents.demand.keys == 0 && contents.libraries.empty() && contents.whole.empty()) {
     return absl::FailedPreconditionError("no key is selected; check --db, --match and --exclude");
   }

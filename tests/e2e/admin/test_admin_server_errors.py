@@ -121,7 +121,7 @@ def test_import_target(refuser: Refuser, make_cluster: Factory) -> None:
 
 def test_import_source(refuser: Refuser, make_cluster: Factory) -> None:
     (target,) = make_cluster(1)
-    assert refuser.retried("CHANGEFEED 1 NOW", "import", refuser.address, at(target)) == TEMPORARY | FAULTS
+    assert refuser.retried("CHANGEFEED 2 NOW", "import", refuser.address, at(target)) == TEMPORARY | FAULTS
 
 
 def test_rebalance(refuser: Refuser, make_node: Factory) -> None:

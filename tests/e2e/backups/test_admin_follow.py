@@ -402,7 +402,7 @@ def test_any_time_matches_the_writer_while_slots_move(make_cluster: Factory, mak
     writer.result()
     follower.stop()
     manifests = "".join(path.read_text() for path in place.glob("changes-*/*/MANIFEST"))
-    cutovers = sorted({int(when) for when in re.findall(r"^slots 0 \d+ (\d+) o 1 ", manifests, re.MULTILINE)})
+    cutovers = sorted({int(when) for when in re.findall(r"^slots 0 \d+ (\d+) o:\w{40} 1 ", manifests, re.MULTILINE)})
     assert len(periods(place)) == 1 and len([when for when in cutovers if first < when < last]) == 6
     target = standalone(make_node)
     for when in (cutover + offset for cutover in cutovers[-6:] for offset in (-3, 0, 3)):
