@@ -99,8 +99,10 @@ absl::Status Follower::Collect(ShardTracks& shard, std::unique_ptr<Track>& track
     }
   } else if (absl::IsResourceExhausted(*outcome)) {
     // Retention or an operator may make room. The message names a new file each time, so it is printed only once.
-    if (!shard.full_since) output_->Warn(Message(*outcome) + "; retrying");
-    shard.full_since = shard.full_since.value_or(Clock::now());
+    if (!shard.full_since) {
+      shard.full_since = Clock::now();
+      output_->Warn(Message(*outcome) + "; retrying");
+    }
     if (Clock::now() - *shard.full_since < options_.retry_limit) return absl::OkStatus();
     return absl::ResourceExhaustedError(Message(*outcome) + "; make room, or start again with a lower --keep-hours");
   } else if (!absl::IsUnavailable(*outcome)) {

@@ -15,7 +15,7 @@ absl::StatusOr<std::string> FindLastSegment(
   // `found` is the latest segment seen, and none exists at or after `beyond`.
   UnixMillis found = -1, beyond = kNameLimit;
   for (UnixMillis probe = 0, step = kFirstStep; probe < beyond; step = std::min(2 * step, kNameLimit)) {
-    ASSIGN_OR_RETURN(NamePage page, list_from(SegmentName(probe)));
+    ASSIGN_OR_RETURN(const NamePage page, list_from(SegmentName(probe)));
     for (const std::string& name : page.names) {
       const std::optional<uint64_t> time = ops::ParseNumber(name, kNameLimit - 1);
       if (time) found = std::max(found, static_cast<UnixMillis>(*time));

@@ -70,7 +70,7 @@ absl::StatusOr<std::string> Cluster::ReadClusterInfo(const Address& address) {
   const bool required = !id().empty();
   if (!required && !reports_id_) return std::string();
   const absl::StatusOr<Reply> info = Call(address, {"CLUSTER", "INFO"});
-  if (!info.ok() && (required || !IsPermanentRefusal(info.status()))) return info.status();
+  if (!info.ok() && (required || !absl::IsAborted(OutlastingFaults(info.status())))) return info.status();
   reports_id_ = info.ok() && info->text.find("cluster_id:") != std::string::npos;
   return info.ok() ? info->text : std::string();
 }
