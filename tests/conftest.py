@@ -18,8 +18,8 @@ from support.wire import Wire
 
 # The modules with further fixtures and hooks.
 pytest_plugins = ["support." + name for name in ("browser", "buckets", "client_ports", "client_processes", "extras",
-                                                 "followers", "imports", "loading", "node_faults", "ops_scripts",
-                                                 "quorum_trio", "replica_groups")]
+                                                 "followers", "imports", "loading", "memory_bucket", "node_faults",
+                                                 "ops_scripts", "quorum_trio", "replica_groups")]
 
 REPORTS = pytest.StashKey[sanitizers.Reports]()
 

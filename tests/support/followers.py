@@ -20,11 +20,12 @@ def millis(text: str) -> int:
 
 
 class Follower:
-    def __init__(self, log: pathlib.Path, node: harness.Node, place: Any, *options: Any) -> None:
+    def __init__(self, log: pathlib.Path, node: harness.Node | str, place: Any, *options: Any) -> None:
+        seeds = node if isinstance(node, str) else at(node)
         self.log, self.place = log, place
         with open(log, "w", encoding="utf-8") as output:
             self.process = subprocess.Popen(
-                [harness.admin_binary(), "backup", at(node), str(place), "--follow", "--cluster-name", "shop",
+                [harness.admin_binary(), "backup", seeds, str(place), "--follow", "--cluster-name", "shop",
                  *map(str, options)], stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
 
     def said(self) -> str:
@@ -46,9 +47,10 @@ class Follower:
 def follow(tmp_path: pathlib.Path) -> Iterator[Callable[..., Follower]]:
     started: list[Follower] = []
 
-    def start(*arguments: Any) -> Follower:
+    def start(*arguments: Any, wait: bool = True) -> Follower:
         started.append(Follower(tmp_path / ("follower-%d" % len(started)), *arguments))
-        started[-1].await_text("Following")
+        if wait:
+            started[-1].await_text("Following")
         return started[-1]
 
     yield start

@@ -102,9 +102,11 @@ def test_a_later_login(refuser: Refuser, tmp_path: pathlib.Path) -> None:
     assert refuser.retried("AUTH", *arguments, spare=2) == TEMPORARY
 
 
-def test_backup_follow(refuser: Refuser, tmp_path: pathlib.Path) -> None:
+@pytest.mark.parametrize("command", ["CHANGEFEED", "CLUSTER NODES"], ids=["the feed", "the start"])
+def test_backup_follow(refuser: Refuser, tmp_path: pathlib.Path, command: str) -> None:
     arguments = ["backup", refuser.address, tmp_path / "archive", "--follow", "--cluster-name", "shop"]
-    assert refuser.retried("CHANGEFEED", *arguments) == TEMPORARY | FAULTS
+    faults = FAULTS if command == "CHANGEFEED" else FAULTS - {"NOHISTORY"}
+    assert refuser.retried(command, *arguments) == TEMPORARY | faults
 
 
 def test_restore(refuser: Refuser, tmp_path: pathlib.Path) -> None:
@@ -142,4 +144,4 @@ def test_events_follow(refuser: Refuser) -> None:
 
 
 def test_status_watch(refuser: Refuser) -> None:
-    assert refuser.retried("CLUSTER INFO", "status", refuser.address, "--watch") == ERRORS
+    assert refuser.retried("CLUSTER INFO", "status", refuser.address, "--watch", spare=1) == ERRORS
