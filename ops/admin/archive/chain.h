@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "ops/admin/data/whole_databases.h"
-#include "ops/admin/feed/change_feed.h"
+#include "ops/admin/feed/slot_roles.h"
 #include "ops/admin/store/store.h"
 
 namespace skein::admin {
@@ -22,18 +22,6 @@ using storage::UnixMillis;
 
 // Opens the archive. Each thread needs its own Store.
 using StoreOpener = std::function<absl::StatusOr<std::unique_ptr<Store>>()>;
-
-// A shard's relation to a slot. The last two occur only in key-by-key migrations.
-enum class SlotRole : char { kNone = 'n', kOwner = 'o', kMigrating = 'm', kImporting = 'i' };
-
-struct RoleChange {
-  uint32_t shard = 0;  // the storage shard. The change applies to those slots of `ranges` that belong to it
-  Lsn lsn = 0;
-  UnixMillis time = 0;
-  SlotRole role = SlotRole::kNone;
-  bool exact = false;  // false: the time of the change is unknown, as after a promotion
-  std::vector<SlotRange> ranges;
-};
 
 struct Flush {
   UnixMillis time = 0;
@@ -77,6 +65,10 @@ struct Chain {
   DatabaseSet WholeAt(UnixMillis time) const;
   // The name of the segment's .log file, if it has one.
   std::string LogNameIn(const std::string& segment) const;
+  // Whether `other`, the manifest of that segment, is a part of this chain. That of a replaced follower may not be.
+  bool Continues(const Chain& other, const std::string& segment) const {
+    return other.LogNameIn(segment) == LogNameIn(segment);
+  }
   // The latest role for each slot.
   std::vector<SlotRole> LastRoles() const;
   template <typename F>
@@ -106,10 +98,15 @@ std::string RandomToken();
 // NotFound if the folder has none.
 absl::StatusOr<std::string> ReadManifestText(Store& folder);
 absl::StatusOr<Chain> ReadSegmentManifest(Store& segment);
+// Which chains are checked for missing files. That takes one request for 500 segments in object storage.
+enum class Audit : uint8_t {
+  kRecent,  // the newest 200,000 segments and each shard's newest chain; of older chains, only the snapshots
+  kEveryFile,
+};
 // The complete chains of one cluster, or of all. A chain ends, with a warning, before a damaged manifest or a missing
 // file.
-absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster,
-                                              Output& output);
+absl::StatusOr<std::vector<Chain>> ReadChains(Store& archive, const std::optional<std::string>& cluster, Output& output,
+                                              Audit audit = Audit::kRecent);
 absl::Status DeleteChain(Store& archive, const std::string& name);
 
 }  // namespace skein::admin

@@ -13,8 +13,10 @@
 
 #include "ops/admin/base/cluster_map.h"
 #include "ops/admin/base/connection.h"
+#include "ops/admin/feed/clock_watch.h"
 #include "ops/admin/feed/record_verifier.h"
 #include "storage/base/types.h"
+#include "storage/log/slot_mark.h"
 
 namespace skein::admin {
 
@@ -24,6 +26,8 @@ struct FeedMessage {
 
   // Returns nothing if it is malformed, or its storage shard is not below `shards`. With 0, only kBegin is valid.
   static std::optional<FeedMessage> Parse(Reply reply, uint32_t shards);
+  // Sets `owned`, `open` and `changes`. Returns false if one of them is malformed.
+  bool ParseSlots(const storage::SlotMark& mark);
 
   Kind kind = Kind::kBegin;
   uint32_t shard = 0;  // the storage shard; kBegin: their number
@@ -33,13 +37,19 @@ struct FeedMessage {
   std::string bytes;
   bool exact = false;
   std::vector<SlotRange> owned, open;
+  // The slots that are known to change exactly here, each with its RoleChange::label.
+  std::vector<std::pair<std::string, std::vector<SlotRange>>> changes;
   std::vector<std::string> positions;
+  SteadyTime asked;            // The checkpoint covers everything that was logged before this time.
+  bool clock_stepped = false;  // The primary's clock has been set since the feed's previous checkpoint.
 };
 
 // "0-99,200-200".
 std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text);
 std::string SlotRangesText(const std::vector<SlotRange>& ranges);
 std::optional<storage::Lsn> LsnOfPosition(std::string_view position);
+// The positions before the first records of a shard. Nodes of release 0.4.0 answer them with NOHISTORY.
+std::vector<std::string> PositionsOfLogStart(uint32_t storage_shards);
 
 // Used by one thread, and not again after an error. OutOfRange means that the primary cannot continue from the given
 // positions or its AOF is damaged, and Unavailable that another attempt may succeed.
@@ -62,13 +72,19 @@ class ChangeFeed {
  private:
   explicit ChangeFeed(std::unique_ptr<Connection> connection) : connection_(std::move(connection)) {}
   absl::StatusOr<FeedMessage> Receive();
+  absl::StatusOr<FeedMessage> Interpret(Reply reply) const;
   absl::Status Malformed() const;
+  // Sets `asked` and `clock_stepped`, and asks for another checkpoint once per second to keep them precise.
+  void TimeCheckpoint(FeedMessage* checkpoint);
 
   std::unique_ptr<Connection> connection_;
   uint32_t databases_ = 0;
   std::vector<storage::Lsn> ends_;
   std::vector<RecordVerifier> verifiers_;
   uint64_t requests_ = 0;
+  SteadyTime asked_;                                              // before every checkpoint that is yet to come
+  std::optional<std::pair<uint64_t, SteadyTime>> timed_request_;  // one that has not been answered
+  ClockWatch clock_;
 };
 
 }  // namespace skein::admin
