@@ -22,32 +22,13 @@ constexpr size_t kFeedPieceBytes = size_t{1} << 20;
 
 }  // namespace
 
-FeedClient::FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, FeedAccess access,
-                       storage::Thread thread)
-    : node_(node),
-      connection_(std::move(connection)),
-      described_(connection_.Describe()),
-      request_(std::move(request)),
-      access_(std::move(access)),
-      sent_ms_(ReadMonoMs()),
-      thread_(std::move(thread)) {
-  thread_.Run([this] { Run(); });
-}
-
-void FeedClient::End() {
+void FeedClient::End(std::string_view /*why*/) {
   const storage::MutexLock lock(&mutex_);
   ended_ = true;
   if (stream_ != nullptr) stream_->Cancel();
 }
 
-FlowClient FeedClient::Describe() const {
-  FlowClient client = described_;
-  client.last_io_ms = sent_ms_.load();
-  client.output = pinned_bytes_.load();
-  return client;
-}
-
-void FeedClient::Run() {
+void FeedClient::ServeAndLogEnd() {
   constexpr int64_t kFarewellMs = 1000;
   const absl::Status status = Serve();
   taps_.clear();
@@ -59,9 +40,6 @@ void FeedClient::Run() {
     ReplyWriter(&error, 2).Error(why);
     connection_.channel->WriteAll(error.view(), kFarewellMs, ended_).IgnoreError();
   }
-  connection_.admission = Admission();
-  finished_.store(true);
-  connection_.channel.reset();
 }
 
 absl::Status FeedClient::Serve() {
@@ -74,10 +52,9 @@ absl::Status FeedClient::Serve() {
     status = Send({"start", std::to_string(i), std::to_string(taps_[i]->lsn())});
   }
   if (status.ok() && request_.snapshot) status = SendSnapshots();
-  for (int pause_ms = 0; status.ok();) {
+  while (status.ok()) {
     status = Poll();
-    pause_ms = round_ ? std::min(2 * pause_ms + 1, kFeedRoundMs) : 0;
-    if (status.ok()) status = AwaitInput(round_ ? pause_ms : kFeedRoundMs);
+    if (status.ok()) status = AwaitInput(kFeedRoundMs);
   }
   return status;
 }
@@ -92,7 +69,7 @@ absl::Status FeedClient::OpenTaps() {
     if (!gate.is_primary()) return absl::UnavailableError("READONLY only a primary serves CHANGEFEED");
     return gate.guard.catching_up ? absl::UnavailableError(kLoading) : absl::OkStatus();
   };
-  if (absl::Status status = RunOnLoop(node_, 0, serves); !status.ok()) return status;
+  if (absl::Status status = node_->OnLoop(0, serves); !status.ok()) return status;
   const auto started = std::make_shared<std::promise<void>>();
   const std::future<void> has_logs = started->get_future();
   node_->data().flows()->StartMemoryLogs(/*follow=*/false, [started](const absl::Status&) { started->set_value(); });
@@ -158,20 +135,29 @@ absl::Status FeedClient::SendSnapshot(uint32_t shard) {
   return status.ok() ? Send({"snapshot-end", index, std::to_string(taps_[shard]->data_bytes())}) : status;
 }
 
-absl::Status FeedClient::Poll() {
+absl::Status FeedClient::Observe(CommitWait* commit) {
   const bool advance = !round_.has_value();
-  if (advance) round_ = {storage::WallClock(), requests_};
-  const auto observe = [&](LoopReplication& loop) {
+  if (advance) round_ = {storage::WallClock(), requests_, std::vector<storage::Lsn>(taps_.size())};
+  const auto observe = [&](LoopReplication& loop, ShardHost& host) {
     loop.stats().CountReplicationOutput(connection_.channel->TakeWritten());
-    absl::Status status;
-    for (const ShardHost* host : loop.home().hosts()) status.Update(taps_[host->index]->Observe(loop, advance));
+    absl::Status status = taps_[host.index]->Observe(loop, advance);
+    const storage::Lsn end = round_->ends[host.index] = taps_[host.index]->goal().lsn;
+    if (status.ok()) commit->Report(host.index, loop.exports().Limit(host, end));
     return status;
   };
-  for (uint32_t loop = 0; loop < node_->loops().count(); ++loop) {
-    if (absl::Status status = RunOnLoop(node_, loop, observe); !status.ok()) return status;
-  }
-  if (!WithinLimit()) return absl::CancelledError("cancelled");
-  if (!std::ranges::all_of(taps_, &LogTap::goal_committed)) return absl::OkStatus();
+  const absl::Status status = OnShards(MessageKind::kControl, observe, absl::OkStatus);
+  return !status.ok() || WithinLimit() ? status : absl::CancelledError("cancelled");
+}
+
+absl::Status FeedClient::Poll() {
+  CommitWait commit(taps_.size());
+  if (absl::Status status = Observe(&commit); !status.ok()) return status;
+  if (snapshot_writer_ && !commit.Reached(round_->ends)) return absl::OkStatus();
+  const auto ask_again = [&] {
+    const absl::Status connected = AwaitInput(0);
+    return connected.ok() ? Observe(&commit) : connected;
+  };
+  if (absl::Status status = commit.Await(round_->ends, ask_again); !status.ok()) return status;
   std::vector<std::string> words = {"checkpoint", std::to_string(round_->time), std::to_string(round_->requests)};
   round_.reset();
   for (uint32_t shard = 0; shard < taps_.size(); ++shard) {

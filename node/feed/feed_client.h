@@ -12,43 +12,41 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
+#include "node/feed/export_client.h"
 #include "node/feed/feed_access.h"
 #include "node/feed/feed_request.h"
 #include "node/feed/log_tap.h"
+#include "node/replication/send/commit_wait.h"
 #include "node/replication/send/snapshot_writer.h"
 #include "storage/base/mutex.h"
-#include "storage/base/thread.h"
 #include "storage/follow/snapshot_stream.h"
 
 namespace skein::node {
 
-class FeedClient {
+class FeedClient final : public ExportClient {
  public:
-  // `thread` has been reserved.
-  FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, FeedAccess access, storage::Thread thread);
-  // Joins the thread. Until finished(), that thread may wait for the event loops, so they must be running.
-  ~FeedClient() { thread_.Join(); }
-  FeedClient(const FeedClient&) = delete;
-  FeedClient& operator=(const FeedClient&) = delete;
+  FeedClient(ReplicationHost* node, NewFlow connection, FeedRequest request, FeedAccess access)
+      : ExportClient(node, std::move(connection)), request_(std::move(request)), access_(std::move(access)) {}
 
-  // ---- Any thread
-  void End();
-  bool finished() const { return finished_.load(); }
-  FlowClient Describe() const;
+  void End(std::string_view why) override;
 
  private:
   // A pending checkpoint. It is sent once all logs are committed up to where they ended at `time`.
   struct Round {
     storage::UnixMillis time;
     uint64_t requests;
+    std::vector<storage::Lsn> ends;
   };
 
-  void Run();
+  void ServeAndLogEnd() override;
+  uint64_t unsent_bytes() const override { return pinned_bytes_.load(); }
   absl::Status Serve();
   absl::Status OpenTaps();
   absl::Status SendSnapshots();
   absl::Status SendSnapshot(uint32_t shard);
-  // Begins a round unless one is open, and sends it if it is committed.
+  // Begins a round unless one is open, and has the loops report to `commit`.
+  absl::Status Observe(CommitWait* commit);
+  // Sends a round once it is committed. A snapshot must not wait for that, so it leaves the round open instead.
   absl::Status Poll();
   absl::Status SendRecords(uint32_t shard);
   absl::Status Send(const std::vector<std::string_view>& words);
@@ -57,9 +55,6 @@ class FeedClient {
   // Ends the feed and returns false if the unsent log takes too much memory or disk space.
   bool WithinLimit();
 
-  ReplicationHost* const node_;
-  NewFlow connection_;
-  const FlowClient described_;
   const FeedRequest request_;
   FeedAccess access_;
   std::vector<std::unique_ptr<LogTap>> taps_;
@@ -72,10 +67,8 @@ class FeedClient {
 
   storage::Mutex mutex_;
   storage::SnapshotStream* stream_ ABSL_GUARDED_BY(mutex_) = nullptr;
-  std::atomic<int64_t> sent_ms_;
   std::atomic<uint64_t> pinned_bytes_{0};
-  std::atomic<bool> ended_{false}, finished_{false};
-  storage::Thread thread_;
+  std::atomic<bool> ended_{false};
 };
 
 }  // namespace skein::node

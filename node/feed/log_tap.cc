@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <future>
 #include <utility>
 
 #include "fmt/format.h"
@@ -31,18 +30,11 @@ absl::Status LogReplacedError() { return absl::UnavailableError("TRYAGAIN the lo
 
 }  // namespace
 
-absl::Status RunOnLoop(ReplicationHost* node, uint32_t loop, absl::FunctionRef<absl::Status(LoopReplication&)> step) {
-  const auto result = std::make_shared<std::promise<absl::Status>>();
-  std::future<absl::Status> future = result->get_future();
-  node->Post(loop, [result, step](LoopReplication& home) { result->set_value(step(home)); });
-  return future.get();
-}
-
 absl::StatusOr<std::unique_ptr<LogTap>> LogTap::Open(ReplicationHost* node, uint32_t shard,
                                                      const std::optional<FeedPosition>& from) {
   std::unique_ptr<LogTap> tap(new LogTap(node, shard));
   const auto attach = [&](LoopReplication& loop) { return tap->Attach(loop, from); };
-  if (absl::Status status = RunOnLoop(node, node->LoopOf(shard), attach); !status.ok()) return status;
+  if (absl::Status status = node->OnLoop(node->LoopOf(shard), attach); !status.ok()) return status;
   absl::StatusOr<std::unique_ptr<storage::LogFeed>> files = absl::NotFoundError("");
   if (node->config()->appendonly && node->data().logged()) files = node->data().flows()->OpenFeed(shard, tap->lsn_);
   if (files.ok()) {
@@ -58,11 +50,7 @@ absl::StatusOr<std::unique_ptr<LogTap>> LogTap::Open(ReplicationHost* node, uint
 LogTap::~LogTap() { Unpin(); }
 
 void LogTap::Unpin() {
-  if (cursor_ == nullptr) return;
-  RunOnLoop(node_, node_->LoopOf(shard_), [this](LoopReplication&) {
-    cursor_.reset();
-    return absl::OkStatus();
-  }).IgnoreError();
+  if (cursor_ != nullptr) node_->OnLoop(node_->LoopOf(shard_), [this](LoopReplication&) { cursor_.reset(); });
 }
 
 absl::Status LogTap::Attach(LoopReplication& loop, const std::optional<FeedPosition>& from) {
@@ -93,7 +81,6 @@ absl::Status LogTap::Observe(LoopReplication& loop, bool advance) {
     goal_.lsn = log.end();
     CollectSlotEvents(loop.home().slot_journal());
   }
-  committed_ = loop.exports().Limit(host, goal_.lsn);
   return absl::OkStatus();
 }
 
@@ -121,7 +108,7 @@ absl::StatusOr<std::string_view> LogTap::Read() {
   }
   copied_.clear();
   if (lsn_ == goal_.lsn) return std::string_view();
-  const absl::Status status = RunOnLoop(node_, node_->LoopOf(shard_), [this](LoopReplication&) {
+  const absl::Status status = node_->OnLoop(node_->LoopOf(shard_), [this](LoopReplication&) {
     std::array<iovec, 16> pieces{};
     const size_t count = cursor_->Peek(pieces.data(), pieces.size(), std::min(goal_.lsn - lsn_, 4 * kTapReadBytes));
     if (count == 0) return LogReplacedError();

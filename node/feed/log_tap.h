@@ -11,7 +11,6 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "node/feed/feed_request.h"
 #include "node/replication/loop_replication.h"
@@ -29,11 +28,9 @@ class LogTap {
   LogTap(const LogTap&) = delete;
   LogTap& operator=(const LogTap&) = delete;
 
-  // Notes how far the log is committed. With `advance`, its end becomes the goal: the position up to which Read goes.
+  // With `advance`, the end of the log becomes the goal: the position up to which Read goes.
   // Call it on the home loop, with the shard's lock. Fails if the node has been demoted or its log replaced.
   absl::Status Observe(LoopReplication& loop, bool advance);
-  // As of the last Observe.
-  bool goal_committed() const { return committed_ >= goal_.lsn; }
   const FeedPosition& goal() const { return goal_; }
 
   // The next bytes up to the goal, which may end inside a record; none at the goal. They live until the next call.
@@ -64,7 +61,7 @@ class LogTap {
 
   ReplicationHost* const node_;
   const uint32_t shard_;
-  storage::Lsn lsn_ = 0, committed_ = 0;
+  storage::Lsn lsn_ = 0;
   FeedPosition goal_;
   uint64_t replacements_ = 0, data_bytes_ = 0;
   std::unique_ptr<storage::LogFeed> files_;
@@ -73,9 +70,6 @@ class LogTap {
   uint64_t last_slot_entry_ = 0;
   std::vector<SlotEvent> slot_events_;
 };
-
-// Runs `step` on a loop with the locks of its home shards, and waits for it. Not on a loop's thread.
-absl::Status RunOnLoop(ReplicationHost* node, uint32_t loop, absl::FunctionRef<absl::Status(LoopReplication&)> step);
 
 }  // namespace skein::node
 

@@ -97,7 +97,12 @@ class ReplicationHost : public Node {
   void Post(uint32_t loop, std::function<void(LoopReplication&)> fn) {
     loops().Post(loop, [this, loop, fn = std::move(fn)] { fn(flows_of(loop)); });
   }
-  // The same on every loop; then `last`, if any, on loop 0.
+  // The same, and waits for the result. Not on a loop's thread.
+  template <typename F>
+  auto OnLoop(uint32_t loop, const F& fn) {
+    return loops().Ask(loop, [&] { return fn(flows_of(loop)); }).get();
+  }
+  // Posts `fn` to every loop; then `last`, if any, on loop 0.
   void PostToAll(const std::function<void(LoopReplication&)>& fn, const std::function<void()>& last = nullptr) {
     const auto left = std::make_shared<std::atomic<uint32_t>>(loop_count());
     for (uint32_t i = 0; i < loop_count(); ++i) {

@@ -10,9 +10,10 @@
 
 #include "fmt/format.h"
 #include "glog/logging.h"
-#include "node/replication/loop_replication.h"
+#include "node/replication/send/commit_wait.h"
 #include "node/util/numbers.h"
 #include "node/util/words.h"
+#include "storage/base/thread.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -35,31 +36,18 @@ std::string NewReplicationId() {
 }  // namespace
 
 SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, storage::Mutex* saving,
-                       ReplicaNotes* notes, storage::Thread thread)
-    : node_(node),
-      connection_(std::move(connection)),
-      described_(connection_.Describe()),
+                       ReplicaNotes* notes)
+    : ExportClient(node, std::move(connection)),
       request_(std::move(request)),
       saving_(saving),
       notes_(notes),
       feed_(std::make_shared<ChangeFeed>(node->config()->output_replica)),
       rdb_(node, request_.dialect, request_.options.without_keys, request_.options.rdb_only ? nullptr : feed_),
-      sent_ms_(ReadMonoMs()),
-      heard_ms_(ReadMonoMs()),
-      thread_(std::move(thread)) {
-  thread_.Run([this] { Run(); });
-}
+      heard_ms_(ReadMonoMs()) {}
 
 void SyncClient::End(std::string_view why) {
   feed_->End(absl::AbortedError(std::string(why)));
   rdb_.Interrupt();
-}
-
-FlowClient SyncClient::Describe() const {
-  FlowClient client = described_;
-  client.last_io_ms = sent_ms_.load();
-  client.output = feed_->bytes();
-  return client;
 }
 
 std::optional<ReplicationInfo::SyncReplica> SyncClient::DescribeReplica() const {
@@ -74,7 +62,7 @@ std::optional<ReplicationInfo::SyncReplica> SyncClient::DescribeReplica() const 
                                       .lag_ms = ReadMonoMs() - heard_ms_.load()};
 }
 
-void SyncClient::Run() {
+void SyncClient::ServeAndLogEnd() {
   const int64_t began_ms = ReadMonoMs();
   const absl::Status status = Serve();
   CountTraffic();
@@ -92,10 +80,6 @@ void SyncClient::Run() {
     }
     LOG(INFO) << "SYNC of " << described_.addr << " has ended: " << why.message();
   }
-  // The place is free when the client sees the end of its connection.
-  connection_.admission = Admission();
-  finished_.store(true);
-  connection_.channel.reset();
 }
 
 absl::Status SyncClient::Serve() {
@@ -131,11 +115,40 @@ absl::Status SyncClient::WriteRdb() {
 
 absl::Status SyncClient::WriteCommittedRdb() {
   if (absl::Status status = rdb_.Write(saving_); !status.ok()) return status;
-  return commit_.Await([this, began_ms = ReadMonoMs()] {
+  return AwaitCommit([this, began_ms = ReadMonoMs()] {
     if (feed_->ended()) return feed_->Take().status();
     if ((ReadMonoMs() - began_ms) / 1000 < node_->config()->repl_timeout) return absl::OkStatus();
     return absl::DeadlineExceededError(
         "its data was not committed within repl-timeout; BGSAVE saves uncommitted data too");
+  });
+}
+
+uint64_t SyncClient::CountReplacements() const {
+  uint64_t sum = 0;
+  for (uint32_t loop = 0; loop < node_->loops().count(); ++loop) sum += node_->flows_of(loop).exports().replacements();
+  return sum;
+}
+
+absl::Status SyncClient::AwaitCommit(absl::FunctionRef<absl::Status()> keep_waiting) {
+  // Until the end of a log is known, only a commit point that covers every record will do.
+  std::vector<storage::Lsn> ends(node_->shard_count(), ExportGate::kAll);
+  CommitWait commit(ends.size());
+  const auto observe = [&](LoopReplication& loop, ShardHost& host) {
+    storage::Lsn& end = ends[host.index];
+    if (commit.committed(host.index) >= end) return absl::OkStatus();
+    if (end == ExportGate::kAll && loop.exports().Limit(host) != ExportGate::kAll) {
+      // A change reaches the feed just before its record gets an LSN, under the same lock.
+      const ShardGuard guard(loop.locks(), &host);
+      if (guard && host.log() != nullptr) end = host.log()->end();
+    }
+    commit.Report(host.index, loop.exports().Limit(host, end == ExportGate::kAll ? 0 : end));
+    return absl::OkStatus();
+  };
+  // The loops are first asked after a pause, so a busy stream costs each at most one message per millisecond.
+  return commit.Await(ends, [&] {
+    absl::Status status = OnShards(MessageKind::kImmediate, observe, keep_waiting);
+    if (CountReplacements() != replacements_) return absl::AbortedError("this node has replaced its data");
+    return status.ok() && !commit.Reached(ends) ? keep_waiting() : status;
   });
 }
 
@@ -160,7 +173,7 @@ absl::Status SyncClient::SendChanges() {
   while (status.ok()) {
     size_t pieces = feed_->Seal(kLook);
     if (pieces == 0) CountTraffic();
-    status = pieces == 0 ? KeepAlive() : commit_.Await([this] { return KeepAlive(); });
+    status = pieces == 0 ? KeepAlive() : AwaitCommit([this] { return KeepAlive(); });
     for (; status.ok() && pieces != 0; --pieces) {
       const absl::StatusOr<std::string> commands = feed_->Take();
       if (!commands.ok()) return commands.status();

@@ -11,19 +11,14 @@
 
 #include "absl/status/status.h"
 #include "node/api/replconf_options.h"
-#include "node/replication/replication.h"
-#include "node/replication/send/flow_sender.h"
+#include "node/feed/export_client.h"
 #include "node/sync/change_feed.h"
-#include "node/sync/commit_wait.h"
 #include "node/sync/dialect.h"
 #include "node/sync/replica_notes.h"
 #include "node/sync/sync_rdb.h"
 #include "storage/base/mutex.h"
-#include "storage/base/thread.h"
 
 namespace skein::node {
-
-class ReplicationHost;
 
 struct SyncRequest {
   ReplconfOptions options;
@@ -35,30 +30,27 @@ struct SyncRequest {
   std::string name() const { return ip + ":" + std::to_string(options.port.value_or(0)); }
 };
 
-class SyncClient {
+class SyncClient final : public ExportClient {
  public:
-  // `saving` is held while the RDB is written. It and `notes` outlive this. `thread` has been reserved.
+  // `saving` is held while the RDB is written. It and `notes` outlive this.
   SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, storage::Mutex* saving,
-             ReplicaNotes* notes, storage::Thread thread);
-  // Waits for the thread, which may need the loops until it has finished().
-  ~SyncClient() { thread_.Join(); }
-  SyncClient(const SyncClient&) = delete;
-  SyncClient& operator=(const SyncClient&) = delete;
+             ReplicaNotes* notes);
 
-  // ---- Any thread
-  void End(std::string_view why);
-  bool finished() const { return finished_.load(); }
-  FlowClient Describe() const;
-  // Returns nullopt for a client that is not a replica, such as redis-cli.
-  std::optional<ReplicationInfo::SyncReplica> DescribeReplica() const;
+  void End(std::string_view why) override;
+  std::optional<ReplicationInfo::SyncReplica> DescribeReplica() const override;
 
  private:
   enum class Stage : uint8_t { kWritingRdb, kSendingRdb, kLoadingRdb, kOnline };
 
-  void Run();
+  void ServeAndLogEnd() override;
+  uint64_t unsent_bytes() const override { return feed_->bytes(); }
   absl::Status Serve();
   absl::Status WriteRdb();
   absl::Status WriteCommittedRdb();
+  // Waits for every change that was made before the call. Fails if the node has discarded any change since the client
+  // connected, or with an error of `keep_waiting`, which is called several times a second.
+  absl::Status AwaitCommit(absl::FunctionRef<absl::Status()> keep_waiting);
+  uint64_t CountReplacements() const;
   absl::Status SendRdb();
   absl::Status SendChanges();
   // Between changes: reads acknowledgements and sends a PING if one is due. An error ends the client.
@@ -70,23 +62,18 @@ class SyncClient {
   absl::Status ReadInput();
   void TakeAcknowledgements();
 
-  ReplicationHost* const node_;
-  NewFlow connection_;
-  const FlowClient described_;
   const SyncRequest request_;
   storage::Mutex* const saving_;
   ReplicaNotes* const notes_;
   const std::shared_ptr<ChangeFeed> feed_;
   SyncRdb rdb_;
-  const CommitWait commit_{node_};
+  const uint64_t replacements_ = CountReplacements();  // before the snapshot begins
   uint64_t uncounted_input_ = 0;
   int64_t counted_ms_ = 0;
   std::string input_;  // an incomplete acknowledgement
   std::atomic<Stage> stage_{Stage::kWritingRdb};
   std::atomic<uint64_t> acknowledged_{0};  // bytes of the feed
-  std::atomic<int64_t> sent_ms_, heard_ms_;
-  std::atomic<bool> finished_{false};
-  storage::Thread thread_;
+  std::atomic<int64_t> heard_ms_;
 };
 
 }  // namespace skein::node

@@ -4,15 +4,15 @@
 #include <string>
 
 #include "node/api/refusals.h"
-#include "node/replication/loop_replication.h"
+#include "node/feed/feed_client.h"
 #include "node/sync/sync_client.h"
 #include "node/util/numbers.h"
 
 namespace skein::node {
 namespace {
 
-// Each has a thread, and an RDB on disk while that is sent.
-constexpr size_t kMaxClients = 8;
+// The limit for each kind. Every client has a thread, and may have a snapshot on disk while that is sent.
+constexpr int kMaxClients = 8;
 
 }  // namespace
 
@@ -36,75 +36,85 @@ const char* SyncClients::Refusal(const Call& call) const {
 
 bool SyncClients::Begin(Call& call) {
   if (std::string_view(call.spec->name) == "changefeed") {
-    feeds_.Begin(call);
+    BeginFeed(call);
     return false;
   }
   if (const char* refusal = Refusal(call)) {
     call.reply->Error(refusal);
     return false;
   }
-  const storage::MutexLock lock(&mutex_);
-  std::erase_if(clients_, [](const auto& client) { return client->finished(); });
   auto& session = static_cast<ClientSession&>(*call.session);
   const std::string& address = session.st.addr;
   SyncRequest request{.options = session.replconf,
                       .dialect = Dialect::Of(session.replconf),
                       .psync = call.argv.size() > 1,
                       .ip = address.substr(0, address.rfind(':'))};
-  if (clients_.size() == kMaxClients) {
-    call.reply->Error(request.dialect.RetryCode() + "this node serves " + std::to_string(kMaxClients) +
-                      " clients of SYNC already");
-    return false;
-  }
-  if (request.dialect.replica) {
-    if (const absl::Status status = notes_.Admit(request.name(), ReadMonoMs(), &request.dialect); !status.ok()) {
-      call.reply->Error(request.dialect.RetryCode() + std::string(status.message()));
-      return false;
-    }
+  const auto make = [&] { return std::make_unique<SyncClient>(node_, DetachFlow(call), request, &saving_, &notes_); };
+  absl::Status status;
+  if (request.dialect.replica) status = notes_.Admit(request.name(), ReadMonoMs(), &request.dialect);
+  if (status.ok()) status = Start(Kind::kSync, make);
+  if (!status.ok()) call.reply->Error(request.dialect.RetryCode() + std::string(status.message()));
+  return status.ok();
+}
+
+void SyncClients::BeginFeed(Call& call) {
+  Args argv = call.argv;
+  absl::StatusOr<FeedAccess> access = FeedAccess::Open(node_->acl(), call.session->state().account, call.spec, &argv);
+  if (!access.ok()) return call.reply->Error(TextOf(access.status()));
+  absl::StatusOr<FeedRequest> request = FeedRequest::Parse(argv);
+  if (!request.ok()) return call.reply->Error(TextOf(request.status()));
+  auto& session = static_cast<ClientSession&>(*call.session);
+  if (session.output_bytes() != 0) return call.reply->Error("ERR CHANGEFEED is invalid with pending output");
+  const absl::Status status = Start(Kind::kFeed, [&] {
+    return std::make_unique<FeedClient>(node_, DetachFlow(call), *std::move(request), *std::move(access));
+  });
+  if (!status.ok()) call.reply->Error("TRYAGAIN " + std::string(status.message()));
+}
+
+absl::Status SyncClients::Start(Kind kind, absl::FunctionRef<std::unique_ptr<ExportClient>()> make) {
+  const storage::MutexLock lock(&mutex_);
+  clients_.remove_if([](const Running& running) { return running.client->finished(); });
+  if (std::ranges::count(clients_, kind, &Running::kind) == kMaxClients) {
+    return absl::UnavailableError("this node serves " + std::to_string(kMaxClients) +
+                                  (kind == Kind::kSync ? " clients of SYNC already" : " change feeds already"));
   }
   storage::Thread thread;
-  if (const absl::Status reserved = thread.Reserve("sync"); !reserved.ok()) {
-    call.reply->Error(request.dialect.RetryCode() + std::string(reserved.message()));
-    return false;
-  }
-  clients_.push_back(
-      std::make_unique<SyncClient>(node_, DetachFlow(call), std::move(request), &saving_, &notes_, std::move(thread)));
-  return true;
+  if (absl::Status status = thread.Reserve(kind == Kind::kSync ? "sync" : "changefeed"); !status.ok()) return status;
+  clients_.push_back({kind, make(), std::move(thread)});
+  clients_.back().thread.Run([client = clients_.back().client.get()] { client->Run(); });
+  return absl::OkStatus();
 }
 
 void SyncClients::Describe(ReplicationInfo* info) const {
   info->sync_refusal = notes_.last_refusal();
   const storage::MutexLock lock(&mutex_);
-  for (const auto& client : clients_) {
+  for (const auto& [kind, client, thread] : clients_) {
     if (client->finished()) continue;
     if (auto replica = client->DescribeReplica()) info->sync_replicas.push_back(*std::move(replica));
   }
 }
 
 void SyncClients::List(std::vector<FlowClient>* clients) const {
-  feeds_.List(clients);
   const storage::MutexLock lock(&mutex_);
-  for (const auto& client : clients_) {
+  for (const auto& [kind, client, thread] : clients_) {
     if (!client->finished()) clients->push_back(client->Describe());
   }
 }
 
 void SyncClients::Kill(uint64_t client_id) {
-  feeds_.Kill(client_id);
   const storage::MutexLock lock(&mutex_);
-  for (const auto& client : clients_) {
+  for (const auto& [kind, client, thread] : clients_) {
     if (client->Describe().id == client_id) client->End("CLIENT KILL");
   }
 }
 
 void SyncClients::EndAll(std::string_view why) {
-  feeds_.EndAll();
-  std::vector<std::unique_ptr<SyncClient>> clients;
+  std::list<Running> clients;
   {
     const storage::MutexLock lock(&mutex_);
     clients.swap(clients_);
   }
-  for (const auto& client : clients) client->End(why);
+  for (const auto& [kind, client, thread] : clients) client->End(why);
 }
 
 }  // namespace skein::node

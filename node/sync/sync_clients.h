@@ -3,20 +3,22 @@
 #define SKEIN_NODE_SYNC_SYNC_CLIENTS_H_
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "node/api/call.h"
-#include "node/feed/feed_clients.h"
 #include "node/replication/host.h"
 #include "node/replication/replication.h"
 #include "node/sync/replica_notes.h"
 #include "storage/base/mutex.h"
+#include "storage/base/thread.h"
 
 namespace skein::node {
 
-class SyncClient;
+class ExportClient;
 
 class SyncClients final : public SyncService {
  public:
@@ -32,15 +34,25 @@ class SyncClients final : public SyncService {
   void EndAll(std::string_view why) override;
 
  private:
+  // Each kind of client has its own limit.
+  enum class Kind : uint8_t { kSync, kFeed };
+  struct Running {
+    Kind kind;
+    std::unique_ptr<ExportClient> client;
+    storage::Thread thread;  // is joined before the client is destroyed
+  };
+
+  void BeginFeed(Call& call);
+  // Calls `make`, which takes the connection, only if the client is within the limit and has got a thread.
+  absl::Status Start(Kind kind, absl::FunctionRef<std::unique_ptr<ExportClient>()> make);
   // The error reply, or null.
   const char* Refusal(const Call& call) const;
 
   ReplicationHost* const node_;
   storage::Mutex saving_;  // guards no data: one client at a time writes its RDB
   ReplicaNotes notes_;
-  FeedClients feeds_{node_};
   mutable storage::Mutex mutex_;
-  std::vector<std::unique_ptr<SyncClient>> clients_ ABSL_GUARDED_BY(mutex_);
+  std::list<Running> clients_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace skein::node

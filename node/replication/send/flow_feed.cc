@@ -1,11 +1,11 @@
 #include "node/replication/send/flow_feed.h"
 
-#include <chrono>
 #include <utility>
 #include <vector>
 
 #include "node/replication/send/snapshot_writer.h"
 #include "node/replication/wire/flow_frame.h"
+#include "node/util/clock.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {
@@ -36,20 +36,14 @@ void FlowFeed::Cancel() {
   if (stream_ != nullptr) stream_->Cancel();
   if (records_ != nullptr) records_->Cancel();
   if (job_.spill != nullptr) job_.spill->Cancel();
-  changed_.notify_one();
-}
-
-void FlowFeed::SetLimit(storage::Lsn lsn) {
-  if (limit_.load() == lsn) return;
-  const std::lock_guard lock(mutex_);
-  limit_.store(lsn);
-  changed_.notify_one();
+  commit_.Cancel();
 }
 
 absl::Status FlowFeed::AwaitLimit(storage::Lsn lsn) {
-  std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, std::chrono::milliseconds(job_.timeout_ms), [&] { return cancelled_ || limit_ >= lsn; });
-  return limit_ >= lsn ? absl::OkStatus() : absl::UnavailableError("its data was not committed within repl-timeout");
+  return commit_.Await({&lsn, 1}, [deadline_ms = ReadMonoMs() + job_.timeout_ms] {
+    if (ReadMonoMs() < deadline_ms) return absl::OkStatus();
+    return absl::UnavailableError("its data was not committed within repl-timeout");
+  });
 }
 
 void FlowFeed::Run() {

@@ -4,7 +4,6 @@
 #define SKEIN_NODE_REPLICATION_SEND_FLOW_FEED_H_
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -14,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "node/replication/send/commit_wait.h"
 #include "node/replication/send/flow_spill.h"
 #include "node/replication/wire/flow_channel.h"
 #include "storage/base/thread.h"
@@ -53,7 +53,7 @@ class FlowFeed {
   void Extend(storage::Lsn to) { to_.store(to); }
   bool extended() const { return to_.load() != job_.to; }
   // Records beyond `lsn` wait, as does the end of a snapshot that contains them. It is 0 at first. The loop's thread.
-  void SetLimit(storage::Lsn lsn);
+  void SetLimit(storage::Lsn lsn) { commit_.Report(0, lsn); }
 
  private:
   void Run();
@@ -74,9 +74,8 @@ class FlowFeed {
   const Job job_;
   std::atomic<storage::Lsn> to_;
   std::atomic<bool> cancelled_{false};
-  std::atomic<storage::Lsn> limit_{0};
+  CommitWait commit_{1};  // the loop reports unasked, because it joins this thread
   std::mutex mutex_;
-  std::condition_variable changed_;  // of limit_ and cancelled_
   // Changed by the thread, with the mutex.
   storage::SnapshotStream* stream_ = nullptr;  // while it is read
   std::unique_ptr<storage::LogFeed> records_;
