@@ -1,6 +1,5 @@
 """Files and replication streams of Redis 8.10 and Valkey 9.2, written from the public descriptions of their formats."""
 
-import pathlib
 import socket
 import struct
 
@@ -15,7 +14,7 @@ from support.scripted_primary import full_sync, scripted_link
 from support.waits import await_that
 
 pytestmark = skein_only
-COMPRESSED = pathlib.Path(__file__).resolve().parents[3] / "storage" / "rdb" / "testdata" / "lz4-linked.vcs"
+COMPRESSED = harness.ROOT / "storage" / "rdb" / "testdata" / "lz4-linked.vcs"
 LONG = b"0123456789abc" * 25_000
 
 
