@@ -22,7 +22,7 @@ pytestmark = [skein_only, pytest.mark.slow]
 
 
 def test_wrong_cursors_are_refused(make_cluster: Factory, tmp_path: pathlib.Path) -> None:
-    (node,), (other,) = make_cluster(1), make_cluster(1)
+    (node,), (other,) = make_cluster(1, appendonly="yes"), make_cluster(1)
     cursor, file = once(node)[-1]["cursor"], tmp_path / "cursor"
     file.write_text("")
     for words, error in [(["--from", cursor[:20] + cursor[24:]], "damaged"), (["--cursor-file", file], "damaged"),
@@ -73,7 +73,7 @@ def test_the_cursor_file_waits_for_the_consumer_of_a_pipe(make_node: Factory, tm
 
 
 def test_the_consumer_on_the_manual_page_works(make_node: Factory) -> None:
-    node = standalone(make_node, appendonly="yes", storage_shards=1)
+    node = standalone(make_node, appendonly="yes")
     source = (harness.ROOT / "docs" / "changes.md").read_text("utf-8").split("python invalidate.py\n")[1].split("`")[0]
     cursor = once(node)[-1]["cursor"]
     write(node, 0, "SET a 1", "RENAME a b", "FLUSHDB")
@@ -83,7 +83,7 @@ def test_the_consumer_on_the_manual_page_works(make_node: Factory) -> None:
 
 
 def test_lost_history_is_reported_and_repaired(make_node: Factory) -> None:
-    node = standalone(make_node, appendonly="yes", storage_shards=2)
+    node = standalone(make_node, appendonly="yes")
     node.call("MSET", "kept", 1, "deleted", 1)
     plain, copying = once(node), once(node, "--snapshot")
     write(node, 0, "DEL deleted", "SET added 1")
@@ -99,7 +99,7 @@ def test_lost_history_is_reported_and_repaired(make_node: Factory) -> None:
 
 
 def test_a_stalled_consumer_holds_up_no_writer_and_little_memory(make_node: Factory) -> None:
-    node = standalone(make_node, appendonly="yes", aof_retention_seconds=600, repl_timeout=2, storage_shards=2)
+    node = standalone(make_node, appendonly="yes", aof_retention_seconds=600, repl_timeout=2)
     count, seen = 3000, []
     with subprocess.Popen(command(node), stdout=subprocess.PIPE) as tool, staying_small(tool.pid):
         assert any(b'"complete":true' in text for text in tool.stdout)

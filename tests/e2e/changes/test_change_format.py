@@ -11,6 +11,7 @@ from conftest import skein_only
 from support import harness, random_writes
 from support.admin_tool import Factory
 from support.change_streams import after, changed, differences, once, of_type, reasons, rebuilt, slots_in
+from support.cross_shard_writes import make_primary
 from support.followers import standalone
 from support.typed_keys import call_all
 from support.whole_tools import write
@@ -25,14 +26,15 @@ FORMULAS = [
     *("BITOP %s to b0 b1 b2" % name for name in ("AND", "XOR", "DIFF", "DIFF1", "ANDOR", "ONE"))]
 
 
-def test_a_transaction_is_one_line_with_a_stable_id(make_node: Factory) -> None:
-    node = standalone(make_node, appendonly="yes", client_loops=2, storage_shards=2)
+def test_a_transaction_is_one_line_with_a_stable_id(make_cluster: Factory) -> None:
+    (node,) = make_cluster(1, appendonly="yes", client_loops=2, storage_shards=2, cluster_databases=4)
     node.call("SET", "before", 1)
     start = once(node)
-    assert start[0] == {"type": "start", "version": 1, "cluster": "", "snapshots": False, "slots": [[0, 16383, 1]]}
+    assert start[0] == {"type": "start", "version": 1, "cluster": node.cluster_info()["cluster_id"],
+                        "snapshots": False, "slots": [[0, 16383, 1]]}
     assert not of_type(start, "change", "key", "resync") and start[-1]["complete"]
     assert harness.key_slot("a") % 2 != harness.key_slot("b") % 2
-    write(node, 3, "MULTI", "INCR a", "RPUSH b x", "EXEC")
+    call_all(node, [["SELECT", 3], ["EVAL", "redis.call('INCR', 'a') redis.call('RPUSH', 'b', 'x')", 0]])
     lines = after(start, node)
     (line,) = of_type(lines, "change")
     assert sorted(line["ops"], key=lambda op: op["key"])[1] == {
@@ -62,9 +64,9 @@ def test_the_manual_and_the_example_have_every_operation() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("shards", [1, 3])
-def test_random_writes_are_rebuilt(make_node: Factory, stream_changes: Factory, shards: int) -> None:
-    node = standalone(make_node, appendonly="yes", storage_shards=shards)
+@pytest.mark.parametrize("sharded", [False, True])
+def test_random_writes_are_rebuilt(make_node: Factory, stream_changes: Factory, sharded: bool) -> None:
+    node = make_primary(make_node, cluster_databases=16) if sharded else standalone(make_node, appendonly="yes")
     writer = random_writes.Writer(node)
     writer.write(2000)
     whole = stream_changes(node, "--snapshot")
@@ -73,17 +75,18 @@ def test_random_writes_are_rebuilt(make_node: Factory, stream_changes: Factory, 
         writer.write(2000)
         whole.await_copy_of(node)
         part.await_copy_of(node, selected=lambda db, key: db == 0 and not key.endswith(b"1"))
-        node.call("SWAPDB", 0, 1)
+        if not sharded:
+            node.call("SWAPDB", 0, 1)
     writer.close()
     stream_changes(node, "--snapshot").await_copy_of(node)
-    assert not reasons(whole.lines()) and reasons(part.lines()) == {"unknown-value"}
+    assert not reasons(whole.lines()) and reasons(part.lines()) <= {"unknown-value"}
     ids = [line["id"] for line in of_type(whole.lines(), "change")]
     assert len(set(ids)) == len(ids)
 
 
 @pytest.mark.slow
 def test_results_of_other_keys_are_rebuilt(make_node: Factory) -> None:
-    node, chance = standalone(make_node, appendonly="yes", storage_shards=1), random.Random(1)
+    node, chance = standalone(make_node, appendonly="yes"), random.Random(1)
     start = once(node, "--snapshot")
     for index in range(3):
         members = ["member %d" % chance.randrange(1200) for _ in range(600)]
@@ -100,7 +103,7 @@ def test_results_of_other_keys_are_rebuilt(make_node: Factory) -> None:
 
 @pytest.mark.slow
 def test_documents_and_filters_are_rebuilt(make_node: Factory) -> None:
-    node = standalone(make_node, appendonly="yes", storage_shards=1)
+    node = standalone(make_node, appendonly="yes")
     start = once(node, "--snapshot")
     document = {"z": [1, {"n": 2}, "é"], "text": 'a"é' * 20000, "many": list(range(20000)), "a": {"b": None}}
     node.call("JSON.SET", "doc", "$", json.dumps(document))

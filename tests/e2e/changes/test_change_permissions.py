@@ -21,7 +21,7 @@ def set_rules(node: harness.Node, *rules: str) -> None:
 
 
 def test_hidden_keys_do_not_leave_the_node(make_alone: Factory) -> None:
-    node = make_alone(storage_shards=1, rdbcompression="no").start()
+    node = make_alone(rdbcompression="no").start()
     set_rules(node, *RULES, "%R~app:*", "%W~hidden*", "db=0", "(+set ~*)")
 
     def fill(tag: str) -> None:
@@ -51,7 +51,8 @@ def test_a_plain_feed_needs_a_user_without_limits(make_node: Factory) -> None:
     def first_reply(rules: str, request: str) -> str:
         set_rules(node, *rules.split())
         with node.client() as client:
-            reply = client.pipeline([["AUTH", "reader", "secret"], ["CHANGEFEED", *request.split()]])[1]
+            client.call("AUTH", "reader", "secret")
+            (reply,) = client.pipeline([["CHANGEFEED", *request.split()]])
         return str(reply).split()[0] if isinstance(reply, resp.Error) else reply[0].decode()
 
     for rules in "+changefeed ~app:*", "+@all %W~*", "+changefeed ~* db=0", "+changefeed|readable":
