@@ -105,7 +105,8 @@ std::string Chain::Text() const {
   for (const LogName& names : log_names) text += fmt::format("files {} {}\n", names.segment, names.file);
   for (const RoleChange& change : roles) {
     // Release 0.4.0 reads only the first letter of the role.
-    const std::string role = static_cast<char>(change.role) + (change.label.empty() ? "" : ":" + change.label);
+    const std::string role =
+        fmt::format("{}{}{}", static_cast<char>(change.role), change.label.empty() ? "" : ":", change.label);
     text += fmt::format("slots {} {} {} {} {} {}\n", change.shard, change.lsn, change.time, role, change.exact ? 1 : 0,
                         SlotRangesText(change.ranges));
   }
