@@ -148,8 +148,8 @@ absl::Status RunRestoreToTime(const Arguments& arguments, Output& output) {
   }
   ASSIGN_OR_RETURN(const KeySelection selection, KeySelection::Read(arguments));
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
-  const StoreOpener open_archive = [&] { return OpenStore(arguments.operands()[0], retry_limit, &output); };
-  ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, open_archive());
+  ASSIGN_OR_RETURN(const std::unique_ptr<Store> archive, OpenStore(arguments.operands()[0], retry_limit, &output));
+  const StoreOpener open_archive = [&] { return archive->Clone(); };
   ASSIGN_OR_RETURN(const std::vector<Chain> chains, ChooseChains(*archive, arguments, wanted, output));
   const Timeline timeline(chains);
   const UnixMillis time = wanted.value_or(timeline.Latest()), now = storage::WallClock();
