@@ -8,7 +8,7 @@
 
 namespace skein::admin {
 
-absl::Status Change::Read(const Transaction& transaction) {
+absl::Status CommittedChange::Read(const Transaction& transaction) {
   constexpr size_t kReignDigits = 16;
   const LogRecord& first = *transaction.parts.front();
   id_ = fmt::format("{}-{}-{}", first.reign.substr(0, kReignDigits), first.log, first.header.lsn);
@@ -46,12 +46,12 @@ absl::Status Change::Read(const Transaction& transaction) {
   return absl::OkStatus();
 }
 
-Operation Change::OperationAt(size_t index) const {
+Operation CommittedChange::OperationAt(size_t index) const {
   const storage::ParsedEffect& effect = parsed_.effects[index];
   return {effect.row, effect.db, effect.key.bytes, parsed_.WordsOf(effect), effect.event};
 }
 
-void Change::AddOnKeys(const Operation& operation, const Slots& followed) {
+void CommittedChange::AddOnKeys(const Operation& operation, const Slots& followed) {
   const storage::EffectKeys keys = operation.Keys();
   const auto is_followed = [&](const storage::EffectKey& key) { return followed[storage::KeySlot(key.db, key.name)]; };
   if (std::ranges::all_of(keys, is_followed)) return operations_.push_back(operation);
@@ -63,7 +63,7 @@ void Change::AddOnKeys(const Operation& operation, const Slots& followed) {
   }
 }
 
-void Change::AddOnDatabases(Operation operation, Slots slots) {
+void CommittedChange::AddOnDatabases(Operation operation, Slots slots) {
   if (operation.row->shape.action != storage::EffectAction::kFlushDatabase) operation.db = 0;
   if (storage::IsWhole(operation.db)) slots &= Slots().set(storage::WholeSlot(operation.db));
   if (slots.none()) return;
@@ -77,7 +77,7 @@ void Change::AddOnDatabases(Operation operation, Slots slots) {
   operations_.push_back(operation);
 }
 
-std::optional<Slots> Change::Spoils(const Slots& stale) const {
+std::optional<Slots> CommittedChange::Spoils(const Slots& stale) const {
   const auto matters = [](const Operation& operation) {
     return operation.unknown() || operation.row->shape.others != storage::KeyAccess::kNone;
   };

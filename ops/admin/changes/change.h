@@ -32,7 +32,7 @@ struct Operation {
 };
 
 // It refers to the Transaction, and can be used again for the next one.
-class Change {
+class CommittedChange {
  public:
   // DataLoss if a record is malformed.
   absl::Status Read(const Transaction& transaction);

@@ -17,7 +17,8 @@
 namespace skein::admin {
 namespace {
 
-static_assert(storage::kEffectLevel == 6, "Document the new effects in docs/change-format.md, and add them to mirror_ops.py.");
+static_assert(storage::kEffectLevel == 6,
+              "Document the new effects in docs/change-format.md, and add them to mirror_ops.py.");
 
 constexpr size_t kLineBufferBytes = size_t{64} << 10;
 // A longer line is written in pieces. A key of a snapshot continues on another line instead, if it can.
@@ -86,7 +87,7 @@ absl::Status ChangeLines::OnSynced(const Slots& slots) {
   return EndLine(fmt::format(R"({{"type":"synced","slots":{}}})", SlotRunsText(slots)));
 }
 
-absl::Status ChangeLines::OnChange(const Change& change) {
+absl::Status ChangeLines::OnChange(const CommittedChange& change) {
   const auto is_printed = [](const Operation& operation) {
     return operation.row->shape.scope != storage::EffectScope::kLibraries;
   };

@@ -27,7 +27,7 @@ class ChangeLines final : public ChangeListener {
   // Whether a line has carried a change, a snapshot or a loss.
   bool has_data() const { return has_data_; }
 
-  absl::Status OnChange(const Change& change) override;
+  absl::Status OnChange(const CommittedChange& change) override;
   absl::Status OnResync(const Slots& slots, ResyncReason why) override;
   absl::Status OnSnapshot(const Slots& slots, storage::UnixMillis time) override;
   // The format covers only keys.

@@ -44,7 +44,7 @@ class ChangeTest : public testing::Test {
   std::string Spoiled(const Slots& stale) const { return RangesText(change_.Spoils(stale).value_or(Slots())); }
 
   std::vector<LogRecord> records_;
-  Change change_;
+  CommittedChange change_;
 };
 
 TEST_F(ChangeTest, JoinsThePartsOfAFlushAndKeepsTheOrderOfEachSlot) {

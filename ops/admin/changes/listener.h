@@ -21,7 +21,7 @@ enum class ResyncReason : uint8_t {
 // A slot is *synced* while the listener has received enough to know all its changes. At first, none is.
 class ChangeListener {
  public:
-  virtual absl::Status OnChange(const Change& change) = 0;
+  virtual absl::Status OnChange(const CommittedChange& change) = 0;
   // These slots are no longer synced. Some of their changes may still be delivered.
   virtual absl::Status OnResync(const Slots& slots, ResyncReason why) = 0;
   // The libraries and keys up to the next OnSynced replace the contents of these slots. No change comes in between.

@@ -52,7 +52,7 @@ class LiveReader final : private ClusterReader::Sink {
   std::shared_ptr<const ShardListing> listing_;
   Clock::time_point all_attached_;  // when the last listing began of which the reader has every shard
   std::map<std::string, ShardSource> sources_;
-  Change change_;
+  CommittedChange change_;
 };
 
 }  // namespace skein::admin
