@@ -18,6 +18,7 @@ from benchmarks.bench_commands import CLIENT_CORE, SERVER_CORE
 from benchmarks.bench_peers import Row
 
 SAMPLES, WRITES = 400, 400_000
+CASES: list[tuple[str, list[str]]] = [("no", []), ("yes", []), ("yes", ["--match", "key:*"])]  # appendonly, options
 COLUMNS = {"median_ms": "median ms", "p99_ms": "p99 ms", "writes_alone": "SET/s alone",
            "writes_stalled": "SET/s, stalled", "lines_per_second": "lines/s"}
 
@@ -79,7 +80,7 @@ def changes(options: argparse.Namespace) -> Row:
 
     rows: list[Row] = []
     show("skein-admin changes", list(COLUMNS.values()))
-    for appendonly, selection in ("no", []), ("yes", []), ("yes", ["--match", "key:*"]):
+    for appendonly, selection in CASES:
         with (tempfile.TemporaryDirectory(prefix="skein-bench-") as folder,
               servers.Server("primary", pathlib.Path(folder, "primary"), SERVER_CORE,
                              {**bench_archive.STANDALONE, "appendonly": appendonly}) as primary):

@@ -14,6 +14,7 @@ from typing import Any, Iterator
 import installation
 import launcher
 import resp
+from errors import await_true
 from judge.history import Finding
 from production.admin import last_line
 from production.cluster import new_password
@@ -80,6 +81,8 @@ class Changes(Check):
         self._thread = threading.Thread(target=self._supervise)
         if self._possible:
             stage.site.admin.on(stage.cluster.members[0], "acl", "setuser", USER, "on", ">" + self._password, *RULES)
+            await_true(lambda: all(node.call("ACL", "GETUSER", USER) for node in stage.cluster.members),
+                       stage.fleet.patience, "a new user does not reach every node")
             self._thread.start()
 
     def close(self) -> None:
@@ -123,7 +126,8 @@ class Changes(Check):
             with self._consumer() as run:
                 self._stop.wait(chance.uniform(*_LIFETIME))
             failure = self._failure(run.returncode, EXITED)
-            if run.returncode != -signal.SIGKILL and "must run Skein 0.5.0" not in failure.words:  # during an upgrade
+            is_upgrading = run.returncode == 2 and "must run Skein 0.5.0" in failure.words
+            if run.returncode != -signal.SIGKILL and not is_upgrading:
                 self._found.append(failure)
 
     def _compare(self, patience: float) -> list[Finding]:
