@@ -15,11 +15,19 @@ std::atomic<int> signals_received{0};
 std::atomic<int> signals_deferred{0};
 std::atomic<const char*> interrupt_message{""};
 
-void OnSignal(int /*number*/) {
+void CountSignal(int /*number*/) {
   if (++signals_received <= signals_deferred) return;
   const char* const text = interrupt_message;
   [[maybe_unused]] const ssize_t written = write(STDOUT_FILENO, text, std::strlen(text));
   _exit(130);
+}
+
+absl::Status SleepUnless(bool (*ended)(), std::chrono::milliseconds time) {
+  using Clock = std::chrono::steady_clock;
+  for (const auto end = Clock::now() + time; !ended() && Clock::now() < end;) {
+    std::this_thread::sleep_until(std::min(end, Clock::now() + std::chrono::milliseconds(20)));
+  }
+  return ended() ? CheckInterrupt() : absl::OkStatus();
 }
 
 }  // namespace
@@ -31,17 +39,12 @@ bool Aborted() { return signals_received > 1; }
 
 absl::Status CheckInterrupt() { return Interrupted() ? absl::CancelledError("interrupted") : absl::OkStatus(); }
 
-absl::Status Sleep(std::chrono::milliseconds time) {
-  using Clock = std::chrono::steady_clock;
-  for (const auto end = Clock::now() + time; !Interrupted() && Clock::now() < end;) {
-    std::this_thread::sleep_until(std::min(end, Clock::now() + std::chrono::milliseconds(20)));
-  }
-  return CheckInterrupt();
-}
+absl::Status Sleep(std::chrono::milliseconds time) { return SleepUnless(Interrupted, time); }
+absl::Status SleepUnlessAborted(std::chrono::milliseconds time) { return SleepUnless(Aborted, time); }
 
 void InstallSignalHandlers() {
   struct sigaction action {};
-  action.sa_handler = OnSignal;
+  action.sa_handler = CountSignal;
   action.sa_flags = SA_RESTART;
   sigaction(SIGINT, &action, nullptr);
   sigaction(SIGTERM, &action, nullptr);

@@ -355,7 +355,7 @@ def test_only_committed_changes_are_sent(make_cluster: Factory, make_node: Facto
         replica.process.send_signal(signal.SIGCONT)
         while b"uncommitted" not in feed.reply()[-1]:
             pass
-    for words, error in [((2, "NOW"), "version"), ((1, "FROM", "x"), "invalid position"), ((1, "FROM"), "syntax"),
+    for words, error in [((3, "NOW"), "version"), ((1, "FROM", "x"), "invalid position"), ((1, "FROM"), "syntax"),
                          ((1, "FROM", "0" * 32 + ":0:0:200"), "NOHISTORY")]:
         with pytest.raises(resp.Error, match=error):
             nodes[0].call("CHANGEFEED", *words)
@@ -402,7 +402,7 @@ def test_any_time_matches_the_writer_while_slots_move(make_cluster: Factory, mak
     writer.result()
     follower.stop()
     manifests = "".join(path.read_text() for path in place.glob("changes-*/*/MANIFEST"))
-    cutovers = sorted({int(when) for when in re.findall(r"^slots 0 \d+ (\d+) o 1 ", manifests, re.MULTILINE)})
+    cutovers = sorted({int(when) for when in re.findall(r"^slots 0 \d+ (\d+) o:\w{40} 1 ", manifests, re.MULTILINE)})
     assert len(periods(place)) == 1 and len([when for when in cutovers if first < when < last]) == 6
     target = standalone(make_node)
     for when in (cutover + offset for cutover in cutovers[-6:] for offset in (-3, 0, 3)):
