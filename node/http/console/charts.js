@@ -3,13 +3,13 @@
 
 import { SLOTS } from "./cluster.js";
 import { h, svg } from "./dom.js";
-import { timeOfDay } from "./format.js";
+import { dateAndTime, timeOfDay } from "./format.js";
 
 /** @typedef {import("./history.js").Series} Series */
 /** @typedef {import("./types.js").Happened} Happened */
 
 const WIDTH = 1000, HEIGHT = 100;
-const MARKED_KINDS = ["failover", "fail", "return", "migration", "config", "user"];
+const MARKED_KINDS = ["failover", "fail", "unreachable", "clients", "return", "migration", "config", "user"];
 const MARK_WIDTH = 24, MAX_LINES_PER_MARK = 6;
 
 /** @param {Series} series @param {number} at */
@@ -62,7 +62,7 @@ function marks(series, events) {
  */
 export const chart = (series, events, format) => h("dd", { class: "chart" },
   line(series, "", marks(series, events)),
-  h("p", { class: "axis" }, h("time", {}, timeOfDay(series.from).slice(0, 5)),
+  h("p", { class: "axis" }, h("time", { title: dateAndTime(series.from) }, timeOfDay(series.from).slice(0, 5)),
     h("span", { class: "peak" }, series.runs.length > 0 && `peak ${format(series.peak)}`), h("span", {}, "now")));
 
 /**

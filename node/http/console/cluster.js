@@ -6,6 +6,37 @@
 
 export const SLOTS = 16384;
 
+const natural = new Intl.Collator("en", { numeric: true });
+
+/** Computes something once for each status. @template T @param {(cluster: Cluster) => T} compute */
+function cached(compute) {
+  const results = new WeakMap();
+  return /** @returns {T} */ (/** @type {Cluster} */ cluster) => {
+    if (!results.has(cluster)) results.set(cluster, compute(cluster));
+    return results.get(cluster);
+  };
+}
+
+const index = cached((cluster) => ({
+  byId: new Map(cluster.nodes.map((node) => [node.id, node])),
+  // If two members have the same address, the first one counts.
+  byAddress: new Map([...cluster.nodes].reverse().map((node) => [`${node.ip || "127.0.0.1"}:${node.port}`, node])),
+  configurations: new Map(cluster.quorum?.shards.map((shard) => [shard.id, shard])),
+  shards: new Map(shards(cluster).map((shard) => [shard.id, shard])),
+}));
+
+/** @param {Cluster} cluster @param {string} id */
+export const member = (cluster, id) => index(cluster).byId.get(id);
+
+/** @param {Cluster} cluster @param {string} text ip:port */
+export const memberAt = (cluster, text) => index(cluster).byAddress.get(text);
+
+/** @param {Cluster} cluster @param {Member} node */
+export const shardOf = (cluster, node) => /** @type {Shard} */ (index(cluster).shards.get(node.shard || node.id));
+
+/** @param {Member} node */
+export const isUp = (node) => node.state === "ok" || node.state === "loading";
+
 /** @param {Member} node */
 export function address(node) {
   const host = node.hostname || node.ip || location.hostname;
@@ -24,12 +55,16 @@ export const role = (cluster, node) =>
     : cluster.sharded ? "no slots" : "spare");
 
 /** Undefined unless write-commit quorum governs the shard. @param {Cluster} cluster @param {string} shard */
-export const configuration = (cluster, shard) => cluster.quorum?.shards.find(({ id }) => id === shard);
+export const configuration = (cluster, shard) => index(cluster).configurations.get(shard);
 
-/** Whether a node is an in-sync copy; empty unless its shard is governed. @param {Cluster} cluster @param {Member} node */
+/**
+ * Whether a node is an in-sync copy. It is empty unless its shard is governed, and for a node that is down: without a
+ * majority, nobody can remove that from the in-sync set.
+ * @param {Cluster} cluster @param {Member} node
+ */
 export function syncState(cluster, node) {
   const copies = configuration(cluster, node.shard)?.in_sync;
-  return !copies ? "" : copies.includes(node.id) ? "in sync" : "not in sync";
+  return !copies || !isUp(node) ? "" : copies.includes(node.id) ? "in sync" : "not in sync";
 }
 
 /** Link of a node's page. @param {string} id */
@@ -37,11 +72,9 @@ export const linkTo = (id) => `#/nodes/${id}`;
 
 /**
  * A primary with its replicas: in the order of their slots; then who has none.
- * @typedef {{id: string, nodes: Member[], color: string}} Shard
- * @param {Cluster} cluster
- * @returns {Shard[]}
+ * @typedef {{id: string, nodes: Member[], number: number, color: string}} Shard
  */
-export function shards(cluster) {
+export const shards = cached((cluster) => {
   /** @type {Map<string, Member[]>} */
   const groups = new Map();
   for (const node of cluster.nodes) {
@@ -52,10 +85,10 @@ export function shards(cluster) {
   return [...groups]
     .map(([id, nodes]) => ({ id, nodes: nodes.sort(primaryFirst) }))
     .sort((a, b) => first(a.nodes) - first(b.nodes) || (a.id < b.id ? -1 : 1))
-    .map((group, index) => ({ ...group, color: `c${index % 8}` }));
-}
+    .map((group, i) => ({ ...group, number: i + 1, color: `c${i % 8}` }));
+});
 
 /** @param {Member} a @param {Member} b */
 function primaryFirst(a, b) {
-  return Number(isReplica(a)) - Number(isReplica(b)) || address(a).localeCompare(address(b), "en", { numeric: true });
+  return Number(isReplica(a)) - Number(isReplica(b)) || natural.compare(address(a), address(b));
 }

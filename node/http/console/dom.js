@@ -2,19 +2,26 @@
 // Elements from code. Every text becomes a text node: what users have named or stored is never markup.
 
 /** @typedef {Node | string | number | null | undefined | false} Child */
-/** @typedef {Record<string, string | number | boolean | null | undefined>} Attributes */
+/** @typedef {Record<string, string | number | boolean | null | undefined | (() => unknown)>} Attributes */
 
 const SVG = "http://www.w3.org/2000/svg";
 
+/** @type {WeakMap<EventTarget, (() => unknown) | undefined>} `morph` keeps old elements, so they cannot have listeners. */
+export const actions = new WeakMap();
+
+/** Draws the page again, once the code that is running has returned. */
+export const redraw = () => queueMicrotask(() => dispatchEvent(new Event("redraw")));
+
 /**
  * @param {Element} element
- * @param {Attributes} attributes false, null and undefined: without it
+ * @param {Attributes} attributes false, null and undefined: without it; a function: its action
  * @param {(Child | Child[])[]} children
  */
 function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
     if (value === false || value === null || value === undefined) continue;
-    element.setAttribute(name, value === true ? "" : String(value));
+    if (typeof value === "function") actions.set(element, value);
+    else element.setAttribute(name, value === true ? "" : String(value));
   }
   for (const child of children.flat()) {
     if (child === null || child === undefined || child === false) continue;
@@ -37,6 +44,9 @@ export const h = (tag, attributes, ...children) => fill(document.createElement(t
  */
 export const svg = (tag, attributes, ...children) => fill(document.createElementNS(SVG, tag), attributes, children);
 
+/** @param {string} label @param {() => unknown} action @param {Attributes} [attributes] */
+export const button = (label, action, attributes) => h("button", { type: "button", action, ...attributes }, label);
+
 /** @param {Node | null} node */
 const keyOf = (node) => (node instanceof Element ? node.getAttribute("data-key") : null);
 
@@ -52,6 +62,7 @@ const alike = (a, b) => a.nodeName === b.nodeName && keyOf(a) === keyOf(b);
  * @param {Element} fresh
  */
 export function morph(old, fresh) {
+  if (actions.has(old) || actions.has(fresh)) actions.set(old, actions.get(fresh));
   if (old instanceof HTMLDetailsElement) fresh.toggleAttribute("open", old.open);
   for (const { name } of [...old.attributes]) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);

@@ -1,6 +1,7 @@
 // @ts-check
 // The doctor's findings, grouped by cause.
 
+import { memberAt } from "./cluster.js";
 import { h } from "./dom.js";
 import { plural } from "./format.js";
 import { nodeLink } from "./parts.js";
@@ -8,7 +9,7 @@ import { nodeLink } from "./parts.js";
 /** @typedef {import("./types.js").Cluster} Cluster */
 /** @typedef {import("./types.js").Finding} Finding */
 
-const MAX_GROUPS = 8, MAX_CONSEQUENCES = 4;
+const MAX_GROUPS = 8, MAX_CONSEQUENCES = 4, MAX_COMMANDS = 6;
 const LOOKS = { problem: "bad", risk: "warn", note: "note" };
 
 /** @param {Cluster} cluster */
@@ -30,7 +31,7 @@ const keyOf = (finding) => `${finding.code} ${finding.text.match(/\S+:\d+/) ?? "
 /** Replaces "address" and "name (address)" with a link to the node. @param {string} text @param {Cluster} cluster */
 function withNames(text, cluster) {
   const parts = text.split(/([^\s(]+:\d+)/);
-  const nodes = parts.map((part) => cluster.nodes.find(({ ip, port }) => `${ip || "127.0.0.1"}:${port}` === part));
+  const nodes = parts.map((part) => memberAt(cluster, part));
   nodes.forEach((node, i) => {
     if (!node?.name || !parts[i - 1].endsWith(`${node.name} (`) || !parts[i + 1].startsWith(")")) return;
     parts[i - 1] = parts[i - 1].slice(0, -`${node.name} (`.length);
@@ -42,7 +43,11 @@ function withNames(text, cluster) {
 /** @param {Finding} finding */
 const advice = (finding) => h("div", { class: "advice" },
   h("p", {}, finding.fix, " ", h("b", {}, "May lose: "), finding.may_lose, finding.runbook && ` See ${finding.runbook}.`),
-  finding.commands.map((command) => h("code", {}, command)));
+  commands(finding.commands.map((command) => h("code", {}, command))));
+
+/** @param {Element[]} lines */
+const commands = (lines) => (lines.length <= MAX_COMMANDS ? lines
+  : h("details", {}, h("summary", {}, plural(lines.length, "command")), lines));
 
 /** One line each, which opens to show the fix. @param {Finding[]} list @param {Cluster} cluster */
 function consequences(list, cluster) {

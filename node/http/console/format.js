@@ -33,9 +33,13 @@ export function duration(ms) {
   return `${whole.format(Math.floor(s / 86400))} days`;
 }
 
-/** @param {number} micros */
+/** Events per second, with a decimal place if they are rare. @param {number | undefined} n */
+export const rate = (n) => (n !== undefined && n > 0 && n < 10 ? n.toFixed(1) : brief(n));
+
+/** @param {number | undefined} micros */
 export function took(micros) {
-  if (micros < 1000) return `${micros} µs`;
+  if (micros === undefined) return GAP;
+  if (micros < 1000) return `${Number(micros.toFixed(micros < 10 ? 1 : 0))} µs`;
   const ms = micros / 1000;
   return ms < 1000 ? `${ms < 10 ? ms.toFixed(1) : whole.format(ms)} ms` : `${(ms / 1000).toFixed(1)} s`;
 }

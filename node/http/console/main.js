@@ -2,12 +2,19 @@
 // Polls the node that served this page while the page is visible, and shows the result.
 
 import { watchChoices } from "./choices.js";
+import { clientsView } from "./clients.js";
+import { member, title } from "./cluster.js";
 import { h, morph, morphChildren } from "./dom.js";
-import { duration, plural } from "./format.js";
+import { duration } from "./format.js";
+import { headline } from "./health.js";
 import { load, record } from "./history.js";
+import { hotKeysView } from "./hot_keys.js";
+import { keysView } from "./keys.js";
+import { memoryView } from "./memory.js";
 import { nodeView } from "./node.js";
-import { title } from "./cluster.js";
 import { overview } from "./overview.js";
+import { ask, explain } from "./query.js";
+import { commandTables } from "./traffic.js";
 
 /** @typedef {import("./types.js").Cluster} Cluster */
 
@@ -23,42 +30,41 @@ const state = {
   failed: "",
 };
 
-/** The node that is looked at; empty: all. */
-const chosen = () => /^#\/nodes\/([0-9a-f]{40})$/.exec(location.hash)?.[1] ?? "";
+/** @type {Record<string, {tab?: string, draw: (cluster: Cluster, id: string) => (Element | null)[]}>} */
+const VIEWS = {
+  "": { tab: "Overview", draw: overview },
+  commands: { tab: "Commands", draw: (cluster) => commandTables(cluster.traffic, cluster.nodes.length) },
+  keys: { tab: "Keys", draw: keysView },
+  memory: { tab: "Memory", draw: memoryView },
+  hot: { tab: "Hot keys", draw: hotKeysView },
+  clients: { tab: "Clients", draw: clientsView },
+  nodes: { draw: (cluster, id) => nodeView(cluster, id, state.details) },
+};
 
-/** @param {string} path */
-async function ask(path) {
-  // Beside the page, and without the name and password that its address may have.
-  const url = new URL(path, location.origin + location.pathname);
-  const response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(5 * SECOND) });
-  if (response.status === 401) throw new Error("authentication is required");
-  if (response.status === 403) throw new Error((await response.text()).trim());  // it says what to do
-  if (!response.ok) throw new Error(`HTTP status ${response.status}`);
-  return response.json();
+/** Parses #/VIEW and #/VIEW/NODE-ID. */
+function route() {
+  const [, view = "", id = ""] = /^#\/([a-z]+)(?:\/([0-9a-f]{40}))?$/.exec(location.hash) ?? [];
+  return { view: Object.hasOwn(VIEWS, view) ? view : "", id };
 }
 
-/** @param {unknown} error thrown by `ask` */
-function explain(error) {
-  if (error instanceof DOMException) return "the request timed out";
-  return error instanceof TypeError || !(error instanceof Error) ? "the node is unreachable" : error.message;
-}
+/** The node whose page is shown, or an empty string. */
+const chosen = () => (route().view === "nodes" ? route().id : "");
 
 // ---- What is shown -------------------------------------------------------------------------------------------------
 
 /** @param {Cluster} cluster */
 function bar(cluster) {
-  const self = cluster.nodes.find((node) => node.id === cluster.self);
+  const self = member(cluster, cluster.self);
   const silent = performance.now() - state.heard;
-  const wrong = (cluster.groups ?? []).filter((finding) => finding.severity !== "note").length;
-  const [look, words] = state.failed ? ["", "The cluster's state is unknown"]
-    : !cluster.ok ? ["bad", "Some keys are unavailable"]
-    : wrong > 0 ? ["warn", `The cluster is available, with ${plural(wrong, "problem")}`] : ["ok", "The cluster is healthy"];
+  const [look, words] = state.failed ? ["", "The cluster's state is unknown"] : headline(cluster);
   return h("header", { id: "top", class: state.failed ? "lost" : "" },
     h("a", { class: "brand", href: "#/" }, h("img", { src: "icon.svg", alt: "", width: 22, height: 22 }), "Skein"),
     h("p", { class: `health ${look}`, role: "status" }, words),
     h("p", { class: "from" }, state.failed
       ? `No response for ${duration(silent)}: ${state.failed}`
-      : ["as seen by ", self ? title(self) : "this node"]));
+      : ["as seen by ", self ? title(self) : "this node", cluster.user && ` · user ${cluster.user}`]),
+    h("nav", {}, Object.entries(VIEWS).map(([view, { tab }]) =>
+      tab && h("a", { href: `#/${view}`, "aria-current": view === route().view && "page" }, tab))));
 }
 
 function show() {
@@ -67,11 +73,10 @@ function show() {
   if (!main || !top || (!cluster && !state.failed)) return;
   if (!cluster) return main.replaceChildren(h("p", { class: "quiet" }, `Cannot load the cluster status: ${state.failed}.`));
   morph(top, bar(cluster));
-  const id = chosen();
+  const { view, id } = route();
   main.className = state.failed ? "lost" : "";
-  const view = id === "" ? overview(cluster) : nodeView(cluster, id, state.details);
-  morphChildren(main, view.filter((part) => part !== null));
-  document.title = `${state.failed ? "? " : cluster.ok ? "" : "✕ "}Skein`;
+  morphChildren(main, VIEWS[view].draw(cluster, id).filter((part) => part !== null));
+  document.title = `${state.failed ? "? " : headline(cluster)[0] === "bad" ? "✕ " : ""}Skein`;
 }
 
 // ---- The rounds ----------------------------------------------------------------------------------------------------
@@ -84,7 +89,9 @@ const interval = () => SECOND * Math.min(5, Math.max(1, (state.cluster?.nodes.le
 
 async function refreshHistory() {
   if (performance.now() - state.historyLoaded < HISTORY_REFRESH_MS) return;
-  load((await ask("history.json")).samples);
+  const id = chosen(), { samples } = await ask(id ? `history/${id}.json` : "history.json");
+  if (id !== chosen()) return;
+  load(samples);
   state.historyLoaded = performance.now();
 }
 
@@ -94,8 +101,10 @@ function normalize(cluster) {
     // A standalone node has these only in its status.
     node.name ||= node.says?.name ?? "";
     node.zone ||= node.says?.zone ?? "";
+    // Only a majority can mark a node as failed, so in a total outage the dead ones are merely suspected.
+    if (!node.linked && node.state !== "failed" && node.state !== "joining") node.state = "unreachable";
     // Its last answer is served for some seconds longer.
-    if (node.state === "failed" && !node.linked) delete node.says;
+    if (!node.linked) delete node.says;
   }
 }
 
@@ -119,7 +128,7 @@ async function look() {
 }
 
 addEventListener("hashchange", () => {
-  state.details = undefined;
+  Object.assign(state, { details: undefined, historyLoaded: -Infinity });
   show();
   scrollTo(0, 0);
   document.querySelector("main")?.focus({ preventScroll: true });
@@ -129,5 +138,6 @@ document.addEventListener("visibilitychange", () => {
   state.historyLoaded = -Infinity;
   if (!document.hidden) look();
 });
+addEventListener("redraw", show);
 watchChoices(show);
 look();

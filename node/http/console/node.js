@@ -1,19 +1,21 @@
 // @ts-check
 // One node, with all that it says of itself.
 
-import { address, isReplica, role, shards, syncState, title } from "./cluster.js";
+import { address, isReplica, isUp, member, role, shardOf, syncState, title } from "./cluster.js";
 import { slotMap } from "./charts.js";
 import { h } from "./dom.js";
 import { brief, bytes, count, duration, GAP, plural } from "./format.js";
+import { serves } from "./health.js";
 import { behind, figure, loadSection, nodeLink, past, section, slowCommands } from "./parts.js";
 import { timeline } from "./timeline.js";
+import { commandTables, latencyFigures } from "./traffic.js";
 
 /** @typedef {import("./types.js").Cluster} Cluster */
 /** @typedef {import("./types.js").Member} Member */
 
 /** @param {Cluster} cluster @param {string} id @param {Cluster | undefined} details */
 export function nodeView(cluster, id, details) {
-  const node = cluster.nodes.find((one) => one.id === id);
+  const node = member(cluster, id);
   const back = h("p", { class: "back", "data-key": "back" }, h("a", { href: "#/" }, "← All nodes"));
   if (!node) return [back, h("p", { class: "quiet" }, "This node is not a member of the cluster.")];
   return [
@@ -21,6 +23,7 @@ export function nodeView(cluster, id, details) {
     heading(cluster, node),
     figures(cluster, node),
     cluster.sharded && node.slot_count > 0 ? section("Slots", slots(cluster, node)) : null,
+    ...(node.says && details ? commandTables(details.traffic, 1) : []),
     // A node that does not answer cannot tell its own events.
     !node.says ? timeline("Timeline", cluster.events, cluster)
       : details ? timeline("Events on this node", details.events, cluster)
@@ -32,9 +35,8 @@ export function nodeView(cluster, id, details) {
 
 /** @param {Cluster} cluster @param {Member} node */
 function heading(cluster, node) {
-  const group = shards(cluster).find((shard) => shard.nodes.includes(node));
-  const others = group?.nodes.filter((one) => one !== node && one.state !== "failed") ?? [];
-  const primary = cluster.nodes.find((one) => one.id === node.primary);
+  const others = shardOf(cluster, node).nodes.filter((one) => one !== node && isUp(one));
+  const primary = member(cluster, node.primary);
   /** @type {import("./dom.js").Child[]} */
   let relation = [];
   if (primary) relation = [" of ", nodeLink(primary)];
@@ -47,6 +49,7 @@ function heading(cluster, node) {
     h("h1", {}, h("i", { class: `dot ${node.state}`, role: "img", "aria-label": node.state }), title(node)),
     h("p", {}, node.name ? `${address(node)} · ` : "", node.state === "ok" ? "" : `${node.state} · `,
       role(cluster, node), ...relation, ` · ${facts}`),
+    says && h("p", {}, h("a", { href: `#/clients/${node.id}` }, "Its clients"), " · ", h("a", { href: `#/hot/${node.id}` }, "Its hot keys")),
     node.says?.not_ready ? h("p", { class: "warn" }, `Not ready: ${node.says.not_ready}`) : null);
 }
 
@@ -59,8 +62,9 @@ function figures(cluster, node) {
   const rate = (/** @type {number | undefined} */ n) => (n === undefined ? GAP : `${bytes(n)}/s`);
   const percent = (/** @type {number | undefined} */ n) => (n === undefined ? GAP : `${n.toFixed(1)} %`);
   const lookups = says ? says.hits + says.misses : 0;
-  return loadSection(
+  return loadSection("",
     charted("Operations per second", "commands", brief),
+    ...latencyFigures(cluster, says, node.id),
     charted("Keys", "keys", count, says && `${brief(says.expired)} expired, ${brief(says.evicted)} evicted`),
     charted("Memory", "memory", bytes,
       says && `data ${bytes(says.data)}, ${says.max_memory > 0 ? `limit ${bytes(says.max_memory)}` : "no limit"}`),
@@ -70,6 +74,8 @@ function figures(cluster, node) {
     charted("Network in", "bytes_in", rate),
     charted("Network out", "bytes_out", rate),
     figure("Replication lag", says && isReplica(node) ? behind(says) : GAP, "", past(cluster, "behind", bytes, node.id)),
+    figure("Free disk space", bytes(says?.disk_free), says?.disk_total ? `of ${bytes(says.disk_total)}` : "",
+      past(cluster, "disk_free", bytes, node.id), says?.disk_low ? "bad" : ""),
     says && figure("Hit rate", lookups > 0 ? percent((100 * says.hits) / lookups) : GAP, `of ${brief(lookups)} lookups`),
     says && figure("Links", says.members > 0 ? `${says.linked} of ${says.members - 1}` : GAP, "to other nodes"),
     says && figure("Uptime", duration(says.uptime_ms)));
@@ -77,7 +83,7 @@ function figures(cluster, node) {
 
 /** @param {Cluster} cluster @param {Member} node */
 function slots(cluster, node) {
-  const color = shards(cluster).find((shard) => shard.nodes.includes(node))?.color ?? "";
+  const color = serves(cluster, node) ? shardOf(cluster, node).color : "lost";
   const ranges = [];
   for (let i = 0; i + 1 < node.slots.length; i += 2) {
     ranges.push(node.slots[i] === node.slots[i + 1] ? `${node.slots[i]}` : `${node.slots[i]}–${node.slots[i + 1]}`);

@@ -1,10 +1,10 @@
 // @ts-check
-// What both views are made of.
+// What the views are made of.
 
-import { address, linkTo, title } from "./cluster.js";
+import { address, linkTo, member, title } from "./cluster.js";
 import { chart } from "./charts.js";
 import { choices, toggle } from "./choices.js";
-import { h } from "./dom.js";
+import { h, svg } from "./dom.js";
 import { bytes, dateAndTime, duration, took } from "./format.js";
 import { RANGES, series } from "./history.js";
 
@@ -20,9 +20,9 @@ export const sectionWith = (name, controls, ...children) => h("section", { "data
 /** @param {string} name @param {...Child} children */
 export const section = (name, ...children) => sectionWith(name, [], ...children);
 
-/** @param {string} name @param {string} value @param {string} [more] @param {Element} [past] */
-export const figure = (name, value, more, past) =>
-  h("div", { class: "figure", "data-key": name }, h("dt", {}, name),
+/** @param {string} name @param {string} value @param {string} [more] @param {Element} [past] @param {string} [look] */
+export const figure = (name, value, more, past, look = "") =>
+  h("div", { class: `figure ${look}`, "data-key": name }, h("dt", {}, name),
     h("dd", {}, h("b", {}, value), more ? h("small", {}, more) : null), past);
 
 /**
@@ -34,9 +34,30 @@ export const figure = (name, value, more, past) =>
  */
 export const past = (cluster, metric, format, id) => chart(series(choices.range, metric, id), cluster.events, format);
 
-/** @param {...Child} figures */
-export const loadSection = (...figures) =>
-  sectionWith("Load", [toggle("range", "Time range", Object.keys(RANGES))], h("dl", { class: "figures" }, figures));
+/** @param {string} remark @param {...Child} figures */
+export const loadSection = (remark, ...figures) => sectionWith("Load",
+  [toggle("range", "Time range", Object.keys(RANGES)), h("small", {}, remark)], h("dl", { class: "figures" }, figures));
+
+/** @param {...Child} children */
+export const note = (...children) => h("p", { class: "quiet" }, ...children);
+
+/**
+ * @param {string[]} columns a name that starts with # marks a narrow column, which is aligned to the right
+ * @param {Child[][]} rows
+ * @param {string} [empty] what to say if there are no rows
+ */
+export function table(columns, rows, empty) {
+  if (rows.length === 0) return empty ? note(empty) : null;
+  const look = (/** @type {number} */ i) => ({ class: columns[i].startsWith("#") && "narrow" });
+  return h("div", { class: "table", "data-key": "table", tabindex: 0 }, h("table", {},
+    h("thead", {}, h("tr", {}, columns.map((name, i) => h("th", look(i), name.replace("#", ""))))),
+    h("tbody", {}, rows.map((row) => h("tr", {}, row.map((cell, i) => h("td", look(i), cell)))))));
+}
+
+/** @param {number} part from 0 to 1 */
+export const share = (part) => h("span", { class: "share" },
+  svg("svg", { viewBox: "0 0 1 1", preserveAspectRatio: "none", "aria-hidden": "true" }, svg("rect", { width: part.toFixed(3), height: 1 })),
+  `${(100 * part).toFixed(1)} %`);
 
 /** @param {Member} node */
 export const nodeLink = (node) => h("a", { href: linkTo(node.id), title: address(node) }, title(node));
@@ -51,7 +72,7 @@ export const slowCommands = (told, cluster, everywhere) =>
   told.slow.length === 0
     ? h("p", { class: "quiet" }, "No slow commands.")
     : h("ol", { class: "log slow" }, told.slow.map((slow) => {
-      const node = everywhere && cluster.nodes.find((one) => one.id === slow.node);
+      const node = everywhere && member(cluster, slow.node);
       return h("li", { "data-key": `${slow.node} ${slow.unix_ms} ${slow.text}` },
         h("time", {}, dateAndTime(slow.unix_ms)),
         h("b", {}, took(slow.micros)),

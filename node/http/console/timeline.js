@@ -1,7 +1,8 @@
 // @ts-check
 // A list of events that can be filtered.
 
-import { choices, toggle } from "./choices.js";
+import { choices, field, matcher, toggle } from "./choices.js";
+import { member } from "./cluster.js";
 import { h } from "./dom.js";
 import { dateAndTime, duration, plural, took } from "./format.js";
 import { nodeLink, sectionWith } from "./parts.js";
@@ -13,18 +14,14 @@ const ID = /([0-9a-f]{40})(?: \([^()]*\))?/g;
 
 /** @param {string} name @param {Happened[]} events @param {Cluster} cluster */
 export function timeline(name, events, cluster) {
-  const words = choices.filter.toLowerCase().split(/\s+/);
+  const matches = matcher(choices.filter);
   const rows = events.filter((event) => choices.severity === "all" || event.severity === "warning")
     .map((event) => row(event, cluster))
-    .filter((item) => {
-      const text = [...item.children].map((cell) => cell.textContent).join(" ").toLowerCase();
-      return words.every((word) => text.includes(word));
-    });
+    .filter((item) => matches([...item.children].map((cell) => cell.textContent).join(" ")));
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const controls = [
     toggle("severity", "Severity", ["all", "warnings"]),
-    h("input", { type: "search", name: "filter", value: choices.filter, placeholder: "Filter by kind, node or text",
-      "aria-label": "Filter events" }),
+    field("filter", "Filter by kind, node or text"),
     h("small", {}, rows.length < events.length && `${rows.length} of `, plural(events.length, "event"), `, times in ${zone}`)];
   return sectionWith(name, controls, rows.length > 0 ? h("ol", { class: "log timeline", tabindex: 0 }, rows)
     : h("p", { class: "quiet" }, events.length === 0 ? "No events." : "No event matches the filter."));
@@ -47,7 +44,7 @@ function withLinks(text, cluster) {
   const parts = [];
   let at = 0;
   for (const match of text.matchAll(ID)) {
-    const node = cluster.nodes.find((one) => one.id === match[1]);
+    const node = member(cluster, match[1]);
     if (!node) continue;
     parts.push(text.slice(at, match.index), nodeLink(node));
     at = match.index + match[0].length;

@@ -1,9 +1,30 @@
 // @ts-check
-// What cluster.json and nodes/ID.json hold (node/http/cluster_json.cc), and history.json (load_history.cc).
+// What cluster.json and nodes/ID.json hold (node/http/cluster_json.cc), and history.json (history_samples.cc).
+
+/**
+ * Recent errors per second, and percentiles. A percentile is missing if there was nothing to measure.
+ * @typedef {object} Latency
+ * @property {number} [errors]
+ * @property {number} [failures] the errors that are not the client's mistake
+ * @property {number} [p50_us] of the execution time
+ * @property {number} [p99_us]
+ * @property {number} [p999_us]
+ * @property {number} [commit_p50_us] of the wait for disks and replicas
+ * @property {number} [commit_p99_us]
+ */
+
+/**
+ * @typedef {Latency & {nodes: number, truncated: boolean, by_error: Record<string, number>,
+ *   by_command: (Latency & {name: string, calls: number, errors: number})[]}} Traffic
+ */
+
+/** @typedef {{age_seconds?: number, overdue: boolean}} Freshness */
+
+/** @typedef {Status & Latency} Says */
 
 /**
  * What a node says of itself. Rates are missing until it has been asked twice.
- * @typedef {object} Says
+ * @typedef {object} Status
  * @property {string} name
  * @property {string} version
  * @property {string} zone
@@ -31,6 +52,9 @@
  * @property {number} [bytes_in]
  * @property {number} [bytes_out]
  * @property {number} [cpu_percent]
+ * @property {number} [disk_free]
+ * @property {number} [disk_total]
+ * @property {boolean} [disk_low]
  */
 
 /**
@@ -42,7 +66,7 @@
  * @property {string} ip
  * @property {string} hostname
  * @property {number} port
- * @property {"ok" | "loading" | "joining" | "suspected" | "failed"} state
+ * @property {"ok" | "loading" | "joining" | "suspected" | "failed" | "unreachable"} state the last is set by the page
  * @property {string} primary id; empty: it follows none
  * @property {boolean} is_primary
  * @property {boolean} is_witness
@@ -67,11 +91,12 @@
  */
 
 /**
- * @typedef {Pick<Says, "keys" | "memory" | "clients" | "behind" | "commands" | "bytes_in" | "bytes_out" | "cpu_percent">
- *   & {replica: boolean}} Reading
+ * @typedef {Partial<Pick<Says, "keys" | "memory" | "clients" | "behind" | "commands" | "bytes_in" | "bytes_out" | "cpu_percent"
+ *   | "errors" | "p99_us" | "commit_p99_us" | "disk_free">>} Reading
  * @typedef {object} Sample an entry of `samples` in history.json
  * @property {number} unix_ms
  * @property {number} interval_ms until the next is due
+ * @property {Reading} [total] of the cluster; not in history/ID.json
  * @property {Record<string, Reading>} nodes by ID; only those that answered
  */
 
@@ -109,6 +134,12 @@
  * @property {Finding[]} [findings] most severe first; in cluster.json only
  * @property {(Finding & {consequences: number[]})[]} [groups] the same by cause, with indexes of `findings`
  * @property {{state: "off" | "starting" | "on" | "stopping", shards: Configuration[]}} [quorum] in cluster.json only
+ * @property {Traffic} [traffic] of all nodes that report it; in nodes/ID.json, of that node
+ * @property {Freshness} [backup] this and the next four are in cluster.json only
+ * @property {Freshness} [archive]
+ * @property {string} [user] who is logged in
+ * @property {number} [databases]
+ * @property {{number: number, id: number, slot: number}[]} [whole_databases]
  * @property {Slow[]} slow newest first
  * @property {Happened[]} events newest first
  */
