@@ -46,6 +46,7 @@ struct Config {
   uint16_t tls_port = 0;
   uint16_t http_port = 0, https_port = 0;  // 0: none
   bool http_plain_logins = true;
+  std::string http_data_access = "auto";          // no | auto | yes
   std::vector<std::string> bind = {"*", "-::*"};  // as Redis: a leading '-' makes an address optional
   std::string unixsocket, unixsocketgroup;
   uint32_t unixsocketperm = 0;  // 0: as the umask allows

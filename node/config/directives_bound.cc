@@ -72,6 +72,9 @@ void AddNetwork(std::vector<Directive>* rows) {
                   "TCP port that serves the same as http-port over TLS, with tls-cert-file; 0: none."),
           Bool("http-plain-logins", &Config::http_plain_logins, 0,
                "Accept passwords for the console on http-port; no: only on https-port."),
+          Enum("http-data-access", &Config::http_data_access, {"no", "auto", "yes"}, 0,
+               "Show keys, values and clients in the console; auto: only with a password or on localhost, and not if "
+               "clients need certificates."),
           {.name = "bind",
            .type = Type::kWords,
            .field = &Config::bind,

@@ -7,7 +7,10 @@
 
 #include "bus/diagnosis/causes.h"
 #include "bus/diagnosis/diagnosis.h"
+#include "bus/diagnosis/safeguards.h"
+#include "node/stats/traffic.h"
 #include "node/util/json.h"
+#include "storage/base/database_id.h"
 
 namespace skein::node {
 namespace {
@@ -24,6 +27,72 @@ const char* StateOf(const bus::TopologyNode& node) {
 // What is not known is left out.
 void AddRate(Json* json, std::string_view key, double value) {
   if (value >= 0) json->Number(key, value);
+}
+
+void AddErrorsAndLatency(const CommandTraffic& traffic, Json* json) {
+  json->Number("errors", traffic.errors);
+  AddRate(json, "p50_us", traffic.latency.PercentileMicros(50));
+  AddRate(json, "p99_us", traffic.latency.PercentileMicros(99));
+  AddRate(json, "p999_us", traffic.latency.PercentileMicros(99.9));
+}
+
+void AddTrafficSummary(const Traffic& traffic, Json* json) {
+  AddErrorsAndLatency(traffic.all, json);
+  json->Number("failures", traffic.failures);
+  AddRate(json, "commit_p50_us", traffic.commit_wait.PercentileMicros(50));
+  AddRate(json, "commit_p99_us", traffic.commit_wait.PercentileMicros(99));
+}
+
+// Adds nothing if no node has reported its traffic. `statuses` may contain null.
+void AddTrafficTables(const std::vector<const proto::NodeStatus*>& statuses, Json* json) {
+  constexpr size_t kMaxRows = 100;
+  Traffic sum, traffic;
+  size_t nodes = 0;
+  for (const proto::NodeStatus* const status : statuses) {
+    if (status == nullptr || !status->has_traffic()) continue;
+    sum.Add(status->traffic());
+    ++nodes;
+  }
+  if (nodes == 0) return;
+  traffic.Add(sum.Report(kMaxRows));
+  json->Object("traffic");
+  json->Number("nodes", nodes);
+  json->Flag("truncated", traffic.truncated);
+  AddTrafficSummary(traffic, json);
+  json->Array("by_command");
+  for (const auto& [name, command] : traffic.commands) {
+    json->Object();
+    json->Text("name", name);
+    json->Number("calls", command.calls);
+    AddErrorsAndLatency(command, json);
+    json->End();
+  }
+  json->End();
+  json->Object("by_error");
+  for (const auto& [code, rate] : traffic.errors) json->Number(code, rate);
+  json->End();
+  json->End();
+}
+
+void AddFreshnessJson(std::string_view key, const bus::Freshness& freshness, Json* json) {
+  json->Object(key);
+  if (freshness.age_seconds.has_value()) json->Number("age_seconds", *freshness.age_seconds);
+  json->Flag("overdue", freshness.overdue);
+  json->End();
+}
+
+void AddDatabaseChoices(const ClusterView& view, Json* json) {
+  json->Number("databases", view.databases);
+  json->Array("whole_databases");
+  for (const bus::DatabasePlacement& placement : view.cluster->databases.all()) {
+    if (!placement.whole) continue;
+    json->Object();
+    json->Number("number", placement.database);
+    json->Number("id", storage::WholeId(placement.database));
+    json->Number("slot", storage::WholeSlot(placement.database));
+    json->End();
+  }
+  json->End();
 }
 
 void Describe(const CachedStatus& cached, Json* json) {
@@ -56,6 +125,16 @@ void Describe(const CachedStatus& cached, Json* json) {
   AddRate(json, "bytes_in", cached.bytes_in);
   AddRate(json, "bytes_out", cached.bytes_out);
   AddRate(json, "cpu_percent", cached.cpu < 0 ? -1 : cached.cpu * 100);
+  if (a.has_traffic()) {
+    Traffic traffic;
+    traffic.Add(a.traffic());
+    AddTrafficSummary(traffic, json);
+  }
+  if (a.has_disk()) {
+    json->Number("disk_free", a.disk().free_bytes());
+    json->Number("disk_total", a.disk().total_bytes());
+    json->Flag("disk_low", bus::IsLowOnDisk(a));
+  }
   json->End();
 }
 
@@ -186,12 +265,22 @@ void BeginFinding(const bus::Finding& finding, Json* json) {
   json->Text("runbook", finding.runbook);
 }
 
-void AddFindings(const ClusterView& view, Json* json) {
+// Returns one entry for each member. The cache keeps the last status of a dead node for some seconds, which
+// `linked_only` leaves out.
+std::vector<const proto::NodeStatus*> CachedStatuses(const ClusterView& view, bool linked_only) {
   std::vector<const proto::NodeStatus*> statuses;
   for (const bus::TopologyNode& node : view.cluster->nodes) {
-    const CachedStatus* const cached = view.cached(node.id());
+    const CachedStatus* const cached = !linked_only || node.myself || node.link_up ? view.cached(node.id()) : nullptr;
     statuses.push_back(cached == nullptr ? nullptr : &cached->status);
   }
+  return statuses;
+}
+
+void AddFindings(const ClusterView& view, Json* json) {
+  const std::vector<const proto::NodeStatus*> statuses = CachedStatuses(view, /*linked_only=*/false);
+  const bus::BackupState backups = bus::BackupStateOf(statuses, view.unix_ms);
+  AddFreshnessJson("backup", backups.backup, json);
+  AddFreshnessJson("archive", backups.archive, json);
   const std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, statuses, view.unix_ms);
   json->Array("findings");
   for (const bus::Finding& finding : findings) {
@@ -236,6 +325,9 @@ std::string ClusterJson(const ClusterView& view) {
   AddTimeline(view.events, &json);
   AddQuorum(view, &json);
   AddFindings(view, &json);
+  AddTrafficTables(CachedStatuses(view, /*linked_only=*/true), &json);
+  AddDatabaseChoices(view, &json);
+  json.Text("user", view.user);
   json.End();
   return json.Take();
 }
@@ -253,6 +345,7 @@ std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, con
   }
   json.End();
   AddEvents(node, details, &json);
+  if (details != nullptr) AddTrafficTables({&details->status}, &json);
   json.End();
   return json.Take();
 }

@@ -18,6 +18,8 @@ struct ClusterView {
   // Returns null if the member has no recent status.
   std::function<const CachedStatus*(const std::string& id)> cached;
   bus::timeline::Entries events;  // newest first
+  std::string user;               // who is logged in
+  uint32_t databases;
 };
 
 // A summary of each member, the latest slow commands of all members, and the timeline.

@@ -17,13 +17,14 @@ namespace skein::node {
 namespace {
 
 constexpr std::string_view kCluster = "/cluster.json", kNodes = "/nodes/", kJson = ".json";
-constexpr std::string_view kHistory = "/history.json";
+constexpr std::string_view kHistory = "/history.json", kMemberHistory = "/history/";
+constexpr int64_t kRefreshRoundMs = 2000;
 constexpr char kJsonType[] = "application/json";
 
-// The id in /nodes/ID.json; empty: it is no such path.
-std::string_view NodeIn(std::string_view path) {
-  if (!path.starts_with(kNodes) || !path.ends_with(kJson) || path.size() < kNodes.size() + kJson.size()) return {};
-  return path.substr(kNodes.size(), path.size() - kNodes.size() - kJson.size());
+// Returns the ID in FOLDER/ID.json, or an empty string for any other path.
+std::string_view NodeIn(std::string_view path, std::string_view folder = kNodes) {
+  if (!path.starts_with(folder) || !path.ends_with(kJson) || path.size() < folder.size() + kJson.size()) return {};
+  return path.substr(folder.size(), path.size() - folder.size() - kJson.size());
 }
 
 const ConsoleFile* FileAt(std::string_view path) {
@@ -43,14 +44,18 @@ std::vector<std::string> MembersToAsk(const bus::Topology& cluster) {
   return ids;
 }
 
+struct BasicLogin {
+  std::string user = "default", password = "";
+};
+
 // HTTP Basic (RFC 7617).
-ConsoleAccess::Login LogInWith(const char* authorization, const ConsoleAccess& access) {
+std::optional<BasicLogin> ParseBasicLogin(const char* authorization) {
   std::string pair;
   const bool basic = authorization != nullptr && absl::StartsWithIgnoreCase(authorization, "Basic ") &&
                      absl::Base64Unescape(authorization + 6, &pair);
   const size_t colon = pair.find(':');
-  if (!basic || colon == std::string::npos) return ConsoleAccess::Login::kRejected;
-  return access.log_in(colon == 0 ? "default" : pair.substr(0, colon), pair.substr(colon + 1));
+  if (!basic || colon == std::string::npos) return std::nullopt;
+  return BasicLogin{colon == 0 ? "default" : pair.substr(0, colon), pair.substr(colon + 1)};
 }
 
 }  // namespace
@@ -59,25 +64,35 @@ Console::Console(ConsoleSources sources, const std::function<void()>& wake)
     : sources_(std::move(sources)),
       brief_(sources_.inquire, /*details=*/false, wake),
       detailed_(sources_.inquire, /*details=*/true, wake),
-      history_(sources_.inquire, wake, ReadMonoMs()) {}
+      sampler_(sources_.inquire, wake, ReadMonoMs()) {}
 
 void Console::Tick() {
   const int64_t now = ReadMonoMs();
-  if (history_.IsDue(now)) history_.Collect(MembersToAsk(*sources_.cluster()), now);
+  if (now < refresh_until_ms_ && brief_.Refresh(MembersToAsk(*sources_.cluster()), now)) refresh_until_ms_ = 0;
+  if (!sampler_.IsDue(now)) return;
+  const bus::TopologyPtr cluster = sources_.cluster();
+  if (auto sample = sampler_.Collect(MembersToAsk(*cluster), cluster->me().id(), now)) history_.Add(*std::move(sample));
 }
 
 bool Console::Has(std::string_view path) {
-  return path == kCluster || path == kHistory || path.starts_with(kNodes) || FileAt(path) != nullptr;
+  return path == kCluster || path == kHistory || path.starts_with(kNodes) || path.starts_with(kMemberHistory) ||
+         FileAt(path) != nullptr;
 }
 
 Console::Entry Console::Admit(const char* authorization, bool local) const {
   const ConsoleAccess access = sources_.access();
   if (access.open) return access.protected_mode && !local ? Entry::kProtected : Entry::kOpen;
   using Login = ConsoleAccess::Login;
-  const Login login = LogInWith(authorization, access);
+  const std::optional<BasicLogin> basic = ParseBasicLogin(authorization);
+  const Login login = basic.has_value() ? access.log_in(basic->user, basic->password) : Login::kRejected;
   return login == Login::kAccepted   ? Entry::kOpen
          : login == Login::kRejected ? Entry::kWantsPassword
                                      : Entry::kNotPermitted;
+}
+
+absl::StatusOr<ConsoleUser> Console::DataUser(const char* authorization, bool local) const {
+  const BasicLogin login = ParseBasicLogin(authorization).value_or(BasicLogin());
+  return sources_.access().data_user(login.user, login.password, local);
 }
 
 bool Console::IsDirectHost(const char* header) {
@@ -92,7 +107,11 @@ bool Console::IsDirectHost(const char* header) {
 bool Console::Settled(std::string_view path) {
   const int64_t now = ReadMonoMs();
   const bus::TopologyPtr cluster = sources_.cluster();
-  if (path == kCluster) return brief_.Refresh(MembersToAsk(*cluster), now);
+  if (path == kCluster) {
+    const bool settled = brief_.Refresh(MembersToAsk(*cluster), now);
+    refresh_until_ms_ = settled ? 0 : now + kRefreshRoundMs;
+    return settled;
+  }
   const std::string_view id = NodeIn(path);
   if (id.empty()) return true;
   for (const bus::TopologyNode& node : cluster->nodes) {
@@ -101,13 +120,21 @@ bool Console::Settled(std::string_view path) {
   return true;
 }
 
-std::optional<Console::Page> Console::Get(std::string_view path) const {
+std::optional<Console::Page> Console::Get(std::string_view path, const char* authorization) const {
   if (const ConsoleFile* const file = FileAt(path)) return Page{file->type, std::string(file->text)};
   const int64_t now = ReadMonoMs();
-  if (path == kHistory) return Page{kJsonType, history_.ToJson(now, storage::WallClock())};
   const bus::TopologyPtr cluster = sources_.cluster();
-  const ClusterView view{cluster.get(), storage::WallClock(),
-                         [this, now](const std::string& id) { return brief_.Find(id, now); }, sources_.events()};
+  const std::string& self = cluster->me().id();
+  if (path == kHistory) return Page{kJsonType, history_.samples().TotalsJson(self, ReadHistoryTime())};
+  if (const std::string_view member = NodeIn(path, kMemberHistory); !member.empty()) {
+    return Page{kJsonType, history_.samples().MemberJson(member, self, ReadHistoryTime())};
+  }
+  const ClusterView view{cluster.get(),
+                         storage::WallClock(),
+                         [this, now](const std::string& id) { return brief_.Find(id, now); },
+                         sources_.events(),
+                         ParseBasicLogin(authorization).value_or(BasicLogin()).user,
+                         sources_.databases()};
   if (path == kCluster) return Page{kJsonType, ClusterJson(view)};
   const std::string_view id = NodeIn(path);
   for (const bus::TopologyNode& node : cluster->nodes) {

@@ -2,8 +2,10 @@
 //
 //   /                    the page, from node/http/console/
 //   /cluster.json        the topology as this node sees it, and the status of each member
-//   /history.json        the last hour of every member's load
+//   /history.json        the last day of the cluster's load
+//   /history/ID.json     the last day of one member's load
 //   /nodes/ID.json       one member, with its slow log and events
+//   /query               keys, values and clients of one member (README.md)
 #ifndef SKEIN_NODE_HTTP_CONSOLE_H_
 #define SKEIN_NODE_HTTP_CONSOLE_H_
 
@@ -15,6 +17,8 @@
 
 #include "bus/api/topology.h"
 #include "bus/timeline/entry.h"
+#include "node/http/data_query.h"
+#include "node/http/history_store.h"
 #include "node/http/load_history.h"
 #include "node/http/member_status_cache.h"
 
@@ -27,6 +31,9 @@ struct ConsoleAccess {
   bool open = true;  // nobody is asked for a password
   bool protected_mode = false;
   std::function<Login(std::string_view user, std::string_view password)> log_in = nullptr;
+  // Returns PermissionDenied, with a message for the reader, unless this login may query data.
+  std::function<absl::StatusOr<ConsoleUser>(std::string_view user, std::string_view password, bool local)> data_user =
+      nullptr;
 };
 
 struct ConsoleSources {
@@ -34,6 +41,7 @@ struct ConsoleSources {
   MemberStatusCache::Inquire inquire;
   std::function<ConsoleAccess()> access;
   std::function<bus::timeline::Entries()> events = [] { return bus::timeline::Entries(); };  // newest first
+  std::function<uint32_t()> databases = [] { return 1U; };  // how many there are, apart from whole ones
 };
 
 class Console {
@@ -46,6 +54,8 @@ class Console {
   // `wake` is called on any thread when the result of Settled may have changed.
   Console(ConsoleSources sources, const std::function<void()>& wake);
 
+  // Restores the history from this file, and saves it there from now on.
+  absl::Status OpenHistory(const std::string& path) { return history_.Open(path); }
   // Samples the load history. Call it after each `wake`, and at least once a second.
   void Tick();
 
@@ -55,18 +65,22 @@ class Console {
   // password the request must be local. `authorization` is the HTTP Basic header, or null.
   enum class Entry : uint8_t { kOpen, kWantsPassword, kNotPermitted, kProtected };
   Entry Admit(const char* authorization, bool local) const;
+  // The user as whom the data queries of an admitted request run.
+  absl::StatusOr<ConsoleUser> DataUser(const char* authorization, bool local) const;
   // Whether a Host header (null: none) is localhost or an IP address. Any other name may belong to a web site that
   // points it at this machine to read the console through a local browser (DNS rebinding).
   static bool IsDirectHost(const char* header);
   // Requests the member statuses that the path needs. Returns true when no more responses are expected.
   bool Settled(std::string_view path);
   // Renders the page from the statuses received so far. Returns nullopt for an unknown page or node.
-  std::optional<Page> Get(std::string_view path) const;
+  std::optional<Page> Get(std::string_view path, const char* authorization = nullptr) const;
 
  private:
   const ConsoleSources sources_;
   MemberStatusCache brief_, detailed_;
-  LoadHistory history_;
+  LoadHistory sampler_;
+  HistoryStore history_;
+  int64_t refresh_until_ms_ = 0;  // A large cluster takes longer to answer than a request waits.
 };
 
 }  // namespace skein::node

@@ -99,6 +99,20 @@ TEST(MemberStatusCache, AThousandMembersAreAskedSomeAtATime) {
   EXPECT_TRUE(statuses.Refresh(ids, 2900));
 }
 
+TEST(MemberStatusCache, TheLastMembersGetTheirTurnWhenAnswersAreSlow) {
+  Members members;
+  MemberStatusCache statuses(members.inquire(), false, [] {});
+  std::vector<std::string> ids;
+  ids.reserve(100);
+  for (int i = 0; i < 100; ++i) ids.push_back(std::to_string(i));
+  size_t answered = 0;
+  for (const int64_t now_ms : {1000, 3000, 5000}) {
+    statuses.Refresh(ids, now_ms);
+    for (; answered < members.asked.size(); ++answered) members.Answer(answered, 1, 1);
+  }
+  for (const std::string& id : ids) EXPECT_NE(statuses.Find(id, 5000), nullptr) << id;
+}
+
 TEST(MemberStatusCache, AnswersMayOutliveWhoAsked) {
   Members members;
   {

@@ -15,12 +15,14 @@
 #include <span>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "bus/link/socket.h"
 #include "bus/util/file_reserve.h"
 #include "node/http/metrics.h"
 #include "node/util/clock.h"
 #include "node/util/poll_or_pause.h"
+#include "storage/base/database_id.h"
 
 namespace skein::node {
 namespace {
@@ -32,7 +34,8 @@ constexpr unsigned kMaxHttpWaiting = kMaxHttpConnections / 2;
 constexpr unsigned kAcceptsPerTurn = 4;
 // Evicted connections count for libmicrohttpd until its next turn.
 constexpr unsigned kMaxHttpDescriptors = 3 * kMaxHttpConnections;
-constexpr std::string_view kMetricsPath = "/metrics";
+constexpr std::string_view kMetricsPath = "/metrics", kQueryPath = "/query";
+constexpr int kMaxDataQueries = 8;
 constexpr unsigned kIdleSeconds = 30;
 constexpr int64_t kAnswerMs = 5000;
 constexpr int64_t kConsoleMs = 400;  // who has not answered by then is a gap until the page looks again
@@ -61,6 +64,33 @@ std::string PeerAddress(MHD_Connection* connection) {
   return getnameinfo(peer, size, ip, sizeof(ip), nullptr, 0, NI_NUMERICHOST) == 0 ? ip : "";
 }
 
+bool IsLocalRequest(MHD_Connection* connection) {
+  return bus::IsLoopback(PeerAddress(connection)) &&
+         Console::IsDirectHost(MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host"));
+}
+
+std::string RequestValue(MHD_Connection* connection, MHD_ValueKind kind, const char* name, const char* otherwise = "") {
+  const char* const value = MHD_lookup_connection_value(connection, kind, name);
+  return value != nullptr ? value : otherwise;
+}
+
+unsigned HttpStatusOf(const absl::Status& error) {
+  switch (error.code()) {
+    case absl::StatusCode::kInvalidArgument:
+      return MHD_HTTP_BAD_REQUEST;
+    case absl::StatusCode::kPermissionDenied:
+      return MHD_HTTP_FORBIDDEN;
+    case absl::StatusCode::kNotFound:
+      return MHD_HTTP_NOT_FOUND;
+    case absl::StatusCode::kResourceExhausted:
+      return MHD_HTTP_TOO_MANY_REQUESTS;
+    case absl::StatusCode::kOutOfRange:
+      return MHD_HTTP_INSUFFICIENT_STORAGE;
+    default:
+      return MHD_HTTP_BAD_GATEWAY;
+  }
+}
+
 std::string PlainLoginRefusal(uint16_t https_port) {
   return absl::StrCat("this port accepts no passwords (http-plain-logins no); ",
                       https_port == 0 ? std::string("set https-port to use the console\n")
@@ -78,22 +108,25 @@ class HttpServer::Callbacks {
  public:
   // Called once for the head of a request, with nothing in `*context`, and then until it has been answered.
   static MHD_Result Handle(void* self, MHD_Connection* connection, const char* url, const char* method, const char*,
-                           const char*, size_t* upload_size, void** context) {
+                           const char* upload, size_t* upload_size, void** context) {
     if (*context == nullptr) {
-      *context = new std::unique_ptr<WaitingRequest>;
+      *context = new Request;
       return MHD_YES;
     }
-    if (*upload_size != 0) {  // a body, which nothing here takes
+    auto* const request = static_cast<Request*>(*context);
+    const std::string_view verb = method;
+    const bool query = verb == "POST" && url == kQueryPath;
+    if (*upload_size != 0) {
+      if (query && request->body.size() <= DataQuery::kMaxRequestBytes) request->body.append(upload, *upload_size);
       *upload_size = 0;
       return MHD_YES;
     }
-    const std::string_view verb = method;
-    if (verb != "GET" && verb != "HEAD") {
+    if (!query && verb != "GET" && verb != "HEAD") {
       return Send(connection, {MHD_HTTP_METHOD_NOT_ALLOWED, kText, "only GET and HEAD are supported\n"});
     }
     auto* const server = static_cast<HttpServer*>(self);
     const std::optional<Answer> answer =
-        server->Respond(connection, url, static_cast<std::unique_ptr<WaitingRequest>*>(*context));
+        query ? server->Query(connection, request) : server->Respond(connection, url, &request->waiting);
     server->connections_.Touch(DescriptorOf(connection), /*waiting=*/!answer.has_value());
     return answer.has_value() ? Send(connection, *answer) : MHD_YES;
   }
@@ -105,9 +138,9 @@ class HttpServer::Callbacks {
       shutdown(*evicted, SHUT_RDWR);
   }
   static void Completed(void* self, MHD_Connection*, void** context, MHD_RequestTerminationCode) {
-    auto* const request = static_cast<std::unique_ptr<WaitingRequest>*>(*context);
+    auto* const request = static_cast<Request*>(*context);
     if (request == nullptr) return;
-    std::erase(static_cast<HttpServer*>(self)->waiting_, request->get());
+    std::erase(static_cast<HttpServer*>(self)->waiting_, request->waiting.get());
     delete request;
     *context = nullptr;
   }
@@ -158,15 +191,29 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
     return Answer{MHD_HTTP_NOT_FOUND, kText,
                   "not found; the available paths are /livez, /readyz, /primary, /metrics and / (the console)\n"};
   }
-  const bool may_log_in = sources_.plain_logins() || TlsRelays::IsRelayed(DescriptorOf(connection));
-  const char* const authorization =
-      may_log_in ? MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization") : nullptr;
-  const char* const host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host");
-  switch (console_.Admit(authorization, bus::IsLoopback(PeerAddress(connection)) && Console::IsDirectHost(host))) {
+  if (std::optional<Answer> refusal = Refusal(connection)) return refusal;
+  if (*request == nullptr && !console_.Settled(path)) return Suspend(connection, path, kConsoleMs, request);
+  std::optional<Console::Page> page = console_.Get(path, AuthorizationOf(connection));
+  if (!page.has_value()) return Answer{MHD_HTTP_NOT_FOUND, kText, "unknown node\n", true};
+  return Answer{MHD_HTTP_OK, page->type, std::move(page->body), true};
+}
+
+bool HttpServer::AcceptsLogins(MHD_Connection* connection) const {
+  return sources_.plain_logins() || TlsRelays::IsRelayed(DescriptorOf(connection));
+}
+
+const char* HttpServer::AuthorizationOf(MHD_Connection* connection) const {
+  if (!AcceptsLogins(connection)) return nullptr;
+  return MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization");
+}
+
+std::optional<HttpServer::Answer> HttpServer::Refusal(MHD_Connection* connection) const {
+  switch (console_.Admit(AuthorizationOf(connection), IsLocalRequest(connection))) {
     case Console::Entry::kOpen:
       break;
     case Console::Entry::kWantsPassword:
-      if (!may_log_in) return Answer{MHD_HTTP_FORBIDDEN, kText, PlainLoginRefusal(sources_.https_port), true};
+      if (!AcceptsLogins(connection))
+        return Answer{MHD_HTTP_FORBIDDEN, kText, PlainLoginRefusal(sources_.https_port), true};
       return Answer{MHD_HTTP_UNAUTHORIZED, kText, "log in as an ACL user of this node, such as 'default'\n", true};
     case Console::Entry::kNotPermitted:
       // Not 403, after which a browser would never ask for another user.
@@ -178,10 +225,49 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
                     "addressed to localhost or an IP address. Set requirepass, or protected-mode no\n",
                     true};
   }
-  if (*request == nullptr && !console_.Settled(path)) return Suspend(connection, path, kConsoleMs, request);
-  std::optional<Console::Page> page = console_.Get(path);
-  if (!page.has_value()) return Answer{MHD_HTTP_NOT_FOUND, kText, "unknown node\n", true};
-  return Answer{MHD_HTTP_OK, page->type, std::move(page->body), true};
+  return std::nullopt;
+}
+
+std::optional<HttpServer::Answer> HttpServer::Query(MHD_Connection* connection, Request* request) {
+  // This check runs again when the replies have arrived, so a login that was revoked meanwhile gets none.
+  if (std::optional<Answer> refusal = Refusal(connection)) return refusal;
+  const auto failure = [](const absl::Status& error) { return Answer{HttpStatusOf(error), kText, Line(error), true}; };
+  if (request->waiting != nullptr) {
+    absl::StatusOr<std::string> json = std::exchange(request->waiting, nullptr)->data->Result();
+    return json.ok() ? Answer{MHD_HTTP_OK, "application/json", *std::move(json), true} : failure(json.status());
+  }
+  absl::StatusOr<std::unique_ptr<QueryConnection>> started = StartQuery(connection, request->body);
+  if (!started.ok()) return failure(started.status());
+  std::optional<Answer> overloaded = Suspend(connection, kQueryPath, kAnswerMs, &request->waiting);
+  if (!overloaded.has_value()) request->waiting->data = *std::move(started);
+  return overloaded;
+}
+
+absl::StatusOr<std::unique_ptr<QueryConnection>> HttpServer::StartQuery(MHD_Connection* connection,
+                                                                        std::string_view body) const {
+  // Another web site cannot make a browser send this type, because the node approves no preflight request.
+  if (RequestValue(connection, MHD_HEADER_KIND, "Content-Type") != "application/x-resp") {
+    return absl::InvalidArgumentError("the Content-Type must be application/x-resp");
+  }
+  absl::StatusOr<ConsoleUser> user = console_.DataUser(AuthorizationOf(connection), IsLocalRequest(connection));
+  if (!user.ok()) return user.status();
+  uint32_t db = 0, offset = 0;
+  if (!absl::SimpleAtoi(RequestValue(connection, MHD_GET_ARGUMENT_KIND, "db", "0"), &db) ||
+      !storage::IsDatabaseId(db, storage::kWholeDatabase) ||
+      !absl::SimpleAtoi(RequestValue(connection, MHD_GET_ARGUMENT_KIND, "offset", "0"), &offset)) {
+    return absl::InvalidArgumentError("db or offset is not a valid number");
+  }
+  const bus::TopologyPtr cluster = sources_.console.cluster();
+  const auto member = std::ranges::find(cluster->nodes, RequestValue(connection, MHD_GET_ARGUMENT_KIND, "node"),
+                                        &bus::TopologyNode::id);
+  if (member == cluster->nodes.end()) return absl::NotFoundError("it is not a member of the cluster");
+  if (std::ranges::count(waiting_, kQueryPath, &WaitingRequest::path) >= kMaxDataQueries) {
+    return absl::ResourceExhaustedError("the console is running too many queries");
+  }
+  absl::StatusOr<DataQuery> query = DataQuery::Parse(body, db, offset, *std::move(user));
+  if (!query.ok()) return query.status();
+  if (member->myself) return std::make_unique<QueryConnection>(*std::move(query), sources_.serve_client);
+  return std::make_unique<QueryConnection>(*std::move(query), *member, sources_.tls());
 }
 
 std::optional<HttpServer::Answer> HttpServer::Suspend(MHD_Connection* connection, std::string_view path,
@@ -216,6 +302,7 @@ absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<HttpSo
   if (server->wake_fd_ < 0 || server->daemon_ == nullptr) {
     return absl::InternalError("the HTTP server could not start: out of file descriptors or memory");
   }
+  if (absl::Status status = server->console_.OpenHistory(server->sources_.history_path); !status.ok()) return status;
   const absl::Status started = server->thread_.Start("http", [raw = server.get()] { raw->Run(); });
   if (!started.ok()) return started;
   return server;
@@ -255,7 +342,10 @@ void HttpServer::Run() {
       wait = std::min(wait, accept_again_ms_ - now);
     }
     if (query_ != nullptr) watched.push_back({query_->fd(), POLLIN, 0});
-    for (const WaitingRequest* request : waiting_) wait = std::min(wait, std::max<int64_t>(0, request->until_ms - now));
+    for (const WaitingRequest* request : waiting_) {
+      wait = std::min(wait, std::max<int64_t>(0, request->until_ms - now));
+      if (request->data != nullptr) request->data->Watch(&watched);
+    }
     if (const auto deadline = doctor_.deadline_ms()) wait = std::min(wait, std::max<int64_t>(0, *deadline - now));
     const size_t first_relay = watched.size();
     relays_.Watch(&watched);
@@ -314,8 +404,10 @@ void HttpServer::PollQuery() {
 void HttpServer::PollWaitingRequests() {
   const int64_t now = ReadMonoMs();
   std::erase_if(waiting_, [this, now](WaitingRequest* request) {
-    request->over = request->path == kMetricsPath ? request->query != nullptr && request->query->fd() < 0
-                                                  : console_.Settled(request->path);
+    if (request->data != nullptr) request->data->Advance();
+    request->over = request->data != nullptr        ? request->data->finished()
+                    : request->path == kMetricsPath ? request->query != nullptr && request->query->fd() < 0
+                                                    : console_.Settled(request->path);
     const bool awaits_doctor = request->path == kMetricsPath && doctor_.deadline_ms().has_value();
     if ((!request->over || awaits_doctor) && now < request->until_ms) return false;
     MHD_resume_connection(request->connection);

@@ -25,6 +25,7 @@
 #include "node/http/console.h"
 #include "node/http/metrics_health.h"
 #include "node/http/own_query.h"
+#include "node/http/query_connection.h"
 #include "node/http/tls_relays.h"
 #include "storage/base/thread.h"
 
@@ -41,6 +42,8 @@ struct HttpSources {
   uint16_t https_port = 0;
   std::function<bool()> has_cluster_info;  // without it, sending CLUSTER INFO would add to errorstats
   OwnQuery::Serve serve;
+  std::function<void(int fd)> serve_client;  // like `serve`, but the client has to log in
+  std::string history_path;
   ConsoleSources console;
 };
 
@@ -72,6 +75,11 @@ class HttpServer {
     std::string path;
     int64_t until_ms;  // CLOCK_MONOTONIC
     bool over = false;
+    std::unique_ptr<QueryConnection> data = nullptr;  // of /query
+  };
+  struct Request {
+    std::string body;  // of /query; it stops growing once it is too large
+    std::unique_ptr<WaitingRequest> waiting;
   };
   class Callbacks;  // libmicrohttpd's
 
@@ -83,11 +91,18 @@ class HttpServer {
   void PollWaitingRequests();
   // One query runs at a time, for all requests that arrived before it, so queries cannot pile up in a paused node.
   void PollQuery();
+  // The Authorization header, or null if there is none or the port accepts no passwords.
+  const char* AuthorizationOf(MHD_Connection* connection) const;
+  bool AcceptsLogins(MHD_Connection* connection) const;
+  // Returns nullopt if the request may use the console.
+  std::optional<Answer> Refusal(MHD_Connection* connection) const;
+  absl::StatusOr<std::unique_ptr<QueryConnection>> StartQuery(MHD_Connection* connection, std::string_view body) const;
   // These return nullopt if the request has been suspended. They are called again when it resumes.
   std::optional<Answer> Respond(MHD_Connection* connection, std::string_view path,
                                 std::unique_ptr<WaitingRequest>* request);
   std::optional<Answer> Show(MHD_Connection* connection, std::string_view path,
                              std::unique_ptr<WaitingRequest>* request);
+  std::optional<Answer> Query(MHD_Connection* connection, Request* request);
   // Suspends the request until its data arrives, for at most `wait_ms`. Returns 503 if too many requests are waiting.
   std::optional<Answer> Suspend(MHD_Connection* connection, std::string_view path, int64_t wait_ms,
                                 std::unique_ptr<WaitingRequest>* request);

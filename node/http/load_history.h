@@ -1,4 +1,4 @@
-// The last hour of every member's load, for the console's charts. Used by the HTTP thread only.
+// Samples the load of every member for the console's charts. Used by the HTTP thread only.
 //
 // Each console samples all members, so it keeps the history of one that has failed. The interval grows with the
 // cluster, which keeps a node's requests per second and its memory independent of the cluster's size.
@@ -6,14 +6,15 @@
 #define SKEIN_NODE_HTTP_LOAD_HISTORY_H_
 
 #include <cstdint>
-#include <deque>
 #include <functional>
+#include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "node/http/history_samples.h"
 #include "node/http/member_status_cache.h"
-#include "node/util/json.h"
 
 namespace skein::node {
 
@@ -24,31 +25,24 @@ class LoadHistory {
   LoadHistory(MemberStatusCache::Inquire inquire, std::function<void()> wake, int64_t now_ms);
 
   bool IsDue(int64_t now_ms) const { return now_ms >= due_ms_; }
-  // Asks these members, and records a sample once they have answered or are late. Call it while IsDue: after each
-  // `wake`, and at least once a second.
-  void Collect(const std::vector<std::string>& ids, int64_t now_ms);
-  // The body of /history.json (console/types.js).
-  std::string ToJson(int64_t now_ms, int64_t unix_ms) const;
+  // Asks these members, and returns a sample once they have answered or are late. `self` is the ID of this node. Call
+  // it while IsDue: after each `wake`, and at least once a second.
+  std::optional<HistorySample> Collect(const std::vector<std::string>& ids, const std::string& self, int64_t now_ms);
 
  private:
-  struct Reading {
-    std::string id;
-    bool replica;
-    uint64_t keys, memory, clients, behind;
+  struct Counters {
+    std::shared_ptr<const std::string> stored_id;
     uint64_t uptime_ms, commands, bytes_in, bytes_out, cpu_ms;  // since the node started
   };
-  struct Sample {
-    int64_t at_ms;
-    int64_t interval_ms;            // until the next is due
-    std::vector<Reading> readings;  // sorted by ID
-  };
 
-  static void AddRates(const Reading& reading, const Sample& previous, int64_t at_ms, Json* json);
+  HistorySample Sample(const std::vector<std::string>& ids, const std::string& self, int64_t since_ms, int64_t now_ms);
+  static void AddRates(const Counters& now, const Counters& before, int64_t elapsed_ms, HistoryValues* values);
 
   MemberStatusCache statuses_;
   int64_t due_ms_;
   std::optional<int64_t> collecting_since_ms_;
-  std::deque<Sample> samples_;  // oldest first
+  int64_t sampled_ms_;
+  std::map<std::string, Counters> counters_;  // at sampled_ms_, by ID
 };
 
 }  // namespace skein::node

@@ -72,7 +72,9 @@ bool MemberStatusCache::Refresh(const std::vector<std::string>& ids, int64_t now
   Take(now_ms);
   const int64_t fresh = std::max(kFreshMs, static_cast<int64_t>(ids.size()) * 1000 / kMaxInquiriesPerSecond);
   bool settled = true;
-  for (const std::string& id : ids) {
+  for (size_t i = 0; i < ids.size(); ++i) {
+    const size_t position = (next_ + i) % ids.size();
+    const std::string& id = ids[position];
     Member& member = members_[id];
     if (member.asking) {
       settled = false;
@@ -80,7 +82,10 @@ bool MemberStatusCache::Refresh(const std::vector<std::string>& ids, int64_t now
     }
     if (now_ms < member.again_ms) continue;
     settled = false;
-    if (asking_ >= kMaxPendingInquiries) break;
+    if (asking_ >= kMaxPendingInquiries) {
+      next_ = position;
+      break;
+    }
     ++asking_;
     member.asking = true;
     member.asked_ms = now_ms;

@@ -64,6 +64,7 @@ class MemberStatusCache {
   const std::shared_ptr<Inbox> inbox_ = std::make_shared<Inbox>();
   std::unordered_map<std::string, Member> members_;
   size_t asking_ = 0;
+  size_t next_ = 0;  // the position at which Refresh continues, so that the last members get their turn
 };
 
 }  // namespace skein::node

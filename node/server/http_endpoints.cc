@@ -14,11 +14,11 @@ namespace skein::node {
 namespace {
 
 // The HTTP thread queries the node as a client.
-void ServeHttpQuery(LoopImpl& loop, int fd) {
+void ServeHttpQuery(LoopImpl& loop, int fd, bool internal) {
   auto session = std::make_unique<ClientSession>(fd, Admission());
   session->st.addr = session->st.laddr = "http:0";
   loop.connections().placement().Count(loop.index(), 1);
-  loop.connections().Hand(std::move(session), /*internal=*/true);
+  loop.connections().Hand(std::move(session), internal);
 }
 
 }  // namespace
@@ -34,7 +34,10 @@ HttpSources MakeHttpSources(const ReplicationHost* node, const LoopGroup* loops,
   sources.plain_logins = [node] { return node->config()->http_plain_logins; };
   sources.https_port = node->config()->https_port;
   sources.has_cluster_info = [node] { return node->bus() != nullptr && !node->starting() && !node->loading().loading; };
-  sources.serve = [loops](int fd) { ServeHttpQuery(loops->at(0), fd); };
+  sources.serve = [loops](int fd) { ServeHttpQuery(loops->at(0), fd, /*internal=*/true); };
+  sources.serve_client = [loops](int fd) { ServeHttpQuery(loops->at(0), fd, /*internal=*/false); };
+  sources.history_path = absl::StrCat(node->config()->dir, "/console.history");
+  sources.console.databases = [node] { return UsableDatabases(*node->config()); };
   sources.console.cluster = [status] { return status->ShownCluster(); };
   sources.console.inquire = [status](const std::string& id, bool details, StatusReporter::Done done) {
     status->Inquire(id, details, std::move(done));
