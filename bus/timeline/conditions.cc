@@ -64,7 +64,7 @@ void Conditions::WatchCluster(const Topology& topology, int64_t now_ms) {
                                                      WithNames(topology, topology.why_not_ok));
   Entry entry = MakeEntry(Section::kOutages, "state", me, text);
   entry.set_warning(!topology.ok);
-  Note(StableHash("outage"), !topology.ok, std::move(entry), now_ms);
+  Note(OutageCondition(), !topology.ok, std::move(entry), now_ms);
 }
 
 void Conditions::Note(uint64_t condition, bool begins, Entry entry, int64_t now_ms) {

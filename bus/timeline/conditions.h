@@ -13,12 +13,18 @@ namespace skein::bus::timeline {
 
 // The condition that begins when a node is forgotten, and ends when it joins.
 uint64_t AbsenceOf(const std::string& id);
+// The condition that lasts while the cluster is down.
+inline uint64_t OutageCondition() { return StableHash("outage"); }
 
 class Conditions {
  public:
   void OnTopology(const Topology& topology, int64_t now_ms);
   // Appends the changes that no other node has recorded in time. Returns when it must be called again.
   int64_t Tick(const EntrySet& entries, int64_t now_ms, std::vector<Draft>* out);
+  // How long this node waits for others to record a change.
+  int64_t delay_ms() const { return delay_ms_; }
+  // Whether this node has seen the cluster up since it started.
+  bool has_seen_cluster_up() const { return cluster_ != Health::kUnknown; }
 
  private:
   enum class Health : uint8_t { kUnknown, kUp, kDown };

@@ -31,13 +31,16 @@ enum class Section : uint8_t {
   kMembers,
   kRestarts,
   kRoles,
+  kClients,
+  kBackups,
 };
 inline constexpr size_t kSections = 16;  // with room for later releases
 inline constexpr size_t kSectionEntries = 256;
 inline constexpr size_t kMaxEntryBytes = 1024;
 
-inline constexpr std::string_view kKindNames[] = {"config",    "fail",   "failover", "in-sync", "join", "leave",
-                                                  "migration", "return", "role",     "state",   "user"};
+inline constexpr std::string_view kKindNames[] = {"backup",  "clients", "config", "fail",      "failover",
+                                                  "in-sync", "join",    "leave",  "migration", "return",
+                                                  "role",    "state",   "user"};
 
 // An entry that has no ID and no cluster time yet.
 struct Draft {

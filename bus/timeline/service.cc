@@ -60,6 +60,16 @@ void Service::RecordLoss(std::string predicate) {
   Post(kNode, [predicate = std::move(predicate)](Timeline& timeline, Now now) { timeline.OnLoss(predicate, now); });
 }
 
+void Service::RecordClients(std::string predicate, bool warning) {
+  Post(kNode, [predicate = std::move(predicate), warning](Timeline& timeline, Now now) {
+    timeline.OnClients(predicate, warning, now);
+  });
+}
+
+void Service::RecordBackup() {
+  Post(kNode, [](Timeline& timeline, Now now) { timeline.OnBackup(now); });
+}
+
 std::shared_ptr<const Entries> Service::entries() const {
   const storage::MutexLock lock(&mutex_);
   return entries_;

@@ -32,6 +32,9 @@ class Service {
   void Record(Migration migration);
   // See Timeline::OnLoss.
   void RecordLoss(std::string predicate);
+  // See Timeline::OnClients.
+  void RecordClients(std::string predicate, bool warning);
+  void RecordBackup();
 
   // Newest first; never null.
   std::shared_ptr<const Entries> entries() const;

@@ -72,6 +72,8 @@ void Timeline::OnTopology(TopologyPtr topology, Now now) {
     // After CLUSTER RESET, the node must not carry this history into another cluster.
     entries_ = {};
     conditions_ = {};
+    unreachable_ = {};
+    symptoms_ = {};
     imports_ = {};
     last_ = {};
     arrival_.reset();
@@ -79,6 +81,8 @@ void Timeline::OnTopology(TopologyPtr topology, Now now) {
     arrival_ = Arrival{Arrival::kJoined, now.mono_ms};
   }
   conditions_.OnTopology(*topology_, now.mono_ms);
+  // The nodes of a starting cluster miss each other for a while.
+  if (conditions_.has_seen_cluster_up()) unreachable_.OnTopology(*topology_, now.mono_ms, conditions_.delay_ms());
   imports_.OnTopology(*topology_, now.mono_ms);
   std::vector<Entry> happened;
   shard_.OnTopology(*before, *topology_, now.mono_ms, &happened);
@@ -109,6 +113,19 @@ void Timeline::OnLoss(const std::string& predicate, Now now) {
   Record({std::move(entry), now.mono_ms}, now);
 }
 
+void Timeline::OnClients(const std::string& predicate, bool warning, Now now) {
+  const Entry::Node me = Named(topology_->me());
+  const std::string text = fmt::format("Clients of {} {}{}", me.name(), predicate, predicate.ends_with('.') ? "" : ".");
+  Draft draft{MakeEntry(Section::kClients, "clients", me, text), now.mono_ms};
+  draft.entry.set_warning(warning);
+  symptoms_.Add(std::move(draft), now.mono_ms + conditions_.delay_ms());
+}
+
+void Timeline::OnBackup(Now now) {
+  const Entry::Node me = Named(topology_->me());
+  Record({MakeEntry(Section::kBackups, "backup", me, "A backup of the cluster was completed."), now.mono_ms}, now);
+}
+
 void Timeline::OnLoaded(const proto::TimelineFile& file) {
   if (!file.cluster().empty() && file.cluster() != cluster_id()) return;
   for (const Entry& entry : file.entries()) entries_.Add(entry);
@@ -129,6 +146,8 @@ int64_t Timeline::Tick(Now now) {
   std::vector<Draft> drafts;
   if (now.mono_ms >= ArrivalDue()) drafts.push_back(TakeArrival());
   const int64_t next_ms = std::min({ArrivalDue(), conditions_.Tick(entries_, now.mono_ms, &drafts),
+                                    unreachable_.Tick(*topology_, entries_, now.mono_ms, &drafts),
+                                    symptoms_.Tick(entries_, now.mono_ms, clock_.UnixTime(now), &drafts),
                                     imports_.Tick(*topology_, now.mono_ms, &drafts)});
   for (Draft& draft : drafts) Record(std::move(draft), now);
   return std::min(next_ms, replicator_.Tick(now.mono_ms));

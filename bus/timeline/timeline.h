@@ -12,6 +12,8 @@
 #include "bus/timeline/migrations.h"
 #include "bus/timeline/replicator.h"
 #include "bus/timeline/shard_events.h"
+#include "bus/timeline/symptoms.h"
+#include "bus/timeline/unreachable.h"
 
 namespace skein::bus::timeline {
 
@@ -34,6 +36,9 @@ class Timeline {
   void OnMigration(const Migration& migration, Now now);
   // A warning that keys of this node are no longer served. `predicate` follows the node's name in a sentence.
   void OnLoss(const std::string& predicate, Now now);
+  // This node's clients have begun or ceased to fail or wait. `predicate` follows "Clients of NODE" in a sentence.
+  void OnClients(const std::string& predicate, bool warning, Now now);
+  void OnBackup(Now now);
   // Ignores the file of another cluster.
   void OnLoaded(const proto::TimelineFile& file);
   void OnShutdown(Now now);
@@ -61,6 +66,8 @@ class Timeline {
   ClusterClock clock_;
   Replicator replicator_;
   Conditions conditions_;
+  Unreachable unreachable_;
+  Symptoms symptoms_;
   ShardEvents shard_;
   KeyImports imports_;
   uint64_t next_id_;                   // consecutive, so that events of one millisecond keep their order

@@ -99,6 +99,33 @@ class TestCluster {
   uint64_t seed_ = 0;
 };
 
+TEST(Timeline, NamesUnreachableNodesOnceInEachOutage) {
+  TestCluster cluster(5);
+  for (const bool down : {true, false, true}) {
+    for (int i = 0; i < 2; ++i) {
+      cluster.Change(i, [down](Topology& t) {
+        t.ok = !down;
+        for (size_t lost = 2; lost < 5; ++lost) t.nodes[lost].pfail = down;
+      });
+    }
+    cluster.Run(5000);
+  }
+  std::vector<std::string> texts = cluster.Texts(1, {.kinds = {"state"}});
+  std::erase_if(texts, [](const std::string& text) { return text.find("unreachable") == std::string::npos; });
+  EXPECT_EQ(texts, std::vector<std::string>(2, "kv-2, kv-3 and kv-4 are unreachable, as seen by kv-0."));
+}
+
+TEST(Timeline, OnlySomeNodesReportFailuresThatAllHave) {
+  constexpr int kNodes = 24;
+  TestCluster cluster(kNodes);
+  for (int i = 0; i < kNodes; ++i) cluster.at(i).OnClients("fail with OOM", true, cluster.now(i));
+  cluster.Run(15'000);
+  EXPECT_EQ(cluster.Texts(0, {.kinds = {"clients"}}).size(), Symptoms::kEnough);
+  cluster.at(23).OnClients("no longer fail with OOM", false, cluster.now(23));
+  cluster.Run(4000);
+  EXPECT_EQ(cluster.Texts(0, {.kinds = {"clients"}}).back(), "Clients of kv-23 no longer fail with OOM.");
+}
+
 TEST(Timeline, RecordsAFailureOnceEvenIfObserversCannotTalk) {
   TestCluster cluster(5);
   cluster.members[0].cut_off = cluster.members[2].cut_off = true;

@@ -161,7 +161,8 @@ Command EventsCommand() {
       .summary = "show what has happened to the cluster",
       .about =
           "Prints the cluster's timeline, oldest first, with times in UTC. Every node has all of it. The kinds are\n"
-          "fail, return, failover, in-sync, migration, config, user, join, leave, role and state. Changes nothing.\n",
+          "fail, return, failover, in-sync, migration, config, user, join, leave, role, state, clients and backup.\n"
+          "Changes nothing.\n",
       .options = {{"--since", "TIME", "only from this age (30m, 12h, 7d) or time (2026-11-22T01:02:03Z) on"},
                   {"--kind", "KIND", "only events of this kind; may be repeated"},
                   {"--node", "NODE", "only events about this node, by name, address or ID; may be repeated"},

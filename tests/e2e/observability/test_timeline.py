@@ -118,6 +118,21 @@ def test_an_outage_names_its_cause(make_cluster: Factory) -> None:
     await_event(nodes, "state", "The cluster is up again")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["memory", "quorum"])
+def test_dead_nodes_are_named_without_a_majority(make_node: Factory, mode: str) -> None:
+    *lost, survivor = named_trio(make_node, mode)
+    for node in lost:
+        node.freeze()
+    for node in lost:
+        node.kill()
+
+    def told() -> str:
+        return str([one["text"] for one in events(survivor) if one["kind"] == "fail" or "unreachable" in one["text"]])
+
+    await_that(lambda: all(name(node) in told() for node in lost), lambda: events(survivor))
+
+
 @pytest.mark.core
 def test_migrations_reach_the_console_of_a_later_node(make_cluster: Factory, make_node: Factory) -> None:
     source, target = nodes = make_cluster(2)
@@ -230,7 +245,7 @@ def test_the_tool_filters_and_refuses_bad_filters(make_cluster: Factory) -> None
     assert listed("--node", nodes[0].node_id()[:6]) == [first]
     assert "%s  info     config     %s\n" % (first["time"], first["text"]) in admin("events", at(nodes[1]))
     assert admin("events", at(nodes[1]), "--kind", "failover") == "No events.\n"
-    refusals = {"--since": "such as 90s", "--kind": "use one of config, fail", "--node": "give its name"}
+    refusals = {"--since": "such as 90s", "--kind": "use one of backup, clients", "--node": "give its name"}
     for option, advice in refusals.items():
         assert advice in admin("events", at(nodes[0]), option, "20261229", code=2)
     for words in ("COUNT", "COUNT 0", "SINCE x", "SINCE -1", "WHAT 1", "KIND fail " * 17):
