@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/api/quorum_reasons.h"
 #include "bus/diagnosis/diagnosis_checks.h"
+#include "bus/util/shell_word.h"
 
 namespace skein::bus {
 namespace diagnosis {
@@ -153,9 +154,14 @@ std::string Cluster::PrimaryFailure(NodeIndex primary) const {
   return absl::StrCat("Primary ", Name(primary), answer(primary) == nullptr ? " is unreachable" : " has stalled");
 }
 
+std::string Cluster::Client(NodeIndex node) const {
+  if ((*this)[node].port != 0) return "redis-cli";
+  // The files are those of the node that was asked, because text from other nodes must not reach a shell.
+  return absl::StrCat("redis-cli --tls", accounts_[0] == nullptr ? "" : accounts_[0]->cli_tls_options());
+}
+
 std::string Cluster::Command(NodeIndex node, const std::string& words) const {
-  return absl::StrCat("redis-cli", (*this)[node].port == 0 ? " --tls" : "", " -h ", Host(node), " -p ",
-                      (*this)[node].client_port(/*tls=*/false), " ", words);
+  return absl::StrCat(Client(node), " -h ", Host(node), " -p ", (*this)[node].client_port(/*tls=*/false), " ", words);
 }
 
 std::string Cluster::Takeover(NodeIndex node) const {
@@ -194,9 +200,20 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
   }
   CheckNodes(cluster, unix_ms, &findings);
   CheckDifferences(cluster, &findings);
+  CheckSafeguards(cluster, BackupStateOf(accounts, unix_ms), &findings);
+  CheckClients(cluster, &findings);
   std::ranges::stable_sort(findings, {}, &Finding::severity);
   if (findings.size() > kMaxFindings) findings.resize(kMaxFindings);
   return findings;
+}
+
+void AddUserToCommands(const std::string& user, std::vector<Finding>* findings) {
+  if (user == "default") return;
+  for (Finding& finding : *findings) {
+    for (std::string& command : finding.commands) {
+      if (command.starts_with("redis-cli ")) command.insert(command.find(' '), " --user " + ShellWord(user));
+    }
+  }
 }
 
 }  // namespace skein::bus

@@ -62,6 +62,9 @@ inline constexpr size_t kMaxFindings = 256;
 std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                               int64_t unix_ms);
 
+// Makes the suggested commands log in as `user`. redis-cli reads the password from REDISCLI_AUTH.
+void AddUserToCommands(const std::string& user, std::vector<Finding>* findings);
+
 // Whether every slot would accept reads and writes without some nodes, after any automatic failover.
 struct StopVerdict {
   struct Remark {

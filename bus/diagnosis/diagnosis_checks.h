@@ -10,6 +10,7 @@
 
 #include "bus/api/location.h"
 #include "bus/diagnosis/diagnosis.h"
+#include "bus/diagnosis/safeguards.h"
 #include "proto/bus.pb.h"
 
 namespace skein::bus::diagnosis {
@@ -93,6 +94,8 @@ class Cluster {
   std::string Names(const Nodes& nodes) const;
   // "Primary ... is unreachable", or "has stalled" if it still answers.
   std::string PrimaryFailure(NodeIndex primary) const;
+  // redis-cli with the TLS options that the node needs.
+  std::string Client(NodeIndex node) const;
   // The shell line that sends `words` to the node.
   std::string Command(NodeIndex node, const std::string& words) const;
   // The line for CLUSTER FAILOVER TAKEOVER, in the form that the node accepts.
@@ -116,6 +119,10 @@ void CheckMigrations(const Cluster& cluster, Findings* out);              // dia
 void CheckDifferences(const Cluster& cluster, Findings* out);             // diagnosis_differences.cc
 void CheckWholeDatabases(const Cluster& cluster, Findings* out);          // diagnosis_databases.cc
 
+// Disk space, backups and the archive.
+void CheckSafeguards(const Cluster& cluster, const BackupState& state, Findings* out);
+// Failing and waiting clients. Call it last, because the outages in `out` may explain them.
+void CheckClients(const Cluster& cluster, Findings* out);
 // Reports that most members no longer know this node. True if so: its view of the cluster is then out of date.
 bool CheckForgotten(const Cluster& cluster, Findings* out);
 // Reports a pending formation. True if the unassigned slots must be left to it.

@@ -20,7 +20,7 @@ namespace {
 // Joins a new node and makes it a replica of `primary`.
 std::vector<std::string> AddReplica(const Cluster& cluster, NodeIndex primary) {
   return {cluster.Command(primary, "CLUSTER MEET NEW_HOST NEW_PORT"),
-          "redis-cli -h NEW_HOST -p NEW_PORT CLUSTER REPLICATE " + cluster[primary].id()};
+          cluster.Client(primary) + " -h NEW_HOST -p NEW_PORT CLUSTER REPLICATE " + cluster[primary].id()};
 }
 
 bool IsSpare(const Cluster& cluster, NodeIndex index) {

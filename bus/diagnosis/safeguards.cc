@@ -14,7 +14,7 @@ class FreshnessSurvey {
 
   void Add(int64_t last, int64_t known_since, int64_t limit) {
     last_ = std::max(last_, last);
-    if (known_since > 0) known_since_ = std::min(known_since_, known_since);
+    known_since_ = std::min(known_since_, known_since);
     if (limit > 0 && (limit_ == 0 || limit < limit_)) limit_ = limit;
   }
 
@@ -38,8 +38,9 @@ BackupState BackupStateOf(std::span<const proto::NodeStatus* const> statuses, in
   for (const proto::NodeStatus* status : statuses) {
     if (status == nullptr) continue;
     const proto::NodeStatus::Backups& own = status->backups();
-    backup.Add(own.last_backup_time(), own.known_since(), own.max_age());
-    archive.Add(own.last_archived_time(), now - static_cast<int64_t>(status->uptime_ms() / 1000), own.max_lag());
+    const int64_t started = now - static_cast<int64_t>(status->uptime_ms() / 1000);
+    backup.Add(own.last_backup_time(), started, own.max_age());
+    archive.Add(own.last_archived_time(), started, own.max_lag());
     has_keys |= status->keys() != 0;
     has_older_release |= !status->has_backups();
   }

@@ -82,6 +82,7 @@ struct LoopStats {
   uint64_t clients_moved = 0;        // to other loops
   // Commands of proxy-port: those that were forwarded, parts that were sent again, and parts that got no reply.
   uint64_t proxy_commands = 0, proxy_retries = 0, proxy_failures = 0;
+  uint64_t client_failures = 0;  // see node/stats/client_errors.h
 
   // CONFIG RESETSTAT: clears everything but the gauges.
   void ResetCounters() {
@@ -131,6 +132,11 @@ struct LoadingFigures {
 struct DiskStatus {
   std::string log_error, save_error;  // the MISCONF errors that writes get; empty: none
   int64_t log_wait_ms = 0;            // the age of the oldest running write or sync of a log
+};
+
+struct HealthFigures {
+  bool clients_failing = false, slow_commits = false;  // see node/stats/client_health.h
+  uint64_t disk_free_bytes = 0, disk_total_bytes = 0;  // of the data directory; 0 if unknown
 };
 
 // Any thread.
@@ -211,6 +217,7 @@ class Node {
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }
   virtual DiskStatus disk_status() const { return {}; }
+  virtual HealthFigures health() const { return {}; }
   virtual const ProcessInfo& process() const = 0;
   virtual uint64_t connected_clients() const = 0;  // the exact count of admission tokens
   virtual DescriptorFigures descriptors() const { return {}; }

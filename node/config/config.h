@@ -144,6 +144,7 @@ struct Config {
   uint32_t active_defrag_threshold_lower = 10, active_defrag_threshold_upper = 100;
   uint32_t active_defrag_cycle_min = 1, active_defrag_cycle_max = 25, active_defrag_cycle_us = 500;
   uint32_t hz = 10;
+  int64_t backup_max_age = 0, archive_max_lag = 0;  // seconds; 0: not expected
   bool latency_tracking = true;
   std::vector<double> latency_percentiles = {50, 99, 99.9};
   bool debug_active_expire = true;  // DEBUG SET-ACTIVE-EXPIRE: whether expired keys are looked for unasked

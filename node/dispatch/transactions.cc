@@ -372,7 +372,7 @@ bool Transactions::Authorize(ClientSession& s, const QueuedCommands::Command& co
   if (!error.has_value()) return true;
   reply->Error(*error);
   ++command.info->stats.rejected_calls;
-  meter_->CountError("-" + *error);
+  meter_->CountError("-" + *error, command.info, /*executed=*/false);
   return false;
 }
 

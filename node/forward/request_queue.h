@@ -162,6 +162,8 @@ class RequestQueue {
   void SettleLostWrites();
   void Postpone(RequestPart& part);
   void Fail(uint64_t number, std::string_view reply);
+  // Call after a part has been given an error in place of its owner's reply.
+  void CountFailure(const RequestPart& part);
   void Recover();
   bool HasTimedOut();
   void FailUnrepeatable();

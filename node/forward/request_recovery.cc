@@ -46,6 +46,12 @@ void RequestQueue::Fail(uint64_t number, std::string_view reply) {
   Finish(number, RequestPart::State::kFailed);
 }
 
+void RequestQueue::CountFailure(const RequestPart& part) {
+  ++context_->loop->stats().proxy_failures;
+  const std::string_view reply = part.reply.view();
+  if (reply.starts_with('-')) context_->meter->replies().CountUndelivered(reply.substr(1), 1);
+}
+
 bool RequestQueue::TakeRefusal(const Lane& lane, uint64_t number, std::string_view reply) {
   RequestPart& part = at(number);
   std::string_view error = reply.substr(1, reply.size() - std::min<size_t>(reply.size(), 3)), advice = kRetryLater;
@@ -57,9 +63,9 @@ bool RequestQueue::TakeRefusal(const Lane& lane, uint64_t number, std::string_vi
     return false;
   } else if (part.preamble != 0 && part.write) {
     // To its owner, a transaction that reads and publishes is a read. But its messages have been sent.
-    ++context_->loop->stats().proxy_failures;
     SetReply(part, ErrorReply(std::string(kInDoubt) + " the primary of its slot could not confirm the transaction"));
     Finish(number, RequestPart::State::kFinished);
+    CountFailure(at(number));
     return true;
   }
   if (advice == kDoNotRetry) {
@@ -109,9 +115,9 @@ void RequestQueue::SettleLostWrites() {
   for (const uint64_t number : lost_.TakeSettled(now)) {
     --in_flight_;
     if (at(number).publishes) order_.OnAnswered();
-    ++context_->loop->stats().proxy_failures;
     SetReply(at(number), ErrorReply(std::string(kInDoubt) + " the connection to the primary of its slot was lost"));
     Finish(number, RequestPart::State::kFinished);
+    CountFailure(at(number));
   }
   if (!lost_.empty()) context_->agenda->Sleep(s_, lost_.settled_at() - now);
 }
@@ -177,11 +183,11 @@ void RequestQueue::FailUnrepeatable() {
     } else if (part.kind == RequestPart::Kind::kOptional) {
       if (context_->loop->now_mono_ms() - stalled_since_ms_ > kOptionalPatienceMs) Fail(number, "");
     } else if (part.slot != storage::kNoSlot && overtaken[part.slot]) {
-      ++context_->loop->stats().proxy_failures;
       Fail(number, ErrorReply(std::string(kPipelineInDoubt) + " the primary of its slot has failed"));
+      CountFailure(at(number));
     } else if (part.own_text != nullptr && part.own_text->empty()) {
-      ++context_->loop->stats().proxy_failures;  // the owner has used up the text that it was lent
-      Fail(number, FinalError(part.reply.view()));
+      Fail(number, FinalError(part.reply.view()));  // the owner has used up the text that it was lent
+      CountFailure(at(number));
     }
   }
 }
@@ -200,8 +206,8 @@ void RequestQueue::FailHopeless() {
     const uint64_t head = number - part.index;
     for (uint64_t other = head; other < head + at(head).count; ++other) {
       if (at(other).state != RequestPart::State::kWaiting) continue;
-      ++context_->loop->stats().proxy_failures;
       Fail(other, error);
+      CountFailure(at(other));
     }
   }
 }
@@ -231,10 +237,10 @@ void RequestQueue::GiveUp() {
   constexpr size_t kMostRemembered = 64;
   for (uint64_t number = first_; number < end(); ++number) {
     if (at(number).state != RequestPart::State::kWaiting) continue;
-    ++context_->loop->stats().proxy_failures;
     const std::string_view last = at(number).reply.view();
     if (!last.empty() && futile_.size() < kMostRemembered) futile_.emplace(last);
     Fail(number, FinalError(last));
+    CountFailure(at(number));
   }
   gave_up_ms_ = context_->loop->now_mono_ms();
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "bus/diagnosis/diagnosis.h"
+#include "bus/diagnosis/safeguards.h"
 #include "bus/tls/validity.h"
 #include "node/http/metrics_families.h"
 #include "storage/base/wall_clock.h"
@@ -37,6 +38,16 @@ std::string FindingMetrics(const std::vector<bus::Finding>& findings) {
   return out.Text();
 }
 
+std::string BackupMetrics(const bus::BackupState& state) {
+  MetricFamilies out;
+  const auto add = [&](const char* name, const char* help, const bus::Freshness& freshness) {
+    if (freshness.age_seconds) out.Add(name, MetricKind::kGauge, help, static_cast<double>(*freshness.age_seconds));
+  };
+  add("skein_backup_age_seconds", "Time since the cluster's last complete backup.", state.backup);
+  add("skein_archive_lag_seconds", "How far the archive of backup --follow is behind.", state.archive);
+  return out.Text();
+}
+
 }  // namespace
 
 DoctorMetrics::DoctorMetrics(MemberStatusCache::Inquire inquire, std::function<void()> wake)
@@ -58,7 +69,9 @@ void DoctorMetrics::Poll(const bus::Topology& cluster, int64_t now_ms) {
     const CachedStatus* const cached = statuses_.Find(node.id(), now_ms);
     statuses.push_back(cached == nullptr ? nullptr : &cached->status);
   }
-  text_ = FindingMetrics(bus::Diagnose(cluster, statuses, storage::WallClock()));
+  const int64_t unix_ms = storage::WallClock();
+  text_ =
+      FindingMetrics(bus::Diagnose(cluster, statuses, unix_ms)) + BackupMetrics(bus::BackupStateOf(statuses, unix_ms));
   deadline_ms_.reset();
   fresh_until_ms_ = now_ms + kSurveyReuseMsPerMember * std::ssize(cluster.nodes);
 }

@@ -66,6 +66,9 @@ class ReplicationService final : public Replication, public FlowEvents {
   // Loop 0.
   void Tick();
   void OnTopology(const bus::TopologyPtr& topology);
+  // What skein-admin has reported to this process, in Unix seconds; 0: nothing. Any thread.
+  int64_t last_backup_time() const { return last_backup_time_.load(); }
+  int64_t last_archived_time() const { return last_archived_time_.load(); }
 
  private:
   // ---- FlowEvents

@@ -9,7 +9,7 @@
 namespace skein::node {
 
 CommitQueue::CommitQueue(EventLoop* loop, Node* node, ShardLocks* locks, HomeShards* home, Connections* connections,
-                         LogFollowers* followers, WaitListener on_wait)
+                         LogFollowers* followers, ReplyMeter* meter, WaitListener on_wait)
     : loop_(loop),
       node_(node),
       locks_(locks),
@@ -17,12 +17,14 @@ CommitQueue::CommitQueue(EventLoop* loop, Node* node, ShardLocks* locks, HomeSha
       home_(home),
       connections_(connections),
       followers_(followers),
+      meter_(meter),
       on_wait_(std::move(on_wait)) {
   Reset();
 }
 
 void CommitQueue::Reset() {
   waits_.Reset(probe_queue() + 1);
+  heads_.assign(probe_queue() + 1, QueueHead());
   failures_.assign(shards_.count(), std::string());
   points_.Reset(shards_.count());
   for (ClientSession* s : connections_->sessions()) {
@@ -215,6 +217,7 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
       if (waited) {
         const double nanos = loop_->rate().Nanos(now - b.since);
         loop_->stats().commit_waits.Add(static_cast<uint64_t>(nanos), b.replies);
+        meter_->CountCommitWait(now - b.since, b.replies);
         loop_->latency_monitor().Note(awaits_replicas() ? LatencyEvent::kReplicaWait : LatencyEvent::kSyncWait,
                                       static_cast<int64_t>(nanos / 1'000'000));
       }
@@ -292,7 +295,29 @@ bool CommitQueue::AnyHasWaited(int64_t ms) const {
   });
 }
 
+void CommitQueue::ReportWaits() {
+  const int64_t now = loop_->now_mono_ms();
+  for (uint32_t queue = 0; queue < heads_.size(); ++queue) {
+    const LogWaits::Waiter* const first = waits_.FirstReply(queue);
+    QueueHead& head = heads_[queue];
+    if (first == nullptr) {
+      head = {};
+      continue;
+    }
+    // The queue's lack of progress also shows a stall after the clients have timed out and disconnected.
+    if (head.lsn == 0 || first->lsn > head.lsn) head = {first->lsn, now};
+    int64_t wait_ms = now - head.since_ms;
+    if (const ClientSession* const s = connections_->Find(first->session_id); s != nullptr && !s->barriers.empty()) {
+      const uint64_t since = s->barriers.front().since, cycles = std::max(ReadCycles(), since) - since;
+      wait_ms = std::max(wait_ms, static_cast<int64_t>(loop_->rate().Nanos(cycles) / 1e6));
+    }
+    const bool unsynced = queue != probe_queue() && points_.on_disk() && log(queue)->durable() < first->lsn;
+    meter_->health().NoteCommitWait(wait_ms, /*own_disk=*/unsynced || !awaits_replicas(), now);
+  }
+}
+
 void CommitQueue::Tick() {
+  ReportWaits();
   UpdateRepliesWait();
   FailUnconfirmed(points_.OnTick([this](int64_t ms) { return !waits_.empty() && AnyHasWaited(ms); }));
 }
@@ -410,6 +435,7 @@ void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::Functi
       const bool doubtful = b.write && (b.fenced || points_.reports_doubt());
       for (uint32_t n = 0; n < b.replies; ++n) out.Append((doubtful ? in_doubt : error).view());
       loop_->stats().commit_failures += b.replies;
+      meter_->CountUndelivered(doubtful ? in_doubt.view().substr(1) : std::string_view(no_effect), b.replies);
       at = b.end;
       // A reply of several shards stands here once for each.
       while (!kept.empty() && kept.back().begin == begin) kept.PopBack();

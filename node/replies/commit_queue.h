@@ -22,6 +22,7 @@
 #include "node/shards/refusal.h"
 #include "node/shards/shard_locks.h"
 #include "node/shards/shard_work.h"
+#include "node/stats/reply_meter.h"
 
 namespace skein::node {
 
@@ -31,7 +32,7 @@ class CommitQueue {
   using WaitListener = std::function<void(ClientSession& s, std::string_view error)>;
 
   CommitQueue(EventLoop* loop, Node* node, ShardLocks* locks, HomeShards* home, Connections* connections,
-              LogFollowers* followers, WaitListener on_wait);
+              LogFollowers* followers, ReplyMeter* meter, WaitListener on_wait);
   // Call after the node's storage shards have been replaced.
   void Reset();
   // The configuration or the log has changed.
@@ -98,6 +99,12 @@ class CommitQueue {
   void TakeAcks(absl::FunctionRef<bool()> others_wait);
 
  private:
+  // The first reply of a queue, and the tick at which it was first seen there.
+  struct QueueHead {
+    storage::Lsn lsn = 0;
+    int64_t since_ms = 0;
+  };
+
   void NoteWrite(ClientSession& s, const LogPoint& point) {
     if (point.shard >= s.wrote.size()) [[unlikely]] {
       s.wrote.resize(shards_.count());
@@ -118,6 +125,8 @@ class CommitQueue {
   // The index of the queue of replies that wait for a probe. It follows the queues of the storage shards.
   uint32_t probe_queue() const { return shards_.count(); }
   bool AnyHasWaited(int64_t ms) const;
+  // Tells ClientHealth how long the first reply of each queue has waited.
+  void ReportWaits();
   void UpdateRepliesWait() {
     if (fence_.active()) replies_wait_.store(!waits_.empty(), std::memory_order_relaxed);
   }
@@ -138,6 +147,7 @@ class CommitQueue {
   HomeShards* const home_;
   Connections* const connections_;
   LogFollowers* const followers_;
+  ReplyMeter* const meter_;
   const WaitListener on_wait_;
 
   LogWaits waits_;
@@ -148,6 +158,7 @@ class CommitQueue {
   CommitFailure failing_;              // during FailUnconfirmed
   bool logged_ = false;
   std::atomic<bool> awaits_acks_{false}, acks_{false}, replies_wait_{false};
+  std::vector<QueueHead> heads_;  // by queue
 };
 
 }  // namespace skein::node

@@ -24,7 +24,7 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
             {.catching_up = node->replication()->catching_up(), .replica = node->replication()->following()}),
       memory_(&loop_, &locks_, &home_),
       upkeep_(&loop_, &locks_, &home_),
-      meter_(&loop_, &outbox_, &shared->command_logs, &shared->hot_keys, FindCommand,
+      meter_(&loop_, &outbox_, &shared->command_logs, &shared->hot_keys, &shared->client_health, FindCommand,
              [this](uint64_t id) -> const ClientState* {
                const ClientSession* const s = connections_.Find(id);
                return s == nullptr ? nullptr : &s->st;
@@ -34,7 +34,7 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
       publisher_(&loop_, &outbox_, &home_, &connections_),
       replication_(node, &loop_, &locks_, &home_, &commits_, &meter_, &services.replication->role(),
                    &services.replication->copy(), services.replication),
-      commits_(&loop_, node, &locks_, &home_, &connections_, &replication_,
+      commits_(&loop_, node, &locks_, &home_, &connections_, &replication_, &meter_.replies(),
                [this](ClientSession& s, std::string_view error) { waits_.OnQueueEntry(s, error); }),
       deferred_(&loop_, &connections_, &commits_, &publisher_, &meter_),
       waits_(&loop_, &shared->shards, &connections_, &commits_, &deferred_, &replication_),

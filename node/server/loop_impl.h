@@ -64,6 +64,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   HomeShards& home() { return home_; }
   Connections& connections() { return connections_; }
   CommitQueue& commits() { return commits_; }
+  ReplyMeter& replies() { return meter_.replies(); }
   AckWaits& waits() { return waits_; }
   const PrimaryRole& role() const { return role_; }
   LoopReplication& replication() { return replication_; }

@@ -119,6 +119,7 @@ void NodeImpl::ResetStats() {
   storage::ResetThreadFailures();
   storage::ResetMemoryRefusals();
   loops_.ResetStats();
+  shared_.client_health.Reset();
 }
 
 }  // namespace skein::node

@@ -67,6 +67,8 @@ class NodeImpl final : public ReplicationHost {
   void CloseEndpoints() { endpoints_.Close(); }
   // Adapts the descriptor budget to the size of the cluster and the limit on open files. Any thread.
   void ReviewDescriptors();
+  // See HealthWatch::Review.
+  void ReviewHealth() { status_->watch().Review(); }
 
   // ---- For tests
   const LoopGroup& loop_group() const { return loops_; }
@@ -85,6 +87,7 @@ class NodeImpl final : public ReplicationHost {
   storage::DataSet& data() const override { return *data_.get(); }
   LoadingFigures loading() const override;
   DiskStatus disk_status() const override { return starting() ? DiskStatus() : data_.disk_status(); }
+  HealthFigures health() const override { return status_->watch().Figures(); }
   const ProcessInfo& process() const override { return process_; }
   uint64_t connected_clients() const override { return limiter_.count(); }
   DescriptorFigures descriptors() const override { return descriptors_.figures(); }

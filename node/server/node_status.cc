@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -15,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/diagnosis/diagnosis.h"
 #include "bus/tls/validity.h"
+#include "bus/util/shell_word.h"
 #include "node/catalog/member_login.h"
 #include "node/config/directives.h"
 #include "node/replication/replication_service.h"
@@ -47,11 +49,14 @@ struct Part {
   LogSummaries logs;
   ForeignKeys foreign;
   proto::NodeStatus::Databases databases;
+  proto::Traffic traffic;
   uint64_t keys = 0, data = 0, expired = 0, evicted = 0;
 };
 
-Part PartOf(Loop& loop) {
+Part PartOf(LoopImpl& loop) {
   Part part;
+  loop.replies().Flush();
+  part.traffic = loop.replies().Recent().Report(/*limit=*/SIZE_MAX);
   part.stats = loop.stats();
   for (const ShardFigures& shard : loop.shard_figures()) {
     part.data += shard.memory.data;
@@ -98,6 +103,28 @@ void AddForeign(const std::vector<Part>& parts, proto::NodeStatus* status) {
   status->set_foreign_keys(sum.keys);
   status->set_first_foreign_slot(sum.first_slot);
   status->set_last_foreign_slot(sum.last_slot);
+}
+
+void AddRecentTraffic(const std::vector<Part>& parts, proto::NodeStatus* status) {
+  Traffic sum;
+  for (const Part& part : parts) sum.Add(part.traffic);
+  *status->mutable_traffic() = sum.Report();
+}
+
+std::string CliTlsOptions(const Config& config) {
+  std::string options;
+  const auto add = [&](const char* option, const std::string& path) {
+    std::error_code error;
+    if (!path.empty())
+      absl::StrAppend(&options, option, bus::ShellWord(std::filesystem::absolute(path, error).string()));
+  };
+  add(" --cacert ", config.tls_ca_cert_file);
+  add(" --cacertdir ", config.tls_ca_cert_dir);
+  if (config.tls_auth_clients != "yes") return options;
+  const bool separate = !config.tls_client_cert_file.empty();
+  add(" --cert ", separate ? config.tls_client_cert_file : config.tls_cert_file);
+  add(" --key ", separate ? config.tls_client_key_file : config.tls_key_file);
+  return options;
 }
 
 bool IsSecretRefusal(const ReplicationInfo::Flow& flow) {
@@ -179,6 +206,7 @@ void StatusReporter::Describe(bool details, Done done) const {
           for (const Part& part : gather->parts) Add(part, &status);
           AddCopy(gather->parts, &status);
           AddForeign(gather->parts, &status);
+          AddRecentTraffic(gather->parts, &status);
           AddSlow(shared_->command_logs, limits, &status);
           gather->done(status.SerializeAsString());
         },
@@ -263,6 +291,8 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   AddReplication(replication_->Info(), replication_->data_age_ms(), &status);
   if (!node_->starting()) AddDiskErrors(node_->data(), node_->disk_status(), &status);
   balancing_->AddMigrationStatus(&status);
+  watch_.AddTo(&status);
+  status.set_cli_tls_options(CliTlsOptions(*now));
   status.set_requires_password(!shared_->acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
   status.set_lacks_masterauth(LacksMasterauth(*now, node_->topology().get()));
   AddComparedStatus(shared_->acl, shared_->libraries, *now, &status);

@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "node/replication/host.h"
 #include "node/server/balancing.h"
+#include "node/server/health_watch.h"
 #include "node/server/loop_group.h"
 #include "node/server/shared_parts.h"
 #include "node/server/startup.h"
@@ -28,7 +29,8 @@ class StatusReporter {
         loops_(loops),
         startup_(startup),
         replication_(replication),
-        balancing_(balancing) {}
+        balancing_(balancing),
+        watch_(node, &shared->client_health, replication) {}
 
   // This node's status. Each loop adds its part on its own thread.
   void Describe(bool details, Done done) const;
@@ -37,6 +39,8 @@ class StatusReporter {
   // The latest topology or, if there is none, one that has only this node.
   bus::TopologyPtr ShownCluster() const;
   absl::Status CheckReady() const;
+  HealthWatch& watch() { return watch_; }
+  const HealthWatch& watch() const { return watch_; }
 
  private:
   // The fields that need no input from the loops.
@@ -48,6 +52,7 @@ class StatusReporter {
   const Startup* const startup_;
   ReplicationService* const replication_;
   const Balancing* const balancing_;
+  HealthWatch watch_;
 };
 
 }  // namespace skein::node

@@ -100,6 +100,7 @@ StopCause AwaitShutdown(NodeImpl& node, int signals, int other, absl::FunctionRe
   do {
     LogRepetitions(/*all=*/false);
     node.ReviewDescriptors();
+    node.ReviewHealth();
     tick();
   } while (PollOrPause(fds, kTickMs) <= 0);
   StopCause cause{.command = fds[1].revents != 0};

@@ -12,6 +12,7 @@
 #include "node/runtime/loops.h"
 #include "node/scripting/sources.h"
 #include "node/shards/shard_set.h"
+#include "node/stats/client_health.h"
 #include "node/stats/command_logs.h"
 #include "node/stats/hot_keys.h"
 
@@ -28,6 +29,7 @@ struct SharedParts {
   ClientPlacement placement{&loops};
   ClientMemory client_memory;
   CommandLogs command_logs;
+  ClientHealth client_health;
   HotKeys hot_keys{loops.count()};
   Broker broker;
   ScriptSources scripts;

@@ -86,6 +86,7 @@ void LoopImpl::Tick() {
   connections_.Tick();
   sampler_.Tick();
   meter_.hot_keys().Tick();
+  meter_.replies().Flush();
   TrackPeakMemory(now_mono_ms());
   scripts_.Tick();
   memory_.Tick();

@@ -53,6 +53,10 @@ class LogWaits {
   }
   bool empty() const;
   bool empty(uint32_t shard) const { return queues_[shard].empty(); }
+  // The waiting reply with the lowest LSN, or null.
+  const Waiter* FirstReply(uint32_t shard) const {
+    return queues_[shard].replies.empty() ? nullptr : &queues_[shard].replies.top();
+  }
   // Whether a waiter may have been added, or its condition changed, since the queues were last found empty.
   bool worth_a_look() const { return worth_a_look_; }
   void LookAgain() { worth_a_look_ = true; }

@@ -139,6 +139,8 @@ CommandInfo* CommandInfos::Find(Args argv) {
 void CommandInfos::ResetStats() {
   for (auto& [spec, info] : infos_) {
     info->cycles = 0;
+    info->errors = 0;
+    info->denials = {};
     info->latencies.Clear();
     info->stats = CommandStats{};
     info->stats.spec = spec;

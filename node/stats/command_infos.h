@@ -12,6 +12,7 @@
 #include "node/api/command.h"
 #include "node/api/diagnostics.h"
 #include "node/pubsub/registry.h"
+#include "node/stats/client_errors.h"
 #include "node/util/latencies.h"
 
 namespace skein::node {
@@ -40,6 +41,8 @@ struct CommandInfo {
   bool runs_in_script = false;   // a loop can run it for another client in the middle of a long script
   bool answers_at_once = false;  // inside a transaction, it never defers its reply
   CommandLocks locks = CommandLocks::kNone;
+  uint64_t errors = 0;  // rejected and failed calls, without redirections
+  DenialStreak denials;
 };
 
 class CommandInfos {

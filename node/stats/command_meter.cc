@@ -31,6 +31,7 @@ void CommandMeter::Configure() {
 void CommandMeter::ResetStats() {
   errors_.clear();
   commands_.ResetStats();
+  replies_.Reset();
 }
 
 void CommandMeter::ForEach(const std::function<void(const CommandStats&)>& fn) const {
@@ -46,7 +47,7 @@ void CommandMeter::ForEach(const std::function<void(const CommandStats&)>& fn) c
   });
 }
 
-void CommandMeter::CountError(std::string_view reply) {
+void CommandMeter::CountError(std::string_view reply, CommandInfo* info, bool executed) {
   if (!script_error_.empty() && reply.starts_with(script_error_)) return script_error_.clear();
   ++loop_->stats().errors;
   constexpr size_t kMaxCodes = 128;
@@ -56,6 +57,7 @@ void CommandMeter::CountError(std::string_view reply) {
   auto it = errors_.find(code);
   if (it == errors_.end()) it = errors_.emplace(errors_.size() < kMaxCodes ? code : "ERRORSTATS_OVERFLOW", 0).first;
   ++it->second;
+  replies_.CountError(reply.substr(1), info, executed);
 }
 
 bool CommandMeter::EndUnusual(ClientState& client, const CommandInfo& info, Args argv, size_t request_bytes,
@@ -75,15 +77,20 @@ bool CommandMeter::EndUnusual(ClientState& client, const CommandInfo& info, Args
 
 void CommandMeter::CountDeferredReply(ClientState& client, DeferredCall& call, std::string_view reply) {
   const bool failed = reply.starts_with('-');
-  if (failed) CountError(reply);
   CommandInfo* const info = call.info();
-  if (info == nullptr) return;
+  if (info == nullptr) {
+    if (failed) CountError(reply, nullptr, /*executed=*/true);
+    return;
+  }
   call.Clear();
   if (call.blocked()) {
     CountCall(info);
     ++client.total_commands;
   }
-  if (failed) ++info->stats.failed_calls;
+  if (failed) {
+    ++info->stats.failed_calls;
+    CountError(reply, info, /*executed=*/true);
+  }
   const CommandSpec& spec = *info->stats.spec;
   if (reply.size() >= large_reply_) Log(CommandLogType::kLargeReply, spec, call.Arguments(), client.id, reply.size());
   if (hot_keys_.active()) CountHotKeys(client.db, spec, call.Arguments(), 0, reply.size());
@@ -104,7 +111,7 @@ void CommandMeter::CountInside(const Call& call, CommandInfo& info, uint64_t cyc
   if (reply.starts_with('-')) [[unlikely]] {
     ++info.stats.failed_calls;
     if (call.caller.scripted) script_error_.clear();
-    CountError(reply);
+    CountError(reply, &info, /*executed=*/true);
     if (call.caller.scripted) script_error_ = reply.substr(0, reply.find('\r'));
   }
   loop_->stats().nested_cycles += cycles;

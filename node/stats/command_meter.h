@@ -21,6 +21,7 @@
 #include "node/stats/command_logs.h"
 #include "node/stats/deferred_call.h"
 #include "node/stats/hot_keys.h"
+#include "node/stats/reply_meter.h"
 
 namespace skein::node {
 
@@ -29,15 +30,16 @@ class CommandMeter {
   // Null if the client is gone, or is another loop's.
   using FindClient = std::function<const ClientState*(uint64_t id)>;
 
-  CommandMeter(EventLoop* loop, MessageOutbox* outbox, CommandLogs* logs, HotKeys* hot_keys, CommandLookup lookup,
-               FindClient find_client)
+  CommandMeter(EventLoop* loop, MessageOutbox* outbox, CommandLogs* logs, HotKeys* hot_keys, ClientHealth* health,
+               CommandLookup lookup, FindClient find_client)
       : loop_(loop),
         outbox_(outbox),
         broker_(outbox->broker()),
         logs_(*logs),
         hot_keys_(*hot_keys),
         find_client_(std::move(find_client)),
-        commands_(lookup, &loop->loops().acl().renames()) {}
+        commands_(lookup, &loop->loops().acl().renames()),
+        replies_(loop, &commands_, health) {}
   // Call after the configuration has changed, or the cycle counter has been recalibrated.
   void Configure();
   void ResetStats();
@@ -45,6 +47,7 @@ class CommandMeter {
   CommandInfos& commands() { return commands_; }
   CommandLogs& logs() { return logs_; }
   HotKeys& hot_keys() { return hot_keys_; }
+  ReplyMeter& replies() { return replies_; }
   const ErrorStats& errors() const { return errors_; }
   void ForEach(const std::function<void(const CommandStats&)>& fn) const;
 
@@ -52,7 +55,8 @@ class CommandMeter {
     ++info->stats.calls;
     ++loop_->stats().commands;
   }
-  void CountError(std::string_view reply);
+  // `info` is null if the command is not known; otherwise count its call first.
+  void CountError(std::string_view reply, CommandInfo* info, bool executed);
   // AddTime, and LogSlow if it is slow.
   void CountTime(CommandInfo& info, Args argv, uint64_t client, uint64_t cycles) {
     AddTime(info, cycles);
@@ -128,6 +132,7 @@ class CommandMeter {
   std::unordered_map<uint64_t, std::vector<std::pair<CommandLogType, CommandLogEntry>>> held_entries_;
   CommandInfos commands_;
   ErrorStats errors_;
+  ReplyMeter replies_;
 };
 
 }  // namespace skein::node

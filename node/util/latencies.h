@@ -13,10 +13,10 @@ namespace skein::node {
 
 class Latencies {
  public:
-  void Add(uint64_t cycles) {
+  void Add(uint64_t cycles, uint64_t count = 1) {
     if (counts_ == nullptr) [[unlikely]]
       counts_ = std::make_unique<Counts>();
-    ++(*counts_)[PlaceOf(cycles)];
+    (*counts_)[PlaceOf(cycles)] += count;
   }
   void Clear() { counts_.reset(); }
   // Calls `fn` with the upper bound and the count of each non-empty bucket, in ascending order.

@@ -100,6 +100,7 @@ absl::Status RunDoctor(const Arguments& arguments, Output& output) {
   if (!cluster.map().clustered) return NotClustered(cluster.entry());
   ASSIGN_OR_RETURN(std::vector<FindingGroup> findings, ReadFindings(cluster));
   AddOpenSlots(cluster, &findings);
+  UseOwnOptions(arguments, &findings);
   size_t problems = 0, risks = 0;
   for (const FindingGroup& group : findings) {
     problems += group.summary.severity == "problem" ? 1 : 0;

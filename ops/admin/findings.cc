@@ -1,5 +1,8 @@
 #include "ops/admin/findings.h"
 
+#include <algorithm>
+
+#include "bus/util/shell_word.h"
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
 
@@ -15,6 +18,28 @@ Finding FindingOf(const Reply& reply) {
                   .runbook = reply.Field("runbook").text};
   for (const Reply& command : reply.Field("commands").elements) finding.commands.push_back(command.text);
   return finding;
+}
+
+// Replaces the options between "redis-cli" and the address.
+void ReplaceCliOptions(const Arguments& arguments, std::string* command) {
+  const size_t address = std::min(command->find(" -h "), command->find(" --cluster "));
+  if (!command->starts_with("redis-cli ") || address == std::string::npos) return;
+  std::string client = "redis-cli";
+  const auto copy = [&](const char* option) {
+    if (arguments.Has(option)) client += fmt::format(" {} {}", option, bus::ShellWord(arguments.Value(option)));
+  };
+  copy("--user");
+  if (arguments.Has("--pass") || arguments.Has("--askpass")) client += " --askpass";
+  const size_t tls = std::min(command->find(" --tls "), address);
+  if (tls != address && arguments.Has("--tls")) {
+    client += arguments.Has("--insecure") ? " --tls --insecure" : " --tls";
+    for (const char* option :
+         {"--cacert", "--cacertdir", "--cert", "--key", "--sni", "--tls-ciphers", "--tls-ciphersuites"})
+      copy(option);
+  } else {
+    client += command->substr(tls, address - tls);
+  }
+  *command = client + command->substr(address);
 }
 
 }  // namespace
@@ -33,6 +58,16 @@ absl::StatusOr<std::vector<FindingGroup>> ReadFindings(Cluster& cluster) {
     for (const Reply& one : entry.Field("consequences").elements) group.consequences.push_back(FindingOf(one));
   }
   return groups;
+}
+
+void UseOwnOptions(const Arguments& arguments, std::vector<FindingGroup>* groups) {
+  const auto adapt = [&](Finding& finding) {
+    for (std::string& command : finding.commands) ReplaceCliOptions(arguments, &command);
+  };
+  for (FindingGroup& group : *groups) {
+    adapt(group.summary);
+    std::ranges::for_each(group.consequences, adapt);
+  }
 }
 
 std::string FindingLine(const Finding& finding) {

@@ -37,6 +37,10 @@ struct FindingGroup {
 // Asks the cluster's entry node. Before version 0.4.0, every finding stands alone.
 absl::StatusOr<std::vector<FindingGroup>> ReadFindings(Cluster& cluster);
 
+// Gives the suggested redis-cli commands the user and TLS options of this run, so that they work in the same shell.
+// They never contain the password.
+void UseOwnOptions(const Arguments& arguments, std::vector<FindingGroup>* groups);
+
 // "risk (code): text" and a line end, for Output::Write.
 std::string FindingLine(const Finding& finding);
 Json FindingJson(const Finding& finding);

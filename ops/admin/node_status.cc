@@ -98,6 +98,8 @@ absl::Status ReadNodeStatus(Access access, StatusDetail detail, NodeStatus* node
   node->ops_per_second = InfoNumber(info, "instantaneous_ops_per_sec");
   node->offset = InfoNumber(info, node->primary ? "master_repl_offset" : "slave_repl_offset");
   node->following = InfoField(info, "master_link_status") == "up";
+  node->clients_failing = InfoField(info, "clients_failing") == "1";
+  node->slow_commits = InfoField(info, "slow_commits") == "1";
   return absl::OkStatus();
 }
 

@@ -48,6 +48,8 @@ struct NodeStatus {
   bool in_memory = false;    // it holds a copy under write-commit quorum-memory
   bool out_of_sync = false;  // its shard uses write-commit quorum, and it is not an in-sync copy
   std::string stopped;       // why write-commit quorum keeps it from serving
+  bool clients_failing = false;
+  bool slow_commits = false;
 
   bool up() const { return state == State::kUp; }
 };

@@ -25,6 +25,7 @@ using NodeStatuses = std::vector<NodeStatus>;
 constexpr int kSlotBarCells = 32;
 
 struct Totals {
+  bool clients_affected = false;
   size_t up = 0;
   Slots served;
   int64_t keys = 0;
@@ -39,6 +40,7 @@ Totals TotalsOf(const NodeStatuses& nodes) {
   Totals totals;
   for (const NodeStatus& node : nodes) {
     totals.well = totals.well && node.up() && node.cluster_state == "ok" && (node.primary || node.following);
+    totals.clients_affected = totals.clients_affected || node.clients_failing || node.slow_commits;
     totals.up += node.up() ? 1 : 0;
     totals.unsharded = totals.unsharded || node.unsharded;
     totals.in_memory = totals.in_memory || node.in_memory;
@@ -117,6 +119,8 @@ Health HealthOf(const NodeStatus& node, const NodeStatuses& nodes) {
   if (!node.id.empty() && node.links_out + 1 < running) return {"linking", Style::kYellow};
   if (!node.primary && !node.following) return {"not following", Style::kYellow};
   if (node.out_of_sync) return {"not in sync", Style::kYellow};
+  if (node.clients_failing) return {"clients are failing", Style::kRed};
+  if (node.slow_commits) return {"slow commits", Style::kRed};
   return {"ok", Style::kGreen};
 }
 
@@ -187,8 +191,9 @@ std::string Table(const NodeStatuses& nodes, bool unsharded) {
 }
 
 std::string Headline(const Totals& totals, size_t nodes) {
-  const std::string verdict =
-      totals.well ? Paint("the cluster is healthy", Style::kGreen) : Paint("the cluster is not healthy", Style::kRed);
+  const std::string verdict = totals.well && !totals.clients_affected
+                                  ? Paint("the cluster is healthy", Style::kGreen)
+                                  : Paint("the cluster is not healthy", Style::kRed);
   std::string text = fmt::format("{} of {} nodes up", totals.up, nodes);
   if (!totals.unsharded) {
     text += fmt::format(", {} of {} slots served", NumberText(totals.served.count()), NumberText(kSlots));
@@ -302,7 +307,8 @@ absl::Status RunStatus(const Arguments& arguments, Output& output) {
   }
   while (true) {
     NodeStatuses nodes = GroupedByShard(ReadNodeStatuses(cluster ? AddressesOf(*cluster) : addresses, access));
-    const std::vector<FindingGroup> causes = ExplainOutage(access, &nodes);
+    std::vector<FindingGroup> causes = ExplainOutage(access, &nodes);
+    UseOwnOptions(arguments, &causes);
     const Totals totals = TotalsOf(nodes);
     const std::string text = Headline(totals, nodes.size()) + Table(nodes, totals.unsharded) + CausesText(causes);
     output.Write(watch ? WithTime(text) : text);

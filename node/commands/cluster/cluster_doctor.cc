@@ -13,6 +13,7 @@
 #include "bus/diagnosis/causes.h"
 #include "bus/diagnosis/diagnosis.h"
 #include "bus/restarts/restart_plan.h"
+#include "node/acl/access_control.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/reports.h"
@@ -45,8 +46,8 @@ void WriteFinding(const bus::Finding& finding, size_t more_fields, ReplyWriter& 
   field("runbook", finding.runbook);
 }
 
-void WriteDiagnosis(const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
-  const std::vector<bus::Finding> findings = bus::Diagnose(topology, accounts, storage::WallClock());
+void WriteDiagnosis(const bus::Topology& topology, MemberStatuses accounts, std::span<const bus::Finding> findings,
+                    ReplyWriter& reply) {
   const std::vector<bus::FindingGroup> groups = bus::GroupByCause(topology, accounts, findings);
   std::vector<std::string_view> causes(findings.size(), "");
   for (const bus::FindingGroup& group : groups) {
@@ -70,8 +71,8 @@ void WriteLostNode(const bus::TopologyNode& node, ReplyWriter& reply) {
   reply.Bulk(node.zone());
 }
 
-void WriteGroupedDiagnosis(const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
-  const std::vector<bus::Finding> findings = bus::Diagnose(topology, accounts, storage::WallClock());
+void WriteGroupedDiagnosis(const bus::Topology& topology, MemberStatuses accounts,
+                           std::span<const bus::Finding> findings, ReplyWriter& reply) {
   const std::vector<bus::FindingGroup> groups = bus::GroupByCause(topology, accounts, findings);
   reply.Array(groups.size());
   for (const bus::FindingGroup& group : groups) {
@@ -174,7 +175,13 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
 void ClusterDoctor(Call& call) {
   const bool grouped = call.argv.size() == 3 && IsWord(call.argv[2], "GROUPED");
   if (call.argv.size() > 2 && !grouped) return call.reply->SyntaxError();
-  std::make_shared<StatusSurvey>(call, grouped ? WriteGroupedDiagnosis : WriteDiagnosis)->AskNextBatch();
+  const UserPtr user = call.session != nullptr ? call.session->state().account : nullptr;
+  const auto report = [grouped, user](const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
+    std::vector<bus::Finding> findings = bus::Diagnose(topology, accounts, storage::WallClock());
+    if (user != nullptr) bus::AddUserToCommands(user->name(), &findings);
+    (grouped ? WriteGroupedDiagnosis : WriteDiagnosis)(topology, accounts, findings, reply);
+  };
+  std::make_shared<StatusSurvey>(call, report)->AskNextBatch();
 }
 
 constexpr size_t kMaxNamedNodes = 16384;

@@ -106,6 +106,9 @@ std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_
   line("rdb_bgsave_scheduled", save.rdb_scheduled ? 1 : 0);
   line("current_save_bytes_written", running ? save.bytes_written : 0);
   line("last_save_error", InfoValue(save.last_error));
+  const HealthFigures health = node.health();
+  line("disk_free_bytes", health.disk_free_bytes);
+  line("disk_total_bytes", health.disk_total_bytes);
   if (!log.enabled) return text;
   line("aof_writes", log.writes);
   line("aof_fsyncs", log.fsyncs);

@@ -92,6 +92,7 @@ LoopStats Figures::Total() const {
     sum.defrag_cpu_percent = std::max(sum.defrag_cpu_percent, s.defrag_cpu_percent);
     sum.payloads_checked += s.payloads_checked;
     sum.commit_waits.Join(s.commit_waits);
+    sum.client_failures += s.client_failures;
     sum.commit_failures += s.commit_failures;
     sum.writes_refused += s.writes_refused;
     sum.wait_timeouts += s.wait_timeouts;

@@ -150,6 +150,10 @@ void SkeinStats(const InfoView& v) {
   v.Line("tls_handshake_timeouts", t.tls_handshake_timeouts);
   v.Line("io_uring_calls", t.io_uring_calls);
   v.Line("commit_waits", t.commit_waits.Text());
+  const HealthFigures health = v.node->health();
+  v.Line("client_failures", t.client_failures);
+  v.Line("clients_failing", health.clients_failing ? 1 : 0);
+  v.Line("slow_commits", health.slow_commits ? 1 : 0);
   v.Line("commit_failures", t.commit_failures);
   v.Line("writes_refused", t.writes_refused);
   v.Line("wait_timeouts", t.wait_timeouts);
