@@ -90,6 +90,14 @@ spec:
         {{- if and (not .Values.persistence.enabled) .Values.formCluster (not (hasKey .Values.config "cluster-replace-lost-shards")) }}
         - --cluster-replace-lost-shards=yes
         {{- end }}
+        {{- if and .Values.metrics.alerts.enabled (not (regexMatch "^v?0[.][0-4][.]" (toString .Values.image.tag))) }}
+        {{- if and .Values.backup.schedule (not (hasKey .Values.config "backup-max-age")) }}
+        - --backup-max-age={{ .Values.backup.maxAgeHours | default 26 | mul 3600 }}
+        {{- end }}
+        {{- if and .Values.backup.follow (not (hasKey .Values.config "archive-max-lag")) }}
+        - --archive-max-lag={{ .Values.backup.maxLagSeconds | default 60 | int }}
+        {{- end }}
+        {{- end }}
         {{- if .Values.sharedState }}
         - --cluster-shared-state=yes
         - --cluster-local-state=user/skein-reload
