@@ -27,7 +27,7 @@ groups:
       summary: skein has the problem {{ $labels.code }}
       description: Clients are affected. CLUSTER DOCTOR and the console show the cause and the fix.
   - alert: SkeinDoctorRisk
-    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit"})
+    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit|backup-overdue|archive-behind|disk-space"})
       > 0
     for: 10m
     labels:
@@ -35,6 +35,30 @@ groups:
     annotations:
       summary: skein has the risk {{ $labels.code }}
       description: CLUSTER DOCTOR and the console show the cause and the fix. To accept the risk, silence its code.
+  - alert: SkeinBackupTooOld
+    expr: max(skein_doctor_findings{job="skein",severity="risk",code="backup-overdue"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: skein has had no complete backup for longer than backup-max-age
+      description: The log of the job that runs skein-admin backup gives the reason.
+  - alert: SkeinArchiveBehind
+    expr: max(skein_doctor_findings{job="skein",severity="risk",code="archive-behind"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: The archive of skein is further behind than archive-max-lag
+      description: Later changes cannot be restored. Check that the follower runs, and read its log.
+  - alert: SkeinDiskSpaceLow
+    expr: max(skein_doctor_findings{job="skein",severity="risk",code="disk-space"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: skein has little free disk space on {{ $value }} of its nodes
+      description: CLUSTER DOCTOR and the console name them. Enlarge their volumes before writes are refused.
   - alert: SkeinCertificateExpiresSoon
     expr: skein_tls_certificate_expiry_timestamp_seconds{job="skein"} - time() < 14 * 86400
     for: 10m

@@ -140,28 +140,23 @@ tests:
           - {labels: '{alertname="SkeinResidentMemoryHigh"}', value: 1}
           - {labels: '{alertname="SkeinShardLost"}', value: 1}
           - {labels: '{alertname="SkeinShardReplaced"}', value: 1}
-  - name: one backup after 50 minutes, then a restart; the limit is an hour
+  - name: risks that have their own alerts raise no other
     interval: 1m
     input_series:
-      - {series: 'redis_db_keys{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",db="db0"}', values: '5x130'}
-      - {series: 'skein_last_backup_timestamp_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x49 3000x9 0x70'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="backup-overdue",severity="risk"}', values: '1x20'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="archive-behind",severity="risk"}', values: '1x20'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="disk-space",severity="risk"}', values: '1x20'}
     alert_rule_test:
-      - {eval_time: 105m, alertname: SkeinBackupTooOld}
+      - {eval_time: 4m, alertname: SkeinBackupTooOld}
+      - {eval_time: 4m, alertname: SkeinArchiveBehind}
+      - {eval_time: 4m, alertname: SkeinDiskSpaceLow}
     promql_expr_test:
-      - expr: count(ALERTS{alertstate="firing",alertname="SkeinBackupTooOld"})
-        eval_time: 120m
-        exp_samples: [{labels: '{}', value: 1}]
-  - name: the follower reports for 20 minutes, and then stops
-    interval: 1m
-    input_series:
-      - {series: 'skein_last_archived_timestamp_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0+60x20 1200x20'}
-      - {series: 'skein_last_archived_timestamp_seconds{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-1"}', values: '0x40'}
-    alert_rule_test:
-      - {eval_time: 21m, alertname: SkeinArchiveBehind}
-    promql_expr_test:
-      - expr: count(ALERTS{alertstate="firing",alertname="SkeinArchiveBehind"})
-        eval_time: 30m
-        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing",alertname=~"Skein(Backup|Archive|Disk|Doctor).*"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="SkeinBackupTooOld"}', value: 1}
+          - {labels: '{alertname="SkeinArchiveBehind"}', value: 1}
+          - {labels: '{alertname="SkeinDiskSpaceLow"}', value: 1}
   - name: only another alias of the chart answers
     interval: 30s
     input_series:

@@ -86,7 +86,6 @@ def await_clean_doctor(hosts: dict[str, Machine]) -> None:
 
 def check_monitoring(network: Network, host: Machine, folder: pathlib.Path) -> None:
     (folder / "prometheus.yml").write_text(BLOCKS["prometheus"])
-    (folder / "archive-alerts.yaml").write_text(BLOCKS["archive-alerts"])
     (folder / "alerts.yaml").write_text(host("cat", re.findall(r"/usr/\S+/alerts.yaml", PAGE)[0]))
     query = [*network.enter, "promtool", "query", "instant", "http://127.0.0.1:9090", "sum(skein_doctor_healthy)"]
     with subprocess.Popen([*network.enter, "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
@@ -133,7 +132,7 @@ def change_the_password(host: Machine) -> None:
 
 
 def test_the_production_example(hosts: dict[str, Machine], network: Network, tmp_path: pathlib.Path) -> None:
-    assert list(BLOCKS) == ["once", "each-host", "login", "users", "check", "follower", "prometheus", "archive-alerts",
+    assert list(BLOCKS) == ["once", "each-host", "login", "users", "check", "follower", "prometheus",
                             "add-password", "remove-password", "renew", "grow", "fourth-shard"]
     assert PAGE.count("```") == 2 * len(BLOCKS)
     first = hosts[ADDRESSES[0]]

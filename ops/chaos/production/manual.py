@@ -38,7 +38,7 @@ def parse(page: str, alerts: str) -> Manual:
     return Manual(directives=dict(re.findall(r"(?m)^([\w-]+) (.*)", settings)),
                   users={name: rules for name, *rules in users},
                   follower=shlex.split(find("follower", r"skein-admin backup .* (--user .*)")[0]),
-                  alert_files=[alerts, find("archive-alerts", r"(?s).+")[0]])
+                  alert_files=[alerts])
 
 
 def read() -> Manual:

@@ -20,6 +20,27 @@
   annotations:
     summary: "NAME has the risk {{ $labels.code }}"
     description: CLUSTER DOCTOR and the console show the cause and the fix. To accept the risk, silence its code.
+- alert: SkeinBackupTooOld
+  expr: max(skein_doctor_findings{SERIES,severity="risk",code="backup-overdue"}) > 0
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: NAME has had no complete backup for longer than backup-max-age
+    description: The log of the job that runs skein-admin backup gives the reason.
+- alert: SkeinArchiveBehind
+  expr: max(skein_doctor_findings{SERIES,severity="risk",code="archive-behind"}) > 0
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: The archive of NAME is further behind than archive-max-lag
+    description: Later changes cannot be restored. Check that the follower runs, and read its log.
+- alert: SkeinDiskSpaceLow
+  expr: max(skein_doctor_findings{SERIES,severity="risk",code="disk-space"}) > 0
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: "NAME has little free disk space on {{ $value }} of its nodes"
+    description: CLUSTER DOCTOR and the console name them. Enlarge their volumes before writes are refused.
 - alert: SkeinCertificateExpiresSoon
   expr: skein_tls_certificate_expiry_timestamp_seconds{SERIES} - time() < 14 * 86400
   for: 10m

@@ -1,4 +1,4 @@
-# Added to alerts.yaml if backups are scheduled. HOURS is backup.maxAgeHours.
+# Added to alerts.yaml if backups are scheduled and the image is older than 0.5.0. HOURS is backup.maxAgeHours.
 - alert: SkeinBackupTooOld
   # A node forgets the time when it restarts. A cluster that is newer than the limit, or has no keys, needs no backup.
   expr: >-

@@ -25,6 +25,48 @@
         topk(10, sum by (cmd) (rate(redis_commands_duration_seconds_total{SERIES}[$__rate_interval]))
         / sum by (cmd) (rate(redis_commands_total{SERIES}[$__rate_interval])))
       - "{{cmd}}"
+- title: Execution time in the cluster
+  unit: s
+  queries:
+    - - histogram_quantile(0.5, sum by (le) (rate(skein_command_duration_seconds_bucket{SERIES}[$__rate_interval])))
+      - "p50"
+    - - histogram_quantile(0.99, sum by (le) (rate(skein_command_duration_seconds_bucket{SERIES}[$__rate_interval])))
+      - "p99"
+    - - histogram_quantile(0.999, sum by (le) (rate(skein_command_duration_seconds_bucket{SERIES}[$__rate_interval])))
+      - "p99.9"
+- title: Wait for the disk or replicas in the cluster
+  unit: s
+  queries:
+    - - histogram_quantile(0.5, sum by (le) (rate(skein_commit_wait_seconds_bucket{SERIES}[$__rate_interval])))
+      - "p50"
+    - - histogram_quantile(0.99, sum by (le) (rate(skein_commit_wait_seconds_bucket{SERIES}[$__rate_interval])))
+      - "p99"
+    - - histogram_quantile(0.999, sum by (le) (rate(skein_commit_wait_seconds_bucket{SERIES}[$__rate_interval])))
+      - "p99.9"
+- title: p99 by node, the ten highest
+  unit: s
+  queries:
+    - - topk(10, histogram_quantile(0.99, sum by (pod, le) (rate(skein_command_duration_seconds_bucket{SERIES}[$__rate_interval]))))
+      - "execution {{pod}}"
+    - - topk(10, histogram_quantile(0.99, sum by (pod, le) (rate(skein_commit_wait_seconds_bucket{SERIES}[$__rate_interval]))))
+      - "wait {{pod}}"
+- title: p99 of the execution by command, the ten highest
+  unit: s
+  queries:
+    - - topk(10, histogram_quantile(0.99, sum by (cmd, le) (rate(skein_command_duration_seconds_bucket{SERIES}[$__rate_interval]))))
+      - "{{cmd}}"
+- title: Errors by node, the ten highest
+  unit: ops
+  queries:
+    - - topk(10, sum by (pod) (rate(redis_errors_total{SERIES,err!~"MOVED|ASK|REDIRECT"}[$__rate_interval]))) or on () vector(0)
+      - "errors {{pod}}"
+    - - topk(10, sum by (pod) (rate(skein_client_failures_total{SERIES}[$__rate_interval])))
+      - "failures of the service {{pod}}"
+- title: Errors and redirections by command, the ten highest
+  unit: ops
+  queries:
+    - - topk(10, sum by (cmd) (rate(redis_commands_failed_calls_total{SERIES}[$__rate_interval]) + rate(redis_commands_rejected_calls_total{SERIES}[$__rate_interval])))
+      - "{{cmd}}"
 - title: Data, and the most there may be
   unit: bytes
   queries:
@@ -84,3 +126,18 @@
 - title: Time until a certificate expires
   unit: s
   queries: [["skein_tls_certificate_expiry_timestamp_seconds{SERIES} - time()", "{{pod}} {{directive}}"]]
+- title: Free disk space, the ten lowest
+  unit: bytes
+  queries:
+    - - bottomk(10, skein_disk_free_bytes{SERIES})
+      - "{{pod}}"
+- title: Age of the last backup
+  unit: s
+  queries:
+    - - min(skein_backup_age_seconds{SERIES}) or vector(NaN)
+      - "backup"
+- title: Lag of the archive
+  unit: s
+  queries:
+    - - min(skein_archive_lag_seconds{SERIES}) or vector(NaN)
+      - "archive"

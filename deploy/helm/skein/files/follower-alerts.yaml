@@ -1,4 +1,4 @@
-# Added to alerts.yaml with backup.follow. MAX_LAG is backup.maxLagSeconds.
+# Added to alerts.yaml with backup.follow if the image is older than 0.5.0. MAX_LAG is backup.maxLagSeconds.
 - alert: SkeinArchiveBehind
   # The follower reports to the primaries, so this also fires if it is not running, or has never reported.
   expr: time() - max(skein_last_archived_timestamp_seconds{SERIES}) > MAX_LAG

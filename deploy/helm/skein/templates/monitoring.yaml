@@ -23,16 +23,18 @@ spec:
 {{- end }}
 {{- if .Values.metrics.alerts.enabled }}
 {{- $series := include "skein.series" (list . .Release.Namespace .Release.Name) }}
-{{- /* The first two have their own alerts. The others follow from the choice to run without replicas. */}}
-{{- $ignored := "certificate-expiry|memory-limit|thread-limit" }}
+{{- /* These have their own alerts. Those that are added below follow from the choice to run without replicas. */}}
+{{- $ignored := "certificate-expiry|memory-limit|thread-limit|backup-overdue|archive-behind|disk-space" }}
 {{- if not (int .Values.replicasPerPrimary) }}
 {{- $ignored = print $ignored "|no-replica|one-in-sync-copy|too-few-voters|single-point-of-failure" }}
 {{- end }}
 {{- $rules := .Files.Get "files/alerts.yaml" | replace "IGNORED_RISKS" $ignored }}
-{{- if .Values.backup.schedule }}
+{{- /* The doctor of these images does not check backups. */}}
+{{- $old := regexMatch "^v?0[.][0-4][.]" (toString .Values.image.tag) }}
+{{- if and $old .Values.backup.schedule }}
 {{- $rules = print $rules (.Files.Get "files/backup-alerts.yaml" | replace "HOURS" (.Values.backup.maxAgeHours | default 26 | toString)) }}
 {{- end }}
-{{- if .Values.backup.follow }}
+{{- if and $old .Values.backup.follow }}
 {{- $rules = print $rules (.Files.Get "files/follower-alerts.yaml" | replace "MAX_LAG" (.Values.backup.maxLagSeconds | default 60 | int | toString)) }}
 {{- end }}
 {{- $limit := "redis_total_system_memory_bytes{SERIES}" }}
