@@ -75,7 +75,7 @@ def plant_faults(stage: Stage) -> str:
         client.call("SELECT", DATABASE)
         client.call("DEL", *parts_of(stage.whole.keys[0]), parts_of(stage.whole.keys[1])[-1])
 
-    # The doctor knows nothing of this outage.
+    # The doctor reports a denied command only after half a minute.
     node.call("ACL", "SETUSER", APP, "-append")
 
     def is_out(keys: list[SharedKey]) -> bool:

@@ -26,16 +26,13 @@ UNREPORTED, FALSE_ALARM = "unreported outage", "false alarm"
 Span = tuple[float, float]
 Said = Sequence[tuple[float, str]]  # when something was reported, and its name or code
 _SCRAPE_SECONDS = 2
+_FAILURE_MEMORY_SECONDS = 30  # for which the doctor may still report the failures of clients
 _PROBLEM = re.compile(r'skein_doctor_findings\{(?=.*severity="problem").*?code="([^"]+)"')
 
 
 def long_outage(timeout: float) -> float:
-    """The seconds after which an outage must have been reported.
-
-    A shard can pause for three node timeouts without a problem: its primary waits for a replica, is frozen for less
-    than a timeout, and then waits again, because it cannot tell what it has missed.
-    """
-    return 3 * timeout + 1
+    """The seconds after which an outage must have been reported."""
+    return 2 * timeout + 2
 
 
 def outages(groups: Iterable[Sequence[SharedKey]], until: float, seconds: float) -> dict[Span, str]:
@@ -80,7 +77,9 @@ class Monitoring(Check):
 
     def judge(self, patience: float) -> list[Finding]:
         stage, recording = self.stage, self._recording
-        found = lasting(self._problems, patience) if patience else []
+        found = lasting(self._problems, patience + _FAILURE_MEMORY_SECONDS) if patience else []
+        if patience and not found:
+            found = lasting(self._cached_problems, patience)
         self.close()
         end = int(time.monotonic() - self._began) + 1
         for node in stage.cluster.machines:
@@ -113,6 +112,15 @@ class Monitoring(Check):
 
     def _problems(self) -> list[Finding]:
         return [found for node in self.stage.fleet.nodes for found in false_problems(node.call("CLUSTER", "DOCTOR"))]
+
+    def _cached_problems(self) -> list[Finding]:
+        """The metrics repeat a finding for a moment after it has ended."""
+        codes = []
+        for node in self.stage.cluster.machines:
+            if node in self.stage.cluster.nodes:
+                with contextlib.closing(https.Client(node, 10)) as client, contextlib.suppress(*NO_ANSWER):
+                    codes += _PROBLEM.findall(client.get("/metrics")[1])
+        return [Finding(FALSE_ALARM, code, "the metrics show it in a healthy cluster") for code in codes]
 
     def _scrape(self, node: Machine) -> None:
         with contextlib.closing(https.Client(node, self.stage.fleet.timeout)) as client:
