@@ -265,23 +265,23 @@ void BeginFinding(const bus::Finding& finding, Json* json) {
   json->Text("runbook", finding.runbook);
 }
 
-// Returns one entry for each member. The cache keeps the last status of a dead node for some seconds, which
-// `linked_only` leaves out.
-std::vector<const proto::NodeStatus*> CachedStatuses(const ClusterView& view, bool linked_only) {
+// Returns one entry for each member. It leaves out the last status of a dead node, which the cache keeps for a while.
+std::vector<const proto::NodeStatus*> CachedStatuses(const ClusterView& view) {
   std::vector<const proto::NodeStatus*> statuses;
   for (const bus::TopologyNode& node : view.cluster->nodes) {
-    const CachedStatus* const cached = !linked_only || node.myself || node.link_up ? view.cached(node.id()) : nullptr;
+    const CachedStatus* const cached = node.myself || node.link_up ? view.cached(node.id()) : nullptr;
     statuses.push_back(cached == nullptr ? nullptr : &cached->status);
   }
   return statuses;
 }
 
 void AddFindings(const ClusterView& view, Json* json) {
-  const std::vector<const proto::NodeStatus*> statuses = CachedStatuses(view, /*linked_only=*/false);
+  const std::vector<const proto::NodeStatus*> statuses = CachedStatuses(view);
   const bus::BackupState backups = bus::BackupStateOf(statuses, view.unix_ms);
   AddFreshnessJson("backup", backups.backup, json);
   AddFreshnessJson("archive", backups.archive, json);
-  const std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, statuses, view.unix_ms);
+  std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, statuses, view.unix_ms);
+  bus::AddUserToCommands(view.user, &findings);
   json->Array("findings");
   for (const bus::Finding& finding : findings) {
     BeginFinding(finding, json);
@@ -325,7 +325,7 @@ std::string ClusterJson(const ClusterView& view) {
   AddTimeline(view.events, &json);
   AddQuorum(view, &json);
   AddFindings(view, &json);
-  AddTrafficTables(CachedStatuses(view, /*linked_only=*/true), &json);
+  AddTrafficTables(CachedStatuses(view), &json);
   AddDatabaseChoices(view, &json);
   json.Text("user", view.user);
   json.End();

@@ -233,7 +233,7 @@ std::optional<HttpServer::Answer> HttpServer::Query(MHD_Connection* connection, 
   if (std::optional<Answer> refusal = Refusal(connection)) return refusal;
   const auto failure = [](const absl::Status& error) { return Answer{HttpStatusOf(error), kText, Line(error), true}; };
   if (request->waiting != nullptr) {
-    absl::StatusOr<std::string> json = std::exchange(request->waiting, nullptr)->data->Result();
+    absl::StatusOr<std::string> json = request->waiting->data->Result();
     return json.ok() ? Answer{MHD_HTTP_OK, "application/json", *std::move(json), true} : failure(json.status());
   }
   absl::StatusOr<std::unique_ptr<QueryConnection>> started = StartQuery(connection, request->body);

@@ -9,7 +9,7 @@ import { dateAndTime, timeOfDay } from "./format.js";
 /** @typedef {import("./types.js").Happened} Happened */
 
 const WIDTH = 1000, HEIGHT = 100;
-const MARKED_KINDS = ["failover", "fail", "unreachable", "clients", "return", "migration", "config", "user"];
+const MARKED_KINDS = ["failover", "fail", "clients", "return", "migration", "config", "user"];
 const MARK_WIDTH = 24, MAX_LINES_PER_MARK = 6;
 
 /** @param {Series} series @param {number} at */
@@ -39,7 +39,8 @@ function marks(series, events) {
   /** @type {{x: number, members: Happened[]}[]} */
   const groups = [];
   for (const event of [...events].reverse()) {
-    if (!MARKED_KINDS.includes(event.kind) || event.unix_ms < series.from || event.unix_ms > series.to) continue;
+    const marked = MARKED_KINDS.includes(event.kind) || (event.kind === "state" && event.severity === "warning");
+    if (!marked || event.unix_ms < series.from || event.unix_ms > series.to) continue;
     const x = xOf(series, event.unix_ms), last = groups.at(-1);
     if (last && Math.abs(x - last.x) < MARK_WIDTH) last.members.push(event);
     else groups.push({ x, members: [event] });

@@ -44,9 +44,10 @@ class Listing extends Job {
     const lines = valueText(reply.part ?? reply).split("\n").slice(0, -1);
     if (reply.part) this.missing.set(`some clients of ${title(node)}`, `only ${count(lines.length)} fit into one reply`);
     for (const line of lines) {
-      const fields = Object.fromEntries([...line.matchAll(/([^ =]+)=(\S*)/g)].map((match) => match.slice(1)));
-      // Leave out the node's own sessions, and those that stand for a client of another node's proxy-port.
-      if (fields.laddr !== "http:0" && fields.laddr !== "proxy:0") this.clients.push({ node, fields, text: `${title(node)} ${line}` });
+      const fields = Object.fromEntries([...line.matchAll(/([^ =]+)=(\(cluster member\)|\S*)/g)].map((match) => match.slice(1)));
+      // Leave out this very query, the node's own sessions, and those that stand for a client of another node's proxy-port.
+      if ((fields.cmd === "client|list" && fields.age === "0") || ["http:0", "proxy:0"].includes(fields.laddr)) continue;
+      this.clients.push({ node, fields, text: `${title(node)} ${line}` });
     }
     this.listed += 1;
   }
@@ -60,7 +61,7 @@ function sources(clients) {
   /** @type {Map<string, {connections: number, memory: number}>} */
   const groups = new Map();
   for (const { fields } of clients) {
-    const name = [fields.addr?.replace(/:\d+$/, ""), fields.user, fields["lib-name"]].join(" ");
+    const name = [fields.addr?.replace(/:\d+$/, ""), fields.user, fields["lib-name"]].join("\n");
     const sum = groups.get(name) ?? { connections: 0, memory: 0 };
     groups.set(name, { connections: sum.connections + 1, memory: sum.memory + Number(fields["tot-mem"] ?? 0) });
   }
@@ -84,7 +85,7 @@ export function clientsView(cluster, id) {
         : `${plural(shown.clients.length, "connection")} on ${count(shown.listed)} of ${plural(cluster.nodes.length, "node")}.`,
       shown.listed < cluster.nodes.length && !shown.busy && " The page of each node links to its own clients.")),
     sectionWith("Sources", [excerpt(groups.length, SHOWN_SOURCES)], table(["Host", "User", "Library", "#Connections", "#Memory"],
-      groups.slice(0, SHOWN_SOURCES).map(([name, sum]) => [...name.split(" "), count(sum.connections), bytes(sum.memory)]))),
+      groups.slice(0, SHOWN_SOURCES).map(([name, sum]) => [...name.split("\n"), count(sum.connections), bytes(sum.memory)]))),
     sectionWith("Connections", [toggle("clientOrder", "Order", Object.keys(ORDERS)), excerpt(clients.length, SHOWN)],
       table(["Address", "Name", "User", "Last command", "#Flags", "#Commands", "#Memory", "#Idle", "#Age", "#Node"],
         clients.slice(0, SHOWN).map(({ node, fields }) => [fields.addr, fields.name, fields.user, h("code", {}, fields.cmd),

@@ -22,6 +22,8 @@ export const servedSlots = (cluster) =>
 /** @param {Cluster} cluster @returns {["ok" | "warn" | "bad", string]} */
 export function headline(cluster) {
   const served = servedSlots(cluster);
+  // A node that is still loading its data knows nothing of the others.
+  if (cluster.nodes.length === 1 && cluster.slots_assigned === 0) return ["bad", "This node has not joined a cluster yet"];
   if (served === 0) return ["bad", "The cluster is down"];
   if (served < SLOTS) return ["bad", `Some keys are unavailable: ${count(SLOTS - served)} of ${count(SLOTS)} slots`];
   const has = (/** @type {string} */ code) => cluster.findings?.some((finding) => finding.code === code);

@@ -78,7 +78,9 @@ class Analysis extends KeyScan {
 
   progress() {
     const measured = `${plural(this.keys, "key")}${this.prefix && ` under ${nameText(this.prefix)}`} with ${bytes(this.memory)}`;
-    if (!this.busy && this.queue.length === 0) return `The scan has ended. It found ${measured} that you may read.${this.skippedNote()}`;
+    if (!this.busy && this.queue.length === 0) {
+      return `The scan has ended. It found ${measured}. Keys that you may not read are left out.${this.skippedNote()}`;
+    }
     const all = ([...this.sizes.values()].reduce((a, b) => a + b, 0) * this.shards) / this.sizes.size;
     return `${this.busy ? "Scanning:" : "This is a sample, which may lack the largest keys:"} ${measured}, from ` +
       `${count(this.sizes.size)} of ${plural(this.shards, "shard")}.${all ? ` The database has about ${plural(all, "key")}.` : ""}`;

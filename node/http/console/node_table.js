@@ -70,8 +70,9 @@ function arranged(cluster) {
     return [{ key: "all", name: "All nodes", more: `${choices.nodeOrder} first`, members: [...cluster.nodes].sort((a, b) => rank(b) - rank(a)) }];
   }
   const groups = choices.grouping === "by shard" ? byShard(cluster) : byZone(cluster);
-  const trouble = (/** @type {Group} */ { members }) => Math.max(...members.map((node) =>
-    (node.slot_count > 0 && !serves(cluster, node) ? 4 : 0) + (node.says?.failures ? 1 : 0) + (node.state !== "ok" || node.says?.disk_low ? 2 : 0)));
+  const severity = (/** @type {Member} */ node) => (node.slot_count > 0 && !serves(cluster, node) ? 4 : 0) +
+    (node.state !== "ok" || node.says?.disk_low ? 2 : 0) + (node.says?.failures ? 1 : 0);
+  const trouble = (/** @type {Group} */ { members }) => Math.max(...members.map(severity));
   return cluster.nodes.length > PAGE_NODES ? groups.sort((a, b) => trouble(b) - trouble(a)) : groups;
 }
 
@@ -80,8 +81,8 @@ function quorumFacts(cluster, id) {
   const shard = configuration(cluster, id);
   if (!shard) return [];
   const up = (/** @type {string[]} */ ids) => ids.flatMap((one) => member(cluster, one) ?? []).filter(isUp).length;
-  const copies = plural(shard.in_sync.length, "in-sync copy", "in-sync copies");
-  return [up(shard.in_sync) === shard.in_sync.length ? copies : `${up(shard.in_sync)} of ${plural(shard.in_sync.length, "copy", "copies")} up`,
+  const all = shard.in_sync.length, left = up(shard.in_sync);
+  return [left === all ? plural(all, "in-sync copy", "in-sync copies") : left > 0 ? `${left} of ${all} copies up` : "no current copy up",
     `${up(shard.voters)} of ${plural(shard.voters.length, "voter")} up`, shard.stopped && `stopped: ${shard.stopped}`];
 }
 
