@@ -2,44 +2,36 @@
 
 import base64
 import http.client
-import os
-import shutil
 from typing import Any, Callable, Iterator
 
 import pytest
 
+from local_cluster import chromium as headless
 from support import harness
 from support.waits import poll_until
 
 PATIENCE = 30
+NEEDS_CHROMIUM = [pytest.mark.extras,
+                  pytest.mark.skipif(not headless.is_installed(),
+                                     reason="Chromium is not installed: run ops/install full")]
+# The arguments of ACL SETUSER for a user who may open the console, and nothing else.
+VIEWER = ("viewer", "on", ">pw", "+info", "+slowlog|get", "+cluster|nodes")
 
 
 @pytest.fixture(scope="session")
 def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
-    from selenium import webdriver
-    from selenium.webdriver.chrome.service import Service
-
-    options = webdriver.ChromeOptions()
-    for argument in ("--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run",
-                     "--disable-background-networking", "--disable-component-update", "--disable-sync",
-                     "--user-data-dir=%s" % tmp_path_factory.mktemp("chromium"),
-                     *(["--no-sandbox"] if os.geteuid() == 0 else [])):
-        options.add_argument(argument)
-    options.binary_location = str(shutil.which("chromium"))
-    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-    driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
-    yield driver
-    driver.quit()
+    with headless.start(tmp_path_factory.mktemp("chromium")) as driver:
+        yield driver
 
 
 class Page:
     """The console of one node, in a browser."""
 
-    def __init__(self, driver: Any, node: harness.Node, login: str = "") -> None:
+    def __init__(self, driver: Any, node: harness.Node, login: str = "", view: str = "") -> None:
         self.driver = driver
         driver.get("about:blank")  # or another hash of the same page would only be a move in it
         driver.get_log("browser")
-        driver.get("http://%s127.0.0.1:%d/" % (login, node.directives["http_port"]))
+        driver.get("http://%s127.0.0.1:%d/#/%s" % (login, node.directives["http_port"], view))
 
     def texts(self, selector: str) -> list[str]:
         """What is to be read in all elements of a kind."""
@@ -71,13 +63,35 @@ class Page:
         """On the first link with this text, where a person would click."""
         self.driver.find_element("link text", text).click()
 
+    def can_press(self, label: str) -> bool:
+        return label in self.texts("button:enabled")
+
+    def press(self, label: str) -> None:
+        """Waits for an enabled button with this label, and presses it before the page can be redrawn."""
+        self.await_that(lambda: self.driver.execute_script("""
+            const button = [...document.querySelectorAll("button:enabled")].find((e) => e.textContent === arguments[0]);
+            button?.click();
+            return !!button;""", label))
+
+    def enter(self, name: str, text: str) -> None:
+        field = self.find("[name=%s]" % name)
+        field.clear()
+        field.send_keys(text + "\n")
+
+    def choose(self, name: str, label: str) -> None:
+        self.driver.find_element("xpath", "//select[@name='%s']/option[.='%s']" % (name, label)).click()
+
+    def table(self, section: str) -> list[list[str]]:
+        return self.driver.execute_script(
+            "return [...document.querySelectorAll(arguments[0])].map((tr) => [...tr.cells].map((e) => e.textContent))",
+            "section[data-key='%s'] tbody tr" % section)
+
     def complaints(self) -> list[str]:
         """What the browser has to say, such as of scripts that it refused."""
         return [entry["message"] for entry in self.driver.get_log("browser")]
 
     def resize(self, width: int) -> None:
-        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
-                                    {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False})
+        headless.resize(self.driver, width)
 
     def is_too_wide(self) -> bool:
         return self.driver.execute_script("return document.documentElement.scrollWidth > innerWidth")

@@ -119,7 +119,7 @@ def test_each_start_of_a_starting_node_fails_in_turn(make_limited: Factory, limi
             break
     assert names >= {"supervisor", "saver", "loop-0", "loop-1", "watchdog", "http", "start", "log-0", "log-aside-0",
                      "log-1", "log-aside-1", "bus", "bus-persist", "timeline", "timeline-disk", "bus-io-0", "catalog",
-                     *SHARD_FILES}
+                     "history-disk", *SHARD_FILES}
 
 
 @pytest.mark.slow

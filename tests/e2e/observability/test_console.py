@@ -2,22 +2,18 @@
 
 import json
 import re
-import shutil
 from typing import Any, Callable
 
 import pytest
 
 from conftest import skein_only
 from support import clusters, doctor, harness
-from support.browser import PATIENCE, Page, get
+from support.browser import NEEDS_CHROMIUM, PATIENCE, Page, get
 from support.replicas import frozen
 from support.stateful_set import Pods
 from support.waits import poll_until
 
-# Selenium is imported where it is used: the default tier collects this file without having it installed.
-pytestmark = [skein_only, pytest.mark.extras,
-              pytest.mark.skipif(not shutil.which("chromium") or not shutil.which("chromedriver"),
-                                 reason="Chromium is not installed: run ops/install full")]
+pytestmark = [skein_only, *NEEDS_CHROMIUM]
 
 WIDTHS = (390, 1280)
 HOSTILE = "<img/src=x/onerror=document.title='owned'>"
@@ -42,7 +38,7 @@ def test_all_nodes_are_shown_and_a_failover_is_followed(make_groups: Callable[..
 
     key = next(key for key in map(str, range(100)) if harness.owner([first, second, third], key) is third)
     third.call("SET", key, "value")
-    page.await_that(lambda: page.texts(".figures b")[1] == "1")
+    page.await_that(lambda: page.texts("[data-key=Keys] b") == ["1"])
 
     first.kill()
     page.await_that(lambda: "failed" in page.row(first) and "primary" in page.row(successor))
@@ -78,7 +74,7 @@ def test_texts_of_users_are_texts(make_node: Callable[..., harness.Node], chromi
 def test_the_password_is_asked_for(make_node: Callable[..., harness.Node], chromium: Any) -> None:
     node = make_node(cluster_enabled="no", requirepass="se:cret").launch()
     poll_until(lambda: answers(node), PATIENCE)
-    for path in ("/", "/main.js", "/cluster.json", "/history.json", "/nodes/%s.json" % ("0" * 40)):
+    for path in ("/", "/main.js", "/cluster.json", "/history.json", "/history/0.json", "/nodes/%s.json" % ("0" * 40)):
         for login in ("", "default:wrong", "default:", "admin:se:cret"):
             status, headers, body = get(node, path, login)
             assert status == 401 and headers["WWW-Authenticate"].startswith("Basic "), (path, login)
@@ -122,6 +118,10 @@ def test_it_is_read_on_a_phone_and_on_a_desk(make_cluster: Callable[..., list[ha
             page.click("127.0.0.1:%d" % nodes[1].port)
             page.await_that(lambda: "Hit rate" in page.text())
             assert not page.is_too_wide()
+            for tab, text in ("Keys", "on this page"), ("Memory", "scan has ended"), ("Clients", " of 3 nodes."):
+                page.click(tab)
+                page.await_that(lambda: text in page.text())
+                assert not page.is_too_wide()
     finally:
         page.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
 
@@ -172,11 +172,11 @@ def test_a_chart_covers_its_range_and_leaves_gaps(make_node: Callable[..., harne
     assert page.driver.execute_script("""
         const { load, record, series } = await import("./history.js");
         load([...Array(720).keys()].map((i) =>
-          ({ unix_ms: i * 10000, interval_ms: 10000, nodes: i > 480 && i < 540 ? {} : { a: { keys: i } } })));
+          ({ unix_ms: i * 10000, interval_ms: 10000, total: i > 480 && i < 540 ? {} : { keys: i } })));
         record({ unix_ms: 7200000, nodes: [] }, 1000);
-        return ["1 hour", "5 minutes"].map((range) => series(range, "keys").runs.map((run) =>
+        return ["1 day", "1 hour", "5 minutes"].map((range) => series(range, "keys").runs.map((run) =>
           [run[0], run.at(-1)].map(({ at }) => Math.round(at / 60000))));
-    """) == [[[60, 80], [90, 120]], [[115, 120]]]
+    """) == [[[0, 80], [90, 120]], [[60, 80], [90, 120]], [[115, 120]]]
 
 
 def test_the_peak_is_the_highest_sample_not_an_average(make_node: Callable[..., harness.Node], chromium: Any) -> None:
@@ -184,7 +184,7 @@ def test_the_peak_is_the_highest_sample_not_an_average(make_node: Callable[..., 
     page.await_that(lambda: page.texts("[name=range][aria-pressed=true]") == ["1 hour"])
     assert page.driver.execute_script("""
         const { load, record, series } = await import("./history.js"), { chart } = await import("./charts.js");
-        load([80, 0].map((keys, i) => ({ unix_ms: i * 10000, interval_ms: 10000, nodes: { a: { keys } } })));
+        load([80, 0].map((keys, i) => ({ unix_ms: i * 10000, interval_ms: 10000, total: { keys } })));
         record({ unix_ms: 3600000, nodes: [] }, 1000);
         return chart(series("1 hour", "keys"), [], String).querySelector(".peak").textContent;
     """) == "peak 80"
@@ -275,3 +275,88 @@ def test_slow_commands_of_one_second_are_newest_first(make_node: Callable[..., h
 
     poll_until(lambda: len(shown()) == 2, PATIENCE)
     assert shown() == ["GET 2", "GET 1"]
+
+
+@pytest.mark.slow
+def test_a_total_outage_is_shown_as_one(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    pods = Pods(make_node, primaries=2, write_commit="quorum", storage_shards=1)
+    _, survivor = pods.shard()
+    dead = [node for node in pods.nodes if node is not survivor]
+    page = Page(chromium, survivor)
+    page.await_that(lambda: all("in sync" in page.row(node) for node in dead))
+    for node in dead:
+        node.freeze()
+    for node in dead:
+        node.kill()
+    page.await_that(lambda: page.texts(".health") == ["The cluster is down"] and "1 of 4 up" in page.text())
+    assert "0 of 16,384 are served" in page.text() and "reaches 0 of 3 other nodes" in page.text()
+    assert page.texts(".slots path.lost") and not page.texts(".slots path:not(.lost)")
+    assert not any("in sync" in page.row(node) for node in dead)
+    names = [node.directives["cluster_announce_human_nodename"] for node in dead]
+    page.await_that(lambda: all(name in " ".join(page.texts(".timeline .warning .text")) for name in names))
+
+
+def test_a_node_outside_its_cluster_reports_no_outage(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    page = Page(chromium, make_node().start())
+    page.await_that(lambda: page.texts(".health") == ["This node has not joined a cluster yet"])
+
+
+@pytest.mark.slow
+def test_latency_errors_and_disk_space(make_node: Callable[..., harness.Node], chromium: Any) -> None:
+    node = make_node(cluster_bootstrap="yes", appendonly="yes", maxmemory=1).start()
+    node.await_state("ok")
+    page = Page(chromium, node)
+    with node.client() as client:
+        def await_under_load(condition: Callable[[], object]) -> None:
+            page.await_that(lambda: client.pipeline([("SET", "a", 1), ("GET", "a")] * 20) and condition())
+
+        def commands_are_shown() -> bool:
+            rows = {row[0]: row for row in page.table("Commands")}
+            return ({"GET", "SET"} <= set(rows) and rows["SET"][2] != "–" and rows["GET"][4].endswith("s")
+                    and "OOM" in page.texts("[data-key=Errors] code"))
+
+        await_under_load(lambda: page.texts(".health") == ["Clients are getting errors"])
+        await_under_load(lambda: page.texts("[data-key^='Execution time'] b")[0].endswith("s"))
+        page.await_that(lambda: page.texts("[data-key^='Least free'] b")[0].endswith("iB"))
+        assert "Last backup: none recorded" in page.text()
+        page.find(".is-node a").click()
+        await_under_load(commands_are_shown)
+        page.click("Commands")
+        await_under_load(lambda: not page.texts("h1") and commands_are_shown())
+
+
+# Turns the status of one node into that of 500 shards, of which one has failed.
+THOUSAND_NODES = """
+    const status = await (await fetch(location.origin + "/cluster.json")).json(), [real] = status.nodes;
+    const id = (i) => i.toString(16).padStart(40, "0"), start = (shard) => Math.floor(shard * 16384 / 500);
+    status.nodes = Array.from({ length: 1000 }, (_, i) => {
+      const shard = i >> 1, primary = i % 2 === 0, up = shard !== 400;
+      return { ...real, id: id(i), shard: id(shard), name: `node-${i}`, port: 7000 + i, is_primary: primary,
+        primary: primary ? "" : id(i - 1), state: up ? "ok" : "failed", linked: up,
+        slots: primary ? [start(shard), start(shard + 1) - 1] : [],
+        slot_count: primary ? start(shard + 1) - start(shard) : 0,
+        says: { ...real.says, cluster_ok: true, members: 1000, linked: 997, p99_us: i === 613 ? 9000 : 20 } };
+    });
+    Object.assign(status, { self: id(0), ok: true, backup: { age_seconds: 180000, overdue: true },
+      archive: { age_seconds: 4, overdue: false } });
+    const original = fetch;
+    window.fetch = async (url, options) => url.pathname === "/cluster.json"
+      ? Response.json({ ...status, unix_ms: Date.now() }) : original(url, options);
+"""
+
+
+def test_a_thousand_nodes_are_paged_with_the_trouble_first(make_node: Callable[..., harness.Node],
+                                                           chromium: Any) -> None:
+    page = Page(chromium, make_node(cluster_bootstrap="yes").start())
+    page.await_that(lambda: "16,384 of 16,384 are served" in page.text())
+    page.driver.execute_script(THOUSAND_NODES)
+    page.await_that(lambda: page.texts(".health") == ["Some keys are unavailable: 32 of 16,384 slots"])
+    assert page.texts(".is-node a")[:3] == ["node-800", "node-801", "node-0"] and len(page.texts(".node")) == 24
+    assert page.texts(".legend li") == ["node-800 32 unavailable"]
+    assert page.texts(".backups b") == ["2 days ago (overdue)", "4 s behind"]
+    page.press("Next")
+    assert page.texts(".is-node a")[0] == "node-22"
+    page.choose("nodeOrder", "highest p99")
+    assert page.texts(".is-node a")[0] == "node-613"
+    page.enter("nodeFilter", "node-999")
+    assert page.texts(".is-node a") == ["node-999"] and page.complaints() == []

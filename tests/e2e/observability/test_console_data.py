@@ -1,0 +1,170 @@
+"""The console's keys, values, memory, hot keys and clients, in a real browser."""
+
+import json
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from conftest import skein_only
+from support import harness
+from support.browser import NEEDS_CHROMIUM, VIEWER, Page
+
+pytestmark = [skein_only, pytest.mark.slow, *NEEDS_CHROMIUM]
+Make = Callable[..., harness.Node]
+MARKUP = "<img src=x onerror=document.title='changed'>"
+
+
+@pytest.fixture
+def make_node(make_node: Make) -> Make:
+    return lambda name=None, **directives: make_node(name, http_port=harness.free_port(), **directives)
+
+
+@pytest.fixture
+def alone(make_node: Make) -> harness.Node:
+    return make_node(cluster_enabled="no").start()
+
+
+def listed(page: Page) -> list[str]:
+    page.await_that(lambda: "on this page" in page.text())
+    return page.texts("section[data-key=Keys] .link")
+
+
+def search(page: Page, pattern: str) -> list[str]:
+    listed(page)
+    page.enter("pattern", pattern)
+    return listed(page)
+
+
+def value_after(page: Page, label: str) -> list[str]:
+    """Presses the button, and returns the cells of the value."""
+    page.press(label)
+    page.await_that(lambda: page.can_press("Reload"))
+    assert page.texts("[data-key=Value] .trouble") == []
+    return page.texts(".value code")
+
+
+def pages_of(page: Page, label: str, more: str = "Next page") -> list[list[str]]:
+    pages = [value_after(page, label)]
+    while page.can_press(more):
+        pages.append(value_after(page, more))
+    return pages
+
+
+def test_every_type_is_shown_as_text(alone: harness.Node, chromium: Any) -> None:
+    cases = [(("SET", MARKUP, MARKUP.encode() + b"\xff\0\xc3\xbc"), [MARKUP + r"\xff\x00ü"]),
+             (("HSET", "h", MARKUP, "v"), [MARKUP, "v"]), (("RPUSH", "l", MARKUP), ["0", MARKUP]),
+             (("SADD", "s", MARKUP), [MARKUP]), (("ZADD", "z", 1.5, MARKUP), ["0", MARKUP, "1.5"]),
+             (("XADD", "x", "1-1", "f", MARKUP), ["1-1", "f", MARKUP]),
+             (("JSON.SET", "j", "$", '{"n":9007199254740993}'), ['{\n  "n": 9007199254740993\n}'])]
+    for command, _ in cases:
+        alone.call(*command)
+    alone.call("BF.RESERVE", "b", 0.01, 1234)
+    page = Page(chromium, alone, view="keys")
+    assert len(listed(page)) == 8
+    for command, cells in cases:
+        assert value_after(page, command[1]) == cells
+    assert value_after(page, "b")[:2] == ["Capacity", "1234"]
+    assert page.texts("main img") == [] and page.complaints() == []
+    page.choose("type", "JSON")
+    assert listed(page) == ["j"]
+    page.choose("db", "database 1")
+    assert listed(page) == []
+
+
+def test_large_values_are_paged(alone: harness.Node, chromium: Any) -> None:
+    items = ["item%03d" % i + "." * 70 for i in range(230)]
+    with alone.client() as client:
+        client.pipeline([command for item in items for command in (
+            ("HSET", "h", item, 1), ("RPUSH", "l", item), ("SADD", "s", item), ("ZADD", "z", 1, item),
+            ("XADD", "x", "*", "f", item))])
+    text, long = "€ " * 5000 + "€" * 6000, " ".join(map(str, range(8000)))
+    alone.call("SET", "text", text)
+    alone.call("SADD", "long", long)
+    alone.call("JSON.SET", "j", "$", json.dumps({'a"\\ü': items, "padding": {"text": "x" * 100_000}}))
+    page = Page(chromium, alone, view="keys")
+    listed(page)
+    value_after(page, "j")
+    for label in ("array", *"hlszx"):
+        pages = pages_of(page, label)
+        assert len(pages) > 1 and {cell.strip('"') for cells in pages for cell in cells if "item" in cell} == set(items)
+    assert value_after(page, "Back") == pages[-2]
+    for key, more, whole in ("text", "Next page", text), ("long", "Next part", long):
+        parts = [cells[0] for cells in pages_of(page, key, more)]
+        assert len(parts) == 3 and "".join(parts) == whole
+
+
+def test_a_search_covers_all_shards_or_says_so(make_cluster: Callable[..., list[harness.Node]], chromium: Any) -> None:
+    nodes = make_cluster(2, cluster_node_timeout=60_000)
+    keys = [["{%s}%d" % (tag, i) for i in range(120)] for tag in "ba"]
+    for node, its in zip(nodes, keys):
+        node.call("MSET", *(word for key in its for word in (key, key)))
+    nodes[1].call("SET", b"{a}\xff\\", "binary")
+    page = Page(chromium, nodes[0], view="keys")
+    found = listed(page)
+    assert len(found) == 100
+    while page.can_press("More keys"):
+        page.press("More keys")
+        found += listed(page)
+    binary = r"{a}\xff\\"
+    assert set(found) == {*keys[0], *keys[1], binary}
+    assert search(page, binary) == [binary] and value_after(page, binary) == ["binary"]
+    assert search(page, "*}7") == ["{a}7", "{b}7"] and page.texts(".trouble") == []
+    nodes[1].kill()
+    assert search(page, "*}7") == ["{b}7"]
+    assert page.texts(".trouble")[0].startswith("The result is incomplete without 127.0.0.1:%d" % nodes[1].port)
+
+
+def test_a_whole_database_is_browsed(make_cluster: Callable[..., list[harness.Node]], chromium: Any) -> None:
+    entry, owner = make_cluster(2, cluster_node_timeout=60_000)
+    entry.call("CLUSTER", "DATABASE", 1, "WHOLE")
+
+    def write() -> bool:
+        with owner.client() as client:
+            return client.call("SELECT", 0x8001) == client.call("SET", "b", "value")
+
+    owner.await_condition(write, "has no whole database")
+    page = Page(chromium, entry, view="keys")
+    page.await_that(lambda: "database 1" in page.texts("option"))
+    page.choose("db", "database 1")
+    assert listed(page) == ["b"] and value_after(page, "b") == ["value"]
+
+
+def test_a_user_sees_only_what_it_may(alone: harness.Node, chromium: Any) -> None:
+    alone.call("MSET", "app:1", "mine", "secret", "theirs")
+    alone.call("ACL", "SETUSER", *VIEWER, "+@read", "~app:*")
+    alone.call("ACL", "SETUSER", "default", "-slowlog")
+    page = Page(chromium, alone, "viewer:pw@", view="keys")
+    assert listed(page) == ["app:1"] and value_after(page, "app:1") == ["mine"]
+    assert page.texts(".from")[0].endswith("user viewer")
+    page.click("Clients")
+    page.await_that(lambda: "has no permissions for the 'CLIENT LIST' command" in page.text())
+
+
+def test_memory_by_prefix_and_the_largest_keys(alone: harness.Node, chromium: Any) -> None:
+    alone.call("MSET", *(word for i in range(1200) for word in ("user[]:%s:%d" % ("ab"[i % 3 == 0], i), i)))
+    alone.call("SET", "video:1", "x" * 1_000_000)
+    page = Page(chromium, alone, view="memory")
+    page.await_that(lambda: "The scan has ended. It found 1,201 keys" in page.text())
+    assert [row[:2] for row in page.table("Memory by prefix")] == [["video:", "1"], ["user[]:", "1,200"]]
+    assert page.table("Largest keys")[0][:2] == ["video:1", "string"]
+    page.press("user[]:")
+    page.await_that(lambda: "The scan has ended. It found 1,200 keys" in page.text())
+    assert [row[:2] for row in page.table("Memory by prefix")] == [["user[]:a:", "800"], ["user[]:b:", "400"]]
+
+
+def test_hot_keys_and_clients(alone: harness.Node, chromium: Any) -> None:
+    with alone.client() as client:
+        client.call("CLIENT", "SETNAME", "<b>shop")
+        page = Page(chromium, alone, view="hot")
+        page.press("Measure for 5 seconds")
+        page.await_that(lambda: client.pipeline([("SET", "hot", "x" * 999), ("GET", "cold")])
+                        and page.table("By traffic"))
+        assert [row[0] for row in page.table("By traffic")] == ["hot", "cold"]
+        page.await_that(lambda: client.call("HOTKEYS", "GET")[0][:2] == [b"tracking-active", 0])
+        page.click("Clients")
+        page.await_that(lambda: "on 1 of 1 node" in page.text())
+        page.enter("clientFilter", "shop")
+        assert [row[1:4] for row in page.table("Connections")] == [["<b>shop", "default", "hotkeys|get"]]
+        assert page.table("Sources")[0][:4] == ["127.0.0.1", "default", "", "1"]
+    assert page.complaints() == []
