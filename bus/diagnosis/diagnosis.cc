@@ -211,7 +211,8 @@ void AddUserToCommands(const std::string& user, std::vector<Finding>* findings) 
   if (user == "default") return;
   for (Finding& finding : *findings) {
     for (std::string& command : finding.commands) {
-      if (command.starts_with("redis-cli ")) command.insert(command.find(' '), " --user " + ShellWord(user));
+      if (command.starts_with("redis-cli "))
+        command.insert(command.find(' '), absl::StrCat(" --user ", ShellWord(user)));
     }
   }
 }

@@ -47,7 +47,7 @@ def test_every_remedy_of_the_doctor_is_tested() -> None:
     manual = read_all("docs/*.md")
     assert [code for code in codes if "`%s`" % code not in manual] == []
     commands = {re.sub(r" NEW_\w+", "", command).strip()
-                for command in re.findall(r'[({,?:=]\s*"((?:CLUSTER|CONFIG|INFO|BG|FLUSH|CLIENT|ACL)[^"]*)"', source)}
+                for command in re.findall(r'[({,?:=]\s*"((?:CLUSTER |CONFIG|INFO|BG|FLUSH|CLIENT|ACL)[^"]*)"', source)}
     assert commands == {command for _, *its in declared for command in its}
 
 

@@ -21,7 +21,8 @@ def metric(node: harness.Node, name: str) -> float:
 
 
 def start(make_node: Factory, **directives: object) -> harness.Node:
-    node: harness.Node = make_node(cluster_bootstrap="yes", appendonly="yes", http_port=harness.free_port(), **directives)
+    node: harness.Node = make_node(cluster_bootstrap="yes", appendonly="yes", http_port=harness.free_port(),
+                                   **directives)
     doctor.write_keys(node.start())
     return node
 
