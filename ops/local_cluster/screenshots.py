@@ -74,7 +74,7 @@ class Camera:
         chromium.resize(driver, WIDTH)
 
     def open(self, node: launcher.Server) -> None:
-        self.driver.get("http://127.0.0.1:%d/" % node.directives["http_port"])
+        self.driver.get("http://127.0.0.1:%s/" % node.directives["http_port"])
 
     def await_text(self, text: str) -> None:
         deadline = time.monotonic() + PATIENCE
