@@ -153,6 +153,9 @@ struct NoteSharedStateCommand {
   uint64_t round = 0;
 };
 
+// Records that a backup has been loaded into this cluster. The reply waits for the disk.
+struct MarkRestoredCommand {};
+
 // Sends a message of bus/catalog to a member, if there is a link. Answered at once.
 struct CatalogCommand {
   std::string id;
@@ -202,7 +205,7 @@ using OperatorCommand =
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
                  InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand,
                  RequestFailoverCommand, CatalogCommand, TimelineCommand, NoteSharedStateCommand, MemberKeyCommand,
-                 PlaceDatabasesCommand>;
+                 PlaceDatabasesCommand, MarkRestoredCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

@@ -242,8 +242,9 @@ struct Topology {
   std::string why_not_ok;               // for the log, when !ok
   bool unsharded = false;               // cluster-sharding no
   uint64_t current_epoch = 0;
-  std::string cluster_id;  // empty until the cluster has one
-  uint32_t size = 0;       // primaries that own slots
+  std::string cluster_id;         // empty until the cluster has one
+  bool cluster_restored = false;  // CLUSTER MARK-RESTORED
+  uint32_t size = 0;              // primaries that own slots
   uint32_t slots_assigned = 0, slots_ok = 0, slots_pfail = 0, slots_fail = 0;
   std::vector<NamedElectorate> electorates;  // for any other primary, all slot owners vote
   std::string why_not_candidate;             // why this replica does not replace its failed primary

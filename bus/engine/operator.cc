@@ -47,6 +47,7 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
                  [&](const TimelineCommand& c) { relay_.On(request, c); },
                  [&](const MeetCommand& c) { links_.On(request, c); },
                  [&](const ForgetCommand& c) { identity_.On(request, c); },
+                 [&](MarkRestoredCommand c) { identity_.On(request, c); },
                  [&](const CountFailureReportsCommand& c) { failures_.On(request, c); },
                  [&](const AddSlotsCommand& c) { slot_commands_.On(request, c, formation_.Completed()); },
                  [&](const DelSlotsCommand& c) { slot_commands_.On(request, c); },

@@ -185,6 +185,7 @@ void TopologyBuilder::Publish() {
   t->state_file_error = disk_.error;
   t->restore_token = quorum_.groups().token();
   if (!own_.cluster().empty()) t->cluster_id = own_.cluster().id.Hex();
+  t->cluster_restored = own_.cluster_restored();
   t->bootstrap_conflict = bootstrap_.conflict();
   t->second_cluster_node = seed_watch_.second_cluster_node();
   elections_.Publish(t.get());

@@ -118,6 +118,7 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
     }
     table_.SetRecord(node, *read);
   }
+  identity_.AdoptRestoredMark(record);
   node->taken_at = disk_.ownership;
   if (record.imports()) node->asked_version = 0;  // see AskForCommit
   news_.push_back(node->id());

@@ -32,6 +32,20 @@ void ClusterIdentity::JoinCluster(const ClusterId& cluster) {
     }
   }
   own_.JoinCluster(cluster);
+  for (const auto& node : table_.all()) AdoptRestoredMark(node->record());
+}
+
+void ClusterIdentity::On(uint64_t request, MarkRestoredCommand /*c*/) {
+  if (own_.cluster().empty()) return out_.Fail(request, "CLUSTERDOWN The cluster has not formed yet");
+  own_.MarkClusterRestored();
+  dirty_.publish = dirty_.urgent = true;
+  own_.WaitDurable(request);
+}
+
+void ClusterIdentity::AdoptRestoredMark(const Record& record) {
+  if (record.cluster_restored && record.cluster == own_.cluster() && !own_.cluster_restored()) {
+    own_.MarkClusterRestored();
+  }
 }
 
 // As a new node from now on, which knows nobody and may join any cluster.
@@ -203,6 +217,7 @@ bool ClusterIdentity::MayAdopt(const Handshake& handshake, const Record& record,
 
 void ClusterIdentity::OnAdopted(const Record& record, const proto::Welcome& welcome) {
   if (own_.cluster().empty() && !record.claims.empty()) JoinCluster(record.cluster);
+  AdoptRestoredMark(record);
   if (!welcome.fresh() && record.cluster.empty()) attached_until_ms_ = now() + kAttachedMs;
   // An operator's MEET is stronger than an earlier FORGET, on all members.
   if (IsForgotten(record.id)) AnnounceForgotten(record.id, 0);

@@ -75,6 +75,11 @@ class ClusterIdentity : private ClusterIdentityParts {
   void PurgeStrangers();
   size_t strangers() const { return strangers_.size() + doubtful_.size() + departed_.size(); }
 
+  // ---- CLUSTER MARK-RESTORED
+  void On(uint64_t request, MarkRestoredCommand c);
+  // Copies the mark from a member's record, so that it outlives every node that had it.
+  void AdoptRestoredMark(const Record& record);
+
   // ---- CLUSTER FORGET
   void On(uint64_t request, const ForgetCommand& c);
   // Tells all members to forget `node`, and forgets it.

@@ -145,6 +145,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.no_failover = in.no_failover();
   if (out.primary()) out.stage = ToGroupStage(in.group_stage());
   out.leaving = in.leaving();
+  out.cluster_restored = !in.cluster_id().empty() && in.restored_cluster() == in.cluster_id();
   out.knows_transfers = in.knows_transfers();
   out.reserved_epoch = in.reserved_epoch();
   out.lease_ms = in.lease_ms();

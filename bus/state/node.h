@@ -60,7 +60,8 @@ struct Record {
   bool brings_data = false;
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;
-  bool witness = false;  // cluster-witness
+  bool cluster_restored = false;  // CLUSTER MARK-RESTORED
+  bool witness = false;           // cluster-witness
   bool knows_transfers = false;
   Transfers transfers;
   std::vector<MigratingSlots> migrating, importing;

@@ -123,6 +123,8 @@ class OwnState {
 
   void SetStage(GroupStage stage) { Edit().set_group_stage(static_cast<uint32_t>(stage)); }
   void SetLeaving(bool leaving) { Edit().set_leaving(leaving); }
+  bool cluster_restored() const { return !cluster_.empty() && record_.restored_cluster() == record_.cluster_id(); }
+  void MarkClusterRestored() { Edit().set_restored_cluster(cluster_.id.Bytes()); }
   void SetMayForm(bool may_form) { Edit().set_may_form(may_form); }
   void AddPredecessor(const NodeId& id) { Edit().add_predecessors(id.Bytes()); }
   void RemovePredecessor(int index) { Edit().mutable_predecessors()->DeleteSubrange(index, 1); }

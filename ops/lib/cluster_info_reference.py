@@ -27,6 +27,7 @@ SECTIONS = [
         "cluster_state": "`ok`, or `fail` if this node refuses commands on keys",
         "cluster_fail_reason": "why the state is `fail`",
         "cluster_id": "the cluster's ID; empty until every slot has had an owner",
+        "cluster_restored": "`yes` after `CLUSTER MARK-RESTORED`, which keeps the Helm chart from restoring again",
         "cluster_slots_assigned": "slots that have an owner",
         "cluster_slots_ok cluster_slots_pfail cluster_slots_fail":
             "slots whose owner is healthy, suspected by this node, or marked as failed",

@@ -228,6 +228,8 @@ void ClusterFailover(Call& call) {
 
 void ClusterForget(Call& call) { AskEngine(call, bus::ForgetCommand{std::string(call.argv[2])}); }
 
+void ClusterMarkRestored(Call& call) { AskEngine(call, bus::MarkRestoredCommand{}); }
+
 void ClusterAddSlots(Call& call) { ChangeSlots<bus::AddSlotsCommand>(call, /*ranges=*/false); }
 void ClusterAddSlotsRange(Call& call) { ChangeSlots<bus::AddSlotsCommand>(call, /*ranges=*/true); }
 void ClusterDelSlots(Call& call) { ChangeSlots<bus::DelSlotsCommand>(call, /*ranges=*/false); }

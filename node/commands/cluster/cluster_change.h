@@ -34,6 +34,7 @@ void ClusterDelSlotsRange(Call& call);
 void ClusterFailover(Call& call);
 void ClusterFlushSlots(Call& call);
 void ClusterForget(Call& call);
+void ClusterMarkRestored(Call& call);
 void ClusterMeet(Call& call);
 void ClusterReplaceLostShards(Call& call);
 void ClusterReplicate(Call& call);

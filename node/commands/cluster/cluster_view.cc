@@ -288,6 +288,7 @@ std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool 
       topology.slots_fail, topology.nodes.size(), topology.size, topology.current_epoch,
       ConfigEpoch(topology, topology.me()));
   text += fmt::format("cluster_id:{}\r\n", topology.cluster_id);
+  text += fmt::format("cluster_restored:{}\r\n", topology.cluster_restored ? "yes" : "no");
   text += fmt::format("cluster_fail_reason:{}\r\n", FailReason(topology, serves));
   text += fmt::format("cluster_lost_shards:{}\r\ncluster_lost_shards_replaced:{}\r\n", topology.lost_shards.size(),
                       topology.lost_shards_replaced);
