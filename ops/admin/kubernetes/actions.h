@@ -10,6 +10,9 @@ namespace skein::admin {
 
 absl::Status RunResize(const Release& release, const Arguments& arguments, Output& output);
 absl::Status RunRollout(const Release& release, const Arguments& arguments, Output& output);
+absl::Status RunController(const Release& release, const Arguments& arguments, Output& output);
+absl::Status AwaitController(const Release& release, const Arguments& arguments, Output& output);
+absl::Status RunPreStopHook(const Release& release, const Arguments& arguments, Output& output);
 absl::Status RunServiceRouter(const Release& release, const Arguments& arguments, Output& output);
 absl::Status WritePodSecrets(const Release& release, const Arguments& arguments, Output& output);
 absl::Status WatchPodSecrets(const Release& release, const Arguments& arguments, Output& output);

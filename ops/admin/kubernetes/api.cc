@@ -5,9 +5,10 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <map>
+#include <ctime>
 #include <utility>
 
+#include "fmt/chrono.h"
 #include "fmt/format.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
@@ -68,7 +69,8 @@ PodState PodStateOf(const JsonValue& pod, const std::string& revision) {
   state.name = TextAt(pod, "metadata.name");
   state.uid = TextAt(pod, "metadata.uid");
   state.ip = TextAt(pod, "status.podIP");
-  if (!TextAt(pod, "metadata.deletionTimestamp").empty()) return state;
+  state.terminating = !TextAt(pod, "metadata.deletionTimestamp").empty();
+  if (state.terminating) return state;
   state.outdated = TextAt(pod, "metadata.labels.controller-revision-hash") != revision;
   state.ready = TextAt(ElementWith(At(pod, "status.conditions"), "type", "Ready"), "status") == "True";
   const bool running =
@@ -79,9 +81,30 @@ PodState PodStateOf(const JsonValue& pod, const std::string& revision) {
   return state;
 }
 
+bool IsStrayOwner(const JsonValue& entry) {
+  return TextAt(entry, "manager") == kFieldManager || TextAt(entry, "subresource") == "scale";
+}
+
+void AddPodToItsSet(const JsonValue& pod, std::vector<StatefulSetState>* sets) {
+  const std::string& name = TextAt(pod, "metadata.name");
+  const size_t dash = name.rfind('-');
+  const auto set = std::ranges::find(*sets, name.substr(0, dash), &StatefulSetState::name);
+  const std::optional<uint64_t> ordinal = ops::ParseNumber(name.substr(dash + 1), kMaxListedPods);
+  if (set == sets->end() || !ordinal.has_value()) return;
+  PodState& state = *ordinal < set->pods.size() ? set->pods[*ordinal] : set->surplus[static_cast<int>(*ordinal)];
+  state = PodStateOf(pod, set->revision);
+}
+
 StatefulSetState SetStateOf(const JsonValue& set) {
   StatefulSetState state;
   state.name = TextAt(set, "metadata.name");
+  state.uid = TextAt(set, "metadata.uid");
+  state.version = TextAt(set, "metadata.resourceVersion");
+  state.revision = TextAt(set, "status.updateRevision");
+  state.checksum = TextAt(set, "metadata.annotations.skein/checksum");
+  for (const JsonValue& entry : At(set, "metadata.managedFields").list_value().values()) {
+    state.has_stray_owner |= IsStrayOwner(entry);
+  }
   state.generation = NumberAt(set, "metadata.generation");
   state.partition = NumberAt(set, "spec.updateStrategy.rollingUpdate.partition");
   state.on_delete = TextAt(set, "spec.updateStrategy.type") == "OnDelete";
@@ -107,6 +130,7 @@ absl::StatusOr<KubernetesApi> KubernetesApi::InCluster(const Arguments& argument
   api.url_ = ipv6 ? fmt::format("https://[{}]:{}", host, port) : fmt::format("https://{}:{}", host, port);
   api.account_ = account;
   api.namespace_ = *name;
+  ASSIGN_OR_RETURN(api.stop_seconds_, arguments.Integer("--stop-timeout", 0, 0, 86400));
   return api;
 }
 
@@ -128,7 +152,8 @@ absl::StatusOr<std::string> KubernetesApi::Request(std::string_view method, cons
   const long code = response->status;
   const std::string text = fmt::format("the Kubernetes API replied {} to {}: {}", code, method,
                                        TextAt(ParseJson(response->body).value_or(JsonValue()), "message"));
-  if (code == 401 || code == 403) return absl::PermissionDeniedError(text);
+  if (code == 401) return absl::UnauthenticatedError(text);
+  if (code == 403) return absl::PermissionDeniedError(text);
   if (code == 404) return absl::NotFoundError(text);
   // A conflict, an expired page token, or a failed test in a patch: the caller reads the objects again.
   const bool outdated = code == 409 || code == 410 || code == 422;
@@ -140,36 +165,61 @@ std::string KubernetesApi::SetPath(const std::string& name) const {
                      kFieldManager);
 }
 
-absl::StatusOr<std::vector<StatefulSetState>> KubernetesApi::Read(const std::vector<std::string>& names,
-                                                                  const std::string& selector) {
+absl::StatusOr<std::vector<StatefulSetState>> KubernetesApi::ReadSets(const std::vector<StatefulSetSize>& wanted) {
   std::vector<StatefulSetState> sets;
-  sets.reserve(names.size());
-  std::map<std::string, std::pair<PodState*, std::string>> wanted;  // by pod, with the template's revision
-  for (const std::string& name : names) {
-    ASSIGN_OR_RETURN(const JsonValue set, ParseJson(Request("GET", SetPath(name))));
-    for (PodState& pod : sets.emplace_back(SetStateOf(set)).pods) {
-      wanted[pod.name] = {&pod, TextAt(set, "status.updateRevision")};
-    }
+  for (const StatefulSetSize& one : wanted) {
+    ASSIGN_OR_RETURN(const JsonValue set, ParseJson(Request("GET", SetPath(one.name))));
+    sets.push_back(SetStateOf(set));
   }
+  return sets;
+}
+
+absl::Status KubernetesApi::ReadPods(const std::string& selector, std::vector<StatefulSetState>* sets) {
   std::string next_page;
   for (int listed = 0; listed < kMaxListedPods; listed += kPodsPerPage) {
     const std::string path = fmt::format("/api/v1/namespaces/{}/pods?labelSelector={}&limit={}&continue={}", namespace_,
                                          PercentEncoded(selector), kPodsPerPage, PercentEncoded(next_page));
     ASSIGN_OR_RETURN(const JsonValue page, ParseJson(Request("GET", path)));
-    for (const JsonValue& pod : At(page, "items").list_value().values()) {
-      const auto found = wanted.find(TextAt(pod, "metadata.name"));
-      if (found != wanted.end()) *found->second.first = PodStateOf(pod, found->second.second);
-    }
+    for (const JsonValue& pod : At(page, "items").list_value().values()) AddPodToItsSet(pod, sets);
     next_page = TextAt(page, "metadata.continue");
     if (next_page.empty()) break;
   }
-  return sets;
+  return absl::OkStatus();
+}
+
+absl::StatusOr<int> KubernetesApi::ReadSize(const std::string& set) {
+  const std::string path =
+      fmt::format("/apis/apps/v1/namespaces/{}/statefulsets/{}/scale", namespace_, PercentEncoded(set));
+  ASSIGN_OR_RETURN(const JsonValue scale, ParseJson(Request("GET", path)));
+  return NumberAt(scale, "spec.replicas");
+}
+
+absl::StatusOr<bool> KubernetesApi::HasRunningPod(const std::string& selector) {
+  const std::string path = fmt::format("/api/v1/namespaces/{}/pods?labelSelector={}&fieldSelector={}", namespace_,
+                                       PercentEncoded(selector), PercentEncoded("status.phase=Running"));
+  ASSIGN_OR_RETURN(const JsonValue pods, ParseJson(Request("GET", path)));
+  return At(pods, "items").list_value().values_size() > 0;
+}
+
+absl::StatusOr<bool> KubernetesApi::IsRolledOut(const std::string& deployment) {
+  const std::string path =
+      fmt::format("/apis/apps/v1/namespaces/{}/deployments/{}", namespace_, PercentEncoded(deployment));
+  ASSIGN_OR_RETURN(const JsonValue object, ParseJson(Request("GET", path)));
+  return NumberAt(object, "status.observedGeneration") == NumberAt(object, "metadata.generation") &&
+         NumberAt(object, "status.replicas") == 1 && NumberAt(object, "status.updatedReplicas") == 1 &&
+         NumberAt(object, "status.readyReplicas") == 1;
+}
+
+absl::Status KubernetesApi::SetSize(const StatefulSetState& set, int pods) {
+  Json patch = Json::Array();
+  patch.Add(PatchOperation("test", "/metadata/generation").Set("value", set.generation));
+  patch.Add(PatchOperation("add", "/spec/replicas").Set("value", pods));
+  return Request("PATCH", SetPath(set.name), patch.Text()).status();
 }
 
 absl::Status KubernetesApi::SetPartition(const StatefulSetState& set, int partition) {
   Json patch = Json::Array();
   patch.Add(PatchOperation("test", "/metadata/generation").Set("value", set.generation));
-  if (set.on_delete) patch.Add(PatchOperation("add", "/spec/updateStrategy/type").Set("value", "RollingUpdate"));
   patch.Add(PatchOperation("add", "/spec/updateStrategy/rollingUpdate")
                 .Set("value", Json::Object().Set("partition", partition)));
   return Request("PATCH", SetPath(set.name), patch.Text()).status();
@@ -185,19 +235,56 @@ absl::Status KubernetesApi::SetOnDelete(const StatefulSetState& set) {
 absl::Status KubernetesApi::Disown(const std::string& set) {
   ASSIGN_OR_RETURN(const JsonValue object, ParseJson(Request("GET", SetPath(set))));
   const auto& managers = At(object, "metadata.managedFields").list_value();
-  for (int i = 0; i < managers.values_size(); ++i) {
-    if (TextAt(managers.values(i), "manager") != kFieldManager) continue;
+  Json patch = Json::Array();
+  bool found = false;
+  for (int i = managers.values_size() - 1; i >= 0; --i) {
+    if (!IsStrayOwner(managers.values(i))) continue;
     const std::string entry = fmt::format("/metadata/managedFields/{}", i);
-    Json patch = Json::Array();
-    patch.Add(PatchOperation("test", entry + "/manager").Set("value", kFieldManager));
+    patch.Add(PatchOperation("test", entry + "/manager").Set("value", TextAt(managers.values(i), "manager")));
     patch.Add(PatchOperation("remove", entry));
-    return Request("PATCH", SetPath(set), patch.Text()).status();
+    found = true;
   }
-  return absl::OkStatus();
+  return found ? Request("PATCH", SetPath(set), patch.Text()).status() : absl::OkStatus();
+}
+
+absl::Status KubernetesApi::Warn(const StatefulSetState& set, std::string_view reason, const std::string& message) {
+  const Json subject = Json::Object()
+                           .Set("apiVersion", "apps/v1")
+                           .Set("kind", "StatefulSet")
+                           .Set("namespace", namespace_)
+                           .Set("name", set.name)
+                           .Set("uid", set.uid);
+  const std::string now = fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(std::time(nullptr)));
+  const Json event = Json::Object()
+                         .Set("metadata", Json::Object().Set("generateName", set.name + "-"))
+                         .Set("involvedObject", subject)
+                         .Set("source", Json::Object().Set("component", kFieldManager))
+                         .Set("firstTimestamp", now)
+                         .Set("lastTimestamp", now)
+                         .Set("type", "Warning")
+                         .Set("reason", reason)
+                         .Set("message", message);
+  return Request("POST", fmt::format("/api/v1/namespaces/{}/events", namespace_), event.Text()).status();
+}
+
+absl::Status KubernetesApi::CompleteSecret(const std::string& name,
+                                           const std::vector<std::pair<std::string, std::string>>& keys) {
+  const std::string path =
+      fmt::format("/api/v1/namespaces/{}/secrets/{}?fieldManager={}", namespace_, PercentEncoded(name), kFieldManager);
+  ASSIGN_OR_RETURN(const JsonValue secret, ParseJson(Request("GET", path)));
+  if (!TextAt(At(secret, "data"), keys.front().first).empty()) return absl::OkStatus();
+  Json added = Json::Object();
+  for (const auto& [key, value] : keys) added.Set(key, value);
+  Json patch = Json::Array();
+  patch.Add(
+      PatchOperation("test", "/metadata/resourceVersion").Set("value", TextAt(secret, "metadata.resourceVersion")));
+  patch.Add(PatchOperation("add", "/stringData").Set("value", added));
+  return Request("PATCH", path, patch.Text()).status();
 }
 
 absl::Status KubernetesApi::DeletePod(const PodState& pod) {
-  const Json options = Json::Object().Set("preconditions", Json::Object().Set("uid", pod.uid));
+  Json options = Json::Object().Set("preconditions", Json::Object().Set("uid", pod.uid));
+  if (stop_seconds_ > 0) options.Set("gracePeriodSeconds", stop_seconds_);
   const std::string path = fmt::format("/api/v1/namespaces/{}/pods/{}", namespace_, PercentEncoded(pod.name));
   const absl::Status status = Request("DELETE", path, options.Text()).status();
   return absl::IsNotFound(status) ? absl::OkStatus() : status;

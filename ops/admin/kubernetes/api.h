@@ -5,11 +5,13 @@
 #include <chrono>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "ops/admin/base/command.h"
 #include "ops/admin/http/client.h"
+#include "ops/admin/kubernetes/release.h"
 #include "ops/admin/kubernetes/rollout_plan.h"
 
 namespace skein::admin {
@@ -20,24 +22,41 @@ struct ServiceState {
   std::string pod;  // that it selects; empty if none
 };
 
-// Errors are PermissionDenied, NotFound, FailedPrecondition if repeating the request is pointless, or else temporary.
-// After a response with Retry-After, the next request waits that long. Used by one thread.
+// Whether an error of the API means that the object, the account or its Role does not exist.
+inline bool IsMissingOrDenied(const absl::Status& status) {
+  return absl::IsNotFound(status) || absl::IsPermissionDenied(status) || absl::IsUnauthenticated(status);
+}
+
+// Errors are Unauthenticated, PermissionDenied, NotFound, FailedPrecondition if repeating the request is pointless, or
+// else temporary. After a response with Retry-After, the next request waits that long. Used by one thread.
 class KubernetesApi {
  public:
   // FailedPrecondition outside a pod that has a service account token.
   static absl::StatusOr<KubernetesApi> InCluster(const Arguments& arguments, std::chrono::seconds timeout);
 
+  // The pods have only their names until ReadPods fills them in.
+  absl::StatusOr<std::vector<StatefulSetState>> ReadSets(const std::vector<StatefulSetSize>& wanted);
   // `selector` matches the pods of all these StatefulSets.
-  absl::StatusOr<std::vector<StatefulSetState>> Read(const std::vector<std::string>& names,
-                                                     const std::string& selector);
+  absl::Status ReadPods(const std::string& selector, std::vector<StatefulSetState>* sets);
+  // Needs only the right to read the subresource `scale`.
+  absl::StatusOr<int> ReadSize(const std::string& set);
+  absl::StatusOr<bool> HasRunningPod(const std::string& selector);
+  // Whether the only pod of a Deployment is up to date and ready.
+  absl::StatusOr<bool> IsRolledOut(const std::string& deployment);
+
   // These fail if the StatefulSet has been changed, or the pod replaced, since it was read.
   absl::Status SetPartition(const StatefulSetState& set, int partition);
-  // Switches to the update strategy OnDelete. SetPartition switches back.
+  absl::Status SetSize(const StatefulSetState& set, int pods);
   absl::Status SetOnDelete(const StatefulSetState& set);
   absl::Status DeletePod(const PodState& pod);
-  // Gives up the ownership of the update strategy that these have taken. Otherwise Helm's server-side apply would
+  // Ends the ownership of fields that these methods or `kubectl scale` have taken. Otherwise a server-side apply would
   // report a conflict.
   absl::Status Disown(const std::string& set);
+  // Adds an event that `kubectl describe` shows.
+  absl::Status Warn(const StatefulSetState& set, std::string_view reason, const std::string& message);
+
+  // Adds these keys to a Secret, unless it already has a value for the first.
+  absl::Status CompleteSecret(const std::string& name, const std::vector<std::pair<std::string, std::string>>& keys);
 
   absl::StatusOr<ServiceState> ReadService(const std::string& name);
   // Replaces the selector. Fails if the Service has changed since it was read.
@@ -54,6 +73,7 @@ class KubernetesApi {
   std::string account_;  // the folder of the token
   std::chrono::steady_clock::time_point next_request_;
   std::string namespace_;
+  int64_t stop_seconds_ = 0;  // the grace period of DeletePod; 0: that of the pod, which includes the time for a drain
 };
 
 }  // namespace skein::admin

@@ -41,16 +41,45 @@ absl::StatusOr<std::optional<Address>> FindBackupSource(const Release& release) 
   return std::optional(serving->address);
 }
 
-absl::Status RestoreToTime(const Release& release, const Arguments& arguments, std::chrono::seconds timeout,
-                           Output& output) {
-  ASSIGN_OR_RETURN(const Access access, release.MakeAccess());
-  RETURN_IF_ERROR(release.AwaitHealthy(access, timeout, output));
-  RETURN_IF_ERROR(release.Ask(release.Pods().front(), {"PING"}).status());  // checks its identity
+absl::Status RestoreToTime(const Release& release, const Arguments& arguments, Output& output) {
   std::vector<std::string> words = {arguments.Value("--folder"), release.AddressOf(release.Pods().front()).Text()};
   for (const std::string option : {"--to-time", "--cluster-name"}) {
     if (arguments.Has(option)) words.push_back(option + "=" + arguments.Value(option));
   }
   return RunDataCommand(release, "restore", std::move(words), output);
+}
+
+absl::Status RestoreFromSeries(const Release& release, const Arguments& arguments, Output& output) {
+  const std::string folder = arguments.Value("--folder");
+  ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
+  ASSIGN_OR_RETURN(const std::unique_ptr<Store> store, OpenStore(folder, retry_limit, &output));
+  ASSIGN_OR_RETURN(const auto lock, store->Lock());
+  std::string name = arguments.Value("--name");
+  if (name.empty()) {
+    // A folder on a volume is named after the release, so its clusters succeed each other. A bucket may be shared.
+    ASSIGN_OR_RETURN(name, LatestBackup(*store, std::nullopt, /*any_cluster=*/!IsUrl(folder)));
+  }
+  const std::string path = store->Child(name)->Text();
+  output.Say("Restoring " + path + ".");
+  return RunDataCommand(release, "restore", {path, release.AddressOf(release.Pods().front()).Text()}, output);
+}
+
+// One pod with the mark is enough for true. False needs the answers of all pods.
+absl::StatusOr<bool> WasRestored(const Release& release) {
+  absl::Status status;
+  for (const std::string& pod : release.Pods()) {
+    const absl::StatusOr<Reply> info = release.Ask(pod, {"CLUSTER", "INFO"});
+    status.Update(info.status());
+    if (!info.ok()) continue;
+    const std::string restored = InfoField(info->text, "cluster_restored");
+    if (restored == "yes") return true;
+    if (restored.empty()) {
+      status.Update(absl::FailedPreconditionError(
+          pod + " runs an earlier release, so the cluster is not new. Remove 'restore' from the chart's values"));
+    }
+  }
+  RETURN_IF_ERROR(status);
+  return false;
 }
 
 }  // namespace
@@ -92,23 +121,29 @@ absl::Status RunFollower(const Release& release, const Arguments& arguments, Out
 
 absl::Status RunInitialRestore(const Release& release, const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const int64_t timeout, arguments.Integer("--timeout", 3600, 0, 86400));
-  const std::string folder = arguments.Value("--folder");
-  if (folder.empty()) return absl::InvalidArgumentError("restore needs --folder");
-  if (arguments.Has("--to-time")) return RestoreToTime(release, arguments, std::chrono::seconds(timeout), output);
-  ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
-  ASSIGN_OR_RETURN(const std::unique_ptr<Store> store, OpenStore(folder, retry_limit, &output));
-  ASSIGN_OR_RETURN(const auto lock, store->Lock());
-  std::string name = arguments.Value("--name");
-  if (name.empty()) {
-    // A folder on a volume is named after the release, so its clusters succeed each other. A bucket may be shared.
-    ASSIGN_OR_RETURN(name, LatestBackup(*store, std::nullopt, /*any_cluster=*/!IsUrl(folder)));
+  if (arguments.Value("--folder").empty()) return absl::InvalidArgumentError("restore needs --folder");
+  bool restored = WasRestored(release).value_or(false);  // A restored cluster need not be healthy.
+  if (!restored) {
+    ASSIGN_OR_RETURN(const Access access, release.MakeAccess());
+    RETURN_IF_ERROR(release.AwaitHealthy(access, std::chrono::seconds(timeout), output));
+    RETURN_IF_ERROR(Patience(std::chrono::seconds(timeout), &output).Retry([&]() -> absl::Status {
+      ASSIGN_OR_RETURN(restored, WasRestored(release));
+      return absl::OkStatus();
+    }));
   }
-  ASSIGN_OR_RETURN(const Access access, release.MakeAccess());
-  RETURN_IF_ERROR(release.AwaitHealthy(access, std::chrono::seconds(timeout), output));
-  const std::string path = store->Child(name)->Text();
-  RETURN_IF_ERROR(release.Ask(release.Pods().front(), {"PING"}).status());  // checks its identity
-  output.Say("Restoring " + path + ".");
-  return RunDataCommand(release, "restore", {path, release.AddressOf(release.Pods().front()).Text()}, output);
+  if (restored) {
+    output.Say("This cluster has already been restored, so nothing was loaded.");
+    return absl::OkStatus();
+  }
+  RETURN_IF_ERROR(arguments.Has("--to-time") ? RestoreToTime(release, arguments, output)
+                                             : RestoreFromSeries(release, arguments, output));
+  // The mark spreads by itself, but only a reply confirms that a node has saved it.
+  return Patience(std::chrono::seconds(timeout), &output).Retry([&] {
+    absl::Status status;
+    for (const std::string& pod : release.Pods())
+      status.Update(release.Ask(pod, {"CLUSTER", "MARK-RESTORED"}).status());
+    return status;
+  });
 }
 
 }  // namespace skein::admin

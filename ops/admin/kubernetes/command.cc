@@ -20,7 +20,7 @@ absl::Status RunReleaseTest(const Release& release, const Arguments& arguments, 
   access.password = passwords.current;
   RETURN_IF_ERROR(release.AwaitHealthy(access, std::chrono::seconds(timeout), output));
 
-  Address address{arguments.Value("--service", release.domain), kPodClientPort};
+  Address address{arguments.Value("--service", release.domain), release.port};
   const std::string value = ops::TimeText(storage::WallClock());
   const Words write = {"SET", kKey, value, "EX", "60"};
   ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(address, access));
@@ -50,7 +50,8 @@ struct KubernetesAction {
 constexpr KubernetesAction kKubernetesActions[] = {
     {"resize", true, RunResize},        {"roll", true, RunRollout},           {"secrets", false, WritePodSecrets},
     {"reload", false, WatchPodSecrets}, {"backup", true, RunScheduledBackup}, {"restore", true, RunInitialRestore},
-    {"test", true, RunReleaseTest},     {"route", false, RunServiceRouter},   {"follow", true, RunFollower}};
+    {"test", true, RunReleaseTest},     {"route", false, RunServiceRouter},   {"follow", true, RunFollower},
+    {"await", false, AwaitController},  {"pre-stop", false, RunPreStopHook}};
 
 absl::Status RunKubernetes(const Arguments& arguments, Output& output) {
   const std::string& name = arguments.operands()[0];
@@ -83,24 +84,34 @@ Command KubernetesCommand() {
               "Actions:\n"
               "  resize    drain and remove the pods beyond the sizes of --set\n"
               "  roll      restart outdated pods one at a time or in batches, while all others are healthy\n"
+              "  await     wait until the controller, the Deployment --name, has finished\n"
+              "  pre-stop  delay the end of the pod $POD_NAME; if it is being removed, until it is drained\n"
               "  route     point --service at --pod whenever its node is the primary\n"
               "  secrets   write the node's ACL file from the mounted Secrets\n"
               "  reload    keep applying changed Secrets to the node of this pod\n"
               "  backup    add a backup to --folder, and delete the oldest ones\n"
               "  follow    archive every change in --folder, until it is stopped\n"
-              "  restore   load a backup from --folder into the empty cluster\n"
+              "  restore   load a backup from --folder into the empty cluster, unless that was done before\n"
               "  test      check every node, then write and read a key\n\n"
               "Passwords and certificates come from --files. --dry-run and the options below it do not apply.\n",
           .options = {{"--files", "DIR", "where the Secrets are mounted (/etc/skein)"},
                       {"--domain", "NAME", "the DNS name of the headless Service"},
                       {"--set", "NAME=PODS", "a StatefulSet and its size; repeatable"},
                       {"--replicas", "N", "the replicas of each primary (0)"},
-                      {"--primaries", "N", "resize: the new number of primaries"},
-                      {"--grace", "SECONDS", "resize: how long drained pods keep redirecting clients (10)"},
+                      {"--port", "PORT", "the client port of the pods (6379)"},
+                      {"--primaries", "N", "resize, --watch: the new number of primaries"},
+                      {"--grace", "SECONDS", "how long drained or terminating pods keep serving clients (10)"},
                       {"--selector", "LABELS", "roll: the labels of the pods"},
                       {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
-                      {"--batch-size", "N", "roll: the most pods to restart at once, or 0 for as many as is safe (1)"},
-                      {"--folder", "DIR", "for generated files (secrets, reload); folder or S3 URL (backup, restore)"},
+                      {"--watch", "CHECKSUM",
+                       "roll: keep running, as the controller of the StatefulSets with this checksum"},
+                      {"--batch-size", "N", "--watch: the most pods to restart at once; 0: as many as is safe (1)"},
+                      {"--stop-timeout", "SECONDS", "roll: the grace period of the pods that it deletes (their own)"},
+                      {"--resize-job", "LABELS", "--watch: do not resize while a pod with these labels runs"},
+                      {"--secret", "NAME", "--watch: the Secret for --generate"},
+                      {"--generate", "KEY", "--watch: give this key a random value if it has none; repeatable"},
+                      {"--first-set", "NAME", "pre-stop: the StatefulSet that has pods at every size of the release"},
+                      {"--folder", "DIR", "for generated files, or the folder or S3 URL of the backups"},
                       {"--interval", "SECONDS", "reload: the time between checks (10)"},
                       {"--keep", "N", "backup: how many backups to keep (7)"},
                       {"--shared-state", "", "backup: include the shared users and settings"},
@@ -108,10 +119,10 @@ Command KubernetesCommand() {
                       {"--snapshot-hours", "HOURS", "follow: the time between snapshots (24)"},
                       {"--to-time", "TIME", "restore: load what follow has archived, as of this time"},
                       {"--cluster-name", "NAME", "restore: the cluster, if several were archived at that time"},
-                      {"--name", "NAME", "restore: the backup to load (the newest)"},
+                      {"--name", "NAME", "restore: the backup to load (the newest); await: the Deployment"},
                       {"--service", "NAME", "test, route: the Service of the clients"},
                       {"--pod", "NAME", "route: the name of this pod"},
-                      {"--account", "DIR", "roll, route: where the service account is mounted"},
+                      {"--account", "DIR", "where the service account is mounted"},
                       {"--timeout", "SECONDS", "test, restore: the longest wait for a healthy cluster (180, 3600)"}},
           .examples = {"skein-admin kubernetes test --domain kv-skein-nodes --set kv-skein=6 --replicas 1"},
           .run = RunKubernetes};

@@ -47,9 +47,31 @@ TEST(ResizePlan, ContinuesOrCancelsAnEarlierRun) {
   EXPECT_THAT(PlanFor(4, 2, status).drains, ElementsAre(Drain{"kv-2", "CANCEL"}, Drain{"kv-3", "CANCEL"}));
 }
 
+TEST(ResizePlan, ForgetsRemovedPodsOnlyIfTheyHeldNothing) {
+  const std::string fifth = "id4 10.0.0.4:6379@16379,kv-4.nodes master,fail - 0 0 1 disconnected";
+  const auto sixth = [](const std::string& primary) {
+    return "\nid5 10.0.0.5:6379@16379,kv-5.nodes slave,fail " + primary + " 0 0 1 disconnected\n";
+  };
+  for (const char* primary : {"id0", "id4"}) {
+    const ResizePlan plan = PlanFor(4, 2, "", fifth + sixth(primary));
+    EXPECT_THAT(plan.forget, ElementsAre("id4", "id5"));
+    EXPECT_THAT(plan.drains, IsEmpty());
+    EXPECT_THAT(plan.waits, IsEmpty());
+    EXPECT_THAT(plan.leaving, IsEmpty());
+  }
+  const std::string text = NodeLine(0, "-", "0-99") + fifth + " 100-16383" + sixth("id4");
+  const ResizePlan plan = PlanResize(*ClusterMap::Parse(text, {"kv-0", 1}), "", {{"kv", 1}}, 1);
+  EXPECT_THAT(plan.gone, IsEmpty());
+  EXPECT_THAT(plan.waits, ::testing::Contains(::testing::HasSubstr("kv-5 is down and may have the only copy")));
+}
+
 // One letter for each pod: o outdated, n new, both ready; O and N are not ready; D is outdated and disposable.
 StatefulSetState SetOf(const std::string& name, std::string_view pods, int partition, bool complete = false) {
-  StatefulSetState set{name, 1, partition, true, complete, true, {}};
+  StatefulSetState set;
+  set.name = name;
+  set.partition = partition;
+  set.observed = true;
+  set.complete = complete;
   for (const char letter : pods) {
     PodState& pod = set.pods.emplace_back();
     pod.name = PodName(name, static_cast<int>(set.pods.size()) - 1);
@@ -114,21 +136,27 @@ StatefulSetState OnDelete(const std::string& name, std::string_view pods) {
   return set;
 }
 
-TEST(RolloutPlan, BatchesUseOnDeleteOnlyWhilePodsAreOutdated) {
-  std::vector<StatefulSetState> sets = {OnDelete("a", "on"), SetOf("b", "oo", 2)};
-  EXPECT_THAT(PlanRollout(sets, true), Step(Kind::kSetOnDelete, 1, 0));
+TEST(RolloutPlan, TheControllerKeepsOnDelete) {
+  EXPECT_THAT(PlanDeletions({OnDelete("a", "on"), SetOf("b", "oo", 2)}), Step(Kind::kSetOnDelete, 1, 0));
+  EXPECT_EQ(PlanDeletions({OnDelete("a", "nN")}).reason, "a-1 is not ready");
+  std::vector<StatefulSetState> sets = {OnDelete("a", "nn"), OnDelete("b", "oo")};
+  EXPECT_THAT(PlanDeletions(sets), Step(Kind::kRestartBatch, 1, 1));
   sets[1].selected = false;
-  EXPECT_THAT(PlanRollout(sets, true), Step(Kind::kRestartBatch, 0, 0));
-  EXPECT_THAT(PlanRollout({OnDelete("a", "nN")}, true), Step(Kind::kSetPartition, 0, 0));
-  // A rollout without batches takes over, and holds back the outdated pods.
-  EXPECT_THAT(PlanRollout({OnDelete("a", "non")}), Step(Kind::kSetPartition, 0, 2));
+  EXPECT_EQ(PlanDeletions(sets).kind, Kind::kDone);
+}
+
+TEST(RolloutPlan, ACrashedPodDoesNotGetARevisionThatCannotStart) {
+  std::vector<StatefulSetState> sets = {OnDelete("a", "DoN")};
+  EXPECT_THAT(PlanDeletions(sets), Step(Kind::kDeletePod, 0, 0));
+  sets[0].pods[2].disposable = true;
+  EXPECT_EQ(PlanDeletions(sets).reason, "a-2 is not ready");
 }
 
 TEST(RolloutPlan, ABatchWaitsForTheLastButRepairsInAnyOrder) {
-  EXPECT_EQ(PlanRollout({OnDelete("a", "oo"), OnDelete("b", "No")}, true).reason, "b-0 is not ready");
-  EXPECT_THAT(PlanRollout({OnDelete("a", "DONo")}, true), Step(Kind::kDeletePod, 0, 0));
-  EXPECT_THAT(PlanRollout({OnDelete("a", "Ono")}, true), Step(Kind::kRestartBatch, 0, 0));
-  EXPECT_EQ(PlanRollout({OnDelete("a", "OOo")}, true).reason, "a-0 is not ready");
+  EXPECT_EQ(PlanDeletions({OnDelete("a", "oo"), OnDelete("b", "No")}).reason, "b-0 is not ready");
+  EXPECT_THAT(PlanDeletions({OnDelete("a", "DONo")}), Step(Kind::kDeletePod, 0, 0));
+  EXPECT_THAT(PlanDeletions({OnDelete("a", "Ono")}), Step(Kind::kRestartBatch, 0, 0));
+  EXPECT_EQ(PlanDeletions({OnDelete("a", "OOo")}).reason, "a-0 is not ready");
 }
 
 TEST(FindUnhealthy, NeedsAllSlotsAndSynchronizedReplicas) {

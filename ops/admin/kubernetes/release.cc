@@ -1,9 +1,12 @@
 #include "ops/admin/kubernetes/release.h"
 
+#include <openssl/rand.h>
+
 #include <algorithm>
 
 #include "bus/util/secret_text.h"
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
@@ -37,6 +40,12 @@ absl::StatusOr<std::string> AskHostName(Connection& connection) {
 
 }  // namespace
 
+absl::StatusOr<std::string> GeneratePassword() {
+  unsigned char bytes[32];
+  if (RAND_bytes(bytes, sizeof(bytes)) != 1) return absl::InternalError("OpenSSL cannot generate a password");
+  return fmt::format("{:02x}", fmt::join(bytes, ""));
+}
+
 void WarnOfStrayCharacters(const Passwords& passwords, Output& output) {
   if (const std::string cause = DescribeStoredPassword(passwords.current); !cause.empty()) {
     output.Warn(fmt::format(
@@ -56,6 +65,8 @@ absl::StatusOr<Release> Release::FromArguments(const Arguments& arguments) {
   release.domain = arguments.Value("--domain");
   ASSIGN_OR_RETURN(const int64_t replicas, arguments.Integer("--replicas", 0, 0, 100));
   release.replicas = static_cast<int>(replicas);
+  ASSIGN_OR_RETURN(const int64_t port, arguments.Integer("--port", release.port, 1, 65535));
+  release.port = static_cast<uint16_t>(port);
   for (const std::string& text : arguments.Values("--set")) {
     const std::vector<std::string_view> parts = Split(text, "=");
     const std::optional<uint64_t> pods = parts.size() == 2 ? ops::ParseNumber(parts[1], kMaxPodsInSet) : std::nullopt;
@@ -108,10 +119,12 @@ absl::StatusOr<Access> Release::MakeAccess(bool verify) const {
 
 absl::StatusOr<Reply> Release::Ask(const std::string& pod, const Words& words) const {
   ASSIGN_OR_RETURN(const Access access, MakeAccess());
-  ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(AddressOf(pod), access));
+  if (pod_ips.has_value() && !pod_ips->contains(pod)) return absl::UnavailableError(pod + " is not running");
+  const std::string host = AddressOf(pod).host;
+  const Address address{pod_ips.has_value() ? pod_ips->at(pod) : host, port};
+  ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(address, access));
   // A cached DNS record can lead to a pod of another release that has taken over the IP address.
   ASSIGN_OR_RETURN(const std::string announced, AskHostName(*connection));
-  const std::string& host = connection->address().host;
   if (announced != host && !announced.starts_with(host + ".")) {
     return absl::UnavailableError(fmt::format("{} leads to another node, whose host name is '{}'", host, announced));
   }

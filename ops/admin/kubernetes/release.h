@@ -3,6 +3,8 @@
 #define SKEIN_OPS_ADMIN_KUBERNETES_RELEASE_H_
 
 #include <chrono>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,8 +14,6 @@
 #include "ops/admin/rolling.h"
 
 namespace skein::admin {
-
-inline constexpr uint16_t kPodClientPort = 6379;
 
 struct StatefulSetSize {
   std::string name;
@@ -31,6 +31,9 @@ struct Passwords {
   bool operator==(const Passwords&) const = default;
 };
 
+// 256 random bits, in hexadecimal.
+absl::StatusOr<std::string> GeneratePassword();
+
 // Warns of characters that an editor may have added. They stay part of the password, since clients may be sending them.
 void WarnOfStrayCharacters(const Passwords& passwords, Output& output);
 
@@ -40,10 +43,13 @@ struct Release {
   std::string domain;  // of the headless Service
   std::vector<StatefulSetSize> sets;
   int replicas = 0;  // of each primary
+  uint16_t port = 6379;
+  // The IP address of each pod that has one, if the Kubernetes API has been asked. Otherwise pods are found by DNS.
+  std::optional<std::map<std::string, std::string>> pod_ips;
 
   static absl::StatusOr<Release> FromArguments(const Arguments& arguments);
 
-  Address AddressOf(const std::string& pod) const { return {pod + "." + domain, kPodClientPort}; }
+  Address AddressOf(const std::string& pod) const { return {pod + "." + domain, port}; }
   std::vector<std::string> Pods() const;
 
   // The content of a mounted file, such as "secret/password". Empty if it does not exist.

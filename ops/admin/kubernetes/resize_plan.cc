@@ -37,6 +37,11 @@ class ResizePlanner {
         plan_.forget.push_back(id);
         continue;
       }
+      if (member.leaves && member.node->failed && HoldsNothing(*member.node)) {
+        plan_.gone.push_back(member.pod);
+        plan_.forget.push_back(id);
+        continue;
+      }
       PlanDrain(member);
       PlanWaits(member);
       if (member.leaves) plan_.forget.push_back(id);
@@ -47,6 +52,12 @@ class ResizePlanner {
 
  private:
   bool IsDraining(const Node& node) const { return draining_.find(node.id) != std::string::npos; }
+
+  // A replica may have the last copy of its shard unless the primary is running.
+  bool HoldsNothing(const Node& node) const {
+    const auto primary = members_.find(node.shard());
+    return primary == members_.end() || primary->second.node->slots.none() || !primary->second.node->failed;
+  }
 
   void Add(const Node& node, const std::vector<StatefulSetSize>& sets) {
     PodNode& member = members_[node.id];
@@ -98,7 +109,9 @@ class ResizePlanner {
     const Node& node = *member.node;
     if (member.leaves && node.failed) {
       plan_.waits.push_back(
-          fmt::format("{} is down. If it is permanently lost, run CLUSTER FORGET {}", member.pod, node.id));
+          fmt::format("{} is down and may have the only copy of its keys. If the pod has been removed, bring it back "
+                      "with kubectl scale. If it is permanently lost, run CLUSTER FORGET {}",
+                      member.pod, node.id));
     }
     if (node.slots.any() && (member.leaves || !member.keeps_slots)) {
       plan_.waits.push_back(member.pod + " still has slots");

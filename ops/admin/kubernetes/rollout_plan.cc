@@ -18,15 +18,23 @@ int NextOrdinal(const StatefulSetState& set) {
   return ordinal;
 }
 
-std::optional<RolloutStep> PlanStrategy(const std::vector<StatefulSetState>& sets, bool batches) {
-  for (size_t i = 0; i < sets.size(); ++i) {
-    const int next = NextOrdinal(sets[i]);
-    const bool on_delete = batches && sets[i].selected && next >= 0;
-    if (on_delete == sets[i].on_delete) continue;
-    return on_delete ? RolloutStep{StepKind::kSetOnDelete, i, 0, ""}
-                     : RolloutStep{StepKind::kSetPartition, i, next + 1, ""};
+std::optional<RolloutStep> AwaitObserved(const std::vector<StatefulSetState>& sets) {
+  for (const StatefulSetState& set : sets) {
+    if (!set.observed) return WaitFor("Kubernetes has not processed the change of " + set.name + " yet");
   }
   return std::nullopt;
+}
+
+// Whether an updated pod is down while none is ready.
+bool IsRevisionSuspect(const std::vector<StatefulSetState>& sets) {
+  bool down = false;
+  for (const StatefulSetState& set : sets) {
+    for (const PodState& pod : set.pods) {
+      if (!pod.outdated && pod.ready) return false;
+      down |= !pod.outdated && pod.disposable;
+    }
+  }
+  return down;
 }
 
 // The ordinal of the pod to update next, or -1. Where the order is free, pods that are down or unready go first.
@@ -90,14 +98,23 @@ std::string FindUnreadyPod(const std::vector<StatefulSetState>& sets, const std:
   return "";
 }
 
-RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets, bool batches) {
-  for (const StatefulSetState& set : sets) {
-    if (!set.observed) return WaitFor("Kubernetes has not processed the change of " + set.name + " yet");
+RolloutStep PlanDeletions(const std::vector<StatefulSetState>& sets) {
+  if (std::optional<RolloutStep> step = AwaitObserved(sets)) return *std::move(step);
+  for (size_t i = 0; i < sets.size(); ++i) {
+    if (!sets[i].on_delete) return {StepKind::kSetOnDelete, i, 0, ""};
   }
-  if (std::optional<RolloutStep> step = PlanStrategy(sets, batches)) return *std::move(step);
+  // A node that has crashed restarts by itself, which it could not do with a broken revision.
+  if (std::optional<RolloutStep> step = PlanRepair(sets); step && !IsRevisionSuspect(sets)) return *std::move(step);
+  if (std::optional<RolloutStep> step = PlanRestart(sets)) return *std::move(step);
+  const std::string unready = FindUnreadyPod(sets);
+  return unready.empty() ? RolloutStep() : WaitFor(unready + " is not ready");
+}
+
+RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets) {
+  if (std::optional<RolloutStep> step = AwaitObserved(sets)) return *std::move(step);
   if (std::optional<RolloutStep> step = PlanRepair(sets)) return *std::move(step);
   for (const StatefulSetState& set : sets) {
-    if (const int next = NextOrdinal(set); !set.on_delete && next >= set.partition) {
+    if (const int next = NextOrdinal(set); next >= set.partition) {
       return WaitFor(set.pods[next].name + " is about to be restarted");
     }
   }

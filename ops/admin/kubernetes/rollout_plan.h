@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_KUBERNETES_ROLLOUT_PLAN_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,8 @@ struct PodState {
   bool outdated = false;    // has another revision than the StatefulSet's template
   bool ready = false;       // passes its readiness probe
   bool disposable = false;  // its node is not running, and deleting the pod deletes no data
+
+  bool terminating = false;
 };
 
 struct StatefulSetState {
@@ -27,6 +30,13 @@ struct StatefulSetState {
   bool selected = true;        // this rollout updates it
   std::vector<PodState> pods;  // by ordinal
   bool on_delete = false;      // there is no partition: Kubernetes updates exactly the pods that are deleted
+
+  std::string uid;
+  std::string version;              // changes with the specification or the status
+  std::string revision;             // of the template
+  std::string checksum;             // of the chart's values that it was rendered from
+  bool has_stray_owner = false;     // see KubernetesApi::Disown
+  std::map<int, PodState> surplus;  // the pods beyond its size, by ordinal
 };
 
 struct RolloutStep {
@@ -46,13 +56,16 @@ struct RolloutStep {
   std::string reason;  // of kWait
 };
 
+// For the Job of charts before 0.5.0, which lowers partitions.
+//
 // At the end, every up-to-date StatefulSet has partition 0. Otherwise Kubernetes would ignore later changes, such as
 // that of `kubectl rollout restart`, and still report success. With several zones the partitions stay raised, because
 // Kubernetes would stop a pod in each zone at once, and those can be all copies of a shard.
-//
-// A partition can release pods only in the order of their ordinals. With `batches`, a StatefulSet therefore has the
-// strategy OnDelete for as long as it has outdated pods.
-RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets, bool batches = false);
+RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets);
+
+// For the controller, which deletes pods. The StatefulSets keep the strategy OnDelete, so Kubernetes restarts nothing
+// by itself, and they never differ from what was applied. kDone means that all pods are also ready.
+RolloutStep PlanDeletions(const std::vector<StatefulSetState>& sets);
 
 // The name of a pod other than `except` that is not ready; empty if there is none.
 std::string FindUnreadyPod(const std::vector<StatefulSetState>& sets, const std::string& except = "");

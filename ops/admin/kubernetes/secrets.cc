@@ -1,10 +1,13 @@
 // skein-admin kubernetes secrets and reload: turn the mounted Secrets into files that the node reads at startup, and
 // apply changes to the running node.
-#include <openssl/rand.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include <memory>
 
 #include "bus/util/secret_text.h"
 #include "fmt/format.h"
-#include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/manifest.h"
@@ -34,6 +37,31 @@ std::string PasswordRule(const std::string& password) {
   return rule;
 }
 
+bool HasRootCertificate(const std::string& pem) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())),
+                                                        BIO_free);
+  bool found = false;
+  while (input != nullptr && !found) {
+    const std::unique_ptr<X509, decltype(&X509_free)> certificate(
+        PEM_read_bio_X509(input.get(), nullptr, nullptr, nullptr), X509_free);
+    if (certificate == nullptr) break;
+    found = (X509_get_extension_flags(certificate.get()) & EXFLAG_SS) != 0;
+  }
+  ERR_clear_error();
+  return found;
+}
+
+// The chart mounts the certificate chain as ca.crt if the Secret lacks that key.
+absl::Status CheckMountedAuthority(const Release& release) {
+  ASSIGN_OR_RETURN(const std::string chain, release.ReadFile("tls/tls.crt"));
+  ASSIGN_OR_RETURN(const std::string authority, release.ReadFile("tls/ca.crt"));
+  if (chain.empty() || (!authority.empty() && (authority != chain || HasRootCertificate(chain))))
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "the TLS Secret's key 'ca.crt' is missing or empty, so the nodes cannot verify each other. Add the root "
+      "certificate under that key, or set the chart's value tls.ca to a Secret or ConfigMap that has it");
+}
+
 class SecretFiles {
  public:
   SecretFiles(const Release* release, const Arguments& arguments)
@@ -43,9 +71,7 @@ class SecretFiles {
   absl::StatusOr<std::string> OwnPassword() const {
     absl::StatusOr<std::string> stored = fs_.ReadFile(folder_ + "/password", kMaxGeneratedBytes);
     if (!absl::IsNotFound(stored.status())) return stored;
-    unsigned char bytes[32];
-    if (RAND_bytes(bytes, sizeof(bytes)) != 1) return absl::InternalError("OpenSSL cannot generate a password");
-    std::string password = fmt::format("{:02x}", fmt::join(bytes, ""));
+    ASSIGN_OR_RETURN(std::string password, GeneratePassword());
     RETURN_IF_ERROR(fs_.ReplaceFile(folder_ + "/password", password));
     return password;
   }
@@ -77,7 +103,7 @@ class SecretFiles {
     ASSIGN_OR_RETURN(Access access, release_->MakeAccess(/*verify=*/false));
     access.user = kReloadUser;
     ASSIGN_OR_RETURN(access.password, OwnPassword());
-    const auto connection = Connection::Open({"127.0.0.1", kPodClientPort}, access);
+    const auto connection = Connection::Open({"127.0.0.1", release_->port}, access);
     // The node may be down because of the files that it has.
     if (IsConnectionRefused(connection.status())) RETURN_IF_ERROR(Write(secrets));
     RETURN_IF_ERROR(connection.status());
@@ -109,6 +135,7 @@ class SecretFiles {
 absl::Status WritePodSecrets(const Release& release, const Arguments& arguments, Output& /*output*/) {
   const SecretFiles files(&release, arguments);
   ASSIGN_OR_RETURN(const PodSecrets secrets, files.Read());
+  RETURN_IF_ERROR(CheckMountedAuthority(release));
   return files.Write(secrets);
 }
 

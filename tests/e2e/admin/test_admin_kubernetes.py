@@ -2,13 +2,16 @@
 
 import hashlib
 import pathlib
+import subprocess
 import time
 
 import pytest
 
+import resp
 from conftest import skein_only
-from support import object_store
-from support.admin_tool import admin
+from support import harness, object_store
+from support.admin_tool import Factory, admin
+from support.waits import await_that
 
 pytestmark = skein_only
 
@@ -57,3 +60,45 @@ def test_stray_characters_stay_in_the_password_with_a_warning(tmp_path: pathlib.
     said = admin("kubernetes", "secrets", "--files", tmp_path, "--folder", tmp_path)
     assert ("'%s' %s" % (key, cause) in said and "sesame" not in said) if cause else said == ""
     assert hashlib.sha256(stored.removesuffix(b"\n")).hexdigest() in (tmp_path / "users.acl").read_text()
+
+
+def test_a_chain_replaces_a_missing_ca_only_if_it_has_its_root(tmp_path: pathlib.Path) -> None:
+    def start_with(chain: str, code: int) -> str:
+        for name in ("tls.crt", "ca.crt"):
+            (tmp_path / "tls" / name).write_text(chain)
+        return admin("kubernetes", "secrets", "--files", tmp_path, "--folder", tmp_path, code=code)
+
+    for folder in ("secret", "tls"):
+        (tmp_path / folder).mkdir()
+    (tmp_path / "secret" / "password").write_text("sesame")
+    object_store.self_signed(tmp_path)
+    leaf = subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=leaf", "-keyout",
+                           "leaf.key", "-CA", "ca.crt", "-CAkey", "ca.key"], cwd=tmp_path, capture_output=True,
+                          text=True, check=True).stdout
+    assert "key 'ca.crt' is missing" in start_with(leaf, 2)
+    assert start_with(leaf + (tmp_path / "ca.crt").read_text(), 0) == ""
+
+
+def test_the_mark_of_a_restore_belongs_to_the_cluster(make_node: Factory) -> None:
+    def is_marked(node: harness.Node) -> bool:
+        return bool(node.cluster_info()["cluster_restored"] == "yes")
+
+    first, early, late = (make_node().start() for _ in range(3))
+    with pytest.raises(resp.Error, match="has not formed"):
+        first.call("CLUSTER", "MARK-RESTORED")
+    first.take_all_slots()
+    first.call("CLUSTER", "MEET", "127.0.0.1", early.port)
+    await_that(lambda: early.cluster_info()["cluster_id"])
+    assert not is_marked(first)
+    first.call("CLUSTER", "MARK-RESTORED")
+    first.kill()
+    first.start()
+    late.call("CLUSTER", "MEET", "127.0.0.1", first.port)
+    await_that(lambda: all(map(is_marked, (first, early, late))))
+
+    first.kill()
+    early.kill()
+    late.call("CLUSTER", "RESET", "HARD")
+    late.take_all_slots()
+    await_that(lambda: late.cluster_info()["cluster_id"])
+    assert not is_marked(late)

@@ -1,0 +1,93 @@
+#include "ops/admin/kubernetes/size_keeper.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+
+bool SizeKeeper::Observation::Update(const std::string& value) {
+  if (value == value_) return false;
+  value_ = value;
+  since_ = std::chrono::steady_clock::now();
+  return true;
+}
+
+absl::StatusOr<std::string> SizeKeeper::Advance(const std::vector<StatefulSetState>& sets) {
+  std::string sizes;
+  bool has_surplus = false;
+  std::map<std::string, std::string>& ips = live_.pod_ips.emplace();
+  for (size_t i = 0; i < sets.size(); ++i) {
+    live_.sets[i].pods = std::max(wanted_[i].pods, static_cast<int>(sets[i].pods.size()));
+    for (const PodState& pod : sets[i].pods) ips[pod.name] = pod.ip;
+    for (const auto& [ordinal, pod] : sets[i].surplus) ips[pod.name] = pod.ip;
+    sizes += fmt::format("{} ", sets[i].pods.size());
+    has_surplus |= !sets[i].surplus.empty();
+  }
+  std::erase_if(ips, [](const auto& entry) { return entry.second.empty(); });
+  const bool changed = sizes_.Update(sizes);
+  fits_ = fits_ && !changed && !has_surplus;
+  StopWaitingPod(sets);
+  ASSIGN_OR_RETURN(std::string pending, UndoScaleDown(sets, changed));
+  if (!pending.empty() || fits_) return pending;
+  return FitCluster(has_surplus);
+}
+
+absl::StatusOr<std::string> SizeKeeper::UndoScaleDown(const std::vector<StatefulSetState>& sets, bool is_news) {
+  std::string pending;
+  for (size_t i = 0; i < sets.size(); ++i) {
+    const int size = static_cast<int>(sets[i].pods.size());
+    if (size >= wanted_[i].pods) continue;
+    pending = fmt::format(
+        "{} was scaled to {}, but the chart's values need {}. {}", sets[i].name, size, Count(wanted_[i].pods, "pod"),
+        size == 0 ? "Its pods stop without being drained, and keep their keys only if they have volumes"
+                  : "It will be scaled back. To shrink the cluster, lower primaries or replicasPerPrimary");
+    // The log has the same text, and the lack of an event must not prevent the repair.
+    if (is_news) api_->Warn(sets[i], "ScaledByHand", pending).IgnoreError();
+    // The preStop hooks must see the lower size first, or all of their pods would stop together.
+    if (size > 0 && sizes_.HasLasted(3 * options_.grace)) RETURN_IF_ERROR(api_->SetSize(sets[i], wanted_[i].pods));
+  }
+  return pending;
+}
+
+// The deletion of a pod cannot be revoked. One that waits for a drain that will not come must therefore be stopped.
+void SizeKeeper::StopWaitingPod(const std::vector<StatefulSetState>& sets) {
+  const PodState* next = nullptr;
+  bool others_ready = true;
+  for (size_t i = 0; i < sets.size(); ++i) {
+    for (const PodState& pod : sets[i].pods) {
+      if (pod.terminating) next = &pod;
+      others_ready &= pod.terminating || pod.ready;
+    }
+    if (!sets[i].pods.empty() || wanted_[i].pods == 0) continue;
+    for (const auto& [ordinal, pod] : sets[i].surplus) {
+      if (pod.terminating) next = &pod;
+    }
+  }
+  next_to_stop_.Update(next == nullptr ? "" : next->uid);
+  if (next == nullptr || !others_ready || !next_to_stop_.HasLasted(options_.grace)) return;
+  // A node that stops does not reply. If it has not stopped, the next round repeats the command.
+  live_.Ask(next->name, {"SHUTDOWN"}).IgnoreError();
+}
+
+absl::StatusOr<std::string> SizeKeeper::FitCluster(bool has_surplus) {
+  if (!options_.resize_job.empty()) {
+    // The hook runs before the next values are applied, so it knows a newer size than this controller.
+    ASSIGN_OR_RETURN(const bool hook_runs, api_->HasRunningPod(options_.resize_job));
+    if (hook_runs) return std::string("a Job is resizing the cluster");
+  }
+  if (!resizing_ && !has_surplus) {
+    // A resize without a need would cancel the drains that an operator has begun.
+    ASSIGN_OR_RETURN(const bool needed, resize_.IsNeeded());
+    fits_ = !needed;
+    if (fits_) return std::string();
+  }
+  resizing_ = true;
+  ASSIGN_OR_RETURN(const std::string pending, resize_.Advance());
+  resizing_ = !pending.empty();
+  if (resizing_) return pending;
+  return std::string(has_surplus ? "the removed pods are stopping" : "the nodes have yet to confirm the new size");
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,67 @@
+// The part of the controller that makes the cluster follow the size of its StatefulSets. README.md lists the cases.
+#ifndef SKEIN_OPS_ADMIN_KUBERNETES_SIZE_KEEPER_H_
+#define SKEIN_OPS_ADMIN_KUBERNETES_SIZE_KEEPER_H_
+
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "ops/admin/kubernetes/api.h"
+#include "ops/admin/kubernetes/resize.h"
+
+namespace skein::admin {
+
+class SizeKeeper {
+ public:
+  struct Options {
+    int primaries = 0;
+    std::chrono::seconds grace{0};  // longer than the preStop hook of a pod that is only restarting
+    std::string resize_job;         // the labels of the hook's pod
+  };
+
+  // `release` has the size of the chart's values. The pointers must outlive this object.
+  SizeKeeper(const Release& release, const Options& options, KubernetesApi* api, Output* output)
+      : wanted_(release.sets),
+        options_(options),
+        api_(api),
+        output_(output),
+        live_(release),
+        resize_(&live_, options.primaries, options.grace, output) {}
+  SizeKeeper(const SizeKeeper&) = delete;
+  SizeKeeper& operator=(const SizeKeeper&) = delete;
+
+  // `sets` are in the order of the release. Returns what has yet to happen, which is empty if the cluster fits them.
+  absl::StatusOr<std::string> Advance(const std::vector<StatefulSetState>& sets);
+
+ private:
+  // Remembers since when a value has been the same.
+  class Observation {
+   public:
+    // Returns whether the value has changed.
+    bool Update(const std::string& value);
+    bool HasLasted(std::chrono::seconds time) const { return std::chrono::steady_clock::now() - since_ >= time; }
+
+   private:
+    std::string value_;
+    std::chrono::steady_clock::time_point since_;
+  };
+
+  absl::StatusOr<std::string> UndoScaleDown(const std::vector<StatefulSetState>& sets, bool is_news);
+  void StopWaitingPod(const std::vector<StatefulSetState>& sets);
+  absl::StatusOr<std::string> FitCluster(bool has_surplus);
+
+  const std::vector<StatefulSetSize> wanted_;
+  const Options options_;
+  KubernetesApi* const api_;
+  Output* const output_;
+  Release live_;  // includes the pods that were added by hand
+  Resize resize_;
+  Observation sizes_;
+  Observation next_to_stop_;
+  bool fits_ = false;
+  bool resizing_ = false;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_KUBERNETES_SIZE_KEEPER_H_

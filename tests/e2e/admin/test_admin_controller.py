@@ -1,0 +1,94 @@
+"""The chart's controller and preStop hook, with real nodes that have no volumes. tests/deploy uses Kubernetes."""
+
+import pathlib
+from collections.abc import Iterator
+
+import pytest
+from redis.cluster import RedisCluster
+
+from conftest import skein_only
+from support.admin_tool import Factory
+from support.fake_kubernetes import StatefulSet
+
+pytestmark = [skein_only, pytest.mark.slow]
+KEYS = 100
+in_both_modes = pytest.mark.parametrize("pods", ["replica", "quorum"], indirect=True)
+
+
+@pytest.fixture
+def pods(make_node: Factory, tmp_path: pathlib.Path, request: pytest.FixtureRequest) -> Iterator[StatefulSet]:
+    """Two shards, of which the second is entirely on the last two pods."""
+    with StatefulSet(make_node, tmp_path, getattr(request, "param", "replica")) as made:
+        made.apply(1)
+        made.settle()
+        with RedisCluster(host="127.0.0.1", port=made.port) as client:
+            for number in range(KEYS):
+                client.set("key:%d" % number, number)
+        made.apply(2)
+        made.settle()
+        made.wait(lambda: b"joining_primaries:\r\n" in made.pods[0].node.call("CLUSTER", "DRAIN", "STATUS"))
+        await_all_keys(made)
+        yield made
+
+
+def await_all_keys(pods: StatefulSet) -> None:
+    pods.settle()
+    pods.wait(lambda: sum(pod.node.call("DBSIZE") for pod in pods.pods.values()) == 2 * KEYS)
+
+
+@in_both_modes
+def test_pods_that_are_deleted_at_once_are_drained_first(pods: StatefulSet) -> None:
+    pods.apply(1)
+    await_all_keys(pods)
+
+
+def test_a_change_reaches_all_pods_but_only_through_its_own_controller(pods: StatefulSet) -> None:
+    own, pods.checksum = pods.checksum, "other"
+    pods.revision = "second"
+    pods.wait(lambda: "has other values" in pods.state())
+    assert not any(pod.deleted for pod in pods.pods.values())
+    pods.checksum = own
+    await_all_keys(pods)
+
+
+def test_scaling_down_by_hand_is_reported_and_undone(pods: StatefulSet) -> None:
+    pods.size = 2
+    pods.wait(lambda: pods.size == 4)
+    await_all_keys(pods)
+    (event,) = pods.events
+    assert "kv was scaled to 2, but the chart's values need 4 pods" in event
+
+
+@in_both_modes
+def test_pods_that_were_added_by_hand_are_forgotten_dead_or_alive(pods: StatefulSet) -> None:
+    pods.size = 6
+    pods.settle()
+    pods.pods[5].node.kill()
+    pods.size = 4
+    await_all_keys(pods)
+
+
+def test_a_removed_shard_is_not_forgotten(pods: StatefulSet) -> None:
+    for ordinal in (2, 3):
+        pods.pods[ordinal].node.kill()
+    pods.apply(1)
+    pods.wait(lambda: "kv-2 is" in pods.state() and "still has slots" in pods.state())
+    assert pods.pods[0].node.cluster_info()["cluster_known_nodes"] == "4"
+
+
+def test_scaling_to_zero_stops_the_pods(pods: StatefulSet) -> None:
+    pods.size = 0
+    pods.wait(lambda: not pods.pods and pods.events)
+    assert pods.size == 0 and "only if they have volumes" in pods.events[0]
+
+
+def test_only_missing_secrets_are_generated(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    with StatefulSet(make_node, tmp_path) as pods:
+        pods.secret["cluster-secret"] = "given"
+        pods.apply(1, "--secret=kv", "--generate=cluster-secret", "--generate=password")
+        pods.wait(lambda: "password" in pods.secret)
+        password = pods.secret["password"]
+        pods.settle()
+        assert len(password) == 64 and pods.secret == {
+            "cluster-secret": "given", "password": password,
+            "auth.conf": "requirepass %s\nmasterauth %s\n" % (password, password)}
