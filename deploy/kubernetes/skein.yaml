@@ -59,7 +59,7 @@ data:
     port 6379
     cluster-port 16379
     http-port 9121
-    include /etc/skein/secret/auth.conf
+    include /etc/skein/secret/auth.con[f]
     cluster-secret-file /etc/skein/secret/cluster-secret
     cluster-seeds skein-nodes:16379
     cluster-node-timeout 5000
@@ -71,6 +71,24 @@ data:
     write-commit replica
     appendonly yes
     maxmemory 805306368
+---
+# Kubernetes refuses a change of these values, also where the chart cannot look at the installed release. Argo CD applies
+# this object first, and then stops.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: skein-fixed-values
+  labels:
+    app.kubernetes.io/instance: skein
+    app.kubernetes.io/name: skein
+    app.kubernetes.io/version: 0.5.0
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+immutable: true
+data:
+  zones: ""
+  tls: "false"
+  topology: "sharding=true"
 
 ---
 # Every pod, ready or not: how nodes find each other, and the names of the pods.
@@ -141,6 +159,8 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+    # Kubernetes restarts only the pods from this ordinal on.
+    rollingUpdate: {partition: 0}
   selector:
     matchLabels:
       app.kubernetes.io/name: skein
@@ -148,7 +168,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/config: 9b7810c434809b67726056c1cc0dbfa5c4d558a3340ecdf8e07c7e23b25289e3
+        checksum/config: 148ff73d6911ff0262f3868406def8659b3a2583d1799bdbe099b05d87fda002
       labels:
         app.kubernetes.io/instance: skein
         app.kubernetes.io/name: skein
@@ -205,6 +225,7 @@ spec:
             path: /livez
             port: http
           periodSeconds: 10
+          terminationGracePeriodSeconds: 60
           timeoutSeconds: 5
         name: skein
         ports:
@@ -241,6 +262,7 @@ spec:
             path: /livez
             port: http
           periodSeconds: 1
+          terminationGracePeriodSeconds: 60
           timeoutSeconds: 5
         volumeMounts:
         - mountPath: /data
@@ -324,9 +346,28 @@ spec:
           name: skein
         name: config
       - name: secret
-        secret:
+        projected:
           defaultMode: 288
-          secretName: skein
+          sources:
+          - secret:
+              name: skein
+              optional: true
+          - secret:
+              items:
+              - key: password
+                path: password
+              name: skein
+          - secret:
+              items:
+              - key: previous-password
+                path: previous-password
+              name: skein
+              optional: true
+          - secret:
+              items:
+              - key: cluster-secret
+                path: cluster-secret
+              name: skein
       - emptyDir:
           medium: Memory
           sizeLimit: 4Mi

@@ -51,7 +51,7 @@
 {{- if and $values.updateZone (not (has $values.updateZone $values.zones)) (not (and $values.witness.enabled (eq $values.updateZone "witness"))) }}
 {{- fail (printf "\n\nupdateZone: %s is none of the zones (%s)" $values.updateZone (join ", " $values.zones)) }}
 {{- end }}
-{{- if and $values.auth.existingSecret (or $values.auth.password $values.auth.previousPassword $values.auth.clusterSecret) }}
+{{- if and $values.auth.existingSecret (or $values.auth.password $values.auth.previousPassword (and $values.auth.clusterSecret $values.auth.secretKeys.clusterSecret)) }}
 {{- fail "\n\nauth: with existingSecret, password, previousPassword and clusterSecret come from that Secret; leave them empty" }}
 {{- end }}
 {{- range (splitList "\n" (trimSuffix "\n" $values.auth.clusterSecret)) }}
@@ -137,6 +137,9 @@
 {{- fail (printf "\n\n%s.loadBalancerSourceRanges: does not restrict a NodePort; set %s.type=LoadBalancer" $name $name) }}
 {{- end }}
 {{- end }}
+{{- if and .Values.networkPolicy.egress.enabled (not .Values.networkPolicy.enabled) }}
+{{- fail "\n\nnetworkPolicy.egress: needs networkPolicy.enabled=true" }}
+{{- end }}
 {{- if and .Values.serviceAccount.annotations (not .Values.serviceAccount.create) }}
 {{- fail "\n\nserviceAccount.annotations: needs serviceAccount.create=true" }}
 {{- end }}
@@ -148,6 +151,13 @@
 {{- end }}
 
 {{- define "skein.checkAuth" -}}
+{{- $keys := .Values.auth.secretKeys }}
+{{- if and (not .Values.auth.existingSecret) (ne (cat $keys.password $keys.previousPassword $keys.clusterSecret) "password previous-password cluster-secret") }}
+{{- fail "\n\nauth.secretKeys: names the keys of auth.existingSecret, which is not set" }}
+{{- else if and .Values.tls.ca.secretName .Values.tls.ca.configMapName }}
+{{- fail "\n\ntls.ca: give either secretName or configMapName, not both" }}
+{{- end }}
+{{- include "skein.checkSecretKeys" . }}
 {{- range $name, $password := pick .Values.auth "password" "previousPassword" }}
 {{- if regexMatch "[\r\n]" $password }}
 {{- fail (printf "\n\nauth.%s: contains a line break. With --set-file, save the file without a final newline or blank lines" $name) }}

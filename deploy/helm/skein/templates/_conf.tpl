@@ -20,7 +20,7 @@ port 6379
 {{- end }}
 cluster-port 16379
 http-port 9121
-include /etc/skein/secret/auth.conf
+include {{ include "skein.authFile" . }}
 cluster-secret-file /etc/skein/secret/cluster-secret
 cluster-seeds {{ include "skein.nodes" . }}:16379
 cluster-node-timeout {{ int .Values.nodeTimeout }}

@@ -85,7 +85,9 @@ The metadata and spec of a pod. Takes a dict:
 {{- end }}
 {{- /* Without fsGroup, the files of a Secret belong to root's group. */}}
 {{- $mode := hasKey .values.podSecurityContext "fsGroup" | ternary 0440 0444 }}
-{{- range .spec.volumes }}{{ with .secret }}{{ $_ = set . "defaultMode" $mode }}{{ end }}{{ end }}
+{{- range .spec.volumes }}
+{{- with has .name (list "secret" "tls") | ternary .projected .secret }}{{ $_ = set . "defaultMode" $mode }}{{ end }}
+{{- end }}
 {{- end }}
 
 {{- define "skein.addPlacement" -}}

@@ -8,12 +8,22 @@ replaces the default size.
 {{- $_ = set .Values "updateZone" (toString .Values.updateZone) }}
 {{- range $name, $default := dict "rollout" (dict "guarded" true) "jobs" (dict "resources" .Values.reload.resources)
       "backup" dict "restore" dict "external" dict "sharding" true "sentinel" dict "witness" dict "proxy" dict
-      "follower" dict "https" dict "readService" dict "serviceAccount" dict
+      "follower" dict "https" dict "readService" dict "serviceAccount" dict "drainSeconds" 3600
       "podSecurityContext" (dict "runAsNonRoot" true "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001 "seccompProfile" (dict "type" "RuntimeDefault"))
       "securityContext" (dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL"))) }}
 {{- if not (hasKey $.Values $name) }}{{ $_ = set $.Values $name $default }}{{ end }}
 {{- end }}
 {{- $_ = set .Values.witness "zone" (dig "zone" "" .Values.witness | toString) }}
+{{- range $section, $defaults := dict
+      "auth" (dict "secretKeys" (dict "password" "password" "previousPassword" "previous-password" "clusterSecret" "cluster-secret"))
+      "tls" (dict "secretKeys" (dict "certificate" "tls.crt" "key" "tls.key") "ca" (dict "key" "ca.crt"))
+      "networkPolicy" (dict "egress" dict) }}
+{{- $values := get $.Values $section }}
+{{- range $name, $fields := $defaults }}
+{{- range $key, $value := get $values $name | default dict }}{{ $_ = set $fields $key $value }}{{ end }}
+{{- $_ = set $values $name $fields }}
+{{- end }}
+{{- end }}
 {{- if not .Values.sharding }}
 {{- if eq 3 (int .Values.primaries) }}{{ $_ = set .Values "primaries" 1 }}{{ end }}
 {{- if and (eq 1 (int .Values.replicasPerPrimary)) (not .Values.witness.enabled) }}{{ $_ = set .Values "replicasPerPrimary" 2 }}{{ end }}
@@ -30,6 +40,29 @@ replaces the default size.
 {{ if regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag) }}true{{ end }}
 {{- end }}
 
+{{/* "true" or nothing: whether the release has the controller, which images before 0.5.0 lack. */}}
+{{- define "skein.controlled" -}}
+{{ if and .Values.rollout.guarded (not (regexMatch "^v?0[.][0-4][.]" (toString .Values.image.tag))) }}true{{ end }}
+{{- end }}
+
+{{/* "true" or nothing: whether a pod that is removed waits until the controller has drained it. */}}
+{{- define "skein.drains" -}}
+{{ if and (include "skein.controlled" .) (include "skein.scales" .) (int .Values.drainSeconds) }}true{{ end }}
+{{- end }}
+
+{{/*
+"true" or nothing: whether to render hooks. Helm, Flux and Argo CD run them, and tell the chart the kinds of the cluster.
+Plain `helm template` does neither. kubectl would run all hooks at once, and fail to update them later.
+*/}}
+{{- define "skein.hooks" -}}
+{{ if or (.Capabilities.APIVersions.Has "apps/v1/StatefulSet") (not (include "skein.controlled" .)) (include "skein.connected" .) }}true{{ end }}
+{{- end }}
+
+{{/* In milliseconds; 0 stands for the node timeout. A raised node timeout applies unless quorumTimeout is given. */}}
+{{- define "skein.quorumTimeout" -}}
+{{ kindIs "invalid" .Values.quorumTimeout | ternary (gt (int .Values.nodeTimeout) 5000 | ternary 0 400) (int .Values.quorumTimeout) }}
+{{- end }}
+
 {{/* Not empty if the nodes have an https-port. */}}
 {{- define "skein.https" -}}
 {{ if and .Values.tls.enabled (ne (toString .Values.https.enabled) "false") (not (include "skein.oldImage" .)) }}true{{ end }}
@@ -43,14 +76,6 @@ replaces the default size.
 {{/* Not empty if the nodes have a proxy-port. */}}
 {{- define "skein.proxy" -}}
 {{ if and .Values.sharding .Values.proxy.enabled (not (include "skein.oldImage" .)) }}true{{ end }}
-{{- end }}
-
-{{- define "skein.secret" -}}
-{{ .Values.auth.existingSecret | default (include "skein.name" .) }}
-{{- end }}
-
-{{- define "skein.tlsSecret" -}}
-{{ .Values.tls.secretName | default (printf "%s-tls" (include "skein.name" .)) }}
 {{- end }}
 
 {{/* The number of pods that hold data. */}}
@@ -99,7 +124,7 @@ replaces the default size.
 {{- $updating := false }}
 {{- range (include "skein.sets" . | fromJsonArray) }}
 {{- $status := (lookup "apps/v1" "StatefulSet" $.Release.Namespace .name).status | default dict }}
-{{- $updating = or $updating (ne (get $status "currentRevision") (get $status "updateRevision")) }}
+{{- $updating = or $updating (ne (int $status.updatedReplicas) (int $status.replicas)) }}
 {{- end }}
 {{- if $updating }}true{{ end }}
 {{- end }}
@@ -122,17 +147,12 @@ the next upgrade drops it, unless pods that know only the old one may still be r
 {{- end }}
 {{- end }}
 
-{{/* "true" or nothing: whether the password has ever been rotated. */}}
-{{- define "skein.rotated" -}}
-{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "skein.name" .) }}
-{{- if or (include "skein.previousPassword" .) (and .Release.IsUpgrade (dig "metadata" "annotations" "skein/rotated" "" $live)) }}true{{ end }}
-{{- end }}
-
 {{/* "true" or nothing: whether the pods have the containers `secrets` and `reload`. */}}
 {{- define "skein.reloads" -}}
+{{- $ownUsers := or (hasKey .Values.config "user") (hasKey .Values.config "aclfile") }}
 {{- if kindIs "bool" .Values.reload.enabled }}
 {{- if .Values.reload.enabled }}true{{ end }}
-{{- else if or .Values.tls.enabled .Values.sharedState .Values.auth.existingSecret .Values.auth.usersSecret (include "skein.rotated" .) }}true
+{{- else if or .Values.tls.enabled .Values.sharedState .Values.auth.existingSecret .Values.auth.usersSecret (not $ownUsers) }}true
 {{- end }}
 {{- end }}
 
@@ -152,26 +172,6 @@ the next upgrade drops it, unless pods that know only the old one may still be r
 {{- fail (printf "\n\n%s: %s is not an amount of memory; write 2Gi, say" (index . 0) $text) }}
 {{- end }}
 {{- mulf (float64 $number) (get $units $unit) | floor | int64 }}
-{{- end }}
-
-{{/* The mounts and volumes of the release's Secrets. Of (list $ optional) for the volumes. */}}
-{{- define "skein.secretMounts" -}}
-- {name: secret, mountPath: /etc/skein/secret, readOnly: true}
-{{- if .Values.tls.enabled }}
-- {name: tls, mountPath: /etc/skein/tls, readOnly: true}
-{{- end }}
-{{- end }}
-
-{{- define "skein.secretVolumes" -}}
-{{- $optional := index . 1 | ternary ", optional: true" "" }}
-{{- with index . 0 -}}
-- name: secret
-  secret: {secretName: {{ include "skein.secret" . | quote }}{{ $optional }}}
-{{- if .Values.tls.enabled }}
-- name: tls
-  secret: {secretName: {{ include "skein.tlsSecret" . | quote }}{{ $optional }}}
-{{- end }}
-{{- end }}
 {{- end }}
 
 {{/* Of the values of a Service: its type, and who can reach it. */}}

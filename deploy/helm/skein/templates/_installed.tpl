@@ -103,6 +103,21 @@ sharding={{ .Values.sharding }}
 {{- end }}
 {{- end }}
 
+{{- define "skein.classOfClaim" -}}
+{{ .spec.storageClassName | default (hasKey .spec "storageClassName" | ternary "-" "") }}
+{{- end }}
+
+{{/* Of (list $ StatefulSet), which is empty unless it is installed. global.storageClass applies only to a new one. */}}
+{{- define "skein.storageClass" -}}
+{{- $values := (index . 0).Values }}
+{{- $global := and (not $values.persistence.ignoreGlobalStorageClass) ($values.global).storageClass }}
+{{- $claims := dig "spec" "volumeClaimTemplates" list (index . 1) }}
+{{- if or $values.persistence.storageClass (not $global) }}{{ $values.persistence.storageClass }}
+{{- else if $claims }}{{ include "skein.classOfClaim" (first $claims) }}
+{{- else }}{{ $global }}
+{{- end }}
+{{- end }}
+
 {{/* Of (list $ StatefulSet). Kubernetes would refuse these changes too, but only after pods have been drained. */}}
 {{- define "skein.checkVolumes" -}}
 {{- $root := index . 0 }}
@@ -116,7 +131,7 @@ sharding={{ .Values.sharding }}
 {{- end }}
 {{- range $claims }}
 {{- $size := .spec.resources.requests.storage }}
-{{- $class := .spec.storageClassName | default (hasKey .spec "storageClassName" | ternary "-" "") }}
+{{- $class := include "skein.classOfClaim" . }}
 {{- $had := include "skein.bytes" (list "persistence.size" $size) | int64 }}
 {{- $wanted := include "skein.bytes" (list "persistence.size" $now.size) | int64 }}
 {{- if lt $wanted $had }}
@@ -124,7 +139,7 @@ sharding={{ .Values.sharding }}
 {{- else if gt $wanted $had }}
 {{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" (include "skein.word" $now.size)))) | toJson }}
 {{- fail (printf "\n\npersistence.size: a StatefulSet cannot change its volumes from %v. Enlarge them and delete the StatefulSets, which leaves the pods running. Then repeat this upgrade:\n  %s get pvc %s -o name | xargs %s patch -p '%s'\n%s" $size $kubectl $selector $kubectl $patch $orphan) }}
-{{- else if or (ne $class $now.storageClass) (ne (toJson .spec.accessModes) (toJson $now.accessModes)) }}
+{{- else if or (ne $class (include "skein.storageClass" $)) (ne (toJson .spec.accessModes) (toJson $now.accessModes)) }}
 {{- fail (printf "\n\npersistence: this release was installed with storageClass '%s' and accessModes %v, and a StatefulSet cannot change them. To use other ones for new volumes, delete the StatefulSets, which leaves the pods running. Then repeat this upgrade:\n%s" $class .spec.accessModes $orphan) }}
 {{- end }}
 {{- end }}

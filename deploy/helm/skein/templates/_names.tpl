@@ -74,11 +74,16 @@ app.kubernetes.io/name: {{ include "skein.appName" (index . 0) }}-{{ index . 1 }
 app.kubernetes.io/instance: {{ toYaml (index . 0).Release.Name }}
 {{- end }}
 
+{{/* Of a version. Flux appends +REVISION, which a label cannot hold. */}}
+{{- define "skein.labelValue" -}}
+{{ replace "+" "_" . | trunc 63 | trimAll "-_." }}
+{{- end }}
+
 {{- define "skein.labels" -}}
 {{ include "skein.selector" . }}
-{{ merge (dict) (.Values.commonLabels | default dict) (dict "app.kubernetes.io/version" .Chart.AppVersion) | toYaml }}
+{{ merge (dict) (.Values.commonLabels | default dict) (dict "app.kubernetes.io/version" (include "skein.labelValue" .Chart.AppVersion)) | toYaml }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+helm.sh/chart: {{ include "skein.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
 {{- end }}
 
 {{/* The metadata of an object. Takes a dict with root, name and, optionally, its own labels and annotations. */}}
@@ -86,6 +91,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $annotations := merge (dict) (.annotations | default dict) (.root.Values.commonAnnotations | default dict) }}
 {{- with include "skein.dependencyPath" .root }}{{ $_ := set $annotations "skein/dependency" . }}{{ end -}}
 name: {{ .name }}
+namespace: {{ quote .root.Release.Namespace }}
 labels: {{- merge (dict) (.labels | default dict) (include "skein.labels" .root | fromYaml) | toYaml | nindent 2 }}
 {{- with $annotations }}
 annotations: {{- toYaml . | nindent 2 }}

@@ -4,10 +4,11 @@
 {{- with index . 0 }}
 {{- $zone := $set.zone }}
 {{- $routes := not (or .Values.sharding $set.witness) }}
+{{- $drains := and (include "skein.drains" .) (not $set.witness) }}
 {{- $name := include "skein.name" . }}
 {{- $reloads := include "skein.reloads" . }}
 {{- $conf := include "skein.conf" . }}
-{{- /* Running nodes are told a new size by scale.yaml. */}}
+{{- /* Running nodes are told a new size by the controller or by scale.yaml. */}}
 {{- if include "skein.scales" . }}{{ $conf = regexReplaceAll "cluster-(primaries|replicas) [0-9]+\n" $conf "" }}{{ end }}
 {{- if .Values.external.enabled }}{{ $conf = cat $conf (pick .Values.external "type" "firstNodePort" "addresses" | toJson) }}{{ end }}
 metadata:
@@ -19,7 +20,7 @@ spec:
   {{- if and $routes (not (include "skein.account" .)) }}
   serviceAccountName: {{ $name }}-route
   {{- end }}
-  terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+  terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds (empty $drains | ternary 0 .Values.drainSeconds) }}
   {{- with $zone }}
   nodeSelector: {topology.kubernetes.io/zone: {{ quote . }}}
   {{- end }}
@@ -76,8 +77,8 @@ spec:
         {{- if not (dig "plainLogins" true .Values.https) }}
         - --http-plain-logins=no
         {{- end }}
-        {{- if and (hasPrefix "quorum" .Values.writeCommit) .Values.quorumTimeout }}
-        - --cluster-quorum-timeout={{ int .Values.quorumTimeout }}
+        {{- if and (hasPrefix "quorum" .Values.writeCommit) (include "skein.quorumTimeout" . | int) }}
+        - --cluster-quorum-timeout={{ include "skein.quorumTimeout" . }}
         {{- end }}
         {{- end }}
         {{- with $zone }}
@@ -134,12 +135,14 @@ spec:
         periodSeconds: 1
         timeoutSeconds: 5
         failureThreshold: 60
+        terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       # A node that loads is alive. Six failures: a restart costs more than a machine that is slow for a while.
       livenessProbe:
         httpGet: {path: /livez, port: http}
         periodSeconds: 10
         timeoutSeconds: 5
         failureThreshold: 6
+        terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       readinessProbe:
         httpGet: {path: /readyz, port: http}
         periodSeconds: 2
@@ -147,12 +150,21 @@ spec:
         failureThreshold: 2
       lifecycle:
         preStop:
+          {{- if $drains }}
+          exec:
+            command: [skein-admin, kubernetes, pre-stop, --account=/etc/skein/account, --grace={{ int .Values.preStopSeconds }},
+              --first-set={{ (include "skein.sets" . | fromJsonArray | first).name }}]
+          {{- else }}
           sleep: {seconds: {{ .Values.preStopSeconds }}}
+          {{- end }}
       resources: {{- toYaml ($set.witness | ternary .Values.witness .Values).resources | nindent 8 }}
       volumeMounts:
         - {name: data, mountPath: /data}
         - {name: config, mountPath: /etc/skein/config, readOnly: true}
         {{- include "skein.secretMounts" . | nindent 8 }}
+        {{- if $drains }}
+        - {name: account, mountPath: /etc/skein/account, readOnly: true}
+        {{- end }}
     {{- if $reloads }}
         - {name: generated, mountPath: /run/skein, readOnly: true}
     - name: reload
@@ -163,8 +175,8 @@ spec:
     - name: config
       configMap: {name: {{ $name }}}
     {{- include "skein.secretVolumes" (list . false) | nindent 4 }}
-    {{- if $routes }}
-    # Only the container `route` gets the token.
+    {{- if or $routes $drains }}
+    # For the container `route` and the preStop hook.
     - name: account
       projected:
         sources:
@@ -185,6 +197,18 @@ spec:
       emptyDir: {}
     {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* Of (list $ set): the template of its StatefulSet. */}}
+{{- define "skein.nodeTemplate" -}}
+{{ include "skein.pod" (dict "root" (index . 0) "role" ((index . 1).witness | ternary "witness" "node") "pod" (include "skein.nodePod" .)) }}
+{{- end }}
+
+{{/* Of everything that the controller acts on. It leaves StatefulSets with another checksum to its successor. */}}
+{{- define "skein.checksum" -}}
+{{- $parts := list (pick .Values "primaries" "replicasPerPrimary" "updateZone" "rollout") }}
+{{- range include "skein.sets" . | fromJsonArray }}{{ $parts = append $parts (include "skein.nodeTemplate" (list $ .)) }}{{ end }}
+{{- toJson $parts | sha256sum | trunc 16 }}
 {{- end }}
 
 {{/* What the containers beside a node have in common. */}}

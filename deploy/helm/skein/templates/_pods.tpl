@@ -8,6 +8,7 @@ The metadata and spec of a pod that runs `skein-admin kubernetes`. Takes a dict:
   account  optional: a ServiceAccount
   claim    optional: a PersistentVolumeClaim to mount at /backups
   s3       optional: a Secret with the variables and files for object storage
+  generates optional: not empty if the pod must start while the Secret is incomplete
   identity optional: values with serviceAccountName, webIdentity and env, as in .Values.backup
 */}}
 {{- define "skein.adminPod" -}}
@@ -25,7 +26,7 @@ The metadata and spec of a pod that runs `skein-admin kubernetes`. Takes a dict:
 metadata:
   labels: {{- include "skein.taskLabels" (list $root .task) | nindent 4 }}
 spec:
-  restartPolicy: {{ eq .task "follower" | ternary "Always" "Never" }}
+  restartPolicy: {{ has .task (list "follower" "controller") | ternary "Always" "Never" }}
   automountServiceAccountToken: {{ not (empty .account) }}
   {{- with .account | default $identity.serviceAccountName }}
   serviceAccountName: {{ toYaml . }}
@@ -50,8 +51,19 @@ spec:
         - {name: {{ quote $name }}, value: {{ quote $value }}}
         {{- end }}
       {{- end }}
+      {{- if eq .task "controller" }}
+      # The pod's events show what a failing probe prints.
+      readinessProbe:
+        exec: {command: [sh, -c, 'read -r state </run/skein/state; echo "$state"; [ "${state%%:*}" = Ready ]']}
+        periodSeconds: 2
+        timeoutSeconds: 5
+        failureThreshold: 1
+      {{- end }}
       volumeMounts:
         {{- include "skein.secretMounts" $root | nindent 8 }}
+        {{- if eq .task "controller" }}
+        - {name: generated, mountPath: /run/skein}
+        {{- end }}
         {{- if $web.roleArn }}
         - {name: identity, mountPath: /etc/skein/identity, readOnly: true}
         {{- end }}
@@ -68,7 +80,10 @@ spec:
       {{- end }}
   volumes:
     {{- /* Argo CD runs the hook of scale.yaml before the first installation too, when there are no Secrets yet. */}}
-    {{- include "skein.secretVolumes" (list $root (eq .task "scale")) | nindent 4 }}
+    {{- include "skein.secretVolumes" (list $root (or (eq .task "scale") .generates)) | nindent 4 }}
+    {{- if eq .task "controller" }}
+    - {name: generated, emptyDir: {medium: Memory, sizeLimit: 4Mi}}
+    {{- end }}
     {{- with .s3 }}
     - name: s3
       secret: {secretName: {{ quote . }}}
@@ -103,9 +118,9 @@ spec:
       stdinOnce: true
       tty: true
       env:
-        - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: {{ include "skein.secret" . | quote }}, key: password}}}
+        - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: {{ include "skein.secret" . | quote }}, key: {{ quote .Values.auth.secretKeys.password }}}}}
   {{- if .Values.tls.enabled }}
       volumeMounts: [{name: tls, mountPath: /tls, readOnly: true}]
-  volumes: [{name: tls, secret: {secretName: {{ include "skein.tlsSecret" . | quote }}}}]
+  volumes: [{{ include "skein.secretVolumes" (list . false) | fromYamlArray | last | toJson }}]
   {{- end }}
 {{- end }}

@@ -11,7 +11,7 @@ spec:
   schedule: {{ quote .schedule }}
   concurrencyPolicy: Forbid
   jobTemplate:
-    metadata: {{- omit (include "skein.metadata" (dict "root" $ "name" $name "labels" (include "skein.taskLabels" (list $ "backup") | fromYaml)) | fromYaml) "name" | toYaml | nindent 6 }}
+    metadata: {{- omit (include "skein.metadata" (dict "root" $ "name" $name "labels" (include "skein.taskLabels" (list $ "backup") | fromYaml)) | fromYaml) "name" "namespace" | toYaml | nindent 6 }}
     spec:
       backoffLimit: 4
       activeDeadlineSeconds: 86400
@@ -38,14 +38,21 @@ spec:
 {{- $args := list "restore" (printf "--folder=%s" (.url | default (printf "/backups/%s" (.folder | default $name)))) (printf "--name=%s" (.backup | default "")) }}
 {{- with .toTime }}{{ $args = append $args (printf "--to-time=%s" .) }}{{ end }}
 {{- with .clusterName }}{{ $args = append $args (printf "--cluster-name=%s" .) }}{{ end }}
+{{- $pod := include "skein.adminPod" (dict "root" $ "task" "restore" "args" $args "claim" .claimName "s3" .secretName "identity" .) }}
 ---
+# Does nothing in a cluster that has been restored before.
 apiVersion: batch/v1
 kind: Job
+{{- if include "skein.connected" $ }}
 metadata: {{- include "skein.hookMetadata" (list $ "restore" "post-install") | nindent 2 }}
+{{- else }}
+{{- /* The pod of a Job cannot be changed, so another pod needs another name. */}}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (printf "%s-restore-%s" (trunc 46 $name) (sha256sum $pod | trunc 8))) | nindent 2 }}
+{{- end }}
 spec:
   # A second attempt would find the keys of the first, and refuse.
   backoffLimit: 0
   activeDeadlineSeconds: 86400
-  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "args" $args "claim" .claimName "s3" .secretName "identity" .) | nindent 4 }}
+  template: {{- $pod | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- include "skein.normalize" . }}
 {{- /* Argo CD runs this hook before the first installation too, when cert-manager has not made the TLS Secret yet. */}}
-{{- if or .Release.IsUpgrade (not .Values.tls.enabled) }}
+{{- if and (include "skein.hooks" .) (or .Release.IsUpgrade (not .Values.tls.enabled)) }}
 # Refuses an upgrade whose image does not start or whose configuration is invalid, before anything has changed.
 apiVersion: batch/v1
 kind: Job
@@ -26,7 +26,7 @@ spec:
 {{- end }}
 {{- end }}
 {{- end }}
-{{- $conf := include "skein.conf" . | replace "include /etc/skein/secret/auth.conf" "requirepass only-for-this-check"
+{{- $conf := include "skein.conf" . | replace (print "include " (include "skein.authFile" .)) "requirepass only-for-this-check"
       | replace "cluster-secret-file /etc/skein/secret/cluster-secret" "cluster-secret only-for-this-check" }}
 metadata:
   labels: {{- include "skein.taskLabels" (list . "check") | nindent 4 }}
@@ -56,7 +56,9 @@ spec:
       command: [skein-node, --dir=/data, --check-config]
       args:
         {{- if .Values.auth.existingSecret }}
-        - --include=/etc/skein/secret/auth.conf
+        - --include={{ include "skein.authFile" . }}
+        {{- end }}
+        {{- if not (include "skein.ownSecret" .) }}
         - --cluster-secret-file=/etc/skein/secret/cluster-secret
         {{- end }}
         {{- if .Values.auth.usersSecret }}

@@ -2,7 +2,6 @@
 {{- include "skein.check" . }}
 {{- include "skein.checkExternal" . }}
 {{- $annotations := include "skein.fixed" . | fromYaml }}
-{{- if include "skein.rotated" . }}{{ $_ := set $annotations "skein/rotated" "true" }}{{ end }}
 {{- /* Stays after `helm uninstall`, as the record of the cluster that is on the volumes. */}}
 {{- if .Values.persistence.enabled }}{{ $_ := set $annotations "helm.sh/resource-policy" "keep" }}{{ end }}
 apiVersion: v1
@@ -30,3 +29,14 @@ data:
   reload.sh: {{ toJson . }}
 {{- end }}
 {{- end }}
+---
+# Kubernetes refuses a change of these values, also where the chart cannot look at the installed release. Argo CD applies
+# this object first, and then stops.
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (print (include "skein.name" .) "-fixed-values") "annotations" (dict "argocd.argoproj.io/sync-wave" "-1")) | nindent 2 }}
+immutable: true
+data:
+  zones: {{ join " " .Values.zones | quote }}
+  tls: {{ quote .Values.tls.enabled }}
+  topology: {{ include "skein.topology" . | quote }}

@@ -15,7 +15,10 @@ spec:
       scheme: https
       tlsConfig:
         serverName: {{ include "skein.name" . }}.{{ .Release.Namespace }}.svc
-        ca: {secret: {name: {{ include "skein.tlsSecret" . | quote }}, key: ca.crt}}
+        {{- with .Values.tls.ca }}
+        ca:
+          {{ empty .configMapName | ternary "secret" "configMap" }}: {name: {{ or .configMapName .secretName (include "skein.tlsSecret" $) | quote }}, key: {{ quote .key }}}
+        {{- end }}
       {{- else }}
       port: http
       {{- end }}

@@ -11,7 +11,7 @@ spec:
 {{- if .Values.networkPolicy.enabled }}
 {{- $own := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | fromYaml)) }}
 {{- $tasks := list }}
-{{- range list "test" "scale" "rollout" "backup" "follower" "restore" }}
+{{- range list "test" "scale" "rollout" "controller" "backup" "follower" "restore" }}
 {{- $tasks = append $tasks (printf "%s-%s" (include "skein.appName" $) .) }}
 {{- end }}
 {{- $jobs := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/instance" .Release.Name) "matchExpressions" (list
@@ -35,4 +35,29 @@ spec:
       {{- with .Values.networkPolicy.monitoring }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
+{{- $egress := .Values.networkPolicy.egress }}
+{{- if $egress.enabled }}
+{{- $app := include "skein.appName" . }}
+{{- $rules := list (dict "to" (list $own)) }}
+{{- $rules = concat $rules ($egress.dns | default (list (dict "ports" (list (dict "port" 53 "protocol" "UDP") (dict "port" 53 "protocol" "TCP"))))) }}
+{{- if or .Values.rollout.guarded (not .Values.sharding) }}
+{{- $rules = concat $rules ($egress.apiServer | default (list (dict "ports" (list (dict "port" 443) (dict "port" 6443))))) }}
+{{- end }}
+{{- $policies := dict "egress" (list (concat (list $app (print $app "-check")) $tasks) (concat $rules ($egress.extra | default list))) }}
+{{- if or .Values.backup.url .Values.restore.url }}
+{{- $_ := set $policies "object-storage" (list (list (print $app "-backup") (print $app "-follower") (print $app "-restore")) ($egress.objectStorage | default (list dict))) }}
+{{- end }}
+{{- range $suffix, $policy := $policies }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{- include "skein.metadata" (dict "root" $ "name" (print (include "skein.name" $) "-" $suffix)) | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/instance: {{ quote $.Release.Name }}}
+    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: {{ first $policy | toJson }}}]
+  policyTypes: [Egress]
+  egress: {{- last $policy | toYaml | nindent 4 }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -3,10 +3,9 @@
 {{- $name := printf "%s-rollout" (include "skein.name" .) }}
 {{- $args := list "roll" (print "--selector=" (include "skein.selectorText" .)) }}
 {{- with .Values.updateZone }}{{ $args = append $args (printf "--only=%s" (include "skein.set" (list $ .))) }}{{ end }}
-{{- $batch := dig "batchSize" 1 .Values.rollout | int }}
-{{- if and (ne $batch 1) (not (regexMatch "^v?0[.][0-4][.]" (toString .Values.image.tag))) }}
-{{- $args = append $args (printf "--batch-size=%d" $batch) }}
-{{- end }}
+{{- $controlled := include "skein.controlled" . }}
+{{- $controller := printf "%s-controller" (include "skein.name" .) }}
+{{- $generated := include "skein.generatedKeys" . | fromJsonArray }}
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
@@ -26,22 +25,60 @@ rules:
     resources: [pods]
     resourceNames: {{ splitList " " (include "skein.podNames" .) | toJson }}
     verbs: [delete]
+  {{- if $controlled }}
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create]
+  - apiGroups: [apps]
+    resources: [deployments]
+    resourceNames: [{{ $controller }}]
+    verbs: [get]
+  {{- if $generated }}
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ include "skein.ownSecret" . }}]
+    verbs: [get, patch]
+  {{- end }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}]
+{{- if $controlled }}
+{{- $args = concat $args (list (print "--watch=" (include "skein.checksum" .)) (printf "--batch-size=%d" (dig "batchSize" 1 .Values.rollout | int))
+      (printf "--stop-timeout=%d" (int .Values.terminationGracePeriodSeconds))) }}
+{{- if include "skein.scales" . }}
+{{- $args = concat $args (list (printf "--primaries=%d" (int .Values.primaries)) (printf "--grace=%d" (add 5 .Values.preStopSeconds))
+      (printf "--resize-job=app.kubernetes.io/name=%s-scale,app.kubernetes.io/instance=%s" (include "skein.appName" .) .Release.Name)) }}
+{{- end }}
+{{- if $generated }}{{ $args = append $args (print "--secret=" (include "skein.ownSecret" .)) }}{{ end }}
+{{- range $generated }}{{ $args = append $args (print "--generate=" .) }}{{ end }}
+---
+# Restarts outdated pods and resizes the cluster. It is ready when nothing is left to do.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $controller) | nindent 2 }}
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  progressDeadlineSeconds: 86400
+  selector:
+    matchLabels: {{- include "skein.taskLabels" (list . "controller") | nindent 6 }}
+  template: {{- include "skein.adminPod" (dict "root" . "task" "controller" "args" $args "account" $name "generates" $generated) | nindent 4 }}
+{{- $args = list "await" (print "--name=" $controller) }}
+{{- end }}
 {{- $events := "post-rollback" }}
-{{- if .Release.IsUpgrade }}
+{{- if or $controlled .Release.IsUpgrade }}
 {{- $events = "post-upgrade,post-rollback" }}
 {{- else if and (or .Values.zones .Values.witness.enabled) (le (len (.Values.zones | default list)) 1) (include "skein.connected" .) }}
 {{- /* These are installed with partitions, which a rollback to this revision needs. The Job removes them. */}}
 {{- $events = "post-install,post-rollback" }}
 {{- end }}
+{{- if include "skein.hooks" . }}
 ---
-# Restarts the outdated pods. Where Helm only renders the chart, every run looks like an installation, and
-# Kubernetes restarts the pods.
+# Makes an upgrade wait for the controller. With an image that has none, this Job restarts the outdated pods.
 apiVersion: batch/v1
 kind: Job
 metadata: {{- include "skein.hookMetadata" (list . "rollout" $events) | nindent 2 }}
@@ -50,4 +87,25 @@ spec:
   activeDeadlineSeconds: 86400
   ttlSecondsAfterFinished: 86400
   template: {{- include "skein.adminPod" (dict "root" . "task" "rollout" "args" $args "account" $name) | nindent 4 }}
+{{- end }}
+{{- end }}
+{{- if include "skein.drains" . }}
+{{- $name := printf "%s-size" (include "skein.name" .) }}
+---
+# Lets a terminating pod read the number of pods, which tells it whether it is being removed or only restarted.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets/scale]
+    resourceNames: {{- range (include "skein.sets" . | fromJsonArray) }}{{ .name | list | toYaml | nindent 6 }}{{ end }}
+    verbs: [get]
+---
+# For all accounts of the namespace, because a pod may still have that of earlier values.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "system:serviceaccounts:{{ .Release.Namespace }}"}]
 {{- end }}

@@ -1,5 +1,5 @@
 {{- include "skein.normalize" . }}
-{{- if include "skein.scales" . }}
+{{- if and (include "skein.scales" .) (include "skein.hooks" .) }}
 {{- $changes := false }}
 {{- range $index, $zone := (.Values.zones | default (list "")) }}
 {{- $set := include "skein.set" (list $ $zone) }}
@@ -14,7 +14,8 @@
 {{- $changes = or $changes (lookup "batch/v1" "Job" .Release.Namespace (printf "%s-scale" (include "skein.name" .))) | empty | not }}
 {{- /* The readiness probe takes up to 5 s to notice that a pod is drained. */}}
 {{- $args := list "resize" (printf "--primaries=%d" (int .Values.primaries)) (printf "--grace=%d" (add 5 .Values.preStopSeconds)) }}
-# Drains the pods that a new size takes away, before they are deleted. An upgrade that is seen to keep the size skips it.
+# Drains the pods that a new size takes away before they are deleted, so that drainSeconds sets no limit.
+# An upgrade that is seen to keep the size skips it.
 apiVersion: batch/v1
 kind: Job
 metadata: {{- include "skein.hookMetadata" (list . "scale" ($changes | ternary "pre-upgrade,pre-rollback" "pre-rollback")) | nindent 2 }}

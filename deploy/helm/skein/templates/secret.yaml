@@ -1,23 +1,33 @@
 {{- include "skein.normalize" . }}
-{{- if not .Values.auth.existingSecret }}
-{{- $live := (lookup "v1" "Secret" .Release.Namespace (include "skein.name" .)).data | default dict }}
-{{- $password := .Values.auth.password | default (get $live "password" | b64dec) | default (randAlphaNum 32) }}
-{{- $clusterSecret := .Values.auth.clusterSecret | default (get $live "cluster-secret" | b64dec) | default (randAlphaNum 64) }}
-{{- $previous := include "skein.previousPassword" . }}
-{{- /* For pods without the container reload, which accept one password. */}}
-{{- $quoted := $previous | default $password | replace "\\" "\\\\" | replace "\"" "\\\"" | printf "\"%s\"" }}
+{{- with $name := include "skein.ownSecret" . }}
+{{- $auth := $.Values.auth }}
+{{- $data := dict "password" $auth.password "cluster-secret" $auth.clusterSecret }}
+{{- /* Without access to the cluster, each rendering would have other random values. The controller then adds them. */}}
+{{- if or (include "skein.connected" $) (not (include "skein.controlled" $)) }}
+{{- $live := (lookup "v1" "Secret" $.Release.Namespace $name).data | default dict }}
+{{- range include "skein.generatedKeys" $ | fromJsonArray }}
+{{- $_ := set $data . (get $live . | b64dec | default (randAlphaNum (eq . "password" | ternary 32 64))) }}
+{{- end }}
+{{- end }}
+{{- $previous := include "skein.previousPassword" $ }}
 {{- /* Stays after `helm uninstall`, as the volumes do. */}}
-{{- $annotations := .Values.persistence.enabled | ternary (dict "helm.sh/resource-policy" "keep") dict }}
+{{- $annotations := $.Values.persistence.enabled | ternary (dict "helm.sh/resource-policy" "keep") dict }}
 apiVersion: v1
 kind: Secret
-metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.name" .) "annotations" $annotations) | nindent 2 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $name "annotations" $annotations) | nindent 2 }}
 stringData:
-  password: {{ $password | quote }}
-  previous-password: {{ $previous | quote }}
-  cluster-secret: {{ $clusterSecret | quote }}
+  previous-password: {{ quote $previous }}
+  {{- with get $data "cluster-secret" }}
+  cluster-secret: {{ quote . }}
+  {{- end }}
+  {{- with $data.password }}
+  password: {{ quote . }}
+  {{- /* For pods without the container reload, which accept one password. */}}
+  {{- $quoted := $previous | default . | replace "\\" "\\\\" | replace "\"" "\\\"" | printf "\"%s\"" }}
   auth.conf: |
     requirepass {{ $quoted }}
     masterauth {{ $quoted }}
+  {{- end }}
 {{- end }}
 {{- if and .Values.tls.enabled .Values.tls.issuer (not .Values.tls.secretName) }}
 {{- $nodes := printf "%s.%s.svc" (include "skein.nodes" .) .Release.Namespace }}

@@ -1,35 +1,39 @@
 {{- include "skein.normalize" . }}
-{{- $guarded := and .Release.IsUpgrade .Values.rollout.guarded }}
+{{- $controlled := include "skein.controlled" . }}
+{{- $annotations := dict }}
+{{- if $controlled }}{{ $_ := set $annotations "skein/checksum" (include "skein.checksum" .) }}{{ end }}
 {{- range $set := (include "skein.sets" . | fromJsonArray) }}
 {{- $pods := $set.pods }}
+{{- $live := lookup "apps/v1" "StatefulSet" $.Release.Namespace $set.name }}
 {{- with $ }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {{- include "skein.metadata" (dict "root" $ "name" $set.name) | nindent 2 }}
+metadata: {{- include "skein.metadata" (dict "root" $ "name" $set.name "annotations" $annotations) | nindent 2 }}
 spec:
   replicas: {{ $pods }}
   serviceName: {{ include "skein.nodes" . }}
   podManagementPolicy: Parallel
   updateStrategy:
+    {{- if and $controlled (not (dig "spec" "updateStrategy" "rollingUpdate" "" $live)) }}
+    # The controller restarts the pods.
+    type: OnDelete
+    {{- else }}
+    {{- /* A server-side apply cannot remove a partition that an earlier chart's Job has left. The controller does that. */}}
+    {{- $held := or $controlled (and .Release.IsUpgrade .Values.rollout.guarded) (and $set.group (ne $set.group .Values.updateZone)) }}
     type: RollingUpdate
-    {{- if or $guarded (and $set.group (ne $set.group .Values.updateZone)) }}
-    # No pod restarts until the Job of rollout.yaml lowers this, or updateZone names the zone.
-    rollingUpdate: {partition: {{ $pods }}}
-    {{- else if .Release.IsUpgrade }}
-    # Replaces a partition that the Job of an earlier upgrade has left.
-    rollingUpdate: {partition: 0}
+    # Kubernetes restarts only the pods from this ordinal on.
+    rollingUpdate: {partition: {{ empty $held | ternary 0 $pods }}}
     {{- end }}
   selector:
     matchLabels: {{- include "skein.setSelector" (list . $set) | nindent 6 }}
-  {{- $pod := include "skein.nodePod" (list . $set) }}
-  template: {{- include "skein.pod" (dict "root" . "role" ($set.witness | ternary "witness" "node") "pod" $pod) | nindent 4 }}
+  template: {{- include "skein.nodeTemplate" (list . $set) | nindent 4 }}
   {{- if .Values.persistence.enabled }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: {{ toJson .Values.persistence.accessModes }}
-        {{- with .Values.persistence.storageClass }}
+        {{- with include "skein.storageClass" (list . $live) }}
         storageClassName: {{ eq . "-" | ternary "" . | quote }}
         {{- end }}
         resources: {requests: {storage: {{ include "skein.word" ($set.witness | ternary .Values.witness .Values.persistence).size }}}}
