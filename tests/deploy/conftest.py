@@ -14,7 +14,7 @@ from debian_root import binaries, clean, installed, packages, system  # noqa: F4
 from kubernetes import local, tools
 from kubernetes.cluster import Cluster, Failed
 from kubernetes.namespace import Namespace
-from kubernetes.release import Release
+from kubernetes.release import WITH_HOOKS, Release
 from programs import PROGRAMS
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -77,7 +77,8 @@ def render(helm: Callable[..., "subprocess.CompletedProcess[str]"]) -> Callable[
     yaml = pytest.importorskip("yaml", reason="python3-yaml is not here: run ops/install deploy")
 
     def call(*values: str) -> Objects:
-        done = helm("template", "kv", str(CHART), "--namespace", "shop", *("--set=" + value for value in values))
+        done = helm("template", "kv", str(CHART), "--namespace", "shop", WITH_HOOKS,
+                    *("--set=" + value for value in values))
         assert done.returncode == 0, done.stderr
         return [one for one in yaml.safe_load_all(done.stdout) if one is not None]
 

@@ -1,11 +1,14 @@
 """An operator's tasks on an installed release of the chart."""
 
+import dataclasses
 import pathlib
 import re
 import shlex
+from typing import Any
 
 import certificates
-from kubernetes.cluster import Object
+import resp
+from kubernetes.cluster import Object, wait_for
 from kubernetes.namespace import Namespace
 from kubernetes.release import Release
 
@@ -44,3 +47,21 @@ def claim_backups(namespace: Namespace, volume: str = "") -> None:
 def endpoints(release: Release, suffix: str = "") -> list[str]:
     slices = release.namespace.list("endpointslices", "kubernetes.io/service-name=" + release.service + suffix)
     return [endpoint["targetRef"]["name"] for one in slices.values() for endpoint in one["endpoints"] or ()]
+
+
+def ask_as(release: Release, user: str, password: str, pod: str, *words: str) -> Any:
+    access = dataclasses.replace(release.access, user=user, password=password)
+    return release.namespace.client.request("ask", host=release.host(pod), access=access, words=words)
+
+
+def await_login(release: Release, password: str, accepted: bool = True, user: str = "default") -> None:
+    def accepts(pod: str) -> bool:
+        try:
+            return bool(ask_as(release, user, password, pod, "PING") == "PONG")
+        except resp.Error as error:
+            assert "WRONGPASS" in str(error)
+            return False
+
+    pods = release.pods()
+    wait_for("all nodes to %s the password" % ("accept" if accepted else "refuse"),
+             lambda: all(accepts(pod) == accepted for pod in pods), 180)

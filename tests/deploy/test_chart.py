@@ -53,7 +53,7 @@ SETS: dict[str, tuple[str, ...]] = {
                   "imagePullSecrets={one,two}", "tolerations[0].key=store", "tolerations[0].operator=Exists",
                   "podLabels.team=shop", "podAnnotations.note=x", "service.annotations.note=x",
                   "persistence.storageClass=fast"),
-    "network": ("networkPolicy.clients[0].podSelector.matchLabels.app=web",
+    "network": ("networkPolicy.clients[0].podSelector.matchLabels.app=web", "networkPolicy.egress.enabled=true",
                 "networkPolicy.monitoring[0].namespaceSelector.matchLabels.name=monitoring"),
 }
 
@@ -91,19 +91,20 @@ def test_lint(helm: Helm) -> None:
 
 @pytest.mark.parametrize("name", SETS)
 def test_objects_are_valid_for_their_api_version(render: Render, name: str) -> None:
-    assert schema_errors(render(*SETS[name])) == []
+    objects = render(*SETS[name])
+    assert schema_errors(objects) == [] and {one["metadata"]["namespace"] for one in objects} == {"shop"}
 
 
 @pytest.mark.parametrize("name", SETS)
 def test_pods_are_confined(render: Render, name: str) -> None:
     """As the Pod Security Standard `restricted` and quotas ask, with a root file system that is read-only."""
     objects = render(*SETS[name])
-    owners = of(objects, "StatefulSet") + of(objects, "Job")
+    owners = of(objects, "StatefulSet") + of(objects, "Deployment") + of(objects, "Job")
     owners += [one["spec"]["jobTemplate"] for one in of(objects, "CronJob")]
     for spec in [one["spec"]["template"]["spec"] for one in owners] + [one["spec"] for one in of(objects, "Pod")]:
         assert spec["securityContext"]["runAsNonRoot"] is True
         assert spec["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}
-        assert spec["automountServiceAccountToken"] is (spec["containers"][0]["name"] == "rollout")
+        assert spec["automountServiceAccountToken"] is (spec["containers"][0]["name"] in ("rollout", "controller"))
         assert ("imagePullSecrets" in spec) is (name == "placement")
         for container in spec["containers"] + spec.get("initContainers", []):
             assert container["image"].startswith("skein:") and "memory" in container["resources"]["limits"]
@@ -128,6 +129,9 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["config.cluster-node-timeout=1"], "use the value nodeTimeout"),
     (["auth.clusterSecret=short"], "auth.clusterSecret: must have 16 to 1024 characters"),
     (["auth.existingSecret=ours", "auth.password=x"], "come from that Secret; leave them empty"),
+    (["auth.secretKeys.password=pw"], "names the keys of auth.existingSecret"),
+    (["tls.ca.secretName=a", "tls.ca.configMapName=b"], "either secretName or configMapName"),
+    (["networkPolicy.enabled=false", "networkPolicy.egress.enabled=true"], "needs networkPolicy.enabled=true"),
     (["tls.enabled=true"], "tls: enabled needs certificates"),
     (["resources.limits.memory=500m"], "resources.limits.memory: 500m is not an amount of memory"),
     (["resources.limits.memory=512Mi"], "requests.memory (1Gi) exceeds limits.memory"),
@@ -171,6 +175,8 @@ def test_bad_values_are_refused_in_words(helm: Helm, values: list[str], said: st
     ("persistence: {size: 8589934592}", "storage: 8589934592"),
     # As `helm upgrade --reuse-values` sees a release of chart 0.1.0.
     ("{rollout: null, jobs: null, backup: null, restore: null, external: null}", "name: kv-skein-rollout"),
+    ("{drainSeconds: null, auth: {secretKeys: null}, networkPolicy: {egress: null},"
+     " tls: {enabled: true, secretName: a, ca: null, secretKeys: null}}", "terminationGracePeriodSeconds: 3660"),
     ("{sharding: null, sentinel: null, witness: null}", "cluster-primaries 3"),
 ])
 def test_ordinary_values_are_accepted(helm: Helm, tmp_path: pathlib.Path, text: str, expected: str) -> None:
@@ -212,13 +218,13 @@ def test_each_pod_announces_the_address_of_its_load_balancer(render: Render) -> 
 
 
 def test_zones_share_the_pods_and_take_turns(render: Render) -> None:
-    objects = render("zones={a,b,c}", "primaries=4", "updateZone=b")
+    objects = render("zones={a,b,c}", "primaries=4", "updateZone=b", "rollout.guarded=false")
     assert "cluster-primaries 4\ncluster-replicas 1\n" in configuration(objects)
     sets = of(objects, "StatefulSet")
     assert [(one["metadata"]["name"], one["spec"]["replicas"]) for one in sets] == [
         ("kv-skein-a", 3), ("kv-skein-b", 3), ("kv-skein-c", 2)]
     assert [one["spec"]["updateStrategy"].get("rollingUpdate") for one in sets] == [
-        {"partition": 3}, None, {"partition": 2}]
+        {"partition": 3}, {"partition": 0}, {"partition": 2}]
     for one, zone in zip(sets, "abc"):
         pod = one["spec"]["template"]
         assert pod["spec"]["nodeSelector"] == {"topology.kubernetes.io/zone": zone}
@@ -263,7 +269,8 @@ def test_the_quorum_timeout_reaches_only_images_that_know_it(render: Render) -> 
         return [word for word in pod["containers"][0]["args"] if "quorum-timeout" in word]
 
     assert timeouts() == timeouts("image.tag=0.10.1") == ["--cluster-quorum-timeout=400"]
-    assert timeouts("image.tag=0.3.0") == timeouts("quorumTimeout=0") == []
+    assert timeouts("image.tag=0.3.0") == timeouts("quorumTimeout=0") == timeouts("nodeTimeout=30000") == []
+    assert timeouts("nodeTimeout=30000", "quorumTimeout=400") == ["--cluster-quorum-timeout=400"]
 
 
 def test_the_proxy_service_leads_to_the_proxy_port(render: Render) -> None:
@@ -291,7 +298,7 @@ def test_pods_announce_their_machine_if_the_image_can(render: Render) -> None:
 def test_an_unsharded_cluster_has_three_voters(render: Render) -> None:
     (nodes,) = of(render("sharding=false"), "StatefulSet")
     assert nodes["spec"]["replicas"] == 3
-    objects = render("sharding=false", "witness.enabled=true")
+    objects = render("sharding=false", "witness.enabled=true", "rollout.guarded=false")
     assert "cluster-primaries 1\ncluster-replicas 1\n" in configuration(objects)
     copies, witness = (one["spec"] for one in of(objects, "StatefulSet"))
     assert (copies["replicas"], witness["replicas"]) == (2, 1)
@@ -311,7 +318,7 @@ def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tm
                                           name: str) -> None:
     objects = render(*SETS[name], "auth.password=a \"b\" \\\\ c", "auth.existingSecret=",
                      "config.client-output-buffer-limit={normal 0 0 0,pubsub 32mb 8mb 60}", "config.io-uring=no",
-                     "config.appendfsync=always")
+                     "config.appendfsync=always", "auth.clusterSecret=0123456789abcdef")
 
     def in_pod(text: str) -> str:
         variables = {"POD_IP": "10.0.0.1", "HOST_IP": "10.1.0.1", "POD_NAME": "kv-skein-0", "POD_NAMESPACE": "shop",
@@ -336,7 +343,7 @@ def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tm
 
 def test_one_follower_keeps_running(render: Render) -> None:
     objects = render(*SETS["follower"], "backup.keepHours=48")
-    (follower,) = of(objects, "Deployment")
+    (follower,) = (one for one in of(objects, "Deployment") if one["metadata"]["name"] == "kv-skein-follower")
     pod = follower["spec"]["template"]["spec"]
     assert follower["spec"]["strategy"] == {"type": "Recreate"} and pod["restartPolicy"] == "Always"
     assert pod["containers"][0]["args"][:3] == ["follow", "--folder=/backups/kv-skein", "--keep-hours=48"]
@@ -357,7 +364,7 @@ def test_alerts_fire_when_they_should(render: Render, tmp_path: pathlib.Path) ->
     assert all(tested.count(rule["alert"]) == 2 for rule in rules["spec"]["groups"][0]["rules"])
 
 
-def test_a_secret_made_by_hand_is_as_the_chart_makes_it(render: Render) -> None:
+def test_a_secret_made_by_hand_has_the_keys_that_the_pods_require(render: Render) -> None:
     """By the commands of the README."""
     kubectl = tools.find("kubectl")
     if kubectl is None:
@@ -366,10 +373,10 @@ def test_a_secret_made_by_hand_is_as_the_chart_makes_it(render: Render) -> None:
     (commands,) = [block for block in re.findall(r"```sh\n(.*?)```", readme, re.DOTALL) if "cluster-secret" in block]
     said = passes("bash", "-euc", 'kubectl() { "%s" "$@" --dry-run=client -o json; }\n%s' % (kubectl, commands))
     made = {key: base64.b64decode(value) for key, value in json.loads(said)["data"].items()}
-    password = made["password"].decode()
-    (ours,) = of(render("auth.password=" + password), "Secret")
-    assert set(made) == set(ours["stringData"]) - {"previous-password"} and len(made["cluster-secret"]) >= 16
-    assert made["auth.conf"].decode().strip() == ours["stringData"]["auth.conf"].strip().replace('"', "")
+    (nodes,) = of(render("auth.existingSecret=skein"), "StatefulSet")
+    (volume,) = (one for one in nodes["spec"]["template"]["spec"]["volumes"] if one["name"] == "secret")
+    required = [one["secret"] for one in volume["projected"]["sources"] if "optional" not in one["secret"]]
+    assert set(made) == {one["items"][0]["key"] for one in required} and len(made["cluster-secret"]) >= 16
 
 
 def test_plain_manifests_are_current(helm: Helm) -> None:

@@ -25,7 +25,6 @@ def restart(release: Release, name: str) -> set[str]:
     """Restarts a StatefulSet with kubectl, and returns the pods that were replaced."""
     before = release.incarnations()
     release.namespace.kubectl("rollout", "restart", "statefulset/" + name)
-    release.namespace.kubectl("rollout", "status", "statefulset/" + name, "--timeout=5m")
     release.settle()
     return {pod for pod, now in release.incarnations().items() if now != before[pod]}
 

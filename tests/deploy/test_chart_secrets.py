@@ -1,16 +1,15 @@
 """On Kubernetes: password rotation, and users from a Secret."""
 
 import contextlib
-import dataclasses
 import re
 import uuid
-from typing import Any
 
 import pytest
 
 import resp
 from kubernetes.cluster import wait_for
 from kubernetes.release import Release, Report
+from release_tasks import ask_as, await_login
 
 QUOTED = "new \"word\" \\ é"
 
@@ -29,24 +28,6 @@ def deliver(release: Release) -> None:
 def store_passwords(release: Release, password: str, previous: str = "") -> None:
     store(release, "own", {"password": password, "previous-password": previous, "cluster-secret": "0123456789abcdef",
                            "auth.conf": "requirepass first\nmasterauth first\n"})
-
-
-def ask_as(release: Release, user: str, password: str, pod: str, *words: str) -> Any:
-    access = dataclasses.replace(release.access, user=user, password=password)
-    return release.namespace.client.request("ask", host=release.host(pod), access=access, words=words)
-
-
-def await_login(release: Release, password: str, accepted: bool = True, user: str = "default") -> None:
-    def accepts(pod: str) -> bool:
-        try:
-            return bool(ask_as(release, user, password, pod, "PING") == "PONG")
-        except resp.Error as error:
-            assert "WRONGPASS" in str(error)
-            return False
-
-    pods = release.pods()
-    wait_for("all nodes to %s the password" % ("accept" if accepted else "refuse"),
-             lambda: all(accepts(pod) == accepted for pod in pods), 180)
 
 
 def assert_no_failed_login(release: Release, report: Report) -> None:

@@ -32,14 +32,14 @@ def refusal(release: Release, *values: str) -> str:
 
 def rollout_log(release: Release) -> str:
     try:
-        return release.namespace.kubectl("logs", "job/kv-skein-rollout")
+        return release.namespace.kubectl("logs", "deployment/kv-skein-controller")
     except Failed:
         return ""
 
 
-def partitions(release: Release) -> list[int]:
+def strategies(release: Release) -> set[str]:
     sets = release.namespace.list("statefulsets", release.selector).values()
-    return [one["spec"]["updateStrategy"]["rollingUpdate"]["partition"] for one in sets]
+    return {one["spec"]["updateStrategy"]["type"] for one in sets}
 
 
 def set_image(release: Release, pod: str, image: str) -> None:
@@ -85,27 +85,21 @@ class TestOneRelease:
     def test_an_upgrade_waits_for_a_pod_that_goes_down_meanwhile(self, release: Release) -> None:
         image = release.namespace.cluster.image
         before = release.incarnations()
-        set_image(release, "kv-skein-0", image + "-absent")
-        wait_for("the pod to go down", lambda: not is_ready(release.pods()["kv-skein-0"]))
         with release.writing("an upgrade that waits"), concurrent.futures.ThreadPoolExecutor(1) as pool:
             upgrade = pool.submit(release.upgrade, "config.maxclients=5000", wait=False)
-            wait_for("the rollout to wait", lambda: "kv-skein-0 is not ready" in rollout_log(release))
-            assert all(release.incarnations()[pod] == before[pod] for pod in before if pod != "kv-skein-0")
+            # An outdated pod would be replaced, so this stops one that is up to date.
+            wait_for("the second restart", lambda: "Restarting kv-skein-2" in rollout_log(release), 240, 0.2)
+            wait_for("its end", lambda: release.incarnations().get("kv-skein-2") != before["kv-skein-2"], interval=0.2)
+            set_image(release, "kv-skein-3", image + "-absent")
+            wait_for("the rollout to wait", lambda: re.search(
+                r"(?s)Restarting kv-skein-2.*Waiting: kv-skein-\d is not ready\n$", rollout_log(release))
+                and not is_ready(release.pods()["kv-skein-3"]))
+            assert release.incarnations()["kv-skein-0"] == before["kv-skein-0"]
 
-            # Once more after the rollout has begun, when no check beforehand could have noticed.
-            set_image(release, "kv-skein-0", image)
-            wait_for("the first restart", lambda: "Restarting kv-skein-3" in rollout_log(release), 240, 0.2)
-            wait_for("its end", lambda: release.incarnations().get("kv-skein-3") != before["kv-skein-3"], interval=0.2)
-            set_image(release, "kv-skein-0", image + "-absent")
-            wait_for("the rollout to wait again",
-                     lambda: "kv-skein-0 is not ready" in rollout_log(release).partition("Restarting")[2])
-            assert release.incarnations()["kv-skein-1"] == before["kv-skein-1"]
-
-            set_image(release, "kv-skein-0", image)
+            set_image(release, "kv-skein-3", image)
             upgrade.result()
         release.settle()
         assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
-        assert partitions(release) == [0]
 
     def test_a_rollback_repairs_a_pod_that_cannot_start(self, release: Release) -> None:
         release.upgrade()
@@ -113,7 +107,7 @@ class TestOneRelease:
         del before["kv-skein-3"]
         with release.writing("an upgrade rolled back"), concurrent.futures.ThreadPoolExecutor(1) as pool:
             upgrade = pool.submit(refusal, release, "resources.requests.cpu=1000", "--timeout=40s")
-            wait_for("the rollout to stall", lambda: "kv-skein-3 is not ready" in rollout_log(release))
+            wait_for("the rollout to stall", lambda: "Insufficient cpu" in str(release.pods().get("kv-skein-3")))
             assert "post-upgrade hooks failed" in upgrade.result()
             release.namespace.helm("rollback", release.name, "--wait")
             release.settle()
@@ -158,33 +152,30 @@ def test_one_upgrade_restarts_all_zones_one_pod_at_a_time(release: Release) -> N
         while concurrent.futures.wait([upgrade], 0.5).not_done:
             most_down = max(most_down, len(before) - sum(map(is_ready, release.pods().values())))
         upgrade.result()
-    assert most_down == 1 and partitions(release) == [2, 1, 1]
+    assert most_down == 1
     assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
 
     before = release.incarnations()
     release.upgrade("config.maxclients=6000", "updateZone=" + zones[2])
     assert {pod for pod, now in release.incarnations().items() if now != before[pod]} == {"kv-skein-%s-0" % zones[2]}
-    assert partitions(release) == [2, 1, 1]
 
     release.upgrade("rollout.guarded=false", "updateZone=" + zones[1])
     assert release.ask("kv-skein-%s-0" % zones[1], "CONFIG", "GET", "maxclients")[1] == "6000"
     assert release.ask("kv-skein-%s-0" % zones[0], "CONFIG", "GET", "maxclients")[1] == "5000"
 
     release.namespace.helm("rollback", release.name, 2)
-    assert partitions(release) == [2, 1, 1]
+    release.settle()
+    assert strategies(release) == {"OnDelete"}
+    assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
 
 
 def test_pods_restart_in_batches(release: Release) -> None:
-    def strategy() -> Any:
-        return release.namespace.get("statefulset", "kv-skein")["spec"]["updateStrategy"]["type"]
-
     release.install("primaries=4", "writeCommit=quorum", "rollout.batchSize=0")
     before = release.incarnations()
     with release.writing("batches"), concurrent.futures.ThreadPoolExecutor(1) as pool:
-        # A revision that cannot start costs one pod, and the next upgrade takes over from the waiting Job.
+        # A revision that cannot start costs one pod, and the next upgrade takes over.
         assert "post-upgrade hooks failed" in refusal(release, "resources.requests.cpu=1000", "--timeout=60s")
         wait_for("the rollout to stall", lambda: "is not ready" in rollout_log(release).partition("Restarting")[2])
-        assert strategy() == "OnDelete"
         assert len(before.items() - release.incarnations().items()) <= 1
 
         upgrade = pool.submit(release.upgrade, "resources.requests.cpu=10m", "config.maxclients=5000", wait=False)
@@ -192,7 +183,6 @@ def test_pods_restart_in_batches(release: Release) -> None:
         upgrade.result()
     release.settle()
     assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
-    assert strategy() == "RollingUpdate" and partitions(release) == [0]
 
 
 def test_a_failed_install_is_repaired_and_then_grows_with_another_configuration(release: Release) -> None:

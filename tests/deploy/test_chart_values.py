@@ -9,7 +9,7 @@ import pytest
 
 from chart_sources import parent_chart, released_chart
 from kubernetes.cluster import Object
-from kubernetes.release import CHART, flags
+from kubernetes.release import CHART, WITH_HOOKS, flags
 from rendered_chart import schema_errors
 from test_runner import releases
 
@@ -22,7 +22,7 @@ TLS = "tls.enabled=true,tls.issuer.name=ca"
 
 def rendered(helm: Helm, *values: str, chart: pathlib.Path = CHART, release: str = "kv") -> dict[str, Object]:
     """The objects of an upgrade, by KIND/NAME."""
-    done = helm("template", release, str(chart), "--namespace=shop", "--is-upgrade", *flags(values))
+    done = helm("template", release, str(chart), "--namespace=shop", "--is-upgrade", WITH_HOOKS, *flags(values))
     assert done.returncode == 0, done.stderr
     pairs = [(one["kind"] + "/" + one["metadata"]["name"], one) for one in yaml.safe_load_all(done.stdout) if one]
     assert len(dict(pairs)) == len(pairs), "two objects have the same name"
@@ -85,12 +85,12 @@ def test_an_alias_that_may_be_installed_is_not_renamed_without_cluster_access(he
 def test_the_customary_values_reach_every_pod(helm: Helm) -> None:
     objects = rendered(helm, CUSTOM)
     pods = pods_of(objects)
-    assert len(pods) == 9 and "kv-skein" not in json.dumps(objects)
+    assert len(pods) == 10 and "kv-skein" not in json.dumps(objects)
     for one in [*objects.values(), *pods.values()]:
         assert (one["metadata"]["labels"]["team"], one["metadata"]["annotations"]["owner"]) == ("42", "shop: carts")
     for name, pod in pods.items():
         spec, is_node = pod["spec"], name.startswith("StatefulSet")
-        assert spec["serviceAccountName"] == ("carts-rollout" if name == "Job/carts-rollout" else "ours")
+        assert spec["serviceAccountName"] == ("carts-rollout" if name.endswith(("rollout", "controller")) else "ours")
         assert spec["imagePullSecrets"] == [{"name": "own"}, {"name": "mirror"}]
         assert spec["securityContext"]["runAsUser"] == 1000680000 and spec["priorityClassName"] == "high"
         assert "nodeAffinity" in spec["affinity"] and ("podAntiAffinity" in spec["affinity"]) is is_node
@@ -131,7 +131,8 @@ def test_the_platform_can_assign_the_ids(helm: Helm, tmp_path: pathlib.Path) -> 
                     rendered(helm, chart=parent_chart(tmp_path, {"cache": {"platformAssignsIds": True}}))):
         for pod in pods_of(objects).values():
             assert not ids & pod["spec"]["securityContext"].keys()
-            assert {one["secret"]["defaultMode"] for one in pod["spec"]["volumes"] if "secret" in one} == {0o444}
+            assert {one["projected"]["defaultMode"] for one in pod["spec"]["volumes"]
+                    if one["name"] == "secret"} == {0o444}
 
 
 def test_a_dash_selects_volumes_without_a_storage_class(helm: Helm) -> None:
@@ -201,10 +202,11 @@ def test_a_scraper_can_verify_the_certificate(helm: Helm) -> None:
 
 
 @pytest.mark.parametrize("values, options", [
-    ("rollout.guarded=true", []), ("rollout.batchSize=null", []), ("rollout.batchSize=0,image.tag=0.4.0", []),
+    ("rollout.batchSize=null", ["--batch-size=1"]), ("rollout.batchSize=0,image.tag=0.4.0", []),
     ("rollout.batchSize=0,primaries=2000,replicasPerPrimary=0,writeCommit=disk", ["--batch-size=0"])])
 def test_the_batch_size_reaches_only_images_that_know_it(helm: Helm, values: str, options: list[str]) -> None:
-    (container,) = pods_of(rendered(helm, values))["Job/kv-skein-rollout"]["spec"]["containers"]
+    containers = [pod["spec"]["containers"][0] for pod in pods_of(rendered(helm, values)).values()]
+    (container,) = (one for one in containers if "roll" in one.get("args", ()))
     assert [word for word in container["args"] if word.startswith("--batch-size")] == options
 
 

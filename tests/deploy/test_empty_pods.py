@@ -63,7 +63,7 @@ class TestWithoutVolumes:
 
 def test_a_rolling_update_without_volumes_needs_no_min_ready_seconds(release: Release) -> None:
     """Before Kubernetes 1.34, rolling updates of the chart's StatefulSets ignore that field."""
-    release.install(*WITHOUT_VOLUMES, "primaries=1")
+    release.install(*WITHOUT_VOLUMES, "primaries=1", "rollout.guarded=false")
     release.fill(KEYS)
     before = release.incarnations()
     release.namespace.kubectl("patch", "statefulset/kv-skein", '--patch={"spec": {"minReadySeconds": 0}}')
@@ -77,7 +77,8 @@ def test_a_rolling_update_without_volumes_needs_no_min_ready_seconds(release: Re
 @pytest.mark.parametrize("volumes", ["false", "true"])
 def test_a_rolling_update_loses_nothing_with_quorum_in_memory(release: Release, volumes: str) -> None:
     """Only the readiness probe holds Kubernetes back."""
-    release.install("writeCommit=quorum-memory", "persistence.enabled=" + volumes, "primaries=2")
+    release.install("writeCommit=quorum-memory", "persistence.enabled=" + volumes, "primaries=2",
+                    "rollout.guarded=false")
     release.fill(KEYS)
     before = release.incarnations()
     release.namespace.kubectl("patch", "statefulset/kv-skein", '--patch={"spec": {"minReadySeconds": 0}}')

@@ -14,6 +14,7 @@ from kubernetes.cluster import Object, image_values, wait_for
 from kubernetes.namespace import Namespace
 
 CHART = pathlib.Path(__file__).resolve().parents[3] / "deploy" / "helm" / "skein"
+WITH_HOOKS = "--api-versions=apps/v1/StatefulSet"  # for `helm template`, as Argo CD runs it
 
 
 @dataclasses.dataclass
@@ -146,9 +147,9 @@ class Release:
     def settle(self, timeout: float = 240) -> None:
         """Waits until all pods are updated and ready, and form the cluster that the values describe."""
         values = self.values()
-        wait_for("the cluster to settle", lambda: self._check_nodes(self._check_pods(), values), timeout, 1)
+        wait_for("the cluster to settle", lambda: self._check_nodes(self._check_pods(values), values), timeout, 1)
 
-    def _check_pods(self) -> list[str]:
+    def _check_pods(self, values: Object) -> list[str]:
         found = json.loads(self.namespace.kubectl("get", "statefulsets,pods", "--selector=" + self.selector,
                                                   "--output=json"))["items"]
         pods = {one["metadata"]["name"]: one for one in found if one["kind"] == "Pod"}
@@ -156,6 +157,8 @@ class Release:
         for one in (one for one in found if one["kind"] == "StatefulSet"):
             spec, status = one["spec"], one["status"]
             held_back = spec["updateStrategy"].get("rollingUpdate", {}).get("partition", 0)
+            if values["updateZone"] and not one["metadata"]["name"].endswith("-%s" % values["updateZone"]):
+                held_back = spec["replicas"]
             assert (status.get("observedGeneration") == one["metadata"]["generation"]
                     and status.get("updatedReplicas", 0) >= spec["replicas"] - held_back), status
         return list(pods)
