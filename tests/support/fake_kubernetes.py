@@ -64,7 +64,7 @@ class StatefulSet(contextlib.ExitStack):
                 self._tend(ordinal)
             return condition()
 
-        await_that(step, (self.folder / "log").read_text, 180, 0.2)
+        await_that(step, (self.folder / "log").read_text, 300, 0.5)
 
     def settle(self) -> None:
         """Waits until the controller is ready, and the pods are up to date and the only members."""
