@@ -1,5 +1,6 @@
 #include "node/catalog/runner.h"
 
+#include <algorithm>
 #include <random>
 #include <vector>
 
@@ -170,7 +171,11 @@ void CatalogRunner::Describe(const bus::catalog::State& state) {
   report_.active = true;
   report_.blocked = report_.joining = report_.locked = false;
   report_.changes = state.serial;
-  report_.voters = state.voters.size();
+  // While the voters change, a new one cannot yet make up for the loss of a former one.
+  report_.voters = std::ranges::count_if(state.voters, [&](const auto& voter) {
+    const auto former = state.former_voters.find(voter.first);
+    return state.former_voters.empty() || (former != state.former_voters.end() && *former == voter);
+  });
   report_.users = report_.libraries = 0;
   report_.settings.clear();
   for (const auto& [key, value] : state.entries) {

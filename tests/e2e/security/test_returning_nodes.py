@@ -245,6 +245,17 @@ def test_catching_up_closes_logins_on_the_sentinel_port(make_node: MakeNode) -> 
         assert client.at_end()
 
 
+def test_a_new_voter_is_counted_only_when_the_former_voters_are_not_needed(make_node: MakeNode) -> None:
+    first, second = form(make_node, "PS")
+    third = make(make_node).start()
+    clusters.introduce(first, [third])
+    await_status([first, second, third], state="active", voters=3)
+    # The node with the lowest ID carries out the two steps of the change.
+    leader, other = sorted([first, second], key=lambda node: node.call("CLUSTER", "MYID"))
+    leader.kill()
+    assert other.call("ACL", "SETUSER", "app", "on") == "OK"
+
+
 @pytest.mark.slow
 def test_a_node_that_was_too_slow_for_a_change_closes_the_logins_that_it_refuses(make_node: MakeNode) -> None:
     first, _, slow = form(make_node, "PSS", cluster_node_timeout=60000)
