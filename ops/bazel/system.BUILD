@@ -39,6 +39,8 @@ cc_library(name = "expat", linkopts = ["-lexpat"])
 
 cc_library(name = "isal", linkopts = ["-lisal"])
 
+cc_library(name = "lz4", linkopts = ["-llz4"])
+
 cc_library(name = "lzf", linkopts = ["-llzf"])
 
 cc_library(name = "simdjson", linkopts = ["-lsimdjson"])

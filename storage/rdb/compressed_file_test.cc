@@ -66,9 +66,9 @@ TEST(CompressedRdb, DamageIsRefused) {
   }
 }
 
-TEST(CompressedRdb, ChecksumsCanBeIgnored) {
+TEST(CompressedRdb, TheChecksumOfTheContentsCanBeIgnored) {
   std::string file = Fixture("lz4-linked.vcs");
-  file.at(file.find("hello")) = 'j';
+  file.back() = static_cast<char>(~file.back());
   EXPECT_TRUE(absl::IsDataLoss(StatusOfCompressed(file)));
   EXPECT_TRUE(StatusOfCompressed(file, /*verify=*/false).ok());
 }
