@@ -125,8 +125,9 @@ std::optional<Console::Page> Console::Get(std::string_view path, const char* aut
   const int64_t now = ReadMonoMs();
   const bus::TopologyPtr cluster = sources_.cluster();
   const std::string& self = cluster->me().id();
-  if (path == kHistory) return Page{kJsonType, history_.samples().TotalsJson(self, ReadHistoryTime())};
+  if (path == kHistory) return Page{kJsonType, history_.samples().LastHourJson(self, ReadHistoryTime())};
   if (const std::string_view member = NodeIn(path, kMemberHistory); !member.empty()) {
+    if (member == "cluster") return Page{kJsonType, history_.samples().TotalsJson(self, ReadHistoryTime())};
     return Page{kJsonType, history_.samples().MemberJson(member, self, ReadHistoryTime())};
   }
   const ClusterView view{cluster.get(),

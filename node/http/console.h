@@ -2,8 +2,8 @@
 //
 //   /                    the page, from node/http/console/
 //   /cluster.json        the topology as this node sees it, and the status of each member
-//   /history.json        the last day of the cluster's load
-//   /history/ID.json     the last day of one member's load
+//   /history.json        the last hour of every member's load
+//   /history/ID.json     the last day of one member's load, or of the whole cluster's with the ID `cluster`
 //   /nodes/ID.json       one member, with its slow log and events
 //   /query               keys, values and clients of one member (README.md)
 #ifndef SKEIN_NODE_HTTP_CONSOLE_H_

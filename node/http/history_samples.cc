@@ -21,8 +21,8 @@ constexpr size_t kMaxMergedReadings = 64'000;
 
 struct HistoryColumn {
   const char* name;
-  bool keeps_peak =
-      false;  // A merge takes the highest value instead of the average, so that an incident stays visible.
+  // A merge takes the highest value instead of the average, so that an incident stays visible.
+  bool keeps_peak = false;
 };
 constexpr HistoryColumn kHistoryColumns[] = {
     {"keys"},
@@ -37,6 +37,7 @@ constexpr HistoryColumn kHistoryColumns[] = {
     {"p99_us", true},
     {"commit_p99_us", true},
     {"disk_free"},
+    {"replica", true},
 };
 static_assert(std::size(kHistoryColumns) == static_cast<size_t>(HistoryMetric::kCount));
 
@@ -68,6 +69,21 @@ void AddHistoryValues(std::string_view key, const HistoryValues& values, Json* j
   json->Object(key);
   for (size_t i = 0; i < values.all.size(); ++i) {
     if (std::isfinite(values.all[i])) json->Number(kHistoryColumns[i].name, values.all[i]);
+  }
+  json->End();
+}
+
+// Counts are integers here, and the role is a Boolean.
+void AddLastHourValues(std::string_view id, const HistoryValues& values, Json* json) {
+  using enum HistoryMetric;
+  const auto name = [](HistoryMetric metric) { return kHistoryColumns[static_cast<size_t>(metric)].name; };
+  json->Object(id);
+  json->Flag(name(kReplica), values[kReplica] == 1);
+  for (const HistoryMetric count : {kKeys, kMemory, kClients, kBehind}) {
+    json->Number(name(count), std::llround(std::fmax(values[count], 0.0F)));
+  }
+  for (const HistoryMetric rate : {kCommands, kBytesIn, kBytesOut, kCpuPercent}) {
+    if (std::isfinite(values[rate])) json->Number(name(rate), values[rate]);
   }
   json->End();
 }
@@ -110,6 +126,22 @@ void HistorySamples::Archive(HistorySample sample) {
     merged_.push_back(std::move(sample));
   }
   merged_readings_ += merged_.back().readings.size();
+}
+
+std::string HistorySamples::LastHourJson(std::string_view self, HistoryTime now) const {
+  Json json;
+  json.Object();
+  json.Array("samples");
+  for (const HistorySample& sample : recent_) {
+    BeginHistorySample(sample, now, &json);
+    json.Object("nodes");
+    for (const HistorySample::Reading& reading : sample.readings) {
+      AddLastHourValues(reading.id->empty() ? self : IdOfReading(reading), reading.values, &json);
+    }
+    json.End();
+    json.End();
+  }
+  return json.Closed();
 }
 
 std::string HistorySamples::TotalsJson(std::string_view self, HistoryTime now) const {

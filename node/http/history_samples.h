@@ -28,6 +28,7 @@ enum class HistoryMetric : uint8_t {
   kP99Micros,
   kCommitP99Micros,
   kDiskFree,
+  kReplica,  // 1 or 0
   kCount,
 };
 
@@ -63,8 +64,10 @@ class HistorySamples {
   // The sample must be later than all others.
   void Add(HistorySample sample);
 
-  // The body of /history.json (console/types.js): the totals, and each member's operations in the last hour. `self` is
-  // the ID of this node.
+  // The body of /history.json, for scripts: the last hour of every member.
+  std::string LastHourJson(std::string_view self, HistoryTime now) const;
+  // The body of /history/cluster.json (console/types.js): the totals, and each member's operations in the last hour.
+  // `self` is the ID of this node.
   std::string TotalsJson(std::string_view self, HistoryTime now) const;
   // The body of /history/ID.json: all metrics of one member.
   std::string MemberJson(std::string_view id, std::string_view self, HistoryTime now) const;

@@ -36,11 +36,13 @@ HistoryValues HistoryValuesOf(const proto::NodeStatus& status) {
   Traffic traffic;
   traffic.Add(status.traffic());
   values[HistoryMetric::kErrors] = static_cast<float>(traffic.all.errors);
+  values[HistoryMetric::kReplica] = status.follows().empty() ? 0 : 1;
   AddLatencyValues(traffic, &values);
   return values;
 }
 
-void AddToHistoryTotal(const HistoryValues& values, bool replica, HistoryValues* total) {
+void AddToHistoryTotal(const HistoryValues& values, HistoryValues* total) {
+  const bool replica = values[HistoryMetric::kReplica] == 1;
   for (const HistoryMetric metric : {HistoryMetric::kKeys, HistoryMetric::kMemory, HistoryMetric::kClients,
                                      HistoryMetric::kCommands, HistoryMetric::kErrors}) {
     if (std::isnan(values[metric]) || (replica && metric == HistoryMetric::kKeys)) continue;
@@ -95,7 +97,7 @@ HistorySample LoadHistory::Sample(const std::vector<std::string>& ids, const std
       counters.stored_id = std::make_shared<const std::string>(id == self ? "" : id);
     }
     sample.readings.push_back({counters.stored_id, values});
-    AddToHistoryTotal(values, /*replica=*/!status.follows().empty(), &sample.total);
+    AddToHistoryTotal(values, &sample.total);
     traffic.Add(status.traffic());
   }
   AddLatencyValues(traffic, &sample.total);

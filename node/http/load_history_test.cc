@@ -70,6 +70,16 @@ TEST_F(LoadHistoryTest, KeepsAnHourInFullAndADayInSteps) {
   EXPECT_EQ(Occurrences("\"b\":"), 361u);
 }
 
+TEST_F(LoadHistoryTest, TheLastHourHasTheFieldsOfRelease040) {
+  keys_ = 7;
+  RunFor(20);
+  const std::string json = samples_.LastHourJson("a", Now());
+  EXPECT_NE(
+      json.find(R"("a":{"replica":false,"keys":7,"memory":0,"clients":0,"behind":0,"commands":2000.0,"bytes_in")"),
+      std::string::npos)
+      << json;
+}
+
 TEST_F(LoadHistoryTest, AStepAveragesTheLoadButKeepsThePeakOfErrors) {
   keys_ = 300;
   errors_ = 50;

@@ -23,7 +23,7 @@ let stored = [];
 /** @type {Sample[]} */
 let live = [];
 
-/** @param {Sample[]} samples of history.json, or of history/ID.json while that node is shown */
+/** @param {Sample[]} samples of history/cluster.json, or of history/ID.json while that node is shown */
 export function load(samples) {
   stored = samples;
 }

@@ -89,7 +89,7 @@ const interval = () => SECOND * Math.min(5, Math.max(1, (state.cluster?.nodes.le
 
 async function refreshHistory() {
   if (performance.now() - state.historyLoaded < HISTORY_REFRESH_MS) return;
-  const id = chosen(), { samples } = await ask(id ? `history/${id}.json` : "history.json");
+  const id = chosen(), { samples } = await ask(`history/${id || "cluster"}.json`);
   if (id !== chosen()) return;
   load(samples);
   state.historyLoaded = performance.now();

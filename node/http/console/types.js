@@ -1,5 +1,5 @@
 // @ts-check
-// What cluster.json and nodes/ID.json hold (node/http/cluster_json.cc), and history.json (history_samples.cc).
+// What cluster.json and nodes/ID.json hold (node/http/cluster_json.cc), and history/ (history_samples.cc).
 
 /**
  * Recent errors per second, and percentiles. A percentile is missing if there was nothing to measure.
@@ -93,7 +93,7 @@
 /**
  * @typedef {Partial<Pick<Says, "keys" | "memory" | "clients" | "behind" | "commands" | "bytes_in" | "bytes_out" | "cpu_percent"
  *   | "errors" | "p99_us" | "commit_p99_us" | "disk_free">>} Reading
- * @typedef {object} Sample an entry of `samples` in history.json
+ * @typedef {object} Sample an entry of `samples` in history/cluster.json
  * @property {number} unix_ms
  * @property {number} interval_ms until the next is due
  * @property {Reading} [total] of the cluster; not in history/ID.json

@@ -149,11 +149,11 @@ def test_the_history_survives_a_crash(make_node: Make, directives: dict[str, str
     poll_until(lambda: file.exists() and struct.pack("<f", 77) in file.read_bytes(), PATIENCE)
     node.kill()
     node.start()
-    assert '"keys":77.0' in get(node, "/history.json")[2]
+    assert '"keys":77.0' in get(node, "/history/cluster.json")[2]
     poll_until(lambda: '"keys":77.0' in get(node, "/history/%s.json" % own_id(node))[2], PATIENCE)
 
     assert node.terminate() == 0
     file.write_bytes(file.read_bytes()[:-1])
     node.start()
-    assert '"keys":77.0' not in get(node, "/history.json")[2]
+    assert '"keys":77.0' not in get(node, "/history/cluster.json")[2]
     poll_until(lambda: "console.history: it is damaged" in node.log_text(), PATIENCE)
