@@ -16,8 +16,11 @@ bool Agrees(const Voters& agreed, const std::string& id, uint64_t token) {
 // True if there are no voters.
 template <typename Predicate>
 bool MostOf(const Voters& voters, Predicate holds) {
-  const auto count = std::ranges::count_if(voters, [&](const auto& voter) { return holds(voter.first, voter.second); });
-  return voters.empty() || 2 * static_cast<size_t>(count) > voters.size();
+  size_t count = 0;
+  for (const auto& [id, token] : voters) {
+    if (holds(id, token) && 2 * ++count > voters.size()) return true;
+  }
+  return voters.empty();
 }
 
 }  // namespace
@@ -47,8 +50,11 @@ bool Electorate::IsQuorum(const Voters& agreed, bool every_member) const {
 std::string Electorate::Obstacle() const {
   const State& state = acceptor_->state();
   if (!acceptor_->durable().ok()) return absl::StrCat("this node cannot save it: ", acceptor_->durable().message());
+  if (!state.empty() && HasMajority(state.voters, Need::kReachable) &&
+      HasMajority(state.former_voters, Need::kReachable)) {
+    return "";
+  }
   if (!NeedsEveryMember()) {
-    if (HasMajority(state.voters, Need::kReachable) && HasMajority(state.former_voters, Need::kReachable)) return "";
     return absl::StrCat("no majority of the nodes is reachable", DescribeAbstention(),
                         "; start them, or CLUSTER FORGET those that are gone for good");
   }

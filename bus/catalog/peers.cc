@@ -14,6 +14,8 @@ constexpr int64_t kNoProbe = INT64_MAX;
 constexpr storage::Backoff<int64_t> kProbeBackoffMs{200, 10'000};
 // Repairs what an overtaken status has hidden.
 constexpr int64_t kIdleProbeMs = 5000;
+// After a restart of a large cluster, a first answer takes long, and repeated probes would delay it further.
+constexpr int64_t kFirstAnswerMsPerMember = 20;
 constexpr int kMaxProbesAtOnce = 16;
 
 proto::CatalogMessage ProbeMessage() {
@@ -199,6 +201,10 @@ void Peers::ProbeDueMembers(int64_t now) {
   int left = kMaxProbesAtOnce;
   while (Peer* const peer = NextToProbe(&probe_cursor_, now)) {
     peer->backoff_ms = kProbeBackoffMs.Next(peer->backoff_ms);
+    if (!peer->heard) {
+      const int64_t first_answer_ms = std::min<int64_t>(kFirstAnswerMsPerMember * std::ssize(peers_), kIdleProbeMs);
+      peer->backoff_ms = std::max(peer->backoff_ms, first_answer_ms);
+    }
     peer->probe_ms = now + peer->backoff_ms;
     Send(probe_cursor_, ProbeMessage());
     if (--left == 0) return;

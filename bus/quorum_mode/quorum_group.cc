@@ -310,11 +310,11 @@ bool QuorumGroup::AwaitsBusyVoters() const {
   if (parts_.table->size() <= kNodesWithFewDecisions || leader_.has_value() || !governed() || lost_copy()) return false;
   const quorum::ConfigurationPtr configuration = newest();
   if (configuration->primary != self().node || parts_.table->self()->disk_faults.value_or(0) != 0) return false;
-  const quorum::Proposer* const proposer = parts_.consensus->proposer();
-  if ((proposer == nullptr || proposer->wanted() == nullptr) && !candidate_.Won(*configuration)) return false;
+  if (parts_.view->HandicapsOf(self().node) != 0) return false;
+  // A busy voter may not have completed its handshake yet, or may be a waiting primary itself.
   const auto runs = [&](const NodeId& id) {
     const Node* const voter = parts_.table->Find(id);
-    return voter != nullptr && voter->reachable() && !voter->has_disk_fault(kStateFileFails);
+    return voter != nullptr && (!voter->pfail || voter->stalled_ms != 0) && !voter->has_disk_fault(kStateFileFails);
   };
   return std::cmp_greater_equal(std::ranges::count_if(configuration->voters, runs), configuration->majority());
 }

@@ -93,7 +93,7 @@ class QuorumGroup {
   // See QuorumStatus::intact_history.
   IntactHistory intact_history() const { return intact_.Of(parts_.own->PrimaryIn(*parts_.table)); }
 
-  // Whether this node stands for election in a large cluster, and lacks only the answers of voters that are running.
+  // Whether this node is a fit primary that waits to be elected again in a large cluster, whose voters are running.
   // Flagging it would add to their work, and a successor would need the same voters.
   bool AwaitsBusyVoters() const;
 

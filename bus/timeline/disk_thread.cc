@@ -1,5 +1,6 @@
 #include "bus/timeline/disk_thread.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -12,6 +13,9 @@ namespace {
 
 // The delay gathers a burst, and leaves the disk to the election that has caused it.
 constexpr std::chrono::seconds kSaveDelay(1), kSaveRetry(5), kStopLimit(1);
+// Each save rewrites the whole file, so a large one is saved less often during a long burst.
+constexpr size_t kSavedBytesPerSecond = 8 << 10;
+constexpr std::chrono::seconds kLongestSavePause(10);
 
 }  // namespace
 
@@ -31,10 +35,10 @@ struct DiskThread::Shared {
   }
 
   // Returns nothing once the thread is to end.
-  Content Next(std::chrono::seconds delay) {
+  Content Next(std::chrono::seconds delay, std::chrono::steady_clock::time_point not_before) {
     const storage::MutexLock lock(&mutex);
     while (!stopping && unsaved.entries == nullptr) changed.Wait(&mutex);
-    const auto due = std::chrono::steady_clock::now() + delay;
+    const auto due = std::max(std::chrono::steady_clock::now() + delay, not_before);
     while (!stopping && changed.WaitUntil(&mutex, due)) {
     }
     ended = unsaved.entries == nullptr;
@@ -43,10 +47,14 @@ struct DiskThread::Shared {
   }
 
   void KeepSaving(const std::string& path) {
+    std::chrono::steady_clock::time_point not_before;
     for (bool failing = false;;) {
-      Content content = Next(failing ? kSaveRetry : kSaveDelay);
+      Content content = Next(failing ? kSaveRetry : kSaveDelay, not_before);
       if (content.entries == nullptr) return;
-      const absl::Status status = ReplaceFile(path, EncodeFile(content.cluster_id, *content.entries));
+      const std::string bytes = EncodeFile(content.cluster_id, *content.entries);
+      const absl::Status status = ReplaceFile(path, bytes);
+      const std::chrono::seconds pause(bytes.size() / kSavedBytesPerSecond);
+      not_before = std::chrono::steady_clock::now() + std::min(pause, kLongestSavePause);
       const bool failed_before = std::exchange(failing, !status.ok());
       const storage::MutexLock lock(&mutex);
       if (!failing || stopping) continue;

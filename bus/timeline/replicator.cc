@@ -7,6 +7,8 @@ namespace skein::bus::timeline {
 namespace {
 
 constexpr int64_t kIdleProbeMs = 5000, kEagerProbeMs = 100;
+// During a burst of events, every probe finds a difference, although the entries are already on their way.
+constexpr int64_t kEagerProbeMsPerPeer = 20;
 constexpr size_t kMaxEagerProbes = 8;
 constexpr int kRepairFanout = 3;
 // Heartbeats share the link, so messages are small.
@@ -53,13 +55,15 @@ int64_t Replicator::Tick(int64_t now_ms) {
   if (peers_.empty()) return INT64_MAX;
   if (message.has_entries()) send_(peers_, message.SerializeAsString());
   if (now_ms >= probed_ms_ + kIdleProbeMs) ProbeSome(1);
-  if (!to_probe_.empty() && now_ms >= probed_ms_ + kEagerProbeMs) {
+  const int64_t eager_ms =
+      std::clamp<int64_t>(kEagerProbeMsPerPeer * std::ssize(peers_), kEagerProbeMs, kIdleProbeMs / 2);
+  if (!to_probe_.empty() && now_ms >= probed_ms_ + eager_ms) {
     probed_ms_ = now_ms;
     message.mutable_probe()->set_sent_ms(now_ms);
     if (std::ranges::binary_search(peers_, to_probe_.front())) send_({to_probe_.front()}, message.SerializeAsString());
     to_probe_.pop_front();
   }
-  return probed_ms_ + (to_probe_.empty() ? kIdleProbeMs : kEagerProbeMs);
+  return probed_ms_ + (to_probe_.empty() ? kIdleProbeMs : eager_ms);
 }
 
 void Replicator::OnMessage(const std::string& from, const std::string& bytes, Now now) {

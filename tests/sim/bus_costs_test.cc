@@ -63,7 +63,7 @@ TEST(BusCosts, VotersSaveARestartInBatches) {
 TEST(BusCosts, PrimariesThatWaitForBusyVotersAreNotFlagged) {
   if (kSanitized) GTEST_SKIP() << "too slow under a sanitizer";
   WholeBus cluster({.nodes = 36});
-  cluster.world().faults.delay_min = cluster.world().faults.delay_max = 1300;
+  cluster.world().faults.delay_min = cluster.world().faults.delay_max = 1800;
   int stalls = 0;
   cluster.world().on_note = [&](int, const bus::NoteEffect& note) {
     stalls += absl::StrContains(note.text, "has been stalled");
