@@ -14,6 +14,7 @@ import peers
 import resp
 from support import harness
 from support.waits import await_that
+from support.whole_tools import WHOLE
 
 sys.path.append(str(harness.ROOT / "tests" / "compat"))
 import random_bits  # noqa: E402
@@ -138,6 +139,8 @@ def picture(server: launcher.Server) -> dict[Any, Any]:
         found: dict[Any, Any] = {"libraries": {_pairs(library)[b"library_code"] for library in libraries}}
         for name in server.info("keyspace"):
             client.call("SELECT", name[2:])
+            if "has been made whole" in str(client.pipeline([("DBSIZE",)])[0]):
+                client.call("SELECT", int(name[2:]) + WHOLE)
             found.update({(int(name[2:]), key): held for key, held in selected_keys(client).items()})
     return found
 

@@ -121,7 +121,7 @@ def test_L46_refusals_name_a_page():
             found = strings(words)
             page = any(string in runbooks.names() for string in found)
             for string in found:
-                if string.startswith("MISCONF"):
+                if string.startswith("MISCONF "):
                     assert page, "%s: %r names no page" % (path, string)
             if path not in OUTERMOST or page or not any(len(string.strip()) >= 10 for string in found):
                 continue

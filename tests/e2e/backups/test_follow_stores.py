@@ -178,12 +178,15 @@ def test_a_late_upload_does_not_mix_two_followers(make_node: Factory, follow: Fa
 def test_an_idle_segment_takes_one_upload_and_no_listing(make_node: Factory, follow: Factory,
                                                          memory_bucket: MemoryBucket) -> None:
     follower, requests = follow(standalone(make_node), URL), []
+    # Only an empty segment is deleted. The one after the snapshot can still have a log.
+    deleted = await_that(lambda: memory_bucket.requests["DELETE"], follower.said, TIMEOUT)
     memory_bucket.intercept = lambda exchange: requests.append((exchange.command, exchange.path))
-    await_that(lambda: memory_bucket.requests["DELETE"] >= 2, follower.said, TIMEOUT)
-    assert all(path.endswith("MANIFEST") for method, path in requests if method == "PUT")
+    await_that(lambda: memory_bucket.requests["DELETE"] >= deleted + 2, follower.said, TIMEOUT)
+    assert not [path for method, path in requests if method == "PUT" and not path.endswith("MANIFEST")]
     assert not [path for _, path in requests if "delimiter" in path]  # The search for missing files has none.
 
     del memory_bucket.objects["follower-shop/OWNER"]  # as a lifecycle rule would
     await_that(lambda: "follower-shop/OWNER" in memory_bucket.objects, follower.said, TIMEOUT)
     follower.stop()
-    assert len([key for key in memory_bucket.objects if key.endswith("MANIFEST")]) == 2
+    segments = [key.rpartition("/")[0] for key in memory_bucket.objects if key.startswith("changes-")]
+    assert [segment for segment in segments if segments.count(segment) == 1] == [max(segments)]  # only a manifest

@@ -96,7 +96,9 @@ def test_a_key_by_key_migration_resyncs_only_its_slot(make_cluster: Factory, str
 
 
 def test_a_failover_that_loses_a_printed_change_is_repaired(make_node: Factory, stream_changes: Factory) -> None:
-    primary, other, replica = clusters.form([make_node(**LOGGED) for _ in range(3)], "PP0")
+    # The takeover waits for the write lease of the killed primary, which lasts for a node timeout.
+    directives = {**LOGGED, "cluster_node_timeout": 10000}
+    primary, other, replica = clusters.form([make_node(**directives) for _ in range(3)], "PP0")
     primary.call("RPUSH", KEY, "kept")
     caught_up(primary, replica)
     stream = stream_changes(other, "--snapshot")
@@ -116,7 +118,7 @@ def test_a_failover_that_loses_a_printed_change_is_repaired(make_node: Factory, 
 def test_flushes_and_whole_databases_name_their_slots(make_cluster: Factory) -> None:
     first, second = nodes = make_cluster(2, cluster_databases=4, storage_shards=2, **LOGGED)
     whole_tools.make_whole(first, 1)
-    whole_tools.fill(second, 1)
+    whole_tools.fill(second, whole_tools.WHOLE + 1)
     first.call("SET", KEY, 1)
     second.call("SET", "a", 1)
     lines, slot = once(first, "--snapshot"), whole_tools.slot_of(1)
@@ -124,7 +126,7 @@ def test_flushes_and_whole_databases_name_their_slots(make_cluster: Factory) -> 
     move(second, first, slot, slot)
     clusters.await_whole(nodes)
     await_that(lambda: "db1" not in second.info("keyspace"))
-    whole_tools.write(first, 1, "RENAME queue other")
+    whole_tools.write(first, whole_tools.WHOLE + 1, "RENAME queue other")
     lines += after(lines, first)
     ops = [op for line in of_type(lines, "change") for op in line["ops"]]
     assert slots_in(op for op in ops if op["op"] == "flushdb") == set(range(harness.SLOTS // 2))

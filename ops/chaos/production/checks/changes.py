@@ -22,12 +22,14 @@ from production.load import PREFIX
 from production.plugins import Check
 from production.site import is_release_0_4
 from production.stage import Stage
+from production.whole_load import DATABASE
 
 DIFFERS, BEHIND, EXITED, ABORTED = "mirror differs", "mirror behind", "change stream exited", "change stream aborted"
 CONSUMER = "docs/examples/mirror.py"
 USER = "mirror"
 RULES = ("+changefeed|readable", "+cluster|nodes", "+cluster|info", "+cluster|myshardid", "+info", "%R~" + PREFIX + "*")
 OPTIONS: tuple[str, ...] = ("--user", USER, "--checkpoint-ms", "500")
+_WHOLE = 0x8000  # The ordinary port selects a whole database by its number plus this.
 _LIFETIME = (0.5, 8)  # seconds
 _READS: dict[str, tuple[Any, ...]] = {
     "string": ("GET",), "hash": ("HGETALL",), "list": ("LRANGE", 0, -1), "set": ("SMEMBERS",),
@@ -49,7 +51,7 @@ def as_mirrored(kind: str, reply: Any) -> Any:
 def stored_keys(client: resp.Client) -> Keys:
     found: Keys = {}
     for database in (int(name[2:]) for name in resp.fields(client.call("INFO", "keyspace"))):
-        client.call("SELECT", database)
+        client.call("SELECT", database + _WHOLE if database == DATABASE else database)
         keys = client.call("KEYS", PREFIX + "*")
         # A key that has left the node gets a redirection instead of a type.
         types = client.pipeline([("TYPE", key) for key in keys])
