@@ -86,8 +86,8 @@ TEST(ClusterInfo, L37_EachCountOfTheBusStandsUnderItsName) {
   };
   for (const auto& [name, value] : expected) EXPECT_EQ(fields[name], value) << name;
   EXPECT_FALSE(fields.contains("cluster_stats_messages_ping_received"));
-  // With the twelve that tell of the cluster: few fields, and none beside these.
-  EXPECT_EQ(fields.size(), expected.size() + 12);
+  // With the thirteen that tell of the cluster: few fields, and none beside these.
+  EXPECT_EQ(fields.size(), expected.size() + 13);
 }
 
 TEST(ClusterNodes, AReplicaShowsItsPrimarysEpoch) {
