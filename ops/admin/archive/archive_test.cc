@@ -132,6 +132,17 @@ TEST(Timeline, AMigratingSlotIsCoveredWhileItsTargetIsArchived) {
   EXPECT_EQ(SourcesOfSlot0(chains, 900), "b");
 }
 
+TEST(Timeline, ASourceMayLoseAnOpenSlotBeforeTheTargetLogsItsGain) {
+  std::vector<Chain> chains = {ChainOf("a", {10, 9000}, "0-16383"), ChainOf("b", {10, 9000}, "")};
+  LogMark(chains[1], 300, 700, {"", "0-0", "=0-0"});
+  LogMark(chains[0], 400, 800, {"0-16383", "0-0", "b=0-0"});
+  LogMark(chains[0], 500, 900, {"1-16383", "0-0", "=0-0"});
+  LogMark(chains[1], 400, 920, {"0-0", "", "=0-0"});
+  LogMark(chains[0], 600, 930, {"1-16383", "", "=0-0"});
+  EXPECT_EQ(Timeline(chains).Restorable(), (std::vector<Period>{{10, 9000}}));
+  EXPECT_EQ(SourcesOfSlot0(chains, 910), "ab");
+}
+
 TEST(Timeline, TheTimesOfAClockThatWasBrieflyWrongAreLeftOut) {
   for (const UnixMillis wrong : {5000, 900'000}) {
     std::vector<Chain> chains = {ChainOf("a", {100'000, 110'000}, "0-16383")};

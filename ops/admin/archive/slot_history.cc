@@ -53,7 +53,10 @@ void SlotHistory::AddCover(Period period, const Tenure& owner, bool in_transit) 
 }
 
 void SlotHistory::CoverTransit(const Tenure& owner) {
-  if (owner.ended == nullptr || !owner.ended->exact || owner.ended->role != SlotRole::kNone) return;
+  if (owner.ended == nullptr || !owner.ended->exact) return;
+  // A source that learns of its loss from the bus keeps the slot open until it gets CLUSTER SETSLOT NODE too.
+  const bool still_open = owner.began->role == SlotRole::kMigrating && owner.ended->role == SlotRole::kImporting;
+  if (owner.ended->role != SlotRole::kNone && !still_open) return;
   const UnixMillis lost = TimeInEra(*owner.era, *owner.ended);
   if (lost != owner.period.until) return;
   for (const Tenure& next : tenures_) {

@@ -169,6 +169,18 @@ TEST_F(ClusterReading, FollowsASlotThatMovedKeyByKeyFromASnapshot) {
   EXPECT_EQ(read_, "lost(0) x ");
 }
 
+TEST_F(ClusterReading, DeliversTheChangesBeforeAKeyByKeyMigrationWhicheverLogArrivesFirst) {
+  AddShard("a", "0-0");
+  AddShard("b", "");
+  Write("a", "x");
+  Mark("a", "0-0/0-0/b=0-0");
+  Mark("b", "0-0//=0-0");
+  Deliver("b");
+  Deliver("a");
+  EXPECT_EQ(read_, "x lost(0) ");
+  EXPECT_EQ(why_, SlotLoss::kKeyByKey);
+}
+
 TEST_F(ClusterReading, JoinsThePartsOfATransactionAcrossCheckpoints) {
   AddShard("a", "0-1", 2);
   const auto name = [](uint32_t log) { return "SELECT:unit/" + storage::EncodeUnitPart({log, 1, kStart}) + " 0"; };

@@ -18,7 +18,9 @@ bool SlotOrder::Apply(const std::string& shard_id, uint32_t storage_shards, cons
     return SlotsOfLog(change.shard, storage_shards, change.ranges);
   };
   for (const RoleChange& change : changes) {
-    if (force || change.takes().empty()) continue;
+    // A gain without a handover ID ends a key-by-key migration, and the source's earlier changes come first too.
+    const bool gains = change.role == SlotRole::kOwner && (change.exact || !change.takes().empty());
+    if (force || !gains) continue;
     if ((slots_of(change) & ~unfollowed_ & ~InHandover(change.takes())).any()) return false;
   }
   for (const RoleChange& change : changes) {
