@@ -65,7 +65,8 @@ void SyncClients::BeginFeed(Call& call) {
   if (!request.ok()) return call.reply->Error(TextOf(request.status()));
   auto& session = static_cast<ClientSession&>(*call.session);
   if (session.output_bytes() != 0) return call.reply->Error("ERR CHANGEFEED is invalid with pending output");
-  const absl::Status status = Start(Kind::kFeed, [&] {
+  const Kind readable = request->snapshot ? Kind::kReadableSnapshot : Kind::kReadableFeed;
+  const absl::Status status = Start(access->view() == nullptr ? Kind::kFeed : readable, [&] {
     return std::make_unique<FeedClient>(node_, DetachFlow(call), *std::move(request), *std::move(access));
   });
   if (!status.ok()) call.reply->Error("TRYAGAIN " + std::string(status.message()));

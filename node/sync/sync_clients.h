@@ -34,8 +34,8 @@ class SyncClients final : public SyncService {
   void EndAll(std::string_view why) override;
 
  private:
-  // Each kind of client has its own limit.
-  enum class Kind : uint8_t { kSync, kFeed };
+  // Each kind of client has its own limit, so that consumers of changes cannot lock out the archive or their snapshots.
+  enum class Kind : uint8_t { kSync, kFeed, kReadableFeed, kReadableSnapshot };
   struct Running {
     Kind kind;
     std::unique_ptr<ExportClient> client;

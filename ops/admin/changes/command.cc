@@ -77,6 +77,7 @@ class ObstacleWatch {
     const Clock::time_point now = Clock::now();
     if (obstacle.ok() || !std::exchange(blocked_, true)) since_ = now;
     blocked_ = !obstacle.ok();
+    if (!blocked_ && std::exchange(warned_, false)) output_->Warn("The stream continues for all slots.");
     if (now - since_ < kGrace) return absl::OkStatus();
     if (limit_ && now - since_ >= *limit_) {
       return absl::UnavailableError(
@@ -85,6 +86,7 @@ class ObstacleWatch {
     if (now >= next_warning_) {
       output_->Warn("warning: the stream is incomplete: " + Message(obstacle));
       next_warning_ = now + kRepeat;
+      warned_ = true;
     }
     return absl::OkStatus();
   }
@@ -92,7 +94,7 @@ class ObstacleWatch {
  private:
   const std::optional<std::chrono::seconds> limit_;
   Output* const output_;
-  bool blocked_ = false;
+  bool blocked_ = false, warned_ = false;
   Clock::time_point since_, next_warning_;
 };
 

@@ -34,7 +34,7 @@ std::string ChangeCursor::Text() const {
 
 absl::StatusOr<ChangeCursor> ChangeCursor::Parse(std::string_view text) {
   const auto invalid = [] {
-    return absl::InvalidArgumentError("the cursor is damaged or incomplete; pass that of a checkpoint line");
+    return absl::InvalidArgumentError("the cursor is damaged or incomplete; pass that of a checkpoint line, or @FILE");
   };
   const std::vector<std::string_view> parts = Split(text, ". \t\r\n");
   if (parts.size() != 3 || parts[2] != CursorChecksum(parts[1])) return invalid();

@@ -108,6 +108,7 @@ absl::StatusOr<ChangeFeed> ChangeFeed::Open(const Address& primary, const Access
   request.insert(request.end(), positions.begin(), positions.end());
   request.insert(request.begin() + 1, readable.begin(), readable.end());
   ChangeFeed feed(std::move(connection));
+  feed.readable_ = !readable.empty();
   feed.asked_ = SteadyTime::clock::now();
   ASSIGN_OR_RETURN(Reply first, feed.connection_->Try(request));
   if (first.is_error() && first.text.starts_with("ERR unsupported CHANGEFEED version")) {
@@ -144,7 +145,9 @@ absl::StatusOr<FeedMessage> ChangeFeed::Interpret(Reply reply) const {
     if (ErrorOf(reply) == ServerError::kNoHistory) return absl::OutOfRangeError(text);
     // A feed also outlasts a fault of the node, because it can continue after a repair or a failover.
     if (absl::IsUnavailable(status) || ErrorOf(reply) == ServerError::kFault) return absl::UnavailableError(text);
-    return absl::FailedPreconditionError(text + "; this needs Skein 0.4.0 or later, and a user with +changefeed");
+    return absl::FailedPreconditionError(
+        text + (readable_ ? "; this needs Skein 0.5.0 or later, and a user with +changefeed|readable who may read keys"
+                          : "; this needs Skein 0.4.0 or later, and a user with +changefeed"));
   }
   std::optional<FeedMessage> message = FeedMessage::Parse(std::move(reply), shards());
   if (!message) return Malformed();

@@ -85,6 +85,7 @@ class ChangeFeed {
 
   std::unique_ptr<Connection> connection_;
   uint32_t databases_ = 0;
+  bool readable_ = false;
   std::string view_;
   std::vector<storage::Lsn> ends_;
   std::vector<RecordVerifier> verifiers_;

@@ -1,5 +1,7 @@
 """A node sends a user only the changes of the keys that the user may read."""
 
+import contextlib
+
 import pytest
 
 import resp
@@ -97,3 +99,12 @@ def test_new_rules_apply_to_a_running_stream(make_node: Factory, stream_changes:
     assert reasons(stream.lines()) == {"selection-changed"} and "too late" not in str(stream.lines())
     node.call("ACL", "SETUSER", "reader", "-changefeed")
     assert stream.process.wait(TIMEOUT) == 2
+
+
+def test_consumers_lock_out_neither_the_archive_nor_their_snapshots(make_alone: Factory) -> None:
+    node = make_alone().start()
+    with contextlib.ExitStack() as stack:
+        for words in [("READABLE", 2, "NOW")] * 8 + [("READABLE", 2, "SNAPSHOT"), (2, "NOW")]:
+            assert stack.enter_context(node.client()).call("CHANGEFEED", *words)[0] == b"begin"
+        with pytest.raises(resp.Error, match="TRYAGAIN .* 8 change feeds"):
+            node.call("CHANGEFEED", "READABLE", 2, "NOW")
