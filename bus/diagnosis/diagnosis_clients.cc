@@ -18,7 +18,11 @@ const char* AdviceForError(std::string_view code) {
   if (code == "READONLY") return "The clients write to a replica. Check how they find the primary.";
   if (code == "REFUSED") return "Check maxclients, the limit on open files, and protected-mode.";
   if (code == "DISCONNECTED") return "The node's log names the clients and the limit that they exceed.";
-  if (code == "NOAUTH" || code == "NOPERM" || code == "WRONGPASS")
+  if (code == "CROSSSLOT") return "Give the keys of each command one hash tag, or use a whole database.";
+  if (code == "NOPERM") return "Every call of a command is denied. ACL LOG names the user and the missing permission.";
+  if (code == "ERR")
+    return "Every call of a command is refused. INFO names it, and the clients' errors give the reason.";
+  if (code == "NOAUTH" || code == "WRONGPASS")
     return "Every call of a command is denied. Check the clients' passwords, and look at ACL LOG.";
   return "Resolve the other findings first. If there are none, check the node's log, and which commands are rejected.";
 }

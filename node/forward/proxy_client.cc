@@ -43,6 +43,7 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
   if (local && (transaction_ == nullptr || IsCommand(spec, "quit") || IsCommand(spec, "reset"))) return RunLocally(c);
   // The dispatcher has the error for a subscriber.
   if (s_.st.subscribed() && s_.st.resp == 2 && route != Route::kSubscribe) return RunLocally(c);
+  ++p.info->forwarded;  // Refuse takes this back.
   if (!s_.st.account->needs_no_check()) {
     if (const std::optional<Outcome> refused = Authorize(c)) return refused;
   }
@@ -99,7 +100,8 @@ Outcome ProxyClient::Refuse(const Command& c, std::string_view error) {
   Buffer reply;
   s_.Write(&reply, [&](ReplyWriter& writer) { writer.Error(std::string(prefix).append(error)); });
   ++c.p.info->stats.rejected_calls;
-  queue_.Answer(reply.view());
+  --c.p.info->forwarded;
+  queue_.Answer(reply.view(), c.p.info);
   return Outcome::kDone;
 }
 

@@ -21,6 +21,7 @@
 #include "node/forward/request_part.h"
 #include "node/forward/request_texts.h"
 #include "node/forward/written_shards.h"
+#include "node/stats/command_infos.h"
 #include "node/util/fifo.h"
 
 namespace skein::node {
@@ -47,7 +48,7 @@ class RequestQueue {
 
   // ---- Adding a request
   // Adds a request whose reply is already known.
-  void Answer(std::string_view reply);
+  void Answer(std::string_view reply, CommandInfo* refused = nullptr);
   // The result is valid until the next call. The form with `words` encodes a command.
   RequestPart& AddPart(std::string_view text);
   RequestPart& AddPart(Buffer text);

@@ -41,7 +41,8 @@ struct CommandInfo {
   bool runs_in_script = false;   // a loop can run it for another client in the middle of a long script
   bool answers_at_once = false;  // inside a transaction, it never defers its reply
   CommandLocks locks = CommandLocks::kNone;
-  uint64_t errors = 0;  // rejected and failed calls, without redirections
+  uint64_t errors = 0;     // rejected and failed calls, without redirections
+  uint64_t forwarded = 0;  // calls that proxy-port has accepted, which end a streak as successes do
   DenialStreak denials;
 };
 

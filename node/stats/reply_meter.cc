@@ -31,14 +31,18 @@ ReplyMeter::ReplyMeter(EventLoop* loop, const CommandInfos* commands, ClientHeal
 
 void ReplyMeter::CountError(std::string_view message, CommandInfo* info, bool executed) {
   const ErrorOrigin if_executed = info != nullptr && info->script ? ErrorOrigin::kScript : ErrorOrigin::kCommand;
-  const ClientError error = ClassifyError(message, executed ? if_executed : ErrorOrigin::kRefusal);
+  ClientError error = ClassifyError(message, executed ? if_executed : ErrorOrigin::kRefusal);
   if (error.kind == ErrorKind::kRedirection) return;
   CountCode(error.code, 1);
   if (info == nullptr) return;
   ++info->errors;
-  if (error.kind == ErrorKind::kMistake || (!IsApplicationCommand(*info) && error.code != "WRONGPASS")) return;
+  // Clients cannot connect at all with a wrong password or database.
+  const bool connects = error.code == "WRONGPASS" || std::string_view(info->stats.spec->name) == "select";
+  if (connects && error.kind == ErrorKind::kMistake) error = {ErrorKind::kDenial, error.code, "ERR for SELECT"};
+  if (error.kind == ErrorKind::kMistake || (!IsApplicationCommand(*info) && !connects)) return;
   const int64_t now = loop_->now_mono_ms();
-  if (error.kind == ErrorKind::kDenial && !info->denials.Add(info->stats.calls - info->stats.failed_calls, now)) return;
+  const uint64_t successes = info->stats.calls - info->stats.failed_calls + info->forwarded;
+  if (error.kind == ErrorKind::kDenial && !info->denials.Add(successes, now)) return;
   AddFailures(error, 1);
   // A loop does not tick while it answers BUSY during a long script.
   constexpr int64_t kOverdueFlushMs = 250;

@@ -10,8 +10,9 @@ import pytest
 import faulty_disk
 import resp
 from conftest import skein_only
-from support import doctor, harness, http_port, quorum
+from support import clusters, doctor, harness, http_port, quorum
 from support.admin_tool import Factory, admin, at
+from support.logins import SECRET
 from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow]
@@ -114,3 +115,17 @@ def test_a_hung_replica_is_a_problem_even_after_the_client_has_given_up(make_nod
     await_problem(voter, "slow-commits", "for a replica: " + at(replica), "Clients of %s are delayed" % at(primary))
     replica.process.send_signal(signal.SIGCONT)
     doctor.await_findings(voter, "slow-commits", 0)
+
+
+def test_denials_on_the_proxy_port_are_a_problem_unless_other_calls_are_forwarded(make_node: Factory) -> None:
+    entry, _ = clusters.form([make_node(proxy_port=harness.free_port(), cluster_secret=SECRET) for _ in range(2)], "PP")
+    entry.call("ACL", "SETUSER", "default", "resetkeys", "~?")
+    with resp.Client(entry.directives["proxy_port"]) as client:
+        def reported() -> bool:
+            # The other node owns "a".
+            for words in ("GET", "denied"), ("GET", "a"), ("RPOPLPUSH", "a", "b"), ("SELECT", 99):
+                client.pipeline([words])
+            return "fail with CROSSSLOT" in timeline(entry) and "fail with ERR" in timeline(entry)
+
+        await_that(reported, lambda: timeline(entry), 30 + doctor.PATIENCE, interval=0.2)
+    assert "NOPERM" not in timeline(entry)
