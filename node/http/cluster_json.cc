@@ -165,13 +165,13 @@ void Describe(const ClusterView& view, const bus::TopologyNode& node, const Cach
   json->End();
 }
 
-void AddSlow(const proto::SlowCommand& slow, const std::string& id, Json* json) {
+void AddSlow(const ClusterView& view, const proto::SlowCommand& slow, const std::string& id, Json* json) {
   json->Object();
   json->Text("node", id);
   json->Number("unix_ms", slow.unix_seconds() * 1000);
   json->Number("micros", slow.micros());
-  json->Text("text", slow.text());
-  json->Text("client", slow.client());
+  json->Text("text", view.hides_arguments ? slow.text().substr(0, slow.text().find(' ')) : slow.text());
+  json->Text("client", view.hides_arguments ? "" : slow.client());
   json->End();
 }
 
@@ -320,7 +320,7 @@ std::string ClusterJson(const ClusterView& view) {
                    [](const auto& a, const auto& b) { return a.first->unix_seconds() > b.first->unix_seconds(); });
   if (slow.size() > kMostSlow) slow.resize(kMostSlow);
   json.Array("slow");
-  for (const auto& [command, id] : slow) AddSlow(*command, *id, &json);
+  for (const auto& [command, id] : slow) AddSlow(view, *command, *id, &json);
   json.End();
   AddTimeline(view.events, &json);
   AddQuorum(view, &json);
@@ -341,7 +341,7 @@ std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, con
   json.End();
   json.Array("slow");
   for (int i = details == nullptr ? 0 : details->status.slow_size(); i-- > 0;) {
-    AddSlow(details->status.slow(i), node.id(), &json);
+    AddSlow(view, details->status.slow(i), node.id(), &json);
   }
   json.End();
   AddEvents(node, details, &json);

@@ -20,6 +20,7 @@ struct ClusterView {
   bus::timeline::Entries events;  // newest first
   std::string user;               // who is logged in
   uint32_t databases;
+  bool hides_arguments = false;  // of slow commands
 };
 
 // A summary of each member, the latest slow commands of all members, and the timeline.

@@ -135,7 +135,8 @@ std::optional<Console::Page> Console::Get(std::string_view path, const char* aut
                          [this, now](const std::string& id) { return brief_.Find(id, now); },
                          sources_.events(),
                          ParseBasicLogin(authorization).value_or(BasicLogin()).user,
-                         sources_.databases()};
+                         sources_.databases(),
+                         sources_.access().hides_data};
   if (path == kCluster) return Page{kJsonType, ClusterJson(view)};
   const std::string_view id = NodeIn(path);
   for (const bus::TopologyNode& node : cluster->nodes) {

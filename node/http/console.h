@@ -34,6 +34,7 @@ struct ConsoleAccess {
   // Returns PermissionDenied, with a message for the reader, unless this login may query data.
   std::function<absl::StatusOr<ConsoleUser>(std::string_view user, std::string_view password, bool local)> data_user =
       nullptr;
+  bool hides_data = false;  // http-data-access is no
 };
 
 struct ConsoleSources {

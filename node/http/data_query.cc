@@ -113,7 +113,8 @@ absl::StatusOr<DataQuery> DataQuery::Parse(std::string_view request, uint32_t db
     if (form == std::end(kQueryForms)) {
       return absl::InvalidArgumentError("the console does not run this command, or not with these arguments");
     }
-    commands.push_back({form->name, user.may_run(db, argv)});
+    // The page finds a key by its name with TYPE, for which write access would be enough.
+    commands.push_back({form->name, user.may_run(db, argv) && (argv[0] != "TYPE" || user.may_read(db, argv[1]))});
     if (commands.back().permitted) encoded += EncodeCommand(std::vector<std::string>(argv.begin(), argv.end()));
     request.remove_prefix(size);
   } while (!request.empty());

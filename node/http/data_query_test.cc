@@ -115,5 +115,9 @@ TEST(BoundedReplies, StopAtTheirLimits) {
   }
 }
 
+TEST(DataQuery, AKeyThatTheUserMayOnlyWriteIsNotFoundByName) {
+  EXPECT_NE(ViewerResponse("TYPE b;TYPE a", "+string\r\n").find("NOPERM"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace skein::node

@@ -59,7 +59,7 @@ ConsoleAccess ConsoleAccessOf(AccessControl* acl, const Config& config) {
     if (refusal != nullptr) return absl::PermissionDeniedError(refusal);
     return ConsoleUserOf(user, password);
   };
-  return {ConsoleIsOpen(*acl), config.protected_mode, log_in, data_user};
+  return {ConsoleIsOpen(*acl), config.protected_mode, log_in, data_user, config.http_data_access == "no"};
 }
 
 bool ExposesPasswords(const AccessControl& acl, const Config& config) {

@@ -32,8 +32,9 @@ export function headline(cluster) {
   if (!cluster.ok) return ["bad", "This node refuses clients"];
   const wrong = (cluster.groups ?? []).filter((finding) => finding.severity !== "note");
   if (wrong.length > 0) {
-    return [wrong.some((finding) => finding.severity === "problem") ? "bad" : "warn",
-      `The cluster is available, with ${plural(wrong.length, "problem")}`];
+    const problems = wrong.filter((finding) => finding.severity === "problem").length;
+    return problems > 0 ? ["bad", `The cluster is available, with ${plural(problems, "problem")}`]
+      : ["warn", `The cluster is available, with ${plural(wrong.length, "risk")}`];
   }
   const down = cluster.nodes.filter((node) => !isUp(node) && node.state !== "joining").length;
   return down > 0 ? ["warn", `The cluster is available, but ${plural(down, "node is", "nodes are")} unreachable`]

@@ -81,7 +81,7 @@ export function keysView(cluster) {
   const shown = search?.db === chosenDatabase(cluster) ? search : restart();
   const types = Object.keys(READERS).map((type) => [type, typeLabel(type)]);
   const rows = shown.rows.map(({ key, type, ttl, memory }) =>
-    [keyButton(cluster, shown.db, key), typeLabel(type), bytes(memory), ttl === undefined || ttl < 0 ? GAP : duration(ttl)]);
+    [keyButton(cluster, shown.db, key), typeLabel(type), bytes(memory), ttl === undefined ? GAP : ttl < 0 ? "never" : duration(ttl)]);
   return [h("div", { class: "columns browser", "data-key": "browser" },
     sectionWith("Keys", [button("More keys", () => shown.nextPage(), { disabled: shown.busy || shown.queue.length === 0 })],
       h("form", { class: "title", action: restart }, field("pattern", "Name, or pattern such as user:*"),

@@ -53,7 +53,7 @@ class Value extends Job {
     const [ttl, memory] = figures.map(optional), reader = READERS[must(type)];
     if (!reader) {
       this.facts = undefined;
-      throw new Error(type === "none" ? "This key does not exist." : `The console cannot show the type ${type}.`);
+      throw new Error(type === "none" ? `This key does not exist in database ${db % 0x8000}.` : `The console cannot show the type ${type}.`);
     }
     const length = reader.length && optional((await batch(node, db, [[reader.length, key]]))[0]);
     this.facts = { node, type, ttl, memory, length };

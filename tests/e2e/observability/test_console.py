@@ -33,7 +33,7 @@ def test_all_nodes_are_shown_and_a_failover_is_followed(make_groups: Callable[..
     nodes = [first, successor, second, third]
     page.await_that(lambda: all("3 of 3" in page.row(node) for node in nodes))
     assert "replica" in page.row(successor) and "primary" in page.row(first)
-    page.await_that(lambda: page.texts(".health") == ["The cluster is available, with 1 problem"])
+    page.await_that(lambda: page.texts(".health") == ["The cluster is available, with 1 risk"])
     assert page.texts(".problems li")[0].startswith("No working replica for ")
 
     key = next(key for key in map(str, range(100)) if harness.owner([first, second, third], key) is third)
@@ -43,7 +43,7 @@ def test_all_nodes_are_shown_and_a_failover_is_followed(make_groups: Callable[..
     first.kill()
     page.await_that(lambda: "failed" in page.row(first) and "primary" in page.row(successor))
     page.await_that(lambda: page.texts(".problems .what")[0] == "Node 127.0.0.1:%d is unreachable" % first.port)
-    page.await_that(lambda: page.texts(".health") == ["The cluster is available, with 2 problems"])
+    page.await_that(lambda: page.texts(".health") == ["The cluster is available, with 2 risks"])
     assert any("fail" in text for text in page.texts(".log .kind"))
 
     page.click("127.0.0.1:%d" % successor.port)

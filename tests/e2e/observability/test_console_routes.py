@@ -95,6 +95,11 @@ def test_http_data_access(make_node: Make) -> None:
         node.call("CONFIG", "SET", "http-data-access", setting)
         remote = [query(node, SCAN, headers=public, login=login)[0] for login in ("", "default:any", "viewer:pw")]
         assert [query(node, SCAN)[0], *remote] == expected, setting
+    node.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+    node.call("SET", "key", "classified")
+    for path in "/cluster.json", "/nodes/%s.json" % own_id(node):
+        page = poll_until(lambda: '"text":"SET' in (body := get(node, path)[2]) and body, PATIENCE)
+        assert "classified" not in page
 
 
 @pytest.mark.slow
