@@ -140,7 +140,7 @@ TEST(Timeline, ASourceMayLoseAnOpenSlotBeforeTheTargetLogsItsGain) {
   LogMark(chains[1], 400, 920, {"0-0", "", "=0-0"});
   LogMark(chains[0], 600, 930, {"1-16383", "", "=0-0"});
   EXPECT_EQ(Timeline(chains).Restorable(), (std::vector<Period>{{10, 9000}}));
-  EXPECT_EQ(SourcesOfSlot0(chains, 910), "ab");
+  EXPECT_EQ(SourcesOfSlot0(chains, 910), "a<500b<400");
 }
 
 TEST(Timeline, TheTimesOfAClockThatWasBrieflyWrongAreLeftOut) {
