@@ -18,7 +18,8 @@ std::string DescribedKeys(const std::vector<std::string_view>& effect) {
   if (!ParseEffects({.databases = 4}, 1, body, &parsed).ok()) return "malformed";
   for (const EffectKey& key : parsed.KeysOf(parsed.effects.front())) {
     if (!text.empty()) text += ' ';
-    text += std::to_string(key.db) + "/" + std::string(key.name) + (key.read() ? ":r" : ":") + (key.written() ? "w" : "");
+    text +=
+        std::to_string(key.db) + "/" + std::string(key.name) + (key.read() ? ":r" : ":") + (key.written() ? "w" : "");
   }
   return text;
 }
