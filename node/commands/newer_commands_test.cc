@@ -13,7 +13,7 @@ class NewerCommands : public testing::Test {
  protected:
   // The bulk strings of the reply, joined by spaces, without the field "f" and the value "v" of stream entries.
   std::string Strings(const std::string& command) {
-    const std::string reply = h_.Run(command);
+    std::string reply = h_.Run(command);
     if (reply.starts_with('-')) return reply;
     std::string text;
     for (size_t at = reply.find('$'); at != std::string::npos; at = reply.find('$', at)) {

@@ -12,6 +12,7 @@ namespace skein::admin {
 absl::StatusOr<ChainRecords> ChainRecords::Fetch(const StoreOpener& open_archive, const ChainPlan& plan,
                                                  Output& output) {
   std::vector<Lsn> starts;
+  starts.reserve(plan.chain->logs.size());
   for (const Chain::Log& log : plan.chain->logs) starts.push_back(log.start);
   ChainRecords records(plan.chain, starts);
   RETURN_IF_ERROR(records.Download(open_archive, plan.segment_time, output));

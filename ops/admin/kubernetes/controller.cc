@@ -72,7 +72,7 @@ class ReleaseController {
     if (versions == settled_versions_) return std::string();
     RETURN_IF_ERROR(api_.ReadPods(arguments_->Value("--selector"), &sets));
     // A resize that fails does not prevent the update, which may be what repairs the cluster.
-    const absl::StatusOr<std::string> resize = size_keeper_.has_value() ? size_keeper_->Advance(sets) : std::string();
+    absl::StatusOr<std::string> resize = size_keeper_.has_value() ? size_keeper_->Advance(sets) : std::string();
     ASSIGN_OR_RETURN(std::string pending, Update(std::move(sets)));
     if (resize.ok() ? !resize->empty() : pending.empty()) return resize;
     if (pending.empty()) settled_versions_ = versions;
