@@ -153,12 +153,18 @@ def test_panels_have_data_and_alerts_fire(cluster: Nodes, render: Callable[..., 
         poll_until(lambda: len(monitor.query("redis_up")) == len(cluster), PATIENCE)
         for node in cluster:
             use(node)
+            node.call("CONFIG", "SET", "write-commit", "disk")  # Only replies that wait have a commit latency.
         with RedisCluster(host="127.0.0.1", port=cluster[0].port) as client:
             for number in range(KEYS):
                 client.set("key:%d" % number, "value")
+        for node in cluster:
+            node.call("CONFIG", "SET", "write-commit", "memory")
         for title, queries in panels(objects).items():
             for query in queries:
-                monitor.await_data(query if title not in TELL else "%s == %d" % (query, TELL[title]))
+                if title in ("Age of the last backup", "Lag of the archive"):
+                    assert monitor.query(query) == [], "this cluster has neither, which must not look like an age of 0"
+                else:
+                    monitor.await_data(query if title not in TELL else "%s == %d" % (query, TELL[title]))
         poll_until(lambda: all(rule["health"] == "ok" for rule in monitor.rules()), PATIENCE,
                    lambda: [
                        (rule["name"], rule["health"], rule.get("lastError")) for rule in monitor.rules()])

@@ -137,4 +137,4 @@ def test_damage_in_the_aof_is_not_archived(make_node: Factory, follow: Factory, 
 
 def test_an_archive_is_not_taken_for_a_series(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
     follow(standalone(make_node), tmp_path / "archive").stop()
-    assert "restore --to-time" in admin("verify", tmp_path / "archive", code=2)
+    assert "1 snapshot and all later changes" in admin("verify", tmp_path / "archive")

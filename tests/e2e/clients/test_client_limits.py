@@ -4,6 +4,7 @@ import contextlib
 import resource
 import socket
 from collections.abc import Callable, Iterator
+from typing import Any
 
 import pytest
 
@@ -235,10 +236,15 @@ def test_a_stalled_reader_is_closed_at_the_soft_limit(service: Service, connect:
 
 
 def test_a_request_may_take_most_of_the_limit(service: Service) -> None:
+    def call_alone(*words: Any) -> Any:
+        """Another loop may not have freed the buffers of the previous client yet."""
+        poll_until(lambda: service.total("mem_clients_normal") < MB, 30)
+        return service.call(*words)
+
     for megabytes in 3, 9:
         service.configure("maxmemory-clients", (megabytes + 2) * MB)
-        assert service.call("SET", "{a}large", VALUE * megabytes) == b"OK"
-        assert len(service.call("GET", "{a}large")) == megabytes * MB
+        assert call_alone("SET", "{a}large", VALUE * megabytes) == b"OK"
+        assert len(call_alone("GET", "{a}large")) == megabytes * MB
 
 
 def test_little_is_buffered_before_authentication(service: Service, connect: Callable[[], resp.Client]) -> None:

@@ -14,6 +14,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.ops_scripts import environment_for, free_ports
+from support.waits import await_that
 
 PAGES = [harness.ROOT / "README.md", *sorted((harness.ROOT / "docs").glob("*.md"))]
 
@@ -81,6 +82,11 @@ def test_L46_the_commands_of_the_pages_work(tmp_path: pathlib.Path, page: pathli
                 command, done.stdout)
             assert words[0] != "redis-cli" or not re.match(r"(\(error\) )?[A-Z]+ ", done.stdout), done.stdout
             ran.append(words[0])
+            if failover := re.search(r"-p (\d+) CLUSTER FAILOVER", command):  # A reader types more slowly.
+                with resp.Client(int(failover[1])) as client:
+                    await_that(lambda: client.call("ROLE")[0] == b"master")
+                await_that(lambda: subprocess.run(["ops/status"], cwd=harness.ROOT, env=environment,
+                                                  capture_output=True, check=False).returncode == 0)
     finally:
         subprocess.run([str(harness.ROOT / "ops" / "down")], env=environment, stdin=subprocess.DEVNULL,
                        stdout=subprocess.DEVNULL, check=False, timeout=60)

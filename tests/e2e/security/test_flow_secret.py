@@ -51,7 +51,8 @@ def test_without_the_secret_a_replica_is_told_so_and_nothing_else(make_node, our
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     told(replica, words)
     fields = replication(primary)
-    assert fields["connected_slaves"] == "0"
+    # A primary without a secret accepts each attempt, until the replica ends it.
+    assert not linked(replica) and (ours is None or fields["connected_slaves"] == "0")
     assert (int(fields["flows_unproven"]) > 0) == (ours is not None)
     assert primary.call("GET", "a") == b"1"
 

@@ -253,7 +253,7 @@ def test_a_new_voter_is_counted_only_when_the_former_voters_are_not_needed(make_
     # The node with the lowest ID carries out the two steps of the change.
     leader, other = sorted([first, second], key=lambda node: node.call("CLUSTER", "MYID"))
     leader.kill()
-    assert other.call("ACL", "SETUSER", "app", "on") == "OK"
+    assert other.call("ACL", "SETUSER", "app", "on") == b"OK"
 
 
 @pytest.mark.slow
