@@ -21,7 +21,7 @@ CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 160
 # The default tier analyzes the files changed since this commit. To shorten it, name a later commit that has passed.
-BASELINE = "6137c1a3f89bf969d05518817c15d64b7bf19411"
+BASELINE = "0f289233d879214865dcd269baba9cc664600455"
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
 
 
