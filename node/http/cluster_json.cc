@@ -7,7 +7,10 @@
 
 #include "bus/diagnosis/causes.h"
 #include "bus/diagnosis/diagnosis.h"
+#include "bus/diagnosis/safeguards.h"
+#include "node/stats/traffic.h"
 #include "node/util/json.h"
+#include "storage/base/database_id.h"
 
 namespace skein::node {
 namespace {
@@ -24,6 +27,72 @@ const char* StateOf(const bus::TopologyNode& node) {
 // What is not known is left out.
 void AddRate(Json* json, std::string_view key, double value) {
   if (value >= 0) json->Number(key, value);
+}
+
+void AddErrorsAndLatency(const CommandTraffic& traffic, Json* json) {
+  json->Number("errors", traffic.errors);
+  AddRate(json, "p50_us", traffic.latency.PercentileMicros(50));
+  AddRate(json, "p99_us", traffic.latency.PercentileMicros(99));
+  AddRate(json, "p999_us", traffic.latency.PercentileMicros(99.9));
+}
+
+void AddTrafficSummary(const Traffic& traffic, Json* json) {
+  AddErrorsAndLatency(traffic.all, json);
+  json->Number("failures", traffic.failures);
+  AddRate(json, "commit_p50_us", traffic.commit_wait.PercentileMicros(50));
+  AddRate(json, "commit_p99_us", traffic.commit_wait.PercentileMicros(99));
+}
+
+// Adds nothing if no node has reported its traffic. `statuses` may contain null.
+void AddTrafficTables(const std::vector<const proto::NodeStatus*>& statuses, Json* json) {
+  constexpr size_t kMaxRows = 100;
+  Traffic sum, traffic;
+  size_t nodes = 0;
+  for (const proto::NodeStatus* const status : statuses) {
+    if (status == nullptr || !status->has_traffic()) continue;
+    sum.Add(status->traffic());
+    ++nodes;
+  }
+  if (nodes == 0) return;
+  traffic.Add(sum.Report(kMaxRows));
+  json->Object("traffic");
+  json->Number("nodes", nodes);
+  json->Flag("truncated", traffic.truncated);
+  AddTrafficSummary(traffic, json);
+  json->Array("by_command");
+  for (const auto& [name, command] : traffic.commands) {
+    json->Object();
+    json->Text("name", name);
+    json->Number("calls", command.calls);
+    AddErrorsAndLatency(command, json);
+    json->End();
+  }
+  json->End();
+  json->Object("by_error");
+  for (const auto& [code, rate] : traffic.errors) json->Number(code, rate);
+  json->End();
+  json->End();
+}
+
+void AddFreshnessJson(std::string_view key, const bus::Freshness& freshness, Json* json) {
+  json->Object(key);
+  if (freshness.age_seconds.has_value()) json->Number("age_seconds", *freshness.age_seconds);
+  json->Flag("overdue", freshness.overdue);
+  json->End();
+}
+
+void AddDatabaseChoices(const ClusterView& view, Json* json) {
+  json->Number("databases", view.databases);
+  json->Array("whole_databases");
+  for (const bus::DatabasePlacement& placement : view.cluster->databases.all()) {
+    if (!placement.whole) continue;
+    json->Object();
+    json->Number("number", placement.database);
+    json->Number("id", storage::WholeId(placement.database));
+    json->Number("slot", storage::WholeSlot(placement.database));
+    json->End();
+  }
+  json->End();
 }
 
 void Describe(const CachedStatus& cached, Json* json) {
@@ -56,6 +125,16 @@ void Describe(const CachedStatus& cached, Json* json) {
   AddRate(json, "bytes_in", cached.bytes_in);
   AddRate(json, "bytes_out", cached.bytes_out);
   AddRate(json, "cpu_percent", cached.cpu < 0 ? -1 : cached.cpu * 100);
+  if (a.has_traffic()) {
+    Traffic traffic;
+    traffic.Add(a.traffic());
+    AddTrafficSummary(traffic, json);
+  }
+  if (a.has_disk()) {
+    json->Number("disk_free", a.disk().free_bytes());
+    json->Number("disk_total", a.disk().total_bytes());
+    json->Flag("disk_low", bus::IsLowOnDisk(a));
+  }
   json->End();
 }
 
@@ -86,13 +165,13 @@ void Describe(const ClusterView& view, const bus::TopologyNode& node, const Cach
   json->End();
 }
 
-void AddSlow(const proto::SlowCommand& slow, const std::string& id, Json* json) {
+void AddSlow(const ClusterView& view, const proto::SlowCommand& slow, const std::string& id, Json* json) {
   json->Object();
   json->Text("node", id);
   json->Number("unix_ms", slow.unix_seconds() * 1000);
   json->Number("micros", slow.micros());
-  json->Text("text", slow.text());
-  json->Text("client", slow.client());
+  json->Text("text", view.hides_arguments ? slow.text().substr(0, slow.text().find(' ')) : slow.text());
+  json->Text("client", view.hides_arguments ? "" : slow.client());
   json->End();
 }
 
@@ -186,13 +265,23 @@ void BeginFinding(const bus::Finding& finding, Json* json) {
   json->Text("runbook", finding.runbook);
 }
 
-void AddFindings(const ClusterView& view, Json* json) {
+// Returns one entry for each member. It leaves out the last status of a dead node, which the cache keeps for a while.
+std::vector<const proto::NodeStatus*> CachedStatuses(const ClusterView& view) {
   std::vector<const proto::NodeStatus*> statuses;
   for (const bus::TopologyNode& node : view.cluster->nodes) {
-    const CachedStatus* const cached = view.cached(node.id());
+    const CachedStatus* const cached = node.myself || node.link_up ? view.cached(node.id()) : nullptr;
     statuses.push_back(cached == nullptr ? nullptr : &cached->status);
   }
-  const std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, statuses, view.unix_ms);
+  return statuses;
+}
+
+void AddFindings(const ClusterView& view, Json* json) {
+  const std::vector<const proto::NodeStatus*> statuses = CachedStatuses(view);
+  const bus::BackupState backups = bus::BackupStateOf(statuses, view.unix_ms);
+  AddFreshnessJson("backup", backups.backup, json);
+  AddFreshnessJson("archive", backups.archive, json);
+  std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, statuses, view.unix_ms);
+  bus::AddUserToCommands(view.user, &findings);
   json->Array("findings");
   for (const bus::Finding& finding : findings) {
     BeginFinding(finding, json);
@@ -231,11 +320,14 @@ std::string ClusterJson(const ClusterView& view) {
                    [](const auto& a, const auto& b) { return a.first->unix_seconds() > b.first->unix_seconds(); });
   if (slow.size() > kMostSlow) slow.resize(kMostSlow);
   json.Array("slow");
-  for (const auto& [command, id] : slow) AddSlow(*command, *id, &json);
+  for (const auto& [command, id] : slow) AddSlow(view, *command, *id, &json);
   json.End();
   AddTimeline(view.events, &json);
   AddQuorum(view, &json);
   AddFindings(view, &json);
+  AddTrafficTables(CachedStatuses(view), &json);
+  AddDatabaseChoices(view, &json);
+  json.Text("user", view.user);
   json.End();
   return json.Take();
 }
@@ -249,10 +341,11 @@ std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, con
   json.End();
   json.Array("slow");
   for (int i = details == nullptr ? 0 : details->status.slow_size(); i-- > 0;) {
-    AddSlow(details->status.slow(i), node.id(), &json);
+    AddSlow(view, details->status.slow(i), node.id(), &json);
   }
   json.End();
   AddEvents(node, details, &json);
+  if (details != nullptr) AddTrafficTables({&details->status}, &json);
   json.End();
   return json.Take();
 }

@@ -43,11 +43,14 @@ struct NodeStatus {
   int links_out = 0;
   int links_in = 0;
   int64_t epoch = 0;
+  std::string cluster_id;
   std::string cluster_state;
   std::string quorum_state;  // of write-commit quorum; empty if it is off
   bool in_memory = false;    // it holds a copy under write-commit quorum-memory
   bool out_of_sync = false;  // its shard uses write-commit quorum, and it is not an in-sync copy
   std::string stopped;       // why write-commit quorum keeps it from serving
+  bool clients_failing = false;
+  bool slow_commits = false;
 
   bool up() const { return state == State::kUp; }
 };

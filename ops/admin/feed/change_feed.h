@@ -13,8 +13,10 @@
 
 #include "ops/admin/base/cluster_map.h"
 #include "ops/admin/base/connection.h"
+#include "ops/admin/feed/clock_watch.h"
 #include "ops/admin/feed/record_verifier.h"
 #include "storage/base/types.h"
+#include "storage/log/slot_mark.h"
 
 namespace skein::admin {
 
@@ -24,6 +26,8 @@ struct FeedMessage {
 
   // Returns nothing if it is malformed, or its storage shard is not below `shards`. With 0, only kBegin is valid.
   static std::optional<FeedMessage> Parse(Reply reply, uint32_t shards);
+  // Sets `owned`, `open` and `changes`. Returns false if one of them is malformed.
+  bool ParseSlots(const storage::SlotMark& mark);
 
   Kind kind = Kind::kBegin;
   uint32_t shard = 0;  // the storage shard; kBegin: their number
@@ -32,22 +36,32 @@ struct FeedMessage {
   uint64_t number = 0;  // kBegin: databases; kSnapshotEnd: bytes of memory; kCheckpoint: requests that it answers
   std::string bytes;
   bool exact = false;
+  bool selected = false;  // It is from a READABLE feed, whose records have gaps.
   std::vector<SlotRange> owned, open;
+  // The slots that are known to change exactly here, each with its RoleChange::label.
+  std::vector<std::pair<std::string, std::vector<SlotRange>>> changes;
   std::vector<std::string> positions;
+  SteadyTime asked;            // The checkpoint covers everything that was logged before this time.
+  bool clock_stepped = false;  // The primary's clock has been set since the feed's previous checkpoint.
 };
 
 // "0-99,200-200".
 std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text);
 std::string SlotRangesText(const std::vector<SlotRange>& ranges);
 std::optional<storage::Lsn> LsnOfPosition(std::string_view position);
+inline std::string_view ReignOfPosition(std::string_view position) { return position.substr(0, position.rfind(':')); }
+// The positions before the first records of a shard. Nodes of release 0.4.0 answer them with NOHISTORY.
+std::vector<std::string> PositionsOfLogStart(uint32_t storage_shards);
 
 // Used by one thread, and not again after an error. OutOfRange means that the primary cannot continue from the given
 // positions or its AOF is damaged, and Unavailable that another attempt may succeed.
 class ChangeFeed {
  public:
   // Continues after a checkpoint's `positions`. If there are none, it starts now, with or without a snapshot.
+  // `readable` is the word READABLE with its options, or empty for a feed of the complete logs.
   static absl::StatusOr<ChangeFeed> Open(const Address& primary, const Access& access,
-                                         const std::vector<std::string>& positions, bool snapshot);
+                                         const std::vector<std::string>& positions, bool snapshot,
+                                         const std::vector<std::string>& readable = {});
 
   // Nothing if no message arrives within `wait`.
   absl::StatusOr<std::optional<FeedMessage>> Next(std::chrono::milliseconds wait);
@@ -58,17 +72,27 @@ class ChangeFeed {
   uint32_t databases() const { return databases_; }
   // By storage shard, the end of the records that Next has returned.
   const std::vector<storage::Lsn>& ends() const { return ends_; }
+  // The digest of the keys that a READABLE feed shows. The ends of such a feed advance only at checkpoints.
+  const std::string& view() const { return view_; }
 
  private:
   explicit ChangeFeed(std::unique_ptr<Connection> connection) : connection_(std::move(connection)) {}
   absl::StatusOr<FeedMessage> Receive();
+  absl::StatusOr<FeedMessage> Interpret(Reply reply) const;
   absl::Status Malformed() const;
+  // Sets `asked` and `clock_stepped`, and asks for another checkpoint once per second to keep them precise.
+  void TimeCheckpoint(FeedMessage* checkpoint);
 
   std::unique_ptr<Connection> connection_;
   uint32_t databases_ = 0;
+  bool readable_ = false;
+  std::string view_;
   std::vector<storage::Lsn> ends_;
   std::vector<RecordVerifier> verifiers_;
   uint64_t requests_ = 0;
+  SteadyTime asked_;                                              // before every checkpoint that is yet to come
+  std::optional<std::pair<uint64_t, SteadyTime>> timed_request_;  // one that has not been answered
+  ClockWatch clock_;
 };
 
 }  // namespace skein::admin

@@ -47,7 +47,7 @@ def test_every_remedy_of_the_doctor_is_tested() -> None:
     manual = read_all("docs/*.md")
     assert [code for code in codes if "`%s`" % code not in manual] == []
     commands = {re.sub(r" NEW_\w+", "", command).strip()
-                for command in re.findall(r'[({,?:=]\s*"((?:CLUSTER|CONFIG|INFO|BG|FLUSH|CLIENT|ACL)[^"]*)"', source)}
+                for command in re.findall(r'[({,?:=]\s*"((?:CLUSTER |CONFIG|INFO|BG|FLUSH|CLIENT|ACL)[^"]*)"', source)}
     assert commands == {command for _, *its in declared for command in its}
 
 
@@ -121,7 +121,7 @@ def test_L46_refusals_name_a_page():
             found = strings(words)
             page = any(string in runbooks.names() for string in found)
             for string in found:
-                if string.startswith("MISCONF"):
+                if string.startswith("MISCONF "):
                     assert page, "%s: %r names no page" % (path, string)
             if path not in OUTERMOST or page or not any(len(string.strip()) >= 10 for string in found):
                 continue
