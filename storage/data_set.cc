@@ -30,7 +30,7 @@ namespace {
 
 // Fails if a recovered key is in a database that clients could not select.
 absl::Status CheckUsedDatabases(const DataSetOptions& options, const std::vector<std::unique_ptr<Shard>>& shards) {
-  const auto has_whole = [](const auto& shard) { return shard->NeededLevel() == kWholeDatabaseLevel; };
+  const auto has_whole = [](const auto& shard) { return shard->HasWholeDatabase(); };
   if (options.cluster_databases == 0 && std::ranges::any_of(shards, has_whole)) {
     return absl::FailedPreconditionError(
         AppendDir(options) +

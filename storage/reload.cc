@@ -60,7 +60,7 @@ bool SharesKeys(const Shard& a, Shard& b) {
 
 void CopyContent(const Shard& from, Shard* to) {
   CopyKeys(from, to);
-  for (const auto& [name, source] : from.libraries()) to->LoadLibrary(*source);
+  to->LoadDefinitions(from.definitions());
 }
 
 void ReplaceWithEqual(const Shard& from, Shard* to) {

@@ -21,7 +21,7 @@ absl::Status ReplayLogs(const DataSetOptions& options, LogSet* logs, const std::
 bool SharesKeys(const Shard& a, Shard& b);
 
 // The following write nothing to the log of `to`, and tell its observers nothing about keys. Between commands.
-// Copies all keys and function libraries, replacing those of the same name.
+// Copies all keys and stored definitions, replacing those of the same name.
 void CopyContent(const Shard& from, Shard* to);
 // Exchanges the keys of `to` for those of `from`, which has the same digest. No snapshot may be running.
 void ReplaceWithEqual(const Shard& from, Shard* to);

@@ -43,8 +43,8 @@ FoundLog Dated(const DataSetOptions& options, FoundLog log, const DumpHead& dump
 class Summing : public RdbVisitor {
  public:
   explicit Summing(const DataSetOptions& options) : options_(options) { Begin(); }
-  absl::Status OnLibrary(std::string_view source) override {
-    part_->LoadLibrary(source);
+  absl::Status OnDefinitions(const StoredDefinitions& definitions) override {
+    part_->LoadDefinitions(definitions);
     return absl::OkStatus();
   }
   absl::Status OnItem(const RdbItem& item) override {

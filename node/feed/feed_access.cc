@@ -64,7 +64,7 @@ void FeedAccess::Restrict(storage::SnapshotStream* stream) const {
   const auto wanted = [shown](uint32_t db, std::string_view key) {
     return shown->selection().copied[storage::KeySlot(db, key)] && shown->Shows(db, key);
   };
-  stream->Restrict(wanted, /*libraries=*/shown->everything());
+  stream->Restrict(wanted, /*definitions=*/shown->everything());
 }
 
 absl::Status FeedAccess::Filter(uint32_t shard, std::string_view bytes, RecordFilter::Sink sink) {

@@ -22,7 +22,7 @@ void ReplicationService::BecomeEmptyPrimary(const std::function<void(const absl:
         shard.Begin(loop.now_unix_ms());
         if (host->log() != nullptr) storage::AppendResetMark(host->log());
         shard.FlushAll(/*lazy=*/true);
-        shard.library_store().Reset({});
+        shard.ClearDefinitions();
         shard.End();
         if (host->log() != nullptr) host->state().whole = host->log()->end();
       }

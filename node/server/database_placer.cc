@@ -39,7 +39,7 @@ void SubmitPlacementSteps(bus::PlaceDatabasesCommand steps, BusHandle* bus) {
 }  // namespace
 
 void ReviewPlacements(const bus::TopologyPtr& topology, const ShardSet& shards, LoopGroup* loops, BusHandle* bus) {
-  const auto has_whole = [](const ShardHost* host) { return host->needed_level() == storage::kWholeDatabaseLevel; };
+  const auto has_whole = [](const ShardHost* host) { return host->has_whole_database(); };
   if (std::ranges::none_of(topology->databases.all(), &bus::DatabasePlacement::changing) &&
       std::ranges::none_of(shards.hosts(), has_whole)) {
     return SubmitPlacementSteps(NextPlacementSteps(*topology, nullptr), bus);

@@ -56,7 +56,7 @@ void Install(const Reloaded& read, const ReloadRequest& request, int64_t now_uni
   live->Begin(now_unix_ms);
   if (request.flush) {
     live->FlushAll(/*lazy=*/true);
-    live->library_store().Reset({});
+    live->ClearDefinitions();
   }
   live->End();
   storage::CopyContent(from, live);

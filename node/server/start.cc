@@ -21,7 +21,7 @@
 #include "node/server/http_endpoints.h"
 #include "node/server/node_impl.h"
 #include "storage/import/import.h"
-#include "storage/rdb/libraries.h"
+#include "storage/rdb/stored_definitions.h"
 
 namespace skein::node {
 namespace {
@@ -117,10 +117,11 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   }
   if (!data.ok()) return data.status();
   const bool has_keys = HasKeys(**data);
-  const bool has_libraries = !(*data)->shard(storage::kLibraryShard).libraries().empty();
-  startup_.set_loaded_keys(has_keys || (Unsharded(*config()) && has_libraries));
-  if (config()->cluster_witness && (has_keys || has_libraries)) {
-    return NotAWitness(*config(), has_keys ? "keys" : "function libraries");
+  const storage::StoredDefinitions& definitions = (*data)->shard(storage::kLibraryShard).definitions();
+  startup_.set_loaded_keys(has_keys || (Unsharded(*config()) && !definitions.empty()));
+  if (config()->cluster_witness && (has_keys || !definitions.empty())) {
+    const char* const defined = definitions.libraries.empty() ? "search indexes" : "function libraries";
+    return NotAWitness(*config(), has_keys ? "keys" : defined);
   }
   data_.InstallLoaded(*std::move(data));
   replication_->files().Load(options, dump.has_value() ? dump->saved : 0, quorum.takes_part);

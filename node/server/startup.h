@@ -32,7 +32,7 @@ class Startup {
 
   // ---- Any thread
   bool starting() const { return starting_.load(std::memory_order_acquire); }
-  // Whether the node's files contained keys. In an unsharded cluster, function libraries count too.
+  // Whether the node's files contained keys. In an unsharded cluster, libraries and search indexes count too.
   bool loaded_keys() const { return loaded_keys_.load(std::memory_order_relaxed); }
   const storage::LoadProgress& progress() const { return progress_; }
   // Waits for the result of `load`.

@@ -130,6 +130,7 @@ class ShardHost final : public storage::MutationObserver {
   }
   MemoryUse& memory() { return memory_; }
   uint8_t needed_level() const { return shard_->NeededLevel(); }
+  bool has_whole_database() const { return shard_->HasWholeDatabase(); }
   // These are as of the last Publish. last_log() is the log that the shard's LSNs refer to, even if it is now disabled.
   storage::Log* current_log() const { return has_log_.load(std::memory_order_acquire) ? last_log() : nullptr; }
   storage::Log* last_log() const { return last_log_.load(std::memory_order_acquire); }

@@ -25,6 +25,8 @@ constexpr EffectCommand kEffectCommands[] = {
     {"LIBSET", {"function", "load"}},
     {"LIBRESET", {"function", "flush"}},
     {"LIBDEL", {"function", "delete"}},
+    {"IDXSET", {"ft.create"}},
+    {"IDXDEL", {"ft.dropindex"}},
     {"XGCREATE", {"xgroup", "create"}},
     {"XGSETID", {"xgroup", "setid"}},
     {"XGDESTROY", {"xgroup", "destroy"}},

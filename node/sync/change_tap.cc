@@ -24,6 +24,8 @@ bool IsWholeValue(storage::Verb verb, std::string_view event, ChangeText::Words 
 
 ChangeTap::~ChangeTap() {
   feed_->End(absl::AbortedError(kDataReplaced));
+  // A Redis or Valkey replica may have no search module.
+  if (storage::RowOf(verb).shape.scope == storage::EffectScope::kIndexes) return;
   record_.Clear();
 }
 
@@ -32,6 +34,8 @@ void ChangeTap::OnEffect(uint32_t db, storage::Verb verb, std::string_view event
   if (feed_->ended()) return;
   // The flush that begins a full synchronization of this node must not empty the client.
   if (shard_.loading()) return feed_->End(absl::AbortedError(kDataReplaced));
+  // A Redis or Valkey replica may have no search module.
+  if (storage::RowOf(verb).shape.scope == storage::EffectScope::kIndexes) return;
   words_.assign(words.begin(), words.end());
   words_.insert(words_.end(), rest.begin(), rest.end());
   if (storage::IsAddressSpaceLimited()) {

@@ -137,9 +137,16 @@ class Dumper {
    public:
     KeyPrinter(Dumper* dumper, uint32_t shard, Lsn lsn) : dumper_(dumper), shard_(shard), lsn_(lsn) {}
     absl::Status OnAux(std::string_view name, std::string_view value) override { return head_.OnAux(name, value); }
-    absl::Status OnLibrary(std::string_view source) override {
+    absl::Status OnDefinitions(const storage::StoredDefinitions& definitions) override {
       if (absl::Status status = Begin(); !status.ok()) return status;
-      if (wanted_) Print({0, {"LIBSET", source}});
+      if (!wanted_) return absl::OkStatus();
+      for (const auto& [name, source] : definitions.libraries) Print({0, {"LIBSET", *source}});
+      for (const auto& [name, index] : definitions.indexes) {
+        const std::vector<std::string> words = storage::IndexDefinitionWords(*index);
+        Effect effect{0, {"IDXSET"}};
+        effect.argv.insert(effect.argv.end(), words.begin(), words.end());
+        Print(effect);
+      }
       return absl::OkStatus();
     }
     absl::Status OnItem(const storage::RdbItem& item) override {

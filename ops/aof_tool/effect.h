@@ -19,7 +19,7 @@ struct Effect {
 
   // Null if this release has no effect with that name and number of arguments.
   const storage::EffectRow* Row() const;
-  // The effect's own key and the others that it writes. An effect on databases or libraries has none.
+  // The effect's own key and the others that it writes. An effect on databases or definitions has none.
   std::vector<std::string_view> Keys() const;
 };
 

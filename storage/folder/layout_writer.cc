@@ -104,7 +104,7 @@ absl::Status WriteBase(FileSystem* fs, const std::string& path, const Shard& sha
   RdbEncoder encoder({.compress = options.compress, .checksum = true}, out.buffer());
   encoder.Begin(HasTimedFields(shard));
   WriteBaseHead({.shard = shard.index(), .shard_count = count, .lsn = 0, .time = WallClock(), .history = {}}, &encoder);
-  encoder.AddLibraries(shard.libraries());
+  encoder.AddDefinitions(shard.definitions());
   for (const uint32_t db : shard.database_ids()) {
     if (shard.KeyCount(db) > 0) encoder.SizeHint(db, shard.KeyCount(db), shard.ExpiringKeyCount(db));
   }
@@ -174,7 +174,7 @@ absl::StatusOr<uint64_t> WritePlainRdb(FileSystem* fs, const std::string& path,
                      out.buffer());
   encoder.Begin(std::ranges::any_of(shards, [](const auto& shard) { return HasTimedFields(*shard); }));
   encoder.Aux("ctime", std::to_string(WallClock() / 1000));
-  for (const std::unique_ptr<Shard>& shard : shards) encoder.AddLibraries(shard->libraries());
+  for (const std::unique_ptr<Shard>& shard : shards) encoder.AddDefinitions(shard->definitions());
   for (uint32_t db = 0; db < options.databases; ++db) {
     uint64_t keys = 0;
     uint64_t expiring = 0;

@@ -58,9 +58,10 @@ class BaseVisitor : public RdbVisitor {
       : manifest_(manifest), shard_(shard), sink_(sink) {}
 
   absl::Status OnAux(std::string_view name, std::string_view value) override { return head_.OnAux(name, value); }
-  absl::Status OnLibrary(std::string_view source) override {
-    if (shard_ != kLibraryShard) return absl::DataLossError("a function library outside storage shard 0");
-    return sink_ == nullptr ? absl::OkStatus() : sink_->LoadLibrary(source);
+  absl::Status OnDefinitions(const StoredDefinitions& definitions) override {
+    if (shard_ != kLibraryShard)
+      return absl::DataLossError("a function library or search index outside storage shard 0");
+    return sink_ == nullptr ? absl::OkStatus() : sink_->LoadDefinitions(definitions);
   }
   absl::Status OnItem(const RdbItem& item) override {
     if (!IsDatabaseId(item.db, manifest_.databases)) {
@@ -355,8 +356,8 @@ absl::Status ShardSink::Load(const RdbItem& item) {
   return absl::OkStatus();
 }
 
-absl::Status ShardSink::LoadLibrary(std::string_view source) {
-  shard_->LoadLibrary(source);
+absl::Status ShardSink::LoadDefinitions(const StoredDefinitions& definitions) {
+  shard_->LoadDefinitions(definitions);
   return absl::OkStatus();
 }
 
@@ -369,6 +370,7 @@ void ShardSink::Clear() {
   std::string body;
   AppendResp({"FLUSHALL"}, &body);
   if (shard_->index() == kLibraryShard) AppendResp({"LIBRESET"}, &body);
+  if (!shard_->index_store().all().empty()) AppendResp({"IDXCLEAR"}, &body);
   CHECK(shard_->ApplyRecord(0, WallClock(), body).ok());
   while (shard_->Housekeep()) {
   }

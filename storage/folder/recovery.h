@@ -36,8 +36,8 @@ class RecordSink {
   virtual void SetBaseTime(UnixMillis /*time*/) {}
   // A key of the base; the views live until it returns. Whether it belongs to the shard has been checked.
   virtual absl::Status Load(const RdbItem& /*item*/) { return absl::OkStatus(); }
-  // The same of a function library.
-  virtual absl::Status LoadLibrary(std::string_view /*source*/) { return absl::OkStatus(); }
+  // Function libraries and index definitions of the base.
+  virtual absl::Status LoadDefinitions(const StoredDefinitions& /*definitions*/) { return absl::OkStatus(); }
   // The base has been read.
   virtual void LoadEnd() {}
   // Forgets what it has taken: the files are read again, up to an earlier end.
@@ -54,7 +54,7 @@ class ShardSink : public RecordSink {
   explicit ShardSink(Shard* shard);
   void SetBaseTime(UnixMillis time) override { shard_->set_loading_time(time); }
   absl::Status Load(const RdbItem& item) override;
-  absl::Status LoadLibrary(std::string_view source) override;
+  absl::Status LoadDefinitions(const StoredDefinitions& definitions) override;
   void LoadEnd() override;
   void Clear() override;
   absl::Status Apply(uint32_t db, UnixMillis time, std::string_view body) override;

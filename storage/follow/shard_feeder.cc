@@ -84,9 +84,9 @@ absl::Status FeedingSink::Load(const RdbItem& item) {
   return absl::OkStatus();
 }
 
-absl::Status FeedingSink::LoadLibrary(std::string_view source) {
-  return feeder_->Post([source = std::string(source)](Shard& shard) {
-    shard.LoadLibrary(source);
+absl::Status FeedingSink::LoadDefinitions(const StoredDefinitions& definitions) {
+  return feeder_->Post([definitions](Shard& shard) {
+    shard.LoadDefinitions(definitions);
     return absl::OkStatus();
   });
 }
@@ -140,7 +140,7 @@ void DetachAndEmpty(Shard& shard, LogSet* logs) {
   const UnixMillis now = WallClock();
   shard.Begin(now);
   shard.FlushAll(/*lazy=*/true);
-  shard.library_store().Reset({});
+  shard.ClearDefinitions();
   shard.End();
   shard.set_loading_time(now);
 }

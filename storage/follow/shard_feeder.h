@@ -59,7 +59,7 @@ class FeedingSink final : public RecordSink {
   explicit FeedingSink(std::shared_ptr<ShardFeeder> feeder)
       : feeder_(std::move(feeder)), batch_(feeder_->TakeBatch()) {}
   absl::Status Load(const RdbItem& item) override;
-  absl::Status LoadLibrary(std::string_view source) override;
+  absl::Status LoadDefinitions(const StoredDefinitions& definitions) override;
   void LoadEnd() override { ended_ = Flush(); }
   absl::Status Apply(uint32_t db, UnixMillis time, std::string_view body) override;
   absl::Status ApplyBatch(std::span<const Shard::RecordRef> records, size_t* applied) override;

@@ -62,9 +62,9 @@ SnapshotStream::~SnapshotStream() {
 
 void SnapshotStream::Cancel() { queue_->Interrupt(); }
 
-void SnapshotStream::Restrict(KeyFilter wanted, bool libraries) {
+void SnapshotStream::Restrict(KeyFilter wanted, bool definitions) {
   wanted_ = std::move(wanted);
-  libraries_ = libraries;
+  definitions_ = definitions;
 }
 
 void SnapshotStream::Head(const SaveQueue::Begun& begun) {
@@ -81,7 +81,7 @@ void SnapshotStream::Head(const SaveQueue::Begun& begun) {
                  .history = begun_->history,
                  .dependencies = begun.dependencies},
                 &encoder_);
-  if (libraries_) encoder_.AddLibraries(begun.start.libraries);
+  if (definitions_) encoder_.AddDefinitions(begun.start.definitions);
   if (wanted_) return;
   for (const SnapshotStart::Db& db : begun.start.databases) encoder_.SizeHint(db.db, db.keys, db.expiring);
 }

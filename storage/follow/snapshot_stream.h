@@ -44,9 +44,9 @@ class SnapshotStream {
   SnapshotStream(const SnapshotStream&) = delete;
   SnapshotStream& operator=(const SnapshotStream&) = delete;
 
-  // Leaves out the keys that `wanted` rejects, the numbers of keys, and perhaps the libraries. Call it before Read.
+  // Leaves out the keys that `wanted` rejects, the numbers of keys, and perhaps the definitions. Call it before Read.
   using KeyFilter = std::function<bool(uint32_t db, std::string_view key)>;
-  void Restrict(KeyFilter wanted, bool libraries);
+  void Restrict(KeyFilter wanted, bool definitions);
 
   // Gives the base to `take`, from front to back in pieces that live until it returns: OK once all has been taken, or
   // the first other status of `take`. Waits for the shard. Once. Cancelled after Cancel; FailedPrecondition if the
@@ -79,7 +79,7 @@ class SnapshotStream {
   std::string out_;
   RdbEncoder encoder_;
   KeyFilter wanted_;  // null: all keys
-  bool libraries_ = true;
+  bool definitions_ = true;
   bool ended_ = false;
   std::atomic<uint64_t> keys_{0};
 };

@@ -67,7 +67,9 @@ bool BelongsTo(const StagedLoad::Options& options, const RdbItem& item) {
 class StagedFileVisitor final : public RdbVisitor {
  public:
   StagedFileVisitor(const StagedLoad::Options& options, RecordSink* sink) : options_(options), sink_(sink) {}
-  absl::Status OnLibrary(std::string_view source) override { return sink_->LoadLibrary(source); }
+  absl::Status OnDefinitions(const StoredDefinitions& definitions) override {
+    return sink_->LoadDefinitions(definitions);
+  }
   absl::Status OnItem(const RdbItem& item) override {
     return BelongsTo(options_, item) ? sink_->Load(item) : absl::OkStatus();
   }
@@ -104,10 +106,11 @@ class StagedLoad::Loader final : public RdbVisitor {
     return absl::OkStatus();
   }
 
-  absl::Status OnLibrary(std::string_view source) override {
-    if (options_.shard != kLibraryShard) return absl::DataLossError("a function library outside storage shard 0");
-    if (has_keys_) return absl::DataLossError("a function library follows the keys");
-    load_->tables_.front()->LoadLibrary(source);
+  absl::Status OnDefinitions(const StoredDefinitions& definitions) override {
+    if (options_.shard != kLibraryShard)
+      return absl::DataLossError("a function library or search index outside storage shard 0");
+    if (has_keys_) return absl::DataLossError("a function library or search index follows the keys");
+    load_->tables_.front()->LoadDefinitions(definitions);
     return absl::OkStatus();
   }
 
@@ -121,14 +124,14 @@ class StagedLoad::Loader final : public RdbVisitor {
     if (!BelongsTo(options_, item)) {
       return SkipMisplacedKey(item) ? absl::OkStatus() : absl::DataLossError("a key of another storage shard");
     }
-    if (!std::exchange(has_keys_, true)) AddLibraries();
+    if (!std::exchange(has_keys_, true)) AddDefinitions();
     if (encoder_) encoder_->Add(item);
     if (tables_) tables_->Add(0, item);
     return encoder_ ? Write() : absl::OkStatus();
   }
 
   absl::Status End() {
-    if (!has_keys_) AddLibraries();
+    if (!has_keys_) AddDefinitions();
     if (encoder_) encoder_->End();
     if (options_.plain) return written_;
     absl::StatusOr<std::optional<BaseHead>> head = head_.Finish();
@@ -149,8 +152,8 @@ class StagedLoad::Loader final : public RdbVisitor {
                                          "; this node has " + std::to_string(options_.data.databases) +
                                          ": set databases to the primary's value");
   }
-  void AddLibraries() {
-    if (encoder_) encoder_->AddLibraries(load_->tables_.front()->libraries());
+  void AddDefinitions() {
+    if (encoder_) encoder_->AddDefinitions(load_->tables_.front()->definitions());
   }
   const absl::Status& Write() {
     if (written_.ok()) written_ = base_->WriteSome();
@@ -250,7 +253,7 @@ void StagedLoad::MoveInto(Shard& shard) {
   for (const uint32_t db : staged.database_ids()) {
     if (staged.KeyCount(db) != 0) shard.keyspace().Attach(db, staged.keyspace().Detach(db));
   }
-  for (const auto& [name, source] : staged.libraries()) shard.LoadLibrary(*source);
+  shard.LoadDefinitions(staged.definitions());
 }
 
 absl::Status StagedLoad::LoadInto(RecordSink* sink) {

@@ -56,7 +56,7 @@ class StagedLoad {
   SkipLog TakeSkipped() { return std::move(skipped_); }
   // Makes it a synced base file at `path`.
   absl::Status SaveAs(const std::string& path);
-  // If in_memory: gives the keys and function libraries to a shard that has just been emptied. Copies no key.
+  // If in_memory: gives the keys and stored definitions to a shard that has just been emptied. Copies no key.
   void MoveInto(Shard& shard);
   // Otherwise: reads them from the file.
   absl::Status LoadInto(RecordSink* sink);

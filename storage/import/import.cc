@@ -94,8 +94,8 @@ class Loader : public RdbVisitor {
     }
     return absl::OkStatus();
   }
-  absl::Status OnLibrary(std::string_view source) override {
-    if (wanted_.empty() || wanted_[kLibraryShard]) shards_[kLibraryShard]->LoadLibrary(source);
+  absl::Status OnDefinitions(const StoredDefinitions& definitions) override {
+    if (wanted_.empty() || wanted_[kLibraryShard]) shards_[kLibraryShard]->LoadDefinitions(definitions);
     return absl::OkStatus();
   }
   absl::Status OnSkipped(const RdbUnsupported& skipped) override {

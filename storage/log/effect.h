@@ -19,7 +19,7 @@ namespace skein::storage {
 //   3  consumer groups; idempotent producers
 //   4  JSON documents; Bloom filters
 //   5  formulas; compressed strings. No key needs this level: it only shortens records
-//   6  whole databases
+//   6  whole databases; definitions of search indexes
 inline constexpr uint8_t kEffectLevel = 6;
 inline constexpr uint8_t kFormulaLevel = 5;
 

@@ -71,7 +71,7 @@ absl::StatusOr<ReshardReport> Reshard(const ReshardOptions& options) {
     sinks.emplace_back(shards.back().get());
   }
   for (std::unique_ptr<Shard>& shard : data->shards) {
-    for (const auto& [name, source] : shard->libraries()) shards[kLibraryShard]->LoadLibrary(*source);
+    shards[kLibraryShard]->LoadDefinitions(shard->definitions());
     Distribute(*shard, &sinks);
     shard.reset();  // so that no more than one shard is in memory twice
   }

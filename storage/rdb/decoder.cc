@@ -164,7 +164,13 @@ absl::Status Reading::Aux() {
   if (!reader_.String(&key_, &text)) return reader_.status();
   if (text.data() != key_.data()) key_ = text;
   if (!reader_.String(&value_, &text)) return reader_.status();
-  return visitor_->OnAux(key_, text);
+  if (key_ == rdb::kIndexGuardField && text == rdb::kIndexGuardValue) return absl::OkStatus();
+  if (key_ != rdb::kIndexField) return visitor_->OnAux(key_, text);
+  std::optional<IndexDefinition> index = DecodeIndexDefinition(text);
+  if (!index) return absl::DataLossError("malformed index definition");
+  StoredDefinitions definitions;
+  PutIndexDefinition(*std::move(index), &definitions.indexes);
+  return visitor_->OnDefinitions(definitions);
 }
 
 absl::Status Reading::SelectDb() {
@@ -339,7 +345,9 @@ absl::Status Reading::Library() {
   std::string_view source;
   if (!reader_.String(&value_, &source)) return reader_.status();
   if (LibraryName(source).empty()) return absl::DataLossError("a function library without a name");
-  return visitor_->OnLibrary(source);
+  StoredDefinitions definitions;
+  definitions.libraries[LibraryName(source)] = std::make_shared<const std::string>(source);
+  return visitor_->OnDefinitions(definitions);
 }
 
 absl::Status Reading::RefusePreviewLibrary() {

@@ -19,6 +19,7 @@
 #include "storage/base/limits.h"
 #include "storage/keyspace/entry_ops.h"
 #include "storage/rdb/item.h"
+#include "storage/rdb/stored_definitions.h"
 
 namespace skein::storage {
 
@@ -56,8 +57,8 @@ class RdbVisitor {
   virtual absl::Status OnSizeHint(uint32_t /*db*/, uint64_t /*keys*/, uint64_t /*expiring*/) {
     return absl::OkStatus();
   }
-  // The source of a function library, which has a name.
-  virtual absl::Status OnLibrary(std::string_view /*source*/) { return absl::OkStatus(); }
+  // Function libraries and index definitions. A file's definitions may arrive in several calls.
+  virtual absl::Status OnDefinitions(const StoredDefinitions& /*definitions*/) { return absl::OkStatus(); }
   // The views live until it returns.
   virtual absl::Status OnItem(const RdbItem& item) = 0;
   // Only with RdbDecoderOptions::skip_unsupported. Whoever sets that must tell the user what was skipped.

@@ -86,9 +86,11 @@ void RdbEncoder::Aux(std::string_view name, std::string_view value) {
   EndCall();
 }
 
-void RdbEncoder::AddLibraries(const Libraries& libraries) {
+void RdbEncoder::AddDefinitions(const StoredDefinitions& definitions) {
+  if (!definitions.indexes.empty()) Aux(rdb::kIndexGuardField, rdb::kIndexGuardValue);
+  for (const auto& [name, index] : definitions.indexes) Aux(rdb::kIndexField, EncodeIndexDefinition(*index));
   BeginCall();
-  WriteLibraries(libraries, &writer_);
+  WriteLibraries(definitions.libraries, &writer_);
   EndCall();
 }
 

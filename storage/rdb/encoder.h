@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "storage/rdb/item.h"
-#include "storage/rdb/libraries.h"
+#include "storage/rdb/stored_definitions.h"
 #include "storage/rdb/writer.h"
 
 namespace skein::storage {
@@ -54,7 +54,7 @@ class RdbEncoder {
   // An auxiliary field; before the first key.
   void Aux(std::string_view name, std::string_view value);
   // Behind the auxiliary fields, before the first key.
-  void AddLibraries(const Libraries& libraries);
+  void AddDefinitions(const StoredDefinitions& definitions);
   // How many keys of a database follow, and how many of them expire: a hint for the reader's tables.
   void SizeHint(uint32_t db, uint64_t keys, uint64_t expiring);
   // Databases may come in any order and come back; keys are not compared.

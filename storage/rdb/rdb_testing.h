@@ -155,8 +155,9 @@ struct Remembered : RdbVisitor {
     aux.emplace(name, value);
     return absl::OkStatus();
   }
-  absl::Status OnLibrary(std::string_view source) override {
-    libraries.emplace_back(source);
+  absl::Status OnDefinitions(const StoredDefinitions& definitions) override {
+    for (const auto& [name, source] : definitions.libraries) libraries.push_back(*source);
+    for (const auto& [name, index] : definitions.indexes) indexes.push_back(*index);
     return absl::OkStatus();
   }
   absl::Status OnSizeHint(uint32_t db, uint64_t keys, uint64_t expiring) override {
@@ -180,6 +181,7 @@ struct Remembered : RdbVisitor {
   std::multimap<std::string, std::string> aux;
   std::vector<std::tuple<uint32_t, uint64_t, uint64_t>> hints;
   std::vector<std::string> libraries, skipped;
+  std::vector<IndexDefinition> indexes;
   std::vector<Item> items;
 };
 

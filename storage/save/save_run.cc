@@ -243,7 +243,7 @@ absl::Status SaveRun::Head(Output& output, const Part* part) {
     }
   }
   for (const Part& p : parts_) {
-    if (part == nullptr || part == &p) encoder.AddLibraries(p.start->libraries);
+    if (part == nullptr || part == &p) encoder.AddDefinitions(p.start->definitions);
   }
   for (const auto& [index, db] : databases) encoder.SizeHint(db.db, db.keys, db.expiring);
   return output.file.WriteSome();

@@ -69,10 +69,12 @@ Digest DigestOfSlot(Shard& shard, uint16_t slot) {
 
 Digest DigestOf(Shard& shard) {
   Digest sum;
-  for (const auto& [name, source] : shard.libraries()) {
-    const XXH128_hash_t hash = XXH3_128bits(source->data(), source->size());
+  const auto add = [&sum](std::string_view bytes) {
+    const XXH128_hash_t hash = XXH3_128bits(bytes.data(), bytes.size());
     sum ^= Digest{hash.low64, hash.high64};
-  }
+  };
+  for (const auto& [name, source] : shard.libraries()) add(*source);
+  for (const auto& [name, index] : shard.index_store().all()) add(EncodeIndexDefinition(*index));
   for (const uint32_t db : shard.database_ids()) {
     if (shard.KeyCount(db) == 0) continue;
     for (uint32_t slot = 0; slot < kSlots; ++slot) sum ^= DigestOfSlot(shard, db, static_cast<uint16_t>(slot));

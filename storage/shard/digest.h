@@ -30,7 +30,7 @@ Digest DigestOf(uint32_t db, const Entry& entry);
 // One slot of this shard in one database, or in all. As long as the slot holds keys.
 Digest DigestOfSlot(Shard& shard, uint32_t db, uint16_t slot);
 Digest DigestOfSlot(Shard& shard, uint16_t slot);
-// Everything, function libraries too. As long as the shard holds keys: for tests and a person who waits.
+// Everything, stored definitions too. As long as the shard holds keys: for tests and a person who waits.
 Digest DigestOf(Shard& shard);
 
 }  // namespace skein::storage

@@ -83,6 +83,9 @@ enum class Verb : uint8_t {
   kBitOperation,
   kHllUnion,
   kSort,
+  kIndexSet,
+  kIndexDelete,
+  kIndexClear,
   kFirstOfModules = 128,  // storage/shard/module_rows.h numbers the rest
 };
 

@@ -17,6 +17,7 @@ enum class EffectScope : uint8_t {
   kKeys,       // the keys that EffectShape::Keys lists; the effect's first argument is its own key
   kDatabases,  // all keys that the storage shard has in one, two or all databases
   kLibraries,  // the function libraries
+  kIndexes,    // the definitions of search indexes
 };
 
 // The changes that a reader can make without decoding a value. Every other change is kOther, and needs the row's Apply.
@@ -74,6 +75,9 @@ struct EffectShape {
   uint8_t first_database = 0, databases = 0;
 
   constexpr bool has_key() const { return scope == EffectScope::kKeys; }
+  constexpr bool changes_definitions() const {
+    return scope == EffectScope::kLibraries || scope == EffectScope::kIndexes;
+  }
   constexpr bool writes_other_keys() const { return others == KeyAccess::kWrite || others == KeyAccess::kReadWrite; }
 
   // The words that are names of keys.
@@ -112,6 +116,7 @@ inline constexpr EffectShape kFlushAll{.scope = EffectScope::kDatabases, .action
 inline constexpr EffectShape kSwapDb{
     .scope = EffectScope::kDatabases, .action = EffectAction::kSwapDatabases, .databases = 2};
 inline constexpr EffectShape kLibraries{.scope = EffectScope::kLibraries};
+inline constexpr EffectShape kIndexes{.scope = EffectScope::kIndexes};
 
 }  // namespace shapes
 }  // namespace skein::storage

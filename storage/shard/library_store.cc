@@ -8,24 +8,30 @@
 
 namespace skein::storage {
 
-void LibraryStore::Load(std::span<const std::string_view> sources) {
+void LibraryStore::Put(std::span<const std::string_view> sources) {
   for (const std::string_view source : sources) {
     libraries_[LibraryName(source)] = std::make_shared<const std::string>(source);
   }
   context_.notifier().AnnounceLibraries(libraries_);
 }
 
+void LibraryStore::Load(const Libraries& libraries) {
+  if (libraries.empty()) return;
+  for (const auto& [name, source] : libraries) libraries_[name] = source;
+  context_.notifier().AnnounceLibraries(libraries_);
+}
+
 void LibraryStore::Set(std::span<const std::string_view> sources) {
   if (sources.empty()) return;
   if (!context_.Append(0, kNoSlot, Verb::kLibrarySet, "", {}, sources)) return;
-  Load(sources);
+  Put(sources);
 }
 
 void LibraryStore::Reset(std::span<const std::string_view> sources) {
   if (sources.empty() && libraries_.empty()) return;
   if (!context_.Append(0, kNoSlot, Verb::kLibraryReset, "", {}, sources)) return;
   libraries_.clear();
-  Load(sources);
+  Put(sources);
 }
 
 bool LibraryStore::Delete(std::string_view name) {
@@ -33,7 +39,7 @@ bool LibraryStore::Delete(std::string_view name) {
   if (found == libraries_.end()) return false;
   if (!context_.Append(0, kNoSlot, Verb::kLibraryDelete, "", {name})) return false;
   libraries_.erase(found);
-  Load({});
+  Put({});
   return true;
 }
 

@@ -14,8 +14,8 @@ class WriteContext;
 
 class LibraryStore {
  public:
-  // `context` outlives this.
-  explicit LibraryStore(WriteContext* context) : context_(*context) {}
+  // Both outlive this. Nothing else may change `libraries`.
+  LibraryStore(WriteContext* context, Libraries* libraries) : context_(*context), libraries_(*libraries) {}
 
   const Libraries& all() const { return libraries_; }
   // "LIBSET source ...": replaces libraries of the same names.
@@ -25,11 +25,13 @@ class LibraryStore {
   // "LIBDEL name". Returns false if there is no such library.
   bool Delete(std::string_view name);
   // Like Set, but not logged. Observers are still notified.
-  void Load(std::span<const std::string_view> sources);
+  void Load(const Libraries& libraries);
 
  private:
+  void Put(std::span<const std::string_view> sources);
+
   WriteContext& context_;
-  Libraries libraries_;
+  Libraries& libraries_;
 };
 
 }  // namespace skein::storage

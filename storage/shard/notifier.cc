@@ -35,4 +35,8 @@ void Notifier::AnnounceLibraries(const Libraries& libraries) {
   for (MutationObserver* observer : observers_) observer->OnLibraries(libraries);
 }
 
+void Notifier::AnnounceIndexDefinitions(const IndexDefinitions& definitions) {
+  for (MutationObserver* observer : observers_) observer->OnIndexDefinitions(definitions);
+}
+
 }  // namespace skein::storage

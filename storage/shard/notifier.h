@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "storage/base/types.h"
-#include "storage/rdb/libraries.h"
+#include "storage/rdb/stored_definitions.h"
 #include "storage/shard/pinned_slots.h"
 
 namespace skein::storage {
@@ -38,6 +38,8 @@ class MutationObserver {
   virtual void OnClaimable(const Change& /*change*/) {}
   // The function libraries have changed or have been loaded.
   virtual void OnLibraries(const Libraries& /*libraries*/) {}
+  // The definitions of search indexes have changed or have been loaded.
+  virtual void OnIndexDefinitions(const IndexDefinitions& /*definitions*/) {}
 };
 
 class Notifier {
@@ -63,10 +65,11 @@ class Notifier {
   // For RENAME, MOVE and COPY, whose destination is a new key even if it replaces one.
   void ReportNewKey(uint32_t db, const Key& key);
 
-  // These call OnKeyEvent, OnClaimable and OnLibraries.
+  // These call OnKeyEvent, OnClaimable, OnLibraries and OnIndexDefinitions.
   void ReportKeyEvent(uint32_t db, uint16_t slot, std::string_view key, std::string_view event);
   void AnnounceClaimable(uint32_t db, const Key& key);
   void AnnounceLibraries(const Libraries& libraries);
+  void AnnounceIndexDefinitions(const IndexDefinitions& definitions);
 
  private:
   void NoteKeyCount(uint32_t db);

@@ -100,9 +100,9 @@ TEST_F(ShardParts, AnExportGetsLaterWritesToItsSlotsOnly) {
 }
 
 TEST_F(ShardParts, AQueuedSnapshotBeginsWhenTheRunningOneEnds) {
-  const Libraries libraries;
+  const StoredDefinitions definitions;
   Lsn second_lsn = 0;
-  Snapshots snapshots(&context_.keyspace(), &context_.effect_log(), &context_.access().rule(), &libraries);
+  Snapshots snapshots(&context_.keyspace(), &context_.effect_log(), &context_.access().rule(), &definitions);
   const auto budget = std::make_shared<SnapshotBudget>(64 << 20, [] {});
   const auto first = std::make_shared<HoldingSink>(), second = std::make_shared<HoldingSink>();
   Write("k", "old");

@@ -1,5 +1,6 @@
 #include "storage/shard/shard.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "storage/keyspace/keyspace.h"
@@ -17,9 +18,10 @@ Shard::Shard(const ShardOptions& options, Log* log)
     : context_(options, log),
       expiration_(&context_),
       eviction_(std::make_unique<Eviction>(&context_, &expiration_)),
-      library_store_(&context_),
+      library_store_(&context_, &definitions_.libraries),
+      index_store_(&context_, &definitions_.indexes),
       random_state_(HashKey("random") | 1),
-      snapshots_(&keyspace(), &effect_log(), &access().rule(), &libraries()) {}
+      snapshots_(&keyspace(), &effect_log(), &access().rule(), &definitions_) {}
 
 Shard::~Shard() = default;
 
@@ -84,7 +86,21 @@ void Shard::DetachDatabase(uint32_t db) {
   keyspace().FreeLater(std::move(detached));
 }
 
-uint8_t Shard::NeededLevel() const { return keyspace().level_totals().Highest(); }
+void Shard::ClearDefinitions() {
+  library_store_.Reset({});
+  index_store_.Clear();
+}
+
+void Shard::LoadDefinitions(const StoredDefinitions& definitions) {
+  library_store_.Load(definitions.libraries);
+  index_store_.Load(definitions.indexes);
+}
+
+uint8_t Shard::NeededLevel() const {
+  return std::max(keyspace().level_totals().Highest(), index_store_.needed_level());
+}
+
+bool Shard::HasWholeDatabase() const { return keyspace().level_totals().Highest() == kWholeDatabaseLevel; }
 
 uint64_t Shard::KeyCount(uint32_t db) const { return keyspace().db(db).size(); }
 

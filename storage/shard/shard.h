@@ -18,6 +18,7 @@
 #include "storage/base/types.h"
 #include "storage/keyspace/entry.h"
 #include "storage/shard/expiration.h"
+#include "storage/shard/index_store.h"
 #include "storage/shard/library_store.h"
 #include "storage/shard/snapshots.h"
 #include "storage/shard/write_context.h"
@@ -43,6 +44,7 @@ class Shard {
   DatabaseIds database_ids() const { return DatabaseIds(databases()); }
   Log* log() const { return effect_log().log(); }
   const Libraries& libraries() const { return library_store_.all(); }
+  const StoredDefinitions& definitions() const { return definitions_; }
 
   // ---- Parts
   WriteContext& context() { return context_; }
@@ -62,6 +64,8 @@ class Shard {
   Snapshots& snapshots() { return snapshots_; }
   const Snapshots& snapshots() const { return snapshots_; }
   LibraryStore& library_store() { return library_store_; }
+  IndexStore& index_store() { return index_store_; }
+  const IndexStore& index_store() const { return index_store_; }
 
   // ---- Commands
   // Every command, and every slice of active expiry, runs between Begin and End. `now` is the command's clock: every
@@ -109,6 +113,8 @@ class Shard {
   uint64_t FlushAll(bool lazy);
   // Grows whenever a database is emptied.
   uint64_t flushes() const { return flushes_; }
+  // Deletes all function libraries and index definitions, with the effects of their stores.
+  void ClearDefinitions();
 
   // ---- Replay and loading
   // Applies the body of a data record (see storage/FORMAT.md): RESP arrays, each one logged effect, `db` the
@@ -137,12 +143,14 @@ class Shard {
   void LoadItem(const RdbItem& item);
   // The same for several, whose memory is fetched beforehand.
   void LoadItems(std::span<const RdbItem> items);
-  // The same for a function library. It touches no table: another thread may load items meanwhile.
-  void LoadLibrary(std::string_view source) { library_store_.Load({&source, 1}); }
+  // The same for libraries and indexes. It touches no table: another thread may load items meanwhile.
+  void LoadDefinitions(const StoredDefinitions& definitions);
 
   // ---- Whole-keyspace reads
-  // The level that a reader of its keys needs; 0 if that is below 3. Any thread.
+  // The level that a reader of its data needs; 0 if that is below 3. Any thread.
   uint8_t NeededLevel() const;
+  // Whether it has keys in a whole database. Any thread.
+  bool HasWholeDatabase() const;
   uint64_t KeyCount(uint32_t db) const;  // expired but not yet deleted keys included, as in Redis
   uint64_t ExpiringKeyCount(uint32_t db) const;
   uint64_t PartlyExpiringKeyCount(uint32_t db) const;  // hashes with fields that go by themselves
@@ -189,7 +197,9 @@ class Shard {
   WriteContext context_;
   Expiration expiration_;
   const std::unique_ptr<Eviction> eviction_;
+  StoredDefinitions definitions_;
   LibraryStore library_store_;
+  IndexStore index_store_;
   uint64_t flushes_ = 0;
   uint64_t random_state_;
   bool writes_held_ = false;

@@ -20,7 +20,7 @@
 #include "absl/status/status.h"
 #include "storage/base/types.h"
 #include "storage/rdb/item.h"
-#include "storage/rdb/libraries.h"
+#include "storage/rdb/stored_definitions.h"
 
 namespace skein::storage {
 
@@ -86,7 +86,7 @@ struct SnapshotStart {
   };
   std::vector<Db> databases;  // that are not empty
   bool timed_fields = false;  // whether there are hashes with fields that go by themselves
-  Libraries libraries = {};
+  StoredDefinitions definitions = {};
 };
 
 enum class SnapshotStep : uint8_t {

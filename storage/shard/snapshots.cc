@@ -17,8 +17,8 @@ struct Snapshots::QueuedSnapshot {
 };
 
 Snapshots::Snapshots(Keyspace* keyspace, const EffectLog* effect_log, const AccessRule* access_rule,
-                     const Libraries* libraries)
-    : keyspace_(*keyspace), effect_log_(*effect_log), access_rule_(*access_rule), libraries_(*libraries) {}
+                     const StoredDefinitions* definitions)
+    : keyspace_(*keyspace), effect_log_(*effect_log), access_rule_(*access_rule), definitions_(*definitions) {}
 
 Snapshots::~Snapshots() {
   for (QueuedSnapshot& queued : std::exchange(queued_, {})) queued.begun(absl::CancelledError("the shard has gone"));
@@ -40,7 +40,7 @@ absl::StatusOr<SnapshotStart> Snapshots::Begin(const SnapshotOptions& options) {
     if (database.size() != 0) start.databases.push_back({db, database.size(), database.expiring()});
     start.timed_fields = start.timed_fields || database.partly_expiring_hashes() != 0;
   }
-  start.libraries = libraries_;
+  start.definitions = definitions_;
   snapshot_ = std::make_unique<Snapshot>(options, keyspace_.shard_index(), &keyspace_, access_rule_);
   sink_ = options.sink.get();
   return start;

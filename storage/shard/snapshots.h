@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "storage/rdb/libraries.h"
+#include "storage/rdb/stored_definitions.h"
 
 namespace skein::storage {
 
@@ -28,7 +28,8 @@ enum class SnapshotStep : uint8_t;
 class Snapshots {
  public:
   // All four outlive this. The last three are read when a snapshot begins.
-  Snapshots(Keyspace* keyspace, const EffectLog* effect_log, const AccessRule* access_rule, const Libraries* libraries);
+  Snapshots(Keyspace* keyspace, const EffectLog* effect_log, const AccessRule* access_rule,
+            const StoredDefinitions* definitions);
   // Cancels the queued snapshots, and then the running one.
   ~Snapshots();
 
@@ -76,7 +77,7 @@ class Snapshots {
   Keyspace& keyspace_;
   const EffectLog& effect_log_;
   const AccessRule& access_rule_;
-  const Libraries& libraries_;
+  const StoredDefinitions& definitions_;
 };
 
 }  // namespace skein::storage

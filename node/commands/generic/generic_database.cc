@@ -77,6 +77,7 @@ void MergeDbsize(Call& call, Partials partials) {
 void RunFlushdb(Call& call) {
   const std::optional<bool> lazy = FlushLazily(call);
   if (!lazy) return;
+  if (call.caller.db == 0) call.shard->index_store().Clear();
   call.shard->FlushDb(call.caller.db, *lazy);
   call.reply->Ok();
 }
@@ -84,6 +85,7 @@ void RunFlushdb(Call& call) {
 void RunFlushall(Call& call) {
   const std::optional<bool> lazy = FlushLazily(call);
   if (!lazy) return;
+  call.shard->index_store().Clear();
   call.shard->FlushAll(*lazy);
   call.reply->Ok();
 }

@@ -144,11 +144,10 @@ void FlowSender::Start() {
   constexpr storage::Lsn kNowhere = ~storage::Lsn{0};
   const storage::Lsn common =
       whole ? storage::CommonPoint(ClaimedHistory(), log->end(), r.history, r.end).value_or(kNowhere) : kNowhere;
-  // Before the lock is released, or another loop could append a formula that the replica cannot read.
-  if (LevelOf(r.version) < storage::kFormulaLevel) {
-    host_->shard()->effect_log().set_level(
-        std::min<uint8_t>(host_->shard()->effect_log().level(), storage::kFormulaLevel - 1));
-  }
+  // Before the lock is released, or another loop could append a formula or an index definition that the replica cannot
+  // read.
+  const uint8_t level = std::max<uint8_t>(LevelOf(r.version), storage::kFormulaLevel - 1);
+  host_->shard()->effect_log().set_level(std::min(host_->shard()->effect_log().level(), level));
   // What stands in the log behind its end may be of a level that it does not know: then it gets the state instead.
   const bool readable = r.end == log->end() || host_->shard()->effect_log().highest_level() <= LevelOf(r.version);
   if (common != kNowhere && common == r.end && readable) return Continue(r.end);

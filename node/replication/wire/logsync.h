@@ -16,6 +16,7 @@
 #include "storage/base/types.h"
 #include "storage/log/effect.h"
 #include "storage/log/record.h"
+#include "storage/rdb/index_definitions.h"
 
 namespace skein::node {
 
@@ -38,6 +39,7 @@ inline uint8_t LevelOf(uint32_t flow_version) {
 
 inline std::string ReplicaTooOld(uint8_t needed_level) {
   return std::string("ERR LOGSYNC: upgrade this replica first: it cannot load the primary's ")
+      .append(needed_level == storage::kIndexLevel ? "search indexes or " : "")
       .append(storage::KeysOfLevel(needed_level));
 }
 

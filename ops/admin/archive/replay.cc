@@ -51,13 +51,13 @@ class LogReplay final : private storage::RdbVisitor {
         bins_(std::move(scratch), 1 + (plan->chain->logs[shard].memory + records->bytes(shard)) / kBinBytes),
         values_(values),
         partition_(bins_.bins()),
-        libraries_(shape_, nullptr) {}
+        definitions_(shape_, nullptr) {}
 
   absl::Status Run(Store& first_segment, storage::RdbVisitor* visitor, Output& output) {
     if (bins_.bins() > 1) RETURN_IF_ERROR(LinkKeys());
     RETURN_IF_ERROR(DivideSnapshot(first_segment, output));
     RETURN_IF_ERROR(DivideEffects());
-    for (const auto& [name, source] : libraries_.libraries()) RETURN_IF_ERROR(visitor->OnLibrary(*source));
+    RETURN_IF_ERROR(visitor->OnDefinitions(definitions_.definitions()));
     for (size_t bin = 0; bin < bins_.bins(); ++bin) {
       output.Progress("replaying changes", bin, bins_.bins());
       ReplayShard shard(shape_, values_);
@@ -113,8 +113,8 @@ class LogReplay final : private storage::RdbVisitor {
   }
 
   absl::Status OnAux(std::string_view name, std::string_view value) override { return head_.OnAux(name, value); }
-  absl::Status OnLibrary(std::string_view source) override {
-    libraries_.LoadLibrary(source);
+  absl::Status OnDefinitions(const storage::StoredDefinitions& definitions) override {
+    definitions_.LoadDefinitions(definitions);
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {
@@ -188,8 +188,7 @@ class LogReplay final : private storage::RdbVisitor {
       storage::AppendResp(argv, &body);
       const BinEntry entry{header.time, 0, body.size(), e.db, BinEntry::kEffect};
       if (e.row->shape.has_key()) return Put(partition_.BinOf(e.key), entry, {}, body);
-      if (e.row->shape.scope == storage::EffectScope::kLibraries)
-        return libraries_.ApplyRecord(e.db, header.time, body);
+      if (e.row->shape.changes_definitions()) return definitions_.ApplyRecord(e.db, header.time, body);
       for (size_t bin = 0; bin < bins_.bins(); ++bin) RETURN_IF_ERROR(Put(bin, entry, {}, body));
       return absl::OkStatus();
     });
@@ -235,7 +234,7 @@ class LogReplay final : private storage::RdbVisitor {
   ScratchFile* const values_;
   absl::Status copied_;  // of the snapshot's large values
   KeyPartition partition_;
-  storage::Shard libraries_;  // has no keys
+  storage::Shard definitions_;  // has no keys
   storage::BaseHeadReader head_;
   Lsn snapshot_lsn_ = 0;
 };

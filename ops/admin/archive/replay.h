@@ -8,7 +8,7 @@
 
 namespace skein::admin {
 
-// Gives `visitor` the function libraries, and the keys of the plan's slots, including those that have expired.
+// Gives `visitor` the stored definitions, and the keys of the plan's slots, including those that have expired.
 // Any key may come through OnLargeValue, without preceding calls of OnLargeValueBytes.
 absl::Status ReplayChain(const StoreOpener& open_archive, const ChainPlan& plan, storage::RdbVisitor* visitor,
                          Output& output);

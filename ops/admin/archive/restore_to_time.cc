@@ -17,7 +17,7 @@
 namespace skein::admin {
 namespace {
 
-// Writes the selected keys to an RDB file, and collects the libraries.
+// Writes the selected keys to an RDB file, and collects the definitions.
 class RebuiltData final : public storage::RdbVisitor {
  public:
   RebuiltData(const KeySelection* selection, ScratchFile* file) : selection_(selection), file_(file) {
@@ -25,8 +25,8 @@ class RebuiltData final : public storage::RdbVisitor {
     encoder_.Begin(/*timed_fields=*/true);
   }
 
-  absl::Status OnLibrary(std::string_view source) override {
-    AddLibrary(source, &libraries_);
+  absl::Status OnDefinitions(const storage::StoredDefinitions& definitions) override {
+    definitions_.Merge(definitions);
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {
@@ -47,15 +47,15 @@ class RebuiltData final : public storage::RdbVisitor {
     return status_;
   }
 
-  // In an RDB file, libraries precede the keys, so they get one of their own.
-  absl::Status Finish(ScratchFile* libraries_file) {
+  // In an RDB file, definitions precede the keys, so they get one of their own.
+  absl::Status Finish(ScratchFile* definitions_file) {
     encoder_.End();
     if (!Drain()) return status_;
     storage::RdbEncoder encoder({}, &buffer_);
     encoder.Begin();
-    encoder.AddLibraries(libraries_);
+    encoder.AddDefinitions(definitions_);
     encoder.End();
-    return libraries_file->Append(buffer_);
+    return definitions_file->Append(buffer_);
   }
 
  private:
@@ -69,7 +69,7 @@ class RebuiltData final : public storage::RdbVisitor {
   ScratchFile* const file_;
   std::string buffer_;
   storage::RdbEncoder encoder_{{}, &buffer_};
-  storage::Libraries libraries_;
+  storage::StoredDefinitions definitions_;
   absl::Status status_;
 };
 
@@ -163,13 +163,13 @@ absl::Status RunRestoreToTime(const Arguments& arguments, Output& output) {
 
   output.Say(fmt::format("Rebuilding the data of the cluster {} as of {}.", chains[0].cluster, ops::TimeText(time)));
   ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> keys, ScratchFile::Create());
-  ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> libraries, ScratchFile::Create());
+  ASSIGN_OR_RETURN(const std::unique_ptr<ScratchFile> definitions, ScratchFile::Create());
   RebuiltData data(&selection, keys.get());
   for (const ChainPlan& plan : *plans) RETURN_IF_ERROR(ReplayChain(open_archive, plan, &data, output));
-  RETURN_IF_ERROR(data.Finish(libraries.get()));
+  RETURN_IF_ERROR(data.Finish(definitions.get()));
 
   Arguments of_files = arguments;
-  of_files.set_operands({libraries->path(), keys->path(), arguments.operands()[1]});
+  of_files.set_operands({definitions->path(), keys->path(), arguments.operands()[1]});
   of_files.Remove("--cluster-name");
   of_files.Remove("--latest");
   DatabaseSet whole;

@@ -11,7 +11,6 @@ namespace {
 
 class DiscardedData final : public storage::RdbVisitor {
  public:
-  absl::Status OnLibrary(std::string_view /*source*/) override { return absl::OkStatus(); }
   absl::Status OnItem(const storage::RdbItem& /*item*/) override { return absl::OkStatus(); }
   absl::Status OnLargeValue(const storage::RdbItem& /*item*/, const storage::RdbLargeValue& /*value*/) override {
     return absl::OkStatus();

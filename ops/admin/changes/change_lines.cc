@@ -88,9 +88,7 @@ absl::Status ChangeLines::OnSynced(const Slots& slots) {
 }
 
 absl::Status ChangeLines::OnChange(const CommittedChange& change) {
-  const auto is_printed = [](const Operation& operation) {
-    return operation.row->shape.scope != storage::EffectScope::kLibraries;
-  };
+  const auto is_printed = [](const Operation& operation) { return !operation.row->shape.changes_definitions(); };
   if (std::ranges::none_of(change.operations(), is_printed)) return status_;
   has_data_ = true;
   BeginOperations(fmt::format(R"({{"type":"change","id":"{}","time":{})", change.id(), change.time()));

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "ops/admin/changes/change.h"
+#include "storage/rdb/index_definitions.h"
 #include "storage/rdb/item.h"
 
 namespace skein::admin {
@@ -27,6 +28,7 @@ class ChangeListener {
   // The libraries and keys up to the next OnSynced replace the contents of these slots. No change comes in between.
   virtual absl::Status OnSnapshot(const Slots& slots, storage::UnixMillis time) = 0;
   virtual absl::Status OnLibrary(std::string_view source) = 0;
+  virtual absl::Status OnIndex(const storage::IndexDefinition& /*index*/) { return absl::OkStatus(); }
   virtual absl::Status OnKey(const storage::RdbItem& item) = 0;
   virtual absl::Status OnSynced(const Slots& slots) = 0;
 

@@ -51,7 +51,11 @@ class CopyKeyReader final : public storage::RdbVisitor {
   CopyKeyReader(const Slots& slots, ChangeListener& listener, absl::FunctionRef<absl::Status()> between_keys)
       : slots_(slots), listener_(listener), between_keys_(between_keys) {}
 
-  absl::Status OnLibrary(std::string_view source) override { return listener_.OnLibrary(source); }
+  absl::Status OnDefinitions(const storage::StoredDefinitions& definitions) override {
+    for (const auto& [name, source] : definitions.libraries) RETURN_IF_ERROR(listener_.OnLibrary(*source));
+    for (const auto& [name, index] : definitions.indexes) RETURN_IF_ERROR(listener_.OnIndex(*index));
+    return absl::OkStatus();
+  }
   absl::Status OnItem(const storage::RdbItem& item) override {
     if (Clock::now() >= next_break_) {
       RETURN_IF_ERROR(between_keys_());

@@ -210,7 +210,7 @@ absl::Status Mirror::ReadKeyFeed(const Primary& primary) {
     copier_.MarkChanged(std::move(key));
   };
   return feed.CatchUp({.on_key = on_key,
-                       .on_libraries = [this] { libraries_changed_ = true; },
+                       .on_definitions = [this] { libraries_changed_ = true; },
                        .on_all_keys = [this, slots = primary.claim.owned] { Invalidate(slots); },
                        .between_messages = [this] { return MakeRoom(); }});
 }

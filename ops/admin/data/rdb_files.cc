@@ -63,11 +63,17 @@ class Census final : public storage::RdbVisitor {
          Output* output)
       : path_(path), selection_(selection), skip_unsupported_(skip_unsupported), contents_(contents), output_(output) {}
 
-  absl::Status OnLibrary(std::string_view source) override {
-    if (!AddLibrary(source, &contents_->libraries)) {
-      output_->Warn(fmt::format("{}: the library {} replaces a different one of an earlier file", path_,
-                                Quote(storage::LibraryName(source))));
-    }
+  absl::Status OnDefinitions(const storage::StoredDefinitions& definitions) override {
+    const auto add = [this](std::string_view kind, const auto& added, auto& all) {
+      for (const auto& [name, definition] : added) {
+        const auto before = std::exchange(all[name], definition);
+        if (before == nullptr || *before == *definition) continue;
+        output_->Warn(
+            fmt::format("{}: the {} {} replaces a different one of an earlier file", path_, kind, Quote(name)));
+      }
+    };
+    add("library", definitions.libraries, contents_->libraries);
+    add("search index", definitions.indexes, contents_->indexes);
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {

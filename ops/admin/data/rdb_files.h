@@ -26,6 +26,7 @@ struct RdbContents {
   Demand demand;
   DatabaseSet whole;  // the selected databases that were whole, by the target's numbers
   storage::Libraries libraries;
+  storage::IndexDefinitions indexes;
   uint64_t skipped = 0;
   Key first_key;
   // The key with the largest DUMP payload, if that has a megabyte or more.

@@ -56,7 +56,7 @@ class Transfer final : public ReadOnlyFile {
   std::string head_;
 };
 
-// Writes the functions of a transfer, and its keys in some slots, in the RDB version of the transfer.
+// Writes the definitions of a transfer, and its keys in some slots, in the RDB version of the transfer.
 class SlotFilter final : public storage::RdbVisitor {
  public:
   SlotFilter(const Transfer* transfer, const Slots& slots, bool short_backlen, FileWriter* file)
@@ -68,10 +68,8 @@ class SlotFilter final : public storage::RdbVisitor {
     if (name == "redis-ver" || name == "redis-bits" || name == "ctime") Encoder().Aux(name, value);
     return absl::OkStatus();
   }
-  absl::Status OnLibrary(std::string_view source) override {
-    storage::Libraries one;
-    AddLibrary(source, &one);
-    Encoder().AddLibraries(one);
+  absl::Status OnDefinitions(const storage::StoredDefinitions& definitions) override {
+    Encoder().AddDefinitions(definitions);
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {

@@ -9,7 +9,7 @@ namespace skein::admin {
 
 void KeyFeed::Listener::Report(const storage::ParsedEffects& parsed) const {
   for (const storage::ParsedEffect& effect : parsed.effects) {
-    if (effect.row->shape.scope == storage::EffectScope::kLibraries) on_libraries();
+    if (effect.row->shape.changes_definitions()) on_definitions();
     if (effect.row->shape.scope == storage::EffectScope::kDatabases) on_all_keys();
     for (const storage::EffectKey& key : parsed.KeysOf(effect)) {
       if (key.written()) on_key(key.db, key.name);

@@ -23,7 +23,7 @@ class KeyFeed {
  public:
   struct Listener {
     std::function<void(uint32_t database_id, std::string_view key)> on_key;
-    std::function<void()> on_libraries;
+    std::function<void()> on_definitions;
     // Any key may have changed: after a flush, and whenever the feed starts without its history.
     std::function<void()> on_all_keys;
     std::function<absl::Status()> between_messages;
