@@ -24,8 +24,6 @@ bool IsWholeValue(storage::Verb verb, std::string_view event, ChangeText::Words 
 
 ChangeTap::~ChangeTap() {
   feed_->End(absl::AbortedError(kDataReplaced));
-  // A Redis or Valkey replica may have no search module.
-  if (storage::RowOf(verb).shape.scope == storage::EffectScope::kIndexes) return;
   record_.Clear();
 }
 
@@ -34,8 +32,6 @@ void ChangeTap::OnEffect(uint32_t db, storage::Verb verb, std::string_view event
   if (feed_->ended()) return;
   // The flush that begins a full synchronization of this node must not empty the client.
   if (shard_.loading()) return feed_->End(absl::AbortedError(kDataReplaced));
-  // A Redis or Valkey replica may have no search module.
-  if (storage::RowOf(verb).shape.scope == storage::EffectScope::kIndexes) return;
   words_.assign(words.begin(), words.end());
   words_.insert(words_.end(), rest.begin(), rest.end());
   if (storage::IsAddressSpaceLimited()) {
@@ -105,6 +101,8 @@ absl::Status ChangeTap::AddOutdatedKey() {
 absl::Status ChangeTap::AddNodeEffect(uint32_t db, storage::Verb verb) {
   using storage::Verb;
   if (absl::Status status = AddOutdatedKey(); !status.ok()) return status;
+  // A Redis or Valkey replica may have no search module.
+  if (storage::RowOf(verb).shape.scope == storage::EffectScope::kIndexes) return absl::OkStatus();
   if (verb == Verb::kLibraryDelete) {
     record_.Add(0, {"FUNCTION", "DELETE", words_[0]});
   } else if (verb == Verb::kLibrarySet || verb == Verb::kLibraryReset) {

@@ -69,12 +69,20 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
       return refusal_;
     };
   } else if (dialect_.whole_databases == Dialect::WholeDatabases::kRefused) {
-    plan.check = [this](const storage::RdbItem& item) {
-      if (!storage::IsWhole(item.db)) return absl::OkStatus();
+    const auto refuse = [this](const std::string& what) {
       refusal_ = absl::FailedPreconditionError(
-          "this node has a whole database, so a backup needs skein-admin 0.5.0 or later; other clients must send "
-          "REPLCONF capa eof");
+          "this node has " + what +
+          ", so a backup needs skein-admin 0.5.0 or later; other clients must send REPLCONF capa eof");
       return refusal_;
+    };
+    plan.check = [refuse](const storage::RdbItem& item) {
+      if (!storage::IsWhole(item.db)) return absl::OkStatus();
+      return refuse("a whole database");
+    };
+    // The same tool would silently leave out the indexes.
+    plan.check_definitions = [refuse](const storage::StoredDefinitions& definitions) {
+      if (definitions.indexes.empty()) return absl::OkStatus();
+      return refuse("search indexes");
     };
   }
   plan.database_numbers = dialect_.whole_databases != Dialect::WholeDatabases::kById;

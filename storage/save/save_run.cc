@@ -243,7 +243,11 @@ absl::Status SaveRun::Head(Output& output, const Part* part) {
     }
   }
   for (const Part& p : parts_) {
-    if (part == nullptr || part == &p) encoder.AddDefinitions(p.start->definitions);
+    if (part != nullptr && part != &p) continue;
+    if (plan_.check_definitions != nullptr) {
+      if (absl::Status status = plan_.check_definitions(p.start->definitions); !status.ok()) return status;
+    }
+    encoder.AddDefinitions(p.start->definitions);
   }
   for (const auto& [index, db] : databases) encoder.SizeHint(db.db, db.keys, db.expiring);
   return output.file.WriteSome();

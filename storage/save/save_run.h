@@ -172,6 +172,8 @@ class SaveRun {
     std::string head;           // its magic and version; empty: the lowest that the data needs
     // Asked before each key is written; an error ends the save. May be null.
     std::function<absl::Status(const RdbItem&)> check;
+    // Likewise, before the definitions are written.
+    std::function<absl::Status(const StoredDefinitions&)> check_definitions;
     UnitGate* unit_gate = nullptr;  // null if nothing writes meanwhile
     bool database_numbers = false;  // of an RDB: see RdbEncoderOptions
   };

@@ -46,7 +46,9 @@ void EffectLog::Write(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
                       LoggedEffect::Words rest, bool disposable) {
   if (log_ == nullptr || clock_.replaying) return;
   const EffectRow& row = RowOf(verb);
-  DCHECK_LE(row.level, level_) << row.name << " is not known to all of the group";
+  // An older member is not served while an index exists, and gets a snapshot after the last one has been dropped.
+  DCHECK(row.level <= level_ || verb == Verb::kIndexDelete || verb == Verb::kIndexClear)
+      << row.name << " is not known to all of the group";
   const bool usual = event == row.event || level_ == 0;
   const uint8_t level = LevelIn(db, usual ? row.level : std::max<uint8_t>(row.level, 1));
   NoteLevel(level);

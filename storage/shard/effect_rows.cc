@@ -126,14 +126,6 @@ const char* CheckLibraries(Words words, uint32_t /*databases*/) {
   return std::any_of(words.begin(), words.end(), unnamed) ? "a function library without a name" : nullptr;
 }
 
-const char* CheckIndexSet(Words words, uint32_t /*databases*/) {
-  return ParseIndexDefinition(words) ? nullptr : "malformed index definition";
-}
-
-void ApplyIndexSet(Shard& shard, const AppliedEffect& e) {
-  if (auto definition = ParseIndexDefinition(e.words)) shard.index_store().Set(*std::move(definition));
-}
-
 void ApplyRestore(Shard& shard, const AppliedEffect& e) {
   RestorePayload(shard.context(), e.db, e.key, Number(e.words[0]), e.words[1], e.event);
 }
@@ -450,7 +442,9 @@ constexpr EffectRow kRows[] =
          ApplyBitOperation},
         {"PFMERGE", "pfadd", kFormulaLevel, shapes::kMerge, 0, EffectRow::kAny, nullptr, ApplyHllUnion},
         {"SORTSTORE", "sortstore", kFormulaLevel, shapes::kFromOne, 5, 6, CheckSort, ApplySort},
-        {"IDXSET", "", kIndexLevel, shapes::kIndexes, 2, EffectRow::kAny, CheckIndexSet, ApplyIndexSet},
+        {"IDXSET", "", kIndexLevel, shapes::kIndexes, 2, EffectRow::kAny,
+         [](Words words, uint32_t) { return ParseIndexDefinition(words) ? nullptr : "malformed index definition"; },
+         [](Shard& s, const AppliedEffect& e) { s.index_store().Set(*ParseIndexDefinition(e.words)); }},
         {"IDXDEL", "", kIndexLevel, shapes::kIndexes, 1, 1, nullptr,
          [](Shard& s, const AppliedEffect& e) { s.index_store().Delete(e.words[0]); }},
         {"IDXCLEAR", "", kIndexLevel, shapes::kIndexes, 0, 0, nullptr,

@@ -11,6 +11,7 @@ namespace {
 Option RetryOption() {
   return {"--retry-for", "SECONDS", "how long to keep retrying during a failover or outage (default 120)"};
 }
+Option SkipIndexesOption() { return {"--skip-indexes", "", "leave out the search indexes"}; }
 Option SkipOption() { return {"--skip-unsupported", "", "leave out keys of types that Skein lacks, and list them"}; }
 Option MemoryOption() { return {"--ignore-memory", "", "proceed although the data seems too large for the target"}; }
 Option LatestOption() {
@@ -61,13 +62,14 @@ Command RestoreCommand() {
       .max_operands = Command::kAnyNumber,
       .summary = "load a backup or RDB files into a cluster of any size",
       .about = "Verifies all files before it writes. The target must be empty unless --replace or --merge is given.\n",
-      .options = {{"--replace", "", "delete the target's keys and functions first"},
-                  {"--merge", "", "keep the target's data, but overwrite keys and libraries of the same name"},
+      .options = {{"--replace", "", "delete the target's keys, functions and search indexes first"},
+                  {"--merge", "", "keep the target's data, but overwrite whatever has the same name"},
                   LatestOption(),
                   ClusterNameOption(),
                   {"--shared-state", "", "also replace all users and shared settings with those of the backup"},
                   {"--skip-functions", "", "leave out the function libraries"},
                   {"--with-functions", "", "restore the function libraries even if keys are selected"},
+                  SkipIndexesOption(),
                   SkipOption(),
                   MemoryOption(),
                   RetryOption()},
@@ -96,6 +98,7 @@ Command ImportCommand() {
                   {"--replace", "", "overwrite and delete the target's data, as after an interrupted import"},
                   {"--allow-fewer-keys", "",
                    "proceed although no key is selected, or the target has over twice as many"},
+                  SkipIndexesOption(),
                   SkipOption(),
                   {"--ignore-commands", "", "proceed although the source has served commands that Skein lacks"},
                   MemoryOption(),

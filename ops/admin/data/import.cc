@@ -256,6 +256,7 @@ absl::Status RunImport(const Arguments& arguments, Output& output) {
 
   DeferInterrupts();
   Mirror mirror(&source, &target, &commands, findings.method, arguments.Has("--skip-unsupported"), &output);
+  if (findings.includes_indexes) mirror.IncludeIndexes();
   ImportRun run{origin, target, commands, mirror, patience, output, limits, arguments.Has("--cutover")};
   const absl::StatusOr<Clock::duration> took = run.Follow();
   if (took.ok()) {

@@ -11,6 +11,7 @@
 #include "ops/admin/data/key_scan.h"
 #include "ops/admin/data/key_sizes.h"
 #include "ops/admin/data/mirror.h"
+#include "ops/admin/data/search_indexes.h"
 #include "ops/admin/data/write_watch.h"
 #include "storage/base/wall_clock.h"
 #include "storage/rdb/module_value.h"
@@ -222,6 +223,18 @@ absl::Status NoteRefusal(const absl::Status& status, ImportFindings* findings) {
   return absl::OkStatus();
 }
 
+absl::Status CheckIndexImport(Primaries& source, Primaries& target, ImportFindings* findings) {
+  findings->includes_indexes = source.is_skein() && source.selection().everything();
+  ASSIGN_OR_RETURN(const bool any, HasSearchIndexes(source));
+  if (!any) return absl::OkStatus();
+  if (!findings->includes_indexes) {
+    findings->warnings.emplace_back("search indexes are left out because keys are selected");
+    return absl::OkStatus();
+  }
+  RETURN_IF_ERROR(ReadSearchIndexes(source).status());  // the user may lack the permission
+  return NoteRefusal(CheckSupportsSearch(target), findings);
+}
+
 absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTable& commands, const Arguments& arguments,
                             ImportFindings* findings) {
   RETURN_IF_ERROR(source.Refresh());
@@ -238,6 +251,7 @@ absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTabl
     findings->problems.emplace_back(
         "no key is selected; check --db, --match and --exclude, or pass --allow-fewer-keys");
   }
+  if (!arguments.Has("--skip-indexes")) RETURN_IF_ERROR(CheckIndexImport(source, target.primaries(), findings));
   WarnOfSplitDatabases(source, target.primaries(), findings);
   RETURN_IF_ERROR(NoteRefusal(target.CheckDatabases(findings->demand), findings));
   if (!arguments.Has("--ignore-memory")) {

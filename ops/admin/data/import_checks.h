@@ -15,6 +15,7 @@ namespace skein::admin {
 struct ImportFindings {
   Demand demand;
   ImportMethod method;
+  bool includes_indexes = false;      // whether search indexes are copied
   std::vector<std::string> problems;  // they stop the import, and say which option overrides them
   std::vector<std::string> warnings;
 };

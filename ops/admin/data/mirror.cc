@@ -6,6 +6,7 @@
 #include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/search_indexes.h"
 #include "storage/rdb/decoder.h"
 
 namespace skein::admin {
@@ -70,7 +71,7 @@ Mirror::Mirror(Primaries* source, Target* target, const CommandTable* commands, 
 
 void Mirror::SetVerifying(bool verifying) {
   passes_.SetVerifying(verifying);
-  if (verifying) libraries_changed_ = true;
+  if (verifying) definitions_changed_ = true;
 }
 
 Clock::duration Mirror::lag() const {
@@ -83,7 +84,7 @@ void Mirror::Invalidate(const Slots& slots) {
   const Slots affected = copier_.Distrust(any_name ? ~Slots() : slots);
   verifier_.Drop(affected);
   passes_.Invalidate(affected);
-  libraries_changed_ = true;
+  definitions_changed_ = true;
 }
 
 absl::Status Mirror::NoteChanges() {
@@ -157,7 +158,7 @@ bool Mirror::NoteCommand(const Words& words, const WriteFeed& feed) {
   const std::string name = Lowercase(words[0]);
   if (ChangesNothing(name, words)) return true;
   if (name == "function") {
-    libraries_changed_ = true;
+    definitions_changed_ = true;
     return true;
   }
   const std::vector<std::string_view> names = commands_->ChangedKeys(name, words);
@@ -210,7 +211,7 @@ absl::Status Mirror::ReadKeyFeed(const Primary& primary) {
     copier_.MarkChanged(std::move(key));
   };
   return feed.CatchUp({.on_key = on_key,
-                       .on_definitions = [this] { libraries_changed_ = true; },
+                       .on_definitions = [this] { definitions_changed_ = true; },
                        .on_all_keys = [this, slots = primary.claim.owned] { Invalidate(slots); },
                        .between_messages = [this] { return MakeRoom(); }});
 }
@@ -251,11 +252,15 @@ absl::Status Mirror::ReadFeeds() {
   return absl::OkStatus();
 }
 
-absl::Status Mirror::CopyLibraries() {
+absl::Status Mirror::CopyDefinitions() {
   std::string conflict;  // normal while a library is being replaced node by node
   ASSIGN_OR_RETURN(const storage::Libraries libraries, ReadLibraries(*source_, &conflict));
   RETURN_IF_ERROR(target_->LoadLibraries(libraries, source_->selection().everything() ? "FLUSH" : "REPLACE"));
-  libraries_changed_ = false;
+  if (includes_indexes_) {
+    ASSIGN_OR_RETURN(const storage::IndexDefinitions indexes, ReadSearchIndexes(*source_));
+    RETURN_IF_ERROR(WriteSearchIndexes(target_->primaries(), indexes, OtherIndexes::kDrop));
+  }
+  definitions_changed_ = false;
   return absl::OkStatus();
 }
 
@@ -268,7 +273,7 @@ absl::Status Mirror::CatchUp(bool everything) {
     const Clock::time_point start = Clock::now();
     RETURN_IF_ERROR(ReadFeeds());
     RETURN_IF_ERROR(copier_.Flush(everything));
-    if (libraries_changed_) RETURN_IF_ERROR(CopyLibraries());
+    if (definitions_changed_) RETURN_IF_ERROR(CopyDefinitions());
     caught_up_ = start;
     return absl::OkStatus();
   };

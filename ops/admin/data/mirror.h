@@ -35,10 +35,12 @@ class Mirror {
 
   // For the scan method, which verifies only during a cutover. See SlotPasses::SetVerifying.
   void SetVerifying(bool verifying);
+  // From now on, the target also gets exactly the search indexes of the source.
+  void IncludeIndexes() { includes_indexes_ = true; }
 
   const ImportMethod& method() const { return method_; }
   // Whether all slots are copied and verified.
-  bool complete() const { return passes_.phase() == SlotPasses::Phase::kDone && !libraries_changed_; }
+  bool complete() const { return passes_.phase() == SlotPasses::Phase::kDone && !definitions_changed_; }
   // The target has all writes that are older than this.
   Clock::duration lag() const;
   const SlotPasses& passes() const { return passes_; }
@@ -55,7 +57,7 @@ class Mirror {
   absl::Status MakeRoom();
   // False if the command's keys are unknown.
   bool NoteCommand(const Words& words, const WriteFeed& feed);
-  absl::Status CopyLibraries();
+  absl::Status CopyDefinitions();
 
   Primaries* const source_;
   Target* const target_;
@@ -68,7 +70,8 @@ class Mirror {
   std::map<Address, WriteFeed> feeds_;
   std::map<Address, KeyFeed> key_feeds_;  // instead of feeds_, for a source that is Skein
   std::map<Address, NotificationFeed> subscriptions_;
-  bool libraries_changed_ = true;
+  bool definitions_changed_ = true;
+  bool includes_indexes_ = false;
   size_t setbacks_ = 0;  // failovers and broken connections since the copy was last complete
   Clock::time_point caught_up_ = Clock::now();
 };

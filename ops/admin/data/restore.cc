@@ -5,6 +5,7 @@
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/rdb_files.h"
 #include "ops/admin/data/restored_databases.h"
+#include "ops/admin/data/search_indexes.h"
 #include "ops/admin/data/shared_state.h"
 #include "storage/base/wall_clock.h"
 
@@ -123,7 +124,10 @@ absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents
     Loader loader(&target, &files.selection(), slots, arguments.Has("--merge"), &patience);
     RETURN_IF_ERROR(files.Read("restoring", &loader));
     if (slots.all()) expired = loader.expired();
-    return loader.Flush();
+    RETURN_IF_ERROR(loader.Flush());
+    // Indexes come last, so that building them does not delay the keys.
+    return patience.Retry(
+        [&] { return WriteSearchIndexes(target.primaries(), contents.indexes, OtherIndexes::kKeep); });
   }));
   return expired;
 }
@@ -135,6 +139,7 @@ Json ContentsJson(const RdbFiles& files, const RdbContents& contents) {
       .Set("files", files.size())
       .Set("keys", contents.demand.keys)
       .Set("libraries", contents.libraries.size())
+      .Set("indexes", contents.indexes.size())
       .Set("skipped", contents.skipped)
       .Set("whole_databases", whole)
       .Set("shared_state", !files.shared_state().empty());
@@ -142,7 +147,11 @@ Json ContentsJson(const RdbFiles& files, const RdbContents& contents) {
 
 std::string ContentsText(uint64_t keys, const RdbContents& contents) {
   const size_t libraries = contents.libraries.size();
-  return fmt::format("{} and {} function {}", Count(keys, "key"), libraries, libraries == 1 ? "library" : "libraries");
+  std::string text = Count(keys, "key");
+  if (const size_t indexes = contents.indexes.size(); indexes != 0) {
+    text += fmt::format(", {} search {}", indexes, indexes == 1 ? "index" : "indexes");
+  }
+  return fmt::format("{} and {} function {}", text, libraries, libraries == 1 ? "library" : "libraries");
 }
 
 }  // namespace
@@ -184,6 +193,11 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
     output.Say("Function libraries are left out because keys are selected; --with-functions restores them.");
     contents.libraries.clear();
   }
+  if (arguments.Has("--skip-indexes")) contents.indexes.clear();
+  if (!selection.everything() && !contents.indexes.empty()) {
+    output.Say("Search indexes are left out because keys are selected.");
+    contents.indexes.clear();
+  }
   if (!selection.everything() && contents.demand.keys == 0 && contents.libraries.empty() && contents.whole.empty()) {
     return absl::FailedPreconditionError("no key is selected; check --db, --match and --exclude");
   }
@@ -193,6 +207,7 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
                                           ? "pass --replace to delete its data, or --merge to keep it"
                                           : "pass --merge to add the selected keys"));
   RETURN_IF_ERROR(target.CheckDatabases(contents.demand));
+  if (!contents.indexes.empty()) RETURN_IF_ERROR(CheckSupportsSearch(target.primaries()));
   RestoredDatabases databases(&target.primaries(), retry_limit, &output);
   RETURN_IF_ERROR(databases.Plan(contents.whole, replace));
   RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));

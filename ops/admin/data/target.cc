@@ -4,6 +4,7 @@
 
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/search_indexes.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/encoder.h"
 #include "storage/rdb/format.h"
@@ -136,6 +137,8 @@ absl::Status Target::CheckEmpty(std::string_view advice) {
   if (std::ranges::any_of(lists, [](const Reply& list) { return !list.elements.empty(); })) {
     return absl::FailedPreconditionError(fmt::format("the target has function libraries; {}", advice));
   }
+  ASSIGN_OR_RETURN(const bool has_indexes, HasSearchIndexes(primaries_));
+  if (has_indexes) return absl::FailedPreconditionError(fmt::format("the target has search indexes; {}", advice));
   return absl::OkStatus();
 }
 

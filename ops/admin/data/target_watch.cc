@@ -10,8 +10,9 @@ namespace skein::admin {
 CallCounts TargetWatch::WritesOf(const Primary& primary) const {
   constexpr std::string_view kPrefix = "cmdstat_";
   // Primaries reports flushes and slot migrations.
-  static const std::set<std::string_view> kIgnored = {"restore", "unlink", "function", "flushall",
-                                                      "flushdb", "swapdb", "migrate",  "restore-asking"};
+  static const std::set<std::string_view> kIgnored = {"restore",   "unlink",       "function",       "flushall",
+                                                      "flushdb",   "swapdb",       "migrate",        "restore-asking",
+                                                      "ft.create", "ft.dropindex", "ft.aliasupdate", "ft.aliasdel"};
   CallCounts calls;
   for (const std::string_view line : Split(primary.info, "\r\n")) {
     if (!line.starts_with(kPrefix)) continue;
