@@ -225,21 +225,34 @@ def slot_of(key):
     return crc16(key) % 16384
 
 
-def read_base(path, shard, count, lsn):
-    """The keys, and the history that it tells."""
+def index_words(value):
+    words = []
+    while value:
+        size, value = value.split(b":", 1)
+        words.append(value[:int(size)])
+        value = value[int(size):]
+    return words
+
+
+def read_base(path, shard, count, lsn, indexes):
+    """The keys, and the history that it tells. Its index definitions are added to `indexes`."""
     rdb = Rdb(path)
     named = dict(rdb.aux)
+    defined = [index_words(value.encode()) for name, value in rdb.aux if name == "skein-index"]
+    assert bool(defined) == (("skein-depends", "search indexes need Skein 0.5.0") in rdb.aux)
+    indexes.update({words[1]: words for words in defined})
     assert (named["skein-shard"], named["skein-shards"], named["skein-lsn"]) == (str(shard), str(count), str(lsn))
     assert int(named["skein-time"]) > 0
     assert all(slot_of(key) % count == shard for _, key in rdb.keys)
     words = [value.split(" ") for name, value in rdb.aux if name == "skein-reign"]
-    assert len(rdb.aux) - len(words) == len(named) - bool(words), "each once but the last"
+    once = [name for name, _ in rdb.aux if name not in ("skein-reign", "skein-depends", "skein-index")]
+    assert len(once) == len(set(once))
     return rdb.keys, [(reign_id, int(epoch), int(first)) for reign_id, epoch, first in words]
 
 
 # ---- Effects ---------------------------------------------------------------------------------------------------------
 
-def apply(keys, db, arrays):
+def apply(keys, indexes, db, arrays):
     for word, *args in arrays:
         word = word.split(b":")[0]
         key = (db, args[0]) if args else None
@@ -275,6 +288,12 @@ def apply(keys, db, arrays):
         elif word in (b"FLUSHDB", b"FLUSHALL"):
             for at in [at for at in keys if word == b"FLUSHALL" or at[0] == db]:
                 del keys[at]
+        elif word == b"IDXSET":
+            indexes[args[1]] = args
+        elif word == b"IDXDEL":
+            del indexes[args[0]]
+        elif word == b"IDXCLEAR":
+            indexes.clear()
         elif word == b"SWAPDB":
             other = {int(args[0]): int(args[1]), int(args[1]): int(args[0])}
             moved = {(other.get(at[0], at[0]), at[1]): held for at, held in keys.items()}
@@ -287,14 +306,15 @@ def apply(keys, db, arrays):
 # ---- A folder --------------------------------------------------------------------------------------------------------
 
 def main(folder, state):
-    everything, marks, words = {}, 0, set()
+    everything, indexes, marks, words = {}, {}, 0, set()
     shards = read_manifest(os.path.join(folder, "manifest"))
     for index, entry in enumerate(shards):
         place = os.path.join(folder, "shard-%d" % index)
         keys, base_lsn, base_history = {}, 0, None
         if "base" in entry:
             sequence, base_lsn = entry["base"]
-            keys, base_history = read_base(os.path.join(place, "base.%d.rdb" % sequence), index, len(shards), base_lsn)
+            path = os.path.join(place, "base.%d.rdb" % sequence)
+            keys, base_history = read_base(path, index, len(shards), base_lsn, indexes)
         assert entry["incr"][0][1] <= base_lsn
         for sequence, start in entry["incr"]:
             path = os.path.join(place, "incr.%d.aof" % sequence)
@@ -303,7 +323,7 @@ def main(folder, state):
             for lsn, record_end, db, slot, time, arrays in records:
                 assert lsn >= base_lsn or record_end <= base_lsn
                 if lsn >= base_lsn:
-                    apply(keys, db, arrays)
+                    apply(keys, indexes, db, arrays)
                     words.update(array[0].split(b":")[0] for array in arrays)
                 if not state:
                     text = " | ".join(" ".join(arg.decode() if i < 2 else str(len(arg)) for i, arg in enumerate(array))
@@ -319,6 +339,8 @@ def main(folder, state):
     if state:
         for (db, key, index), (value, expiry) in sorted(everything.items()):
             print("%d %s %s %08x %d" % (db, key.decode(), -1 if expiry is None else expiry, crc32c(value), len(value)))
+        for name in sorted(indexes):
+            print("index", b" ".join(indexes[name]).decode())
         print(" ".join(sorted(word.decode() for word in words)))
 
 

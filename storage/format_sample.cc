@@ -114,6 +114,16 @@ void Commands(ServedData* data, std::mt19937_64* rng, int count) {
   }
 }
 
+void ChangeIndexes(ServedData* data, const std::string& name) {
+  data->Run(kLibraryShard, [&](Shard& shard) {
+    shard.Begin(1'700'000'000'000);
+    shard.index_store().Set({{name, "SCHEMA", "1:f", "TAG"}, {name + "-alias"}});
+    shard.index_store().Set({{"dropped"}, {}});
+    shard.index_store().Delete("dropped");
+    shard.End();
+  });
+}
+
 int WriteState(const std::string& dir) {
   DataSetOptions options = ServedData::OptionsOn(RealFileSystem(), true, kShards);
   options.dir = dir;
@@ -122,7 +132,9 @@ int WriteState(const std::string& dir) {
   for (int opening = 0; opening < 3; ++opening) {
     ServedData data(options);
     Commands(&data, &rng, 200);
+    ChangeIndexes(&data, "based");
     if (!data.Rewrite().ok()) return 1;
+    ChangeIndexes(&data, "logged");
     Commands(&data, &rng, 200);
     keys.clear();
     for (uint32_t i = 0; i < kShards; ++i) {
@@ -144,7 +156,9 @@ int WriteState(const std::string& dir) {
     std::printf("%u %s %lld %08x %zu\n", std::get<0>(at), std::get<1>(at).c_str(),
                 expire_at == kNoExpiry ? -1LL : static_cast<long long>(expire_at), Crc32c(value), value.size());
   }
-  std::printf("APPEND COPY DEL FLUSHALL FLUSHDB MOVE PERSIST PEXPIREAT RENAME SELECT SET SETRANGE SWAPDB\n");
+  std::printf("index 4 based SCHEMA 1:f TAG based-alias\nindex 4 logged SCHEMA 1:f TAG logged-alias\n");
+  std::printf(
+      "APPEND COPY DEL FLUSHALL FLUSHDB IDXDEL IDXSET MOVE PERSIST PEXPIREAT RENAME SELECT SET SETRANGE SWAPDB\n");
   return 0;
 }
 

@@ -65,7 +65,7 @@ class RecordFilterTest : public testing::Test {
 TEST_F(RecordFilterTest, KeepsOnlyVisibleEffects) {
   EXPECT_EQ(Visible("SET:incrby a 1;RENAME a a2;FLUSHALL"), "SET:incrby a 1;RENAME a a2;FLUSHALL");
   EXPECT_EQ(Visible("SET b 1;SELECT 1;SET a 1"), "SELECT 1;SET a 1");
-  EXPECT_EQ(Visible("SET b 1;LIBDEL a;COPY a b DB 0 REPLACE;SELECT 2;SET a 1;FLUSHDB;SWAPDB 2 3"), "");
+  EXPECT_EQ(Visible("SET b 1;LIBDEL a;IDXSET 1 a;COPY a b DB 0 REPLACE;SELECT 2;SET a 1;FLUSHDB;SWAPDB 2 3"), "");
   EXPECT_EQ(Visible("SET b 1;SELECT:unit/0/00/700 0"), "SELECT:unit/0/00/700 0");
 }
 

@@ -82,6 +82,12 @@ TEST_F(Tap, AFlushOfOneShardAmongSeveralNamesItsKeys) {
   EXPECT_EQ(Apply("SET a 1"), "SELECT 0; SET a 1");
 }
 
+TEST_F(Tap, IndexDefinitionsAreNotSent) {
+  Listen(10);
+  EXPECT_EQ(Apply("IDXSET 1 a; IDXSET 1 b; IDXDEL a; SET k 1"), "SELECT 0; SET k 1");
+  EXPECT_EQ(Apply("IDXCLEAR; FLUSHALL"), "FLUSHALL");
+}
+
 TEST_F(Tap, AWholeDatabaseIsSentWithItsNumber) {
   Apply("SELECT 2; SET other 1");
   Listen(10, /*only_shard=*/false);

@@ -60,7 +60,7 @@ TEST_F(ChangeTest, JoinsThePartsOfAFlushAndKeepsTheOrderOfEachSlot) {
 
 TEST_F(ChangeTest, HasOnlyFollowedSlots) {
   const Slots followed = Slots().set(kA);
-  EXPECT_EQ(Line({"DEL b;LIBDEL a;SELECT 32769;FLUSHDB"}, followed), "");
+  EXPECT_EQ(Line({"DEL b;LIBDEL a;IDXSET 1 a;SELECT 32769;FLUSHDB"}, followed), "");
   EXPECT_THAT(Line({"FLUSHDB"}, followed), testing::HasSubstr(R"("db":0,"slots":[[15495,15495,1]])"));
   EXPECT_THAT(Line({"RENAME a b"}, followed), testing::HasSubstr(R"([{"op":"del","db":0,"slot":15495)"));
   EXPECT_THAT(Line({"RENAME b a"}, followed), testing::HasSubstr(R"([{"op":"changed","db":0,"slot":15495)"));
