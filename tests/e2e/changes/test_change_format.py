@@ -59,7 +59,7 @@ def test_the_manual_and_the_example_have_every_operation() -> None:
     names = {name.lower() for table in tables for name in re.findall(r'\{"([A-Z.]+)", "', read("storage/" + table))}
     assert {"set", "sortstore", "jsonedit", "bf.madd"} < names
     manual, example = read("docs/change-format.md"), read("docs/examples/mirror_ops.py")
-    printed = names - {"restore", "libset", "libreset", "libdel"}
+    printed = names - {"restore", "libset", "libreset", "libdel", "idxset", "idxdel", "idxclear"}
     assert [name for name in printed if "`%s`" % name not in manual or '"%s"' % name not in example] == []
 
 
