@@ -26,6 +26,14 @@ TEST_F(Diagnosis, SlowCommitsNameTheSilentReplica) {
   EXPECT_EQ(First().caused_by, std::vector<NodeIndex>{2});
 }
 
+TEST_F(Diagnosis, PausedBackfillsAreARiskOfTheirNode) {
+  Make(3, 6);
+  accounts_[4].set_search_backfills_paused(2);
+  EXPECT_EQ(Codes(), Lines{"backfill-paused"});
+  EXPECT_EQ(First().severity, Finding::Severity::kRisk);
+  EXPECT_EQ(First().text, "h:7004 has paused the backfill of 2 search indexes at maxmemory");
+}
+
 TEST_F(Diagnosis, LittleDiskSpaceIsJudgedByTheSizeOfTheData) {
   Make(3, 6);
   accounts_[1].mutable_disk()->set_total_bytes(uint64_t{1000} << 30);

@@ -307,6 +307,20 @@ bool CheckHandshakes(const Cluster& cluster, NodeIndex node, Findings* out) {
   return true;
 }
 
+void CheckBackfills(const Cluster& cluster, NodeIndex node, Findings* out) {
+  const uint64_t paused = cluster.account(node)->search_backfills_paused();
+  if (paused == 0) return;
+  out->push_back({kRisk,
+                  "backfill-paused",
+                  absl::StrCat(cluster.Name(node), " has paused the backfill of ", paused,
+                               paused == 1 ? " search index" : " search indexes", " at maxmemory"),
+                  "Queries of such an index fail until its backfill ends. Raise the limit if the machine has room, "
+                  "delete keys, or drop the index. The backfill continues by itself when there is memory.",
+                  {cluster.Command(node, "CONFIG SET maxmemory NEW_LIMIT")},
+                  "Nothing.",
+                  "ops/runbooks/backfill-paused.md"});
+}
+
 void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   const proto::NodeStatus& account = *cluster.account(node);
   const auto add = [&](Finding::Severity severity, const char* code, const std::string& text, const char* fix,
@@ -343,6 +357,7 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
         "Until then, writes, large requests and replication may fail. The node needs no restart.",
         "INFO stats");
   }
+  CheckBackfills(cluster, node, out);
   if (NearLimit(account.data(), account.max_memory())) {
     add(kRisk, "memory-limit", "uses at least 90% of maxmemory",
         "Unless eviction is intended, add a shard, or raise the limit if the machine has room.",

@@ -27,7 +27,7 @@ groups:
       summary: skein has the problem {{ $labels.code }}
       description: Clients are affected. CLUSTER DOCTOR and the console show the cause and the fix.
   - alert: SkeinDoctorRisk
-    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit|backup-overdue|archive-behind|disk-space"})
+    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit|backup-overdue|archive-behind|disk-space|backfill-paused"})
       > 0
     for: 10m
     labels:
@@ -166,6 +166,14 @@ groups:
     annotations:
       summary: '{{ $labels.instance }} cannot start threads'
       description: Synchronizations and slot migrations may fail. Raise ulimit -u, TasksMax or the pids limit.
+  - alert: SkeinBackfillPaused
+    expr: skein_search_backfills_paused{job="skein"} > 0
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} has paused the backfill of a search index at maxmemory'
+      description: Queries of that index fail. Raise maxmemory, or drop the index. See ops/runbooks/backfill-paused.md.
   - alert: SkeinWritesLost
     expr: increase(skein_lost_records_total{job="skein"}[15m]) > 0 or (skein_lost_records_total{job="skein"} > 0 unless skein_lost_records_total{job="skein"}
       offset 15m)

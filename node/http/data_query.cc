@@ -48,6 +48,8 @@ constexpr QueryForm kQueryForms[] = {
     {"JSON.OBJLEN", "? ?"},
     {"JSON.OBJKEYS", "? ?"},
     {"JSON.GET", "? INDENT ? NEWLINE ? SPACE ? ?"},
+    {"FT._LIST", ""},
+    {"FT.INFO", "?"},
     {"CLIENT LIST", ""},
     {"HOTKEYS GET", ""},
     {"HOTKEYS START", "METRICS 2 CPU NET COUNT 64 DURATION count", 10},

@@ -163,6 +163,22 @@ constexpr Row kMetricRows[] = {
     {"pubsub_messages_dropped", "skein_pubsub_messages_dropped_total", Kind::kCounter, "Pub/Sub messages dropped."},
     {"pubsub_loss_disconnections", "skein_pubsub_loss_disconnections_total", Kind::kCounter,
      "Subscribers disconnected because a message for them was dropped."},
+    {"search_number_of_indexes", "redis_search_number_of_indexes", Kind::kGauge, "Search indexes."},
+    {"search_used_memory_indexes", "redis_search_used_memory_indexes_bytes", Kind::kGauge, "Memory of search indexes."},
+    {"search_documents", "skein_search_documents", Kind::kGauge, "Documents, summed over search indexes."},
+    {"search_indexing_backlog", "skein_search_indexing_backlog", Kind::kGauge, "Changes waiting to be indexed."},
+    {"search_vector_backlog", "skein_search_vector_backlog", Kind::kGauge, "Vectors waiting to be added to a graph."},
+    {"search_backfills_running", "skein_search_backfills_running", Kind::kGauge, "Backfills in progress."},
+    {"search_backfills_paused", "skein_search_backfills_paused", Kind::kGauge, "Backfills paused at maxmemory."},
+    {"search_backfill_progress", "skein_search_backfill_progress_ratio", Kind::kGauge,
+     "Progress of the unfinished backfills; 1 if there are none."},
+    // This is a gauge because it falls when an index is dropped.
+    {"search_indexing_failures", "skein_search_indexing_failures", Kind::kGauge,
+     "Failures to index a document, summed over the existing indexes."},
+    {"search_cursors", "skein_search_cursors", Kind::kGauge, "Open cursors of FT.AGGREGATE."},
+    {"search_workers", "skein_search_workers", Kind::kGauge, "Threads that index documents and run queries."},
+    {"search_total_queries_processed", "skein_search_queries_total", Kind::kCounter, "Search queries."},
+    {"search_query_timeouts", "skein_search_query_timeouts_total", Kind::kCounter, "Search queries that timed out."},
 };
 
 // Of each shard, loop and log.

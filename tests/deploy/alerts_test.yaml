@@ -22,6 +22,7 @@ tests:
       - {series: 'redis_master_link_up{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-3"}', values: '1x40'}
       - {series: 'skein_shard_log_ok{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",shard="0"}', values: '1x40'}
       - {series: 'skein_thread_limit_reached{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x40'}
+      - {series: 'skein_search_backfills_paused{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x40'}
       - {series: 'skein_lost_records_total{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '7x40'}
       - {series: 'redis_rejected_connections_total{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '7x40'}
       # A cache that is full does what it should.
@@ -65,6 +66,7 @@ tests:
       - {eval_time: 15m, alertname: SkeinVolumeNearlyFull}
       - {eval_time: 15m, alertname: SkeinMemoryNearlyFull}
       - {eval_time: 15m, alertname: SkeinThreadLimit}
+      - {eval_time: 15m, alertname: SkeinBackfillPaused}
       - {eval_time: 15m, alertname: SkeinWritesLost}
       - {eval_time: 15m, alertname: SkeinClientsRefused}
       - {eval_time: 15m, alertname: SkeinQuorumNotInForce}
@@ -87,6 +89,7 @@ tests:
       - {series: 'skein_shard_log_ok{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",shard="0"}', values: '1x40'}
       - {series: 'skein_shard_log_ok{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",shard="1"}', values: '0x40'}
       - {series: 'skein_thread_limit_reached{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x20 1x20'}
+      - {series: 'skein_search_backfills_paused{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x20 1x20'}
       - {series: 'skein_lost_records_total{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x10 5x30'}
       - {series: 'redis_rejected_connections_total{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0+1x40'}
       - {series: 'redis_memory_used_dataset_bytes{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '95x40'}
@@ -130,6 +133,7 @@ tests:
           - {labels: '{alertname="SkeinVolumeNearlyFull"}', value: 1}
           - {labels: '{alertname="SkeinMemoryNearlyFull"}', value: 1}
           - {labels: '{alertname="SkeinThreadLimit"}', value: 1}
+          - {labels: '{alertname="SkeinBackfillPaused"}', value: 1}
           - {labels: '{alertname="SkeinWritesLost"}', value: 1}
           - {labels: '{alertname="SkeinClientsRefused"}', value: 1}
           - {labels: '{alertname="SkeinQuorumNotInForce"}', value: 1}

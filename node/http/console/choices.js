@@ -18,7 +18,7 @@ export const choices = {
   pattern: "",
   type: "",
   member: "",
-  clientFilter: "",
+  indexFilter: "", clientFilter: "",
   clientOrder: "most commands",
 };
 

@@ -14,6 +14,7 @@ import { memoryView } from "./memory.js";
 import { nodeView } from "./node.js";
 import { overview } from "./overview.js";
 import { ask, explain } from "./query.js";
+import { searchView } from "./search.js";
 import { commandTables } from "./traffic.js";
 
 /** @typedef {import("./types.js").Cluster} Cluster */
@@ -37,6 +38,7 @@ const VIEWS = {
   keys: { tab: "Keys", draw: keysView },
   memory: { tab: "Memory", draw: memoryView },
   hot: { tab: "Hot keys", draw: hotKeysView },
+  search: { tab: "Search", draw: searchView },
   clients: { tab: "Clients", draw: clientsView },
   nodes: { draw: (cluster, id) => nodeView(cluster, id, state.details) },
 };

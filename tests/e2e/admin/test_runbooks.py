@@ -97,7 +97,7 @@ def sources():
 def test_L46_pages_quote_the_messages_that_name_them():
     """Every statement in the source that names a page: the page is there, and its message blocks hold the words."""
     known = re.findall(r'(?m)^    "([a-z-]+)",', (harness.ROOT / "storage" / "base" / "runbook.h").read_text(encoding="utf-8"))
-    named_by_the_bus = ["second-cluster", "stopped-shard", "wiped-bootstrap-node"]
+    named_by_the_bus = ["backfill-paused", "second-cluster", "stopped-shard", "wiped-bootstrap-node"]
     assert sorted(known + named_by_the_bus) == runbooks.names()
     named = set()
     for path, text in sources():

@@ -164,6 +164,13 @@
   annotations:
     summary: "{{ $labels.pod }} cannot start threads"
     description: Synchronizations and slot migrations may fail. Raise ulimit -u, TasksMax or the pids limit.
+- alert: SkeinBackfillPaused
+  expr: skein_search_backfills_paused{SERIES} > 0
+  for: 1m
+  labels: {severity: warning}
+  annotations:
+    summary: "{{ $labels.pod }} has paused the backfill of a search index at maxmemory"
+    description: Queries of that index fail. Raise maxmemory, or drop the index. See ops/runbooks/backfill-paused.md.
 - alert: SkeinWritesLost
   # A pod that comes back with another address begins a new series, with what it has lost as the first value.
   expr: >-

@@ -141,3 +141,15 @@
   queries:
     - - min(skein_archive_lag_seconds{SERIES}) or vector(NaN)
       - "archive"
+- title: Memory of search indexes, the ten highest
+  unit: bytes
+  queries: [["topk(10, redis_search_used_memory_indexes_bytes{SERIES})", "{{pod}}"]]
+- title: Search backlog and failed documents, the highest of any node
+  unit: none
+  queries:
+    - ["max(skein_search_indexing_backlog{SERIES})", changes]
+    - ["max(skein_search_vector_backlog{SERIES})", vectors]
+    - ["max(skein_search_indexing_failures{SERIES})", failures]
+- title: Progress of search backfills, the lowest of any node
+  unit: percentunit
+  queries: [["min(skein_search_backfill_progress_ratio{SERIES})", progress]]
