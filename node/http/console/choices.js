@@ -18,7 +18,8 @@ export const choices = {
   pattern: "",
   type: "",
   member: "",
-  indexFilter: "", clientFilter: "",
+  indexFilter: "",
+  clientFilter: "",
   clientOrder: "most commands",
 };
 
