@@ -14,6 +14,7 @@ from judge.history import Group, Journal, Outcome, Read, Register, ScriptGroup
 from meter import Meter
 from needs import Need
 from router import Answer, Router
+from searching import SearchLoad
 from shared import SharedLoad
 from slots import slot_of
 from spanning import SpanningLoad
@@ -62,7 +63,8 @@ class Load:
 
     shared_class = SharedLoad
 
-    def __init__(self, fleet: Fleet, prefix: str, seed: int, meter: Meter, functions: bool) -> None:
+    def __init__(self, fleet: Fleet, prefix: str, seed: int, meter: Meter, functions: bool,
+                 search: bool = False) -> None:
         self.prefix = prefix
         self.keys = [KINDS[number % len(KINDS)]("%s{%d:w%d:%d}" % (prefix, seed, writer, number))
                      for writer in range(WRITERS) for number in range(KEYS)]
@@ -72,6 +74,7 @@ class Load:
         self._fleet, self._seed, self._meter = fleet, seed, meter
         self._scripted = steps.SCRIPTED if functions else (steps.by_script,)
         self.spanning = SpanningLoad(fleet, prefix, seed, meter, self._scripted)
+        self.searching = SearchLoad(fleet, prefix, seed, meter, search)
         self._stop = threading.Event()
         self._threads = concurrent.futures.ThreadPoolExecutor(WRITERS + READERS)
         self._running: list[concurrent.futures.Future[None]] = []
@@ -86,6 +89,7 @@ class Load:
             self._running.append(self._threads.submit(self._reader, index, max(gap, 0.001)))
         self.shared.start()
         self.spanning.start()
+        self.searching.start()
 
     def stop(self) -> None:
         """Raises what a client has died of."""
@@ -93,12 +97,13 @@ class Load:
         with contextlib.ExitStack() as stack:  # All must stop, even if one raises.
             stack.callback(self._threads.shutdown)
             stack.callback(self.spanning.stop)
+            stack.callback(self.searching.stop)
             self.shared.stop()
         for client in self._running:
             client.result()
 
     def names(self) -> list[str]:
-        """Of all keys that it may have written, except those of `spanning`."""
+        """Of all keys that it may have written, except those of `spanning` and `searching`."""
         return [words[1] for register in self.keys for words in reads_of(register)] + [
             shared.key for shared in self.shared.keys]
 

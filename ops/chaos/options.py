@@ -31,7 +31,7 @@ SUITE_DEFAULTS: dict[str, dict[str, Any]] = {
 # The options that only some targets take.
 ONLY_FOR = {
     ("local",): ("node", "upgrade_from", "primaries", "replicas", "shards", "fsync", "write_commit", "set", "network",
-                 "faulty_disk", "idle", "keep", "zoo", "suite", "unsharded", "witness", "proxy"),
+                 "faulty_disk", "idle", "keep", "zoo", "suite", "unsharded", "witness", "proxy", "search"),
     ("cluster",): (*(action + "_command" for action in user_commands.ACTIONS), "command_timeout"),
     ("cluster", "containers", "pods"): ("user", "cacert", "cert", "key", "clean_up"),
     ("containers", "pods"): ("port",),
@@ -111,6 +111,7 @@ def _add_local(add: Callable[..., object]) -> None:
     add("--replicas", type=number(0, 100), metavar="N", help="replicas per primary (1)")
     add("--unsharded", action="store_true", default=None, help="cluster-sharding no: one primary and two replicas")
     add("--witness", action="store_true", default=None, help="--unsharded with one replica and a witness")
+    add("--search", action="store_true", default=None, help="--unsharded with clients that check search indexes")
     add("--proxy", action="store_true", default=None, help="the clients use proxy-port, on any node")
     add("--shards", type=number(1, 1000), metavar="N", help="storage shards and client loops per node (2)")
     add("--fsync", choices=("always", "everysec", "no"), help="appendfsync (everysec)")
@@ -179,7 +180,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     for action, reverse in user_commands.UNDONE_BY.items():
         if action in commands and reverse not in commands:
             parser.error("--%s-command needs --%s-command to undo it" % (action, reverse))
-    options.unsharded = options.unsharded or options.witness
+    options.unsharded = options.unsharded or options.witness or options.search
+    if options.search and (options.proxy or options.upgrade_from or options.idle or options.zoo):
+        parser.error("--search does not work with --proxy, --upgrade-from, --idle or --zoo")
     if options.unsharded and options.primaries not in (None, 1):
         parser.error("an unsharded cluster has one primary: remove --primaries")
     if options.proxy and (options.unsharded or options.upgrade_from):

@@ -67,7 +67,8 @@ class Trials:
             for node in fleet.roles():
                 node.call("FLUSHALL")
         trial = Trial(fault.name, seed, fault.planted)
-        load = Load(fleet, "%s%d:" % (self._prefix, len(self._run.trials)), seed, trial.meter, self._functions)
+        load = Load(fleet, "%s%d:" % (self._prefix, len(self._run.trials)), seed, trial.meter, self._functions,
+                    bool(self._options.search))
         scene = Scene(fleet, load, trial, fault.gone, Undo(self._run.left))
         attribution = Attribution(fleet, trial)
         self._run.trials.append(trial)
@@ -138,7 +139,8 @@ class Trials:
             return None
         self._calm(scene, 0)
         spans = [name for span in scene.load.spanning.spans for _, name in span.parts]
-        return Bounds(checkpoint.take(self._fleet, scene.load.prefix, scene.load.names() + spans))
+        keys = scene.load.names() + spans + scene.load.searching.names()
+        return Bounds(checkpoint.take(self._fleet, scene.load.prefix, keys))
 
     def _volatile(self, scene: Scene, owners: dict[int, Node]) -> set[int]:
         """The slots of shards that died without an AOF, and those whose only copy MIGRATE may have left unsynced."""
@@ -158,7 +160,7 @@ class Trials:
             load = scene.load
             if not scene.trial.struck and (reason := client_rejection(scene.trial)):
                 raise CannotRun(reason)
-            return (not load.shared.unwritten(began) and load.spanning.written(began)
+            return (not load.shared.unwritten(began) and load.spanning.written(began) and load.searching.answered(began)
                     and not (self._thorough and load.unwritten(began)))
         if not process.wait_until(written, 30):
             raise Unexpected("some keys cannot be written: " + "; ".join(
@@ -194,6 +196,7 @@ class Trials:
         trial.verdict = history.judge(load.keys, load.reads, load.final(patience))
         load.shared.judge(trial.verdict, patience)
         load.spanning.judge(trial.verdict, patience)
+        load.searching.judge(trial.verdict, patience)
         if self._fleet.can(Need.RECOVERY):
             gone = Gone.NOTHING if self._fleet.quorum or self._options.strict else scene.gone
             trial.excuse = survival.excuse(gone)
