@@ -45,3 +45,13 @@ def rclone() -> str:
 def etcd() -> str:
     """The path of etcd, for `ops/bench failover`. Raises RuntimeError if it is not installed."""
     return _server("etcd")
+
+
+def environment(name: str, program: str) -> str:
+    """The path of a program in a conda environment of ops/install. Raises RuntimeError if it is not installed."""
+    variable = "SKEIN_%s_PREFIX" % name.upper()
+    path = os.path.abspath(os.path.join(os.environ.get(variable) or FOLDER / name, "bin", program))
+    if not os.access(path, os.X_OK):
+        raise RuntimeError("%s is missing: run `ops/install full`, or set %s to your own installation"
+                           % (path, variable))
+    return path

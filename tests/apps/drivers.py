@@ -6,12 +6,14 @@ import os
 import pathlib
 import signal
 import subprocess
-from typing import Any, Iterator
+from typing import AbstractSet, Any, Iterator
 
+import peers
 from support import harness
 
 FOLDER = pathlib.Path(__file__).resolve().parent
 INTERPRETERS = {".py": "/usr/bin/python3", ".rb": "/usr/bin/ruby", ".js": "node"}
+SEARCH_INTERPRETERS = {".py": ("redisvl", "python"), ".js": ("nodejs", "node")}
 PATIENCE = 60  # seconds
 # By these a client learns where a slot is, and that it has to send a script's text.
 ORDINARY_ERRORS = {"errorstat_MOVED", "errorstat_NOSCRIPT"}
@@ -26,7 +28,9 @@ def started(driver: str, nodes: list[harness.Node], port: str = "port",
     """
     path = FOLDER / driver
     ports = [str(node.directives[port]) for node in nodes]
-    with subprocess.Popen([INTERPRETERS[path.suffix], path, *ports], cwd=path.parent,
+    interpreter = (peers.environment(*SEARCH_INTERPRETERS[path.suffix]) if path.parent.name == "search"
+                   else INTERPRETERS[path.suffix])
+    with subprocess.Popen([interpreter, path, *ports], cwd=path.parent,
                           stdin=stdin, stdout=subprocess.PIPE, start_new_session=True) as running:
         try:
             yield running
@@ -42,7 +46,7 @@ def report_of(running: subprocess.Popen) -> Any:
     return json.loads(said)
 
 
-def run(driver: str, nodes: list[harness.Node]) -> Any:
+def run(driver: str, nodes: list[harness.Node], expected_errors: AbstractSet[str] = frozenset()) -> Any:
     """The driver's report. Libraries swallow errors, so the nodes are asked whether they have given any."""
     for node in nodes:
         node.call("CONFIG", "RESETSTAT")
@@ -51,5 +55,5 @@ def run(driver: str, nodes: list[harness.Node]) -> Any:
     if harness.IS_SKEIN:  # redis-server 7.0 refuses the CLIENT SETINFO of today's clients
         for node in nodes:
             errors = node.info("errorstats")
-            assert errors.keys() <= ORDINARY_ERRORS, "%s\n%s" % (errors, node.info("commandstats"))
+            assert errors.keys() <= ORDINARY_ERRORS | expected_errors, "%s\n%s" % (errors, node.info("commandstats"))
     return report
