@@ -16,6 +16,8 @@
   ops/bench latency    p50, p99 and p99.9 without pipelining at fixed request rates, with one loop and with default
                        settings; --only get,set
   ops/bench json       JSON documents and Bloom filters, as a multiple of the cost of strings in Redis
+  ops/bench search     vector search beside the vector sets of Redis and faiss; text and filter queries; the effect of
+                       an index on other clients; --only knn,filters,churn,text,latency,writes
   ops/bench acl        Skein alone: CPU time of a restricted user against an unrestricted one
   ops/bench defrag     Skein alone: CPU time with activedefrag against without
   ops/bench memory     bytes per key, and per element of each type
@@ -77,7 +79,7 @@ from benchmarks import (bench_acl, bench_archive, bench_bus, bench_changes, benc
                         bench_import, bench_json, bench_latency, bench_loads, bench_log, bench_memory, bench_migration,
                         bench_peers, bench_proxy, bench_pubsub, bench_quorum, bench_replication, bench_scaling,
                         bench_scripts, bench_snapshot, bench_stalls, bench_steady, bench_storm, bench_threads,
-                        bench_unsharded, servers, termination)
+                        bench_search, bench_unsharded, servers, termination)
 from benchmarks.bench_peers import Row
 
 PIPELINES = (1, 16, 64)
@@ -158,7 +160,7 @@ def main() -> int:
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "archive", "changes",
-                                 "loads", "defrag", "datasets",
+                                 "loads", "defrag", "datasets", "search",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
                                  "pubsub", "proxy", "bus", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
@@ -175,8 +177,11 @@ def main() -> int:
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
                              "loads, commands, scripts, memory, datasets, stalls, latency, idle, scaling (one loop). "
-                             "With threads: the build for the baseline rows")
-    parser.add_argument("--no-peers", action="store_true", help="with scaling and cores: measure only Skein")
+                             "With threads: the build for the baseline rows. With search: for the writes")
+    parser.add_argument("--no-peers", action="store_true", help="with scaling, cores and search: measure only Skein")
+    parser.add_argument("--vectors", type=int, metavar="N", help="with search: vectors in each graph (50,000)")
+    parser.add_argument("--documents", type=numbers, metavar="N,...",
+                        help="with search: sizes of the text index (100000,1000000); latency uses the smallest")
     parser.add_argument("--loops", type=numbers, metavar="N,...",
                         help="with cores: numbers of loops besides 1 (powers of two, and the number of cores)")
     parser.add_argument("--nodes", type=numbers, metavar="N,...",
@@ -207,6 +212,7 @@ def main() -> int:
     for_throughput = ("layouts", "pipelines", "keys", "clients", "appendfsync")
     with_loads = options.what is None and all(getattr(options, x) == parser.get_default(x) for x in for_throughput)
     options.what = options.what or "throughput"
+    bench_search.complete_options(parser, options)
     options.pairs = options.pairs or (2 if options.quick else 5)
     options.memory_keys = [options.keys] if options.keys else ([1000000] if options.quick else [1000000, 10000000])
     options.memory_fields = options.keys or 500000
@@ -227,11 +233,11 @@ def main() -> int:
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
     comparable = ("throughput", "loads", "commands", "scripts", "memory", "datasets", "threads", "stalls", "scaling",
-                  "latency", "idle")
+                  "latency", "idle", "search")
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
         parser.error("--against must name a program, and applies to %s" % ", ".join(comparable))
-    if options.no_peers and options.what not in ("scaling", "cores"):
-        parser.error("--no-peers applies to scaling and cores")
+    if options.no_peers and options.what not in ("scaling", "cores", "search"):
+        parser.error("--no-peers applies to scaling, cores and search")
     if not all(1 <= loops <= bench_cores.MAX_LOOPS for loops in options.loops or ()):
         parser.error("--loops takes 1 to %d" % bench_cores.MAX_LOOPS)
     if not all(count >= 6 and count % 2 == 0 for count in options.nodes or ()):
@@ -246,6 +252,7 @@ def main() -> int:
              "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names, "failover": bench_failover.names,
              "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
              "datasets": bench_datasets.names, "steady": bench_steady.names, "quorum": bench_quorum.names,
+             "search": bench_search.names,
              "clients": bench_clients.names, "bus": bench_bus.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
@@ -265,7 +272,7 @@ def main() -> int:
                                     "yellow"))
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
-             "datasets": bench_datasets.datasets, "bus": bench_bus.bus,
+             "datasets": bench_datasets.datasets, "bus": bench_bus.bus, "search": bench_search.search,
              "proxy": bench_proxy.proxy, "archive": bench_archive.archive, "changes": bench_changes.changes,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow, "json": bench_json.documents,

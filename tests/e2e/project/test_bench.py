@@ -196,6 +196,22 @@ def test_bench_measures_pubsub(ops: Ops) -> None:
 
 @skein_only
 @pytest.mark.extras
+def test_bench_measures_search(ops: Ops) -> None:
+    code, said = ops("bench", "search", "--no-install", "--quick", "--json", "--pairs", 1, "--vectors", 1000,
+                     "--documents", "1000,2000")
+    assert code == 0, said
+    result = json.loads(said)["search"]
+    assert all(result["knn"]["curves"][name][-1]["recall"] > 0.95 for name in ("skein", "redis", "faiss"))
+    assert all(row["recall"] > 0.9 for row in result["filters"] + result["churn"] if row.get("server") != "redis")
+    assert [row["vectors"] for row in result["churn"]] == [1000, 1000, 100]
+    small, large = (row["queries"]["common word"]["total"] for row in result["text"])
+    assert 0 < small < large
+    assert result["latency"]["backfill and slow queries"]["requests"] > 0 and result["writes"]["HSET"]["ratio"] > 0
+    assert ops("bench", "search", "--no-install", "--vectors", 0)[0] == 2
+
+
+@skein_only
+@pytest.mark.extras
 def test_bench_measures_json(ops: Ops) -> None:
     code, said = ops("bench", "json", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said
