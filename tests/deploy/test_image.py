@@ -140,6 +140,11 @@ def test_it_runs_without_rights_on_a_root_that_cannot_be_written(podman: Podman,
     podman("start", name)
     with await_client(port) as client:
         assert client.call("GET", "kept") == b"in the volume"
+        # This query uses all four libraries of search.
+        client.call(*"FT.CREATE i SCHEMA t TEXT v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2".split())
+        client.call("HSET", "found", "t", "CAFÉ walking", "v", "ab")
+        assert client.call("FT.SEARCH", "i", "(café walks)=>[KNN 1 @v $q]", "NOCONTENT", "PARAMS", 2, "q", "ac",
+                           "DIALECT", 2) == [1, b"found"]
     podman("rm", "--force", "--time", 5, name)
 
 
@@ -151,7 +156,7 @@ def test_scanners_find_the_libraries(podman: Podman, image: str, tmp_path: pathl
     podman("rm", name)
     packages = {path.name: path.read_text(encoding="utf-8") for path in (tmp_path / "status.d").iterdir()}
     assert {"ca-certificates", "libcurl4", "libssl3", "libuv1", "libstdc++6", "libsimdjson14",
-            "libre2-9"} <= set(packages)
+            "libre2-9", "libhwy1", "libroaring0", "libutf8proc2", "libstemmer0d"} <= set(packages)
     assert "libc6" not in packages
     for package, status in packages.items():
         assert "Package: %s\n" % package in status and "\nVersion: " in status
