@@ -18,6 +18,7 @@ export const choices = {
   pattern: "",
   type: "",
   member: "",
+  indexFilter: "",
   clientFilter: "",
   clientOrder: "most commands",
 };
