@@ -83,6 +83,19 @@ TEST_F(ReviveTest, L15_WritesComeBackOnceTheShardHasBeenSavedAnew) {
             (std::vector<std::string>{Body({"SET", "k", "after the snapshot"}), Body({"SET", "k", "life goes on"})}));
 }
 
+TEST_F(ReviveTest, TheNewBaseIsReportedWhileTheOldFilesAreRemoved) {
+  Poison();
+  const LogSet::NewBase base = WriteBase();
+  std::atomic<uint64_t> reported = 0;
+  fs_.SetHook([&](Op op, const std::string& path) {
+    if (op == Op::kRemove && path.ends_with(".aof")) reported = set().stats().base_size;
+    return 0;
+  });
+  EXPECT_TRUE(set().Revive({{0, base, log().end()}}).ok());
+  fs_.SetHook(nullptr);
+  EXPECT_GT(reported, 0u);
+}
+
 TEST_F(ReviveTest, NothingIsRevivedThatLives) {
   Open(AppendFsync::kEverySec);
   const LogSet::NewBase base = WriteBase();

@@ -216,7 +216,7 @@ class LogSet {
   absl::Status ReplaceFiles(const std::vector<Replacement>& replacements, bool* intact);
   // Adds an empty incr file to a base that has been written, and makes both durable. Lists neither.
   absl::Status MakeFiles(const BaseHead& head, const NewBase& base, KillPointName made_point, NewFiles* files);
-  void ResetSizes(uint32_t shard, uint64_t base);
+  void ResetSizes(uint32_t shard, const NewFiles& files);
   absl::Status AdoptFiles(const BaseHead& head, NewFiles* files);
   absl::Status CutFiles(uint32_t shard, Lsn lsn, RecordSink* sink);
   void MakeLogs(uint32_t count, const AofOptions& tuning);

@@ -97,7 +97,10 @@ absl::Status LogSet::Revive(const std::vector<Revival>& logs) {
   for (size_t i = 0; i < count && status.ok(); ++i) {
     FileChange change;
     change.begin = [&, this](Lsn) -> absl::StatusOr<AofFile> {
-      if (!listed.has_value()) listed = store_->Edit(list);
+      if (!listed.has_value()) {
+        listed = store_->Edit(list);
+        for (size_t k = 0; k < count && listed->ok(); ++k) ResetSizes(logs[k].shard, files[k]);
+      }
       if (!listed->ok()) return *listed;
       KillPoint("revive.listed");
       return std::move(files[i].incr);
@@ -105,10 +108,7 @@ absl::Status LogSet::Revive(const std::vector<Revival>& logs) {
     status = logs_[logs[i].shard]->writer().Revive(logs[i].lsn, std::move(change));
   }
   if (listed.has_value() && listed->ok()) {
-    for (size_t i = 0; i < count; ++i) {
-      RemoveUnlisted(logs[i].shard, files[i].before, files[i].after);
-      ResetSizes(logs[i].shard, files[i].base_size);
-    }
+    for (size_t i = 0; i < count; ++i) RemoveUnlisted(logs[i].shard, files[i].before, files[i].after);
   } else if (!listed.has_value() || store_->Settle().ok()) {  // files that may be listed stay
     for (const NewFiles& made : files) {
       for (const std::string& path : made.paths) RemoveLogged(path);
@@ -137,6 +137,7 @@ absl::Status LogSet::MakeFiles(const BaseHead& head, const NewBase& base, KillPo
 
 absl::Status LogSet::AdoptFiles(const BaseHead& head, NewFiles* files) {
   AofLog& log = *logs_[head.shard];
+  ResetSizes(head.shard, *files);
   FileChange change;
   change.begin = [files](Lsn) -> absl::StatusOr<AofFile> { return std::move(files->incr); };
   if (absl::Status status = log.Restart(head.lsn, head.history, head.time, std::move(change)); !status.ok()) {
@@ -144,13 +145,13 @@ absl::Status LogSet::AdoptFiles(const BaseHead& head, NewFiles* files) {
   }
   log.set_dependencies(head.dependencies);
   changes_[head.shard]->replacing.store(false);
-  ResetSizes(head.shard, files->base_size);
   return absl::OkStatus();
 }
 
-void LogSet::ResetSizes(uint32_t shard, uint64_t base) {
+// Call it before the log takes the new files, so that the sizes are right as soon as writes resume.
+void LogSet::ResetSizes(uint32_t shard, const NewFiles& files) {
   const std::lock_guard<std::mutex> lock(sizes_mutex_);
-  sizes_[shard] = {.incrs = {}, .base = base, .after_rewrite = base + logs_[shard]->writer().counters().file_size};
+  sizes_[shard] = {.incrs = {}, .base = files.base_size, .after_rewrite = files.base_size + files.incr.size};
 }
 
 // ---- Cutting a loser's log -----------------------------------------------------------------------------------------
