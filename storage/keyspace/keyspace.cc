@@ -131,6 +131,7 @@ void Database::Insert(const Key& key, Entry* entry) {
   CountEntryBytes(key.slot, usage);
   sum_->allocated_bytes += usage;
   UpdateIndexes(key, Indexed(), Indexed(entry));
+  AfterKeyChange(key, entry);
 }
 
 Entry* Database::Extract(const Key& key) {
@@ -141,6 +142,7 @@ Entry* Database::Extract(const Key& key) {
   const Table::Position at = table.Find(key.hash, key.bytes);
   if (!at) return nullptr;
   Entry* const entry = at.entry();
+  BeforeKeyChange(key, entry);
   UpdateIndexes(key, Indexed(entry), Indexed());
   table.Erase(at, &context_);
   CountEntryBytes(key.slot, -entry->memory_usage());
@@ -171,6 +173,7 @@ Entry* Database::Put(const Key& key, const StringValue& value, UnixMillis expire
     return nullptr;
   }
   Entry* const old = at.entry();
+  BeforeKeyChange(key, old);
   const Indexed before(old);
   if (keep_expiry) expire_at = before.expire_at;
   Table::BeforeBucketChange(at.head, &context_);
@@ -182,6 +185,7 @@ Entry* Database::Put(const Key& key, const StringValue& value, UnixMillis expire
     if (large) CountEntryBytes(key.slot, old->memory_usage() - usage);
     old->set_access(access);
     if (before.expire_at != expire_at) UpdateIndexes(key, before, Indexed(old));
+    AfterKeyChange(key, old);
     return nullptr;
   }
   Entry* const fresh = EntryOps::NewString(key.bytes, value, expire_at, access);
@@ -190,6 +194,7 @@ Entry* Database::Put(const Key& key, const StringValue& value, UnixMillis expire
   sum_->allocated_bytes += fresh_usage;
   MutableTable(key.slot).Replace(at, fresh, &context_, EntryOps::SizeOf(fresh));
   UpdateIndexes(key, before, Indexed(fresh));
+  AfterKeyChange(key, fresh);
   return old;
 }
 
@@ -431,6 +436,9 @@ void Keyspace::Swap(uint32_t a, uint32_t b) {
   const Exclusive exclusive(this);
   databases_[DatabaseIndex(a)].swap(databases_[DatabaseIndex(b)]);
   totals_.has_unlisted = true;
+  if (a == b) return;
+  db(a).observer_ = db(b).observer_ = nullptr;
+  AnnounceReplaced(std::min(a, b));
 }
 
 std::unique_ptr<Database> Keyspace::Detach(uint32_t db) {
@@ -438,7 +446,10 @@ std::unique_ptr<Database> Keyspace::Detach(uint32_t db) {
   totals_.has_unlisted |= databases_[DatabaseIndex(db)]->listed_;
   databases_[DatabaseIndex(db)]->LeaveSum();
   databases_[DatabaseIndex(db)]->set_retired(nullptr);
-  return std::exchange(databases_[DatabaseIndex(db)], NewDatabase(db));
+  std::unique_ptr<Database> detached = std::exchange(databases_[DatabaseIndex(db)], NewDatabase(db));
+  detached->observer_ = nullptr;
+  AnnounceReplaced(db);
+  return detached;
 }
 
 void Keyspace::Attach(uint32_t db, std::unique_ptr<Database> detached) {
@@ -448,6 +459,7 @@ void Keyspace::Attach(uint32_t db, std::unique_ptr<Database> detached) {
   detached->JoinSum(&totals_, &level_totals_);
   databases_[DatabaseIndex(db)] = std::move(detached);
   totals_.has_unlisted = true;
+  AnnounceReplaced(db);
 }
 
 void Keyspace::FreeLater(std::unique_ptr<Database> detached) { reclaimer_->Add(std::move(detached)); }

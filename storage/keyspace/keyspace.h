@@ -1,6 +1,6 @@
 // The tables of a shard: for each database one small table a slot, and an index of the keys with a time to live.
 //
-// Nothing here knows of logs, observers or clocks: those are in storage/shard.
+// Nothing here knows of logs, events or clocks: those are in storage/shard.
 // Thread: the shard's, except for the Peek functions. A database that has been detached may be freed on another thread.
 #ifndef SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
 #define SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
@@ -21,6 +21,7 @@
 #include "storage/keyspace/entry_ops.h"
 #include "storage/keyspace/expiry_bounds.h"
 #include "storage/keyspace/hash.h"
+#include "storage/keyspace/key_observer.h"
 #include "storage/keyspace/level_census.h"
 #include "storage/keyspace/table.h"
 
@@ -73,6 +74,7 @@ class Database {
   void Edit(const Key& key, const Table::Position& at, F&& change) {
     Table::BeforeBucketChange(at.head, &context_);
     Entry* const old = at.entry();
+    BeforeKeyChange(key, old);
     const Indexed before(old);
     const size_t usage = old->memory_usage();
     Entry* const fresh = change(old);
@@ -81,6 +83,7 @@ class Database {
     sum_->allocated_bytes += fresh != old ? fresh_usage : fresh_usage - std::min(usage, fresh_usage);
     if (fresh != old) MutableTable(key.slot).Replace(at, fresh, &context_, EntryOps::SizeOf(fresh));
     UpdateIndexes(key, before, Indexed(fresh));
+    AfterKeyChange(key, fresh);
   }
   // See EntryOps::WriteString. The key exists.
   void WriteString(const Key& key, size_t offset, std::string_view bytes);
@@ -225,6 +228,14 @@ class Database {
   uint32_t NextOccupied(uint32_t local) const;
   void InsertIntoTable(const Key& key, Entry* entry);
   [[noreturn]] static void MissingKey();
+  void BeforeKeyChange(const Key& key, const Entry* entry) {
+    if (observer_ != nullptr) [[unlikely]]
+      observer_->BeforeKeyChange(key, *entry);
+  }
+  void AfterKeyChange(const Key& key, const Entry* entry) {
+    if (observer_ != nullptr) [[unlikely]]
+      observer_->AfterKeyChange(key, *entry);
+  }
   // What the indexes know of an entry.
   struct Indexed {
     Indexed() = default;
@@ -262,6 +273,7 @@ class Database {
   const uint64_t reciprocal_;
   const uint32_t locals_;
   std::vector<PageRef> pages_;
+  KeyObserver* observer_ = nullptr;
   alignas(64) uint64_t keys_ = 0;  // apart from what other threads read
   uint64_t entry_bytes_ = 0;
   KeyspaceTotals* sum_;
@@ -337,6 +349,18 @@ class Keyspace {
     const bool nested_;
   };
 
+  // Sets the observer of database 0, which must outlive this keyspace or be replaced with null.
+  void set_observer(KeyObserver* observer) { observer_ = db(0).observer_ = observer; }
+  void AnnounceRecordEnd() {
+    if (observer_ != nullptr) [[unlikely]]
+      observer_->OnRecordEnd();
+  }
+  void AnnounceReplaced(uint32_t id) {
+    if (observer_ == nullptr || id != 0) return;
+    db(0).observer_ = observer_;
+    observer_->OnDatabaseReplaced();
+  }
+
   void Swap(uint32_t a, uint32_t b);
   // Empties a database at once and returns what it held, to be given to FreeLater in the end.
   std::unique_ptr<Database> Detach(uint32_t db);
@@ -377,6 +401,7 @@ class Keyspace {
   const uint32_t shard_count_;
   std::vector<std::unique_ptr<Database>> databases_;
   std::unique_ptr<Reclaimer> reclaimer_;
+  KeyObserver* observer_ = nullptr;
 };
 
 }  // namespace skein::storage

@@ -19,6 +19,7 @@ namespace skein::storage {
 void Shard::Load(const RdbItem& item, const Key& key) {
   CHECK(IsDatabaseId(item.db, databases())) << item.db;
   effect_log().RemoveListeners();
+  keyspace().AnnounceReplaced(item.db);
   const uint32_t access = context_.access().AccessOfLoaded(item.use);
   if (item.entry != nullptr) {
     return PutEntry(context_, item.db, key,

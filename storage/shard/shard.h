@@ -79,6 +79,7 @@ class Shard {
   // Closes the record. The end LSN of the record, or 0 if the command changed nothing.
   Lsn End() {
     expiration_.EndCommand();
+    keyspace().AnnounceRecordEnd();
     return effect_log().EndRecord();
   }
   UnixMillis now() const { return context_.clock().now; }

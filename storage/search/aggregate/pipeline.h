@@ -36,8 +36,6 @@ class Pipeline {
 
   // Takes the row of a match, in any order. The row is left with unspecified content.
   void Add(Row& row);
-  // Forgets all rows.
-  void Clear() { Start(0); }
 
   // Returns the state of the first stage, for the node that combines the shards.
   absl::StatusOr<std::string> EncodePart() const;

@@ -89,20 +89,6 @@ TEST_F(AggregatePipeline, ReadsKeysOnlyWhenNecessary) {
   EXPECT_EQ(LoadsOf("* SORTBY 1 @body MAX 1"), 4u);
 }
 
-TEST_F(AggregatePipeline, TestsChangedDocumentsAgain) {
-  store_.before_next_batch = [&] {
-    store_.SetHash("a", {{"n", "7"}, {"body", "new fox"}});
-    store_.SetHash("b", {{"n", "8"}, {"body", "owl"}});
-    store_.Erase("c");
-  };
-  Expect("fox|hen|red LOAD 1 n SORTBY 1 @body", "2: n=7 body=new fox; n=4 body=red");
-}
-
-TEST_F(AggregatePipeline, ReplacesADeletedNeighbour) {
-  store_.before_next_batch = [&] { store_.Erase("d"); };
-  Expect("*=>[KNN\t2\t@v\t$q] FILTER @body PARAMS 2 q a", "2: __v_score=1 body=fox; __v_score=4 body=hen");
-}
-
 TEST_F(AggregatePipeline, ShardsAgreeOnNeighboursAndScores) {
   Expect("*=>[KNN\t2\t@v\t$q] GROUPBY 0 REDUCE SUM 1 n AS s PARAMS 2 q a", "1: s=7");
   Expect("*=>[KNN\t2\t@v\t$q\tAS\td] LOAD 3 d AS x FILTER @n<4 PARAMS 2 q a", "1: d=1 x=1 n=3");

@@ -15,7 +15,6 @@ void Row::Encode(PartEncoder& out) const {
   for (const Value& value : values) value.Encode(out);
   out.String(document.key);
   out.Integer(document.slot);
-  out.Integer(document.version);
 }
 
 Row Row::Decode(PartDecoder& in, size_t columns) {
@@ -25,7 +24,6 @@ Row Row::Decode(PartDecoder& in, size_t columns) {
   for (Value& value : row.values) value = Value::Decode(in);
   row.document.key = in.String();
   row.document.slot = static_cast<uint16_t>(in.Integer(kSlots - 1));
-  row.document.version = in.Integer();
   return row;
 }
 

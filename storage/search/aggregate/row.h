@@ -11,11 +11,9 @@
 
 namespace skein::storage::search::aggregate {
 
-// Identifies a document as the index saw it.
 struct DocumentRef {
   std::string key;
   uint16_t slot = 0;
-  uint64_t version = 0;
 };
 
 struct Row {

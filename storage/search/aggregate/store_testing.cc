@@ -29,14 +29,14 @@ void TestStore::SetJson(std::string_view key, std::string_view text) {
 
 void TestStore::Put(std::string_view key, EntryPtr entry) {
   const Definition& definition = index_.definition();
-  const std::optional<Capture> capture = Capture::OfEntry(definition, *entry, KeySlot(key), ++version_);
+  const std::optional<Capture> capture = Capture::OfEntry(definition, *entry, KeySlot(key));
   if (capture && definition.Covers(key)) {
     index_.Put(PrepareDocument(definition, *capture));
   } else {
     index_.Erase(key);
   }
   index_.Maintain(1);
-  keys_[std::string(key)] = {std::move(entry), version_};
+  keys_[std::string(key)] = std::move(entry);
 }
 
 void TestStore::Erase(const std::string& key) {
@@ -62,9 +62,9 @@ std::optional<Content> TestStore::Load(const ContentRequest& request, const Docu
   ++loads;
   CHECK_EQ(document.slot, KeySlot(document.key));
   const auto found = keys_.find(document.key);
-  if (found == keys_.end() || found->second.version != document.version) return std::nullopt;
+  if (found == keys_.end()) return std::nullopt;
   QueryMemory memory(budget);
-  std::optional<Content> content = ReadContent(request, *found->second.entry, kNow, budget, memory);
+  std::optional<Content> content = ReadContent(request, *found->second, kNow, budget, memory);
   if (!content) return std::nullopt;
   PartEncoder out;
   content->Encode(out);
@@ -76,15 +76,13 @@ std::optional<Content> TestStore::Load(const ContentRequest& request, const Docu
 }
 
 void TestStore::RunScan(Pipeline& pipeline, size_t shard, size_t shards, const TextStatistics* statistics) {
-  for (Scan scan(pipeline); scan.next() != Scan::Next::kDone;) {
-    if (scan.next() == Scan::Next::kReadIndex) {
-      scan.ReadIndex({Reader(shard, shards), pipeline.budget(), statistics});
-      continue;
+  Scan scan(pipeline, {Reader(shard, shards), pipeline.budget(), statistics});
+  while (scan.unloaded() != 0 && pipeline.budget().ok()) {
+    std::vector<Content> contents;
+    while (contents.size() < std::min<size_t>(3, scan.unloaded())) {
+      contents.push_back(
+          Load(pipeline.request().plan.load, scan.document(contents.size()), pipeline.budget()).value_or(Content()));
     }
-    if (before_next_batch) std::exchange(before_next_batch, nullptr)();
-    std::vector<std::optional<Content>> contents;
-    for (const DocumentRef& document : scan.NextBatch(3))
-      contents.push_back(Load(pipeline.request().plan.load, document, pipeline.budget()));
     scan.Supply(contents);
   }
 }

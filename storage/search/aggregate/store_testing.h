@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -36,7 +35,7 @@ class TestStore {
   // Sees the documents of one of several shards.
   IndexReader Reader(size_t shard, size_t shards) const;
   TextStatistics Statistics(const Query& query, size_t shards) const;
-  // Returns nothing if the key is gone or has another version. The content passes through its encoding.
+  // Returns nothing if the key is gone. The content passes through its encoding.
   std::optional<Content> Load(const ContentRequest& request, const DocumentRef& document, QueryBudget& budget);
 
   // Feeds the matches of one shard to the pipeline.
@@ -49,19 +48,12 @@ class TestStore {
                        const RunOptions& options = {});
 
   size_t loads = 0;
-  std::function<void()> before_next_batch;
 
  private:
-  struct Stored {
-    EntryPtr entry;
-    uint64_t version = 0;
-  };
-
   void Put(std::string_view key, EntryPtr entry);
 
   Index index_;
-  std::map<std::string, Stored> keys_;
-  uint64_t version_ = 0;
+  std::map<std::string, EntryPtr> keys_;
 };
 
 // Shows all digits of a number, and a list in brackets.

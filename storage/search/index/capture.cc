@@ -51,9 +51,8 @@ Capture::Capture(std::string_view key, const DocumentHeader& header, Content con
   bytes_.append(key);
 }
 
-std::optional<Capture> Capture::OfEntry(const Definition& definition, const Entry& entry, uint16_t slot,
-                                        uint64_t version) {
-  const DocumentHeader header{slot, version, entry.expire_at()};
+std::optional<Capture> Capture::OfEntry(const Definition& definition, const Entry& entry, uint16_t slot) {
+  const DocumentHeader header{slot, entry.expire_at()};
   if (definition.key_type == KeyType::kHash && entry.type() == ValueType::kHash) {
     return CaptureHashEntry(definition, entry, header);
   }

@@ -25,7 +25,6 @@ inline constexpr size_t kMaxIndexedBytes = size_t{16} << 20;
 
 struct DocumentHeader {
   uint16_t slot = 0;
-  uint64_t version = 0;  // The index only stores it, so that the caller can recognize a later change.
   UnixMillis expire_at = kNoExpiry;
 };
 
@@ -40,8 +39,7 @@ class Capture {
   };
 
   // Returns nothing if the entry has another type than the index. The caller then erases the key from the index.
-  static std::optional<Capture> OfEntry(const Definition& definition, const Entry& entry, uint16_t slot,
-                                        uint64_t version);
+  static std::optional<Capture> OfEntry(const Definition& definition, const Entry& entry, uint16_t slot);
   // The fields must be in ascending order.
   static Capture OfHash(std::string_view key, const DocumentHeader& header, std::span<const HashField> fields);
   // `stored` is the value of a JSON key, or canonical JSON text.

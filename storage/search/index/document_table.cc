@@ -60,8 +60,7 @@ std::vector<DocId> DocumentTable::SomeOfSlots(const SlotMask& slots, size_t most
 DocumentTable::Row DocumentTable::NewRow(std::string_view key, const DocumentHeader& header, std::string_view fields,
                                          uint64_t length) {
   CHECK(header.slot < kSlots);
-  const Record head{header.version, header.expire_at, static_cast<uint32_t>(key.size()),
-                    static_cast<uint32_t>(fields.size())};
+  const Record head{header.expire_at, static_cast<uint32_t>(key.size()), static_cast<uint32_t>(fields.size())};
   Record* const record = std::construct_at(static_cast<Record*>(Allocate(head.memory())), head);
   std::copy(fields.begin(), fields.end(), std::copy(key.begin(), key.end(), reinterpret_cast<char*>(record + 1)));
   record_bytes_ += head.memory();

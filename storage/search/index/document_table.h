@@ -45,7 +45,6 @@ class DocumentTable {
   std::optional<DocId> Find(std::string_view key) const;
   std::string_view KeyOf(DocId doc) const { return rows_[doc].record->key(); }
   std::string_view FieldsOf(DocId doc) const { return rows_[doc].record->fields(); }
-  uint64_t VersionOf(DocId doc) const { return rows_[doc].record->version; }
   uint16_t SlotOf(DocId doc) const { return rows_[doc].slot; }
   uint64_t LengthOf(DocId doc) const { return rows_[doc].length; }
   // Returns the documents that have expired, or are in other slots.
@@ -65,7 +64,6 @@ class DocumentTable {
     std::string_view fields() const { return {key().data() + key_size, fields_size}; }
     size_t memory() const;
 
-    uint64_t version;
     UnixMillis expire_at;
     uint32_t key_size, fields_size;
   };

@@ -55,7 +55,7 @@ class IndexModel {
       return;
     }
     Document& document = documents_[key];
-    document.header = {static_cast<uint16_t>(random_() % 4 * 5461), random_(), AnyExpiry()};
+    document.header = {static_cast<uint16_t>(random_() % 4 * 5461), AnyExpiry()};
     std::string texts[kFields];
     std::vector<Capture::HashField> fields;
     for (FieldId field = 0; field < kFields; ++field) {
@@ -96,7 +96,7 @@ class IndexModel {
   }
 
   static void Scan(const std::string& key, const Document& document, Facts& facts) {
-    facts[key + " version"] = document.header.version;
+    facts[key + " slot"] = document.header.slot;
     if (!document.fields.contains(kTags)) facts[key + " missing"] = 1;
     uint64_t length = 0, position = 0;
     Facts terms;
@@ -125,7 +125,7 @@ class IndexModel {
     for (const DocId doc : reader.all().ToVector()) {
       const std::string key(reader.KeyOf(doc));
       EXPECT_EQ(reader.FindKey(key), doc);
-      facts[key + " version"] = reader.VersionOf(doc);
+      facts[key + " slot"] = reader.SlotOf(doc);
       facts[key + " length"] = reader.LengthOf(doc);
       const StoredValue price = reader.ValueOf(doc, kPrice);
       if (price.kind == StoredValue::Kind::kNumber) facts[key + " price"] = static_cast<uint64_t>(price.number);

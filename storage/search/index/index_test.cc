@@ -27,7 +27,7 @@ void SetField(EntryPtr& entry, const FieldValue& pair) {
 }
 
 void PutEntry(Index& index, const Entry& entry) {
-  index.Put(PrepareDocument(index.definition(), *Capture::OfEntry(index.definition(), entry, 1, 2)));
+  index.Put(PrepareDocument(index.definition(), *Capture::OfEntry(index.definition(), entry, 1)));
 }
 
 TEST(SearchCapture, CopiesOnlyTheIndexedFieldsOfAHash) {
@@ -36,8 +36,8 @@ TEST(SearchCapture, CopiesOnlyTheIndexedFieldsOfAHash) {
   SetField(entry, {"a", "12"});
   SetField(entry, {"b", "34"});
   SetField(entry, {"other", std::string(10'000, 'x')});
-  EXPECT_FALSE(Capture::OfEntry(*DefineIndex("i ON JSON SCHEMA $.a TAG"), *entry, 1, 2));
-  const std::optional<Capture> capture = Capture::OfEntry(index.definition(), *entry, 1, 2);
+  EXPECT_FALSE(Capture::OfEntry(*DefineIndex("i ON JSON SCHEMA $.a TAG"), *entry, 1));
+  const std::optional<Capture> capture = Capture::OfEntry(index.definition(), *entry, 1);
   entry.reset();
   EXPECT_LT(capture->memory(), 200u);
   index.Put(PrepareDocument(index.definition(), *capture));
@@ -68,8 +68,8 @@ TEST(SearchCapture, ALargeJsonDocumentIsSharedAndOutlivesItsKey) {
   ModuleEntry value(ModuleId::kJson, "key");
   json::SetDocument(value, R"({"pad":")" + std::string(20'000, 'x') + R"(","a":"old"})");
   EntryPtr entry(value.Release());
-  EXPECT_FALSE(Capture::OfEntry(*DefineIndex("i SCHEMA a TAG"), *entry, 0, 0));
-  const std::optional<Capture> capture = Capture::OfEntry(index.definition(), *entry, 0, 0);
+  EXPECT_FALSE(Capture::OfEntry(*DefineIndex("i SCHEMA a TAG"), *entry, 0));
+  const std::optional<Capture> capture = Capture::OfEntry(index.definition(), *entry, 0);
   EXPECT_EQ(capture->stored_json().size(), json::kStoredTreeSize);
   EXPECT_GT(capture->memory(), 20'000u);
   entry.reset();

@@ -18,7 +18,7 @@ void PutHash(Index& index, std::string_view key, const TestHash& hash, UnixMilli
       break;
     }
   }
-  index.Put(PrepareDocument(definition, Capture::OfHash(key, {KeySlot(key), 0, expire_at}, fields)));
+  index.Put(PrepareDocument(definition, Capture::OfHash(key, {KeySlot(key), expire_at}, fields)));
 }
 
 void PutJson(Index& index, std::string_view key, std::string_view text, UnixMillis expire_at) {
@@ -27,7 +27,7 @@ void PutJson(Index& index, std::string_view key, std::string_view text, UnixMill
   CHECK(parsed.error.empty()) << parsed.error;
   json::Draft stored;
   json::SetDocument(stored, parsed.text);
-  index.Put(PrepareDocument(index.definition(), Capture::OfJson(key, {KeySlot(key), 0, expire_at}, stored.view())));
+  index.Put(PrepareDocument(index.definition(), Capture::OfJson(key, {KeySlot(key), expire_at}, stored.view())));
 }
 
 }  // namespace skein::storage::search

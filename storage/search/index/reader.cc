@@ -45,8 +45,6 @@ std::string_view IndexReader::KeyOf(DocId doc) const { return content_.documents
 
 uint16_t IndexReader::SlotOf(DocId doc) const { return content_.documents.SlotOf(doc); }
 
-uint64_t IndexReader::VersionOf(DocId doc) const { return content_.documents.VersionOf(doc); }
-
 StoredValue IndexReader::ValueOf(DocId doc, FieldId field) const {
   std::string_view fields = content_.documents.FieldsOf(doc);
   const std::optional<StoredField> stored = StoredField::TakeThrough(field, &fields);

@@ -39,7 +39,6 @@ class IndexReader {
   std::optional<DocId> FindKey(std::string_view key) const;
   std::string_view KeyOf(DocId doc) const;
   uint16_t SlotOf(DocId doc) const;
-  uint64_t VersionOf(DocId doc) const;
   // The value of a vector field is always missing.
   StoredValue ValueOf(DocId doc, FieldId field) const;
   bool HasExpired(DocId doc, FieldId field) const;

@@ -24,7 +24,7 @@ struct QueryContext {
   std::span<const std::string> excluded_keys = {};
 };
 
-// The matches in ascending order of their IDs. The reader gives their keys, versions and values.
+// The matches in ascending order of their IDs. The reader gives their keys and values.
 struct MatchList {
   explicit MatchList(QueryBudget& budget) : memory(budget) {}
 

@@ -85,7 +85,7 @@ std::vector<SearchHit> AllHits(const Question& q, const Records& visible) {
     const Verdict verdict = q.clause.judge(record);
     const double distance = Distance(record, q.vector_column, q.vector);
     if (!verdict || (q.k && std::isnan(distance))) continue;
-    SearchHit hit{key, KeySlot(key), record.version, verdict->score, {}, {}};
+    SearchHit hit{key, KeySlot(key), verdict->score, {}, {}};
     if (q.radius) hit.distances.push_back(distance <= *q.radius ? distance : NAN);
     if (q.k) hit.distances.push_back(distance);
     if (q.sort_distance && !std::isnan(hit.distances[*q.sort_distance])) hit.sort_key = distance;
@@ -119,7 +119,7 @@ SearchResult PageOf(const Question& q, std::vector<SearchHit> hits) {
 std::string Describe(const SearchResult& result) {
   std::string text = std::to_string(result.total);
   for (const SearchHit& hit : result.hits) {
-    text += fmt::format("\n{} slot {} version {} score {} ", hit.key, hit.slot, hit.version, hit.score);
+    text += fmt::format("\n{} slot {} score {} ", hit.key, hit.slot, hit.score);
     if (const auto* number = std::get_if<double>(&hit.sort_key)) text += fmt::format("#{}", *number);
     if (const auto* value = std::get_if<std::string>(&hit.sort_key)) text += *value;
     for (const double distance : hit.distances) text += fmt::format(" {}", distance);

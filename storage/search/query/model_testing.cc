@@ -196,7 +196,7 @@ std::string CreateArguments(bool json) {
 
 void Store(const std::string& key, const Record& record, Index& index) {
   const Definition& definition = index.definition();
-  const DocumentHeader header{KeySlot(key), record.version, record.expiry};
+  const DocumentHeader header{KeySlot(key), record.expiry};
   if (definition.key_type == KeyType::kJson)
     return index.Put(PrepareDocument(definition, Capture::OfJson(key, header, JsonOf(record))));
   std::vector<Capture::HashField> fields;

@@ -85,7 +85,6 @@ std::vector<SearchHit> SelectFirstHits(const SearchRequest& request, const Match
     }
     hit.key = context.reader.KeyOf(doc);
     hit.slot = context.reader.SlotOf(doc);
-    hit.version = context.reader.VersionOf(doc);
     memory.Set(bytes += hit.memory());
     heap.push_back(hit);
     std::push_heap(heap.begin(), heap.end(), order);

@@ -23,7 +23,6 @@ struct SearchHit {
 
   std::string key;
   uint16_t slot = 0;
-  uint64_t version = 0;
   double score = 0;  // 0 unless the request needs scores
   HitSortKey sort_key;
   std::vector<double> distances;  // one for each of Query::distance_names; NaN if the document has none

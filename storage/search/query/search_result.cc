@@ -8,7 +8,7 @@ namespace skein::storage::search {
 namespace {
 
 constexpr uint64_t kSearchResultFormat = 1;
-constexpr size_t kSmallestEncodedHit = 13;
+constexpr size_t kSmallestEncodedHit = 12;
 
 // NaN has no place in the order of hits.
 double DecodeOrderedNumber(PartDecoder& in) {
@@ -38,7 +38,6 @@ std::string SearchResult::Encode() const {
   for (const SearchHit& hit : hits) {
     out.String(hit.key);
     out.Integer(hit.slot);
-    out.Integer(hit.version);
     out.Double(hit.score);
     out.Integer(hit.sort_key.index());
     if (const auto* number = std::get_if<double>(&hit.sort_key)) out.Double(*number);
@@ -58,7 +57,6 @@ absl::StatusOr<SearchResult> SearchResult::Decode(std::string_view bytes) {
     SearchHit& hit = result.hits.emplace_back();
     hit.key = in.String();
     hit.slot = in.Integer(kSlots - 1);
-    hit.version = in.Integer();
     hit.score = DecodeOrderedNumber(in);
     const uint64_t alternative = in.Integer(2);
     if (alternative == 1) hit.sort_key = DecodeOrderedNumber(in);

@@ -90,7 +90,7 @@ absl::Status TestServer::RunSearch(const RegisteredIndex& index, Words arguments
   std::vector<aggregate::Content> contents;
   for (const SearchHit& hit : result->hits)
     if (!reply->content().empty())
-      contents.push_back(store.Load(reply->content(), {hit.key, hit.slot, hit.version}, budget).value());
+      contents.push_back(store.Load(reply->content(), {hit.key, hit.slot}, budget).value());
   reply->Write(*result, contents, out);
   return absl::OkStatus();
 }

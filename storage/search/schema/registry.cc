@@ -41,14 +41,12 @@ void IndexRegistry::ForEachCovering(std::string_view key, absl::FunctionRef<void
   prefixes_.ForEachMatch(key, [&](uint64_t id) { visit(indexes_.at(id)); });
 }
 
-std::vector<std::vector<std::string>> IndexRegistry::CanonicalCommands() const {
-  std::vector<std::vector<std::string>> commands;
-  for (const RegisteredIndex& index : List()) {
-    std::vector<std::string>& command = commands.emplace_back(CanonicalArguments(*index.definition));
-    command.insert(command.begin(), "FT.CREATE");
+std::vector<std::string> IndexRegistry::AliasesOf(uint64_t id) const {
+  std::vector<std::string> aliases;
+  for (const auto& [alias, target] : aliases_) {
+    if (target == id) aliases.push_back(alias);
   }
-  for (const auto& [alias, id] : aliases_) commands.push_back({"FT.ALIASADD", alias, indexes_.at(id).definition->name});
-  return commands;
+  return aliases;
 }
 
 absl::StatusOr<RegisteredIndex> IndexRegistry::Create(Definition definition) {

@@ -39,8 +39,8 @@ class IndexRegistry {
   std::vector<RegisteredIndex> List() const;
   // Visits each index that covers the key once, whatever the key's type.
   void ForEachCovering(std::string_view key, absl::FunctionRef<void(const RegisteredIndex&)> visit) const;
-  // Returns the FT.CREATE and FT.ALIASADD commands that rebuild the registry. They do not depend on its history.
-  std::vector<std::vector<std::string>> CanonicalCommands() const;
+  // Returns them in alphabetical order.
+  std::vector<std::string> AliasesOf(uint64_t id) const;
 
   absl::StatusOr<RegisteredIndex> Create(Definition definition);
   // Takes the arguments of ParseAlter.

@@ -34,10 +34,8 @@ TEST(SearchRegistry, AliasesFollowTheirIndex) {
   EXPECT_EQ(registry.Find("i")->definition->fields.size(), 2u);
 
   ASSERT_TRUE(registry.UpdateAlias("a", "j").ok());
-  const auto commands = registry.CanonicalCommands();
-  ASSERT_EQ(commands.size(), 3u);
-  EXPECT_EQ(commands[1][0] + " " + commands[1][1], "FT.CREATE j");
-  EXPECT_EQ(commands[2], (std::vector<std::string>{"FT.ALIASADD", "a", "j"}));
+  EXPECT_TRUE(registry.AliasesOf(i).empty());
+  EXPECT_EQ(registry.AliasesOf(j), std::vector<std::string>{"a"});
   EXPECT_EQ(registry.Drop("a")->id, j);
   EXPECT_EQ(registry.Find("j").status().message(), "Unknown index name");
   EXPECT_EQ(registry.DeleteAlias("a").message(), "Alias does not exist");
