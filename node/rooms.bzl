@@ -12,6 +12,7 @@ ROOMS = [
     "runtime",
     "stats",
     "shards",
+    "search",
     "net",
     "replies",
     "dispatch",

@@ -231,6 +231,20 @@ bool AccessControl::Replace(UserPtr* user, const Login& login) const {
 
 // ---- Denials
 
+bool AccessControl::AuthorizePrefixes(const CommandSpec& spec, Args argv, std::span<const std::string> prefixes,
+                                      bool writes, AclContext context, Session* session) {
+  const User& user = *session->state().account;
+  auto denied = prefixes.begin();
+  for (const Selector& selector : user.rules().selectors) {
+    if (selector.Check(spec, argv, 0)) continue;
+    denied = std::ranges::find_if_not(prefixes,
+                                      [&](const std::string& prefix) { return selector.AllowsPrefix(prefix, writes); });
+    if (denied == prefixes.end()) return true;
+  }
+  Record(Denial::Reason::kKey, context, *denied + "*", user.name(), session);
+  return false;
+}
+
 std::string AccessControl::Deny(const Denial& denial, const User& user, const CommandSpec& spec, Args argv,
                                 AclContext context, Session* session) {
   Record(denial.reason, context, denial.Object(spec, argv), user.name(), session);

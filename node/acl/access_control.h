@@ -97,6 +97,10 @@ class AccessControl {
     if (!denial) return std::nullopt;
     return Deny(denial, user, spec, argv, context, session);
   }
+  // Whether the session's user may run the command on all keys of database 0 that have these prefixes. A denial is
+  // logged.
+  bool AuthorizePrefixes(const CommandSpec& spec, Args argv, std::span<const std::string> prefixes, bool writes,
+                         AclContext context, Session* session);
 
  private:
   static constexpr uint64_t kDeletedId = 0, kSuperuserId = 1, kMemberId = 2;

@@ -11,8 +11,7 @@ namespace skein::node {
 namespace {
 
 // Categories of Redis whose commands are out of scope. Rules may name them, so that its ACL files load.
-constexpr std::string_view kForeignCategories[] = {"@array",   "@cms",        "@cuckoo", "@search",
-                                                   "@tdigest", "@timeseries", "@topk"};
+constexpr std::string_view kForeignCategories[] = {"@array", "@cms", "@cuckoo", "@tdigest", "@timeseries", "@topk"};
 
 absl::Status UnknownName() { return absl::InvalidArgumentError("Unknown command or category name in ACL"); }
 

@@ -14,6 +14,11 @@ namespace {
 
 using Reason = Denial::Reason;
 
+// A final star may also be escaped, or be part of a character class that is never closed. This errs towards false.
+bool EndsWithWildcard(std::string_view glob) {
+  return glob.ends_with('*') && !glob.ends_with("\\*") && glob.find('[') == std::string_view::npos;
+}
+
 absl::Status PatternAfterAll(std::string_view what, std::string_view items) {
   return absl::InvalidArgumentError(Cat("Adding a pattern after the * pattern (or the 'all", what,
                                         "' flag) is not valid and does not have any effect. Try 'reset", what,
@@ -142,6 +147,13 @@ bool Selector::AllowsKey(std::string_view key, uint32_t key_spec_flags) const {
 
 bool Selector::AllowsReading(uint32_t db, std::string_view key) const {
   return AllowsDatabase(db) && (all_keys_ || AllowsKey(key, KeySpec::kAccess));
+}
+
+bool Selector::AllowsPrefix(std::string_view prefix, bool writes) const {
+  const int needed = kRead | (writes ? kWrite : 0);
+  return all_keys_ || std::ranges::any_of(keys_, [&](const KeyPattern& pattern) {
+           return (pattern.access & needed) == needed && EndsWithWildcard(pattern.glob) && pattern.Matches(prefix);
+         });
 }
 
 bool Selector::AllowsDatabase(uint32_t db) const {

@@ -33,6 +33,8 @@ class Selector {
   // A pattern, as in PSUBSCRIBE, must equal an allowed one.
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   bool AllowsReading(uint32_t db, std::string_view key) const;
+  // Whether one pattern allows reading, and perhaps writing, every possible key that starts with the prefix.
+  bool AllowsPrefix(std::string_view prefix, bool writes) const;
   bool AllowsDatabase(uint32_t db) const;
   // Whether it may read every key of every database.
   bool ReadsEverything() const { return !databases_ && ReadsAllNames(); }

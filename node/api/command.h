@@ -67,7 +67,8 @@ enum AclCategory : uint32_t {
   kAclConnection = 1u << 18,
   kAclTransaction = 1u << 19,
   kAclScripting = 1u << 20,
-  kAclFirstOfModules = 1u << 21,  // node/api/module_acl.h
+  kAclSearch = 1u << 21,
+  kAclFirstOfModules = 1u << 22,  // node/api/module_acl.h
 };
 
 // A key specification (COMMAND INFO, "key specs"): index or keyword search, range or keynum.
@@ -134,6 +135,7 @@ inline bool ArityOk(const CommandSpec& spec, size_t argc) {
 }
 // EVAL, FCALL and their relatives.
 inline bool RunsScript(const CommandSpec& spec) { return (spec.acl & kAclScripting) != 0 && !spec.keys.empty(); }
+inline bool IsSearchCommand(const CommandSpec& spec) { return (spec.acl & kAclSearch) != 0; }
 // Positions of the keys in argv, by the key specifications. Empty if there are none. Returns false if the arguments are
 // invalid for the specification (keynum not a number, …).
 bool FindKeys(const CommandSpec& spec, Args argv, std::vector<uint32_t>* positions);

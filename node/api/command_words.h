@@ -61,6 +61,7 @@ inline constexpr FlagWord kAclCategoryWords[] = {{kAclKeyspace, "@keyspace"},
                                                  {kAclConnection, "@connection"},
                                                  {kAclTransaction, "@transaction"},
                                                  {kAclScripting, "@scripting"},
+                                                 {kAclSearch, "@search"},
                                                  SKEIN_MODULES(SKEIN_MODULE_CATEGORY)};
 #undef SKEIN_MODULE_CATEGORY
 

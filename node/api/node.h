@@ -22,6 +22,7 @@ namespace skein::node {
 
 class AccessControl;   // node/acl/access_control.h
 class CatalogService;  // node/catalog/catalog_service.h
+class SearchService;   // node/search/search_service.h
 class Trackers;        // node/pubsub/trackers.h
 class Replication;     // node/replication/replication.h
 class SlotMigrations;  // node/migration/slot_migrations.h
@@ -214,6 +215,7 @@ class Node {
   virtual CatalogService* catalog() const { return nullptr; }     // likewise
   virtual Trackers* trackers() const { return nullptr; }          // likewise
   virtual Reports* reports() { return nullptr; }                  // likewise
+  virtual SearchService* search() const { return nullptr; }       // likewise
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }
   virtual DiskStatus disk_status() const { return {}; }

@@ -10,7 +10,7 @@ namespace {
 constexpr UnsupportedCommands kUnsupported[] = {
     {"module|load module|loadex module|unload", "Skein does not support modules"},
     {"cf.* cms.* tdigest.* topk.*", "Skein does not support probabilistic types other than Bloom filters"},
-    {"ft.*", "Skein does not support search indexes"},
+    {"ft.*", "Skein does not support this search command"},
     {"ts.*", "Skein does not support time series"},
     {"arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop "
      "arring arscan arseek arset",

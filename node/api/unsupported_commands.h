@@ -18,6 +18,9 @@ std::span<const UnsupportedCommands> AllUnsupportedCommands();
 // Empty if the name, in any case, is not listed.
 std::string_view UnsupportedReason(std::string_view name);
 
+inline constexpr char kSearchNeedsOneShard[] =
+    "ERR Skein does not support search in a sharded cluster: use an unsharded cluster or a standalone node";
+
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_API_UNSUPPORTED_COMMANDS_H_

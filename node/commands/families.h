@@ -29,6 +29,7 @@ std::span<const CommandSpec> ServerCommands();         // server.cc
 std::span<const CommandSpec> PersistenceCommands();    // persistence.cc
 std::span<const CommandSpec> PubsubCommands();         // pubsub.cc
 std::span<const CommandSpec> ScriptingCommands();      // scripting.cc
+std::span<const CommandSpec> SearchCommands();         // search.cc
 std::span<const CommandSpec> ReplicationCommands();    // replication.cc
 std::span<const CommandSpec> ClusterCommands();        // cluster.cc
 std::span<const CommandSpec> CommandCommands();        // command.cc: COMMAND itself

@@ -36,7 +36,8 @@ const CommandSpec* FindLoggedCommand(Args argv) {
   for (const CommandSpec& spec : kLoggedCommands) {
     if (!argv.empty() && IsWord(argv[0], spec.name)) return &spec;
   }
-  return FindCommand(argv);
+  const CommandSpec* const spec = FindCommand(argv);
+  return spec == nullptr || IsSearchCommand(*spec) ? nullptr : spec;
 }
 
 // Whether a time in the arguments counts from the moment at which the command runs.

@@ -144,6 +144,7 @@ std::span<const Directive> Directives() {
     for (Directive& row : internal::TlsDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::SentinelDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::ProxyDirectives()) rows->push_back(std::move(row));
+    for (Directive& row : internal::SearchDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::ReplicationDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::CompatDirectives()) rows->push_back(std::move(row));
     std::sort(rows->begin(), rows->end(), [](const Directive& a, const Directive& b) { return a.name < b.name; });

@@ -92,6 +92,7 @@ std::vector<Directive> ProcessDirectives();
 std::vector<Directive> TlsDirectives();
 std::vector<Directive> SentinelDirectives();
 std::vector<Directive> ProxyDirectives();
+std::vector<Directive> SearchDirectives();
 std::vector<Directive> ReplicationDirectives();
 std::vector<Directive> CompatDirectives();
 }  // namespace internal

@@ -26,6 +26,14 @@ bool IsOnlyHandshake(const CommandBatch& batch) {
   return true;
 }
 
+// Returns when the command first ran, so that its duration includes the work of other threads.
+uint64_t TrackContinuation(ClientSession& s, Outcome outcome, uint64_t start) {
+  if (s.continued != nullptr && s.continued_since == 0) s.continued_since = start;
+  if (s.continued_since == 0 || outcome == Outcome::kAgain) return start;
+  s.continued.reset();
+  return std::exchange(s.continued_since, 0);
+}
+
 bool IsCheap(const Prepared& p) { return p.info != nullptr && p.info->cheap; }
 
 }  // namespace
@@ -70,6 +78,7 @@ void Dispatcher::OnClose(ClientSession& s) {
   if (s.st.sentinel) parts_.sentinel->Forget(s);
   parts_.waits->Forget(s);
   parts_.blocking->Forget(s);
+  s.continued.reset();
   transactions_.Discard(s);
   parts_.publisher->Forget(s);
   parts_.meter->Forget(s.st.id);
@@ -294,6 +303,7 @@ std::optional<size_t> Dispatcher::ExecuteEach(ClientSession& s, const RespLimits
     const uint64_t began = meter.Begin();
     const uint32_t db = s.st.db;
     const Outcome outcome = Execute(s, p, batch.argv(i));
+    if (!cheap) start = TrackContinuation(s, outcome, start);
     // The slots of the following commands depend on the database.
     if (s.st.db != db && storage::IsWhole(s.st.db | db)) [[unlikely]]
       PrepareBatch(s, limits.authenticated, i + 1);

@@ -231,13 +231,14 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
   LogPoints points{admitted.point};
   s.script_retry = ScriptRetry::kNo;
   if (admitted.how == WorkResult::kRan) {
-    parts_.meter->Show(*work.spec, work.caller, work.argv);
+    if (s.continued == nullptr) parts_.meter->Show(*work.spec, work.caller, work.argv);
     Call call = executor.CallOf(*work.spec, work.argv, reply.writer(), work.caller);
     call.first_key = work.first_key;
     call.session = &s;
     p.info->script ? work.spec->run(call) : executor.RunOnAllShards(call);
     points = executor.EndUnit(work);
     if (p.info->script) s.script_retry = parts_.scripts->TakeRetry();
+    if (s.continued != nullptr) return responder_.Park(s, Park::kWorkers);
   }
   if (s.script_retry != ScriptRetry::kNo) {
     ++parts_.loop->stats().script_restarts;

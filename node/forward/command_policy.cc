@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "node/api/unsupported_commands.h"
 #include "node/util/words.h"
 
 namespace skein::node {
@@ -102,6 +103,7 @@ CommandPolicy PolicyOfKeys(const CommandSpec& spec) {
 
 CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config) {
   if (spec.scope == Scope::kShard && spec.route == nullptr) return PolicyOfKeys(spec);
+  if (IsSearchCommand(spec)) return Refused(kSearchNeedsOneShard);
   const std::string_view name = spec.parent != nullptr ? spec.parent : spec.name;
   const std::string_view subcommand = spec.parent != nullptr ? spec.name : "";
   // With shared state, one node makes these changes for the whole cluster.

@@ -49,7 +49,7 @@ constexpr QueryForm kQueryForms[] = {
     {"JSON.OBJKEYS", "? ?"},
     {"JSON.GET", "? INDENT ? NEWLINE ? SPACE ? ?"},
     {"FT._LIST", ""},
-    {"FT.INFO", "?"},
+    {"FT.INFO", "? NOWAIT"},
     {"CLIENT LIST", ""},
     {"HOTKEYS GET", ""},
     {"HOTKEYS START", "METRICS 2 CPU NET COUNT 64 DURATION count", 10},

@@ -58,7 +58,7 @@ size_t ClientSession::buffered_bytes() const {
 bool ClientSession::movable() const {
   if (relay != nullptr && !relay->movable()) return false;
   const bool ending = closing || dropped || st.close_now || st.close_after_reply;
-  const bool waiting = park == Park::kDeferred || exec != nullptr || waits_long();
+  const bool waiting = park == Park::kDeferred || exec != nullptr || continued != nullptr || waits_long();
   return !ending && !waiting && !executing && !st.receives_pushes() && (tls == nullptr || !tls->shaking);
 }
 

@@ -91,6 +91,7 @@ enum class Park : uint8_t {
   kPause,     // CLIENT PAUSE
   kOutput,    // the client does not read its replies; input is still buffered
   kTurn,      // it continues after other clients have had their turn
+  kWorkers,   // its command has left a continuation
   kForward,   // for the replies to commands that have been forwarded, or for a link lease (proxy-port)
 };
 
@@ -114,6 +115,7 @@ class ClientSession final : public Session {
   const Subscriber* subscriptions() const override { return subscriber.get(); }
   size_t watched_keys() const override { return transaction != nullptr ? transaction->watched_keys : 0; }
   bool paused() const override { return park == Park::kPause; }
+  std::unique_ptr<Continuation>& continuation() override { return continued; }
   void Close(bool after_replies) override;
 
   [[gnu::always_inline]] Caller caller() const {
@@ -233,6 +235,8 @@ class ClientSession final : public Session {
   std::unique_ptr<PendingExec> exec;
   std::unique_ptr<PendingWait> wait;
   std::unique_ptr<PendingBlock> block;
+  std::unique_ptr<Continuation> continued;
+  uint64_t continued_since = 0;              // ReadCycles, when that command first ran; 0: there is none
   bool wait_registered = false;              // in the queue of a shard, for this wait or one before
   std::shared_ptr<FlowChallenge> challenge;  // of a LOGSYNC that is to be proven next; else null
   std::unique_ptr<Subscriber> subscriber;    // null: it has never subscribed

@@ -126,6 +126,10 @@ void Connections::Park(ClientSession& s, node::Park why) {
   if (!pause_timer_.active()) pause_timer_.Start(kPausePollMs, kPausePollMs);
 }
 
+void Connections::Continue(uint64_t client) {
+  if (ClientSession* const s = Find(client); s != nullptr && s->park == Park::kWorkers) Park(*s, Park::kTurn);
+}
+
 size_t Connections::CountPaused() const {
   return std::ranges::count_if(paused_, [this](uint64_t id) { return Find(id) != nullptr; });
 }

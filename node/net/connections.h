@@ -50,6 +50,8 @@ class Connections {
 
   // ---- Waiting
   void Park(ClientSession& s, node::Park why);
+  // Runs the client's command again, if it has left a continuation and waits for nothing else.
+  void Continue(uint64_t client);
   // Resumes the session at the end of the batch, to avoid reentering its own call stack.
   void ResumeLater(ClientSession& s) { resume_later_.Push(s.st.id); }
   ClientSession* NextToResume() const { return resume_later_.empty() ? nullptr : Find(resume_later_.front()); }

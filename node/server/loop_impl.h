@@ -26,6 +26,7 @@
 #include "node/runtime/message_outbox.h"
 #include "node/runtime/timer.h"
 #include "node/scripting/loop_scripts.h"
+#include "node/search/loop_search.h"
 #include "node/sentinel/primary_role.h"
 #include "node/sentinel/sentinel_sessions.h"
 #include "node/server/busy_loop.h"
@@ -188,6 +189,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   HomeShards home_;
   MemoryLimit memory_;
   ShardUpkeep upkeep_;
+  LoopSearch search_;
   CommandMeter meter_;
   LoopSampler sampler_{&loop_};
   Executor executor_;

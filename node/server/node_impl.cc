@@ -112,6 +112,7 @@ SyncService& NodeImpl::sync_clients() { return *sync_clients_; }
 RedisLink& NodeImpl::redis_link() { return *redis_link_; }
 
 void NodeImpl::ResetStats() {
+  shared_.search.ResetStats();
   data().ResetStats();
   shared_.acl.log().ResetCounters();
   FlowSender::Counts& syncs = replication_->counts();

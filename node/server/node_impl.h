@@ -84,6 +84,7 @@ class NodeImpl final : public ReplicationHost {
   CatalogService* catalog() const override { return catalog_.get(); }
   Trackers* trackers() const override { return &shared_.broker.trackers(); }
   Reports* reports() override { return &shared_.reports; }
+  SearchService* search() const override { return &shared_.search; }
   storage::DataSet& data() const override { return *data_.get(); }
   LoadingFigures loading() const override;
   DiskStatus disk_status() const override { return starting() ? DiskStatus() : data_.disk_status(); }

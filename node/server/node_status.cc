@@ -291,7 +291,7 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   if (const absl::Status ready = CheckReady(); !ready.ok()) status.set_not_ready(std::string(ready.message()));
   AddReplication(replication_->Info(), replication_->data_age_ms(), &status);
   if (!node_->starting()) AddDiskErrors(node_->data(), node_->disk_status(), &status);
-  if (!node_->starting()) status.set_search_backfills_paused(node_->search().Figures().backfills_paused);
+  if (!node_->starting()) status.set_search_backfills_paused(node_->search()->Figures().backfills_paused);
   balancing_->AddMigrationStatus(&status);
   watch_.AddTo(&status);
   status.set_cli_tls_options(CliTlsOptions(*now));

@@ -21,9 +21,14 @@ SharedParts::SharedParts(uint32_t loop_count, ConfigPtr config)
                       placement.connections().Post(account.loop, drop, MessageKind::kImmediate);
                     }),
       broker(loop_count),
+      search(&loops, &shards,
+             [this](uint32_t loop, uint64_t client) {
+               const auto resume = [client](Connections& connections) { connections.Continue(client); };
+               placement.connections().Post(loop, resume, MessageKind::kImmediate);
+             }),
       shards(
           loop_count, [this](const storage::Libraries& now) { libraries.Set(now); },
-          [this] { return scripts.bytes() + libraries.bytes(); }) {
+          [this] { return scripts.bytes() + libraries.bytes(); }, &search) {
   // Any loop can pass the messages of other nodes on. One that has subscribers is likely to need them itself.
   const auto arrived = [this] {
     const LoopSet subscribed = broker.subscribed();

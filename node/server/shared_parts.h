@@ -11,6 +11,7 @@
 #include "node/pubsub/broker.h"
 #include "node/runtime/loops.h"
 #include "node/scripting/sources.h"
+#include "node/search/search_service.h"
 #include "node/shards/shard_set.h"
 #include "node/stats/client_health.h"
 #include "node/stats/command_logs.h"
@@ -34,6 +35,7 @@ struct SharedParts {
   Broker broker;
   ScriptSources scripts;
   LibrarySources libraries;
+  mutable SearchService search;
   ShardSet shards;
   Reports reports;
 };

@@ -47,6 +47,7 @@ absl::Status NodeImpl::Stop() {
       if (host->log() != nullptr) host->log()->Kick();
     }
   }
+  shared_.search.Stop();
   absl::Status status = final_save_.RepeatIfOutdated();
   // Logs drain and sync, writers end.
   if (data_.get() != nullptr) {

@@ -71,6 +71,7 @@ void LoopImpl::BeforeWait() {
     for (int pass = 0; pass < kPasses && commits_.ReleaseDurable(); ++pass) EndOfBatch();
     if (!commits_.Announce()) loop_.Wake();
   }
+  search_.BeforeWait();
   loop_.FlushWakes();
   if (locks_.has_unwritten() || commits_.has_held() || commits_.has_acks() || connections_.has_work() ||
       publisher_.has_work() || forwarder_.has_work()) {
@@ -105,6 +106,7 @@ void LoopImpl::Tick() {
   replication_.Tick();
   if (leads) services_.replication->Tick();
   upkeep_.Tick();
+  search_.Tick();
 }
 
 void LoopImpl::CheckDrained() {

@@ -37,6 +37,11 @@ void TrackReads(const Call& call, ShardHost& host) {
              [&](uint32_t key, uint32_t) { host.TrackKey(call.argv[key], call.caller.client_id); });
 }
 
+bool Searches(const ShardWork& work) {
+  const auto searches = [](const QueuedCall& call) { return IsSearchCommand(*call.spec); };
+  return IsSearchCommand(*work.spec) || std::ranges::any_of(work.queued, searches);
+}
+
 bool MayWriteToSeveral(const ShardWork& work, size_t hosts) {
   const auto is_script = [](const QueuedCall& call) { return RunsScript(*call.spec); };
   return work.may_write() && (hosts > 1 || RunsScript(*work.spec) || std::ranges::any_of(work.queued, is_script));
@@ -188,8 +193,8 @@ RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyW
     reply->Error(kReadOnly);
     return RefusalKind::kNotPrimary;
   }
-  // In an unsharded cluster any slot stands for all, so FLUSHALL and its like are routed as other writes are.
-  const uint16_t slot = work.slot == storage::kNoSlot && write && !sharded_ ? 0 : work.slot;
+  // In an unsharded cluster any slot stands for all, so FLUSHALL and searches are routed like commands on keys.
+  const uint16_t slot = work.slot == storage::kNoSlot && !sharded_ && (write || Searches(work)) ? 0 : work.slot;
   if (cluster_ && slot != storage::kNoSlot) {
     if (const RefusalKind why = own.CheckRouting(slot, spec, work.caller, config, reply); IsRefusal(why)) return why;
     const Verdict verdict =
@@ -236,7 +241,8 @@ inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWr
 ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
   if (Lags(host) || host.state().holds.Holds(work) || AwaitsRoomForExpiry(work, host)) return {WorkResult::kNoRoom};
   // A read could not be confirmed once the successor is elected.
-  if (host.state().frozen && host.state().gate.routing->governs() && work.slot != storage::kNoSlot) {
+  if (host.state().frozen && host.state().gate.routing->governs() &&
+      (work.slot != storage::kNoSlot || Searches(work))) {
     return {WorkResult::kNoRoom};
   }
   if (home_->gate().Redirects(work.all_flags(), work.caller, loop_->config(), reply))
@@ -248,6 +254,9 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
   if (absl::IsUnavailable(room) && work.spec->scope == Scope::kAllShards && !host.state().frozen)
     room = absl::OkStatus();
   if (absl::IsUnavailable(room)) return {WorkResult::kNoRoom};
+  ShardIndexes& indexes = locks_->shards().indexes();
+  if (room.ok() && work.may_write() && indexes.any_overloaded() && indexes.HoldsWrite(work))
+    return {WorkResult::kNoRoom};
   if (room.ok() && work.may_write() && memory_->HoldsWrite(work, host)) return {WorkResult::kNoRoom};
   // A script that may turn out to write is refused when it does.
   if ((flags & kFlagWrite) == 0) room = absl::OkStatus();

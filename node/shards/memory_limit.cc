@@ -67,10 +67,10 @@ void MemoryLimit::Publish(ShardHost& host) {
 }
 
 bool MemoryLimit::NearLimit() const {
-  uint64_t all = shards_.other_bytes();
+  uint64_t all = UsedByAll();
   for (ShardHost* host : shards_.hosts()) {
     const ShardHost::MemoryUse& use = host->memory();
-    all += use.used.load() + use.aof_buffer.load() + use.snapshot_retained.load() + use.lazy_free.load();
+    all += use.aof_buffer.load() + use.snapshot_retained.load() + use.lazy_free.load();
   }
   return IsNear(all, loop_->config().maxmemory);
 }
@@ -106,12 +106,6 @@ void MemoryLimit::RefreshAll() {
     host->shard()->Housekeep();  // what the background thread's queue had no room for
     Publish(*host);
   }
-}
-
-uint64_t MemoryLimit::UsedByAll() const {
-  uint64_t used = shards_.other_bytes();
-  for (ShardHost* host : shards_.hosts()) used += host->memory().used.load(std::memory_order_acquire);
-  return used;
 }
 
 bool MemoryLimit::Exhausted() const {
@@ -370,7 +364,11 @@ void MemoryLimit::DivideExcess(uint64_t lead) {
   if (keys == 0) return;
   constexpr uint64_t kChances = uint64_t{1} << 32;
   const double chance = static_cast<double>(RandomBelow(kChances)) / kChances;
-  plan_.Make(surveys_, used - limit + std::min(kSpare * shards_.count(), limit / 1024), bytes / keys, chance);
+  // Evicting a document also frees its part of the search indexes.
+  const double share_of_keys =
+      1 - static_cast<double>(std::min(used, shards_.indexes().counted_bytes())) / static_cast<double>(used);
+  const auto excess = static_cast<uint64_t>(static_cast<double>(used - limit) * share_of_keys);
+  plan_.Make(surveys_, excess + std::min(kSpare * shards_.count(), limit / 1024), bytes / keys, chance);
   shards_.eviction_floor().store(plan_.floor(), std::memory_order_relaxed);
   for (ShardHost* host : shards_.hosts()) {
     if (const uint64_t share = plan_.share(host->index); share != 0) assign(*host, kOnlySurvey + share);

@@ -121,7 +121,7 @@ class MemoryLimit {
   bool EvictionLags(ShardHost& host, uint64_t request_bytes);
   // Counts the time that the node spends above its limit, from one tick to the next.
   void TimeExcess();
-  uint64_t UsedByAll() const;
+  uint64_t UsedByAll() const { return shards_.counted_bytes(); }
   // Samples the shard's keys, and evicts none.
   void Survey(ShardHost& host);
   // Samples again: even a shard without a quota must report when its keys become better candidates for eviction.

@@ -11,13 +11,15 @@
 
 namespace skein::node {
 
-ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home, LibraryListener on_libraries)
+ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home, LibraryListener on_libraries,
+                     ShardIndexes* indexes)
     : index(shard->index()),
       home(home),
       shard_(shard),
       keyspace_(shard->keyspace()),
       shard_count_(shard_count),
-      on_libraries_(std::move(on_libraries)) {
+      on_libraries_(std::move(on_libraries)),
+      indexes_(*indexes) {
   state_.slots.resize(storage::kSlots / shard_count + 1);
   slot_ends_ = state_.slots.data();
   if (log() != nullptr) {
@@ -111,6 +113,10 @@ void ShardHost::PublishLibraries() {
 void ShardHost::OnLibraries(const storage::Libraries& libraries) {
   if (!loading()) state().libraries_changed = true;
   on_libraries_(libraries);
+}
+
+void ShardHost::OnIndexDefinitions(const storage::IndexDefinitions& definitions) {
+  indexes_.OnDefinitions(definitions, loading());
 }
 
 void ShardHost::BeginBackground(int64_t now_ms) {

@@ -19,6 +19,7 @@
 #include "node/config/config.h"
 #include "node/runtime/message_outbox.h"
 #include "node/shards/blocked_clients.h"
+#include "node/shards/shard_indexes.h"
 #include "node/shards/shard_lock.h"
 #include "node/shards/tracked_keys.h"
 #include "node/shards/watched_keys.h"
@@ -77,7 +78,8 @@ class ShardHost final : public storage::MutationObserver {
     std::array<std::atomic<uint64_t>, storage::EvictionSurvey::kParts> scores{};
   };
 
-  ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home, LibraryListener on_libraries);
+  ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home, LibraryListener on_libraries,
+            ShardIndexes* indexes);
 
   const uint32_t index;
   const uint32_t home;  // the loop
@@ -92,6 +94,8 @@ class ShardHost final : public storage::MutationObserver {
     lock_.AssertHeld();
     return state_;
   }
+  // Whether the log, any snapshot and all search indexes take more changes.
+  bool HasRoomForRecords() const { return shard()->MayWrite().ok() && !indexes_.any_overloaded(); }
   ShardFigures Figures();
   void Configure(const Config& config, uint64_t version);
   // Makes what the holder has done visible to threads without the lock. Returns whether the log has grown.
@@ -154,12 +158,14 @@ class ShardHost final : public storage::MutationObserver {
   void Invalidate(const storage::Change& change);
   void OnClaimable(const storage::Change& change) override { state().blocked.OnChange(change); }
   void OnLibraries(const storage::Libraries& libraries) override;
+  void OnIndexDefinitions(const storage::IndexDefinitions& definitions) override;
 
   storage::Shard* const shard_;
   const storage::Keyspace& keyspace_;
   const storage::Lsn* slot_ends_ = nullptr;  // State::slots, only for its address
   const uint32_t shard_count_;
   const LibraryListener on_libraries_;
+  ShardIndexes& indexes_;
   std::atomic<storage::Log*> last_log_{nullptr};
   std::atomic<bool> has_log_{false}, ready_{false}, followed_{false}, tracks_{false}, unserved_{false};
   std::atomic<storage::Lsn> libraries_end_{0};

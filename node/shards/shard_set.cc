@@ -6,12 +6,21 @@ void ShardSet::Reset(storage::DataSet* data) {
   const uint32_t shards = data->shard_count();
   hosts_.clear();
   owned_.clear();
+  std::vector<storage::Shard*> tables;
   for (uint32_t i = 0; i < shards; ++i) {
-    owned_.push_back(std::make_unique<ShardHost>(&data->shard(i), shards, HomeOf(i), on_libraries_));
+    owned_.push_back(std::make_unique<ShardHost>(&data->shard(i), shards, HomeOf(i), on_libraries_, indexes_));
+    tables.push_back(&data->shard(i));
     hosts_.push_back(owned_.back().get());
   }
   units_ = std::make_unique<storage::UnitAssembler>(shards, [this](uint32_t i) { return at(i).current_log(); });
   count_.store(shards, std::memory_order_relaxed);
+  indexes_->Attach(tables);
+}
+
+uint64_t ShardSet::counted_bytes() const {
+  uint64_t used = other_bytes();
+  for (ShardHost* host : hosts_) used += host->memory().used.load(std::memory_order_acquire);
+  return used;
 }
 
 const char* ShardSet::AnyBusy() const {

@@ -23,9 +23,13 @@ namespace skein::node {
 
 class ShardSet {
  public:
-  // `other_bytes` returns the memory outside the shards that counts toward maxmemory.
-  ShardSet(uint32_t loops, ShardHost::LibraryListener on_libraries, std::function<uint64_t()> other_bytes)
-      : on_libraries_(std::move(on_libraries)), other_bytes_(std::move(other_bytes)), wanted_(loops) {}
+  // `other_bytes` returns the memory outside the shards and indexes that counts toward maxmemory.
+  ShardSet(uint32_t loops, ShardHost::LibraryListener on_libraries, std::function<uint64_t()> other_bytes,
+           ShardIndexes* indexes)
+      : on_libraries_(std::move(on_libraries)),
+        other_bytes_(std::move(other_bytes)),
+        indexes_(indexes),
+        wanted_(loops) {}
 
   // Takes the shards of another data set.
   void Reset(storage::DataSet* data);
@@ -40,6 +44,7 @@ class ShardSet {
   // What replicas have acknowledged.
   AckBoard& acks() const { return *acks_; }
   void set_acks(AckBoard* acks) { acks_ = acks; }
+  ShardIndexes& indexes() const { return *indexes_; }
   CopyBoard& copies() { return copies_; }
   // On a replica, assembles the parts of writes that span several storage shards.
   storage::UnitAssembler& units() const { return *units_; }
@@ -60,7 +65,9 @@ class ShardSet {
 
   // ---- maxmemory
   MemoryMonitor& memory_monitor() { return memory_monitor_; }
-  uint64_t other_bytes() const { return other_bytes_(); }
+  uint64_t other_bytes() const { return other_bytes_() + indexes_->counted_bytes(); }
+  // All that counts toward maxmemory, as far as it has been published.
+  uint64_t counted_bytes() const;
   // Whether usage was close to maxmemory at the last check.
   bool short_of_memory() const { return short_of_memory_.load(std::memory_order_relaxed); }
   void set_short_of_memory(bool yes) {
@@ -78,6 +85,7 @@ class ShardSet {
 
   const ShardHost::LibraryListener on_libraries_;
   const std::function<uint64_t()> other_bytes_;
+  ShardIndexes* const indexes_;
   std::vector<std::unique_ptr<ShardHost>> owned_;
   std::vector<ShardHost*> hosts_;
   std::atomic<uint32_t> count_{0};

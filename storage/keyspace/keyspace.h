@@ -349,12 +349,8 @@ class Keyspace {
     const bool nested_;
   };
 
-  // Sets the observer of database 0, which must outlive this keyspace or be replaced with null.
+  // See Shard::ObserveKeys.
   void set_observer(KeyObserver* observer) { observer_ = db(0).observer_ = observer; }
-  void AnnounceRecordEnd() {
-    if (observer_ != nullptr) [[unlikely]]
-      observer_->OnRecordEnd();
-  }
   void AnnounceReplaced(uint32_t id) {
     if (observer_ == nullptr || id != 0) return;
     db(0).observer_ = observer_;

@@ -183,7 +183,6 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
       if (on_applied) on_applied(*e.row, effect);
     }
     effect_log().EndReplayedRecord();
-    keyspace().AnnounceRecordEnd();
   }
   context_.clock().replaying = false;
   return status;

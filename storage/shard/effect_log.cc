@@ -4,6 +4,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/copy_once.h"
+#include "storage/keyspace/key_observer.h"
 #include "storage/log/deferred_effects.h"
 #include "storage/log/log.h"
 #include "storage/shard/effect_listener.h"
@@ -20,6 +21,7 @@ void EffectLog::AddListener(std::unique_ptr<EffectListener> listener) { listener
 void EffectLog::RemoveListeners() { listeners_.clear(); }
 
 [[gnu::noinline]] void EffectLog::EndListenersRecord() {
+  if (key_observer_ != nullptr) key_observer_->OnRecordEnd();
   std::erase_if(listeners_, [](const auto& listener) { return !listener->OnRecordEnd(); });
 }
 
@@ -70,7 +72,7 @@ void EffectLog::Write(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
 }
 
 Lsn EffectLog::EndRecord() {
-  if (!listeners_.empty()) [[unlikely]]
+  if (!listeners_.empty() || key_observer_ != nullptr) [[unlikely]]
     EndListenersRecord();
   if (deferred_ != nullptr) [[unlikely]] {
     if (log_ != nullptr) deferred_->End(*log_);

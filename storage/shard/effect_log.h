@@ -17,6 +17,7 @@ namespace skein::storage {
 
 class DeferredEffects;
 class EffectListener;
+class KeyObserver;
 class Log;
 enum class Verb : uint8_t;
 
@@ -32,6 +33,8 @@ class EffectLog {
   // Between commands.
   void AddListener(std::unique_ptr<EffectListener> listener);
   void RemoveListeners();
+  // See Shard::ObserveKeys.
+  void set_key_observer(KeyObserver* observer) { key_observer_ = observer; }
   // Whether the log or a listener reads the arguments of effects.
   bool ReadsArguments() const { return (log_ != nullptr && !clock_.replaying) || !listeners_.empty(); }
 
@@ -51,7 +54,7 @@ class EffectLog {
   // Returns the end LSN of the record, or 0 if it has no effects.
   Lsn EndRecord();
   void EndReplayedRecord() {
-    if (!listeners_.empty()) EndListenersRecord();
+    if (!listeners_.empty() || key_observer_ != nullptr) EndListenersRecord();
   }
 
   // The highest record level that the whole replica group can read. Callers must not use effects of a higher level.
@@ -74,6 +77,7 @@ class EffectLog {
   Log* log_;
   const ShardClock& clock_;
   std::vector<std::unique_ptr<EffectListener>> listeners_;
+  KeyObserver* key_observer_ = nullptr;
   std::unique_ptr<DeferredEffects> deferred_;  // from AddDisposable until EndRecord
   uint64_t changes_ = 0;
   uint8_t level_ = kEffectLevel;

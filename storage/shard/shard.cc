@@ -25,6 +25,11 @@ Shard::Shard(const ShardOptions& options, Log* log)
 
 Shard::~Shard() = default;
 
+void Shard::ObserveKeys(KeyObserver* observer) {
+  keyspace().set_observer(observer);
+  effect_log().set_key_observer(observer);
+}
+
 absl::Status Shard::SlowMayWrite() const {
   if (log() != nullptr) {
     absl::Status status = log()->MayWrite();

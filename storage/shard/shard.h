@@ -66,6 +66,8 @@ class Shard {
   LibraryStore& library_store() { return library_store_; }
   IndexStore& index_store() { return index_store_; }
   const IndexStore& index_store() const { return index_store_; }
+  // Sets the observer of database 0, which must outlive the shard or be replaced with null.
+  void ObserveKeys(KeyObserver* observer);
 
   // ---- Commands
   // Every command, and every slice of active expiry, runs between Begin and End. `now` is the command's clock: every
@@ -79,7 +81,6 @@ class Shard {
   // Closes the record. The end LSN of the record, or 0 if the command changed nothing.
   Lsn End() {
     expiration_.EndCommand();
-    keyspace().AnnounceRecordEnd();
     return effect_log().EndRecord();
   }
   UnixMillis now() const { return context_.clock().now; }

@@ -6,6 +6,7 @@
 #include "fmt/format.h"
 #include "node/commands/server/info_view.h"
 #include "node/commands/server/memory_use.h"
+#include "node/search/search_service.h"
 #include "node/util/available_memory.h"
 
 namespace skein::node {
@@ -44,8 +45,10 @@ void ScriptMemory(const InfoView& v) {
 void AccountedMemory(const InfoView& v) {
   const MemoryAccount account = v.figures->memory();
   const ScriptFigures scripts = v.figures->Scripts();
-  v.Line("mem_counted_for_evict", account.counted() + scripts.script_bytes + scripts.library_bytes);
+  const uint64_t indexes = v.node->search()->counted_bytes();
+  v.Line("mem_counted_for_evict", account.counted() + indexes + scripts.script_bytes + scripts.library_bytes);
   v.Line("mem_not_counted_for_evict", account.transient());
+  v.Line("mem_search_indexes", indexes);
   v.Line("mem_replication_backlog", account.backlog);
   v.Line("mem_total_replication_buffers", account.backlog + account.replica_lag);
   v.Line("mem_clients_slaves", account.replica_lag);

@@ -27,6 +27,7 @@
 #include "node/config/check.h"
 #include "node/config/config.h"
 #include "node/pubsub/trackers.h"
+#include "node/search/search_service.h"
 #include "node/service/supervisor.h"
 #include "node/util/version.h"
 
@@ -139,10 +140,26 @@ void Cpu(const InfoView& v) {
 }
 
 void Modules(const InfoView& v) {
-  for (const storage::Module& module : storage::kModuleRegistry) {
-    v.Line("module",
-           fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]", module.name, kModuleVersion));
+  for (const std::string_view name : ModuleNames(*v.config)) {
+    v.Line("module", fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]", name, kModuleVersion));
   }
+}
+
+void SearchSection(const InfoView& v) {
+  const SearchFigures f = v.node->search()->Figures();
+  v.Line("search_number_of_indexes", f.indexes);
+  v.Line("search_documents", f.documents);
+  v.Line("search_used_memory_indexes", f.bytes);
+  v.Line("search_indexing_backlog", f.backlog);
+  v.Line("search_vector_backlog", f.vector_backlog);
+  v.Line("search_backfills_running", f.backfills_running);
+  v.Line("search_backfills_paused", f.backfills_paused);
+  v.Line("search_backfill_progress", fmt::format("{}", f.backfill_progress));
+  v.Line("search_indexing_failures", f.failures);
+  v.Line("search_cursors", f.cursors);
+  v.Line("search_workers", f.threads);
+  v.Line("search_total_queries_processed", f.queries);
+  v.Line("search_query_timeouts", f.timeouts);
 }
 
 void Cluster(const InfoView& v) {
@@ -219,6 +236,7 @@ constexpr Section kSections[] = {
     {"flows", "Flows", true, FlowsSection},
     {"cpu", "CPU", true, Cpu},
     {"modules", "Modules", true, Modules},
+    {"search", "Search", true, SearchSection},
     {"commandstats", "Commandstats", false, WriteCommandStats},
     {"errorstats", "Errorstats", true, WriteErrorStats},
     {"latencystats", "Latencystats", false, WriteLatencyStats},

@@ -49,7 +49,7 @@ class Survey extends Job {
     const names = all.filter((name) => !denied.has(name) && matches(nameText(name))).sort();
     this.matching = Math.max(this.matching, names.length);
     for (names.splice(MAX_INDEXES); names.length > 0;) {
-      const replies = await shrinking(names.length, (n) => batch(node, 0, names.slice(0, n).map((name) => ["FT.INFO", name])));
+      const replies = await shrinking(names.length, (n) => batch(node, 0, names.slice(0, n).map((name) => ["FT.INFO", name, "NOWAIT"])));
       names.splice(0, replies.length).forEach((name, i) => this.addIndex(node, name, replies[i]));
     }
   }

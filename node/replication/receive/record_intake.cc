@@ -68,7 +68,7 @@ void RecordIntake::Do(const flow::TakeRecords& take) {
     partial_.reserve(reserved);
   }
   // The log always takes the records of one frame. The next frame waits for room.
-  if (!context_.host->shard()->MayWrite().ok()) context_.receiver->Handle(flow::Blocked{});
+  if (!context_.host->HasRoomForRecords()) context_.receiver->Handle(flow::Blocked{});
 }
 
 absl::Status RecordIntake::ApplyTo(ShardHost& host, std::string_view records) {
@@ -138,7 +138,7 @@ void RecordIntake::Do(flow::Records action) {
   ShardHost* const host = context_.host;
   switch (action) {
     case flow::Records::kCheckRoom:
-      if (const ShardGuard guard(context_.loop->locks(), host); !guard || !host->shard()->MayWrite().ok()) return;
+      if (const ShardGuard guard(context_.loop->locks(), host); !guard || !host->HasRoomForRecords()) return;
       return context_.receiver->Handle(flow::RoomFound{});
     case flow::Records::kPollHeld: {
       if (units().Ready(host->index)) ApplyHeld();

@@ -1,0 +1,169 @@
+#include "node/commands/search/running_job.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "fmt/format.h"
+#include "node/api/loop.h"
+#include "node/api/refusals.h"
+#include "node/api/session.h"
+#include "node/shards/shard_set.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace skein::node {
+namespace {
+
+class StoredDocuments final : public DocumentSource {
+ public:
+  // Gives the current values, without a time limit.
+  explicit StoredDocuments(const ShardSet& shards) : shards_(shards) {}
+  // Gives the values that the job has matched, for one time slice.
+  StoredDocuments(const ShardSet& shards, const LiveIndex* index, LiveIndex::Ticket ticket)
+      : shards_(shards), index_(index), ticket_(ticket), end_(SearchClock::now() + std::chrono::microseconds(100)) {}
+
+  const storage::Entry* Find(std::string_view key, uint16_t slot) override {
+    if (index_ != nullptr) image_ = index_->FindImage(ticket_, key);
+    if (image_ != nullptr) return image_.get();
+    return shards_.OfSlot(slot).shard()->keyspace().db(0).Find(storage::Key(key, slot));
+  }
+  bool HasTime() override { return index_ == nullptr || ++asked_ % 4 != 0 || SearchClock::now() < end_; }
+
+ private:
+  const ShardSet& shards_;
+  const LiveIndex* const index_ = nullptr;
+  const LiveIndex::Ticket ticket_ = 0;
+  const SearchClock::time_point end_;
+  size_t asked_ = 0;
+  BeforeImage image_;
+};
+
+// The session holds this until the command has been answered or refused, or the client has gone.
+struct RunningJob final : Continuation {
+  RunningJob(const SearchCall& context, LiveIndexPtr index, LiveIndex::Ticket ticket, SearchJobPtr job)
+      : workers(context.service.workers()),
+        began(context.began),
+        index(std::move(index)),
+        ticket(ticket),
+        job(std::move(job)) {}
+  ~RunningJob() override {
+    job->Interrupt(SearchJob::Interruption::kAbandoned);
+    index->Finish(ticket);
+    // The task does nothing but destroy the job.
+    if (!job->with_loop() || job->large()) workers.Submit(SearchWorkers::Kind::kIndexing, [job = std::move(job)] {});
+  }
+
+  SearchWorkers& workers;
+  const SearchClock::time_point began;
+  const LiveIndexPtr index;
+  const LiveIndex::Ticket ticket;
+  SearchJobPtr job;
+};
+
+SearchClock::time_point DeadlineAfter(const SearchCall& context, uint64_t timeout_ms) {
+  if (timeout_ms == 0 || timeout_ms > UINT32_MAX) return SearchClock::time_point::max();
+  return context.began + std::chrono::milliseconds(timeout_ms);
+}
+
+SearchClock::time_point DeadlineOfJob(const SearchCall& context, const SearchJob& job) {
+  return DeadlineAfter(context, job.timeout_ms().value_or(context.call.config->search_timeout));
+}
+
+void ScheduleOnWorkers(const SearchCall& context, SearchJob& job) {
+  job.Schedule(DeadlineOfJob(context, job), [&resume = context.service.resume(), loop = context.call.loop->index(),
+                                             client = context.call.caller.client_id] { resume(loop, client); });
+}
+
+std::string DescribeBackfill(const BackfillSummary& backfill) {
+  return fmt::format("the index is being built, and is {}% complete",
+                     100 * backfill.scanned / std::max<uint64_t>(1, backfill.total));
+}
+
+absl::Status QueryTimeoutError(const SearchCall& context, const LiveIndex& index) {
+  context.service.CountTimeout();
+  const BackfillSummary backfill = index.backfill();
+  return absl::DeadlineExceededError(
+      "Timeout limit was reached: " +
+      (backfill.running ? DescribeBackfill(backfill) : "narrow the query, or raise TIMEOUT or search-timeout"));
+}
+
+// Returns whether the job is ready to reply.
+bool AdvanceJob(const SearchCall& context, const RunningJob& running) {
+  using enum SearchJob::Step;
+  SearchJob& job = *running.job;
+  if (!job.with_loop() || job.interruption() != SearchJob::Interruption::kNone) return false;
+  if (job.next() == kLoad) {
+    StoredDocuments documents(context.service.shards(), running.index.get(), running.ticket);
+    job.Load(documents);
+  }
+  if (job.next() == kReply) return true;
+  job.next() == kLoad ? job.PassToLoop() : running.index->Continue(running.ticket, running.job);
+  return false;
+}
+
+}  // namespace
+
+absl::Status StartJob(SearchCall& context, const LiveIndexPtr& index, SearchJobPtr job, bool needs_backfill) {
+  if (needs_backfill && index->backfill().running) return AwaitBackfill(context, index, std::move(job));
+  if (context.immediate()) {
+    absl::Status status = RunJobNow(context, *index, *job);
+    if (status.ok()) job->Reply(context.call.reply);
+    return status;
+  }
+  if (absl::Status status = context.RequireWorkers(); !status.ok()) return status;
+  ScheduleOnWorkers(context, *job);
+  const LiveIndex::Ticket ticket = index->Submit(job);
+  context.client.continuation() = std::make_unique<RunningJob>(context, index, ticket, std::move(job));
+  return absl::OkStatus();
+}
+
+absl::Status AwaitBackfill(SearchCall& context, const LiveIndexPtr& index, SearchJobPtr job) {
+  const BackfillSummary backfill = index->backfill();
+  if (backfill.paused) {
+    return absl::ResourceExhaustedError(
+        "OOM The index is incomplete, because its backfill is paused for lack of memory: raise maxmemory, or delete "
+        "keys");
+  }
+  if (context.immediate())
+    return absl::UnavailableError("TRYAGAIN A transaction or script cannot wait: " + DescribeBackfill(backfill));
+  ScheduleOnWorkers(context, *job);
+  const LiveIndex::Ticket ticket = index->AwaitBackfill(job);
+  context.client.continuation() = std::make_unique<RunningJob>(context, index, ticket, std::move(job));
+  return absl::OkStatus();
+}
+
+absl::Status RunJobNow(SearchCall& context, LiveIndex& index, SearchJob& job) {
+  using enum SearchJob::Step;
+  // All clients wait meanwhile, so the request cannot extend the operator's limit.
+  job.Schedule(std::min(DeadlineOfJob(context, job), DeadlineAfter(context, context.call.config->search_timeout)),
+               nullptr);
+  if (job.next() == kRead) index.ReadNow([&job](const search::Index& content) { job.Read(content); });
+  StoredDocuments documents(context.service.shards());
+  while (job.next() != kReply) job.next() == kLoad ? job.Load(documents) : job.Compute();
+  return job.interruption() == SearchJob::Interruption::kNone ? absl::OkStatus() : QueryTimeoutError(context, index);
+}
+
+bool ContinueJob(SearchCall& context) {
+  using enum SearchJob::Interruption;
+  std::unique_ptr<Continuation>& continuation = context.client.continuation();
+  if (continuation == nullptr) return false;
+  const auto& running = static_cast<const RunningJob&>(*continuation);
+  const bool ready = AdvanceJob(context, running);
+  // This must follow the loading, because an interrupted job loses the earlier values of its documents.
+  const SearchJob::Interruption interruption = running.job->interruption();
+  if (interruption == kNone && !ready) return true;
+  ReplyWriter* const reply = context.call.reply;
+  if (interruption == kNone) running.job->Reply(reply);
+  if (interruption == kTimeout) reply->Error(TextOf(QueryTimeoutError(context, *running.index)));
+  if (interruption == kDelaysWrites)
+    reply->Error("TRYAGAIN The query was stopped, because it had delayed writes to its index for a second");
+  context.began = running.began;
+  context.restarted = interruption == kRestart;
+  continuation.reset();
+  return !context.restarted;
+}
+
+}  // namespace skein::node

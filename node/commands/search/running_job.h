@@ -1,0 +1,22 @@
+// Takes a job through its steps. Its command runs again whenever the job needs the loop, so the reply passes the same
+// checks, and waits for the same commit point, as that of any other read.
+#ifndef SKEIN_NODE_COMMANDS_SEARCH_RUNNING_JOB_H_
+#define SKEIN_NODE_COMMANDS_SEARCH_RUNNING_JOB_H_
+
+#include "node/commands/search/search_call.h"
+#include "node/search/search_job.h"
+
+namespace skein::node {
+
+// Starts the job, and arranges for its reply. If `needs_backfill`, the command first waits for the end of any backfill.
+absl::Status StartJob(SearchCall& context, const LiveIndexPtr& index, SearchJobPtr job, bool needs_backfill = true);
+// Makes the command start again when the running backfill has ended. The job only supplies the timeout.
+absl::Status AwaitBackfill(SearchCall& context, const LiveIndexPtr& index, SearchJobPtr job);
+// Runs all steps of the job except its reply, on this thread.
+absl::Status RunJobNow(SearchCall& context, LiveIndex& index, SearchJob& job);
+// Returns false if the command has to start from the beginning, because it has no job or that has been restarted.
+bool ContinueJob(SearchCall& context);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_COMMANDS_SEARCH_RUNNING_JOB_H_

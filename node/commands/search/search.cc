@@ -1,0 +1,40 @@
+#include "node/commands/search/search.h"
+
+#include <span>
+#include <string_view>
+
+#include "node/commands/families.h"
+#include "node/commands/rows.h"
+
+namespace skein::node {
+namespace {
+
+// An index spans the storage shards, so all the work is done where other commands merge their parts.
+template <absl::Status (*kCommand)(SearchCall&)>
+constexpr CommandSpec OnIndexes(const char* name, int arity, uint32_t flags, uint32_t acl = 0) {
+  return OnAllShards(
+      name, arity, flags, kAclSearch | acl, [](Call&) {},
+      [](Call& call, std::span<const std::string_view>) { SearchCall::Run(call, kCommand); });
+}
+
+constexpr CommandSpec kSearchCommands[] = {
+    OnIndexes<FtDump>("ft._dump", 1, kFlagReadonly),
+    OnIndexes<FtList>("ft._list", 1, kFlagReadonly),
+    OnIndexes<FtAggregate>("ft.aggregate", -3, kFlagReadonly),
+    OnIndexes<FtAliasAdd>("ft.aliasadd", 3, kFlagWrite),
+    OnIndexes<FtAliasDel>("ft.aliasdel", 2, kFlagWrite),
+    OnIndexes<FtAliasUpdate>("ft.aliasupdate", 3, kFlagWrite),
+    OnIndexes<FtAlter>("ft.alter", -5, kFlagWrite | kFlagDenyOom),
+    OnIndexes<FtCreate>("ft.create", -5, kFlagWrite | kFlagDenyOom),
+    OnIndexes<FtCursor>("ft.cursor", -4, kFlagReadonly),
+    OnIndexes<FtDropIndex>("ft.dropindex", -2, kFlagWrite, kAclDangerous),
+    OnIndexes<FtInfo>("ft.info", -2, kFlagReadonly),
+    OnIndexes<FtSearch>("ft.search", -3, kFlagReadonly),
+    OnIndexes<FtTagVals>("ft.tagvals", 3, kFlagReadonly, kAclDangerous),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> SearchCommands() { return kSearchCommands; }
+
+}  // namespace skein::node

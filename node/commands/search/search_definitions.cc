@@ -1,0 +1,137 @@
+// The commands that change definitions. Each tries its change on a copy of the registry, and then stores the result.
+// The indexes follow from the stored definitions, just as they do on a replica.
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "node/api/allocation_check.h"
+#include "node/commands/lookup.h"
+#include "node/commands/search/running_job.h"
+#include "node/commands/search/search.h"
+#include "node/shards/shard_set.h"
+#include "node/util/words.h"
+#include "storage/search/index/reader.h"
+
+namespace skein::node {
+namespace {
+
+// Stores what the registry has under these names, and replies.
+void StoreIndexes(SearchCall& context, const search::IndexRegistry& registry, std::span<const std::string_view> names) {
+  Call& call = context.call;
+  call.shard = context.service.shards().at(storage::kLibraryShard).shard();
+  if (!MayLogNew(call, storage::kIndexLevel)) return;
+  for (const std::string_view name : names) {
+    const search::RegisteredIndex index = *registry.Find(name);
+    call.shard->index_store().Set({search::CanonicalArguments(*index.definition), registry.AliasesOf(index.id)});
+  }
+  context.service.CatchUp(*call.config);
+  call.reply->Ok();
+}
+
+absl::Status ChangeAlias(SearchCall& context, absl::FunctionRef<absl::Status(search::IndexRegistry&)> change) {
+  search::IndexRegistry registry = context.indexes->registry();
+  if (absl::Status status = change(registry); !status.ok()) return status;
+  // The index that loses the alias is stored first, so that two never have it.
+  std::vector<std::string_view> names;
+  for (const std::string_view name : context.call.argv.subspan(1)) {
+    const absl::StatusOr<FoundIndex> index = context.Find(name);
+    if (absl::IsNotFound(index.status())) continue;
+    if (!index.ok()) return index.status();
+    names.emplace_back(index->definition->name);
+  }
+  StoreIndexes(context, registry, names);
+  return absl::OkStatus();
+}
+
+class ListDocumentsJob final : public SearchJob {
+ public:
+  using SearchJob::SearchJob;
+
+  std::vector<std::string> keys;
+
+ private:
+  Step OnRead(const search::Index& index) override {
+    const search::IndexReader reader(index, options_.now);
+    size_t key_bytes = 0;
+    reader.all().ForEach([&](search::DocId doc) {
+      key_bytes += reader.KeyOf(doc).size();
+      return true;
+    });
+    if (const size_t bytes = MemoryToWrite(key_bytes, reader.all().size()); !FitsAddressSpace(bytes))
+      budget_.Fail(absl::ResourceExhaustedError(AllocationError(bytes)));
+    reader.all().ForEach([&](search::DocId doc) {
+      keys.emplace_back(reader.KeyOf(doc));
+      return budget_.ok();
+    });
+    return Step::kReply;
+  }
+  size_t reply_rows() const override { return 0; }
+  void Write(search::reply::Sink& out) override { out.Text("OK"); }
+};
+
+}  // namespace
+
+absl::Status FtCreate(SearchCall& context) {
+  absl::StatusOr<search::Definition> definition = search::ParseCreate(context.call.argv.subspan(1));
+  if (!definition.ok()) return definition.status();
+  absl::Status status = context.CheckKeyAccess(*definition);
+  search::IndexRegistry registry = context.indexes->registry();
+  if (status.ok()) status = registry.Create(*std::move(definition)).status();
+  if (status.ok()) status = context.RequireWorkers();
+  if (status.ok()) StoreIndexes(context, registry, context.call.argv.subspan(1, 1));
+  return status;
+}
+
+absl::Status FtAlter(SearchCall& context) {
+  const Args argv = context.call.argv;
+  absl::Status status = context.Find(argv[1]).status();
+  search::IndexRegistry registry = context.indexes->registry();
+  if (status.ok()) status = registry.Alter(argv[1], argv.subspan(2)).status();
+  if (status.ok()) StoreIndexes(context, registry, argv.subspan(1, 1));
+  return status;
+}
+
+absl::Status FtDropIndex(SearchCall& context) {
+  using enum SearchCall::KeyAccess;
+  const Args argv = context.call.argv;
+  const bool deletes = argv.size() > 2 && IsWord(argv[2], "dd");
+  // Some versions of redis-py send an empty argument in place of DD.
+  if (argv.size() > 3 || (argv.size() == 3 && !deletes && !argv[2].empty()))
+    return absl::InvalidArgumentError("Unknown argument: the only option of FT.DROPINDEX is DD");
+  const absl::StatusOr<FoundIndex> index = context.Find(argv[1], deletes ? kReadAndWrite : kRead);
+  if (!index.ok()) return index.status();
+  const auto documents = std::make_shared<ListDocumentsJob>(context.JobOptions());
+  if (deletes) {
+    if (index->live->backfill().running) return AwaitBackfill(context, index->live, documents);
+    if (absl::Status status = RunJobNow(context, *index->live, *documents); !status.ok()) return status;
+  }
+  documents->Reply(context.call.reply);
+  if (documents->failed()) return absl::OkStatus();
+  const ShardSet& shards = context.service.shards();
+  shards.at(storage::kLibraryShard).shard()->index_store().Delete(index->definition->name);
+  context.service.CatchUp(*context.call.config);
+  for (const std::string& name : documents->keys) {
+    const storage::Key key(name);
+    shards.OfSlot(key.slot).shard()->Delete(0, key, "del", /*lazy=*/true);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status FtAliasAdd(SearchCall& context) {
+  return ChangeAlias(context,
+                     [argv = context.call.argv](auto& registry) { return registry.AddAlias(argv[1], argv[2]); });
+}
+
+absl::Status FtAliasUpdate(SearchCall& context) {
+  return ChangeAlias(context,
+                     [argv = context.call.argv](auto& registry) { return registry.UpdateAlias(argv[1], argv[2]); });
+}
+
+absl::Status FtAliasDel(SearchCall& context) {
+  return ChangeAlias(context, [argv = context.call.argv](auto& registry) { return registry.DeleteAlias(argv[1]); });
+}
+
+}  // namespace skein::node

@@ -1,0 +1,48 @@
+// One scan of a storage shard that passes the existing documents to some indexes. The shard's lock guards it.
+//
+// Its captures join the same queues as later changes do, and under the same lock, so they never overwrite newer ones.
+#ifndef SKEIN_NODE_SEARCH_BACKFILL_H_
+#define SKEIN_NODE_SEARCH_BACKFILL_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "node/search/index_set.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+
+// Returns the kind of index that can hold this entry, if any.
+std::optional<search::KeyType> DocumentTypeOf(const storage::Entry& entry);
+
+class Backfill {
+ public:
+  enum class Result : uint8_t { kProgress, kAwaitsWorkers, kPaused, kDone };
+
+  // A backfill that `rebuilds` restores indexes for which there has been room before, so it ignores maxmemory.
+  Backfill(const storage::Shard* shard, bool rebuilds) : shard_(shard), rebuilds_(rebuilds) {}
+
+  // An index can join until the first step.
+  bool Accepts(bool rebuilds) const { return cursor_ == 0 && rebuilds == rebuilds_; }
+  void Add(const search::RegisteredIndex& index, LiveIndex& live);
+  void Remove(uint64_t id) { targets_.erase(id); }
+  // Visits a few keys. `free_bytes` is the memory that new indexes may take.
+  Result Step(const IndexSet& indexes, uint64_t free_bytes);
+
+ private:
+  bool WorkersAreBehind(uint64_t free_bytes) const;
+
+  const storage::Shard* shard_;
+  bool rebuilds_;
+  std::map<uint64_t, DefinitionPtr> targets_;  // by RegisteredIndex::id
+  std::shared_ptr<BackfillProgress> progress_ = std::make_shared<BackfillProgress>();
+  uint64_t cursor_ = 0;
+  std::vector<LiveIndexPtr> last_fed_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SEARCH_BACKFILL_H_

@@ -1,0 +1,54 @@
+#include "node/search/change_queue.h"
+
+namespace skein::node {
+
+void ChangeBatch::Prepare() {
+  for (IndexChange& change : changes) {
+    if (const auto* const capture = std::get_if<search::Capture>(&change))
+      change = search::PrepareDocument(*definition, *capture);
+  }
+}
+
+void ChangeQueue::Push(const DefinitionPtr& definition, std::span<IndexChange> changes) {
+  constexpr size_t kBatchChanges = 64, kBatchBytes = size_t{256} << 10;
+  if (captured_.empty() || captured_.back().definition != definition ||
+      captured_.back().counts.changes >= kBatchChanges || captured_.back().counts.bytes >= kBatchBytes) {
+    captured_.push_back({++last_pushed_, definition});
+  }
+  ChangeBatch& batch = captured_.back();
+  for (IndexChange& change : changes) {
+    const auto* const capture = std::get_if<search::Capture>(&change);
+    const auto* const erased = std::get_if<ErasedKey>(&change);
+    for (ChangeCounts* counts : {&batch.counts, &pending_}) {
+      ++counts->changes;
+      if (capture != nullptr) counts->bytes += capture->memory();
+      if (erased == nullptr) continue;
+      counts->bytes += erased->key.size();
+      ++counts->erased_keys;
+    }
+    batch.changes.push_back(std::move(change));
+  }
+}
+
+ChangeBatch ChangeQueue::BeginPreparing() {
+  preparing_ = true;
+  ChangeBatch batch = std::move(captured_.front());
+  captured_.pop_front();
+  return batch;
+}
+
+void ChangeQueue::EndPreparing(ChangeBatch batch) {
+  preparing_ = false;
+  prepared_.push_back(std::move(batch));
+}
+
+void ChangeQueue::EndApplying(std::span<const ChangeBatch> batches) {
+  for (const ChangeBatch& batch : batches) {
+    last_applied_ = batch.number;
+    pending_.changes -= batch.counts.changes;
+    pending_.bytes -= batch.counts.bytes;
+    pending_.erased_keys -= batch.counts.erased_keys;
+  }
+}
+
+}  // namespace skein::node

@@ -1,0 +1,80 @@
+// The changes that wait to be applied to one index. They form numbered batches of whole records, and queries run only
+// between two batches. The lock of the LiveIndex guards the queue.
+#ifndef SKEIN_NODE_SEARCH_CHANGE_QUEUE_H_
+#define SKEIN_NODE_SEARCH_CHANGE_QUEUE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <span>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "storage/search/index/capture.h"
+#include "storage/search/index/document.h"
+#include "storage/search/index/types.h"
+#include "storage/search/schema/definition.h"
+
+namespace skein::node {
+
+namespace search = storage::search;
+
+using DefinitionPtr = std::shared_ptr<const search::Definition>;
+
+struct ErasedKey {
+  std::string key;
+};
+struct ErasedSlots {
+  std::shared_ptr<const search::SlotMask> slots;
+};
+// A worker replaces each capture with a prepared document. A definition is the result of FT.ALTER.
+using IndexChange = std::variant<search::Capture, search::PreparedDocument, ErasedKey, ErasedSlots, DefinitionPtr>;
+
+struct ChangeCounts {
+  size_t changes = 0, bytes = 0, erased_keys = 0;
+};
+
+struct ChangeBatch {
+  // Parses the captures, for which it needs no access to the index.
+  void Prepare();
+
+  uint64_t number = 0;
+  DefinitionPtr definition;  // the one with which the captures were made
+  std::vector<IndexChange> changes = {};
+  ChangeCounts counts = {};
+};
+
+class ChangeQueue {
+ public:
+  static constexpr size_t kMaxChanges = 4096, kMaxBytes = size_t{16} << 20;
+
+  // Moves from the changes of one record, even if the queue is full.
+  void Push(const DefinitionPtr& definition, std::span<IndexChange> changes);
+  uint64_t last_pushed() const { return last_pushed_; }
+  uint64_t last_applied() const { return last_applied_; }
+  // Everything that has been pushed but not yet applied.
+  const ChangeCounts& pending() const { return pending_; }
+  bool full() const { return pending_.changes >= kMaxChanges || pending_.bytes >= kMaxBytes; }
+
+  // One batch at a time is prepared, possibly while earlier ones are applied.
+  bool can_prepare() const { return !preparing_ && !captured_.empty(); }
+  ChangeBatch BeginPreparing();
+  void EndPreparing(ChangeBatch batch);
+  bool can_apply() const { return !prepared_.empty(); }
+  std::vector<ChangeBatch> BeginApplying() { return std::exchange(prepared_, {}); }
+  void EndApplying(std::span<const ChangeBatch> batches);
+
+ private:
+  std::deque<ChangeBatch> captured_;
+  std::vector<ChangeBatch> prepared_;
+  bool preparing_ = false;
+  uint64_t last_pushed_ = 0, last_applied_ = 0;
+  ChangeCounts pending_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SEARCH_CHANGE_QUEUE_H_

@@ -1,0 +1,108 @@
+#include "node/search/index_feed.h"
+
+#include <map>
+#include <utility>
+
+#include "storage/keyspace/entry_ops.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace skein::node {
+
+IndexFeed::IndexFeed(storage::Shard* shard) : shard_(*shard) {
+  for (size_t slot = shard->index(); slot < storage::kSlots; slot += shard->keyspace().shard_count()) slots_->set(slot);
+}
+
+void IndexFeed::Adopt(const IndexSetPtr& indexes) {
+  if (indexes == indexes_) return;
+  const IndexSetPtr before = std::exchange(indexes_, indexes);
+  const auto is_unchanged_in = [](const IndexSet& set, const search::RegisteredIndex& index) {
+    const auto other = set.registry().Find(index.definition->name);
+    return other.ok() && other->definition == index.definition;
+  };
+  for (const search::RegisteredIndex& index : before->registry().List()) {
+    if (is_unchanged_in(*indexes_, index)) continue;
+    for (Backfill& backfill : backfills_) backfill.Remove(index.id);
+  }
+  for (const search::RegisteredIndex& index : indexes_->registry().List()) {
+    if (!is_unchanged_in(*before, index)) BeginBackfill(index);
+  }
+  if (indexes_->live().empty()) touched_.clear();
+  shard_.ObserveKeys(indexes_->live().empty() ? nullptr : this);
+}
+
+void IndexFeed::BeginBackfill(const search::RegisteredIndex& index) {
+  LiveIndex& live = *indexes_->live().at(index.id);
+  const bool rebuilds = live.backfill().rebuilds;
+  if (backfills_.empty() || !backfills_.back().Accepts(rebuilds)) backfills_.emplace_back(&shard_, rebuilds);
+  backfills_.back().Add(index, live);
+  backfilling_.store(true, std::memory_order_relaxed);
+}
+
+Backfill::Result IndexFeed::StepBackfills(uint64_t free_bytes) {
+  using enum Backfill::Result;
+  if (backfills_.empty()) return kDone;
+  Backfill::Result obstacle = kPaused;
+  for (size_t left = backfills_.size(); left > 0 && !shard_.loading(); --left) {
+    erased_ = false;
+    const Backfill::Result result = backfills_.front().Step(*indexes_, free_bytes);
+    if (result != kDone) backfills_.push_back(std::move(backfills_.front()));
+    backfills_.pop_front();
+    backfilling_.store(!backfills_.empty(), std::memory_order_relaxed);
+    if (result == kProgress || result == kDone) return kProgress;
+    if (result == kAwaitsWorkers) obstacle = result;
+  }
+  return obstacle;
+}
+
+void IndexFeed::OnDatabaseReplaced() {
+  if (std::exchange(erased_, true)) return;
+  touched_.clear();
+  backfills_.clear();
+  for (const search::RegisteredIndex& index : indexes_->registry().List()) {
+    indexes_->live().at(index.id)->EraseShard(shard_.index(), slots_);
+    BeginBackfill(index);
+  }
+}
+
+void IndexFeed::Touch(const storage::Key& key, const storage::Entry& entry, bool before) {
+  const std::optional<search::KeyType> type = DocumentTypeOf(entry);
+  if (!type.has_value() || erased_) return;
+  bool covered = false, wants_image = false;
+  indexes_->registry().ForEachCovering(entry.key(), [&](const search::RegisteredIndex& index) {
+    if (index.definition->key_type != type) return;
+    covered = true;
+    wants_image |= before && indexes_->live().at(index.id)->wants_images();
+  });
+  if (!covered) return;
+  const auto [touched, first] = touched_.try_emplace(std::string(entry.key()), Touched{key.slot});
+  if (!first || !before) return;
+  touched->second.type_before = type;
+  if (wants_image) touched->second.image = storage::EntryPtr(storage::EntryOps::CopyAs(&entry, entry.key()));
+}
+
+void IndexFeed::PushChanges(bool record_ended) {
+  std::map<uint64_t, Outgoing> outgoing;
+  for (const auto& pair : touched_) {
+    const std::string& key = pair.first;
+    const Touched& touched = pair.second;
+    const storage::Entry* const entry = shard_.keyspace().db(0).Find(storage::Key(key, touched.slot));
+    indexes_->registry().ForEachCovering(key, [&](const search::RegisteredIndex& index) {
+      std::optional<search::Capture> capture;
+      if (entry != nullptr) capture = search::Capture::OfEntry(*index.definition, *entry, touched.slot);
+      const bool was_document = touched.type_before == index.definition->key_type;
+      if (!capture.has_value() && !was_document) return;
+      Outgoing& out = outgoing[index.id];
+      out.definition = index.definition;
+      out.changes.push_back(capture.has_value() ? IndexChange(*std::move(capture)) : ErasedKey{key});
+      if (was_document && touched.image != nullptr) out.images.push_back(touched.image);
+    });
+  }
+  touched_.clear();
+  for (auto& [id, out] : outgoing) {
+    LiveIndex& index = *indexes_->live().at(id);
+    if (!record_ended) index.RestartUnstartedJobs();
+    index.Push(out.definition, out.changes, out.images);
+  }
+}
+
+}  // namespace skein::node

@@ -1,0 +1,80 @@
+// Passes the documents of one storage shard to the indexes: changed ones at the end of each record, and existing ones
+// through backfills. The shard's lock guards it.
+#ifndef SKEIN_NODE_SEARCH_INDEX_FEED_H_
+#define SKEIN_NODE_SEARCH_INDEX_FEED_H_
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "node/search/backfill.h"
+#include "node/search/index_set.h"
+#include "storage/keyspace/key_observer.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+
+class IndexFeed final : private storage::KeyObserver {
+ public:
+  // The shard must outlive the feed.
+  explicit IndexFeed(storage::Shard* shard);
+  ~IndexFeed() { shard_.ObserveKeys(nullptr); }
+  IndexFeed(const IndexFeed&) = delete;
+  IndexFeed& operator=(const IndexFeed&) = delete;
+
+  // Starts backfills for the indexes that are new or extended. The feed observes no keys while there is no index.
+  void Adopt(const IndexSetPtr& indexes);
+  // Pushes what the running transaction or script has changed so far, so that its own query can see that.
+  void PushOpenRecord() { PushChanges(/*record_ended=*/false); }
+  // Does one step of one backfill. Returns kDone if none is left, and kPaused if none can go on soon.
+  Backfill::Result StepBackfills(uint64_t free_bytes);
+
+  // Whether the home loop has to call Adopt and StepBackfills. Any thread may call these two.
+  bool has_work() const { return outdated_.load() || backfilling_.load(std::memory_order_relaxed); }
+  void set_outdated(bool yes) { outdated_.store(yes); }
+
+ private:
+  struct Touched {
+    uint16_t slot = 0;
+    std::optional<search::KeyType> type_before = {};
+    BeforeImage image = {};
+  };
+  struct Outgoing {
+    DefinitionPtr definition;
+    std::vector<IndexChange> changes;
+    std::vector<BeforeImage> images;
+  };
+
+  void BeforeKeyChange(const storage::Key& key, const storage::Entry& entry) override {
+    Touch(key, entry, /*before=*/true);
+  }
+  void AfterKeyChange(const storage::Key& key, const storage::Entry& entry) override {
+    Touch(key, entry, /*before=*/false);
+  }
+  void OnRecordEnd() override {
+    if (!touched_.empty()) PushChanges(/*record_ended=*/true);
+  }
+  void OnDatabaseReplaced() override;
+
+  void Touch(const storage::Key& key, const storage::Entry& entry, bool before);
+  void PushChanges(bool record_ended);
+  void BeginBackfill(const search::RegisteredIndex& index);
+
+  storage::Shard& shard_;
+  const std::shared_ptr<search::SlotMask> slots_ = std::make_shared<search::SlotMask>();
+  IndexSetPtr indexes_ = std::make_shared<IndexSet>();
+  absl::flat_hash_map<std::string, Touched> touched_;  // the documents that the open record has changed
+  std::deque<Backfill> backfills_;                     // They take turns.
+  // The indexes have nothing from this shard, and no backfill has made a step, so changes need not be passed on.
+  bool erased_ = false;
+  std::atomic<bool> outdated_{false}, backfilling_{false};
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SEARCH_INDEX_FEED_H_

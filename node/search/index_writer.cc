@@ -1,0 +1,63 @@
+#include "node/search/index_writer.h"
+
+#include <algorithm>
+
+namespace skein::node {
+
+void IndexWriter::Apply(ChangeBatch* batch) {
+  const size_t before = index_->memory();
+  for (const IndexChange& change : std::exchange(batch->changes, {})) {
+    if (const auto* const document = std::get_if<search::PreparedDocument>(&change)) {
+      index_->Put(*document);
+    } else if (const auto* const erased = std::get_if<ErasedKey>(&change)) {
+      index_->Erase(erased->key);
+    } else if (const auto* const definition = std::get_if<DefinitionPtr>(&change)) {
+      definition_ = *definition;
+      index_->Extend(definition_);
+    } else if (const search::SlotMask& slots = *std::get<ErasedSlots>(change).slots; slots.all()) {
+      Clear();
+    } else {
+      index_->EraseSlots(slots, SIZE_MAX);
+    }
+  }
+  if (batch->counts.erased_keys != batch->counts.changes) FreeVectorsDownTo(before);
+}
+
+void IndexWriter::Clear() {
+  linking_ = nullptr;
+  index_ = std::make_unique<search::Index>(definition_);
+}
+
+// Changes go before maintenance, so a steady stream of replaced vectors would otherwise never be freed.
+void IndexWriter::FreeVectorsDownTo(size_t bytes) {
+  const size_t tolerated = std::max(size_t{1} << 20, bytes / 16);
+  while (index_->NeedsMaintenance() && index_->memory() > bytes && index_->Statistics().reclaimable_bytes > tolerated)
+    index_->Maintain(1);
+}
+
+size_t IndexWriter::BeginRound(size_t most_plans) {
+  size_t longest_backlog = 0;
+  for (size_t field = 0; field < definition_->fields.size(); ++field) {
+    if (definition_->fields[field].type != search::FieldType::kVector) continue;
+    search::VectorIndex& vectors = index_->mutable_vectors(static_cast<search::FieldId>(field));
+    if (!vectors.NeedsMaintenance()) continue;
+    const search::VectorStats stats = vectors.Stats();
+    if (stats.deleted != 0) return 0;
+    if (stats.unlinked <= longest_backlog) continue;
+    longest_backlog = stats.unlinked;
+    linking_ = &vectors;
+  }
+  return std::min(longest_backlog, most_plans);
+}
+
+void IndexWriter::EndRound(std::span<const search::VectorLinkPlan> plans) {
+  for (const search::VectorLinkPlan& plan : plans) linking_->ApplyLinks(plan);
+}
+
+void IndexWriter::Maintain(std::chrono::nanoseconds time) {
+  const auto end = std::chrono::steady_clock::now() + time;
+  while (index_->Maintain(1) && std::chrono::steady_clock::now() < end) {
+  }
+}
+
+}  // namespace skein::node

@@ -1,0 +1,332 @@
+#include "node/search/live_index.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace skein::node {
+namespace {
+
+// After a write, the queries that have waited for it may start for this long before the next one.
+constexpr std::chrono::milliseconds kQueryWindow(20);
+// The shortest and the longest time for which maintenance keeps queries out.
+constexpr std::chrono::nanoseconds kShortestMaintenance = std::chrono::microseconds(500);
+constexpr std::chrono::nanoseconds kLongestMaintenance = std::chrono::milliseconds(10);
+// How long a running query may delay a transaction or script, and how long it may delay writes.
+constexpr std::chrono::milliseconds kPatienceOfTransactions(10), kPatienceOfWrites(1000);
+
+}  // namespace
+
+LiveIndex::LiveIndex(const Environment* environment, const DefinitionPtr& definition, uint32_t shards, bool rebuilds)
+    : environment_(*environment),
+      writer_(definition),
+      backfill_(shards, definition->fields.size(), rebuilds),
+      statistics_(writer_.index().Statistics()) {}
+
+// ---- Changes
+
+void LiveIndex::Push(const DefinitionPtr& definition, std::span<IndexChange> changes,
+                     std::span<const BeforeImage> images) {
+  const storage::MutexLock lock(&mutex_);
+  if (closed_) return;
+  queue_.Push(definition, changes);
+  for (const BeforeImage& image : images) images_.Add(queue_.last_pushed(), image);
+  Settle();
+}
+
+ChangeCounts LiveIndex::pending() const {
+  const storage::MutexLock lock(&mutex_);
+  return queue_.pending();
+}
+
+void LiveIndex::Extend(const DefinitionPtr& definition) {
+  const storage::MutexLock lock(&mutex_);
+  IndexChange change = definition;
+  queue_.Push(definition, {&change, 1});
+  backfill_.RequireFields(definition->fields.size());
+  jobs_.RestartAll();
+  Settle();
+}
+
+void LiveIndex::EraseShard(uint32_t shard, std::shared_ptr<const search::SlotMask> slots) {
+  const storage::MutexLock lock(&mutex_);
+  IndexChange change = ErasedSlots{std::move(slots)};
+  queue_.Push(nullptr, {&change, 1});
+  backfill_.Invalidate(shard);
+  jobs_.RestartAll();
+  Settle();
+}
+
+void LiveIndex::Close() {
+  const storage::MutexLock lock(&mutex_);
+  closed_ = true;
+  phase_ = {.needs_maintenance = true};  // The next write frees the content, which would take a loop too long.
+  jobs_.RestartAll();
+  Settle();
+}
+
+void LiveIndex::BeginBackfill(uint32_t shard, std::shared_ptr<const BackfillProgress> progress) {
+  const storage::MutexLock lock(&mutex_);
+  backfill_.Begin(shard, std::move(progress));
+}
+
+void LiveIndex::EndBackfill(uint32_t shard, size_t fields) {
+  const storage::MutexLock lock(&mutex_);
+  backfill_.End(shard, fields);
+  if (!backfill_.Summary().running) jobs_.RestartWaiters();
+  Settle();
+}
+
+BackfillSummary LiveIndex::backfill() const {
+  const storage::MutexLock lock(&mutex_);
+  return backfill_.Summary();
+}
+
+// ---- Scheduling
+
+void LiveIndex::Settle() {
+  PublishLoad();
+  if (!task_offered_ && NextTask() != Task::kNone) {
+    task_offered_ = true;
+    environment_.workers->Submit(SearchWorkers::Kind::kIndexing, [this, alive = shared_from_this()] {
+      const storage::MutexLock lock(&mutex_);
+      task_offered_ = false;
+      RunTask(NextTask());
+    });
+  }
+  if (!job_offered_ && MayStartJob()) {
+    job_offered_ = true;
+    environment_.workers->Submit(SearchWorkers::Kind::kQuery, [self = shared_from_this()] { self->RunNextJob(); });
+  }
+}
+
+void LiveIndex::PublishLoad() {
+  wants_images_.store(jobs_.any_loads_documents(), std::memory_order_relaxed);
+  // Memory that is about to be freed does not count. Otherwise eviction would remove keys for it a second time.
+  uint64_t bytes = closed_ ? 0 : statistics_.total_bytes - statistics_.reclaimable_bytes;
+  if (const uint64_t erased = std::min<uint64_t>(queue_.pending().erased_keys, statistics_.documents); erased != 0)
+    bytes -= bytes / statistics_.documents * erased;
+  if (bytes != counted_bytes_) environment_.totals->counted_bytes += bytes - std::exchange(counted_bytes_, bytes);
+
+  const bool full = !closed_ && (queue_.full() || images_.full());
+  if (full == overloaded()) return;
+  overloaded_.store(full, std::memory_order_relaxed);
+  if (full) {
+    overloaded_since_ = SearchClock::now();
+    ++environment_.totals->overloaded;
+  } else {
+    --environment_.totals->overloaded;
+    environment_.on_room();
+  }
+}
+
+void LiveIndex::RunUnlocked(absl::FunctionRef<void()> work) {
+  Settle();
+  mutex_.unlock();
+  environment_.workers->Wake();
+  work();
+  mutex_.lock();
+  task_ended_.SignalAll();
+}
+
+bool LiveIndex::WantsToWrite() const {
+  return queue_.can_apply() || (phase_.needs_maintenance && phase_.next_lane == phase_.lanes);
+}
+
+LiveIndex::Task LiveIndex::NextTask() const {
+  if (images_.HasAnyUpTo(jobs_.oldest_batch())) return Task::kFreeImages;
+  if (WantsToWrite() && !writing_ && readers_ == 0) return Task::kWrite;
+  if (queue_.can_prepare()) return Task::kPrepare;
+  const bool idle = !writing_ && queue_.pending().changes == 0;
+  return idle && phase_.next_lane < phase_.lanes ? Task::kPlan : Task::kNone;
+}
+
+void LiveIndex::RunTask(Task task) {
+  const auto began = SearchClock::now();
+  if (task == Task::kWrite) Write();
+  if (task == Task::kPlan) Plan();
+  if (task == Task::kPrepare) {
+    ChangeBatch batch = queue_.BeginPreparing();
+    RunUnlocked([&batch, closed = closed_] { closed ? batch.changes.clear() : batch.Prepare(); });
+    queue_.EndPreparing(std::move(batch));
+  }
+  if (task == Task::kFreeImages) {
+    std::vector<BeforeImage> images = images_.TakeSomeUpTo(jobs_.oldest_batch());
+    RunUnlocked([&images] { images.clear(); });
+  }
+  indexing_time_ += SearchClock::now() - began;
+  Settle();
+}
+
+void LiveIndex::Write() {
+  writing_ = true;
+  std::vector<ChangeBatch> batches = queue_.BeginApplying();
+  const Phase ended = std::exchange(phase_, {});
+  const bool closed = closed_;
+  Phase next;
+  search::IndexStatistics statistics;
+  RunUnlocked([&] {
+    if (closed) return writer_.Clear();
+    writer_.EndRound(ended.plans);
+    for (ChangeBatch& batch : batches) writer_.Apply(&batch);
+    // Queries scan the vectors that are not linked, so maintenance gets as much time as they have taken.
+    const bool idle = batches.empty() && ended.plans.empty();
+    if (idle || (ended.needs_maintenance && ended.query_time > kShortestMaintenance))
+      writer_.Maintain(std::clamp(ended.query_time, kShortestMaintenance, kLongestMaintenance));
+    next.needs_maintenance = writer_.index().NeedsMaintenance();
+    // One core is left for clients.
+    next.lanes = writer_.BeginRound(std::clamp(environment_.workers->parallel_queries() - 1, 1u, 16u));
+    statistics = writer_.index().Statistics();
+  });
+  writing_ = false;
+  queue_.EndApplying(batches);
+  if (closed_) return;
+  statistics_ = std::move(statistics);
+  phase_ = std::move(next);
+  phase_.began = SearchClock::now();
+  phase_.last_admitted = jobs_.last_ticket();
+}
+
+void LiveIndex::Plan() {
+  const size_t lane = phase_.next_lane++;
+  std::optional<search::VectorLinkPlan> plan;
+  ++readers_;
+  RunUnlocked([&] { plan = writer_.Plan(lane); });
+  --readers_;
+  if (plan.has_value()) phase_.plans.push_back(*std::move(plan));
+}
+
+// ---- Jobs
+
+LiveIndex::Ticket LiveIndex::Submit(SearchJobPtr job) {
+  const storage::MutexLock lock(&mutex_);
+  const Ticket ticket = jobs_.Add(std::move(job), queue_.last_pushed());
+  Settle();
+  return ticket;
+}
+
+LiveIndex::Ticket LiveIndex::AwaitBackfill(SearchJobPtr job) {
+  const storage::MutexLock lock(&mutex_);
+  return jobs_.AddWaiter(std::move(job));
+}
+
+bool LiveIndex::MayStartJob() const {
+  const auto* const next = jobs_.Next();
+  if (next == nullptr || next->second.batch > queue_.last_applied()) return false;
+  if (jobs_.large() >= environment_.workers->parallel_queries()) return false;
+  // During a write, the worker waits for its end, and thus keeps the next write from overtaking the job.
+  if (writing_ || !WantsToWrite()) return true;
+  return next->first <= phase_.last_admitted && SearchClock::now() < phase_.began + kQueryWindow;
+}
+
+void LiveIndex::BeginReading() {
+  ++readers_;
+  while (writing_) task_ended_.Wait(&mutex_);
+}
+
+void LiveIndex::RunNextJob() {
+  SearchJobPtr job;
+  Ticket ticket = 0;
+  {
+    const storage::MutexLock lock(&mutex_);
+    BeginReading();
+    job_offered_ = false;
+    if (MayStartJob()) {
+      ticket = jobs_.Next()->first;
+      job = jobs_.Next()->second.job;
+      jobs_.BeginReading(ticket, queue_.last_applied());
+      const auto began = SearchClock::now();
+      RunUnlocked([&] { job->Read(writer_.index()); });
+      phase_.query_time += SearchClock::now() - began;
+      jobs_.EndStep(ticket, job->large());
+    }
+    --readers_;
+    task_ended_.SignalAll();
+    Settle();
+  }
+  if (job != nullptr) ComputeAndPassToLoop(ticket, *job);
+}
+
+void LiveIndex::ComputeAndPassToLoop(Ticket ticket, SearchJob& job) {
+  while (job.next() == SearchJob::Step::kCompute && job.interruption() == SearchJob::Interruption::kNone) {
+    environment_.workers->Wake();
+    job.Compute();
+    const storage::MutexLock lock(&mutex_);
+    jobs_.EndStep(ticket, job.large());
+  }
+  job.PassToLoop();
+}
+
+void LiveIndex::Continue(Ticket ticket, SearchJobPtr job) {
+  job->PassToWorkers();
+  environment_.workers->Submit(SearchWorkers::Kind::kQuery, [self = shared_from_this(), ticket, job = std::move(job)] {
+    self->ComputeAndPassToLoop(ticket, *job);
+  });
+}
+
+void LiveIndex::ReadNow(absl::FunctionRef<void(const search::Index&)> read) {
+  const storage::MutexLock lock(&mutex_);
+  const auto patience_ends = SearchClock::now() + kPatienceOfTransactions;
+  while (queue_.pending().changes != 0) {
+    if (const Task task = NextTask(); task != Task::kNone) {
+      RunTask(task);
+    } else if (SearchClock::now() < patience_ends) {
+      task_ended_.WaitUntil(&mutex_, patience_ends);
+    } else {
+      jobs_.RestartUnstarted();
+      jobs_.InterruptIf(SearchJob::Interruption::kRestart, [](const auto& listed) { return listed.reading; });
+      task_ended_.Wait(&mutex_);
+    }
+  }
+  BeginReading();
+  RunUnlocked([&] { read(writer_.index()); });
+  --readers_;
+  Settle();
+}
+
+void LiveIndex::RestartUnstartedJobs() {
+  const storage::MutexLock lock(&mutex_);
+  jobs_.RestartUnstarted();
+  Settle();
+}
+
+BeforeImage LiveIndex::FindImage(Ticket ticket, std::string_view key) const {
+  const storage::MutexLock lock(&mutex_);
+  const JobList::Listed* const listed = jobs_.Find(ticket);
+  return listed == nullptr ? nullptr : images_.Find(key, listed->read_batch);
+}
+
+void LiveIndex::Finish(Ticket ticket) {
+  const storage::MutexLock lock(&mutex_);
+  jobs_.Remove(ticket);
+  Settle();
+}
+
+void LiveIndex::Tick(SearchClock::time_point now) {
+  const storage::MutexLock lock(&mutex_);
+  jobs_.InterruptOverdue(now);
+  if (backfill_.Summary().paused) jobs_.RestartWaiters();
+  if (const auto long_ago = now - kPatienceOfWrites; overloaded() && overloaded_since_ < long_ago) {
+    const bool blocked = queue_.full() && phase_.began < long_ago, retained = images_.full();
+    jobs_.InterruptIf(SearchJob::Interruption::kDelaysWrites, [&](const JobList::Listed& listed) {
+      return (blocked && listed.reading) || (retained && listed.arrived < long_ago);
+    });
+  }
+  Settle();
+}
+
+search::reply::IndexInfo LiveIndex::Info() const {
+  const storage::MutexLock lock(&mutex_);
+  const BackfillSummary backfill = backfill_.Summary();
+  return {.statistics = statistics_,
+          .documents = statistics_.documents,
+          .backlog = queue_.pending().changes,
+          .running_backfills = backfill.running,
+          .paused_backfills = backfill.paused,
+          .scanned_keys = backfill.scanned,
+          .keys_to_scan = backfill.total,
+          .indexing_microseconds = static_cast<uint64_t>(indexing_time_.count()) / 1000,
+          .dialect_uses = {dialect_uses_[0], dialect_uses_[1]}};
+}
+
+}  // namespace skein::node

@@ -1,0 +1,130 @@
+// An index with the changes and the queries that wait for it. It decides which of them the workers run next; README.md
+// has the rules. Any thread may call its methods, and must call SearchWorkers::Wake afterwards.
+#ifndef SKEIN_NODE_SEARCH_LIVE_INDEX_H_
+#define SKEIN_NODE_SEARCH_LIVE_INDEX_H_
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "node/search/backfill_state.h"
+#include "node/search/before_images.h"
+#include "node/search/change_queue.h"
+#include "node/search/index_writer.h"
+#include "node/search/job_list.h"
+#include "node/search/search_workers.h"
+#include "node/shards/shard_indexes.h"
+#include "storage/base/mutex.h"
+#include "storage/search/reply/index_info.h"
+
+namespace skein::node {
+
+class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
+ public:
+  struct Environment {
+    SearchWorkers* workers;
+    IndexTotals* totals;
+    std::function<void()> on_room;  // An overloaded index has caught up.
+  };
+  using Ticket = JobList::Ticket;
+
+  // The environment must outlive the index. For `rebuilds`, see BackfillSummary.
+  LiveIndex(const Environment* environment, const DefinitionPtr& definition, uint32_t shards, bool rebuilds);
+
+  // ---- Changes. The caller holds the lock of the storage shard that they come from.
+  // Moves from the changes of one record. While wants_images, each changed document needs its earlier value.
+  void Push(const DefinitionPtr& definition, std::span<IndexChange> changes, std::span<const BeforeImage> images = {});
+  bool wants_images() const { return wants_images_.load(std::memory_order_relaxed); }
+  // Whether writes to its keys must wait.
+  bool overloaded() const { return overloaded_.load(std::memory_order_relaxed); }
+  ChangeCounts pending() const;
+  // These three restart all jobs. After the first two, the index is incomplete until a backfill has ended.
+  void Extend(const DefinitionPtr& definition);
+  void EraseShard(uint32_t shard, std::shared_ptr<const search::SlotMask> slots);
+  void Close();
+
+  void BeginBackfill(uint32_t shard, std::shared_ptr<const BackfillProgress> progress);
+  void EndBackfill(uint32_t shard, size_t fields);
+  BackfillSummary backfill() const;
+
+  // ---- Jobs. The caller of the first three holds the locks of all storage shards.
+  // A worker runs the job once the earlier changes have been applied, and then passes it to its loop.
+  Ticket Submit(SearchJobPtr job);
+  // Interrupts the job when the backfill ends or pauses.
+  Ticket AwaitBackfill(SearchJobPtr job);
+  // Applies all changes and calls `read`, on this thread.
+  void ReadNow(absl::FunctionRef<void(const search::Index&)> read);
+  // Call it before pushing a part of a record. The jobs cannot start again until the record has ended.
+  void RestartUnstartedJobs();
+  // Passes a job whose next step is kCompute back to the workers.
+  void Continue(Ticket ticket, SearchJobPtr job);
+  // Returns the value that a document had when the job read the index, or null if that is its current value.
+  BeforeImage FindImage(Ticket ticket, std::string_view key) const;
+  void Finish(Ticket ticket);
+
+  // Interrupts the jobs that have timed out or have delayed writes for too long.
+  void Tick(SearchClock::time_point now);
+  void CountQuery(int dialect) { dialect_uses_[dialect - 1].fetch_add(1, std::memory_order_relaxed); }
+  // Does not wait, so its documents may lag behind the data.
+  search::reply::IndexInfo Info() const;
+
+ private:
+  enum class Task : uint8_t { kNone, kWrite, kPrepare, kFreeImages, kPlan };
+
+  // Publishes the state, and offers the workers whatever can run now. Every change of the state ends with this.
+  void Settle() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void PublishLoad() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Releases the lock while `work` runs.
+  void RunUnlocked(absl::FunctionRef<void()> work) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  bool WantsToWrite() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  Task NextTask() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void RunTask(Task task) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Write() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Plan() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  bool MayStartJob() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void RunNextJob();
+  void BeginReading() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ComputeAndPassToLoop(Ticket ticket, SearchJob& job);
+
+  const Environment& environment_;
+  std::atomic<bool> wants_images_{false}, overloaded_{false};
+  std::atomic<uint64_t> dialect_uses_[2] = {};
+  IndexWriter writer_;  // `readers_` and `writing_` say who may use it
+
+  mutable storage::Mutex mutex_;
+  storage::CondVar task_ended_;
+  ChangeQueue queue_ ABSL_GUARDED_BY(mutex_);
+  JobList jobs_ ABSL_GUARDED_BY(mutex_);
+  BeforeImages images_ ABSL_GUARDED_BY(mutex_);
+  BackfillState backfill_ ABSL_GUARDED_BY(mutex_);
+  uint32_t readers_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool writing_ ABSL_GUARDED_BY(mutex_) = false, closed_ ABSL_GUARDED_BY(mutex_) = false;
+  bool task_offered_ ABSL_GUARDED_BY(mutex_) = false, job_offered_ ABSL_GUARDED_BY(mutex_) = false;
+  // What the last write has left, and what has happened since.
+  struct Phase {
+    SearchClock::time_point began = {};
+    Ticket last_admitted = 0;
+    bool needs_maintenance = false;
+    size_t lanes = 0, next_lane = 0;
+    std::vector<search::VectorLinkPlan> plans = {};
+    std::chrono::nanoseconds query_time = {};
+  } phase_ ABSL_GUARDED_BY(mutex_);
+  SearchClock::time_point overloaded_since_ ABSL_GUARDED_BY(mutex_);
+  search::IndexStatistics statistics_ ABSL_GUARDED_BY(mutex_);
+  std::chrono::nanoseconds indexing_time_ ABSL_GUARDED_BY(mutex_) = {};
+  uint64_t counted_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+};
+
+using LiveIndexPtr = std::shared_ptr<LiveIndex>;
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SEARCH_LIVE_INDEX_H_

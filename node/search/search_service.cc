@@ -1,0 +1,133 @@
+#include "node/search/search_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "glog/logging.h"
+#include "node/runtime/loops.h"
+#include "node/shards/shard_set.h"
+#include "node/shards/shard_work.h"
+#include "node/util/available_cpus.h"
+
+namespace skein::node {
+
+SearchService::SearchService(const Loops* loops, const ShardSet* shards, Resume resume)
+    : loops_(*loops),
+      shards_(*shards),
+      resume_(std::move(resume)),
+      workers_(loops->config()->search_workers != 0 ? loops->config()->search_workers
+                                                    : std::clamp(AvailableCpus(), 2u, 16u)),
+      environment_{&workers_, &totals_, [loops] { loops->NotifyProgress(); }} {}
+
+void SearchService::Stop() {
+  workers_.Stop();
+  feeds_.clear();
+}
+
+IndexSetPtr SearchService::indexes() const {
+  const storage::MutexLock lock(&mutex_);
+  return indexes_;
+}
+
+void SearchService::Attach(std::span<storage::Shard* const> shards) {
+  feeds_.clear();
+  OnDefinitions({}, /*loaded=*/true);
+  for (storage::Shard* shard : shards) feeds_.push_back(std::make_unique<IndexFeed>(shard));
+  OnDefinitions(shards[storage::kLibraryShard]->index_store().all(), /*loaded=*/true);
+}
+
+void SearchService::OnDefinitions(const storage::IndexDefinitions& definitions, bool loaded) {
+  const IndexSetPtr before = indexes();
+  const IndexSetPtr after = before->Update(definitions, [&](const DefinitionPtr& definition) {
+    used_ = true;
+    return std::make_shared<LiveIndex>(&environment_, definition, feeds_.size(), loaded);
+  });
+  for (const auto& index : before->live()) {
+    if (!after->live().contains(index.first))
+      cursors_.With([&](auto& table, int64_t) { table.EraseIndex(index.first); });
+  }
+  const storage::MutexLock lock(&mutex_);
+  indexes_ = after;
+  for (const auto& feed : feeds_) feed->set_outdated(true);
+}
+
+bool SearchService::HoldsWrite(const ShardWork& work) {
+  const IndexSetPtr set = indexes();
+  bool held = false;
+  const auto check = [&](const QueuedCall& call) {
+    held |= RunsScript(*call.spec);  // It may write keys that it has not declared.
+    ForEachKey(*call.spec, call.argv, [&](uint32_t position, uint32_t) {
+      set->registry().ForEachCovering(call.argv[position], [&](const search::RegisteredIndex& index) {
+        held |= set->live().at(index.id)->overloaded();
+      });
+    });
+  };
+  check({work.spec, work.argv});
+  std::ranges::for_each(work.queued, check);
+  return held;
+}
+
+IndexFeed& SearchService::CurrentFeed(uint32_t shard) {
+  IndexFeed& feed = *feeds_[shard];
+  if (feed.has_work()) {
+    feed.set_outdated(false);
+    feed.Adopt(indexes());
+  }
+  return feed;
+}
+
+Backfill::Result SearchService::StepBackfills(ShardHost& host, const Config& config) {
+  // A replica does not evict, and must have the indexes of its primary.
+  const bool limited = config.maxmemory != 0 && host.state().gate.is_primary();
+  const uint64_t limit = config.maxmemory - config.maxmemory / 64;
+  return CurrentFeed(host.index).StepBackfills(limited ? limit - std::min(limit, shards_.counted_bytes()) : UINT64_MAX);
+}
+
+void SearchService::CatchUp(const Config& config) {
+  constexpr uint64_t kSmallDatabase = 1000;
+  for (ShardHost* host : shards_.hosts()) {
+    CurrentFeed(host->index).PushOpenRecord();
+    if (!HasBackfillWork(host->index)) continue;
+    const bool small = host->shard()->KeyCount(0) * shards_.count() <= kSmallDatabase;
+    while (small && StepBackfills(*host, config) == Backfill::Result::kProgress) {
+    }
+    if (HasBackfillWork(host->index)) loops_.Wake(LoopBit(host->home));
+  }
+}
+
+void SearchService::Tick() {
+  const auto now = SearchClock::now();
+  const IndexSetPtr set = indexes();
+  for (const auto& [id, index] : set->live()) index->Tick(now);
+  cursors_.With([](auto& table, int64_t now_ms) { table.EraseIdle(now_ms); });
+  if (set->live().empty() || now < next_thread_start_) return;
+  next_thread_start_ = now + std::chrono::seconds(5);
+  const absl::Status started = workers_.Start();
+  LOG_IF(WARNING, !started.ok()) << "search queries fail until a thread can be started: " << started.message();
+}
+
+SearchFigures SearchService::Figures() {
+  const IndexSetPtr set = indexes();
+  SearchFigures sum{
+      .indexes = set->live().size(), .threads = workers_.threads(), .queries = queries_, .timeouts = timeouts_};
+  sum.cursors = cursors_.With([](const auto& table, int64_t) { return table.size(); });
+  uint64_t scanned = 0, to_scan = 0;
+  for (const auto& [id, index] : set->live()) {
+    const search::reply::IndexInfo info = index->Info();
+    sum.documents += info.documents;
+    sum.bytes += info.statistics.total_bytes;
+    sum.failures += info.statistics.failures.count;
+    sum.backlog += info.backlog;
+    for (const search::FieldStatistics& field : info.statistics.fields) sum.vector_backlog += field.unlinked_vectors;
+    sum.backfills_running += info.running_backfills;
+    sum.backfills_paused += info.paused_backfills;
+    scanned += info.scanned_keys;
+    to_scan += info.keys_to_scan;
+  }
+  if (sum.backfills_running != 0)
+    sum.backfill_progress = static_cast<double>(scanned) / static_cast<double>(std::max<uint64_t>(1, to_scan));
+  return sum;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,91 @@
+// The search indexes of a node, with their threads and cursors. Any thread may use it, unless a method says otherwise.
+#ifndef SKEIN_NODE_SEARCH_SEARCH_SERVICE_H_
+#define SKEIN_NODE_SEARCH_SEARCH_SERVICE_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "node/config/config.h"
+#include "node/search/cursors.h"
+#include "node/search/index_feed.h"
+#include "node/search/index_set.h"
+#include "node/search/search_workers.h"
+#include "node/shards/shard_indexes.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+class Loops;
+class ShardHost;
+class ShardSet;
+
+// For INFO, summed over all indexes.
+struct SearchFigures {
+  uint64_t indexes = 0, documents = 0, bytes = 0, failures = 0, backlog = 0, vector_backlog = 0;
+  uint32_t backfills_running = 0, backfills_paused = 0;
+  double backfill_progress = 1;
+  uint64_t cursors = 0, threads = 0, queries = 0, timeouts = 0;
+};
+
+class SearchService final : public ShardIndexes {
+ public:
+  // Makes a loop run the command of a client again.
+  using Resume = std::function<void(uint32_t loop, uint64_t client)>;
+
+  SearchService(const Loops* loops, const ShardSet* shards, Resume resume);
+  // Call it after the loops have stopped, while they and the data still exist.
+  void Stop();
+
+  // ---- ShardIndexes
+  void Attach(std::span<storage::Shard* const> shards) override;
+  void OnDefinitions(const storage::IndexDefinitions& definitions, bool loaded) override;
+  bool HoldsWrite(const ShardWork& work) override;
+
+  IndexSetPtr indexes() const;
+  const ShardSet& shards() const { return shards_; }
+  SearchWorkers& workers() { return workers_; }
+  SearchCursors& cursors() { return cursors_; }
+  const Resume& resume() const { return resume_; }
+  // Whether an index has ever existed.
+  bool used() const { return used_.load(std::memory_order_relaxed); }
+
+  // ---- On a loop
+  bool HasBackfillWork(uint32_t shard) const { return feeds_[shard]->has_work(); }
+  // The caller holds the shard's lock.
+  Backfill::Result StepBackfills(ShardHost& host, const Config& config);
+  // The caller holds the locks of all storage shards. Pushes the changes of the running transaction or script, and does
+  // the backfills of a small database at once.
+  void CatchUp(const Config& config);
+  // One loop calls this periodically.
+  void Tick();
+
+  // ---- Statistics
+  SearchFigures Figures();
+  void CountQuery() { queries_.fetch_add(1, std::memory_order_relaxed); }
+  void CountTimeout() { timeouts_.fetch_add(1, std::memory_order_relaxed); }
+  void ResetStats() { queries_ = timeouts_ = 0; }
+
+ private:
+  IndexFeed& CurrentFeed(uint32_t shard);
+
+  const Loops& loops_;
+  const ShardSet& shards_;
+  const Resume resume_;
+  SearchCursors cursors_;
+  SearchWorkers workers_;
+  const LiveIndex::Environment environment_;
+  std::vector<std::unique_ptr<IndexFeed>> feeds_;  // one for each storage shard; only Attach changes the list
+  SearchClock::time_point next_thread_start_;      // belongs to the loop that calls Tick
+  std::atomic<bool> used_{false};
+  std::atomic<uint64_t> queries_{0}, timeouts_{0};
+  mutable storage::Mutex mutex_;
+  IndexSetPtr indexes_ ABSL_GUARDED_BY(mutex_) = std::make_shared<IndexSet>();
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SEARCH_SEARCH_SERVICE_H_

@@ -1,0 +1,44 @@
+// What the storage shards and their admission checks need to know about search indexes. node/search implements it.
+#ifndef SKEIN_NODE_SHARDS_SHARD_INDEXES_H_
+#define SKEIN_NODE_SHARDS_SHARD_INDEXES_H_
+
+#include <atomic>
+#include <cstdint>
+#include <span>
+
+#include "storage/rdb/index_definitions.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+
+struct ShardWork;
+
+// Sums over all indexes, which any thread may read.
+struct IndexTotals {
+  std::atomic<uint64_t> counted_bytes{0};           // count towards maxmemory
+  alignas(64) std::atomic<uint32_t> overloaded{0};  // the indexes that take no further changes
+};
+
+class ShardIndexes {
+ public:
+  // Drops all indexes, and builds those of these storage shards. No loop may be running, and the previous shards must
+  // still exist.
+  virtual void Attach(std::span<storage::Shard* const> shards) = 0;
+  // The caller holds the lock of storage::kLibraryShard. `loaded` says that the definitions come from a snapshot.
+  virtual void OnDefinitions(const storage::IndexDefinitions& definitions, bool loaded) = 0;
+
+  uint64_t counted_bytes() const { return totals_.counted_bytes.load(std::memory_order_relaxed); }
+  // Whether some writes have to wait for an index. Loops::NotifyProgress follows when it has caught up.
+  bool any_overloaded() const { return totals_.overloaded.load(std::memory_order_relaxed) != 0; }
+  // Whether this write is one of those.
+  virtual bool HoldsWrite(const ShardWork& work) = 0;
+
+ protected:
+  ~ShardIndexes() = default;
+
+  IndexTotals totals_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_SHARD_INDEXES_H_
