@@ -24,7 +24,7 @@ def test_modules_cannot_be_loaded(single):
 
 @pytest.mark.parametrize("command, reason", [
     ("MODULE LOADEX x", "modules"), ("MODULE UNLOAD x", "modules"), ("ts.GET k", "time series"),
-    ("CF.ADD k v", "Bloom"), ("FT._LIST", "search"), ("CLUSTER SYNCSLOTS x", "internal"), ("TRIMSLOTS", "internal"),
+    ("CF.ADD k v", "Bloom"), ("FT.HYBRID i", "search"), ("CLUSTER SYNCSLOTS x", "internal"), ("TRIMSLOTS", "internal"),
     ("XIDMPRECORD k", "internal"), ("CLIENT IMPORT-SOURCE ON", "import mode"), ("HIMPORT SET k", "HSET"),
     ("BACKUP START", "skein-admin backup")])
 def test_the_reason_is_given(single, command, reason):

@@ -19,7 +19,7 @@ import pytest
 import faulty_disk
 import resp
 from conftest import skein_only
-from support import clusters, doctor, harness, migrations, quorum, replicas
+from support import clusters, doctor, harness, migrations, quorum, replicas, searches
 from support.admin_tool import admin, at
 from support.followers import follow, periods, restore  # noqa: F401
 from support.waits import await_that, poll_until
@@ -378,3 +378,19 @@ def test_the_tools_work_or_fail_with_an_error(make_cluster: Factory, make_node: 
         work()
         assert limit.failures() > 0
     doctor.expect_keys(target)
+
+
+@pytest.mark.slow
+def test_replication_goes_on_without_search_threads(make_node: Factory, make_limited: Factory, limit: Limit) -> None:
+    primary, replica = make_node(**ALONE).start(), make_limited(**ALONE).start()
+    limit.set("all")
+    expect_error(replica, "search-0", "FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+    limit.set("")
+    replicas.follow(replica, primary)
+    limit.set("all")
+    primary.call("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+    searches.fill(primary, 10000)
+    replicas.caught_up(primary, replica)
+    expect_error(replica, "search-0", "FT.SEARCH", "i", "*")
+    limit.set("")
+    assert len(searches.keys(replica, "i", "*")) == 10000
