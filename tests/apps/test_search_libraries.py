@@ -22,7 +22,7 @@ MISSING_INDEX = {"errorstat_Unknown"}
 def server(request: pytest.FixtureRequest, make_node: Callable[..., Node]) -> Node:
     if request.param == "unsharded":
         return unsharded.form(make_node, cluster_node_timeout=15000)[0]
-    return make_node(cluster_enabled="no", client_loops=2, storage_shards=2).start()
+    return make_node(cluster_enabled="no", client_loops=2).start()
 
 
 def test_redisvl(server: Node) -> None:

@@ -33,11 +33,11 @@ def keys(caller: Caller, index: str, query: str, *options: Any) -> list[bytes]:
     return sorted(found)
 
 
-def documents(reply: list[Any]) -> dict[bytes, dict[bytes, bytes]]:
+def documents(reply: list[Any]) -> dict[bytes, dict[str, bytes]]:
     return {key: resp.as_map(fields) for key, fields in zip(reply[1::2], reply[2::2])}
 
 
-def info(caller: Caller, index: str, *options: str) -> dict[bytes, Any]:
+def info(caller: Caller, index: str, *options: str) -> dict[str, Any]:
     return resp.as_map(caller.call("FT.INFO", index, *options))
 
 

@@ -242,7 +242,7 @@ def test_a_rollback_needs_an_aof_without_them(make_node: Factory) -> None:
     older = make_node(node.folder.name, binary=PREVIOUS, cluster_enabled="no", appendonly="yes")
     refused = harness.run(older.command(), check=False)
     assert refused.returncode != 0
-    assert "search indexes need Skein 0.5.0" in refused.stdout + refused.stderr + older.log_text()
+    assert "search indexes need Skein 0.5.0" in refused.stdout + older.log_text()
     node.start().call("FT.DROPINDEX", "based")
     rewrite(node)
     node.terminate()
@@ -255,4 +255,4 @@ def test_an_older_tool_takes_no_backup_without_them(make_node: Factory, tmp_path
     node = standalone(make_node)
     define(node, "kept")
     refused = harness.run([PREVIOUS_ADMIN, "backup", at(node), tmp_path / "backup"], check=False)
-    assert refused.returncode != 0 and "this node has search indexes" in refused.stderr
+    assert refused.returncode != 0 and "this node has search indexes" in refused.stdout

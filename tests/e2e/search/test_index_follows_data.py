@@ -39,7 +39,7 @@ def expect_equal_to_a_scan(node: harness.Node) -> None:
             matches = sorted(key for key, value in zip(stored, values) if value == wanted)
             assert keys(client, index, "@t:{a}") == matches
             assert keys(client, index, "@t:{a}=>[KNN 100000 @v $q]", "PARAMS", 2, "q", vector(0, 0)) == matches
-            assert searches.info(client, index)[b"num_docs"] == sum(not isinstance(v, resp.Error) for v in values)
+            assert searches.info(client, index)["num_docs"] == sum(not isinstance(v, resp.Error) for v in values)
 
 
 class RandomChanges:
@@ -139,7 +139,7 @@ def test_a_reply_shows_one_moment_beside_transactions(make_node: Factory) -> Non
         with node.client(120) as reader:
             for _ in range(25):
                 found = searches.documents(run(reader, "FT.SEARCH i * SORTBY n RETURN 1 copy", *EVERYTHING))
-                balances = [int(fields[b"copy"]) for fields in found.values()]
+                balances = [int(fields["copy"]) for fields in found.values()]
                 assert len(balances) == accounts and sum(balances) == 0 and balances == sorted(balances)
                 assert run(reader, "FT.AGGREGATE i * LOAD 1 copy FILTER @copy==@n GROUPBY 0 REDUCE SUM 1 n AS sum "
                                    "REDUCE COUNT 0 AS count") == [1, [b"sum", b"0", b"count", b"%d" % accounts]]
@@ -159,7 +159,7 @@ def test_the_document_count_does_not_fall_after_a_restart(make_node: Factory) ->
     searches.fill(node, 10000)
     node.kill()
     with node.start().client(120) as client:
-        assert searches.info(client, "i")[b"num_docs"] == 10000
+        assert searches.info(client, "i")["num_docs"] == 10000
 
 
 def test_a_failover_builds_nothing_and_an_isolated_primary_does_not_answer(make_node: Factory) -> None:

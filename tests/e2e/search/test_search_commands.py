@@ -77,7 +77,7 @@ def test_a_cursor_delivers_each_row_once_and_ends_with_its_index(node: harness.N
     while cursor:
         page, cursor = run(node, "FT.CURSOR READ i", cursor)
         rows += page[1:]
-    assert [int(resp.as_map(row)[b"n"]) for row in rows] == list(range(999))
+    assert [int(resp.as_map(row)["n"]) for row in rows] == list(range(999))
     cursors = [run(node, opening)[1] for _ in range(2)]
     run(node, "FT.CURSOR DEL i", cursors[0])
     assert "not found" in error(node, "FT.CURSOR READ i", cursors[0]) and node.info("search")["search_cursors"] == "1"
@@ -147,7 +147,7 @@ def test_slow_queries_block_neither_other_indexes_nor_writes_for_long(node: harn
             client.send(*ENDLESS, 0)
         await_queries(node, 2)
         run(node, "HSET o:1 n 1")
-        await_that(lambda: searches.info(node, "other", "NOWAIT")[b"num_docs"] == 1)
+        await_that(lambda: searches.info(node, "other", "NOWAIT")["num_docs"] == 1)
         assert not first.readable(0) and not second.readable(0)
         searches.fill(node, 6000)
         for client in first, second:
