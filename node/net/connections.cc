@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/shards/blocked_clients.h"
+
 namespace skein::node {
 namespace {
 
@@ -14,6 +16,14 @@ constexpr size_t kSessionsPerTick = 64;
 constexpr uint64_t kPausePollMs = 5;
 // How long a connection beyond maxclients has to become a replication flow.
 constexpr int64_t kReservedMs = 3000;
+
+// A parked session is not read. A client that has only closed its sending side still gets the replies of short
+// commands.
+bool HasLeftLongCommand(const ClientSession& s, const EventLoop& loop) {
+  constexpr double kLongNanos = 1e9;
+  return s.continued != nullptr && loop.rate().Nanos(ReadCycles() - s.continued_since) > kLongNanos &&
+         !ConnectionProbe(s.fd).Connected();
+}
 
 }  // namespace
 
@@ -260,6 +270,8 @@ void Connections::ScanSessions() {
       Close(s);
     } else if (s.admission.reserved() && loop_->now_mono_ms() - s.st.created_ms > kReservedMs) {
       ++loop_->stats().rejected;
+      Close(s);
+    } else if (HasLeftLongCommand(s, *loop_)) {
       Close(s);
     } else if (s.low_water != 1) {
       // What a slow client has sent is read now, so that it does not count as idle.

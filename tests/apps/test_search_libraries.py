@@ -35,7 +35,8 @@ def test_redisvl(server: Node) -> None:
 
 def test_node_redis(server: Node) -> None:
     each = {**COMMANDS, "pages": [3, 1], "tags": ["hand-tool", "power tool"]}
-    assert drivers.run("search/node_redis.js", [server]) == [each] * 4
+    # With RESP3, it tries CLIENT MAINT_NOTIFICATIONS, and continues without it.
+    assert drivers.run("search/node_redis.js", [server], frozenset({"errorstat_ERR"})) == [each] * 4
     assert server.call("DBSIZE") == 0
 
 

@@ -144,6 +144,7 @@ absl::StatusOr<Request> ParseRequest(const Definition& definition, std::span<con
   while (in.more())
     if (!TakeClause(in, clauses)) TakeOption(in, request, options);
   if (!in.error.ok()) return in.error;
+  if (request.add_scores && !options.scorer.ok()) return options.scorer;
   if (!request.cursor && EndsWithUnlimitedSort(clauses))
     clauses.push_back({.kind = Clause::Kind::kLimit, .count = kDefaultSortedRows});
 

@@ -42,8 +42,9 @@ absl::StatusOr<bool> TakeQueryOption(std::span<const std::string_view>* argument
     if (dialect != "1" && dialect != "2") return UnsupportedQueryValue("DIALECT", dialect, "; use 1 or 2");
     options->dialect = dialect == "1" ? 1 : 2;
   } else if (take("SCORER")) {
+    if (arguments->empty()) return absl::InvalidArgumentError("SCORER needs a name");
     if (!take("BM25STD") && !take("BM25"))
-      return UnsupportedQueryValue("SCORER", TakeQueryArgument(arguments), "; use BM25STD");
+      options->scorer = UnsupportedQueryValue("SCORER", TakeQueryArgument(arguments), "; use BM25STD");
   } else if (take("LANGUAGE")) {
     const std::string_view name = TakeQueryArgument(arguments);
     options->language = FindLanguage(name);

@@ -23,6 +23,8 @@ struct QueryOptions {
   std::optional<uint32_t> slop;
   bool in_order = false;
   std::optional<Language> language;
+  // An unsupported scorer is an error only if scores are used, because redis-py names TFIDF in every aggregation.
+  absl::Status scorer = {};
   std::optional<std::span<const std::string_view>> in_keys;
   std::span<const std::string_view> in_fields;  // empty for all fields
   std::optional<uint64_t> timeout_ms;           // The caller enforces it through QueryBudget. Zero means no timeout.

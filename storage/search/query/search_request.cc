@@ -34,6 +34,7 @@ class SearchRequestParser {
     request_.query = *std::move(query);
     request_.timeout_ms = options.timeout_ms;
     if (absl::Status status = ResolveOrder(); !status.ok()) return status;
+    if (request_.NeedsScores() && !options.scorer.ok()) return options.scorer;
     return std::move(request_);
   }
 

@@ -59,6 +59,11 @@ def test_resp3_has_maps_except_for_glide(node: harness.Node) -> None:
         assert run(client, "FT.SEARCH i w1x1 NOCONTENT") == [1, b"d:1"]
 
 
+def test_another_scorer_is_refused_only_if_scores_are_used(node: harness.Node) -> None:
+    assert run(node, "FT.AGGREGATE i w1x1 SCORER TFIDF LOAD 1 n") == [1, [b"n", b"1"]]
+    assert "TFIDF" in error(node, "FT.AGGREGATE i w1x1 SCORER TFIDF ADDSCORES")
+
+
 def test_other_databases_and_sharded_clusters_are_refused(node: harness.Node, make_node: Factory) -> None:
     with node.client() as client:
         run(client, "SELECT 1")
@@ -160,9 +165,11 @@ def test_slow_queries_block_neither_other_indexes_nor_writes_for_long(node: harn
 @pytest.mark.parametrize("end", ["FT.DROPINDEX i", "FLUSHALL", "CLIENT KILL TYPE normal", "disconnect", "shutdown"])
 def test_a_running_query_ends_with_its_index_its_client_or_its_node(node: harness.Node, end: str) -> None:
     searches.fill(node, 3000)
+    searches.await_idle(node)
     with node.client(60) as client:
         client.send(*ENDLESS, 0)
         await_queries(node, 1)
+        assert len(keys(node, "i", "*")) == 3000  # Queries start in order, so the endless one is running now.
         if end == "shutdown":
             assert node.terminate() == 0
             assert client.at_end()
