@@ -136,6 +136,8 @@ inline bool ArityOk(const CommandSpec& spec, size_t argc) {
 // EVAL, FCALL and their relatives.
 inline bool RunsScript(const CommandSpec& spec) { return (spec.acl & kAclScripting) != 0 && !spec.keys.empty(); }
 inline bool IsSearchCommand(const CommandSpec& spec) { return (spec.acl & kAclSearch) != 0; }
+// A forwarded search command whose last argument starts with this byte asks only for this node's part of the answer.
+inline constexpr char kShardRequestMark = 0;
 // Positions of the keys in argv, by the key specifications. Empty if there are none. Returns false if the arguments are
 // invalid for the specification (keynum not a number, …).
 bool FindKeys(const CommandSpec& spec, Args argv, std::vector<uint32_t>* positions);

@@ -27,6 +27,7 @@ namespace skein::node {
 class Routing;      // node/shards/routing.h
 class CommandLogs;  // node/stats/command_logs.h
 class HotKeys;      // node/stats/hot_keys.h
+class PeerCalls;    // node/forward/peer_calls.h
 class Scripts;      // node/scripting/scripts.h
 
 // CLIENT PAUSE, per loop: set on all loops through their mailboxes.
@@ -113,6 +114,8 @@ class Loop {
   // Call after closing or unblocking a session. If it has forwarded commands, keeps `hold` until that has taken effect
   // on their owners.
   virtual void AwaitOwners(uint64_t client_id, const ReplyHold& hold) = 0;
+  // Only in a sharded cluster.
+  virtual const PeerCalls& peer_calls() = 0;
   // Ends the wait of one of this loop's sessions, as its time-out would, or with the error of CLIENT UNBLOCK. False if
   // it has no such session that waits.
   virtual bool Unblock(uint64_t client_id, bool with_error) = 0;

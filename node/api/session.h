@@ -100,7 +100,7 @@ class Session {
   virtual const Subscriber* subscriptions() const = 0;  // null: none
   virtual size_t watched_keys() const = 0;
   virtual bool paused() const = 0;  // its next command waits for the end of CLIENT PAUSE
-  // If a command on all shards leaves this set, it has not replied, and runs again after Connections::Continue. The
+  // If a command without keys leaves this set, it has not replied, and runs again after Connections::Continue. The
   // continuation is destroyed if that run is refused. A transaction or script must not use this.
   virtual std::unique_ptr<Continuation>& continuation() = 0;
   // Closes once what is queued has been sent (QUIT, CLIENT KILL of oneself), or at once.

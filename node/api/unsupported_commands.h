@@ -18,8 +18,8 @@ std::span<const UnsupportedCommands> AllUnsupportedCommands();
 // Empty if the name, in any case, is not listed.
 std::string_view UnsupportedReason(std::string_view name);
 
-inline constexpr char kSearchNeedsOneShard[] =
-    "ERR Skein does not support search in a sharded cluster: use an unsharded cluster or a standalone node";
+inline constexpr char kSearchSpansShards[] =
+    "ERR In a sharded cluster, a search command cannot be part of a transaction or script: send it by itself";
 
 }  // namespace skein::node
 

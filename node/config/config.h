@@ -178,6 +178,7 @@ struct Config {
   int64_t proxy_retry_timeout = 0;  // milliseconds; 0: derived from cluster-node-timeout
   std::string proxy_tls = "auto";
   bool proxy_count_all_receivers = false;
+  bool search_partial_results = false, search_use_replicas = false;
   uint32_t search_workers = 0;
   uint32_t search_timeout = 10'000;
   uint64_t search_query_memory = uint64_t{256} << 20;

@@ -7,6 +7,11 @@ namespace skein::node::internal {
 
 std::vector<Directive> SearchDirectives() {
   return {
+      {.name = "search-partial-results",
+       .type = Directive::Type::kBool,
+       .field = &Config::search_partial_results,
+       .help = "In a sharded cluster, answer the queries of RESP3 clients without the shards that are down, and add a "
+               "warning; no: return an error."},
       {.name = "search-query-memory",
        .type = Directive::Type::kMemory,
        .field = &Config::search_query_memory,
@@ -18,6 +23,11 @@ std::vector<Directive> SearchDirectives() {
        .field = &Config::search_timeout,
        .max = INT32_MAX,
        .help = "Milliseconds after which a search query fails, unless it has its own TIMEOUT; 0: never."},
+      {.name = "search-use-replicas",
+       .type = Directive::Type::kBool,
+       .field = &Config::search_use_replicas,
+       .help = "In a sharded cluster, spread all queries over the primaries and their replicas; no: only those of "
+               "clients that have sent READONLY."},
       {.name = "search-workers",
        .type = Directive::Type::kInteger,
        .flags = Directive::kImmutable,

@@ -24,6 +24,12 @@ std::string SubscriberError(const CommandSpec& spec) {
       "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context");
 }
 
+// Such a command asks the owners of all slots, so it needs no access to this node's data.
+bool SearchesCluster(const ClientSession& s, const Prepared& p, Args argv, const Config& config) {
+  return IsSearchCommand(p.spec()) && Sharded(config) &&
+         !(s.st.forwarded && argv.back().starts_with(kShardRequestMark));
+}
+
 // Whether it waits for EXEC if it comes after MULTI.
 bool IsQueued(const Prepared& p) {
   if (p.kind != Prepared::Kind::kSession) return true;
@@ -57,7 +63,8 @@ Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   if (Refuse(s, p, argv)) return Outcome::kDone;
   if (s.queuing() && IsQueued(p)) return transactions_.Queue(s, p, argv);
   if (p.info->word != TransactionWord::kNone) return transactions_.Execute(s, p, argv);
-  if (p.kind == Prepared::Kind::kSession) return ExecuteOnSession(s, p, argv);
+  if (p.kind == Prepared::Kind::kSession || SearchesCluster(s, p, argv, parts_.loop->config()))
+    return ExecuteOnSession(s, p, argv);
   return p.kind == Prepared::Kind::kAllShards || p.info->script ? ExecuteUnit(s, p, argv) : ExecuteOnShard(s, p, argv);
 }
 
@@ -172,7 +179,7 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   const bool kills = (spec.flags & kFlagAllowBusy) != 0 && (spec.acl & kAclScripting) != 0;
   const WriteGate& gate = parts_.home->gate();
   // Clients of proxy-port use the data of the primaries, so it does not matter if this node's is loading or stale.
-  const bool exempt = kills || (s.st.proxied && p.info->locks != CommandLocks::kAll);
+  const bool exempt = kills || IsSearchCommand(spec) || (s.st.proxied && p.info->locks != CommandLocks::kAll);
   const RefusalKind refusal = gate.guard.any() && !exempt
                                   ? gate.CheckGuard(spec, WriteGate::Target::kNoShard, reply.writer())
                                   : RefusalKind::kNone;
@@ -184,6 +191,7 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   call.session = &s;
   s.last_spec = &spec;
   spec.run(call);
+  if (s.continued != nullptr) return responder_.Park(s, Park::kWorkers);
   parts_.meter->Show(spec, s.caller(), argv);
   const LogPoints points = parts_.executor->TakeObserved();
   if (s.park == Park::kDeferred) {

@@ -7,6 +7,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "node/api/refusals.h"
+#include "node/api/unsupported_commands.h"
 #include "node/runtime/loops.h"
 
 namespace skein::node {
@@ -175,6 +176,8 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
     refusal.Error(busy);
   } else if ((spec.flags & kFlagNoMulti) != 0) {
     refusal.Error("ERR Command not allowed inside a transaction");
+  } else if (IsSearchCommand(spec) && Sharded(config)) {
+    refusal.Error(kSearchSpansShards);
   } else if (const char* const crosses = CheckQueuedSelect(home_->topology(), t.db, spec, argv)) {
     refusal.Error(crosses);
   } else if (gate.Redirects(spec.flags, s.caller(), config, &refusal) ||

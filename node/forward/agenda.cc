@@ -37,7 +37,9 @@ void Agenda::Run() {
   for (size_t left = due_.size(); left > 0; --left) {
     ClientSession* const s = connections_->Find(due_.front());
     due_.Pop();
-    if (s != nullptr) static_cast<ScheduledRelay&>(*s->relay).Run();
+    if (s == nullptr) continue;
+    connections_->Continue(s->st.id);
+    if (s->relay != nullptr) static_cast<ScheduledRelay&>(*s->relay).Run();
   }
   // One at a time out of the list, because transmitting adds and removes others.
   for (size_t left = links_.size(); left > 0 && !links_.empty(); --left) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string_view>
 
-#include "node/api/unsupported_commands.h"
 #include "node/util/words.h"
 
 namespace skein::node {
@@ -103,7 +102,7 @@ CommandPolicy PolicyOfKeys(const CommandSpec& spec) {
 
 CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config) {
   if (spec.scope == Scope::kShard && spec.route == nullptr) return PolicyOfKeys(spec);
-  if (IsSearchCommand(spec)) return Refused(kSearchNeedsOneShard);
+  if (IsSearchCommand(spec)) return {Route::kLocal};
   const std::string_view name = spec.parent != nullptr ? spec.parent : spec.name;
   const std::string_view subcommand = spec.parent != nullptr ? spec.name : "";
   // With shared state, one node makes these changes for the whole cluster.

@@ -79,6 +79,11 @@ void Forwarder::AwaitOwners(uint64_t client_id, const Loop::ReplyHold& hold) {
     static_cast<ProxyClient&>(*s->relay).queue().AwaitOwners(&receipts_, hold);
 }
 
+const PeerCalls& Forwarder::peer_calls() {
+  if (!std::exchange(has_called_peers_, true)) OnTopology();
+  return peer_calls_;
+}
+
 // ---- The loop's turn
 
 void Forwarder::Transmit() {
@@ -96,7 +101,7 @@ void Forwarder::TransmitAndResume() {
 }
 
 void Forwarder::OnTopology() {
-  if (context_.loop->config().proxy_port == 0 || context_.node->starting() || !peers_->Refresh()) return;
+  if (!is_entry() || context_.node->starting() || !peers_->Refresh()) return;
   if (peers_->TakeDeparture()) {
     // The clients reconnect, and their load balancer chooses a node that is still a member.
     for (ClientSession* s : context_.connections->sessions()) {
@@ -115,7 +120,7 @@ void Forwarder::Tick() {
   const int64_t elapsed_ms = now - std::exchange(ticked_ms_, now);
   for (InboundLink* const link : Accepted()) link->Tick(elapsed_ms);
   receipts_.Tick(now);
-  if (context_.loop->config().proxy_port == 0) return;
+  if (!is_entry()) return;
   NoteAlive();
   if (context_.stalls.IsOpen(now)) CloseDepartedClients();
   OnTopology();

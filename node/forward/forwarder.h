@@ -13,6 +13,7 @@
 #include "node/forward/agenda.h"
 #include "node/forward/forward_context.h"
 #include "node/forward/inquiry.h"
+#include "node/forward/peer_calls.h"
 #include "node/forward/receipts.h"
 
 namespace skein::node {
@@ -29,6 +30,7 @@ class Forwarder final : public ForwardHandler {
   void OnArrive(ClientSession& s) override;
   // See Loop.
   void AwaitOwners(uint64_t client_id, const Loop::ReplyHold& hold);
+  const PeerCalls& peer_calls();
 
   bool has_work() const { return agenda_.has_work(); }
   // Sends the pending frames and replies.
@@ -50,6 +52,7 @@ class Forwarder final : public ForwardHandler {
   void Stop();
 
  private:
+  bool is_entry() const { return context_.loop->config().proxy_port != 0 || has_called_peers_; }
   void Transmit();
   void TransmitAndResume();
   void CloseDepartedClients();
@@ -63,6 +66,8 @@ class Forwarder final : public ForwardHandler {
   Receipts receipts_;
   std::unique_ptr<Peers> peers_;
   Inquiries inquiries_{&context_};
+  PeerCalls peer_calls_{&context_};
+  bool has_called_peers_ = false;
   std::vector<uint64_t> accepted_;  // sessions; some may have ended or moved
   int64_t ticked_ms_ = 0, swept_ms_ = 0;
   uint64_t config_version_ = 0;

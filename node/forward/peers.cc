@@ -170,7 +170,8 @@ void Peers::Fail(Peer& peer, std::string_view why) {
   peer.dialer.reset();
   peer.link = nullptr;
   if (std::exchange(peer.failure, std::string(why)) == why || context_->loop->draining()) return;
-  LOG(WARNING) << "proxy-port cannot forward commands to " << peer.address << ": " << why;
+  LOG(WARNING) << (context_->loop->config().proxy_port != 0 ? "proxy-port" : "search") << " cannot forward commands to "
+               << peer.address << ": " << why;
 }
 
 void Peers::OnProven(OutboundLink& link) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "node/api/database_choice.h"
+#include "node/api/unsupported_commands.h"
 #include "node/forward/proxy_client.h"
 #include "node/shards/shard_work.h"
 
@@ -88,6 +89,7 @@ const char* ProxyClient::CheckQueued(const Command& c) const {
 }
 
 Outcome ProxyClient::Queue(const Command& c) {
+  if (IsSearchCommand(c.spec)) return Refuse(c, kSearchSpansShards);
   if (const char* const error = CheckQueued(c)) return Refuse(c, error);
   const bool write = HasEffect(c.spec) && (c.spec.scope != Scope::kSession || c.p.info->publishes);
   if (c.p.kind == Prepared::Kind::kCrossSlot) {

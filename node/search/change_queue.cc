@@ -11,7 +11,7 @@ void ChangeBatch::Prepare() {
 
 void ChangeQueue::Push(const DefinitionPtr& definition, std::span<IndexChange> changes) {
   constexpr size_t kBatchChanges = 64, kBatchBytes = size_t{256} << 10;
-  if (captured_.empty() || captured_.back().definition != definition ||
+  if (captured_.empty() || last_ended_ == last_pushed_ || captured_.back().definition != definition ||
       captured_.back().counts.changes >= kBatchChanges || captured_.back().counts.bytes >= kBatchBytes) {
     captured_.push_back({++last_pushed_, definition});
   }
@@ -40,6 +40,12 @@ ChangeBatch ChangeQueue::BeginPreparing() {
 void ChangeQueue::EndPreparing(ChangeBatch batch) {
   preparing_ = false;
   prepared_.push_back(std::move(batch));
+}
+
+std::vector<ChangeBatch> ChangeQueue::BeginApplying(uint64_t up_to) {
+  std::vector<ChangeBatch> batches;
+  for (; can_apply(up_to); prepared_.pop_front()) batches.push_back(std::move(prepared_.front()));
+  return batches;
 }
 
 void ChangeQueue::EndApplying(std::span<const ChangeBatch> batches) {

@@ -53,6 +53,8 @@ class ChangeQueue {
 
   // Moves from the changes of one record, even if the queue is full.
   void Push(const DefinitionPtr& definition, std::span<IndexChange> changes);
+  // The next record begins a new batch.
+  void EndBatch() { last_ended_ = last_pushed_; }
   uint64_t last_pushed() const { return last_pushed_; }
   uint64_t last_applied() const { return last_applied_; }
   // Everything that has been pushed but not yet applied.
@@ -63,15 +65,15 @@ class ChangeQueue {
   bool can_prepare() const { return !preparing_ && !captured_.empty(); }
   ChangeBatch BeginPreparing();
   void EndPreparing(ChangeBatch batch);
-  bool can_apply() const { return !prepared_.empty(); }
-  std::vector<ChangeBatch> BeginApplying() { return std::exchange(prepared_, {}); }
+  bool can_apply(uint64_t up_to) const { return !prepared_.empty() && prepared_.front().number <= up_to; }
+  std::vector<ChangeBatch> BeginApplying(uint64_t up_to);
   void EndApplying(std::span<const ChangeBatch> batches);
 
  private:
   std::deque<ChangeBatch> captured_;
-  std::vector<ChangeBatch> prepared_;
+  std::deque<ChangeBatch> prepared_;
   bool preparing_ = false;
-  uint64_t last_pushed_ = 0, last_applied_ = 0;
+  uint64_t last_pushed_ = 0, last_ended_ = 0, last_applied_ = 0;
   ChangeCounts pending_;
 };
 

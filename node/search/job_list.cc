@@ -5,6 +5,7 @@ namespace skein::node {
 JobList::Ticket JobList::Add(SearchJobPtr job, uint64_t batch) {
   const bool loads = job->loads_documents();
   loading_ += loads ? 1 : 0;
+  if (job->pinned()) pinned_.insert(last_ticket_ + 1);
   jobs_.emplace(++last_ticket_, Listed{.job = std::move(job), .batch = batch, .loads_documents = loads});
   return last_ticket_;
 }
@@ -16,6 +17,7 @@ JobList::Ticket JobList::AddWaiter(SearchJobPtr job) {
 
 void JobList::Remove(Ticket ticket) {
   waiters_.erase(ticket);
+  pinned_.erase(ticket);
   const auto removed = jobs_.extract(ticket);
   if (removed.empty()) return;
   loading_ -= removed.mapped().loads_documents ? 1 : 0;
@@ -34,6 +36,7 @@ const std::pair<const JobList::Ticket, JobList::Listed>* JobList::Next() const {
 
 void JobList::BeginReading(Ticket ticket, uint64_t applied_batch) {
   last_started_ = ticket;
+  pinned_.erase(ticket);
   Listed& listed = jobs_.at(ticket);
   listed.reading = true;
   listed.read_batch = applied_batch;

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "absl/functional/function_ref.h"
@@ -36,6 +37,8 @@ class JobList {
   const std::pair<const Ticket, Listed>* Next() const;
   void BeginReading(Ticket ticket, uint64_t applied_batch);
   void EndStep(Ticket ticket, bool large);
+  // The last batch that may be applied before another job has begun to read.
+  uint64_t batch_limit() const { return pinned_.empty() ? UINT64_MAX : jobs_.at(*pinned_.begin()).batch; }
   size_t large() const { return large_; }
 
   bool any_loads_documents() const { return loading_ != 0; }
@@ -52,6 +55,7 @@ class JobList {
  private:
   std::map<Ticket, Listed> jobs_;
   std::map<Ticket, SearchJobPtr> waiters_;
+  std::set<Ticket> pinned_;  // until they begin to read
   Ticket last_ticket_ = 0, last_started_ = 0;
   size_t loading_ = 0, large_ = 0;
 };

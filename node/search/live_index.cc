@@ -130,7 +130,7 @@ void LiveIndex::RunUnlocked(absl::FunctionRef<void()> work) {
 }
 
 bool LiveIndex::WantsToWrite() const {
-  return queue_.can_apply() || (phase_.needs_maintenance && phase_.next_lane == phase_.lanes);
+  return queue_.can_apply(jobs_.batch_limit()) || (phase_.needs_maintenance && phase_.next_lane == phase_.lanes);
 }
 
 LiveIndex::Task LiveIndex::NextTask() const {
@@ -160,7 +160,7 @@ void LiveIndex::RunTask(Task task) {
 
 void LiveIndex::Write() {
   writing_ = true;
-  std::vector<ChangeBatch> batches = queue_.BeginApplying();
+  std::vector<ChangeBatch> batches = queue_.BeginApplying(jobs_.batch_limit());
   const Phase ended = std::exchange(phase_, {});
   const bool closed = closed_;
   Phase next;
@@ -200,6 +200,7 @@ void LiveIndex::Plan() {
 
 LiveIndex::Ticket LiveIndex::Submit(SearchJobPtr job) {
   const storage::MutexLock lock(&mutex_);
+  if (job->pinned()) queue_.EndBatch();
   const Ticket ticket = jobs_.Add(std::move(job), queue_.last_pushed());
   Settle();
   return ticket;
@@ -275,7 +276,7 @@ void LiveIndex::ReadNow(absl::FunctionRef<void(const search::Index&)> read) {
     } else {
       jobs_.RestartUnstarted();
       jobs_.InterruptIf(SearchJob::Interruption::kRestart, [](const auto& listed) { return listed.reading; });
-      task_ended_.Wait(&mutex_);
+      if (NextTask() == Task::kNone) task_ended_.Wait(&mutex_);
     }
   }
   BeginReading();
@@ -311,6 +312,7 @@ void LiveIndex::Tick(SearchClock::time_point now) {
     jobs_.InterruptIf(SearchJob::Interruption::kDelaysWrites, [&](const JobList::Listed& listed) {
       return (blocked && listed.reading) || (retained && listed.arrived < long_ago);
     });
+    if (jobs_.batch_limit() == queue_.last_applied()) jobs_.RestartUnstarted();
   }
   Settle();
 }

@@ -64,6 +64,10 @@ class SearchJob {
   // The request's own timeout, if it has one. Zero means none.
   virtual std::optional<uint64_t> timeout_ms() const { return std::nullopt; }
   virtual bool loads_documents() const { return false; }
+  // Whether the job must not see any change that follows its submission.
+  virtual bool pinned() const { return false; }
+  // Whether the job has to start again instead of replying. The caller holds the locks of all storage shards.
+  virtual bool IsOutdated() const { return false; }
   // Call it before the job is shared. `wake` makes the client's command run again.
   void Schedule(SearchClock::time_point deadline, std::function<void()> wake);
 
@@ -76,6 +80,12 @@ class SearchJob {
   bool delivered() const { return delivered_; }
   // Only a few large jobs may run at once, and a loop does not free them.
   bool large() const { return budget_.memory() > (size_t{1} << 20); }
+  // Copies the content of a document, and charges it to `memory`. Returns nothing if it is gone or has expired.
+  std::optional<search::aggregate::Content> LoadContent(const search::aggregate::ContentRequest& request,
+                                                        const storage::Entry* entry, search::QueryMemory& memory);
+  // The same for a document that the job has matched. Its absence fails the job.
+  search::aggregate::Content LoadMatch(const search::aggregate::ContentRequest& request, const storage::Entry* entry,
+                                       search::QueryMemory& memory);
 
   // ---- Any thread
   SearchClock::time_point deadline() const { return deadline_; }
@@ -94,12 +104,7 @@ class SearchJob {
   virtual size_t reply_rows() const = 0;
   virtual void Write(search::reply::Sink& out) = 0;
 
-  // Copies the content of a document, and charges it to `memory`. Returns nothing if it is gone or has expired.
-  std::optional<search::aggregate::Content> LoadContent(const search::aggregate::ContentRequest& request,
-                                                        const storage::Entry* entry, search::QueryMemory& memory);
-  // The same for a document that the job has matched. Its absence fails the job.
-  search::aggregate::Content LoadMatch(const search::aggregate::ContentRequest& request, const storage::Entry* entry,
-                                       search::QueryMemory& memory);
+  void Advance(Step next);
 
   const Options options_;
   search::QueryBudget budget_;
@@ -107,7 +112,6 @@ class SearchJob {
 
  private:
   absl::Status CheckInterruption();
-  void Advance(Step next);
 
   Step next_;
   bool renders_ = false;  // The reply is long, so a worker writes it into `rendered_`.

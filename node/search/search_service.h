@@ -50,8 +50,8 @@ class SearchService final : public ShardIndexes {
   SearchWorkers& workers() { return workers_; }
   SearchCursors& cursors() { return cursors_; }
   const Resume& resume() const { return resume_; }
-  // Whether an index has ever existed.
-  bool used() const { return used_.load(std::memory_order_relaxed); }
+  // Whether an index has ever existed, or the workers have been started for an entry.
+  bool used() const { return used_.load(std::memory_order_relaxed) || workers_.threads() != 0; }
 
   // ---- On a loop
   bool HasBackfillWork(uint32_t shard) const { return feeds_[shard]->has_work(); }

@@ -131,6 +131,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
     survey_.AskWithHold(call, part, whole);
   }
   void AwaitOwners(uint64_t client_id, const ReplyHold& hold) override { forwarder_.AwaitOwners(client_id, hold); }
+  const PeerCalls& peer_calls() override { return forwarder_.peer_calls(); }
   void Wait(Call& call, const WaitFor& what) override { waits_.Wait(call, what); }
   bool Unblock(uint64_t client_id, bool with_error) override;
   void DiscardTransaction(Session& s) override { dispatcher_.transactions().Discard(static_cast<ClientSession&>(s)); }

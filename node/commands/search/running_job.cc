@@ -41,26 +41,54 @@ class StoredDocuments final : public DocumentSource {
   BeforeImage image_;
 };
 
-// The session holds this until the command has been answered or refused, or the client has gone.
-struct RunningJob final : Continuation {
+class RunningJob final : public SearchContinuation {
+ public:
   RunningJob(const SearchCall& context, LiveIndexPtr index, LiveIndex::Ticket ticket, SearchJobPtr job)
-      : workers(context.service.workers()),
-        began(context.began),
-        index(std::move(index)),
-        ticket(ticket),
-        job(std::move(job)) {}
+      : SearchContinuation(context),
+        workers_(context.service.workers()),
+        index_(std::move(index)),
+        ticket_(ticket),
+        job_(std::move(job)) {}
   ~RunningJob() override {
-    job->Interrupt(SearchJob::Interruption::kAbandoned);
-    index->Finish(ticket);
-    // The task does nothing but destroy the job.
-    if (!job->with_loop() || job->large()) workers.Submit(SearchWorkers::Kind::kIndexing, [job = std::move(job)] {});
+    index_->Finish(ticket_);
+    DiscardJob(workers_, std::move(job_));
   }
 
-  SearchWorkers& workers;
-  const SearchClock::time_point began;
-  const LiveIndexPtr index;
-  const LiveIndex::Ticket ticket;
-  SearchJobPtr job;
+  Progress Continue(SearchCall& context) override {
+    using enum SearchJob::Interruption;
+    const bool ready = Advance(context);
+    // This must follow the loading, because an interrupted job loses the earlier values of its documents.
+    const SearchJob::Interruption interruption = job_->interruption();
+    if (interruption == kNone && !ready) return Progress::kWaiting;
+    if (interruption == kRestart || (interruption == kNone && job_->IsOutdated())) return Progress::kRestart;
+    ReplyWriter* const reply = context.call.reply;
+    if (interruption == kNone) job_->Reply(reply);
+    if (interruption == kTimeout) reply->Error(TextOf(QueryTimeoutError(context, index_->backfill())));
+    if (interruption == kDelaysWrites) {
+      context.service.CountTimeout();
+      reply->Error("Timeout limit was reached: the query had delayed writes to its index for a second");
+    }
+    return Progress::kReplied;
+  }
+
+ private:
+  // Returns whether the job is ready to reply.
+  bool Advance(const SearchCall& context) {
+    using enum SearchJob::Step;
+    if (!job_->with_loop() || job_->interruption() != SearchJob::Interruption::kNone) return false;
+    if (job_->next() == kLoad) {
+      StoredDocuments documents(context.service.shards(), index_.get(), ticket_);
+      job_->Load(documents);
+    }
+    if (job_->next() == kReply) return true;
+    job_->next() == kLoad ? job_->PassToLoop() : index_->Continue(ticket_, job_);
+    return false;
+  }
+
+  SearchWorkers& workers_;
+  const LiveIndexPtr index_;
+  const LiveIndex::Ticket ticket_;
+  SearchJobPtr job_;
 };
 
 SearchClock::time_point DeadlineAfter(const SearchCall& context, uint64_t timeout_ms) {
@@ -72,36 +100,9 @@ SearchClock::time_point DeadlineOfJob(const SearchCall& context, const SearchJob
   return DeadlineAfter(context, job.timeout_ms().value_or(context.call.config->search_timeout));
 }
 
-void ScheduleOnWorkers(const SearchCall& context, SearchJob& job) {
-  job.Schedule(DeadlineOfJob(context, job), [&resume = context.service.resume(), loop = context.call.loop->index(),
-                                             client = context.call.caller.client_id] { resume(loop, client); });
-}
-
 std::string DescribeBackfill(const BackfillSummary& backfill) {
   return fmt::format("the index is being built, and is {}% complete",
                      100 * backfill.scanned / std::max<uint64_t>(1, backfill.total));
-}
-
-absl::Status QueryTimeoutError(const SearchCall& context, const LiveIndex& index) {
-  context.service.CountTimeout();
-  const BackfillSummary backfill = index.backfill();
-  return absl::DeadlineExceededError(
-      "Timeout limit was reached: " +
-      (backfill.running ? DescribeBackfill(backfill) : "narrow the query, or raise TIMEOUT or search-timeout"));
-}
-
-// Returns whether the job is ready to reply.
-bool AdvanceJob(const SearchCall& context, const RunningJob& running) {
-  using enum SearchJob::Step;
-  SearchJob& job = *running.job;
-  if (!job.with_loop() || job.interruption() != SearchJob::Interruption::kNone) return false;
-  if (job.next() == kLoad) {
-    StoredDocuments documents(context.service.shards(), running.index.get(), running.ticket);
-    job.Load(documents);
-  }
-  if (job.next() == kReply) return true;
-  job.next() == kLoad ? job.PassToLoop() : running.index->Continue(running.ticket, running.job);
-  return false;
 }
 
 }  // namespace
@@ -114,7 +115,7 @@ absl::Status StartJob(SearchCall& context, const LiveIndexPtr& index, SearchJobP
     return status;
   }
   if (absl::Status status = context.RequireWorkers(); !status.ok()) return status;
-  ScheduleOnWorkers(context, *job);
+  ScheduleJob(context, *job);
   const LiveIndex::Ticket ticket = index->Submit(job);
   context.client.continuation() = std::make_unique<RunningJob>(context, index, ticket, std::move(job));
   return absl::OkStatus();
@@ -129,7 +130,7 @@ absl::Status AwaitBackfill(SearchCall& context, const LiveIndexPtr& index, Searc
   }
   if (context.immediate())
     return absl::UnavailableError("TRYAGAIN A transaction or script cannot wait: " + DescribeBackfill(backfill));
-  ScheduleOnWorkers(context, *job);
+  ScheduleJob(context, *job);
   const LiveIndex::Ticket ticket = index->AwaitBackfill(job);
   context.client.continuation() = std::make_unique<RunningJob>(context, index, ticket, std::move(job));
   return absl::OkStatus();
@@ -143,27 +144,26 @@ absl::Status RunJobNow(SearchCall& context, LiveIndex& index, SearchJob& job) {
   if (job.next() == kRead) index.ReadNow([&job](const search::Index& content) { job.Read(content); });
   StoredDocuments documents(context.service.shards());
   while (job.next() != kReply) job.next() == kLoad ? job.Load(documents) : job.Compute();
-  return job.interruption() == SearchJob::Interruption::kNone ? absl::OkStatus() : QueryTimeoutError(context, index);
+  return job.interruption() == SearchJob::Interruption::kNone ? absl::OkStatus()
+                                                              : QueryTimeoutError(context, index.backfill());
 }
 
-bool ContinueJob(SearchCall& context) {
-  using enum SearchJob::Interruption;
-  std::unique_ptr<Continuation>& continuation = context.client.continuation();
-  if (continuation == nullptr) return false;
-  const auto& running = static_cast<const RunningJob&>(*continuation);
-  const bool ready = AdvanceJob(context, running);
-  // This must follow the loading, because an interrupted job loses the earlier values of its documents.
-  const SearchJob::Interruption interruption = running.job->interruption();
-  if (interruption == kNone && !ready) return true;
-  ReplyWriter* const reply = context.call.reply;
-  if (interruption == kNone) running.job->Reply(reply);
-  if (interruption == kTimeout) reply->Error(TextOf(QueryTimeoutError(context, *running.index)));
-  if (interruption == kDelaysWrites)
-    reply->Error("TRYAGAIN The query was stopped, because it had delayed writes to its index for a second");
-  context.began = running.began;
-  context.restarted = interruption == kRestart;
-  continuation.reset();
-  return !context.restarted;
+void ScheduleJob(const SearchCall& context, SearchJob& job) {
+  job.Schedule(DeadlineOfJob(context, job), [&resume = context.service.resume(), loop = context.call.loop->index(),
+                                             client = context.call.caller.client_id] { resume(loop, client); });
+}
+
+void DiscardJob(SearchWorkers& workers, SearchJobPtr job) {
+  job->Interrupt(SearchJob::Interruption::kAbandoned);
+  // The task does nothing but destroy the job.
+  if (!job->with_loop() || job->large()) workers.Submit(SearchWorkers::Kind::kIndexing, [job = std::move(job)] {});
+}
+
+absl::Status QueryTimeoutError(const SearchCall& context, const BackfillSummary& backfill) {
+  context.service.CountTimeout();
+  return absl::DeadlineExceededError(
+      "Timeout limit was reached: " +
+      (backfill.running ? DescribeBackfill(backfill) : "narrow the query, or raise TIMEOUT or search-timeout"));
 }
 
 }  // namespace skein::node

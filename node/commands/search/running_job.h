@@ -14,8 +14,13 @@ absl::Status StartJob(SearchCall& context, const LiveIndexPtr& index, SearchJobP
 absl::Status AwaitBackfill(SearchCall& context, const LiveIndexPtr& index, SearchJobPtr job);
 // Runs all steps of the job except its reply, on this thread.
 absl::Status RunJobNow(SearchCall& context, LiveIndex& index, SearchJob& job);
-// Returns false if the command has to start from the beginning, because it has no job or that has been restarted.
-bool ContinueJob(SearchCall& context);
+
+// Gives the job its deadline, and lets it wake the client's command.
+void ScheduleJob(const SearchCall& context, SearchJob& job);
+// Ends the job, and frees it on a worker if that may take long.
+void DiscardJob(SearchWorkers& workers, SearchJobPtr job);
+// Counts a timeout, and returns its error.
+absl::Status QueryTimeoutError(const SearchCall& context, const BackfillSummary& backfill);
 
 }  // namespace skein::node
 

@@ -9,12 +9,17 @@
 namespace skein::node {
 namespace {
 
-// An index spans the storage shards, so all the work is done where other commands merge their parts.
+// An index spans the storage shards, so all the work is done where other commands merge their parts. The dispatcher
+// runs an entry like a command on the session, without a shard.
 template <absl::Status (*kCommand)(SearchCall&)>
 constexpr CommandSpec OnIndexes(const char* name, int arity, uint32_t flags, uint32_t acl = 0) {
-  return OnAllShards(
-      name, arity, flags, kAclSearch | acl, [](Call&) {},
-      [](Call& call, std::span<const std::string_view>) { SearchCall::Run(call, kCommand); });
+  const auto run = [](Call& call) {
+    if (call.shard == nullptr) SearchCall::Run(call, kCommand, /*as_entry=*/true);
+  };
+  const auto merge = [](Call& call, std::span<const std::string_view>) {
+    SearchCall::Run(call, kCommand, /*as_entry=*/false);
+  };
+  return OnAllShards(name, arity, flags, kAclSearch | acl, run, merge);
 }
 
 constexpr CommandSpec kSearchCommands[] = {
@@ -30,7 +35,7 @@ constexpr CommandSpec kSearchCommands[] = {
     OnIndexes<FtDropIndex>("ft.dropindex", -2, kFlagWrite, kAclDangerous),
     OnIndexes<FtInfo>("ft.info", -2, kFlagReadonly),
     OnIndexes<FtSearch>("ft.search", -3, kFlagReadonly),
-    OnIndexes<FtTagVals>("ft.tagvals", 3, kFlagReadonly, kAclDangerous),
+    OnIndexes<FtTagVals>("ft.tagvals", -3, kFlagReadonly, kAclDangerous),
 };
 
 }  // namespace

@@ -1,114 +1,201 @@
 // FT.AGGREGATE and FT.CURSOR.
-#include <algorithm>
 #include <memory>
 #include <optional>
+#include <set>
+#include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
+#include "node/commands/search/aggregation.h"
+#include "node/commands/search/cluster_job.h"
+#include "node/commands/search/cursor_relay.h"
 #include "node/commands/search/running_job.h"
 #include "node/commands/search/search.h"
-#include "storage/search/aggregate/scan.h"
+#include "node/commands/search/shard_job.h"
 #include "storage/search/index/reader.h"
-#include "storage/search/reply/aggregate_reply.h"
 
 namespace skein::node {
 namespace {
 
-namespace aggregate = search::aggregate;
+bool ReadsKeys(const aggregate::Plan& plan) { return !plan.load.empty() || !plan.output->content.empty(); }
 
-// Loads and writes the rows of one reply. If that is not delivered, it closes the cursor, which would now have a gap.
+// ---- Alone
+
 class PageJob : public SearchJob {
  public:
-  PageJob(SearchCall& context, uint64_t index, bool has_cursor, Step first)
-      : SearchJob(context.JobOptions(), first),
-        cursors_(context.service.cursors()),
-        owner_{index, context.user_name()},
-        has_cursor_(has_cursor) {}
-  ~PageJob() override {
-    if (page_.id == 0 || delivered()) return;
-    cursors_.With([this](auto& table, int64_t now) { table.Erase(owner_, page_.id, now).IgnoreError(); });
-  }
+  PageJob(const SearchCall& context, const FoundIndex& index, Step first)
+      : SearchJob(context.JobOptions(), first), page(context, index, this, budget_) {}
 
-  Step SetPage(absl::StatusOr<aggregate::CursorPage> page) {
-    budget_.Fail(page.status());
-    if (!page.ok()) return Step::kReply;
-    page_ = *std::move(page);
-    if (!held_.Add(page_.result.memory()) || page_.result.output->content.empty()) return Step::kReply;
-    contents_.reserve(reply_rows());
-    return Step::kLoad;
-  }
+  ResultPage page;
 
  protected:
   Step OnLoad(DocumentSource& documents) override {
-    const aggregate::ContentRequest& request = page_.result.output->content;
-    while (!request.empty() && contents_.size() < reply_rows() && budget_.ok()) {
+    while (const aggregate::DocumentRef* const document = page.NextUnloaded()) {
       if (!documents.HasTime()) return Step::kLoad;
-      const aggregate::DocumentRef& document = page_.result.rows[contents_.size()].document;
-      contents_.push_back(LoadContent(request, documents.Find(document.key, document.slot), held_));
+      page.AddContent(LoadContent(page.wanted(), documents.Find(document->key, document->slot), held_));
     }
     return Step::kReply;
   }
 
-  SearchCursors& cursors_;
-  const aggregate::CursorOwner owner_;
-
  private:
-  size_t reply_rows() const override { return page_.result.rows.size(); }
-  void Write(search::reply::Sink& out) override {
-    has_cursor_ ? search::reply::WriteCursorPage(page_, contents_, out)
-                : search::reply::WriteAggregate(page_.result, contents_, out);
-  }
-
-  const bool has_cursor_;
-  aggregate::CursorPage page_;
-  std::vector<std::optional<aggregate::Content>> contents_;
+  size_t reply_rows() const override { return page.rows().size(); }
+  void Write(search::reply::Sink& out) override { page.Write(out); }
 };
 
 class AggregateJob final : public PageJob {
  public:
-  AggregateJob(SearchCall& context, uint64_t index, aggregate::Request request)
-      : PageJob(context, index, request.cursor.has_value(), Step::kRead), request_(std::move(request)) {}
+  AggregateJob(const SearchCall& context, const FoundIndex& index, aggregate::Request request)
+      : PageJob(context, index, Step::kRead), request_(std::move(request)) {}
 
   std::optional<uint64_t> timeout_ms() const override { return request_.timeout_ms; }
-  bool loads_documents() const override {
-    return !request_.plan.load.empty() || !request_.plan.output->content.empty();
-  }
+  bool loads_documents() const override { return ReadsKeys(request_.plan); }
 
  private:
   Step OnRead(const search::Index& index) override {
-    pipeline_.emplace(request_, budget_);
-    scan_.emplace(*pipeline_, search::QueryContext{search::IndexReader(index, options_.now), budget_});
+    feed_.emplace(request_, search::QueryContext{search::IndexReader(index, options_.now), budget_});
     return Step::kCompute;
   }
   Step OnLoad(DocumentSource& documents) override {
-    constexpr size_t kRowsPerBatch = 256;
-    if (!scan_.has_value()) return PageJob::OnLoad(documents);
-    while (batch_.size() < std::min(kRowsPerBatch, scan_->unloaded()) && budget_.ok() && documents.HasTime()) {
-      const aggregate::DocumentRef& document = scan_->document(batch_.size());
-      batch_.push_back(LoadMatch(request_.plan.load, documents.Find(document.key, document.slot), batch_memory_));
-    }
+    if (!feed_.has_value()) return PageJob::OnLoad(documents);
+    feed_->Load(*this, documents);
     return Step::kCompute;
   }
   Step OnCompute() override {
-    batch_memory_.Set(0);
-    scan_->Supply(batch_);
-    batch_.clear();
-    if (scan_->unloaded() != 0) return Step::kLoad;
-    scan_.reset();
-    absl::StatusOr<aggregate::Result> result = std::move(*pipeline_).Finish();
-    pipeline_.reset();
-    if (!result.ok()) return SetPage(result.status());
-    if (!request_.cursor.has_value()) return SetPage(aggregate::CursorPage{*std::move(result)});
-    return SetPage(cursors_.With(
-        [&](auto& table, int64_t now) { return table.Open(owner_, *std::move(result), *request_.cursor, now); }));
+    if (!feed_->Supply()) return Step::kLoad;
+    page.Open(std::move(feed_->pipeline()).Finish(), request_.cursor);
+    feed_.reset();
+    return page.NextUnloaded() != nullptr ? Step::kLoad : Step::kReply;
   }
 
   const aggregate::Request request_;
-  std::optional<aggregate::Pipeline> pipeline_;
-  std::optional<aggregate::Scan> scan_;  // until all matches have entered the pipeline
-  std::vector<aggregate::Content> batch_;
-  search::QueryMemory batch_memory_{budget_};
+  std::optional<MatchFeed> feed_;
 };
+
+// ---- As an owner
+
+class ShardAggregateJob final : public ShardJob {
+ public:
+  ShardAggregateJob(const SearchCall& context, aggregate::Request request)
+      : ShardJob(context), request_(std::move(request)) {}
+
+  bool loads_documents() const override { return !wants_statistics() && ReadsKeys(request_.plan); }
+
+ private:
+  Step Evaluate(const search::Index& /*index*/, const search::QueryContext& context) override {
+    if (wants_statistics()) return AnswerWithStatistics(request_.query, context);
+    feed_.emplace(request_, context);
+    return Step::kCompute;
+  }
+  Step OnLoad(DocumentSource& documents) override {
+    if (!feed_.has_value()) return ShardJob::OnLoad(documents);
+    feed_->Load(*this, documents);
+    return Step::kCompute;
+  }
+  Step OnCompute() override {
+    if (!feed_->Supply()) return Step::kLoad;
+    const aggregate::ContentRequest& wanted = request_.plan.output->content;
+    absl::StatusOr<std::string> part = feed_->pipeline().EncodePart();
+    std::vector<aggregate::DocumentRef> documents;
+    // The entry asks for the content of a cursor page by page.
+    if (!wanted.empty() && !request_.cursor.has_value()) documents = feed_->pipeline().DocumentsOfPart();
+    feed_.reset();
+    return Answer(std::move(part), wanted, std::move(documents));
+  }
+
+  const aggregate::Request request_;
+  std::optional<MatchFeed> feed_;
+};
+
+// ---- As the entry
+
+class ClusterPageJob : public ClusterJob {
+ public:
+  ClusterPageJob(const SearchCall& context, const FoundIndex& index, bool needs_statistics)
+      : ClusterJob(context, *index.definition, needs_statistics), page_(context, index, this, budget_) {}
+  ClusterPageJob(const SearchCall& context, const FoundIndex& index, aggregate::CursorPage page)
+      : ClusterJob(context, *index.definition), page_(context, index, this, budget_), known_cursor_(page.id) {
+    page_.Set(std::move(page));
+    AskForContent();
+  }
+
+  // The client must find its cursor closed as soon as it has the error.
+  void OnAbandoned() const override { page_.CloseCursor(known_cursor_); }
+
+ protected:
+  void AskForContent() {
+    question_.phase = ShardRequest::Phase::kContent;
+    question_.slots.clear();
+    if (page_.NextUnloaded() == nullptr) return;
+    question_.parameters = page_.wanted().Encode();
+    std::set<uint16_t> slots;
+    for (const aggregate::Row& row : page_.rows()) {
+      question_.keys.push_back(row.document.key);
+      slots.insert(row.document.slot);
+    }
+    for (const uint16_t slot : slots) AppendSlotRun(slot, slot + 1, &question_.slots);
+  }
+  Step Merge(std::span<const ShardAnswer> /*answers*/) override {
+    while (const aggregate::DocumentRef* const document = page_.NextUnloaded())
+      page_.AddContent(ContentOf(document->key, page_.wanted()));
+    return Step::kReply;
+  }
+
+  ResultPage page_;
+
+ private:
+  size_t reply_rows() const override { return page_.rows().size(); }
+  void Write(search::reply::Sink& out) override {
+    out.set_warning(warning_);
+    page_.Write(out);
+  }
+
+  const uint64_t known_cursor_ = 0;
+};
+
+class ClusterAggregateJob final : public ClusterPageJob {
+ public:
+  ClusterAggregateJob(const SearchCall& context, const FoundIndex& index, aggregate::Request request)
+      : ClusterPageJob(context, index, request.NeedsStatistics()), request_(std::move(request)) {}
+
+  std::optional<uint64_t> timeout_ms() const override { return request_.timeout_ms; }
+  bool is_query() const override { return true; }
+  bool can_warn() const override { return !request_.cursor.has_value(); }
+  bool merges_quickly() const override { return false; }
+
+ private:
+  Step Merge(std::span<const ShardAnswer> answers) override {
+    if (question_.phase == ShardRequest::Phase::kContent) return ClusterPageJob::Merge(answers);
+    aggregate::Pipeline pipeline(request_, budget_);
+    for (const ShardAnswer& each : answers) budget_.Fail(pipeline.MergePart(each.reply.answer));
+    page_.Open(std::move(pipeline).Finish(), request_.cursor);
+    if (!request_.cursor.has_value() || page_.NextUnloaded() == nullptr) return ClusterPageJob::Merge(answers);
+    AskForContent();
+    return Step::kLoad;
+  }
+
+  const aggregate::Request request_;
+};
+
+absl::Status RunOnOwnCursor(SearchCall& context, const FoundIndex& index, const aggregate::CursorRequest& request) {
+  const aggregate::CursorOwner owner = context.CursorOwnerFor(index);
+  SearchCursors& cursors = context.service.cursors();
+  if (request.erase) {
+    absl::Status erased = cursors.With([&](auto& table, int64_t now) { return table.Erase(owner, request.id, now); });
+    if (erased.ok()) context.call.reply->Ok();
+    return erased;
+  }
+  auto page = cursors.With([&](auto& table, int64_t now) { return table.Read(owner, request.id, request.count, now); });
+  if (!page.ok()) return page.status();
+  if (context.is_entry())
+    return StartClusterJob(context, std::make_shared<ClusterPageJob>(context, index, *std::move(page)));
+  // The rows have been computed, so the page needs neither the index nor a worker.
+  PageJob job(context, index, SearchJob::Step::kLoad);
+  job.page.Set(std::move(page));
+  absl::Status status = RunJobNow(context, *index.live, job);
+  if (status.ok()) job.Reply(context.call.reply);
+  return status;
+}
 
 }  // namespace
 
@@ -118,7 +205,11 @@ absl::Status FtAggregate(SearchCall& context) {
   auto request = aggregate::ParseRequest(*index->definition, context.call.argv.subspan(2));
   if (!request.ok()) return request.status();
   context.CountQuery(*index, request->query.dialect);
-  return StartJob(context, index->live, std::make_shared<AggregateJob>(context, index->id, *std::move(request)));
+  if (context.is_entry())
+    return StartClusterJob(context, std::make_shared<ClusterAggregateJob>(context, *index, *std::move(request)));
+  if (context.is_owner())
+    return StartJob(context, index->live, std::make_shared<ShardAggregateJob>(context, *std::move(request)));
+  return StartJob(context, index->live, std::make_shared<AggregateJob>(context, *index, *std::move(request)));
 }
 
 absl::Status FtCursor(SearchCall& context) {
@@ -126,20 +217,8 @@ absl::Status FtCursor(SearchCall& context) {
   if (!request.ok()) return request.status();
   const absl::StatusOr<FoundIndex> index = context.Find(request->index);
   if (!index.ok()) return index.status();
-  const aggregate::CursorOwner owner{index->id, context.user_name()};
-  SearchCursors& cursors = context.service.cursors();
-  if (request->erase) {
-    absl::Status erased = cursors.With([&](auto& table, int64_t now) { return table.Erase(owner, request->id, now); });
-    if (erased.ok()) context.call.reply->Ok();
-    return erased;
-  }
-  // The rows have been computed, so the page needs neither the index nor a worker.
-  PageJob job(context, index->id, /*has_cursor=*/true, SearchJob::Step::kLoad);
-  job.SetPage(
-      cursors.With([&](auto& table, int64_t now) { return table.Read(owner, request->id, request->count, now); }));
-  absl::Status status = RunJobNow(context, *index->live, job);
-  if (status.ok()) job.Reply(context.call.reply);
-  return status;
+  const absl::Status status = RunOnOwnCursor(context, *index, *request);
+  return absl::IsNotFound(status) && context.is_entry() ? RelayCursorCommand(context, request->id, status) : status;
 }
 
 }  // namespace skein::node

@@ -1,33 +1,59 @@
 #include "node/commands/search/search_call.h"
 
+#include <utility>
+
 #include "node/acl/access_control.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/refusals.h"
 #include "node/api/session.h"
 #include "node/api/unsupported_commands.h"
-#include "node/commands/search/running_job.h"
+#include "node/commands/search/shard_job.h"
+#include "node/commands/search/shared_indexes.h"
+#include "node/forward/peer_calls.h"
 #include "storage/base/address_space.h"
 
 namespace skein::node {
 
-void SearchCall::Run(Call& call, absl::Status (*command)(SearchCall&)) {
-  if (Sharded(*call.config)) return call.reply->Error(kSearchNeedsOneShard);
-  if (call.caller.db != 0) return call.reply->Error("ERR Search indexes exist only in database 0: use SELECT 0");
+void SearchCall::Run(Call& call, absl::Status (*command)(SearchCall&), bool as_entry) {
+  const bool sharded = Sharded(*call.config);
+  if (sharded && (call.caller.queued || call.caller.scripted)) return call.reply->Error(kSearchSpansShards);
+  if (call.caller.db != 0) return call.reply->Error(kSearchNeedsDatabase0);
   Session* const client = call.session != nullptr ? call.session : call.loop->FindSession(call.caller.client_id);
   if (client == nullptr) return call.reply->Error("ERR The client of this script has been closed");
   SearchService& service = *call.node->search();
   SearchCall context{call, service, *client, service.indexes()};
-  if (ContinueJob(context)) return;
-  service.CatchUp(*call.config);
-  if (const absl::Status status = command(context); !status.ok()) call.reply->Error(TextOf(status));
+  if (as_entry) {
+    auto shared = SharedIndexes(call);
+    const char* const refusal = shared.ok() ? call.loop->peer_calls().Refusal() : nullptr;
+    if (!shared.ok() || refusal != nullptr) {
+      client->continuation().reset();
+      return call.reply->Error(shared.ok() ? refusal : TextOf(shared.status()));
+    }
+    context.shared = *std::move(shared);
+  }
+  if (context.Continue()) return;
+  if (!as_entry) service.CatchUp(*call.config);
+  const absl::Status status = sharded && !as_entry ? AnswerShardRequest(context, command) : command(context);
+  if (!status.ok()) call.reply->Error(TextOf(status));
+}
+
+bool SearchCall::Continue() {
+  using enum SearchContinuation::Progress;
+  auto* const continuation = static_cast<SearchContinuation*>(client.continuation().get());
+  if (continuation == nullptr) return false;
+  began = continuation->began;
+  const SearchContinuation::Progress progress = continuation->Continue(*this);
+  if (progress != kWaiting) client.continuation().reset();
+  restarted = progress == kRestart;
+  return !restarted;
 }
 
 absl::StatusOr<FoundIndex> SearchCall::Find(std::string_view name, KeyAccess access) const {
-  const absl::StatusOr<search::RegisteredIndex> index = indexes->registry().Find(name);
+  const absl::StatusOr<search::RegisteredIndex> index = registry().Find(is_owner() ? part->request.index : name);
   if (!index.ok()) return index.status();
   if (absl::Status allowed = CheckKeyAccess(*index->definition, access); !allowed.ok()) return allowed;
-  return FoundIndex{*index, indexes->live().at(index->id)};
+  return FoundIndex{*index, is_entry() ? nullptr : indexes->live().at(index->id)};
 }
 
 absl::Status SearchCall::CheckKeyAccess(const search::Definition& definition, KeyAccess access) const {
@@ -48,11 +74,16 @@ absl::Status SearchCall::RequireWorkers() const {
 
 void SearchCall::CountQuery(const FoundIndex& index, int dialect) const {
   if (restarted) return;
-  service.CountQuery();
-  index.live->CountQuery(dialect);
+  if (!is_owner()) service.CountQuery();
+  // FT.INFO adds up the counts of all shards, so only one of them counts the query.
+  const bool counts = !is_owner() || (part->request.phase == ShardRequest::Phase::kAnswer && part->slots.served()[0]);
+  if (!is_entry() && counts) index.live->CountQuery(dialect);
 }
 
-const std::string& SearchCall::user_name() const { return client.state().account->name(); }
+// The definitions of the cluster are numbered independently of this node's indexes.
+search::aggregate::CursorOwner SearchCall::CursorOwnerFor(const FoundIndex& index) const {
+  return {is_entry() ? ~index.id : index.id, client.state().account->name()};
+}
 
 SearchJob::Options SearchCall::JobOptions() const {
   // The allocations of a query cannot fail, so all that may run at once must fit, with buffers that double.

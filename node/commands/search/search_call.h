@@ -1,19 +1,28 @@
-// The steps that all FT.* commands share. A command holds the locks of all storage shards.
+// The steps that all FT.* commands share. A command has one of three roles. Outside a sharded cluster it runs
+// alone. Inside one, it runs as the entry for a client, and as an owner on each node that the entry asks. It holds the
+// locks of all storage shards, except as the entry.
 #ifndef SKEIN_NODE_COMMANDS_SEARCH_SEARCH_CALL_H_
 #define SKEIN_NODE_COMMANDS_SEARCH_SEARCH_CALL_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
 #include "node/api/call.h"
+#include "node/api/session.h"
 #include "node/search/search_service.h"
 
 namespace skein::node {
 
+struct ShardPart;  // shard_job.h
+
+inline constexpr char kSearchNeedsDatabase0[] =
+    "ERR Search works only in database 0, which must not be a whole database: use SELECT 0";
+
 struct FoundIndex : search::RegisteredIndex {
-  LiveIndexPtr live;
+  LiveIndexPtr live;  // null on an entry
 };
 
 // The message of every error here is the complete reply to the client.
@@ -23,15 +32,22 @@ class SearchCall {
 
   // Runs `command`, unless search is unavailable, and writes its error. If the command has started a job in an earlier
   // run, this continues the job instead.
-  static void Run(Call& call, absl::Status (*command)(SearchCall&));
+  static void Run(Call& call, absl::Status (*command)(SearchCall&), bool as_entry);
+  // Runs the client's continuation. Returns false if the command has to start from the beginning instead.
+  bool Continue();
 
-  // Finds an index by its name or an alias, and checks the client's permissions for its keys.
+  bool is_entry() const { return shared != nullptr; }
+  bool is_owner() const { return part != nullptr; }
+  const search::IndexRegistry& registry() const { return is_entry() ? *shared : indexes->registry(); }
+
+  // Finds an index by its name or an alias, and checks the client's permissions for its keys. An owner always finds
+  // the index that the entry has found.
   absl::StatusOr<FoundIndex> Find(std::string_view name, KeyAccess access = KeyAccess::kRead) const;
   absl::Status CheckKeyAccess(const search::Definition& definition, KeyAccess access = KeyAccess::kRead) const;
   // Fails unless at least one search thread runs.
   absl::Status RequireWorkers() const;
   void CountQuery(const FoundIndex& index, int dialect) const;
-  const std::string& user_name() const;
+  search::aggregate::CursorOwner CursorOwnerFor(const FoundIndex& index) const;
   SearchJob::Options JobOptions() const;
   // Whether the command has to answer at once, because it is part of a transaction or script.
   bool immediate() const { return call.caller.queued || call.caller.scripted; }
@@ -42,6 +58,19 @@ class SearchCall {
   const IndexSetPtr indexes;
   SearchClock::time_point began = SearchClock::now();  // of the command's first run
   bool restarted = false;
+  std::shared_ptr<const search::IndexRegistry> shared = {};  // the definitions of the cluster
+  std::shared_ptr<const ShardPart> part = {};
+};
+
+// The session holds this until the command has been answered or refused, or the client has gone.
+class SearchContinuation : public Continuation {
+ public:
+  enum class Progress : uint8_t { kWaiting, kReplied, kRestart };
+
+  explicit SearchContinuation(const SearchCall& context) : began(context.began) {}
+  virtual Progress Continue(SearchCall& context) = 0;
+
+  const SearchClock::time_point began;
 };
 
 }  // namespace skein::node

@@ -9,8 +9,11 @@
 
 #include "node/api/allocation_check.h"
 #include "node/commands/lookup.h"
+#include "node/commands/search/cluster_job.h"
 #include "node/commands/search/running_job.h"
 #include "node/commands/search/search.h"
+#include "node/commands/search/shard_job.h"
+#include "node/commands/search/shared_indexes.h"
 #include "node/shards/shard_set.h"
 #include "node/util/words.h"
 #include "storage/search/index/reader.h"
@@ -32,6 +35,7 @@ void StoreIndexes(SearchCall& context, const search::IndexRegistry& registry, st
 }
 
 absl::Status ChangeAlias(SearchCall& context, absl::FunctionRef<absl::Status(search::IndexRegistry&)> change) {
+  if (context.is_entry()) return ChangeSharedIndexes(context);
   search::IndexRegistry registry = context.indexes->registry();
   if (absl::Status status = change(registry); !status.ok()) return status;
   // The index that loses the alias is stored first, so that two never have it.
@@ -48,13 +52,14 @@ absl::Status ChangeAlias(SearchCall& context, absl::FunctionRef<absl::Status(sea
 
 class ListDocumentsJob final : public SearchJob {
  public:
-  using SearchJob::SearchJob;
+  explicit ListDocumentsJob(const SearchCall& context) : SearchJob(context.JobOptions()), part_(context.part) {}
 
   std::vector<std::string> keys;
 
  private:
   Step OnRead(const search::Index& index) override {
-    const search::IndexReader reader(index, options_.now);
+    const search::IndexReader reader(index, part_ != nullptr ? part_->slots.served() : ~search::SlotMask(),
+                                     options_.now);
     size_t key_bytes = 0;
     reader.all().ForEach([&](search::DocId doc) {
       key_bytes += reader.KeyOf(doc).size();
@@ -69,12 +74,41 @@ class ListDocumentsJob final : public SearchJob {
     return Step::kReply;
   }
   size_t reply_rows() const override { return 0; }
-  void Write(search::reply::Sink& out) override { out.Text("OK"); }
+  void Write(search::reply::Sink& out) override {
+    if (part_ == nullptr) return out.Text("OK");
+    ShardReply reply;
+    reply.redirections = part_->slots.redirections();
+    out.Bulk(reply.Encode());
+  }
+
+  const std::shared_ptr<const ShardPart> part_;
+};
+
+// Drops the index after every shard has deleted its documents, so that the command can be repeated after an error.
+class ClusterDropJob final : public ClusterJob {
+ public:
+  using ClusterJob::ClusterJob;
+
+  absl::Status Finish(SearchCall& context) override {
+    if (failed()) return budget_.status();
+    // An alias may name another index by now.
+    const std::string_view command[] = {context.call.argv[0], question_.index};
+    const Args original = std::exchange(context.call.argv, command);
+    absl::Status status = ChangeSharedIndexes(context);
+    context.call.argv = original;
+    return status;
+  }
+
+ private:
+  Step Merge(std::span<const ShardAnswer> /*answers*/) override { return Step::kReply; }
+  size_t reply_rows() const override { return 0; }
+  void Write(search::reply::Sink& /*out*/) override {}
 };
 
 }  // namespace
 
 absl::Status FtCreate(SearchCall& context) {
+  if (context.is_entry()) return ChangeSharedIndexes(context);
   absl::StatusOr<search::Definition> definition = search::ParseCreate(context.call.argv.subspan(1));
   if (!definition.ok()) return definition.status();
   absl::Status status = context.CheckKeyAccess(*definition);
@@ -86,6 +120,7 @@ absl::Status FtCreate(SearchCall& context) {
 }
 
 absl::Status FtAlter(SearchCall& context) {
+  if (context.is_entry()) return ChangeSharedIndexes(context);
   const Args argv = context.call.argv;
   absl::Status status = context.Find(argv[1]).status();
   search::IndexRegistry registry = context.indexes->registry();
@@ -103,7 +138,10 @@ absl::Status FtDropIndex(SearchCall& context) {
     return absl::InvalidArgumentError("Unknown argument: the only option of FT.DROPINDEX is DD");
   const absl::StatusOr<FoundIndex> index = context.Find(argv[1], deletes ? kReadAndWrite : kRead);
   if (!index.ok()) return index.status();
-  const auto documents = std::make_shared<ListDocumentsJob>(context.JobOptions());
+  if (context.is_entry())
+    return deletes ? StartClusterJob(context, std::make_shared<ClusterDropJob>(context, *index->definition))
+                   : ChangeSharedIndexes(context);
+  const auto documents = std::make_shared<ListDocumentsJob>(context);
   if (deletes) {
     if (index->live->backfill().running) return AwaitBackfill(context, index->live, documents);
     if (absl::Status status = RunJobNow(context, *index->live, *documents); !status.ok()) return status;
@@ -111,7 +149,7 @@ absl::Status FtDropIndex(SearchCall& context) {
   documents->Reply(context.call.reply);
   if (documents->failed()) return absl::OkStatus();
   const ShardSet& shards = context.service.shards();
-  shards.at(storage::kLibraryShard).shard()->index_store().Delete(index->definition->name);
+  if (!context.is_owner()) shards.at(storage::kLibraryShard).shard()->index_store().Delete(index->definition->name);
   context.service.CatchUp(*context.call.config);
   for (const std::string& name : documents->keys) {
     const storage::Key key(name);

@@ -46,6 +46,12 @@ class RangeCollector final : public Collector {
     }
   }
 
+  std::vector<DocumentRef> Documents() const override {
+    std::vector<DocumentRef> documents;
+    for (const Row& row : heap_) documents.push_back(row.document);
+    return documents;
+  }
+
   void Merge(PartDecoder& in) override {
     for (size_t left = in.Integer(capacity_); left > 0 && in.ok(); --left) {
       Row row = Row::Decode(in, stage_.columns);

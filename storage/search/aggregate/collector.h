@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "storage/search/aggregate/request.h"
@@ -26,6 +27,8 @@ class Collector {
   // It may exchange the row for another one, whose buffers the caller can reuse.
   virtual void Add(Row& row) = 0;
   virtual void Encode(PartEncoder& out) const = 0;
+  // The documents of the rows that it keeps. Groups have none.
+  virtual std::vector<DocumentRef> Documents() const { return {}; }
   // Has the same effect as adding the rows of the collector that was encoded.
   virtual void Merge(PartDecoder& in) = 0;
   // Gives away the resulting rows. Those of a range come in descending order of rank, and groups in any order.

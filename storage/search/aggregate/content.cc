@@ -100,6 +100,34 @@ absl::StatusOr<ContentField> ContentField::Resolve(const Definition& definition,
   return ContentField{parsed->text, {parsed, &parsed->path}};
 }
 
+std::string ContentRequest::Encode() const {
+  PartEncoder out;
+  out.Integer(whole);
+  out.Integer(fields.size());
+  for (const ContentField& field : fields) {
+    out.String(field.identifier);
+    out.Integer(field.as_number);
+    out.Integer(field.path != nullptr);
+  }
+  return std::move(out).Finish();
+}
+
+absl::StatusOr<ContentRequest> ContentRequest::Decode(std::string_view bytes, KeyType key_type) {
+  PartDecoder in(bytes);
+  ContentRequest request{key_type, {}, in.Integer(1) != 0};
+  request.fields.resize(in.Count(3));
+  for (ContentField& field : request.fields) {
+    field.identifier = in.String();
+    field.as_number = in.Integer(1) != 0;
+    if (in.Integer(1) == 0) continue;
+    const auto parsed = std::make_shared<PathWithText>(field.identifier);
+    if (!parsed->path.error().empty()) in.Fail();
+    field.path = {parsed, &parsed->path};
+  }
+  if (!in.complete()) return absl::DataLossError("Another node sent a malformed list of fields");
+  return request;
+}
+
 size_t Content::memory() const {
   size_t bytes = sizeof(Content);
   for (const Value& value : values) bytes += value.memory();

@@ -34,6 +34,8 @@ struct ContentField {
 
 struct ContentRequest {
   bool empty() const { return fields.empty() && !whole; }
+  std::string Encode() const;
+  static absl::StatusOr<ContentRequest> Decode(std::string_view bytes, KeyType key_type);
 
   KeyType key_type = KeyType::kHash;
   std::vector<ContentField> fields;

@@ -40,6 +40,7 @@ class CursorTable {
 
   // A random seed makes it unlikely that an ID from before a restart finds a new cursor.
   CursorTable(uint32_t node_tag, uint64_t seed, const CursorLimits& limits = {});
+  void set_node_tag(uint32_t tag) { node_tag_ = tag; }
 
   // Returns the first page, and keeps the other rows if there are any.
   absl::StatusOr<CursorPage> Open(const CursorOwner& owner, Result result, const CursorOptions& options, int64_t now);
@@ -73,7 +74,7 @@ class CursorTable {
   Cursor* Find(const CursorOwner& owner, uint64_t id, int64_t now);
   absl::Status Admit(const Cursor& cursor) const;
 
-  const uint32_t node_tag_;
+  uint32_t node_tag_;
   const CursorLimits limits_;
   uint64_t serial_;
   std::map<uint64_t, Cursor> cursors_;

@@ -45,7 +45,8 @@ void EndResults(uint64_t total, Sink& out) {
   out.Text("total_results");
   out.Integer(total);
   out.Text("warning");
-  out.Array(0);
+  out.Array(out.warning().empty() ? 0 : 1);
+  if (!out.warning().empty()) out.Text(out.warning());
 }
 
 void BeginRow(size_t elements, Sink& out) {

@@ -21,6 +21,9 @@ class Sink {
   explicit Sink(Form form) : form_(form) {}
 
   bool has_maps() const { return form_ == Form::kMaps; }
+  // Results in the form kMaps show this text, which must outlive the sink.
+  void set_warning(std::string_view text) { warning_ = text; }
+  std::string_view warning() const { return warning_; }
 
   virtual void Array(size_t size) = 0;
   virtual void Bulk(std::string_view bytes) = 0;
@@ -44,6 +47,7 @@ class Sink {
   virtual void Resp3Double(double number) = 0;
 
   const Form form_;
+  std::string_view warning_;
 };
 
 }  // namespace skein::storage::search::reply
