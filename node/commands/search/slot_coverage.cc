@@ -5,6 +5,7 @@
 #include <optional>
 #include <string_view>
 
+#include "bus/state/slots.h"
 #include "fmt/format.h"
 #include "node/api/loop.h"
 #include "node/forward/reply_scanner.h"
