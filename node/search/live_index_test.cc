@@ -23,8 +23,10 @@ class CountingJob final : public SearchJob {
     });
   }
   bool loads_documents() const override { return true; }
+  bool pinned() const override { return is_pinned; }
   void AwaitRead() { read_.get_future().wait(); }
 
+  bool is_pinned = false;
   uint64_t documents = 0;
 
  private:
@@ -100,6 +102,20 @@ TEST_F(LiveIndexTest, EachJobFindsTheValueThatItHasMatched) {
   EXPECT_EQ(ImageFor(second), "c");
   index_->Finish(second);
   EXPECT_FALSE(index_->wants_images());
+}
+
+TEST_F(LiveIndexTest, APinnedJobSeesNoLaterChange) {
+  const auto job = std::make_shared<CountingJob>();
+  job->is_pinned = true;
+  Set("d:1", "a");
+  index_->Submit(job);
+  Set("d:2", "a");
+  while (workers_.RunIndexingStep()) {
+  }
+  ASSERT_TRUE(workers_.Start().ok());
+  job->AwaitRead();
+  EXPECT_EQ(job->documents, 1u);
+  EXPECT_EQ(Documents(), 2u);
 }
 
 TEST_F(LiveIndexTest, AFullQueueHoldsWritesUntilItHasBeenApplied) {
