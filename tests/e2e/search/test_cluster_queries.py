@@ -189,15 +189,15 @@ def test_a_missing_shard_is_an_error_unless_the_reply_can_say_so(make_node: Fact
 
 @pytest.mark.slow
 def test_an_uncommitted_write_is_not_shown(make_node: Factory) -> None:
-    nodes = form(make_node, (0, 0), write_commit="quorum", appendonly="yes", cluster_node_timeout=15000)
+    nodes = form(make_node, (0,), write_commit="quorum", appendonly="yes", quorum_reads="local",
+                 cluster_quorum_timeout=15000, cluster_node_timeout=30000)
     query = "FT.SEARCH i @t:{new} NOCONTENT TIMEOUT"
-    with nodes[0].client(60) as writer, contextlib.ExitStack() as stack:
-        for node in nodes[2:]:  # Neither the replicas nor a majority of the voters can answer.
-            stack.enter_context(replicas.frozen(node))
-        writer.send("HSET", name(0), "t", "new")
-        await_that(lambda: searches.info(nodes[0], "i", "NOWAIT")["indexing_backlog"] == 0)
-        assert nodes[0].node_id() in error(nodes[0], query, 200)
-        stack.close()
+    with nodes[0].client(60) as writer:
+        with replicas.frozen(nodes[3]):
+            before = nodes[0].info("commandstats")["cmdstat_hset"]
+            writer.send("HSET", name(0), "t", "new")
+            await_that(lambda: nodes[0].info("commandstats")["cmdstat_hset"] != before)
+            assert nodes[0].node_id() + " has not answered" in error(nodes[1], query, 1000)
         assert writer.reply() == 0
     assert run(nodes[1], query, 0) == [1, name(0).encode()]
 
