@@ -35,6 +35,7 @@ bool ServesOrExpectsSlots(const bus::Topology& topology) {
 void CatalogApplier::RestoreUsers(const CatalogEntries& entries) {
   ApplyUsers(entries, /*first=*/true);
   TakeLibraries(entries);
+  indexes_.Take(entries);
   cautious_ = true;
 }
 
@@ -52,8 +53,11 @@ void CatalogApplier::Apply(const CatalogEntries& entries, const CatalogEntries& 
   const bool new_libraries = first || !WithPrefix(changes, kLibraryPrefix).empty();
   const bool expected = std::exchange(expects_libraries_, false);
   if (new_libraries) TakeLibraries(entries);
-  if (new_libraries || expected) next_write_ms_ = 0;
-  PollLibraries(new_libraries || expected ? kAwaitLoopsMs : 0);
+  const bool new_indexes = first || !WithPrefix(changes, kIndexPrefix).empty() || changes.contains(kIndexDroppedKey);
+  if (new_indexes) indexes_.Take(entries);
+  const bool writes = new_libraries || new_indexes || expected;
+  if (writes) next_write_ms_ = 0;
+  PollLibraries(writes ? kAwaitLoopsMs : 0);
 }
 
 // ---- Users
@@ -148,7 +152,7 @@ void CatalogApplier::ApplySettings(const ConfigPairs& pairs) {
   }
 }
 
-// ---- Libraries
+// ---- Libraries and search indexes
 
 void CatalogApplier::TakeLibraries(const CatalogEntries& entries) {
   storage::Libraries libraries = WithPrefix(entries, kLibraryPrefix);
@@ -168,7 +172,9 @@ bool CatalogApplier::LibrariesDue() {
   const ConfigPtr config = parts_.node->config();
   const bool spare = !ServesOrExpectsSlots(*topology) && parts_.libraries->bytes() == 0 &&
                      (Unsharded(*config) || config->cluster_primaries != 0);
-  if (!topology->me().primary || topology->me().witness || spare || libraries_digest_ == parts_.libraries->digest()) {
+  const bool differs = (!spare && libraries_digest_ != parts_.libraries->digest()) ||
+                       indexes_.WriteDue(*topology, ServesOrExpectsSlots(*topology));
+  if (!topology->me().primary || topology->me().witness || !differs) {
     NoteResult(std::string(kLibraryPrefix), absl::OkStatus());
     return false;
   }
@@ -205,6 +211,7 @@ std::optional<storage::Libraries> CatalogApplier::libraries() const {
 
 void CatalogApplier::Forget() {
   libraries_digest_ = 0;
+  indexes_.Forget();
   const storage::MutexLock lock(&mutex_);
   libraries_.reset();
   errors_.clear();
@@ -216,8 +223,8 @@ void CatalogApplier::NoteResult(const std::string& key, const absl::Status& stat
     errors_.erase(key);
     return;
   }
-  std::string error =
-      Cat("cannot apply ", key == kLibraryPrefix ? "the libraries" : key, ": ", std::string(status.message()));
+  std::string error = Cat("cannot apply ", key == kLibraryPrefix ? "the libraries and search indexes" : key, ": ",
+                          std::string(status.message()));
   std::ranges::replace_if(
       error, [](char c) { return c == '\r' || c == '\n'; }, ' ');
   LOG_IF(WARNING, errors_[key] != error) << "shared state: " << error;

@@ -1,5 +1,5 @@
-// Applies catalog entries (the shared users, settings and function libraries) to this node. Used only on the catalog
-// thread, unless stated otherwise.
+// Applies catalog entries (the shared users, settings, function libraries and search indexes) to this node. Used only
+// on the catalog thread, unless stated otherwise.
 #ifndef SKEIN_NODE_CATALOG_APPLIER_H_
 #define SKEIN_NODE_CATALOG_APPLIER_H_
 
@@ -16,6 +16,7 @@
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/catalog/entries.h"
+#include "node/catalog/index_follower.h"
 #include "node/config/change.h"
 #include "node/runtime/loops.h"
 #include "node/scripting/sources.h"
@@ -30,8 +31,8 @@ struct CatalogParts {
   const LibrarySources* libraries;
   // Disconnects the clients that a change of users affects; those in `waiting` get their replies first.
   void (*review_clients)(Node& node, Loop& loop, std::span<const uint64_t> waiting);
-  // Replaces this primary's libraries with CatalogApplier::libraries(). With `cautious`, does not write while the
-  // primary may have lost data that a replica still has.
+  // Replaces this primary's libraries and search indexes with those of the catalog. With `cautious`, does not write
+  // while the primary may have lost data that a replica still has.
   std::function<void(bool cautious, std::function<void(const absl::Status&)> done)> write_libraries;
   // See NodeCredentials::SecretsWith.
   std::function<bus::SecretsPtr(const bus::Topology* topology, std::string_view node_id)> secrets;
@@ -40,7 +41,7 @@ struct CatalogParts {
 class CatalogApplier {
  public:
   // `parts` must outlive this.
-  explicit CatalogApplier(const CatalogParts* parts) : parts_(*parts) {}
+  explicit CatalogApplier(const CatalogParts* parts) : parts_(*parts), indexes_(parts->node) {}
 
   // Called by the startup threads: RestoreUsers before any client is served, RestoreSettings before data is loaded.
   void RestoreUsers(const CatalogEntries& entries);
@@ -53,7 +54,8 @@ class CatalogApplier {
   void LockUsers();
   // See bus::catalog::Host::OnLate. Disconnects the clients whose logins the users among `keys` refuse.
   void ReviewLogins(const std::vector<std::string>& keys, const std::vector<uint64_t>& waiting);
-  // Writes the catalog's libraries if this node is a primary whose libraries differ, for example after a promotion.
+  // Writes the catalog's libraries and indexes if this node is a primary whose own differ, for example after a
+  // promotion.
   void PollLibraries(int64_t wait_ms);
   // A client has asked this node to change libraries.
   void ExpectLibraryChange() {
@@ -62,10 +64,13 @@ class CatalogApplier {
   }
   // Called when the node no longer has a catalog. Entries that have been applied remain in effect.
   void Forget();
+  IndexFollower& index_follower() { return indexes_; }
 
   // ---- Any thread
   // Nothing if there is no catalog.
   std::optional<storage::Libraries> libraries() const;
+  // Null if there is no catalog, or if the cluster is unsharded.
+  IndexCatalogPtr indexes() const { return indexes_.current(); }
   // One of the entries that could not be applied, with the reason. Empty: none.
   std::string error() const;
 
@@ -80,6 +85,7 @@ class CatalogApplier {
   void NoteResult(const std::string& key, const absl::Status& status);
 
   const CatalogParts& parts_;
+  IndexFollower indexes_;
   uint64_t libraries_digest_ = 0;  // 0: there is no catalog
   bool cautious_ = false;          // see CatalogParts::write_libraries
   bool expects_libraries_ = false;

@@ -15,7 +15,8 @@ namespace skein::node {
 using CatalogEntries = bus::catalog::Entries;
 
 inline constexpr std::string_view kUserPrefix = "user/", kSettingPrefix = "setting/", kLibraryPrefix = "library/",
-                                  kAclFilePrefix = "aclfile/", kRenewalPrefix = "renewal/";
+                                  kAclFilePrefix = "aclfile/", kRenewalPrefix = "renewal/", kIndexPrefix = "index/";
+inline constexpr std::string_view kIndexDroppedKey = "index-dropped";
 
 // The entries whose keys have this prefix, without it.
 CatalogEntries WithPrefix(const CatalogEntries& entries, std::string_view prefix);

@@ -151,11 +151,25 @@ void CatalogRunner::Submit(CatalogRequest request) {
   protocol_->Submit({request.fingerprint, std::move(request.edit), done});
 }
 
+void CatalogRunner::OfferIndexes() {
+  if (NowMs() < next_offer_ms_) return;
+  CatalogEdit edit = applier_->index_follower().Offer(*topology_);
+  if (edit == nullptr) return;
+  next_offer_ms_ = INT64_MAX;
+  const auto done = [this](const absl::Status& status) {
+    next_offer_ms_ = NowMs() + kPatienceMs;
+    LOG_IF(WARNING, !status.ok()) << "shared state: this node's search indexes are not shared yet: "
+                                  << status.message();
+  };
+  protocol_->Submit({/*fingerprint=*/0, std::move(edit), done});
+}
+
 int64_t CatalogRunner::Tick() {
   for (; !early_.empty() && (!enabled_ || early_.front().first <= NowMs()); early_.pop_front()) {
     early_.front().second.done(absl::UnavailableError(enabled_ ? kNoClusterId : "cluster-shared-state is off"));
   }
   if (protocol_.has_value()) {
+    OfferIndexes();
     protocol_->Tick();
     applier_->PollLibraries(/*wait_ms=*/0);
   }
@@ -252,7 +266,7 @@ bus::catalog::Contents CatalogRunner::OwnContents() {
 
 bus::catalog::Entries CatalogRunner::OwnEntries() {
   const ConfigPtr config = parts_.node->config();
-  CatalogEntries entries;
+  CatalogEntries entries = applier_->index_follower().OwnEntries();
   for (const UserPtr& user : parts_.node->acl()->All()) {
     if (IsLocalEntry(*config, kUserPrefix, user->name())) continue;
     std::string rules = user->rules().Describe();

@@ -48,6 +48,7 @@ class CatalogRunner final : private bus::catalog::Host {
 
   void Begin(const bus::Topology& topology);
   void Discard(const std::string& why);
+  void OfferIndexes();
   // Records in nodes.conf what the catalog's file must contain at the next start.
   void NoteRound(uint64_t round);
   std::vector<uint64_t> WaitingClients() const { return {waiting_clients_.begin(), waiting_clients_.end()}; }
@@ -70,6 +71,7 @@ class CatalogRunner final : private bus::catalog::Host {
   // Since it has started or joined its cluster, this node has heard enough members, or has served with sharing off.
   bool informed_ = false;
   int64_t waiting_since_ms_ = 0;
+  int64_t next_offer_ms_ = 0;  // INT64_MAX while an offer of indexes is pending
 };
 
 }  // namespace skein::node

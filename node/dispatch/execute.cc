@@ -238,7 +238,12 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
     p.info->script ? work.spec->run(call) : executor.RunOnAllShards(call);
     points = executor.EndUnit(work);
     if (p.info->script) s.script_retry = parts_.scripts->TakeRetry();
-    if (s.continued != nullptr) return responder_.Park(s, Park::kWorkers);
+    if (s.continued != nullptr) {
+      // A flush writes in its first run, and a later WAIT must cover that.
+      for (const LogPoint& point : points)
+        parts_.commits->Hold(s, reply.start(), LogPoint{.shard = point.shard, .wrote = point.wrote});
+      return responder_.Park(s, Park::kWorkers);
+    }
   }
   if (s.script_retry != ScriptRetry::kNo) {
     ++parts_.loop->stats().script_restarts;

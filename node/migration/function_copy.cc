@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "node/catalog/catalog_service.h"
+#include "node/migration/index_copy.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
 #include "node/scripting/function_cache.h"
@@ -64,6 +65,7 @@ absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload) {
   // The source may still have a library that has been deleted.
   if (worker.node().catalog()->applier().libraries().has_value()) {
     SKEIN_STEP(TakeSharedFunctions(worker));
+    SKEIN_STEP(TakeSharedIndexes(worker));
     return worker.AwaitLogs(MigrationWorker::Safety::kCommitted);
   }
   const absl::StatusOr<std::vector<std::string>> theirs = storage::DecodeLibrariesPayload(payload);

@@ -35,7 +35,7 @@ absl::Status Importer::Run() {
   constexpr int64_t kAwaitEndMs = 5000;
   absl::Status status = Begin();
   // Clients can fill this node while the job waits, and the keys that have arrived cannot be evicted.
-  worker_.set_wait_check([this] { return CheckRoom(expected_); });
+  worker_.set_wait_check([this] { return CheckRoom(Outstanding()); });
   if (status.ok()) status = Follow();
   worker_.set_wait_check(nullptr);
   worker_.board().Reserve(*worker_.task(), 0);
@@ -75,6 +75,7 @@ absl::Status Importer::Begin() {
   worker_.ExchangeTimeout(usual);
   SKEIN_STEP(TakeFunctions(worker_, functions));
   storage::KillPoint("migrate.functions-taken");
+  SKEIN_STEP(indexing_.Begin());
   SKEIN_STEP(Expect());
   worker_.PinTerm();
   storage::KillPoint("migrate.expected");
@@ -139,7 +140,7 @@ absl::Status Importer::Follow() {
       return absl::DataLossError("unexpected frame");
     }
     SKEIN_STEP(Secure(type == Frame::kLast ? kCutoverReplicaMs : ReplicaTimeoutMs()));
-    SKEIN_STEP(worker_.Retry([this] { return CheckRoom(expected_); }));
+    SKEIN_STEP(worker_.Retry([this] { return CheckRoom(Outstanding()); }));
     if (type == Frame::kLast) {
       SKEIN_STEP(worker_.Enter(MigrationState::kHandingOver));
       storage::KillPoint("migrate.has-all");
@@ -168,6 +169,8 @@ absl::Status Importer::CheckRoom(uint64_t bytes) {
   return worker_.OnShard(0, [&](const MigrationParts& parts, ShardHost&) { return CheckRoom(parts, bytes); });
 }
 
+uint64_t Importer::Outstanding() const { return expected_ - std::min(expected_, indexing_.growth()); }
+
 absl::Status Importer::AwaitReplicaLimits() {
   const auto known = [this] {
     const bus::TopologyPtr topology = worker_.board().topology();
@@ -186,7 +189,7 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     size_t next = effects_.NextOf(shard, worker_.shards(), 0);
     const MigrationWorker::ShardStep slice = [&](const MigrationParts& parts, ShardHost& host) {
-      SKEIN_STEP(CheckRoom(parts, std::max(expected_, unapplied)));
+      SKEIN_STEP(CheckRoom(parts, std::max(Outstanding(), unapplied)));
       SKEIN_STEP(storage::CheckAllocation(storage::kCopiesOfWrite * unapplied));
       // This evicts only where the guard has allowed it.
       if (!parts.memory->HasRoom(host)) {
@@ -195,6 +198,8 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
       }
       if (!urgent && parts.memory->AwaitsFreeing(host))
         return absl::UnavailableError("the target is waiting for memory to be freed (mem_not_counted_for_evict)");
+      if (worker_.node().shards().indexes().any_overloaded())
+        return absl::UnavailableError("the target's search indexes are overloaded (search_indexing_backlog in INFO)");
       const uint64_t before = host.shard()->memory().live;
       absl::Status status = effects_.ApplyTo(*host.shard(), &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
       const uint64_t grown = std::max(host.shard()->memory().live, before) - before;
@@ -209,9 +214,9 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
     }
   }
   worker_.board().Count(*worker_.task(), body.size());
-  worker_.board().Reserve(*worker_.task(), expected_);
+  worker_.board().Reserve(*worker_.task(), Outstanding());
   storage::KillPoint("migrate.piece-taken");
-  return absl::OkStatus();
+  return urgent ? absl::OkStatus() : indexing_.Pace();
 }
 
 absl::Status Importer::ApplyHints(std::string_view hints) {
@@ -229,6 +234,7 @@ absl::Status Importer::Prepare(std::string_view functions) {
   expected_ = 0;
   worker_.board().Reserve(*worker_.task(), 0);
   SKEIN_STEP(TakeFunctions(worker_, functions));
+  SKEIN_STEP(indexing_.PrepareCutover());
   // The source has had these keys on its disk for long, whatever appendfsync says.
   SKEIN_STEP(
       worker_.AwaitLogs(MigrationWorker::Safety::kDurable, MigrationWorker::Replicas::kElectable, ReplicaTimeoutMs()));

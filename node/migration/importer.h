@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "node/migration/import_indexing.h"
 #include "node/migration/memory_guard.h"
 #include "node/migration/slot_flow.h"
 #include "node/migration/worker.h"
@@ -30,6 +31,8 @@ class Importer {
   absl::Status CheckRoom(const MigrationParts& parts, uint64_t bytes);
   // The same from the job's thread.
   absl::Status CheckRoom(uint64_t bytes);
+  // The memory that the announced keys and their index entries will still take.
+  uint64_t Outstanding() const;
   absl::Status AwaitReplicaLimits();
   absl::Status ApplyHints(std::string_view hints);
   absl::Status Apply(std::string_view body, bool urgent);
@@ -47,8 +50,9 @@ class Importer {
   const storage::SlotSet slots_;
   const uint32_t slot_count_;
   storage::SlotImport effects_;
+  ImportIndexing indexing_{&worker_};
   uint64_t flushes_ = 0;   // flush count of all storage shards before the first key
-  uint64_t expected_ = 0;  // bytes of memory that the announced keys will still take
+  uint64_t expected_ = 0;  // the announced bytes of memory, less those of the keys that have arrived
   bool has_keys_ = false;  // keys were announced or sent; empty slots need no memory
 };
 

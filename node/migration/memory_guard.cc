@@ -63,20 +63,28 @@ absl::Status MemoryGuard::Check(const bus::Topology& topology, const Config& con
 }
 
 absl::StatusOr<uint64_t> MeasureSlots(MigrationWorker& worker, const storage::SlotSet& slots) {
+  const uint64_t index_bytes = worker.node().shards().indexes().counted_bytes();
   double bytes = 0;
+  uint64_t indexable = 0, moving_indexable = 0;  // bytes of database 0
   const MigrationWorker::ShardStep measure = [&](const MigrationParts&, ShardHost& host) {
     storage::Shard& shard = *host.shard();
     uint64_t entries = 0;
     for (const uint32_t db : shard.database_ids()) {
       if (shard.KeyCount(db) == 0) continue;
       for (uint32_t slot = host.index; slot < bus::kSlots; slot += worker.shards()) {
-        if (slots[slot]) entries += shard.keyspace().db(db).bytes_in_slot(static_cast<uint16_t>(slot));
+        const bool indexed = db == 0 && index_bytes != 0;
+        if (!slots[slot] && !indexed) continue;
+        const uint64_t in_slot = shard.keyspace().db(db).bytes_in_slot(static_cast<uint16_t>(slot));
+        if (slots[slot]) entries += in_slot;
+        if (indexed) indexable += in_slot;
+        if (indexed && slots[slot]) moving_indexable += in_slot;
       }
     }
     if (entries != 0) bytes += static_cast<double>(shard.memory().live) * entries / shard.entry_bytes();
     return absl::OkStatus();
   };
   for (uint32_t shard = 0; shard < worker.shards(); ++shard) SKEIN_STEP(worker.OnShard(shard, measure));
+  if (indexable != 0) bytes += static_cast<double>(index_bytes) * moving_indexable / indexable;
   return static_cast<uint64_t>(bytes);
 }
 

@@ -43,7 +43,7 @@ class MemoryGuard {
   MemberMemory members_;
 };
 
-// The memory that this node's keys in these slots take, with their part of the tables.
+// The memory that this node's keys in these slots take, with their part of the tables and of the search indexes.
 absl::StatusOr<uint64_t> MeasureSlots(MigrationWorker& worker, const storage::SlotSet& slots);
 
 }  // namespace skein::node

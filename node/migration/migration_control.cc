@@ -12,6 +12,7 @@
 #include "node/migration/exporter.h"
 #include "node/migration/function_copy.h"
 #include "node/migration/importer.h"
+#include "node/migration/index_copy.h"
 #include "node/migration/job_checks.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/lost_keys.h"
@@ -238,7 +239,8 @@ void MigrationControl::WriteSharedFunctions(std::function<void(const absl::Statu
   const absl::Status started = Start(NewTask(), [done = std::move(done)](MigrationWorker& worker) {
     worker.ExchangeTimeout(kAskPeerMs);
     worker.PinTerm();
-    done(TakeSharedFunctions(worker));
+    const absl::Status taken = TakeSharedFunctions(worker);
+    done(taken.ok() ? TakeSharedIndexes(worker) : taken);
   });
   if (!started.ok()) on_failure(started);
 }

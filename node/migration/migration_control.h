@@ -46,7 +46,7 @@ class MigrationControl final : public SlotMigrations {
   void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
                            std::function<void(const absl::Status&)> done) override;
 
-  // Runs TakeSharedFunctions. `done` is called once, on any thread.
+  // Runs TakeSharedFunctions and TakeSharedIndexes. `done` is called once, on any thread.
   void WriteSharedFunctions(std::function<void(const absl::Status&)> done);
   // See SlotSweeper::Save.
   void SaveLostKeys(const bus::SlotSet& slots, const std::function<void(const absl::Status&)>& done);

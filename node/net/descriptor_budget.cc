@@ -68,7 +68,9 @@ DescriptorNeeds DescriptorNeeds::Of(const Config& config, ClusterSize cluster) {
   needs.links += ClientLimiter::kReserve;
   needs.links += 5 * peers;  // the bus and Pub/Sub in both directions, and a slot migration
   // Each loop dials every primary. The other nodes are assumed to have as many loops, and to do the same.
-  if (config.proxy_port != 0) needs.links += loops * (cluster.primaries + peers);
+  // Queries may go to replicas too, and share these links.
+  const uint64_t dialled = cluster.searches ? cluster.members : cluster.primaries;
+  if (config.proxy_port != 0 || cluster.searches) needs.links += loops * (dialled + peers);
   return needs;
 }
 

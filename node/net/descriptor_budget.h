@@ -26,6 +26,7 @@ struct ClusterSize {
 
   uint64_t members = 1, primaries = 1;
   uint64_t replicas = 0;  // in this node's shard
+  bool searches = false;  // The cluster is sharded, and has a search index.
 };
 
 // The descriptors that a node sets aside before it admits clients.

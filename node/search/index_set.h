@@ -23,6 +23,7 @@ class IndexSet {
   std::shared_ptr<const IndexSet> Update(const storage::IndexDefinitions& definitions, Factory create) const;
 
   const search::IndexRegistry& registry() const { return registry_; }
+  const storage::IndexDefinitions& stored() const { return stored_; }
   // By RegisteredIndex::id.
   const std::map<uint64_t, LiveIndexPtr>& live() const { return live_; }
 

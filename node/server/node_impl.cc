@@ -83,7 +83,9 @@ CatalogParts NodeImpl::MakeCatalogParts() {
     loops().Post(0, [this, cautious, done = std::move(done)] {
       // Any write would make the log of a primary that has restarted empty look newer than that of its replicas.
       const auto online = [](const auto& replica) { return replica.state == "online"; };
-      if (cautious && !startup_.loaded_keys() && std::ranges::none_of(replication_->Info().replicas, online)) {
+      const auto has_keys = [](const ShardFigures& shard) { return shard.keys != 0; };
+      if (cautious && !startup_.loaded_keys() && std::ranges::none_of(loops_.at(0).shard_figures(), has_keys) &&
+          std::ranges::none_of(replication_->Info().replicas, online)) {
         return done(absl::UnavailableError("this primary has restarted without keys, and waits for a replica"));
       }
       migrations_->WriteSharedFunctions(done);
@@ -100,7 +102,10 @@ CatalogParts NodeImpl::MakeCatalogParts() {
 }
 
 void NodeImpl::ReviewDescriptors() {
-  descriptors_.Review([this] { return config(); }, ClusterSize::Of(topology().get()));
+  ClusterSize cluster = ClusterSize::Of(topology().get());
+  const IndexCatalogPtr indexes = catalog_->applier().indexes();
+  cluster.searches = indexes != nullptr && !indexes->definitions().empty();
+  descriptors_.Review([this] { return config(); }, cluster);
 }
 
 Replication* NodeImpl::replication() const { return replication_.get(); }

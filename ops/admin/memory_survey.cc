@@ -78,7 +78,8 @@ absl::Status ReadSlotBytes(Cluster& cluster, const Node& primary, Weights* bytes
   ASSIGN_OR_RETURN(const Reply info, cluster.Call(primary.address, {"INFO", "memory"}));
   double sum = 0;
   for (int slot = 0; slot < kSlots; ++slot) sum += primary.slots[slot] ? (*bytes)[slot] : 0;
-  const double scale = sum == 0 ? 1 : std::max(1.0, static_cast<double>(InfoBytes(info, "used_memory_dataset")) / sum);
+  const uint64_t total = InfoBytes(info, "used_memory_dataset") + InfoBytes(info, "mem_search_indexes");
+  const double scale = sum == 0 ? 1 : std::max(1.0, static_cast<double>(total) / sum);
   for (int slot = 0; slot < kSlots; ++slot) (*bytes)[slot] *= primary.slots[slot] ? scale : 1;
   return absl::OkStatus();
 }

@@ -49,6 +49,7 @@ void RunDbsize(Call& call);
 void MergeDbsize(Call& call, Partials partials);
 void RunFlushdb(Call& call);
 void RunFlushall(Call& call);
+void MergeFlush(Call& call, Partials partials);
 void RunSwapdb(Call& call);
 // The reply of the first shard that refused, else of the first shard: FLUSHDB, FLUSHALL, SWAPDB.
 void MergeAllSucceeded(Call& call, Partials partials);

@@ -7,9 +7,11 @@
 #include <random>
 #include <string>
 
+#include "node/api/command.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
+#include "node/commands/search/index_flush.h"
 #include "node/config/config.h"
 #include "node/util/buffer.h"
 #include "storage/shard/key_effects.h"
@@ -76,18 +78,24 @@ void MergeDbsize(Call& call, Partials partials) {
 
 void RunFlushdb(Call& call) {
   const std::optional<bool> lazy = FlushLazily(call);
-  if (!lazy) return;
-  if (call.caller.db == 0) call.shard->index_store().Clear();
+  if (!lazy || IsFlushContinued(call)) return;
+  if (call.caller.db == 0) FlushLocalIndexes(call);
   call.shard->FlushDb(call.caller.db, *lazy);
   call.reply->Ok();
 }
 
 void RunFlushall(Call& call) {
   const std::optional<bool> lazy = FlushLazily(call);
-  if (!lazy) return;
-  call.shard->index_store().Clear();
+  if (!lazy || IsFlushContinued(call)) return;
+  FlushLocalIndexes(call);
   call.shard->FlushAll(*lazy);
   call.reply->Ok();
+}
+
+void MergeFlush(Call& call, Partials partials) {
+  const bool covers_indexes = call.caller.db == 0 || IsCommand(*call.spec, "flushall");
+  // The only error is one of syntax, which all storage shards report alike.
+  covers_indexes && !partials.front().starts_with('-') ? FinishFlush(call) : MergeAllSucceeded(call, partials);
 }
 
 // With several shards the cluster is sharded, where SWAPDB is refused; so a swap is one effect of one shard.

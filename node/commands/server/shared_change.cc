@@ -1,9 +1,11 @@
 #include "node/commands/server/shared_change.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "node/acl/digest.h"
 #include "node/api/command.h"
 #include "node/api/node.h"
@@ -14,8 +16,11 @@
 namespace skein::node {
 namespace {
 
+constexpr char kVerbatimPayload[] = "skein/verbatim";
+
 std::string SharedStateError(const absl::Status& status) {
-  const std::string why(status.message());
+  std::string why(status.message());
+  if (status.GetPayload(kVerbatimPayload).has_value()) return why;
   if (absl::IsUnavailable(status)) return "TRYAGAIN The shared state has not been changed: " + why;
   if (absl::IsDeadlineExceeded(status)) return "INDOUBT The change may or may not take effect; repeat it: " + why;
   return why.starts_with("ERR ") || why.starts_with("NOPERM ") ? why : "ERR " + why;
@@ -23,7 +28,8 @@ std::string SharedStateError(const absl::Status& status) {
 
 uint64_t FingerprintOf(const Call& call) {
   std::string text = call.spec->name;
-  for (const std::string_view word : call.argv.subspan(2)) Append(&text, " ", Digest64(word));
+  for (const std::string_view word : call.argv.subspan(std::min<size_t>(2, call.argv.size())))
+    Append(&text, " ", Digest64(word));
   return Digest64(text);
 }
 
@@ -42,6 +48,12 @@ bool MaySaveUsers(Call& call) {
   const bool locked = call.node->catalog() != nullptr && call.node->catalog()->report().locked;
   if (locked) call.reply->Error(kAwaitsSharedUsers);
   return !locked;
+}
+
+absl::Status VerbatimRefusal(std::string_view reply) {
+  absl::Status status = absl::InvalidArgumentError(std::string(reply));
+  status.SetPayload(kVerbatimPayload, absl::Cord());
+  return status;
 }
 
 void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write, ChangeNote note) {

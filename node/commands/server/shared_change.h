@@ -17,6 +17,9 @@ bool SharesUser(const Call& call, std::string_view name);
 // them.
 bool MaySaveUsers(Call& call);
 
+// An error of an edit that reaches the client without the prefix ERR.
+absl::Status VerbatimRefusal(std::string_view reply);
+
 // Replies once the cluster has made the change: by `write`, on the client's loop, or with the error.
 void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write = &ReplyWriter::Ok,
                        ChangeNote note = nullptr);

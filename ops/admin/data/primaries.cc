@@ -351,6 +351,12 @@ absl::Status Primaries::Execute(std::span<Request> requests) {
   return status;
 }
 
+absl::StatusOr<Reply> Primaries::CallOne(const Words& words) {
+  absl::StatusOr<Reply> reply = links_.Call(primaries_.front().address, words);
+  if (!reply.ok()) next_refresh_ = {};
+  return reply;
+}
+
 absl::StatusOr<std::vector<Reply>> Primaries::CallAll(const Words& words) {
   std::vector<Request> requests;
   std::vector<Request*> pending;

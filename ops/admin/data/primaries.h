@@ -70,6 +70,8 @@ class Primaries {
   absl::Status Execute(std::span<Request> requests);
   // Sends a command to every primary at once. The replies are in the order of all(); an error reply fails the call.
   absl::StatusOr<std::vector<Reply>> CallAll(const Words& words);
+  // Sends a command that concerns the whole cluster to one primary.
+  absl::StatusOr<Reply> CallOne(const Words& words);
 
   // The primaries that own slots.
   const std::vector<Primary>& all() const { return primaries_; }

@@ -25,17 +25,17 @@ bool IndexHasAlias(const storage::IndexDefinition* index, const std::string& ali
 }  // namespace
 
 absl::StatusOr<bool> HasSearchIndexes(Primaries& servers) {
-  if (!servers.is_skein() || servers.sharded()) return false;
+  if (!servers.is_skein()) return false;
   ASSIGN_OR_RETURN(const std::vector<Reply> infos, servers.CallAll({"INFO", "search"}));
-  return InfoNumber(infos[0].text, kIndexCountField) > 0;
+  return std::ranges::any_of(infos, [](const Reply& info) { return InfoNumber(info.text, kIndexCountField) > 0; });
 }
 
 absl::StatusOr<storage::IndexDefinitions> ReadSearchIndexes(Primaries& servers) {
   storage::IndexDefinitions indexes;
   ASSIGN_OR_RETURN(const bool any, HasSearchIndexes(servers));
   if (!any) return indexes;
-  ASSIGN_OR_RETURN(const std::vector<Reply> dumps, servers.CallAll({"FT._DUMP"}));
-  for (const Reply& encoded : dumps[0].elements) {
+  ASSIGN_OR_RETURN(const Reply dump, servers.CallOne({"FT._DUMP"}));
+  for (const Reply& encoded : dump.elements) {
     std::optional<storage::IndexDefinition> index = storage::DecodeIndexDefinition(encoded.text);
     if (!index) return absl::DataLossError("FT._DUMP has returned a malformed index definition");
     storage::PutIndexDefinition(*std::move(index), &indexes);
@@ -45,10 +45,16 @@ absl::StatusOr<storage::IndexDefinitions> ReadSearchIndexes(Primaries& servers) 
 
 absl::Status CheckSupportsSearch(Primaries& target) {
   ASSIGN_OR_RETURN(const std::vector<Reply> infos, target.CallAll({"INFO", "search"}));
-  if (!target.sharded() && !InfoField(infos[0].text, kIndexCountField).empty()) return absl::OkStatus();
-  return absl::FailedPreconditionError(fmt::format("the target {}, which does not support search; {}",
-                                                   target.sharded() ? "is a sharded cluster" : "runs an older version",
-                                                   kSkipIndexesAdvice));
+  if (InfoField(infos[0].text, kIndexCountField).empty()) {
+    return absl::FailedPreconditionError(
+        fmt::format("the target runs an older version, which does not support search; {}", kSkipIndexesAdvice));
+  }
+  if (!target.sharded()) return absl::OkStatus();
+  const absl::Status listed = target.CallOne({"FT._LIST"}).status();
+  // A temporary error is no refusal: a new cluster may still be agreeing on its shared state.
+  if (!absl::IsAborted(listed)) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      fmt::format("the target refuses search: {}; {}", Message(listed), kSkipIndexesAdvice));
 }
 
 std::vector<std::vector<std::string>> PlanIndexCommands(const storage::IndexDefinitions& present,
@@ -82,7 +88,7 @@ absl::Status WriteSearchIndexes(Primaries& target, const storage::IndexDefinitio
   RETURN_IF_ERROR(target.RefreshIfDue());
   ASSIGN_OR_RETURN(const storage::IndexDefinitions present, ReadSearchIndexes(target));
   for (const std::vector<std::string>& command : PlanIndexCommands(present, wanted, others)) {
-    const absl::Status status = target.CallAll(Words(command.begin(), command.end())).status();
+    const absl::Status status = target.CallOne(Words(command.begin(), command.end())).status();
     if (absl::IsAborted(status)) {
       return absl::AbortedError(
           fmt::format("{} {} failed: {}; {}", command[0], Quote(command[1]), Message(status), kSkipIndexesAdvice));

@@ -1,0 +1,117 @@
+#include "node/catalog/index_catalog.h"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "node/config/text.h"
+#include "node/util/random_id.h"
+
+namespace skein::node {
+namespace {
+
+// A value begins with a random token, which tells the index from earlier ones of the same name.
+constexpr size_t kIndexTokenBytes = 16;
+
+std::string_view IndexTokenIn(std::string_view value) { return value.substr(0, kIndexTokenBytes); }
+
+std::optional<storage::IndexDefinition> IndexDefinitionIn(std::string_view value) {
+  return storage::DecodeIndexDefinition(value.substr(IndexTokenIn(value).size()));
+}
+
+bool RegisterStoredIndex(const storage::IndexDefinition& stored, IndexCatalog::Registry* registry) {
+  const std::vector<std::string_view> arguments(stored.arguments.begin(), stored.arguments.end());
+  absl::StatusOr<storage::search::Definition> definition = storage::search::ParseCreate(arguments);
+  return definition.ok() && registry->Create(*std::move(definition)).ok();
+}
+
+void RegisterFreeAliases(const storage::IndexDefinition& stored, IndexCatalog::Registry* registry) {
+  for (const std::string& alias : stored.aliases) registry->AddAlias(alias, stored.name()).IgnoreError();
+}
+
+void DeleteIndexEntry(std::string_view name, CatalogEntries* changes) {
+  (*changes)[Cat(kIndexPrefix, name)] = nullptr;
+  PutEntry(kIndexDroppedKey, "", "yes", changes);
+}
+
+}  // namespace
+
+IndexCatalog IndexCatalog::Update(const CatalogEntries& entries) const {
+  IndexCatalog next = *this;
+  next.values_ = WithPrefix(entries, kIndexPrefix);
+  next.has_dropped_ = entries.contains(kIndexDroppedKey);
+  // Names are released first, because another index may take them.
+  for (const auto& [name, definition] : definitions_) {
+    const std::string& before = *values_.at(name);
+    const auto after = next.values_.find(name);
+    const std::string_view value = after != next.values_.end() ? *after->second : std::string_view();
+    if (value == before) continue;
+    for (const std::string& alias : definition->aliases) next.registry_.DeleteAlias(alias).IgnoreError();
+    const std::optional<storage::IndexDefinition> changed = IndexDefinitionIn(value);
+    const bool same = IndexTokenIn(value) == IndexTokenIn(before) && changed.has_value() && changed->name() == name;
+    if (!same || !next.Extend(*changed)) next.registry_.Drop(name).IgnoreError();
+    next.definitions_.erase(name);
+  }
+  for (const auto& [name, value] : next.values_) {
+    if (next.definitions_.contains(name)) continue;
+    std::optional<storage::IndexDefinition> stored = IndexDefinitionIn(*value);
+    if (!stored.has_value() || stored->name() != name) continue;
+    if (next.registry_.Find(name).ok() || RegisterStoredIndex(*stored, &next.registry_))
+      RegisterFreeAliases(*stored, &next.registry_);
+    storage::PutIndexDefinition(*std::move(stored), &next.definitions_);
+  }
+  return next;
+}
+
+bool IndexCatalog::Extend(const storage::IndexDefinition& after) {
+  const std::vector<std::string>& before = definitions_.at(after.name())->arguments;
+  const auto [removed, added] = std::ranges::mismatch(before, after.arguments);
+  if (removed != before.end()) return false;
+  if (added == after.arguments.end()) return true;
+  std::vector<std::string_view> arguments = {"SCHEMA", "ADD"};
+  arguments.insert(arguments.end(), added, after.arguments.end());
+  return registry_.Alter(after.name(), arguments).ok();
+}
+
+CatalogEntries IndexCatalog::Store(const Registry& changed, std::span<const std::string> names) const {
+  CatalogEntries changes;
+  for (const std::string& name : names) {
+    const absl::StatusOr<storage::search::RegisteredIndex> index = changed.Find(name);
+    if (!index.ok()) {
+      DeleteIndexEntry(name, &changes);
+      continue;
+    }
+    const auto before = values_.find(name);
+    std::string value(IndexTokenIn(before != values_.end() ? *before->second : RandomId()));
+    value += storage::EncodeIndexDefinition(
+        {storage::search::CanonicalArguments(*index->definition), changed.AliasesOf(index->id)});
+    PutEntry(kIndexPrefix, name, std::move(value), &changes);
+  }
+  return changes;
+}
+
+CatalogEntries IndexCatalog::Adopt(const storage::IndexDefinitions& own) const {
+  const auto is_known = [this](const auto& index) { return values_.contains(index.first); };
+  if (has_dropped_ || std::ranges::all_of(own, is_known)) return {};
+  Registry changed = registry_;
+  std::vector<std::string> names;
+  for (const auto& index : own) {
+    if (is_known(index) || !RegisterStoredIndex(*index.second, &changed)) continue;
+    RegisterFreeAliases(*index.second, &changed);
+    names.push_back(index.first);
+  }
+  return Store(changed, names);
+}
+
+CatalogEntries IndexCatalog::DropFrom(const CatalogEntries& later) const {
+  CatalogEntries changes;
+  for (const auto& [name, value] : values_) {
+    const auto now = later.find(Cat(kIndexPrefix, name));
+    if (now != later.end() && IndexTokenIn(*now->second) == IndexTokenIn(*value)) DeleteIndexEntry(name, &changes);
+  }
+  return changes;
+}
+
+}  // namespace skein::node

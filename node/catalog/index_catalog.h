@@ -1,0 +1,49 @@
+// The search indexes in one version of the catalog (README.md). It never changes, so any thread may read it.
+#ifndef SKEIN_NODE_CATALOG_INDEX_CATALOG_H_
+#define SKEIN_NODE_CATALOG_INDEX_CATALOG_H_
+
+#include <memory>
+#include <span>
+#include <string>
+
+#include "node/catalog/entries.h"
+#include "storage/rdb/index_definitions.h"
+#include "storage/search/schema/registry.h"
+
+namespace skein::node {
+
+class IndexCatalog {
+ public:
+  using Registry = storage::search::IndexRegistry;
+
+  // Returns the indexes in `entries`. Those that this version also has keep their IDs, and are not parsed again.
+  IndexCatalog Update(const CatalogEntries& entries) const;
+
+  // It lacks the definitions that this release cannot parse.
+  const Registry& registry() const { return registry_; }
+  const storage::IndexDefinitions& definitions() const { return definitions_; }
+
+  // ---- These return changes of the catalog.
+  // Stores or drops the indexes with these names, according to a changed copy of the registry.
+  CatalogEntries Store(const Registry& changed, std::span<const std::string> names) const;
+  // Adds those of a primary's own indexes whose names are free. Once the cluster has dropped an index, it adds none,
+  // because the primary may have missed that.
+  CatalogEntries Adopt(const storage::IndexDefinitions& own) const;
+  // Drops the indexes of this version from a later one, but not those that have been created again since.
+  CatalogEntries DropFrom(const CatalogEntries& later) const;
+
+ private:
+  // Returns false unless `after` is the registered index with the same or additional fields.
+  bool Extend(const storage::IndexDefinition& after);
+
+  CatalogEntries values_;  // by the name of the index
+  bool has_dropped_ = false;
+  storage::IndexDefinitions definitions_;
+  Registry registry_;
+};
+
+using IndexCatalogPtr = std::shared_ptr<const IndexCatalog>;
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_CATALOG_INDEX_CATALOG_H_
