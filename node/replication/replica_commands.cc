@@ -48,6 +48,7 @@ void ReplicationService::BeginFlow(Call& call) {
   if (stopping_.load() || node_->data().flows() == nullptr) return call.reply->Error("LOADING the node is stopping");
   if (request->replica_id == node_->replication_id())
     return call.reply->Error("ERR LOGSYNC: this node is the replica itself");
+  if (request->graph.has_value()) return graph_sender_.Answer(call, *request->graph, proof);
   if (request->kind == LogsyncRequest::Kind::kFailover) return failover_.AnswerPrimary(call, *request, proof);
   const bool asks_only = request->kind == LogsyncRequest::Kind::kAsk;
   if (asks_only && role_.get()->primary.has_value()) copy_.set_inquired(true);

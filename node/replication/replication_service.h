@@ -17,6 +17,7 @@
 #include "node/replication/role/coordinated_failover.h"
 #include "node/replication/role/role_driver.h"
 #include "node/replication/send/flow_sender.h"
+#include "node/replication/send/graph_sender.h"
 #include "node/replication/send/replica_set.h"
 
 namespace skein::node {
@@ -91,6 +92,7 @@ class ReplicationService final : public Replication, public FlowEvents {
   LostDataFailover lost_data_failover_{node_, &copy_};
   CoordinatedFailover failover_{node_, &copy_};
   FlowSender::Counts counts_;
+  GraphSender graph_sender_;
   std::atomic<int64_t> last_backup_time_{0};
   std::atomic<int64_t> last_archived_time_{0};
   std::atomic<bool> stopping_{false};

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/search/graph_piece.h"
+
 namespace skein::node {
 
 void IndexWriter::Apply(ChangeBatch* batch) {
@@ -18,6 +20,7 @@ void IndexWriter::Apply(ChangeBatch* batch) {
       Clear();
     } else {
       index_->EraseSlots(slots, SIZE_MAX);
+      if (index_->Statistics().documents == 0) Clear();  // Only an empty graph can be restored.
     }
   }
   if (batch->counts.erased_keys != batch->counts.changes) FreeVectorsDownTo(before);
@@ -31,8 +34,14 @@ void IndexWriter::Clear() {
 // Changes go before maintenance, so a steady stream of replaced vectors would otherwise never be freed.
 void IndexWriter::FreeVectorsDownTo(size_t bytes) {
   const size_t tolerated = std::max(size_t{1} << 20, bytes / 16);
-  while (index_->NeedsMaintenance() && index_->memory() > bytes && index_->Statistics().reclaimable_bytes > tolerated)
-    index_->Maintain(1);
+  if (!index_->NeedsMaintenance()) return;
+  for (search::FieldId field = 0; field < definition_->fields.size(); ++field) {
+    if (graph(field) == nullptr) continue;
+    search::VectorIndex& vectors = index_->mutable_vectors(field);
+    while (vectors.Stats().deleted != 0 && index_->memory() > bytes &&
+           index_->Statistics().reclaimable_bytes > tolerated)
+      vectors.Maintain(1);
+  }
 }
 
 size_t IndexWriter::BeginRound(size_t most_plans) {
@@ -58,6 +67,19 @@ void IndexWriter::Maintain(std::chrono::nanoseconds time) {
   const auto end = std::chrono::steady_clock::now() + time;
   while (index_->Maintain(1) && std::chrono::steady_clock::now() < end) {
   }
+}
+
+const search::VectorIndex* IndexWriter::graph(search::FieldId field) const {
+  const bool exists = field < definition_->fields.size() && HasGraph(definition_->fields[field]);
+  return exists ? &index_->mutable_vectors(field) : nullptr;
+}
+
+void IndexWriter::Load(GraphLoad* load) {
+  if (graph(load->field) == nullptr) return;
+  search::VectorIndex& vectors = index_->mutable_vectors(load->field);
+  const size_t before = vectors.Stats().unlinked;
+  load->status = LoadGraphPiece(load->piece, &vectors);
+  load->restored = before - vectors.Stats().unlinked;
 }
 
 }  // namespace skein::node

@@ -11,10 +11,15 @@
 #include <utility>
 
 #include "node/search/change_queue.h"
+#include "node/search/restore_state.h"
 #include "storage/search/index/index.h"
 #include "storage/search/vector/vector_index.h"
 
 namespace skein::node {
+
+inline bool HasGraph(const search::Field& field) {
+  return field.type == search::FieldType::kVector && field.vector.algorithm == search::VectorAlgorithm::kHnsw;
+}
 
 class IndexWriter {
  public:
@@ -33,6 +38,10 @@ class IndexWriter {
   void EndRound(std::span<const search::VectorLinkPlan> plans);
   // Frees and links vectors on this thread alone, for about this long.
   void Maintain(std::chrono::nanoseconds time);
+
+  // Returns null unless this is an HNSW field.
+  const search::VectorIndex* graph(search::FieldId field) const;
+  void Load(GraphLoad* load);
 
  private:
   void FreeVectorsDownTo(size_t bytes);

@@ -21,6 +21,7 @@ LiveIndex::LiveIndex(const Environment* environment, const DefinitionPtr& defini
     : environment_(*environment),
       writer_(definition),
       backfill_(shards, definition->fields.size(), rebuilds),
+      restore_{.awaited = rebuilds},
       statistics_(writer_.index().Statistics()) {}
 
 // ---- Changes
@@ -53,6 +54,8 @@ void LiveIndex::EraseShard(uint32_t shard, std::shared_ptr<const search::SlotMas
   IndexChange change = ErasedSlots{std::move(slots)};
   queue_.Push(nullptr, {&change, 1});
   backfill_.Invalidate(shard);
+  restore_.awaited = true;
+  ++restore_.attempt;
   jobs_.RestartAll();
   Settle();
 }
@@ -73,6 +76,7 @@ void LiveIndex::BeginBackfill(uint32_t shard, std::shared_ptr<const BackfillProg
 void LiveIndex::EndBackfill(uint32_t shard, size_t fields) {
   const storage::MutexLock lock(&mutex_);
   backfill_.End(shard, fields);
+  restore_.last_batch = queue_.last_pushed();
   if (!backfill_.Summary().running) jobs_.RestartWaiters();
   Settle();
 }
@@ -130,7 +134,8 @@ void LiveIndex::RunUnlocked(absl::FunctionRef<void()> work) {
 }
 
 bool LiveIndex::WantsToWrite() const {
-  return queue_.can_apply() || (phase_.needs_maintenance && phase_.next_lane == phase_.lanes);
+  return queue_.can_apply() || restore_.load != nullptr ||
+         (phase_.needs_maintenance && phase_.next_lane == phase_.lanes);
 }
 
 LiveIndex::Task LiveIndex::NextTask() const {
@@ -162,26 +167,32 @@ void LiveIndex::Write() {
   writing_ = true;
   std::vector<ChangeBatch> batches = queue_.BeginApplying();
   const Phase ended = std::exchange(phase_, {});
-  const bool closed = closed_;
+  const bool closed = closed_, maintains = !restore_.awaited;
+  GraphLoad* const load = restore_.load;
   Phase next;
   search::IndexStatistics statistics;
   RunUnlocked([&] {
     if (closed) return writer_.Clear();
     writer_.EndRound(ended.plans);
+    if (load != nullptr) writer_.Load(load);
     for (ChangeBatch& batch : batches) writer_.Apply(&batch);
-    // Queries scan the vectors that are not linked, so maintenance gets as much time as they have taken.
-    const bool idle = batches.empty() && ended.plans.empty();
-    if (idle || (ended.needs_maintenance && ended.query_time > kShortestMaintenance))
-      writer_.Maintain(std::clamp(ended.query_time, kShortestMaintenance, kLongestMaintenance));
-    next.needs_maintenance = writer_.index().NeedsMaintenance();
-    // One core is left for clients.
-    next.lanes = writer_.BeginRound(std::clamp(environment_.workers->parallel_queries() - 1, 1u, 16u));
+    if (maintains) {
+      // Queries scan the vectors that are not linked, so maintenance gets as much time as they have taken.
+      const bool idle = batches.empty() && ended.plans.empty();
+      if (idle || (ended.needs_maintenance && ended.query_time > kShortestMaintenance))
+        writer_.Maintain(std::clamp(ended.query_time, kShortestMaintenance, kLongestMaintenance));
+      next.needs_maintenance = writer_.index().NeedsMaintenance();
+      // One core is left for clients.
+      next.lanes = writer_.BeginRound(std::clamp(environment_.workers->parallel_queries() - 1, 1u, 16u));
+    }
     statistics = writer_.index().Statistics();
   });
   writing_ = false;
   queue_.EndApplying(batches);
+  if (load != nullptr) restore_.restored_vectors += std::exchange(restore_.load, nullptr)->restored;
   if (closed_) return;
   statistics_ = std::move(statistics);
+  next.needs_maintenance |= phase_.needs_maintenance;  // EndRestore may have set it meanwhile.
   phase_ = std::move(next);
   phase_.began = SearchClock::now();
   phase_.last_admitted = jobs_.last_ticket();
@@ -194,6 +205,54 @@ void LiveIndex::Plan() {
   RunUnlocked([&] { plan = writer_.Plan(lane); });
   --readers_;
   if (plan.has_value()) phase_.plans.push_back(*std::move(plan));
+}
+
+// ---- Saved graphs
+
+bool LiveIndex::ReadGraph(search::FieldId field, absl::FunctionRef<void(const search::VectorIndex&)> read) {
+  const storage::MutexLock lock(&mutex_);
+  if (NextTask() == Task::kWrite) RunTask(Task::kWrite);  // Otherwise a series of reads could keep it out.
+  BeginReading();
+  const search::VectorIndex* const graph = closed_ ? nullptr : writer_.graph(field);
+  RunUnlocked([&] {
+    if (graph != nullptr) read(*graph);
+  });
+  --readers_;
+  Settle();
+  return graph != nullptr;
+}
+
+RestoreState LiveIndex::restore_state() const {
+  const storage::MutexLock lock(&mutex_);
+  return restore_;
+}
+
+std::optional<uint64_t> LiveIndex::ReadyToRestore() const {
+  const storage::MutexLock lock(&mutex_);
+  const bool ready = restore_.awaited && !backfill_.Summary().running && queue_.last_applied() >= restore_.last_batch;
+  return ready ? std::optional(restore_.attempt) : std::nullopt;
+}
+
+bool LiveIndex::LoadGraph(uint64_t attempt, GraphLoad* load) {
+  const storage::MutexLock lock(&mutex_);
+  if (closed_ || attempt != restore_.attempt) return false;
+  restore_.load = load;
+  while (restore_.load != nullptr) {
+    if (writing_ || readers_ != 0) {
+      task_ended_.Wait(&mutex_);
+    } else {
+      RunTask(Task::kWrite);
+    }
+  }
+  return true;
+}
+
+void LiveIndex::EndRestore(uint64_t attempt) {
+  const storage::MutexLock lock(&mutex_);
+  if (attempt != restore_.attempt) return;
+  restore_.awaited = false;
+  phase_.needs_maintenance = true;
+  Settle();
 }
 
 // ---- Jobs

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -68,6 +69,16 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   BeforeImage FindImage(Ticket ticket, std::string_view key) const;
   void Finish(Ticket ticket);
 
+  // ---- Saved graphs. ReadGraph and LoadGraph wait for access to the index, so no loop may call them.
+  // Returns false, without calling `read`, if there is no such graph or the index is closed.
+  bool ReadGraph(search::FieldId field, absl::FunctionRef<void(const search::VectorIndex&)> read);
+  RestoreState restore_state() const;
+  // Returns the number of the attempt, if the index has all its vectors and waits for their links.
+  std::optional<uint64_t> ReadyToRestore() const;
+  // Returns false if the attempt has become outdated. Only one thread may call it.
+  bool LoadGraph(uint64_t attempt, GraphLoad* load);
+  void EndRestore(uint64_t attempt);
+
   // Interrupts the jobs that have timed out or have delayed writes for too long.
   void Tick(SearchClock::time_point now);
   void CountQuery(int dialect) { dialect_uses_[dialect - 1].fetch_add(1, std::memory_order_relaxed); }
@@ -105,6 +116,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   JobList jobs_ ABSL_GUARDED_BY(mutex_);
   BeforeImages images_ ABSL_GUARDED_BY(mutex_);
   BackfillState backfill_ ABSL_GUARDED_BY(mutex_);
+  RestoreState restore_ ABSL_GUARDED_BY(mutex_);
   uint32_t readers_ ABSL_GUARDED_BY(mutex_) = 0;
   bool writing_ ABSL_GUARDED_BY(mutex_) = false, closed_ ABSL_GUARDED_BY(mutex_) = false;
   bool task_offered_ ABSL_GUARDED_BY(mutex_) = false, job_offered_ ABSL_GUARDED_BY(mutex_) = false;

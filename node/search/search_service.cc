@@ -21,9 +21,12 @@ SearchService::SearchService(const Loops* loops, const ShardSet* shards, Resume 
       environment_{&workers_, &totals_, [loops] { loops->NotifyProgress(); }} {}
 
 void SearchService::Stop() {
+  graphs_.Stop(LoadsData() ? nullptr : indexes());
   workers_.Stop();
   feeds_.clear();
 }
+
+bool SearchService::LoadsData() const { return std::ranges::any_of(shards_.hosts(), &ShardHost::loading); }
 
 IndexSetPtr SearchService::indexes() const {
   const storage::MutexLock lock(&mutex_);
@@ -100,6 +103,7 @@ void SearchService::Tick() {
   const auto now = SearchClock::now();
   const IndexSetPtr set = indexes();
   for (const auto& [id, index] : set->live()) index->Tick(now);
+  if (!LoadsData()) graphs_.Tick(set);
   cursors_.With([](auto& table, int64_t now_ms) { table.EraseIdle(now_ms); });
   if (set->live().empty() || now < next_thread_start_) return;
   next_thread_start_ = now + std::chrono::seconds(5);
@@ -112,6 +116,8 @@ SearchFigures SearchService::Figures() {
   SearchFigures sum{
       .indexes = set->live().size(), .threads = workers_.threads(), .queries = queries_, .timeouts = timeouts_};
   sum.cursors = cursors_.With([](const auto& table, int64_t) { return table.size(); });
+  sum.graph_saves = graphs_.saves();
+  sum.failed_graph_saves = graphs_.failed_saves();
   uint64_t scanned = 0, to_scan = 0;
   for (const auto& [id, index] : set->live()) {
     const search::reply::IndexInfo info = index->Info();
@@ -120,6 +126,7 @@ SearchFigures SearchService::Figures() {
     sum.failures += info.statistics.failures.count;
     sum.backlog += info.backlog;
     for (const search::FieldStatistics& field : info.statistics.fields) sum.vector_backlog += field.unlinked_vectors;
+    sum.restored_vectors += index->restore_state().restored_vectors;
     sum.backfills_running += info.running_backfills;
     sum.backfills_paused += info.paused_backfills;
     scanned += info.scanned_keys;

@@ -11,6 +11,7 @@
 
 #include "node/config/config.h"
 #include "node/search/cursors.h"
+#include "node/search/graph_keeper.h"
 #include "node/search/index_feed.h"
 #include "node/search/index_set.h"
 #include "node/search/search_workers.h"
@@ -28,6 +29,7 @@ struct SearchFigures {
   uint64_t indexes = 0, documents = 0, bytes = 0, failures = 0, backlog = 0, vector_backlog = 0;
   uint32_t backfills_running = 0, backfills_paused = 0;
   double backfill_progress = 1;
+  uint64_t restored_vectors = 0, graph_saves = 0, failed_graph_saves = 0;
   uint64_t cursors = 0, threads = 0, queries = 0, timeouts = 0;
 };
 
@@ -48,6 +50,7 @@ class SearchService final : public ShardIndexes {
   IndexSetPtr indexes() const;
   const ShardSet& shards() const { return shards_; }
   SearchWorkers& workers() { return workers_; }
+  GraphKeeper& graphs() { return graphs_; }
   SearchCursors& cursors() { return cursors_; }
   const Resume& resume() const { return resume_; }
   // Whether an index has ever existed.
@@ -67,9 +70,13 @@ class SearchService final : public ShardIndexes {
   SearchFigures Figures();
   void CountQuery() { queries_.fetch_add(1, std::memory_order_relaxed); }
   void CountTimeout() { timeouts_.fetch_add(1, std::memory_order_relaxed); }
-  void ResetStats() { queries_ = timeouts_ = 0; }
+  void ResetStats() {
+    queries_ = timeouts_ = 0;
+    graphs_.ResetStats();
+  }
 
  private:
+  bool LoadsData() const;
   IndexFeed& CurrentFeed(uint32_t shard);
 
   const Loops& loops_;
@@ -78,6 +85,7 @@ class SearchService final : public ShardIndexes {
   SearchCursors cursors_;
   SearchWorkers workers_;
   const LiveIndex::Environment environment_;
+  GraphKeeper graphs_{&loops_, &workers_};
   std::vector<std::unique_ptr<IndexFeed>> feeds_;  // one for each storage shard; only Attach changes the list
   SearchClock::time_point next_thread_start_;      // belongs to the loop that calls Tick
   std::atomic<bool> used_{false};

@@ -20,6 +20,7 @@
 #include "node/server/bus_callbacks.h"
 #include "node/server/http_endpoints.h"
 #include "node/server/node_impl.h"
+#include "node/server/primary_graphs.h"
 #include "storage/import/import.h"
 #include "storage/rdb/stored_definitions.h"
 
@@ -124,6 +125,9 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
     return NotAWitness(*config(), has_keys ? "keys" : defined);
   }
   data_.InstallLoaded(*std::move(data));
+  search()->graphs().Open(search()->indexes(), [this](const std::atomic<bool>* cancel) {
+    return GraphsOfPrimary(this, replication_->role(), cancel);
+  });
   replication_->files().Load(options, dump.has_value() ? dump->saved : 0, quorum.takes_part);
   settings_.SetLoadedLayout({.shards = shard_count(), .databases = data_.get()->databases()});
   if (config()->cluster_enabled) {

@@ -152,6 +152,9 @@ void SearchSection(const InfoView& v) {
   v.Line("search_used_memory_indexes", f.bytes);
   v.Line("search_indexing_backlog", f.backlog);
   v.Line("search_vector_backlog", f.vector_backlog);
+  v.Line("search_vectors_restored", f.restored_vectors);
+  v.Line("search_graph_saves", f.graph_saves);
+  v.Line("search_graph_save_failures", f.failed_graph_saves);
   v.Line("search_backfills_running", f.backfills_running);
   v.Line("search_backfills_paused", f.backfills_paused);
   v.Line("search_backfill_progress", fmt::format("{}", f.backfill_progress));

@@ -62,9 +62,24 @@ absl::Status Refused(std::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("ERR LOGSYNC: ", std::string(what)));
 }
 
+absl::StatusOr<LogsyncRequest> DecodeGraphRequest(Args argv) {
+  LogsyncRequest r;
+  GraphRequest& graph = r.graph.emplace();
+  if (argv.size() != 6 || !IsId(argv[2]) || !Number(argv[4], &graph.field, UINT16_MAX) ||
+      !Number(argv[5], &graph.cursor, UINT32_MAX)) {
+    return Refused("GRAPH takes the replica's ID, an index, the number of a field and a cursor");
+  }
+  r.replica_id = argv[2];
+  graph.index = argv[3];
+  return r;
+}
+
 }  // namespace
 
 std::vector<std::string> EncodeLogsync(const LogsyncRequest& r) {
+  if (const auto& graph = r.graph)
+    return {
+        "LOGSYNC", "GRAPH", r.replica_id, graph->index, std::to_string(graph->field), std::to_string(graph->cursor)};
   constexpr const char* kWords[] = {"whole", "part", "ask", "failover"};
   return {"LOGSYNC",
           std::to_string(r.version),
@@ -79,6 +94,7 @@ std::vector<std::string> EncodeLogsync(const LogsyncRequest& r) {
 }
 
 absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv) {
+  if (argv.size() >= 2 && argv[1] == "GRAPH") return DecodeGraphRequest(argv);
   LogsyncRequest r;
   if (argv.size() < 2 || !Number(argv[1], &r.version, UINT32_MAX)) return Refused("the version is not a number");
   if (r.version < kOldestFlowVersion) {

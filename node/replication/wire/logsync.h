@@ -43,6 +43,13 @@ inline std::string ReplicaTooOld(uint8_t needed_level) {
       .append(storage::KeysOfLevel(needed_level));
 }
 
+// LOGSYNC GRAPH asks for one piece of the graph of a search index.
+struct GraphRequest {
+  std::string index;
+  uint16_t field = 0;
+  uint32_t cursor = UINT32_MAX;
+};
+
 // What a replica says of itself and of one of its shards.
 struct LogsyncRequest {
   uint32_t version = kFlowVersion;
@@ -56,6 +63,7 @@ struct LogsyncRequest {
   uint64_t term = 0, copy = 0;
   storage::Lsn end = 0;
   std::vector<storage::Reign> history;
+  std::optional<GraphRequest> graph;  // If it is set, only `replica_id` applies besides.
 
   // Whether `replica_id` says nothing about which member of a cluster this is.
   bool anonymous() const { return version < kNodeIdFlowVersion; }

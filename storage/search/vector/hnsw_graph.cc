@@ -60,6 +60,7 @@ bool HnswGraph::ApplyLinks(const VectorLinkPlan& plan) {
   }
   EnsureSource(plan.node, 0);
   members_.insert(MemberKey(plan.node));
+  ++changes_;
   const bool opens_level = plan.levels.size() < links_.Levels(plan.node);
   if (opens_level || members_.size() < kMinMembersForParallelPlans) ++epoch_;
   return true;
@@ -91,6 +92,7 @@ bool HnswGraph::TryRemove(Node node) {
   links_.SwapRemove(node);
   if (moves_member) members_.insert(MemberKey(node));
   unchecked_ = std::min(unchecked_, last);
+  ++changes_;
   ++epoch_;
   return true;
 }

@@ -21,6 +21,7 @@ class HnswGraph {
   explicit HnswGraph(const VectorStore& store) : store_(store), links_(store.spec().m) {}
 
   size_t bytes() const { return links_.bytes() + BytesOf(unlinked_) + BytesOf(members_); }
+  uint64_t changes() const { return changes_; }
   const LinkTable& links() const { return links_; }
   // The nodes that wait for a search for their neighbours. They may have links, but a walk cannot rely on finding them.
   const NumberSet& unlinked() const { return unlinked_; }
@@ -62,6 +63,7 @@ class HnswGraph {
   NumberSet members_;       // the nodes that have ever been linked, ordered by their number of levels
   uint32_t unchecked_ = 0;  // CheckRestored has yet to examine the nodes below this number
   uint64_t epoch_ = 0;      // rises whenever existing plans become outdated
+  uint64_t changes_ = 0;    // see VectorStats
 };
 
 }  // namespace skein::storage::search::ann

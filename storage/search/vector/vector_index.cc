@@ -24,6 +24,7 @@ VectorStats VectorIndex::Stats() const {
   stats.deleted = store_->deleted().size();
   stats.vectors = store_->size() - stats.deleted;
   stats.unlinked = graph_ ? graph_->unlinked().size() : 0;
+  stats.graph_changes = graph_ ? graph_->changes() : 0;
   const size_t node_bytes = store_->node_bytes() + (graph_ ? graph_->bytes() : 0);
   stats.bytes = node_bytes + store_->owner_bytes() + sizeof(ann::VectorStore) + (graph_ ? sizeof(ann::HnswGraph) : 0);
   if (stats.deleted > 0) stats.reclaimable_bytes = node_bytes / store_->size() * stats.deleted;

@@ -30,6 +30,7 @@ struct VectorStats {
   size_t deleted = 0;   // vectors that Maintain has yet to free
   size_t bytes = 0;
   size_t reclaimable_bytes = 0;  // the part of `bytes` that deleted vectors occupy
+  uint64_t graph_changes = 0;    // how often a vector has been linked or freed; LoadGraph does not count
 };
 
 // The neighbours that PlanLinks has chosen for a vector. Callers only pass it on.
