@@ -7,6 +7,7 @@
 
 #include "node/api/command.h"
 #include "node/commands/import_forms.h"
+#include "node/commands/import_indexes.h"
 #include "node/commands/import_json.h"
 #include "node/commands/key_specs.h"
 #include "node/commands/rows.h"
@@ -207,12 +208,14 @@ absl::Status RunJsonWrite(const Config& config, const std::vector<storage::Shard
 }  // namespace
 
 absl::Status CheckImportedCommand(const std::vector<std::string_view>& argv) {
+  if (IsImportedIndexCommand(argv)) return absl::OkStatus();
   const CommandSpec* const spec = FindLoggedCommand(argv);
   return spec == nullptr || spec->run == nullptr ? UnknownLoggedCommand(argv) : absl::OkStatus();
 }
 
 absl::Status RunImportedCommand(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
                                 const std::vector<std::string_view>& argv) {
+  if (IsImportedIndexCommand(argv)) return RunImportedIndexCommand(*shards[storage::kLibraryShard], db, argv);
   const storage::JsonSource source = argv.size() > 1 ? storage::JsonSourceOf(argv[0]) : storage::JsonSource::kRedis;
   const Args command = Args(argv).subspan(source == storage::JsonSource::kRedis ? 0 : 1);
   const CommandSpec* spec = FindLoggedCommand(command);

@@ -52,9 +52,7 @@ void RunLoggedCluster(Call& call) {
 absl::Status UnknownLoggedCommand(Args argv) {
   const std::string_view reason = argv.size() < 2 ? std::string_view() : UnsupportedReason(argv[0]);
   if (reason.empty()) return absl::UnimplementedError("this version does not know it");
-  const bool is_search = IsWord(argv[0].substr(0, 3), "ft.");
-  return storage::UnsupportedKeyError(argv[1],
-                                      is_search ? "Skein does not import the search indexes of other servers" : reason);
+  return storage::UnsupportedKeyError(argv[1], reason);
 }
 
 std::optional<UnsupportedTarget> TargetOfRestore(uint32_t db, Args argv) {

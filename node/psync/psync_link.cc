@@ -267,7 +267,7 @@ void PsyncLink::ApplyCommands() {
   size_t prefetched = 0;  // bytes at the start of the input
   while (true) {
     // The primary's output buffer takes what this node has no room for.
-    paused_ = !guard || !host().shard()->MayWrite().ok();
+    paused_ = !guard || !host().HasRoomForRecords();
     if (paused_) break;
     const absl::StatusOr<size_t> size = reader_.Next(socket_->input());
     if (size.ok() && *size == 0) break;

@@ -18,6 +18,7 @@
 #include "storage/rdb/libraries.h"
 #include "storage/rdb/module_value.h"
 #include "storage/rdb/reader.h"
+#include "storage/rdb/redis_index_reader.h"
 #include "storage/rdb/skip.h"
 #include "storage/rdb/value_reader.h"
 #include "storage/rdb/writer.h"
@@ -125,6 +126,7 @@ class Reading {
   absl::Status Library();
   absl::Status RefusePreviewLibrary();
   absl::Status ModuleData();
+  absl::Status SearchModuleData(uint32_t version);
   absl::Status KeyMetadata();
   absl::Status RefuseSlotImport();
   absl::Status End();
@@ -360,11 +362,24 @@ absl::Status Reading::RefusePreviewLibrary() {
 absl::Status Reading::ModuleData() {
   uint64_t id = 0;
   if (!reader_.Length(&id)) return reader_.status();
+  if (rdb::ModuleName(id) == kRedisSearchModule) return SearchModuleData(rdb::ModuleVersion(id));
   bool empty = false;
   if (!SkipModuleAux(&reader_, &empty)) return reader_.status();
   if (empty) return absl::OkStatus();
   const std::string module = rdb::ModuleName(id);
   return Skip({RdbUnsupported::Kind::kModuleData, 0, {}, module}, "the file has data of the module " + module);
+}
+
+// An index holds no data of its own, so a file is loaded even if one has to be left out.
+absl::Status Reading::SearchModuleData(uint32_t version) {
+  RedisIndexes indexes;
+  if (!ReadRedisIndexes(version, &reader_, &indexes)) return reader_.status();
+  for (const auto& [name, why] : indexes.left_out) {
+    ++info_.skipped;
+    if (absl::Status status = visitor_->OnSkipped({RdbUnsupported::Kind::kIndex, 0, name, why}); !status.ok())
+      return status;
+  }
+  return indexes.usable.empty() ? absl::OkStatus() : visitor_->OnDefinitions({.indexes = std::move(indexes.usable)});
 }
 
 absl::Status Reading::KeyMetadata() {
@@ -484,6 +499,7 @@ absl::StatusOr<RdbInfo> ReadRdb(File* file, const std::string& path, uint64_t of
 bool IsSkippable(const absl::Status& status) { return status.GetPayload(kSkippable).has_value(); }
 
 std::string RdbUnsupported::Describe() const {
+  if (kind == Kind::kIndex) return fmt::format("the search index {} ({})", QuoteUserData(key), what);
   if (kind == Kind::kModuleData) return fmt::format("the auxiliary data of module {}", what);
   return fmt::format("{}key {} in database {} ({})", kind == Kind::kKeyMetadata ? "the module metadata of " : "",
                      QuoteUserData(key), db, what);

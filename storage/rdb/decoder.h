@@ -28,7 +28,8 @@ struct RdbUnsupported {
   enum class Kind : uint8_t {
     kKey,          // a key with a module value or an array; the whole key is skipped
     kKeyMetadata,  // what modules have attached to a key; the key itself is delivered
-    kModuleData,   // auxiliary data of a module, such as index definitions; `db` and `key` mean nothing
+    kModuleData,   // auxiliary data of a module; `db` and `key` mean nothing
+    kIndex,        // a search index of Redis; `key` is its name, and `what` the reason
   };
   Kind kind = Kind::kKey;
   uint32_t db = 0;
@@ -61,7 +62,8 @@ class RdbVisitor {
   virtual absl::Status OnDefinitions(const StoredDefinitions& /*definitions*/) { return absl::OkStatus(); }
   // The views live until it returns.
   virtual absl::Status OnItem(const RdbItem& item) = 0;
-  // Only with RdbDecoderOptions::skip_unsupported. Whoever sets that must tell the user what was skipped.
+  // Except for an index, only with RdbDecoderOptions::skip_unsupported. Whoever reads the files of other servers must
+  // tell the user what was skipped.
   virtual absl::Status OnSkipped(const RdbUnsupported& /*skipped*/) { return absl::OkStatus(); }
 
   // A value of more bytes than this, as written or decompressed, is read in constant memory. Instead of OnItem, it gets

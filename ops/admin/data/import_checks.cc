@@ -11,6 +11,7 @@
 #include "ops/admin/data/key_scan.h"
 #include "ops/admin/data/key_sizes.h"
 #include "ops/admin/data/mirror.h"
+#include "ops/admin/data/redis_index_copier.h"
 #include "ops/admin/data/search_indexes.h"
 #include "ops/admin/data/write_watch.h"
 #include "storage/base/wall_clock.h"
@@ -91,7 +92,8 @@ absl::StatusOr<std::set<std::string>> ServedCommands(Primaries& source, const Co
       if (!line.starts_with(kPrefix) || line.find(":calls=0,") != std::string_view::npos) continue;
       const std::string name = Lowercase(line.substr(kPrefix.size(), line.find(':') - kPrefix.size()));
       const CommandTable::Entry* entry = commands.Find(name);
-      const bool internal = name.starts_with("cluster|") || name == "trimslots" || name == "xidmprecord";
+      const bool internal = name.starts_with("cluster|") || name == "trimslots" || name == "xidmprecord" ||
+                            name.starts_with("_ft.") || name.starts_with("ft._") || name.starts_with("search.cluster");
       if (!internal && (entry == nullptr || !entry->administrative)) served.insert(name);
     }
   }
@@ -284,6 +286,9 @@ absl::StatusOr<ImportFindings> CheckImport(Primaries& source, Target& target, co
     RETURN_IF_ERROR(CheckBothSides(source, target, commands, arguments, &findings));
     ASSIGN_OR_RETURN(findings.method, ChooseMethod(source, target.primaries(), census.smallest, arguments,
                                                    &findings.problems, &findings.warnings));
+    if (!source.is_skein() && !arguments.Has("--skip-indexes")) {
+      RETURN_IF_ERROR(CheckRedisIndexes(source, target.primaries(), arguments, &findings));
+    }
     if (!findings.method.needs_stopped_writers()) return absl::OkStatus();
     return NoteRefusal(WriteWatch::Begin(&source, &commands).status(), &findings);
   }));

@@ -65,7 +65,8 @@ Mirror::Mirror(Primaries* source, Target* target, const CommandTable* commands, 
       copier_(source, target, skip_unsupported, method.replicates, output),
       verifier_(source, target, &copier_, method.replicates, output),
       passes_(source, &target->primaries(), &copier_, &verifier_),
-      target_watch_(&target->primaries(), commands) {
+      target_watch_(&target->primaries(), commands),
+      redis_indexes_(source, &target->primaries(), method.replicates, output) {
   passes_.SetVerifying(method.replicates);
 }
 
@@ -148,7 +149,9 @@ absl::Status Mirror::ConnectFeeds() {
   for (const auto& [primary, feed] : requested) {
     const absl::StatusOr<bool> continued = feed->Await();
     status.Update(continued.status());
-    if (continued.ok() && !*continued) Invalidate(primary->claim.owned);
+    if (!continued.ok() || *continued) continue;
+    Invalidate(primary->claim.owned);
+    redis_indexes_.OnSourceChanged();
   }
   // A primary takes a new replication ID for its first replica. Noticing that now spares copying its slots twice.
   return status.ok() && !requested.empty() ? Survey() : status;
@@ -161,6 +164,12 @@ bool Mirror::NoteCommand(const Words& words, const WriteFeed& feed) {
     definitions_changed_ = true;
     return true;
   }
+  if (const auto command = storage::ClassifyRedisIndexCommand(name); command != storage::RedisIndexCommand::kNone) {
+    definitions_changed_ = true;
+    redis_indexes_.OnSourceChanged();
+    return command != storage::RedisIndexCommand::kDrop || words.back() == storage::kRedisKeepsDocuments;
+  }
+  if (name.starts_with("flush")) redis_indexes_.OnSourceChanged();
   const std::vector<std::string_view> names = commands_->ChangedKeys(name, words);
   const std::optional<uint64_t> other_db = OtherDatabase(name, words);
   std::vector<Key> keys;
@@ -256,7 +265,13 @@ absl::Status Mirror::CopyDefinitions() {
   std::string conflict;  // normal while a library is being replaced node by node
   ASSIGN_OR_RETURN(const storage::Libraries libraries, ReadLibraries(*source_, &conflict));
   RETURN_IF_ERROR(target_->LoadLibraries(libraries, source_->selection().everything() ? "FLUSH" : "REPLACE"));
-  if (includes_indexes_) {
+  if (includes_indexes_ && !source_->is_skein()) {
+    const auto keep_alive = [this] {
+      for (auto& [address, feed] : feeds_) RETURN_IF_ERROR(feed.KeepAlive());
+      return absl::OkStatus();
+    };
+    RETURN_IF_ERROR(redis_indexes_.Copy(keep_alive));
+  } else if (includes_indexes_) {
     ASSIGN_OR_RETURN(const storage::IndexDefinitions indexes, ReadSearchIndexes(*source_));
     RETURN_IF_ERROR(WriteSearchIndexes(target_->primaries(), indexes, OtherIndexes::kDrop));
   }

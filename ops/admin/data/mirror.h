@@ -9,6 +9,7 @@
 #include "ops/admin/data/command_table.h"
 #include "ops/admin/data/import_method.h"
 #include "ops/admin/data/notification_feed.h"
+#include "ops/admin/data/redis_index_copier.h"
 #include "ops/admin/data/slot_passes.h"
 #include "ops/admin/data/target_watch.h"
 #include "ops/admin/feed/key_feed.h"
@@ -35,7 +36,7 @@ class Mirror {
 
   // For the scan method, which verifies only during a cutover. See SlotPasses::SetVerifying.
   void SetVerifying(bool verifying);
-  // From now on, the target also gets exactly the search indexes of the source.
+  // From now on, the target also gets the search indexes of the source.
   void IncludeIndexes() { includes_indexes_ = true; }
 
   const ImportMethod& method() const { return method_; }
@@ -67,6 +68,7 @@ class Mirror {
   KeyVerifier verifier_;
   SlotPasses passes_;
   TargetWatch target_watch_;
+  RedisIndexCopier redis_indexes_;
   std::map<Address, WriteFeed> feeds_;
   std::map<Address, KeyFeed> key_feeds_;  // instead of feeds_, for a source that is Skein
   std::map<Address, NotificationFeed> subscriptions_;

@@ -88,9 +88,10 @@ class Census final : public storage::RdbVisitor {
     return absl::OkStatus();
   }
   absl::Status OnSkipped(const storage::RdbUnsupported& skipped) override {
-    const bool of_key = skipped.kind != storage::RdbUnsupported::Kind::kModuleData;
+    const bool of_index = skipped.kind == storage::RdbUnsupported::Kind::kIndex;
+    const bool of_key = !of_index && skipped.kind != storage::RdbUnsupported::Kind::kModuleData;
     if (of_key && !selection_->Place(storage::DatabaseNumber(skipped.db), skipped.key)) return absl::OkStatus();
-    if (!skip_unsupported_) {
+    if (!skip_unsupported_ && !of_index) {
       return absl::FailedPreconditionError(
           fmt::format("Skein does not support {}; pass --skip-unsupported to leave it out", skipped.Describe()));
     }

@@ -207,7 +207,12 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
                                           ? "pass --replace to delete its data, or --merge to keep it"
                                           : "pass --merge to add the selected keys"));
   RETURN_IF_ERROR(target.CheckDatabases(contents.demand));
-  if (!contents.indexes.empty()) RETURN_IF_ERROR(CheckSupportsSearch(target.primaries()));
+  if (absl::Status status = contents.indexes.empty() ? absl::OkStatus() : CheckSupportsSearch(target.primaries());
+      !status.ok()) {
+    if (!absl::IsFailedPrecondition(status) || !arguments.Has("--skip-unsupported")) return status;
+    output.Warn("skipping all search indexes: " + Message(status));
+    contents.indexes.clear();
+  }
   RestoredDatabases databases(&target.primaries(), retry_limit, &output);
   RETURN_IF_ERROR(databases.Plan(contents.whole, replace));
   RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));
