@@ -153,8 +153,10 @@ std::vector<const Node*> RecordCommit::Transferring() const {
 
 void RecordCommit::FindTransferring() {
   transferring_.clear();
+  any_transfers_ = false;
   for (const auto& node : table_->all()) {
     if (node->record().wants_commit()) transferring_.push_back(node->id());
+    any_transfers_ |= !node->record().transfers.empty();
   }
 }
 

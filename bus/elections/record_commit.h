@@ -50,6 +50,8 @@ class RecordCommit {
   void OnRecord(const Record& record);
   std::vector<const Node*> Transferring() const;
   bool any_transferring() const { return !transferring_.empty(); }
+  // Whether one of them has a transfer. When quorum mode starts, all owners await a commit without having any.
+  bool any_transfers() const { return any_transfers_; }
 
  private:
   bool CommitVersion(uint64_t version);
@@ -67,6 +69,7 @@ class RecordCommit {
   const Clock clock_;
   Outbox* out_;
   std::vector<NodeId> transferring_;
+  bool any_transfers_ = false;
   std::vector<NodeId> to_tell_;             // the nodes to notify once their record is on our disk
   std::map<NodeId, uint64_t> given_since_;  // by transfer: a record version since which it is kGiven
   int64_t next_ask_ms_ = 0;

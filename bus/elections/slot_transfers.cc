@@ -176,7 +176,7 @@ void SlotTransfers::AdvanceAll(bool committed) {
   }
   if (dirty_->owners) ownership_->RebuildOwners();
   commit_->ForgetEndedTransfers();
-  if (commit_->any_transferring()) SendVerdicts();
+  if (commit_->any_transfers()) SendVerdicts();
   const bool shown =
       committed && !own_->dirty() && table_->self()->record().config_epoch >= own_->record().reserved_epoch();
   if (std::exchange(committed_, shown) != shown) dirty_->publish = dirty_->urgent = true;

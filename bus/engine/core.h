@@ -139,7 +139,8 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   // Roles and slots.
   Roles roles_{{base_, options_, random_, electorate_, own_, data_, dirty_, right_, promotion_, identity_, ownership_,
                 elections_}};
-  SlotOwnership ownership_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), identity_, roles_, elections_}};
+  SlotOwnership ownership_{
+      {base_, pace_, own_, slots_, dirty_, epochs_, quorum_.groups(), identity_, roles_, elections_}};
   KeyMigrations key_migrations_{{base_, own_, slots_, dirty_, ownership_}};
   SetSlotReplies set_slot_replies_{{base_, electorate_, own_, records_}};
   HeldCommands held_{{base_, own_, slots_, epochs_}};

@@ -76,6 +76,7 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const MessageEvent& v) { e->OnMessage(v); }
     void operator()(const TickEvent&) { e->OnTick(); }
     void operator()(const LinkUpEvent& v) {
+      e->heartbeat_only_ = e->pace_.Many();
       if (!e->seed_watch_.OnLinkUp(v.link)) e->links_.OnLinkUp(v.link);
     }
     void operator()(const LinkDownEvent& v) {
@@ -260,11 +261,16 @@ void EngineCore::OnMessage(const MessageEvent& event) {
       heartbeat_only_ = pace_.Many() && !dirty_.publish && !own_.dirty();  // all of them were known
       return;
     case Body::kSync:
+      heartbeat_only_ = pace_.Many();
       return records_.OnSync(from, m.sync());
     case Body::kSuspicions:
-      return reports_.OnSuspicions(from, m.suspicions());
+      reports_.OnSuspicions(from, m.suspicions());
+      heartbeat_only_ = pace_.Many() && !failures_.changed();
+      return;
     case Body::kFailed:
-      return reports_.OnFailed(from, m.failed());
+      reports_.OnFailed(from, m.failed());
+      heartbeat_only_ = pace_.Many() && !failures_.changed();
+      return;
     case Body::kForgotten:
       return identity_.OnForgotten(from, m.forgotten());
     case Body::kSlotsAssigned:

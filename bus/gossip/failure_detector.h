@@ -61,6 +61,7 @@ class FailureDetector {
   bool Calm() const;
   // Whether a member has begun or ceased to be suspected or failed since this was last asked.
   bool TakeChange() { return std::exchange(changed_, false); }
+  bool changed() const { return changed_; }
 
  private:
   bool Silent(const Node& node) const;

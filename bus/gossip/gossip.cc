@@ -86,10 +86,6 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: told by ", Name(*from)));
     links_.TendLink(node);
   } else {
-    dirty_.owners |= record.config_epoch != node->record().config_epoch ||
-                     record.primary_id != node->record().primary_id ||
-                     record.elected_epoch != node->record().elected_epoch ||
-                     (record.lease_ms == 0) != (node->record().lease_ms == 0) || record.claims != node->record().claims;
     if (record.elected_epoch > node->record().elected_epoch) {
       node->elected_at = disk_.ownership;
       dirty_.members = true;

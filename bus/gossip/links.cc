@@ -129,9 +129,11 @@ void PeerLinks::OnLinkDown(LinkId link) {
   Outbound whom = it->second;
   outbound_.erase(it);
   OutLink* out = whom.node != nullptr ? &whom.node->out : &whom.handshake->out;
+  const bool was_bound = out->state == OutLink::kBound;
   LostOut(out);
   if (Node* node = whom.node; node != nullptr) {
-    dirty_.publish = true;
+    // Dials to a lost zone fail all the time, which changes nothing that a topology shows.
+    dirty_.publish |= was_bound || node->unanswered_ms == 0 || !pace_.Many();
     pace_.Stir(*node);
     node->ping_sent_ms = 0;
     if (node->unanswered_ms == 0) {
@@ -299,7 +301,7 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
     node->out.failures = std::max<uint32_t>(node->out.failures, 6);
     return Close(node->out.id, "another cluster");
   }
-  node->no_address = false;
+  dirty_.publish |= std::exchange(node->no_address, false);
   node->seen_ip = node->out.ip;
   TakeGreetingRecord(node, welcome.record(), welcome.known());
   failures_.Heard(node);

@@ -17,15 +17,17 @@ void SlotOwnership::RebuildOwners() {
   ++slots_.rebuilds;
   std::vector<uint16_t> before = slots_.owner;
   std::fill(slots_.owner.begin(), slots_.owner.end(), kNobody);
-  std::vector<const Node*> claimants;  // the one that wins comes last
+  std::vector<std::pair<uint64_t, const Node*>> claimants;  // with their epochs; the one that wins comes last
   for (const auto& node : table_.all()) {
-    if (!node->self && node->record().primary() && !node->record().claims.empty()) claimants.push_back(node.get());
+    const Record& r = node->record();
+    if (!node->self && r.primary() && !r.claims.empty()) claimants.emplace_back(r.config_epoch, node.get());
   }
   auto before_in_rank = [](const Record& a, const Record& b) {
     return a.config_epoch != b.config_epoch ? a.config_epoch < b.config_epoch : b.id < a.id;
   };
-  std::sort(claimants.begin(), claimants.end(),
-            [&](const Node* a, const Node* b) { return before_in_rank(a->record(), b->record()); });
+  std::ranges::sort(claimants, [&](const auto& a, const auto& b) {
+    return a.first != b.first ? a.first < b.first : before_in_rank(a.second->record(), b.second->record());
+  });
   Record own;
   own.id = self()->id();
   own.configuration = groups_.Newest(*NodeId::FromBytes(own_.record().shard_id()));
@@ -36,11 +38,18 @@ void SlotOwnership::RebuildOwners() {
   own.claims = ToRanges(own_.slots().kept());
   const VoidClaims voided(table_, own);
   slots_.intrusion = voided.intrusion();
-  for (const Node* node : claimants) {
+  contested_ = own_.slots().claimed() | own_.slots().durable();
+  for (const auto& claimant : claimants) {
+    const Node* const node = claimant.second;
     const auto assign = [&](const std::vector<SlotRange>& slots) {
-      for (SlotRange r : slots) std::fill(&slots_.owner[r.first], &slots_.owner[r.last] + 1, node->index);
+      for (SlotRange r : slots) {
+        bool taken = false;
+        for (uint32_t s = r.first; s <= r.last; ++s) taken |= std::exchange(slots_.owner[s], node->index) != kNobody;
+        if (taken) SetRange(&contested_, r.first, r.last);
+      }
     };
     const SlotSet* const skipped = voided.Of(*node);
+    if (skipped != nullptr) contested_ |= *skipped;
     skipped == nullptr ? assign(node->record().claims) : assign(ToRanges(ToSet(node->record().claims) & ~*skipped));
   }
   // Calls with each run of slots of `mine` that one other node has, and that node.
@@ -194,8 +203,22 @@ void SlotOwnership::ExpireOverrides() {
   dirty_.owners |= slots_.in_transit.HasExpired(now());
 }
 
+// After a restart of all nodes, every primary announces a new epoch, and a rebuild for each would take quadratic time.
+// Epochs and leases only rank claims, so a large cluster ignores them for slots that no other node claims.
+bool SlotOwnership::AffectsOwners(const Record& before, const Record& after) const {
+  if (after.primary_id != before.primary_id || after.claims != before.claims) return true;
+  const bool same_epochs = after.config_epoch == before.config_epoch && after.elected_epoch == before.elected_epoch;
+  if (same_epochs && (after.lease_ms == 0) == (before.lease_ms == 0)) return false;
+  if (!pace_.Many() || !slots_.overrides.empty() || own_.cluster().empty()) return true;
+  // These epochs may end this node's lease, which is checked after each rebuild (VotingRules::Withheld).
+  if (after.shard_id == self()->record().shard_id || after.imports() || self()->record().imports()) return true;
+  if (after.claims.empty()) return !same_epochs;  // see Electorate::CountUnsettled
+  const bool collides = after.config_epoch == own_.record().config_epoch();
+  return collides || (ToSet(after.claims) & contested_).any();
+}
+
 void SlotOwnership::OnRecord(const Node& node, const Record& record) {
-  dirty_.owners |= !slots_.in_transit.empty();
+  dirty_.owners = dirty_.owners || !slots_.in_transit.empty() || AffectsOwners(node.record(), record);
   slots_.in_transit.OnRecord(table_, node, record, now() + kAssignMs);
   // A claim that comes after the operator's word is newer than it.
   if (slots_.overrides.empty()) return;

@@ -11,6 +11,7 @@
 #include "bus/state/configurations.h"
 #include "bus/state/epochs.h"
 #include "bus/state/own_state.h"
+#include "bus/state/pace.h"
 #include "bus/state/shared_state.h"
 #include "bus/state/void_claims.h"
 
@@ -23,6 +24,7 @@ inline constexpr int64_t kUnassignMs = 5000;
 inline constexpr int64_t kAssignMs = 30000;
 
 struct SlotOwnershipParts : Component {
+  const Pace& pace_;
   OwnState& own_;
   SlotMap& slots_;
   Dirty& dirty_;
@@ -55,6 +57,11 @@ class SlotOwnership : private SlotOwnershipParts {
   void RankGivenSlots(const VoidClaims& voided, SlotSet* lost);
   void ApplyOverrides();
   void UpdateTransit();
+  // Whether the owners must be rebuilt when a member's record changes from `before` to `after`.
+  bool AffectsOwners(const Record& before, const Record& after) const;
+
+  // As of the last rebuild, it includes this node's slots, void claims, and every slot that several nodes claim.
+  SlotSet contested_;
 };
 
 }  // namespace skein::bus

@@ -31,7 +31,7 @@
 namespace skein::bus {
 namespace {
 
-constexpr int64_t kLookMs = 250;
+constexpr int64_t kFormationLookMs = 250;
 // A plan must be decided within the first of these since it was proposed; who agrees with a proposer does so with
 // nobody else for the second, which is longer by what clocks may differ in.
 constexpr int64_t kDecideMs = 3000, kAgreeMs = 4000;
@@ -191,7 +191,7 @@ void Formation::Tend(bool may_move) {
   ExplainWaiting();
   if (slots_->unassigned == 0) state_.completed = own_->cluster().id;
   if (!MayForm() || clock_.now() < state_.next_look_ms) return;
-  state_.next_look_ms = clock_.now() + Paced(kLookMs);
+  state_.next_look_ms = clock_.now() + Paced(kFormationLookMs);
   if (WasDecided(state_.agreed_to)) Decide(state_.agreed_to);
   if (!state_.decided.empty()) {
     SpreadDecision();

@@ -42,30 +42,32 @@ bool Acceptor::Learn(const ConfigurationPtr& configuration) {
              .voted = group.voted,
              .committed = continues ? group.committed : 0,
              .admitted = group.admitted};
-    NoteTransfers(*group.newest);
+    Index(group.newest);
     return true;
   }
   if (groups_.size() >= kMaxGroups) {
     absl::erase_if(groups_, [](const auto& entry) { return !entry.second.voted && entry.second.newest->ended; });
+    absl::erase_if(newest_, [this](const auto& entry) { return !groups_.contains(entry.first); });
     std::erase_if(transferring_, [this](const NodeId& id) { return !groups_.contains(id); });
     if (groups_.size() >= kMaxGroups) return false;
   }
   groups_[configuration->group] = {.newest = configuration, .admitted = admits};
-  NoteTransfers(*configuration);
+  Index(configuration);
   return true;
 }
 
-void Acceptor::NoteTransfers(const Configuration& newest) {
-  if (newest.transfers.empty()) {
-    transferring_.erase(newest.group);
+void Acceptor::Index(const ConfigurationPtr& newest) {
+  newest_[newest->group] = newest;
+  if (newest->transfers.empty()) {
+    transferring_.erase(newest->group);
   } else {
-    transferring_.insert(newest.group);
+    transferring_.insert(newest->group);
   }
 }
 
 ConfigurationPtr Acceptor::Newest(const NodeId& group) const {
-  const auto found = groups_.find(group);
-  return found == groups_.end() ? nullptr : found->second.newest;
+  const auto found = newest_.find(group);
+  return found == newest_.end() ? nullptr : found->second;
 }
 
 bool Acceptor::LearnCommitted(const Configuration& configuration, uint64_t offset) {
@@ -147,7 +149,7 @@ bool Acceptor::Load(const proto::NodeState& state) {
       return false;
     }
     if (!groups_.emplace(group.newest->group, group).second) return false;
-    NoteTransfers(*group.newest);
+    Index(group.newest);
   }
   return true;
 }

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/flat_hash_map.h"
 #include "bus/quorum/paxos.h"
 #include "bus/state/configurations.h"
 #include "proto/node_state.pb.h"
@@ -69,9 +70,10 @@ class Acceptor final : public Configurations {
     bool admitted = false;  // kept here, because release 0.2.0 drops the tokens from a configuration
   };
 
-  void NoteTransfers(const Configuration& newest);
+  void Index(const ConfigurationPtr& newest);
 
   absl::btree_map<NodeId, Group> groups_;
+  absl::flat_hash_map<NodeId, ConfigurationPtr> newest_;  // as in groups_, which is too slow to search in every step
   std::set<NodeId> transferring_;
   uint64_t changes_ = 0;
   uint64_t token_ = 0;

@@ -6,7 +6,7 @@
 #include <utility>
 #include <variant>
 
-#include "absl/container/flat_hash_set.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
 #include "bus/api/quorum_reasons.h"
 #include "glog/logging.h"
@@ -448,23 +448,26 @@ void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology
     const Node* const node = parts_.table->Find(id);
     return node == nullptr ? kNobody : place[node->index];
   };
-  absl::flat_hash_set<NodeId> inhabited(parts_.table->size());
-  for (const auto& node : parts_.table->all()) inhabited.insert(node->record().shard_id);
-  std::vector<const quorum::Configuration*> listed;
+  absl::flat_hash_map<NodeId, const Node*> inhabitants(parts_.table->size());  // one for each group
+  for (const auto& node : parts_.table->all()) inhabitants.try_emplace(node->record().shard_id, node.get());
+  std::vector<std::pair<const quorum::Configuration*, const Node*>> listed;
   groups().ForEach([&](const quorum::Configuration& c) {
-    if (!c.ended && inhabited.contains(c.group)) listed.push_back(&c);
+    const auto found = inhabitants.find(c.group);
+    if (!c.ended && found != inhabitants.end()) listed.emplace_back(&c, found->second);
   });
   topology->quorum.groups.reserve(listed.size());
   const quorum::Configuration* previous = nullptr;
-  for (const quorum::Configuration* const c : listed) {
-    const NodeId& id = c->group;
+  const quorum::Member own = group_.self();
+  for (const auto& [c, inhabitant] : listed) {
     ShardConfiguration& shown = topology->quorum.groups.emplace_back();
-    shown = {id.Hex(), c->version.number, c->takeovers, index(c->primary), {}, {}};
+    shown = {inhabitant->record().identity->shard_id, c->version.number, c->takeovers, index(c->primary), {}, {}};
+    shown.members.reserve(c->members.size());
     for (const quorum::Member& member : c->members) {
+      const Node* const node = parts_.table->Find(member.node);
       // The node may no longer hold that copy.
-      const bool holds = member.node == group_.self().node ? member == group_.self() && !group_.lost_copy()
-                                                           : view_.InGroup(member.node, id);
-      shown.members.push_back(holds ? index(member.node) : kNobody);
+      const bool holds =
+          node != nullptr && (node->self ? member == own && !group_.lost_copy() : node->record().shard_id == c->group);
+      shown.members.push_back(holds ? place[node->index] : kNobody);
     }
     // Groups normally share their voters.
     const quorum::Configuration* const before = std::exchange(previous, c);

@@ -43,7 +43,10 @@ class NodeId {
   std::string_view bytes() const { return {reinterpret_cast<const char*>(bytes_.data()), bytes_.size()}; }
   std::string Bytes() const { return std::string(bytes()); }
   std::string Hex() const;
-  bool empty() const { return *this == NodeId(); }
+  bool empty() const {
+    const Halves h = Words();
+    return (h.a | h.b | h.c) == 0;
+  }
   // Which of the 64 digest buckets it belongs to.
   int bucket() const { return bytes_[0] >> 2; }
   uint64_t Hash() const {
@@ -51,7 +54,10 @@ class NodeId {
     return Mix(h.a ^ Mix(h.b ^ Mix(h.c)));
   }
 
-  friend bool operator==(const NodeId& a, const NodeId& b) { return a.Words() == b.Words(); }
+  // Compilers turn this into three comparisons of words.
+  friend bool operator==(const NodeId& a, const NodeId& b) {
+    return std::memcmp(a.bytes_.data(), b.bytes_.data(), sizeof a.bytes_) == 0;
+  }
   friend std::strong_ordering operator<=>(const NodeId& a, const NodeId& b) {
     // IDs are random, so the first byte nearly always decides.
     if (a.bytes_[0] != b.bytes_[0]) return a.bytes_[0] <=> b.bytes_[0];
@@ -65,11 +71,9 @@ class NodeId {
   }
 
  private:
-  // Compared as words: ids are compared, above all with nobody's, wherever nodes are walked.
   struct Halves {
     uint64_t a, b;
     uint32_t c;
-    bool operator==(const Halves&) const = default;
   };
   Halves Words() const {
     Halves h;

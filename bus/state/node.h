@@ -43,6 +43,9 @@ struct Record {
   NodeId id;
   uint64_t version = 0;
   NodeId shard_id;
+  NodeId primary_id;  // empty: it is a primary
+  uint64_t config_epoch = 0, elected_epoch = 0;
+  std::vector<SlotRange> claims;
   std::string ip, hostname, name, zone, machine, member_key;
   std::shared_ptr<const MemberIdentity> identity;  // of it all, as snapshots show it; made by Share
   bool ip_fixed = false;
@@ -50,9 +53,6 @@ struct Record {
   ClientAddress client;
   uint32_t databases = 1;
   DatabasePlacements placements;
-  NodeId primary_id;  // empty: it is a primary
-  uint64_t config_epoch = 0, elected_epoch = 0;
-  std::vector<SlotRange> claims;
   bool no_failover = false;
   bool own_electorate = false;  // of a primary: itself and `witnesses` decide about it, nobody else
   std::vector<NodeId> witnesses;
@@ -164,6 +164,12 @@ struct Trouble {
 };
 
 struct Node {
+ private:
+  // It shares a cache line with the flags below, because nearly every walk over the members reads both.
+  RecordPtr record_;                    // changed by NodeTable::SetRecord
+  mutable uint16_t primary_place_ = 0;  // where NodeTable::PrimaryOf found it last
+
+ public:
   explicit Node(RecordPtr record) : record_(std::move(record)) {}
 
   // What most messages need comes first, in as few cache lines as can be: in large clusters each costs a miss.
@@ -259,8 +265,6 @@ struct Node {
   friend class NodeTable;
   static const Trouble kNoTrouble;
 
-  RecordPtr record_;                    // changed by NodeTable::SetRecord
-  mutable uint16_t primary_place_ = 0;  // where NodeTable::PrimaryOf found it last
   std::unique_ptr<Trouble> trouble_;
 };
 

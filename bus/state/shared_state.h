@@ -60,7 +60,7 @@ struct SlotMap {
   std::map<uint16_t, Override> overrides;
   SlotsInTransit in_transit;  // some of the unassigned ones
   Intrusion intrusion;
-  uint64_t rebuilds = 0;  // rises whenever an owner or its epoch may have changed
+  uint64_t rebuilds = 0;  // rises whenever an owner may have changed, or may have taken this node's epoch
 };
 
 // What the data plane last reported (DataPlaneEvent).

@@ -10,7 +10,7 @@ void SlotsInTransit::OnRecord(const NodeTable& table, const Node& known, const R
   if (!record.unassigned_version.has_value()) return;
   // It may have claimed a slot in transit and deleted it, in versions that this node has missed.
   if (*record.unassigned_version > before.version) return by_node_.clear();
-  if (before.claims.empty()) return;
+  if (before.claims.empty() || before.claims == record.claims) return;
   SlotSet released = ToSet(before.claims) & ~ToSet(record.claims);
   if (released.none()) return;
   // The source's replicas must not answer reads for keys that have left.

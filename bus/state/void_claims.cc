@@ -40,21 +40,21 @@ bool Succeeds(const Record& later, const Record& earlier) {
 
 VoidClaims::VoidClaims(const NodeTable& table, const Record& own) {
   const auto record = [&](const Node& node) -> const Record& { return node.self ? own : node.record(); };
-  absl::flat_hash_map<NodeId, absl::InlinedVector<const Node*, 1>> successors;  // by group
-  for (const auto& node : table.all()) {
-    const Record& r = record(*node);
-    if (r.elected_epoch != 0 && !r.claims.empty()) successors[r.shard_id].push_back(node.get());
-  }
-  for (const auto& node : table.all()) {
-    const Record& earlier = record(*node);
-    const auto group = earlier.claims.empty() ? successors.end() : successors.find(earlier.shard_id);
-    if (group == successors.end()) continue;
-    for (const Node* successor : group->second) {
-      const Record& later = record(*successor);
-      if (Succeeds(later, earlier) && earlier.config_epoch >= later.config_epoch) {
-        slots_[node->index] |= ToSet(later.claims);
-      }
+  const auto compare = [&](const Node& successor, const Node& node) {
+    const Record &later = record(successor), &earlier = record(node);
+    if (later.elected_epoch != 0 && earlier.config_epoch >= later.config_epoch && Succeeds(later, earlier)) {
+      slots_[node.index] |= ToSet(later.claims);
     }
+  };
+  absl::flat_hash_map<NodeId, absl::InlinedVector<const Node*, 2>> claimants(table.size());  // by group
+  for (const auto& node : table.all()) {
+    if (record(*node).claims.empty()) continue;
+    auto& group = claimants[record(*node).shard_id];
+    for (const Node* other : group) {
+      compare(*other, *node);
+      compare(*node, *other);
+    }
+    group.push_back(node.get());
   }
   if (own.configuration != nullptr && !own.configuration->ended && own.configuration->primary == own.id) {
     VoidIntruders(table, own);

@@ -87,5 +87,18 @@ TEST(LargeCluster, RecordsAreComparedWithOnePeerAtATime) {
   }
 }
 
+TEST(LargeCluster, ANewEpochAloneDecidesASlotThatTwoNodesClaim) {
+  Primary primary(8);
+  uint64_t epoch = 100;
+  for (const size_t claimant : {1, 0, 1}) {
+    Peer& peer = primary.peers[claimant];
+    peer.Claim(0, static_cast<uint32_t>(claimant), ++epoch);
+    primary.rig.SendRecord(peer, peer);
+    primary.Run(500);
+    const Topology& topology = primary.rig.topology();
+    EXPECT_EQ(topology.nodes[topology.owner[0]].id(), peer.hex()) << epoch;
+  }
+}
+
 }  // namespace
 }  // namespace skein::bus

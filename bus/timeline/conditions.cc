@@ -40,7 +40,8 @@ void Conditions::OnTopology(const Topology& topology, int64_t now_ms) {
     if (member.listed_in == topologies_) return false;
     const Entry::Node named = member.Describe();
     const std::string text = named.name() + " was removed from the cluster.";
-    Note(AbsenceOf(listed.first), /*begins=*/true, MakeEntry(Section::kMembers, "leave", named, text), now_ms);
+    auto entry = std::make_shared<const Entry>(MakeEntry(Section::kMembers, "leave", named, text));
+    Note(AbsenceOf(listed.first), {std::move(entry), {}, /*begins=*/true}, now_ms);
     return true;
   });
   WatchCluster(topology, now_ms);
@@ -53,18 +54,23 @@ Entry::Node Conditions::Member::Describe() const {
   return Named(node);
 }
 
+Entry Conditions::Member::DescribeHealth() const {
+  const bool down = health == Health::kDown;
+  const Entry::Node named = Describe();
+  const std::string text = fmt::format("{}{}{} {}.", named.name(), identity->zone.empty() ? "" : " in zone ",
+                                       identity->zone, down ? "was marked as failed" : "is back");
+  Entry entry = MakeEntry(Section::kFailures, down ? "fail" : "return", named, text);
+  entry.set_warning(down);
+  return entry;
+}
+
 void Conditions::WatchMember(const TopologyNode& node, Member* member, int64_t now_ms) {
   member->listed_in = topologies_;
   if (member->identity != node.identity) member->identity = node.identity;
   member->port = node.client_port(/*tls=*/false);
   const Health health = node.fail ? Health::kDown : node.reachable() ? Health::kUp : member->health;
   if (std::exchange(member->health, health) == health) return;
-  const Entry::Node named = Named(node);
-  const std::string text = fmt::format("{}{}{} {}.", named.name(), node.zone().empty() ? "" : " in zone ", node.zone(),
-                                       node.fail ? "was marked as failed" : "is back");
-  Entry entry = MakeEntry(Section::kFailures, node.fail ? "fail" : "return", named, text);
-  entry.set_warning(node.fail);
-  Note(StableHash("failed " + node.id()), node.fail, std::move(entry), now_ms);
+  Note(StableHash("failed " + node.id()), {nullptr, *member, /*begins=*/node.fail}, now_ms);
 }
 
 void Conditions::WatchCluster(const Topology& topology, int64_t now_ms) {
@@ -77,13 +83,13 @@ void Conditions::WatchCluster(const Topology& topology, int64_t now_ms) {
                                                      WithNames(topology, topology.why_not_ok));
   Entry entry = MakeEntry(Section::kOutages, "state", me, text);
   entry.set_warning(!topology.ok);
-  Note(OutageCondition(), !topology.ok, std::move(entry), now_ms);
+  Note(OutageCondition(), {std::make_shared<const Entry>(std::move(entry)), {}, /*begins=*/!topology.ok}, now_ms);
 }
 
-void Conditions::Note(uint64_t condition, bool begins, Entry entry, int64_t now_ms) {
-  entry.set_condition(condition);
-  entry.set_begins(begins);
-  changes_[condition] = {{std::move(entry), now_ms}, now_ms + delay_ms_};
+void Conditions::Note(uint64_t condition, Change change, int64_t now_ms) {
+  change.noticed_ms = now_ms;
+  change.due_ms = now_ms + delay_ms_;
+  changes_[condition] = std::move(change);
   first_due_ms_ = std::min(first_due_ms_, now_ms + delay_ms_);
   compared_.reset();
 }
@@ -91,7 +97,7 @@ void Conditions::Note(uint64_t condition, bool begins, Entry entry, int64_t now_
 void Conditions::DropRecorded(const EntrySet& entries) {
   for (const auto& [condition, begins] : entries.Conditions()) {
     const auto change = changes_.find(condition);
-    if (change != changes_.end() && change->second.draft.entry.begins() == begins) changes_.erase(change);
+    if (change != changes_.end() && change->second.begins == begins) changes_.erase(change);
   }
 }
 
@@ -106,8 +112,13 @@ int64_t Conditions::Tick(const EntrySet& entries, int64_t now_ms, std::vector<Dr
       first_due_ms_ = std::min(first_due_ms_, change.due_ms);
       return false;
     }
-    const Entry& entry = change.draft.entry;
-    if (entry.begins() || entries.Latest(entry.section(), noted.first) != nullptr) out->push_back(change.draft);
+    const uint32_t section =
+        change.entry != nullptr ? change.entry->section() : static_cast<uint32_t>(Section::kFailures);
+    if (!change.begins && entries.Latest(section, noted.first) == nullptr) return true;
+    Entry entry = change.entry != nullptr ? *change.entry : change.member.DescribeHealth();
+    entry.set_condition(noted.first);
+    entry.set_begins(change.begins);
+    out->push_back({std::move(entry), change.noticed_ms});
     return true;
   });
   return first_due_ms_;

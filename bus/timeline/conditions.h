@@ -32,6 +32,7 @@ class Conditions {
   enum class Health : uint8_t { kUnknown, kUp, kDown };
   struct Member {
     Entry::Node Describe() const;
+    Entry DescribeHealth() const;
 
     std::shared_ptr<const MemberIdentity> identity;
     uint16_t port = 0;
@@ -39,14 +40,17 @@ class Conditions {
     uint64_t listed_in = 0;  // see topologies_
   };
   struct Change {
-    Draft draft;
-    int64_t due_ms = 0;
+    // Null for the failure or return of `member`. A restart notes one for every member, and hardly any is recorded.
+    EntryPtr entry;
+    Member member;
+    bool begins = false;
+    int64_t noticed_ms = 0, due_ms = 0;
   };
 
   void WatchMember(const TopologyNode& node, Member* member, int64_t now_ms);
   void WatchCluster(const Topology& topology, int64_t now_ms);
   void DropRecorded(const EntrySet& entries);
-  void Note(uint64_t condition, bool begins, Entry entry, int64_t now_ms);
+  void Note(uint64_t condition, Change change, int64_t now_ms);
 
   std::map<std::string, Member> members_;  // by ID
   uint64_t topologies_ = 0;                // how many it has seen

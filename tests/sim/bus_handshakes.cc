@@ -25,10 +25,12 @@ void SimHandshakes::Connect(int from, const std::string& ip, bus::DialPriority p
 
 void SimHandshakes::Crash(int n) {
   workers_[n] = NewWorker();
-  for (auto it = attempts_.begin(); it != attempts_.end();) {
-    const auto& [id, attempt] = *it++;
-    if (attempt.from == n || attempt.to == n) End(id, false);
+  std::vector<Id> ended;
+  for (const auto& [id, attempt] : attempts_) {
+    if (attempt.from == n || attempt.to == n) ended.push_back(id);
   }
+  std::ranges::sort(ended);  // the order of the table differs between runs
+  for (const Id id : ended) End(id, false);
 }
 
 void SimHandshakes::ScheduleGrant(int n) {

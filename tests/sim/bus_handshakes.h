@@ -5,10 +5,10 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <string>
 #include <vector>
 
+#include "absl/container/node_hash_map.h"
 #include "bus/link/handshake_turns.h"
 #include "tests/sim/world.h"
 
@@ -51,7 +51,7 @@ class SimHandshakes {
   World& world_;
   const int64_t cost_us_;
   std::vector<Worker> workers_;
-  std::map<Id, Attempt> attempts_;
+  absl::node_hash_map<Id, Attempt> attempts_;
   Id last_id_ = 0;
   uint64_t completed_ = 0, abandoned_ = 0;
 };

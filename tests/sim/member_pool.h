@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/hash/hash.h"
 #include "bus/api/engine.h"
 #include "proto/node_state.pb.h"
 
@@ -21,8 +22,14 @@ class MemberPool {
   bus::StatePtr Unpack(bus::StatePtr state) const;
 
  private:
+  using Key = std::pair<std::string_view, std::string_view>;  // the record and the address
+  struct KeyHash {
+    // A record begins with its ID and version.
+    size_t operator()(const Key& key) const { return absl::Hash<std::string_view>()(key.first.substr(0, 32)); }
+  };
+
   std::deque<proto::KnownNode> members_;
-  absl::flat_hash_map<std::pair<std::string_view, std::string_view>, uint32_t> numbers_;  // the keys point to members_
+  absl::flat_hash_map<Key, uint32_t, KeyHash> numbers_;  // the keys point to members_
 };
 
 }  // namespace skein::sim
