@@ -23,10 +23,10 @@ class GraphKeeper {
 
   // The thread that has loaded the data calls this once. It removes the files that belong to none of these indexes.
   void Open(const IndexSetPtr& indexes, PrimaryGraphsFactory primary);
-  // One loop calls this periodically, except while the data is being replaced.
+  // One loop calls this periodically, except while the definitions are being loaded.
   void Tick(const IndexSetPtr& indexes);
   // Ends the thread, and saves the graphs that have changed, within a time limit. Call it after the loops have stopped.
-  // `indexes` is null while the data is being replaced.
+  // `indexes` is null while the definitions are being loaded.
   void Stop(const IndexSetPtr& indexes);
 
   // Any thread may call these.

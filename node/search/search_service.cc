@@ -21,12 +21,13 @@ SearchService::SearchService(const Loops* loops, const ShardSet* shards, Resume 
       environment_{&workers_, &totals_, [loops] { loops->NotifyProgress(); }} {}
 
 void SearchService::Stop() {
-  graphs_.Stop(LoadsData() ? nullptr : indexes());
+  graphs_.Stop(LoadsDefinitions() ? nullptr : indexes());
   workers_.Stop();
   feeds_.clear();
 }
 
-bool SearchService::LoadsData() const { return std::ranges::any_of(shards_.hosts(), &ShardHost::loading); }
+// Loop 0 is the home of that storage shard, so it needs no lock.
+bool SearchService::LoadsDefinitions() const { return feeds_.empty() || shards_.at(storage::kLibraryShard).loading(); }
 
 IndexSetPtr SearchService::indexes() const {
   const storage::MutexLock lock(&mutex_);
@@ -103,7 +104,7 @@ void SearchService::Tick() {
   const auto now = SearchClock::now();
   const IndexSetPtr set = indexes();
   for (const auto& [id, index] : set->live()) index->Tick(now);
-  if (!LoadsData()) graphs_.Tick(set);
+  if (!LoadsDefinitions()) graphs_.Tick(set);
   cursors_.With([](auto& table, int64_t now_ms) { table.EraseIdle(now_ms); });
   if (set->live().empty() || now < next_thread_start_) return;
   next_thread_start_ = now + std::chrono::seconds(5);

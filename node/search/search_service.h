@@ -76,7 +76,7 @@ class SearchService final : public ShardIndexes {
   }
 
  private:
-  bool LoadsData() const;
+  bool LoadsDefinitions() const;
   IndexFeed& CurrentFeed(uint32_t shard);
 
   const Loops& loops_;

@@ -10,14 +10,14 @@ import tempfile
 from typing import Any, Iterator, Sequence
 
 import peers
-from benchmarks import search_servers, servers
+from benchmarks import bench_graphs, search_servers, servers
 from benchmarks import vector_plan as plan
 from benchmarks.bench_commands import SERVER_CORE
 from benchmarks.bench_peers import SKEIN, Row
 from benchmarks.search_servers import Command, change, show
 from toolchain import bazel
 
-PARTS = {"KNN", "FILTERS", "CHURN"}
+PARTS = {"KNN", "FILTERS", "CHURN", "RESTART"}
 RECALLS = (0.9, 0.95, 0.99)
 WINDOW, DEFAULT_WINDOW = 40, 100
 
@@ -171,11 +171,17 @@ def vectors(parts: set[str], options: argparse.Namespace) -> Row:
     result: Row = {}
     names = [SKEIN, "redis"] if parts & {"KNN", "FILTERS"} and not options.no_peers else [SKEIN]
     with contextlib.ExitStack() as stack:
-        graphs = {name: Graph(stack.enter_context(search_servers.started(name)), data) for name in names}
+        graphs = {name: Graph(stack.enter_context(search_servers.started(name)), data) for name in names
+                  if parts & PARTS != {"RESTART"}}
         if "KNN" in parts:
             result["knn"] = _knn(graphs, data, options)
         if "FILTERS" in parts:
             result["filters"] = _filters(graphs, data, options)
         if "CHURN" in parts:
             result["churn"] = _churn(graphs[SKEIN], data, options)
+    if "RESTART" in parts:
+        with search_servers.started() as server:
+            Graph(server, data)
+            result["restart"] = bench_graphs.restarts(
+                server, data.count, lambda node: _measure(node, data, "fresh", WINDOW, 1)["recall"], options)
     return result

@@ -19,7 +19,7 @@ import pytest
 import faulty_disk
 import resp
 from conftest import skein_only
-from support import clusters, doctor, harness, migrations, quorum, replicas, searches
+from support import clusters, doctor, graphs, harness, migrations, quorum, replicas, searches
 from support.admin_tool import admin, at
 from support.followers import follow, periods, restore  # noqa: F401
 from support.waits import await_that, poll_until
@@ -394,3 +394,13 @@ def test_replication_goes_on_without_search_threads(make_node: Factory, make_lim
     expect_error(replica, "search-0", "FT.SEARCH", "i", "*")
     limit.set("")
     assert len(searches.keys(replica, "i", "*")) == 10000
+
+
+@pytest.mark.slow
+def test_graphs_are_built_without_their_thread(make_node: Factory, make_limited: Factory, limit: Limit) -> None:
+    primary, replica = graphs.build(make_node(**ALONE).start()), make_limited(**ALONE).start()
+    limit.set("once")
+    replicas.follow(replica, primary)
+    await_refused(replica, "graph-keeper")
+    graphs.restored(replica)
+    graphs.await_saves(replica)

@@ -204,6 +204,7 @@ def test_bench_measures_search(ops: Ops) -> None:
     assert all(result["knn"]["curves"][name][-1]["recall"] > 0.95 for name in ("skein", "redis", "faiss"))
     assert all(row["recall"] > 0.9 for row in result["filters"] + result["churn"] if row.get("server") != "redis")
     assert [row["vectors"] for row in result["churn"]] == [1000, 1000, 100]
+    assert [row["restored"] for row in result["restart"]] == [0, 1000, 1000]
     small, large = (row["queries"]["common word"]["total"] for row in result["text"])
     assert 0 < small < large
     assert result["latency"]["backfill and slow queries"]["requests"] > 0 and result["writes"]["HSET"]["ratio"] > 0
