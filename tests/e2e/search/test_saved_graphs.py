@@ -157,7 +157,7 @@ def test_members_of_a_cluster_restore_graphs(make_node: Factory, sharded: bool) 
     else:
         nodes = unsharded.form(make_node, **common)
         build(nodes[0])
-        newcomer = make_node(**common, **unsharded.formation(nodes)).start()
+        newcomer = make_node(**{**unsharded.SETTINGS, **common}, **unsharded.formation(nodes)).start()
     assert restored(newcomer) == COUNT
     await_saves(newcomer)
     for node in nodes[0], newcomer:
