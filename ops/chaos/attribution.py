@@ -11,7 +11,7 @@ from targets.local_node import local
 from watchdog import WATCHDOG
 
 # The findings that say nothing about the data.
-AVAILABILITY = ("aborted", "not healthy", "unreadable", "error during a move", "error during a switch")
+AVAILABILITY = ("aborted", "not healthy", "unreadable", "error during a move", "error during a switch", "search fails")
 # Replies that reject the harness itself: its user, its commands, its data or its connections.
 _REJECTIONS = ("NOPERM", "NOAUTH", "WRONGPASS", "ERR unknown", "ACL failure", "OOM ", "max number of clients")
 _MIN_FREE_DISK = 16 << 20

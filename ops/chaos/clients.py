@@ -62,6 +62,7 @@ class Load:
     """
 
     shared_class = SharedLoad
+    search_class = SearchLoad
 
     def __init__(self, fleet: Fleet, prefix: str, seed: int, meter: Meter, functions: bool,
                  search: bool = False) -> None:
@@ -74,7 +75,7 @@ class Load:
         self._fleet, self._seed, self._meter = fleet, seed, meter
         self._scripted = steps.SCRIPTED if functions else (steps.by_script,)
         self.spanning = SpanningLoad(fleet, prefix, seed, meter, self._scripted)
-        self.searching = SearchLoad(fleet, prefix, seed, meter, search)
+        self.searching = self.search_class(fleet, prefix, seed, meter, [one.key for one in self.keys if search])
         self._stop = threading.Event()
         self._threads = concurrent.futures.ThreadPoolExecutor(WRITERS + READERS)
         self._running: list[concurrent.futures.Future[None]] = []

@@ -111,7 +111,7 @@ def _add_local(add: Callable[..., object]) -> None:
     add("--replicas", type=number(0, 100), metavar="N", help="replicas per primary (1)")
     add("--unsharded", action="store_true", default=None, help="cluster-sharding no: one primary and two replicas")
     add("--witness", action="store_true", default=None, help="--unsharded with one replica and a witness")
-    add("--search", action="store_true", default=None, help="--unsharded with clients that check search indexes")
+    add("--search", action="store_true", default=None, help="add clients that check search indexes")
     add("--proxy", action="store_true", default=None, help="the clients use proxy-port, on any node")
     add("--shards", type=number(1, 1000), metavar="N", help="storage shards and client loops per node (2)")
     add("--fsync", choices=("always", "everysec", "no"), help="appendfsync (everysec)")
@@ -180,9 +180,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     for action, reverse in user_commands.UNDONE_BY.items():
         if action in commands and reverse not in commands:
             parser.error("--%s-command needs --%s-command to undo it" % (action, reverse))
-    options.unsharded = options.unsharded or options.witness or options.search
-    if options.search and (options.proxy or options.upgrade_from or options.idle or options.zoo):
-        parser.error("--search does not work with --proxy, --upgrade-from, --idle or --zoo")
+    options.unsharded = options.unsharded or options.witness
+    if options.search and (options.upgrade_from or options.idle or options.zoo):
+        parser.error("--search does not work with --upgrade-from, --idle or --zoo")
     if options.unsharded and options.primaries not in (None, 1):
         parser.error("an unsharded cluster has one primary: remove --primaries")
     if options.proxy and (options.unsharded or options.upgrade_from):

@@ -47,11 +47,12 @@ def _on_primary(ask: Callable[[resp.Client], Any], connection: resp.Client) -> A
 
 
 class Router:
-    def __init__(self, fleet: Fleet, whole_database: int | None = None) -> None:
-        """A client of a whole database always uses proxy-port."""
+    def __init__(self, fleet: Fleet, whole_database: int | None = None, proxy: bool | None = None) -> None:
+        """A client of a whole database always uses proxy-port. For others, the fleet decides unless `proxy` does."""
         self._database = whole_database
         self._quorum, self._unsharded = fleet.quorum, fleet.unsharded
-        self._fleet, self._proxy = fleet, whole_database is not None or fleet.through_proxy()
+        self._fleet = fleet
+        self._proxy = whole_database is not None or (fleet.through_proxy() if proxy is None else proxy)
         self._ranges: list[tuple[int, int, Node]] = []
         self._moved: dict[int, Node] = {}  # since the ranges were read
         self._announced: dict[tuple[str, int], Node] = {}

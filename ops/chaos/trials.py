@@ -25,6 +25,7 @@ from needs import Need
 from node import Node
 from record import Run, Trial
 from scene import Scene
+from searching import drop_indexes
 from slots import slot_of
 from undo import Undo
 
@@ -66,6 +67,8 @@ class Trials:
         if ours:
             for node in fleet.roles():
                 node.call("FLUSHALL")
+        if self._options.search:
+            drop_indexes(fleet)
         trial = Trial(fault.name, seed, fault.planted)
         load = Load(fleet, "%s%d:" % (self._prefix, len(self._run.trials)), seed, trial.meter, self._functions,
                     bool(self._options.search))

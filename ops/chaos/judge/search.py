@@ -2,6 +2,7 @@
 
 The number of a write determines all fields of its document, and every fifth write deletes it. An answer is therefore
 a read of every document: a hit names its write, and a missing document must have been at a write that does not match.
+Each document is judged by itself, because the shards of a cluster answer at different moments.
 """
 
 import dataclasses
@@ -12,7 +13,8 @@ from judge.history import Finding, Outcome, Read, Register
 
 WRONG_ANSWER = "wrong search result"
 INDEX_DIFFERS = "index differs"
-DOCUMENTS = 8  # in each index
+FAILS = "search fails"
+DOCUMENTS = 48  # in each index, at most
 WORDS = ("walking", "singing", "painting")
 
 
@@ -21,7 +23,7 @@ def exists(number: int) -> bool:
 
 
 def fields_of(number: int) -> dict[str, Any]:
-    """No two writes have the same vector, so the graph keeps changing."""
+    """No two writes of a document have the same vector, so the graph keeps changing."""
     return {"number": number, "rest": number % 4, "tag": "t%d" % (number % 2), "text": WORDS[number % 3],
             "vector": [number % 3, 1 / (number + 1)]}
 
@@ -82,7 +84,7 @@ class Answer:
         return best.number if best else 0
 
     def judge(self, documents: list[Register], began: float, ended: float) -> list[Finding]:
-        """Checks an answer of the primary, after the writers have stopped."""
+        """Checks an answer of the primaries, after the writers have stopped."""
         found = (one.judge_read(Read(one.key, began, ended, self.write_seen(one, ended))) for one in documents)
         return [dataclasses.replace(one, words="%s, by the query %s" % (one.words, self.query.text))
                 for one in found if one]

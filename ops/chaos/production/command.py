@@ -1,8 +1,8 @@
 """Tests the configuration of the manual's production setup, with all its features at once. It needs root.
 
 Each round starts a new cluster in network namespaces. Under load, it takes an operator's step, injects a lasting fault
-and injects a basic fault, in random order. It then checks the data, revoked logins, subscribers, the archive, the
-doctor and the alerts, and that no node has aborted.
+and injects a basic fault, in random order. It then checks the data, searches, revoked logins, subscribers, the
+archive, the doctor and the alerts, and that no node has aborted.
 
 Exit code: 0 passed, 1 the cluster failed, 2 the harness failed or a round was inconclusive, 130 interrupted.
 """

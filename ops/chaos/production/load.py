@@ -9,6 +9,7 @@ from judge.linear import SharedKey
 from meter import Meter
 from node import Node
 from production.cluster import Cluster
+from searching import SearchLoad
 from shared import KEYS, Record, SharedLoad
 from slots import slot_of
 
@@ -47,6 +48,11 @@ class BothPorts(SharedLoad):
         return words, note_doubt if writes else record
 
 
+class ModestSearchLoad(SearchLoad):
+    gap = 0.15
+
+
 class ProductionLoad(Load):
+    search_class = ModestSearchLoad
     shared_class = BothPorts
     shared: BothPorts

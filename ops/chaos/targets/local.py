@@ -35,8 +35,8 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
         raise CannotRun("--upgrade-from names the program under test")
     if skein != _is_skein(first):
         raise CannotRun("skein-node and other servers cannot be in one cluster: see --upgrade-from")
-    if not skein and (options.tls or options.write_commit or options.unsharded or options.proxy):
-        raise CannotRun("--tls, --write-commit, --proxy, --unsharded and --witness need skein-node")
+    if not skein and (options.tls or options.write_commit or options.unsharded or options.proxy or options.search):
+        raise CannotRun("--tls, --write-commit, --proxy, --search, --unsharded and --witness need skein-node")
     libraries = build_libraries(options, folder, wanted if skein else wanted - {Need.DISK})
     with uninterrupted():
         network = NETWORKS[options.network]()
@@ -110,6 +110,8 @@ def _directives(options: argparse.Namespace, skein: bool) -> dict[str, object]:
             directives.update({"cluster-sharding": "no", "storage-shards": 1})
         if options.proxy:
             directives.update({"proxy-port": net.PROXY_PORT, "cluster-secret": secrets.token_hex(16)})
+        if options.search and not options.unsharded:
+            directives.update({"cluster-shared-state": "yes", "cluster-secret": secrets.token_hex(16)})
         if options.write_commit:
             directives["write-commit"] = options.write_commit
         if options.network == "namespaces":

@@ -1,9 +1,10 @@
-"""The checks of --search can fail, and an unsharded cluster passes them through kills and failovers."""
+"""The checks of --search can fail, and clusters pass them through kills, failovers and migrations."""
 
 import pathlib
 
 import pytest
 
+from ballast import at_owners
 from driver import local_fleet, rounds
 from judge import search
 from judge.history import Outcome, Register, Verdict
@@ -36,9 +37,10 @@ def test_each_wrong_answer_is_found() -> None:
 
 
 @pytest.mark.slow
-def test_an_index_that_differs_from_the_keys_is_found(tmp_path: pathlib.Path) -> None:
-    with local_fleet(tmp_path, "--search", "--loopback", "--timeout=15000") as fleet:
-        load = SearchLoad(fleet, "test:", 1, Meter(), enabled=True)
+@pytest.mark.parametrize("shape", ["--unsharded", "--replicas=0"])
+def test_an_index_that_differs_from_the_keys_is_found(shape: str, tmp_path: pathlib.Path) -> None:
+    with local_fleet(tmp_path, "--search", shape, "--loopback", "--timeout=15000") as fleet:
+        load = SearchLoad(fleet, "test:", 1, Meter(), ["{%d}" % number for number in range(16)])
         load.start()
         try:
             poll_until(lambda: load.answered(0), 60)
@@ -51,14 +53,16 @@ def test_an_index_that_differs_from_the_keys_is_found(tmp_path: pathlib.Path) ->
             return {finding.kind for finding in verdict.findings}
 
         assert found() == set()
-        (primary,) = fleet.roles()
-        primary.call("HSET", load.indexes[0].documents[0].key, "number", 1, "rest", "not a number")
-        assert search.INDEX_DIFFERS in found()
+        at_owners(fleet, [("HSET", load.indexes[0].documents[1].key, "rest", "not a number")])
+        assert found() == {search.INDEX_DIFFERS, "lost"}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("configuration, faults", [("quorum", "kill-primary-alone pause-primary-alone kill-cluster"),
-                                                   ("no-aof", "sync-transfer-kill-primary")])
+@pytest.mark.parametrize("configuration, faults", [
+    ("quorum --unsharded", "kill-primary-alone pause-primary-alone kill-cluster"),
+    ("no-aof --unsharded", "sync-transfer-kill-primary"),
+    ("quorum --proxy --primaries=3", "kill-primary-alone move-atomic"),
+    ("no-aof --primaries=3", "move-keys")])
 def test_a_short_campaign_passes(configuration: str, faults: str, tmp_path: pathlib.Path) -> None:
     said = rounds(tmp_path, "%s --search --timeout=2000 --only %s" % (configuration, faults), 0)
     assert "0 of %d rounds failed" % len(faults.split()) in said

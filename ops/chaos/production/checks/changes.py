@@ -1,6 +1,7 @@
 """The manual's example consumer of skein-admin changes rebuilds the data exactly, although it is killed at random."""
 
 import contextlib
+import json
 import os
 import pickle
 import random
@@ -33,7 +34,7 @@ _WHOLE = 0x8000  # The ordinary port selects a whole database by its number plus
 _LIFETIME = (0.5, 8)  # seconds
 _READS: dict[str, tuple[Any, ...]] = {
     "string": ("GET",), "hash": ("HGETALL",), "list": ("LRANGE", 0, -1), "set": ("SMEMBERS",),
-    "zset": ("ZRANGE", 0, -1, "WITHSCORES"), "stream": ("XRANGE", "-", "+")}
+    "zset": ("ZRANGE", 0, -1, "WITHSCORES"), "stream": ("XRANGE", "-", "+"), "json": ("JSON.GET",)}
 Keys = dict[tuple[int, bytes], tuple[str, Any, int]]  # the type, value and expiration time, by database and name
 
 
@@ -41,6 +42,8 @@ def as_mirrored(kind: str, reply: Any) -> Any:
     """Converts a reply to the form in which the consumer keeps the value."""
     if kind == "hash":
         return {field: (value, None) for field, value in zip(reply[::2], reply[1::2])}
+    if kind == "json":
+        return {"root": json.loads(reply or "null")}
     if kind == "zset":
         return dict(zip(reply[::2], map(float, reply[1::2])))
     if kind == "stream":
@@ -55,7 +58,8 @@ def stored_keys(client: resp.Client) -> Keys:
         keys = client.call("KEYS", PREFIX + "*")
         # A key that has left the node gets a redirection instead of a type.
         types = client.pipeline([("TYPE", key) for key in keys])
-        kinds = {key: kind.decode() for key, kind in zip(keys, types) if isinstance(kind, bytes) and kind != b"none"}
+        kinds = {key: kind.decode().replace("ReJSON-RL", "json") for key, kind in zip(keys, types)
+                 if isinstance(kind, bytes) and kind != b"none"}
         values = client.pipeline([(_READS[kind][0], key, *_READS[kind][1:]) for key, kind in kinds.items()])
         times = client.pipeline([("PEXPIRETIME", key) for key in kinds])
         for (key, kind), value, expires in zip(kinds.items(), values, times):
