@@ -8,7 +8,7 @@ from typing import Any, Sequence
 import resp
 from support.module_source import REPLICATION_ID, ModuleSource
 
-# Redis 8.8 with RediSearch 8.0 has saved this file. It has the index below with the alias "a", and the hashes d:0 to d:4.
+# Redis 8.8 with RediSearch 8.0 saved this file. It has the index below with the alias "a", and the hashes d:0 to d:4.
 SAMPLE = pathlib.Path(__file__).resolve().parents[2] / "storage/rdb/testdata/search-8.0.rdb"
 SAMPLE_INDEX = ("i PREFIX 1 d: SCHEMA title TEXT WEIGHT 2 SORTABLE tags TAG SEPARATOR | CASESENSITIVE price NUMERIC "
                 "INDEXMISSING v VECTOR HNSW 10 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE M 24 EF_RUNTIME 10")

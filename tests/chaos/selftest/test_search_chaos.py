@@ -61,8 +61,8 @@ def test_an_index_that_differs_from_the_keys_is_found(shape: str, tmp_path: path
 @pytest.mark.parametrize("configuration, faults", [
     ("quorum --unsharded", "kill-primary-alone pause-primary-alone kill-cluster"),
     ("no-aof --unsharded", "sync-transfer-kill-primary"),
-    ("quorum --proxy --primaries=3", "kill-primary-alone move-atomic"),
-    ("no-aof --primaries=3", "move-keys")])
+    ("quorum --proxy --primaries=3", "kill-primary-alone move-slots"),
+    ("no-aof --primaries=3", "move-key-by-key")])
 def test_a_short_campaign_passes(configuration: str, faults: str, tmp_path: pathlib.Path) -> None:
     said = rounds(tmp_path, "%s --search --timeout=2000 --only %s" % (configuration, faults), 0)
     assert "0 of %d rounds failed" % len(faults.split()) in said

@@ -12,7 +12,7 @@ from support import proxies, searches, shared_state
 from support.admin_tool import Factory, admin, at
 from support.harness import Node
 from support.import_sources import Import
-from support.imports import call_all, empty_target, start_import  # noqa: F401
+from support.imports import call_all, empty_target
 from support.redis_indexes import DEFAULT_FLAGS, NUMBER, SAMPLE, SAMPLE_INDEX, SearchSource, index, rdb
 from support.replicas import replication
 from support.scripted_primary import full_sync, scripted_link
@@ -92,7 +92,8 @@ def test_unsupported_and_unreadable_indexes_are_named(make_node: Factory) -> Non
         index("words", NUMBER, flags=DEFAULT_FLAGS + 256, lists=(1, "lake", 1, "1")),
         index("brief", NUMBER, flags=DEFAULT_FLAGS + 512), index("han", NUMBER, language=4),
         index("intel", ("v", 0, 16, 0, 0, 8, 2, 3, 0, 0, 2, 0, 0, 1, 1, 1, 1, 1, 0.1)),
-        index("wide", ("v", 0, 16, 0, 0, 8, 0, 0, 40000, 0, 0, 9, 9)), index("lost", ("n", 1, "$[", 2, 0, 0), on="JSON"),
+        index("wide", ("v", 0, 16, 0, 0, 8, 0, 0, 40000, 0, 0, 9, 9)),
+        index("lost", ("n", 1, "$[", 2, 0, 0), on="JSON"),
         index("fine", NUMBER), index("strange", ("n", 0, 64, 0, 0)), index("hidden", NUMBER)))
     assert_named(node.log_text(), filtered="FILTER", sounds="PHONETIC", shapes="GEOSHAPE", words="synonyms",
                  brief="TEMPORARY", han="LANGUAGE chinese", intel="SVS-VAMANA", wide="DIM 40000", lost="JSON paths",
@@ -185,7 +186,7 @@ def test_a_sharded_target_needs_shared_state(make_node: Factory, shared: str) ->
                 assert sum(node.call("DBSIZE") for node in nodes) == 5
 
 
-def test_import_follows_the_definitions(make_node: Factory, start_import: Callable[..., Import]) -> None:  # noqa: F811
+def test_import_follows_the_definitions(make_node: Factory, start_import: Callable[..., Import]) -> None:
     target = empty_target(make_node)
     with sample_source(make_node) as source:
         tool = start_import(source, target)
