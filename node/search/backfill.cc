@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
-#include "storage/base/address_space.h"
+#include "node/search/index_growth.h"
 #include "storage/keyspace/module_entry.h"
 
 namespace skein::node {
@@ -20,26 +21,19 @@ void Backfill::Add(const search::RegisteredIndex& index, LiveIndex& live) {
   live.BeginBackfill(shard_->index(), progress_);
 }
 
-// The scan leaves most of each queue to writes. Near maxmemory, it also waits to see how much the index has grown.
-bool Backfill::WorkersAreBehind(uint64_t free_bytes) const {
-  constexpr uint64_t kLargestGrowth = 32;
-  const uint64_t most_bytes = std::min<uint64_t>(ChangeQueue::kMaxBytes / 4, free_bytes / kLargestGrowth);
-  return std::ranges::any_of(last_fed_, [most_bytes](const LiveIndexPtr& index) {
-    const ChangeCounts pending = index->pending();
-    return pending.changes > ChangeQueue::kMaxChanges / 4 || pending.bytes > most_bytes;
-  });
-}
-
-Backfill::Result Backfill::Step(const IndexSet& indexes, uint64_t free_bytes) {
+Backfill::Result Backfill::Step(const IndexSet& indexes, const Room& room) {
   constexpr size_t kKeysPerStep = 16;
   if (targets_.empty()) return Result::kDone;
-  if (rebuilds_) free_bytes = UINT64_MAX;
-  if (storage::IsAddressSpaceLow()) free_bytes = 0;
-  if (free_bytes != 0 && WorkersAreBehind(free_bytes)) return Result::kAwaitsWorkers;
+  Result result = Visit(kKeysPerStep, indexes, room);
+  if (result == Result::kPaused) result = Visit(1, indexes, room);
+  if (result != Result::kAwaitsWorkers) progress_->paused = result == Result::kPaused;
+  return result;
+}
 
+Backfill::Result Backfill::Visit(size_t keys, const IndexSet& indexes, const Room& room) {
   std::map<uint64_t, std::vector<IndexChange>> captures;
   uint64_t scanned = 0;
-  const uint64_t next = shard_->Scan(0, cursor_, kKeysPerStep, storage::kNoSlot, [&](const storage::Entry& entry) {
+  const uint64_t next = shard_->Scan(0, cursor_, keys, storage::kNoSlot, [&](const storage::Entry& entry) {
     ++scanned;
     if (!DocumentTypeOf(entry).has_value()) return;
     indexes.registry().ForEachCovering(entry.key(), [&](const search::RegisteredIndex& index) {
@@ -48,11 +42,22 @@ Backfill::Result Backfill::Step(const IndexSet& indexes, uint64_t free_bytes) {
         captures[index.id].emplace_back(*std::move(capture));
     });
   });
-  progress_->paused = free_bytes == 0 && !captures.empty();
-  if (progress_->paused) return Result::kPaused;
+  uint64_t pending_bytes = 0, new_bytes = 0;
+  for (const auto& [id, changes] : captures) {
+    const ChangeCounts pending = indexes.live().at(id)->pending();
+    // The scan leaves most of each queue to writes.
+    if (pending.changes > ChangeQueue::kMaxChanges / 4 || pending.bytes > room.queue_bytes / 4)
+      return Result::kAwaitsWorkers;
+    pending_bytes += pending.bytes;
+    for (const IndexChange& change : changes) new_bytes += std::get<search::Capture>(change).memory();
+  }
+  const auto fits = [&](uint64_t bytes) {
+    return bytes == 0 || ((rebuilds_ || kLargestIndexGrowth * bytes <= room.free_bytes) &&
+                          HasAddressSpaceToIndex(bytes, room.index_bytes));
+  };
+  if (!fits(pending_bytes + new_bytes)) return fits(new_bytes) ? Result::kAwaitsWorkers : Result::kPaused;
 
-  last_fed_.clear();
-  for (auto& [id, changes] : captures) last_fed_.emplace_back(indexes.live().at(id))->Push(targets_.at(id), changes);
+  for (auto& [id, changes] : captures) indexes.live().at(id)->Push(targets_.at(id), changes);
   cursor_ = next;
   // Keys come and go meanwhile, so only the end of the scan makes the progress complete.
   progress_->total = std::max(progress_->scanned += scanned, shard_->KeyCount(0)) + 1;

@@ -8,7 +8,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <vector>
 
 #include "node/search/index_set.h"
 #include "storage/shard/shard.h"
@@ -21,6 +20,11 @@ std::optional<search::KeyType> DocumentTypeOf(const storage::Entry& entry);
 class Backfill {
  public:
   enum class Result : uint8_t { kProgress, kAwaitsWorkers, kPaused, kDone };
+  struct Room {
+    uint64_t free_bytes = UINT64_MAX;  // what new indexes may take of maxmemory
+    uint64_t index_bytes = 0;          // what all indexes have
+    size_t queue_bytes = ChangeQueue::kMaxBytes;
+  };
 
   // A backfill that `rebuilds` restores indexes for which there has been room before, so it ignores maxmemory.
   Backfill(const storage::Shard* shard, bool rebuilds) : shard_(shard), rebuilds_(rebuilds) {}
@@ -29,18 +33,17 @@ class Backfill {
   bool Accepts(bool rebuilds) const { return cursor_ == 0 && rebuilds == rebuilds_; }
   void Add(const search::RegisteredIndex& index, LiveIndex& live);
   void Remove(uint64_t id) { targets_.erase(id); }
-  // Visits a few keys. `free_bytes` is the memory that new indexes may take.
-  Result Step(const IndexSet& indexes, uint64_t free_bytes);
+  // Visits a few keys.
+  Result Step(const IndexSet& indexes, const Room& room);
 
  private:
-  bool WorkersAreBehind(uint64_t free_bytes) const;
+  Result Visit(size_t keys, const IndexSet& indexes, const Room& room);
 
   const storage::Shard* shard_;
   bool rebuilds_;
   std::map<uint64_t, DefinitionPtr> targets_;  // by RegisteredIndex::id
   std::shared_ptr<BackfillProgress> progress_ = std::make_shared<BackfillProgress>();
   uint64_t cursor_ = 0;
-  std::vector<LiveIndexPtr> last_fed_;
 };
 
 }  // namespace skein::node

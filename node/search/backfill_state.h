@@ -35,12 +35,18 @@ class BackfillState {
     shards_[shard] = {};
     rebuilds_ = true;
   }
+  // The index has missed changes. The scans that are running no longer count.
+  void InvalidateAll() {
+    std::ranges::fill(shards_, Shard());
+    rebuilds_ = true;
+  }
+  bool has_begun(uint32_t shard) const { return shards_[shard].progress != nullptr; }
   void Begin(uint32_t shard, std::shared_ptr<const BackfillProgress> progress) {
     shards_[shard].progress = std::move(progress);
   }
   // The scan has captured this many fields of every document.
   void End(uint32_t shard, size_t fields) {
-    shards_[shard].fields = fields;
+    if (has_begun(shard)) shards_[shard].fields = fields;
     rebuilds_ = rebuilds_ && Summary().running;
   }
 

@@ -9,6 +9,16 @@ void ChangeBatch::Prepare() {
   }
 }
 
+bool ChangeBatch::EraseCaptured() {
+  bool any = false;
+  for (IndexChange& change : changes) {
+    const auto* const capture = std::get_if<search::Capture>(&change);
+    any |= capture != nullptr;
+    if (capture != nullptr) change = ErasedKey{std::string(capture->key())};
+  }
+  return any;
+}
+
 void ChangeQueue::Push(const DefinitionPtr& definition, std::span<IndexChange> changes) {
   constexpr size_t kBatchChanges = 64, kBatchBytes = size_t{256} << 10;
   if (captured_.empty() || last_ended_ == last_pushed_ || captured_.back().definition != definition ||

@@ -40,6 +40,8 @@ struct ChangeCounts {
 struct ChangeBatch {
   // Parses the captures, for which it needs no access to the index.
   void Prepare();
+  // Erases the captured documents instead. Returns whether there were any.
+  bool EraseCaptured();
 
   uint64_t number = 0;
   DefinitionPtr definition;  // the one with which the captures were made
@@ -59,7 +61,7 @@ class ChangeQueue {
   uint64_t last_applied() const { return last_applied_; }
   // Everything that has been pushed but not yet applied.
   const ChangeCounts& pending() const { return pending_; }
-  bool full() const { return pending_.changes >= kMaxChanges || pending_.bytes >= kMaxBytes; }
+  bool full(size_t most_bytes) const { return pending_.changes >= kMaxChanges || pending_.bytes >= most_bytes; }
 
   // One batch at a time is prepared, possibly while earlier ones are applied.
   bool can_prepare() const { return !preparing_ && !captured_.empty(); }

@@ -13,7 +13,6 @@ IndexFeed::IndexFeed(storage::Shard* shard) : shard_(*shard) {
 }
 
 void IndexFeed::Adopt(const IndexSetPtr& indexes) {
-  if (indexes == indexes_) return;
   const IndexSetPtr before = std::exchange(indexes_, indexes);
   const auto is_unchanged_in = [](const IndexSet& set, const search::RegisteredIndex& index) {
     const auto other = set.registry().Find(index.definition->name);
@@ -24,7 +23,8 @@ void IndexFeed::Adopt(const IndexSetPtr& indexes) {
     for (Backfill& backfill : backfills_) backfill.Remove(index.id);
   }
   for (const search::RegisteredIndex& index : indexes_->registry().List()) {
-    if (!is_unchanged_in(*before, index)) BeginBackfill(index);
+    if (!is_unchanged_in(*before, index) || indexes_->live().at(index.id)->NeedsBackfill(shard_.index()))
+      BeginBackfill(index);
   }
   if (indexes_->live().empty()) touched_.clear();
   shard_.ObserveKeys(indexes_->live().empty() ? nullptr : this);
@@ -32,19 +32,20 @@ void IndexFeed::Adopt(const IndexSetPtr& indexes) {
 
 void IndexFeed::BeginBackfill(const search::RegisteredIndex& index) {
   LiveIndex& live = *indexes_->live().at(index.id);
+  for (Backfill& earlier : backfills_) earlier.Remove(index.id);
   const bool rebuilds = live.backfill().rebuilds;
   if (backfills_.empty() || !backfills_.back().Accepts(rebuilds)) backfills_.emplace_back(&shard_, rebuilds);
   backfills_.back().Add(index, live);
   backfilling_.store(true, std::memory_order_relaxed);
 }
 
-Backfill::Result IndexFeed::StepBackfills(uint64_t free_bytes) {
+Backfill::Result IndexFeed::StepBackfills(const Backfill::Room& room) {
   using enum Backfill::Result;
   if (backfills_.empty()) return kDone;
   Backfill::Result obstacle = kPaused;
   for (size_t left = backfills_.size(); left > 0 && !shard_.loading(); --left) {
     erased_ = false;
-    const Backfill::Result result = backfills_.front().Step(*indexes_, free_bytes);
+    const Backfill::Result result = backfills_.front().Step(*indexes_, room);
     if (result != kDone) backfills_.push_back(std::move(backfills_.front()));
     backfills_.pop_front();
     backfilling_.store(!backfills_.empty(), std::memory_order_relaxed);

@@ -27,16 +27,18 @@ class IndexFeed final : private storage::KeyObserver {
   IndexFeed(const IndexFeed&) = delete;
   IndexFeed& operator=(const IndexFeed&) = delete;
 
-  // Starts backfills for the indexes that are new or extended. The feed observes no keys while there is no index.
+  // Starts backfills for the indexes that are new, extended or incomplete. The feed observes no keys while there is no
+  // index.
   void Adopt(const IndexSetPtr& indexes);
   // Pushes what the running transaction or script has changed so far, so that its own query can see that.
   void PushOpenRecord() { PushChanges(/*record_ended=*/false); }
   // Does one step of one backfill. Returns kDone if none is left, and kPaused if none can go on soon.
-  Backfill::Result StepBackfills(uint64_t free_bytes);
+  Backfill::Result StepBackfills(const Backfill::Room& room);
 
-  // Whether the home loop has to call Adopt and StepBackfills. Any thread may call these two.
+  // Whether the home loop has to call Adopt and StepBackfills. Any thread may call these three.
   bool has_work() const { return outdated_.load() || backfilling_.load(std::memory_order_relaxed); }
-  void set_outdated(bool yes) { outdated_.store(yes); }
+  void MarkOutdated() { outdated_.store(true); }
+  bool TakeOutdated() { return outdated_.load() && outdated_.exchange(false); }
 
  private:
   struct Touched {

@@ -4,6 +4,8 @@
 #include <optional>
 #include <utility>
 
+#include "node/search/index_growth.h"
+
 namespace skein::node {
 namespace {
 
@@ -86,6 +88,11 @@ BackfillSummary LiveIndex::backfill() const {
   return backfill_.Summary();
 }
 
+bool LiveIndex::NeedsBackfill(uint32_t shard) const {
+  const storage::MutexLock lock(&mutex_);
+  return !backfill_.has_begun(shard);
+}
+
 // ---- Scheduling
 
 void LiveIndex::Settle() {
@@ -112,7 +119,7 @@ void LiveIndex::PublishLoad() {
     bytes -= bytes / statistics_.documents * erased;
   if (bytes != counted_bytes_) environment_.totals->counted_bytes += bytes - std::exchange(counted_bytes_, bytes);
 
-  const bool full = !closed_ && (queue_.full() || images_.full());
+  const bool full = !closed_ && (queue_.full(environment_.queue_bytes) || images_.full());
   if (full == overloaded()) return;
   overloaded_.store(full, std::memory_order_relaxed);
   if (full) {
@@ -150,17 +157,30 @@ void LiveIndex::RunTask(Task task) {
   const auto began = SearchClock::now();
   if (task == Task::kWrite) Write();
   if (task == Task::kPlan) Plan();
-  if (task == Task::kPrepare) {
-    ChangeBatch batch = queue_.BeginPreparing();
-    RunUnlocked([&batch, closed = closed_] { closed ? batch.changes.clear() : batch.Prepare(); });
-    queue_.EndPreparing(std::move(batch));
-  }
+  if (task == Task::kPrepare) Prepare();
   if (task == Task::kFreeImages) {
     std::vector<BeforeImage> images = images_.TakeSomeUpTo(jobs_.oldest_batch());
     RunUnlocked([&images] { images.clear(); });
   }
   indexing_time_ += SearchClock::now() - began;
   Settle();
+}
+
+// Replication and scripts can bring changes for which the system has no memory. The index is then incomplete until a
+// new backfill has found room for them.
+void LiveIndex::Prepare() {
+  ChangeBatch batch = queue_.BeginPreparing();
+  const uint64_t needed = AddressSpaceToIndex(queue_.pending().bytes, statistics_.total_bytes);
+  bool skipped = false;
+  RunUnlocked([&, closed = closed_] {
+    if (closed) return batch.changes.clear();
+    skipped = storage::IsAddressSpaceLimited() && !storage::CanMap(needed) && batch.EraseCaptured();
+    batch.Prepare();
+  });
+  queue_.EndPreparing(std::move(batch));
+  if (!skipped) return;
+  backfill_.InvalidateAll();
+  jobs_.RestartAll();
 }
 
 void LiveIndex::Write() {
@@ -367,7 +387,7 @@ void LiveIndex::Tick(SearchClock::time_point now) {
   jobs_.InterruptOverdue(now);
   if (backfill_.Summary().paused) jobs_.RestartWaiters();
   if (const auto long_ago = now - kPatienceOfWrites; overloaded() && overloaded_since_ < long_ago) {
-    const bool blocked = queue_.full() && phase_.began < long_ago, retained = images_.full();
+    const bool blocked = queue_.full(environment_.queue_bytes) && phase_.began < long_ago, retained = images_.full();
     jobs_.InterruptIf(SearchJob::Interruption::kDelaysWrites, [&](const JobList::Listed& listed) {
       return (blocked && listed.reading) || (retained && listed.arrived < long_ago);
     });

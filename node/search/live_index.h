@@ -31,7 +31,8 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   struct Environment {
     SearchWorkers* workers;
     IndexTotals* totals;
-    std::function<void()> on_room;  // An overloaded index has caught up.
+    std::function<void()> on_room;                             // An overloaded index has caught up.
+    std::atomic<size_t> queue_bytes = ChangeQueue::kMaxBytes;  // the current limit of each queue
   };
   using Ticket = JobList::Ticket;
 
@@ -52,7 +53,9 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
 
   void BeginBackfill(uint32_t shard, std::shared_ptr<const BackfillProgress> progress);
   void EndBackfill(uint32_t shard, size_t fields);
+  // Unless the system refuses memory, a backfill begins only under the lock of a storage shard.
   BackfillSummary backfill() const;
+  bool NeedsBackfill(uint32_t shard) const;
 
   // ---- Jobs. The caller of the first three holds the locks of all storage shards.
   // A worker runs the job once the earlier changes have been applied, and then passes it to its loop.
@@ -98,6 +101,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   Task NextTask() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RunTask(Task task) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Write() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Prepare() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Plan() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   bool MayStartJob() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

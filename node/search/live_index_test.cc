@@ -54,7 +54,7 @@ class LiveIndexTest : public testing::Test {
   ~LiveIndexTest() override { workers_.Stop(); }
 
   void FinishBackfill() {
-    while (feed_.StepBackfills(UINT64_MAX) != Backfill::Result::kDone) workers_.RunIndexingStep();
+    while (feed_.StepBackfills({}) != Backfill::Result::kDone) workers_.RunIndexingStep();
   }
   void Set(const std::string& key, std::string_view value, std::string_view field = "t") {
     const std::string_view pair[] = {field, value};

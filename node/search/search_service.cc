@@ -5,7 +5,10 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/api/allocation_check.h"
+#include "node/api/module_acl.h"
 #include "node/runtime/loops.h"
+#include "node/search/index_growth.h"
 #include "node/shards/shard_set.h"
 #include "node/shards/shard_work.h"
 #include "node/util/available_cpus.h"
@@ -53,39 +56,65 @@ void SearchService::OnDefinitions(const storage::IndexDefinitions& definitions, 
   }
   const storage::MutexLock lock(&mutex_);
   indexes_ = after;
-  for (const auto& feed : feeds_) feed->set_outdated(true);
+  for (const auto& feed : feeds_) feed->MarkOutdated();
+}
+
+void SearchService::ForEachIndexOf(const ShardWork& work, absl::FunctionRef<void(const LiveIndex&)> visit) const {
+  const IndexSetPtr set = indexes();
+  const auto examine = [&](const QueuedCall& call) {
+    ForEachKey(*call.spec, call.argv, [&](uint32_t position, uint32_t) {
+      set->registry().ForEachCovering(call.argv[position],
+                                      [&](const search::RegisteredIndex& index) { visit(*set->live().at(index.id)); });
+    });
+  };
+  examine({work.spec, work.argv});
+  std::ranges::for_each(work.queued, examine);
 }
 
 bool SearchService::HoldsWrite(const ShardWork& work) {
-  const IndexSetPtr set = indexes();
-  bool held = false;
-  const auto check = [&](const QueuedCall& call) {
-    held |= RunsScript(*call.spec);  // It may write keys that it has not declared.
-    ForEachKey(*call.spec, call.argv, [&](uint32_t position, uint32_t) {
-      set->registry().ForEachCovering(call.argv[position], [&](const search::RegisteredIndex& index) {
-        held |= set->live().at(index.id)->overloaded();
-      });
-    });
-  };
-  check({work.spec, work.argv});
-  std::ranges::for_each(work.queued, check);
+  // A script may write keys that it has not declared.
+  bool held = RunsScript(*work.spec) ||
+              std::ranges::any_of(work.queued, [](const QueuedCall& call) { return RunsScript(*call.spec); });
+  ForEachIndexOf(work, [&held](const LiveIndex& index) { held |= index.overloaded(); });
   return held;
+}
+
+absl::Status SearchService::CheckAddressSpaceFor(const ShardWork& work) {
+  if (!storage::IsAddressSpaceLimited() || !used()) return absl::OkStatus();
+  const uint64_t bytes = std::min<uint64_t>(work.request_bytes(), search::kMaxIndexedBytes);
+  const bool writes_documents =
+      !work.queued.empty() || (work.spec->acl & (kAclHash | ModuleAcl(storage::ModuleId::kJson))) != 0;
+  bool refused = false;
+  if (writes_documents && !HasAddressSpaceToIndex(bytes, counted_bytes()))
+    ForEachIndexOf(work, [&refused](const LiveIndex&) { refused = true; });
+  return refused ? absl::ResourceExhaustedError(AllocationError(AddressSpaceToIndex(bytes, counted_bytes())))
+                 : absl::OkStatus();
+}
+
+uint64_t SearchService::FreeBytes(const Config& config) const {
+  const uint64_t limit = config.maxmemory - config.maxmemory / 64;
+  return limit == 0 ? UINT64_MAX : limit - std::min(limit, shards_.counted_bytes());
+}
+
+// Queued changes have yet to take their memory, so the queues are shorter when little is left.
+void SearchService::LimitQueues(const Config& config) {
+  constexpr uint64_t kShortestQueue = 64 << 10;
+  const uint64_t room =
+      std::min(std::max(FreeBytes(config), config.maxmemory / 8), storage::LastMeasuredAddressSpace() / 8);
+  environment_.queue_bytes = std::clamp<uint64_t>(room / kLargestIndexGrowth, kShortestQueue, ChangeQueue::kMaxBytes);
 }
 
 IndexFeed& SearchService::CurrentFeed(uint32_t shard) {
   IndexFeed& feed = *feeds_[shard];
-  if (feed.has_work()) {
-    feed.set_outdated(false);
-    feed.Adopt(indexes());
-  }
+  if (feed.TakeOutdated()) feed.Adopt(indexes());
   return feed;
 }
 
 Backfill::Result SearchService::StepBackfills(ShardHost& host, const Config& config) {
+  LimitQueues(config);
   // A replica does not evict, and must have the indexes of its primary.
-  const bool limited = config.maxmemory != 0 && host.state().gate.is_primary();
-  const uint64_t limit = config.maxmemory - config.maxmemory / 64;
-  return CurrentFeed(host.index).StepBackfills(limited ? limit - std::min(limit, shards_.counted_bytes()) : UINT64_MAX);
+  const uint64_t free_bytes = host.state().gate.is_primary() ? FreeBytes(config) : UINT64_MAX;
+  return CurrentFeed(host.index).StepBackfills({free_bytes, counted_bytes(), environment_.queue_bytes});
 }
 
 void SearchService::CatchUp(const Config& config) {
@@ -103,7 +132,13 @@ void SearchService::CatchUp(const Config& config) {
 void SearchService::Tick() {
   const auto now = SearchClock::now();
   const IndexSetPtr set = indexes();
-  for (const auto& [id, index] : set->live()) index->Tick(now);
+  LimitQueues(*loops_.config());
+  for (const auto& [id, index] : set->live()) {
+    index->Tick(now);
+    for (uint32_t shard = 0; shard < feeds_.size() && index->backfill().running; ++shard) {
+      if (index->NeedsBackfill(shard)) feeds_[shard]->MarkOutdated();
+    }
+  }
   if (!LoadsDefinitions()) graphs_.Tick(set);
   cursors_.With([](auto& table, int64_t now_ms) { table.EraseIdle(now_ms); });
   if (set->live().empty() || now < next_thread_start_) return;

@@ -46,6 +46,7 @@ class SearchService final : public ShardIndexes {
   void Attach(std::span<storage::Shard* const> shards) override;
   void OnDefinitions(const storage::IndexDefinitions& definitions, bool loaded) override;
   bool HoldsWrite(const ShardWork& work) override;
+  absl::Status CheckAddressSpaceFor(const ShardWork& work) override;
 
   IndexSetPtr indexes() const;
   const ShardSet& shards() const { return shards_; }
@@ -63,6 +64,8 @@ class SearchService final : public ShardIndexes {
   // The caller holds the locks of all storage shards. Pushes the changes of the running transaction or script, and does
   // the backfills of a small database at once.
   void CatchUp(const Config& config);
+  // The part of maxmemory that a backfill may still take.
+  uint64_t FreeBytes(const Config& config) const;
   // One loop calls this periodically.
   void Tick();
 
@@ -77,6 +80,9 @@ class SearchService final : public ShardIndexes {
 
  private:
   bool LoadsDefinitions() const;
+  // Visits the indexes that cover each key of the work.
+  void ForEachIndexOf(const ShardWork& work, absl::FunctionRef<void(const LiveIndex&)> visit) const;
+  void LimitQueues(const Config& config);
   IndexFeed& CurrentFeed(uint32_t shard);
 
   const Loops& loops_;
@@ -84,7 +90,7 @@ class SearchService final : public ShardIndexes {
   const Resume resume_;
   SearchCursors cursors_;
   SearchWorkers workers_;
-  const LiveIndex::Environment environment_;
+  LiveIndex::Environment environment_;
   GraphKeeper graphs_{&loops_, &workers_};
   std::vector<std::unique_ptr<IndexFeed>> feeds_;  // one for each storage shard; only Attach changes the list
   SearchClock::time_point next_thread_start_;      // belongs to the loop that calls Tick

@@ -264,6 +264,7 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
     room = absl::ResourceExhaustedError(kOutOfMemory);
   }
   if (room.ok() && (flags & kFlagDenyOom) != 0) room = CheckAddressSpaceFor(work);
+  if (room.ok() && (flags & kFlagDenyOom) != 0) room = indexes.CheckAddressSpaceFor(work);
   if (const RefusalKind why = CheckServes(work, host, reply); IsRefusal(why)) {
     // ASK waits until the key's deletion is committed, or a crash could bring it back over the client's next write.
     return {WorkResult::kRefused, why,

@@ -60,7 +60,9 @@ class Executor {
   // Whether such a shard also takes a write now, if there is memory for it.
   bool TakesWrite(ShardHost& host) {
     return !locks_->shards().any_held_long() && HasLease() && (saver_ == nullptr || !saver_->refuses_writes()) &&
-           host.HasRoomForRecords() && !storage::IsAddressSpaceLow();
+           host.HasRoomForRecords() &&
+           (!storage::IsAddressSpaceLimited() ||
+            (!storage::IsAddressSpaceLow() && locks_->shards().indexes().counted_bytes() == 0));
   }
   // The first key of `call` must be set.
   void RunAdmitted(Call& call, ShardHost& host, bool multiple_keys, bool write, LogPoint* point) {

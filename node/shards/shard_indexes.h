@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <span>
 
+#include "absl/status/status.h"
 #include "storage/rdb/index_definitions.h"
 #include "storage/shard/shard.h"
 
@@ -32,6 +33,8 @@ class ShardIndexes {
   bool any_overloaded() const { return totals_.overloaded.load(std::memory_order_relaxed) != 0; }
   // Whether this write is one of those.
   virtual bool HoldsWrite(const ShardWork& work) = 0;
+  // Fails if the system might refuse the memory to index this write. The message is the reply to the client.
+  virtual absl::Status CheckAddressSpaceFor(const ShardWork& work) = 0;
 
  protected:
   ~ShardIndexes() = default;

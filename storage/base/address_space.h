@@ -29,13 +29,10 @@ bool Probe(size_t bytes);
 
 // Returns how many more bytes the process may map, or SIZE_MAX if nothing limits that. It does not allocate.
 size_t MeasureAddressSpace();
-// These two describe the latest measurement.
-inline bool IsAddressSpaceLimited() {
-  return address_space_internal::measured.load(std::memory_order_relaxed) != SIZE_MAX;
-}
-inline bool IsAddressSpaceLow() {
-  return address_space_internal::measured.load(std::memory_order_relaxed) < 2 * kAddressSpaceMargin;
-}
+// These three describe the latest measurement.
+inline size_t LastMeasuredAddressSpace() { return address_space_internal::measured.load(std::memory_order_relaxed); }
+inline bool IsAddressSpaceLimited() { return LastMeasuredAddressSpace() != SIZE_MAX; }
+inline bool IsAddressSpaceLow() { return LastMeasuredAddressSpace() < 2 * kAddressSpaceMargin; }
 
 // Whether the calling thread can allocate `bytes` now. Near the limit, this moves the addresses into the thread's arena
 // of the allocator, so that another loop cannot take them first.

@@ -41,12 +41,16 @@ def info(caller: Caller, index: str, *options: str) -> dict[str, Any]:
     return resp.as_map(caller.call("FT.INFO", index, *options))
 
 
+def wordy_writes(count: int, words: int, first: int = 0) -> list[tuple[Any, ...]]:
+    """These write the hashes d:0, d:1 and so on, each with its number in `n` and words of its own in `text`."""
+    return [("HSET", "d:%d" % n, "n", n, "text", " ".join("w%dx%d" % (n, i) for i in range(words)))
+            for n in range(first, first + count)]
+
+
 def fill(node: harness.Node, count: int, first: int = 0) -> None:
-    """Writes the hashes d:0, d:1 and so on, each with its number in `n` and ten words of its own in `text`."""
     with node.client(120) as client:
-        for start in range(first, first + count, 1000):
-            replies = client.pipeline([("HSET", "d:%d" % n, "n", n, "text", " ".join("w%dx%d" % (n, i) for i in range(10)))
-                                       for n in range(start, min(start + 1000, first + count))])
+        for done in range(0, count, 1000):
+            replies = client.pipeline(wordy_writes(min(1000, count - done), 10, first + done))
             assert all(isinstance(reply, int) for reply in replies), replies[-1]
 
 

@@ -12,6 +12,7 @@
 #include "node/api/refusals.h"
 #include "node/api/session.h"
 #include "node/shards/shard_set.h"
+#include "storage/base/address_space.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace skein::node {
@@ -108,15 +109,19 @@ std::string DescribeBackfill(const BackfillSummary& backfill) {
 }  // namespace
 
 absl::Status StartJob(SearchCall& context, const LiveIndexPtr& index, SearchJobPtr job, bool needs_backfill) {
-  if (needs_backfill && index->backfill().running) return AwaitBackfill(context, index, std::move(job));
+  // It is asked twice, because a worker that runs out of memory can make the index incomplete at any time.
+  const auto incomplete = [&] { return needs_backfill && index->backfill().running; };
+  if (incomplete()) return AwaitBackfill(context, index, std::move(job));
   if (context.immediate()) {
     absl::Status status = RunJobNow(context, *index, *job);
+    if (incomplete()) return AwaitBackfill(context, index, std::move(job));
     if (status.ok()) job->Reply(context.call.reply);
     return status;
   }
   if (absl::Status status = context.RequireWorkers(); !status.ok()) return status;
   ScheduleJob(context, *job);
   const LiveIndex::Ticket ticket = index->Submit(job);
+  if (incomplete()) job->Interrupt(SearchJob::Interruption::kRestart);
   context.client.continuation() = std::make_unique<RunningJob>(context, index, ticket, std::move(job));
   return absl::OkStatus();
 }
@@ -125,8 +130,9 @@ absl::Status AwaitBackfill(SearchCall& context, const LiveIndexPtr& index, Searc
   const BackfillSummary backfill = index->backfill();
   if (backfill.paused) {
     return absl::ResourceExhaustedError(
-        "OOM The index is incomplete, because its backfill is paused for lack of memory: raise maxmemory, or delete "
-        "keys");
+        fmt::format("OOM The index is incomplete, because its backfill is paused for lack of memory: raise "
+                    "maxmemory{}, or drop the index",
+                    storage::IsAddressSpaceLimited() ? " or the limit of the address space (ulimit -v or -d)" : ""));
   }
   if (context.immediate())
     return absl::UnavailableError("TRYAGAIN A transaction or script cannot wait: " + DescribeBackfill(backfill));

@@ -120,6 +120,11 @@ absl::Status FtCreate(SearchCall& context) {
 }
 
 absl::Status FtAlter(SearchCall& context) {
+  if (const Config& config = *context.call.config; context.service.FreeBytes(config) < config.maxmemory / 32) {
+    return absl::ResourceExhaustedError(
+        "OOM The node is too full to index the existing keys again, so the index would become unusable: raise "
+        "maxmemory first");
+  }
   if (context.is_entry()) return ChangeSharedIndexes(context);
   const Args argv = context.call.argv;
   absl::Status status = context.Find(argv[1]).status();
@@ -143,8 +148,10 @@ absl::Status FtDropIndex(SearchCall& context) {
                    : ChangeSharedIndexes(context);
   const auto documents = std::make_shared<ListDocumentsJob>(context);
   if (deletes) {
+    absl::Status listed;
+    if (!index->live->backfill().running) listed = RunJobNow(context, *index->live, *documents);
+    if (!listed.ok()) return listed;
     if (index->live->backfill().running) return AwaitBackfill(context, index->live, documents);
-    if (absl::Status status = RunJobNow(context, *index->live, *documents); !status.ok()) return status;
   }
   documents->Reply(context.call.reply);
   if (documents->failed()) return absl::OkStatus();

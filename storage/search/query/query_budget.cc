@@ -27,9 +27,10 @@ bool QueryMemory::Set(size_t bytes) {
   if (!budget_.ok()) return false;
   const size_t others = budget_.memory_ - bytes_;
   if (bytes > budget_.limits_.memory - others) {
-    budget_.Fail(absl::ResourceExhaustedError(
-        fmt::format("The query exceeds its memory limit of {} bytes; use a narrower query or request fewer results",
-                    budget_.limits_.memory)));
+    budget_.Fail(
+        absl::ResourceExhaustedError(fmt::format("The query exceeds its memory limit of {} bytes; request fewer "
+                                                 "results, or raise search-query-memory and any ulimit -v",
+                                                 budget_.limits_.memory)));
     return false;
   }
   bytes_ = bytes;

@@ -11,7 +11,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import clusters, doctor, harness, migrations, replicas, sync_stream
+from support import clusters, doctor, harness, migrations, replicas, searches, sync_stream
 from support.client_ports import Serve
 from support.large_values import MIB
 from support.memory_use import memory
@@ -259,3 +259,18 @@ def test_migrate_keeps_exactly_the_key_that_it_cannot_send(alone: Make) -> None:
         assert_refused(last_reply(source, ["MIGRATE", "127.0.0.1", target.port, "", 0, 60000,
                                            "KEYS", "before", "large", "after"]))
     assert source.call("KEYS", "*") == [b"large"] and sorted(target.call("KEYS", "*")) == [b"after", b"before"]
+
+
+@pytest.mark.slow
+def test_an_index_refuses_writes_or_waits_for_memory(make_node: Make) -> None:
+    node = make_node(cluster_enabled="no", **SETTINGS).start()
+    searches.run(node, "FT.CREATE i SCHEMA text TEXT")
+    huge, = searches.wordy_writes(1, 1200000, first=9)
+    with limited(node, 150 * MIB), node.client(120) as client:
+        assert_refused(client.pipeline([huge])[0])
+        client.call("EVAL", "redis.call('hset', 'huge', 'text', ARGV[1])", 0, huge[-1])
+        assert "ulimit" in searches.error(client, "FT.SEARCH i * TIMEOUT 0")
+        client.call("DEL", "huge")
+        assert await_that(lambda: client.call("FT.SEARCH", "i", "*")) == [0]
+        assert_refused(client.pipeline(searches.wordy_writes(8000, 300))[-1])
+        assert len(searches.keys(client, "i", "*")) == client.call("DBSIZE") > 0

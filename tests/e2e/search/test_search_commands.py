@@ -217,6 +217,25 @@ def test_a_backfill_pauses_instead_of_evicting(make_node: Factory) -> None:
     await_that(lambda: memory(node, "used_memory") < used)
 
 
+def test_documents_that_grow_in_the_index_stay_near_maxmemory(make_node: Factory) -> None:
+    node = standalone(make_node, maxmemory="20mb", maxmemory_policy="allkeys-lru")
+    with node.client(120) as client:
+        client.pipeline(searches.wordy_writes(200, 3000))
+        run(client, "FT.CREATE i SCHEMA text TEXT")
+        await_that(lambda: node.info("search")["search_backfills_paused"] == "1")
+        await_that(lambda: node.info("search")["search_indexing_backlog"] == "0")
+        assert client.call("DBSIZE") == 200
+        for command in "FLUSHALL", "CONFIG SET maxmemory-policy noeviction", "FT.CREATE i SCHEMA text TEXT":
+            run(client, command)
+        assert "OOM" in str(client.pipeline(searches.wordy_writes(2000, 300))[-1])
+    searches.await_idle(node)
+    assert memory(node) < 35 << 20
+    run(node, "CONFIG SET maxmemory", memory(node) + 1000)
+    assert "raise maxmemory" in error(node, "FT.ALTER i SCHEMA ADD t TAG") and keys(node, "i", "w0x0") == [b"d:0"]
+    run(node, "CONFIG SET maxmemory 100mb")
+    run(node, "FT.ALTER i SCHEMA ADD t TAG")
+
+
 def test_a_thousand_indexes_each_get_their_own_keys(node: harness.Node) -> None:
     def for_each(command: str) -> list[Any]:
         with node.client(120) as client:

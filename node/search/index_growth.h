@@ -1,0 +1,27 @@
+// Estimates the memory that changes will take in an index, which is known only after they have been applied.
+#ifndef SKEIN_NODE_SEARCH_INDEX_GROWTH_H_
+#define SKEIN_NODE_SEARCH_INDEX_GROWTH_H_
+
+#include <cstdint>
+
+#include "storage/base/address_space.h"
+
+namespace skein::node {
+
+// A text of short words that all differ grows by about this factor.
+inline constexpr uint64_t kLargestIndexGrowth = 24;
+
+// Includes the doubling of a table in the existing indexes.
+inline uint64_t AddressSpaceToIndex(uint64_t changed_bytes, uint64_t index_bytes) {
+  return kLargestIndexGrowth * changed_bytes + index_bytes / 8;
+}
+
+// Whether such changes may be queued. This leaves more room than a worker asks for before it applies them.
+inline bool HasAddressSpaceToIndex(uint64_t changed_bytes, uint64_t index_bytes) {
+  return storage::LastMeasuredAddressSpace() >=
+         2 * storage::kAddressSpaceMargin + AddressSpaceToIndex(changed_bytes, index_bytes);
+}
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SEARCH_INDEX_GROWTH_H_
