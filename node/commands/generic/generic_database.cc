@@ -93,7 +93,7 @@ void RunFlushall(Call& call) {
 }
 
 void MergeFlush(Call& call, Partials partials) {
-  const bool covers_indexes = call.caller.db == 0 || IsCommand(*call.spec, "flushall");
+  const bool covers_indexes = call.caller.db == 0 || std::string_view(call.spec->name) == "flushall";
   // The only error is one of syntax, which all storage shards report alike.
   covers_indexes && !partials.front().starts_with('-') ? FinishFlush(call) : MergeAllSucceeded(call, partials);
 }
