@@ -24,6 +24,8 @@ constexpr size_t kUsualFrame = size_t{16} << 10;
 constexpr size_t kUrgentBytes = size_t{1} << 20;
 // Of a large value: what may wait in the target's memory for its disk and its replicas.
 constexpr size_t kMostUnconfirmedBytes = size_t{16} << 20;
+// The target may need longer than repl-timeout to index all that the socket buffers can hold.
+constexpr size_t kMostUnindexedBytes = size_t{256} << 10;
 // How long commands wait for any one step of the hand-over.
 constexpr int64_t kFrozenStepMs = 2000;
 // The record level of a target that does not state one.
@@ -168,11 +170,16 @@ absl::Status Exporter::SendKeys() {
     return bytes_per_second_ == 0 ||
            key_bytes_ * 1000 / bytes_per_second_ <= static_cast<uint64_t>(ReadMonoMs() - since_ms);
   };
+  uint64_t synced_bytes = 0;
   for (bool scanned = false; !scanned;) {
     scanned = true;
     for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
       SKEIN_STEP(Collect(shard, worker_.slice(), &scanned));
       worker_.Rest();
+    }
+    if (key_bytes_ - synced_bytes >= kMostUnindexedBytes && worker_.node().shards().indexes().counted_bytes() != 0) {
+      SKEIN_STEP(flow_.Ask(SlotFlow::Frame::kSync));
+      synced_bytes = key_bytes_;
     }
     // Changes do not count, and go on meanwhile.
     while (!worker_.Until(within_budget, "", kLongestRestMs).ok()) {

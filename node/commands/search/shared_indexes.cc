@@ -124,10 +124,9 @@ absl::Status ChangeSharedIndexes(SearchCall& context) {
   Call& call = context.call;
   if (absl::Status status = CheckClusterCanSearch(call); !status.ok()) return status;
   const CatalogService& catalog = *call.node->catalog();
-  if (!catalog.shares()) return MissingCatalogError(catalog);
-  // In a cluster that has just formed, the request waits for the first state.
   const IndexCatalogPtr known = catalog.applier().indexes();
-  SharedIndexChange change(call, known != nullptr ? known : std::make_shared<const IndexCatalog>());
+  if (known == nullptr) return MissingCatalogError(catalog);
+  SharedIndexChange change(call, known);
   absl::Status status = change.Authorize(context);
   if (status.ok()) ChangeSharedState(call, std::move(change));
   return status;

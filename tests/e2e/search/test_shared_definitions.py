@@ -134,6 +134,7 @@ def test_the_steps_of_the_refusal_enable_search(make_cluster: Factory) -> None:
     refusal = error(nodes[0], "FT._LIST")
     assert "cluster-secret" not in refusal and not lists_search(nodes[0])
     admin(*refusal.partition("run skein-admin ")[2].replace("HOST:PORT", at(nodes[0])).split())
+    await_names(nodes)
     define(nodes, "i")
     check(nodes, "i")
     assert lists_search(nodes[0])
@@ -256,6 +257,7 @@ def test_restore_and_import_bring_them(make_node: Factory, tmp_path: pathlib.Pat
 def test_a_restore_to_a_time_has_those_of_that_time(make_node: Factory, follow: Factory,
                                                     tmp_path: pathlib.Path) -> None:
     nodes, archive = proxies.form(make_node, appendonly="yes", **SHARED), tmp_path / "archive"
+    await_names(nodes)
     define(nodes, "based")
     follower = follow(nodes[0], archive)
     migrations.move(nodes[0], nodes[1], 0, 10)
