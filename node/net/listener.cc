@@ -167,7 +167,8 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
   const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.proxy() ? ProxyUsesTls(config) : socket.tls();
   Admission admission = budget_->Admit(&fd, tls, [&] {
     const bus::TopologyPtr topology = socket.sentinel() || socket.proxy() ? nullptr : topology_();
-    return topology != nullptr && IsOfMember(peer, *topology, /*any_shard=*/config.proxy_port != 0);
+    return topology != nullptr &&
+           IsOfMember(peer, *topology, /*any_shard=*/config.proxy_port != 0 || config.cluster_shared_state);
   });
   if (!admission) {
     ++stats.rejected;

@@ -133,6 +133,7 @@ bool SlotCoverage::Send(Part& part) {
     part.call = calls_->Start(node, context_->client.state(), /*resp=*/2, command, &free_bytes_);
   }
   if (part.call == nullptr) return OnFailure(part, node, calls_->peers().Unreachable(node));
+  part.failure.clear();
   return false;
 }
 
