@@ -58,13 +58,14 @@ def test_every_way_of_moving_keys_reaches_the_indexes(make_node: Factory) -> Non
     expect(0, 30)
     target.call("CLUSTER", "FLUSHSLOT", 1)
     expect(0, 10)
-    # A frozen replica keeps the job from its cutover.
+    # A paused replica keeps the job from its cutover.
     put(source, 3, 5)
-    nodes[3].freeze()
+    nodes[3].call("CLIENT", "PAUSE", 600000, "WRITE")
     migrations.begin(source, target, 3, 3)
     await_figures([target], "documents", 15)
     source.call("CLUSTER", "CANCELSLOTMIGRATIONS")
-    await_figures([source, target], "documents", 5, 10)
+    nodes[3].call("CLIENT", "UNPAUSE")
+    expect(5, 10)
 
 
 def test_indexes_count_in_the_forecasts(make_node: Factory) -> None:
@@ -85,6 +86,20 @@ def test_indexes_count_in_the_forecasts(make_node: Factory) -> None:
     migrations.move(source, target, 0, 0)
 
 
+def test_a_drain_waits_until_the_index_fits(make_node: Factory) -> None:
+    source, target = form(make_node, "PP", repl_backlog_size="64kb", hz=100)
+    run(source, TEXT)
+    put(source, 0, 2000)
+    searches.await_idle(source)
+    leave_room(target, memory(source, "used_memory_dataset") + memory(source, "mem_search_indexes") / 2)
+    source.call("CLUSTER", "DRAIN")
+    await_that(lambda: b"maxmemory" in source.call("CLUSTER", "DRAIN", "STATUS"),
+               lambda: source.call("CLUSTER", "DRAIN", "STATUS"))
+    assert figures([target], "documents") == [0]
+    target.call("CONFIG", "SET", "maxmemory", 0)
+    await_figures([source, target], "documents", 0, 2000)
+
+
 def test_a_new_primary_has_built_its_graph_at_the_cutover(make_node: Factory) -> None:
     source, target = form(make_node, "PS", repl_timeout=600)
     numbers, tag, count = random.Random(1), migrations.all_tags()[0], 1500
@@ -98,14 +113,15 @@ def test_a_new_primary_has_built_its_graph_at_the_cutover(make_node: Factory) ->
 
 
 def test_a_migration_waits_for_the_backfill_of_its_target(make_node: Factory) -> None:
-    source, target = form(make_node, "PP", repl_timeout=600)
+    source, target = form(make_node, "PP")
     put(target, 16000, 2000)
     target.call("CONFIG", "SET", "maxmemory", memory(target, "mem_counted_for_evict") + 100000)
     run(source, TEXT)
     await_figures([target], "backfills_paused", 1)
+    target.call("CONFIG", "SET", "repl-timeout", 6)
     migrations.begin(source, target, 0, 0)
-    await_that(lambda: "lacks the memory to build a search index" in str(migrations.jobs(target)),
-               lambda: migrations.jobs(target))
-    target.call("CONFIG", "SET", "maxmemory", 0)
-    assert migrations.ended(source)["state"] == "success"
+    assert "lacks the memory to build a search index" in migrations.ended(source)["message"]
+    migrations.ended(target)
+    target.call("CONFIG", "SET", "maxmemory", 0, "repl-timeout", 600)
+    migrations.move(source, target, 0, 0)
     assert figures([target], "backfills_running") == [0]

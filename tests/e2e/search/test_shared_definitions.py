@@ -101,7 +101,7 @@ def test_they_reach_nodes_that_are_down_or_new(make_node: Factory) -> None:
     dump = first.call("FT._DUMP")
     for node in nodes:
         node.kill()
-    await_names(clusters.start(nodes), "a", "y", "z")
+    await_names([node.start() for node in nodes], "a", "y", "z")
     assert down.call("FT._DUMP") == dump
 
 
@@ -110,7 +110,8 @@ def test_a_primary_that_restarted_empty_takes_them_without_its_replica(make_node
     primary, other, replica = nodes = form(make_node, "PP0", write_commit="memory", storage_shards=1)
     replica.kill()
     primary.kill()
-    clusters.start([primary, replica])
+    primary.start()
+    replica.start()
     clusters.await_whole(nodes)
     await_that(lambda: primary.call("HSET", "i:{b}", "color", "red"))
     replica.kill()
@@ -130,7 +131,7 @@ def test_the_steps_of_the_refusal_enable_search(make_cluster: Factory) -> None:
         file.write_text("cluster-secret %s\n" % SECRET)
         binary, *options = node.command()
         node.command = lambda words=(binary, str(file), *options): list(words)
-    clusters.await_whole(clusters.start(nodes))
+    clusters.await_whole([node.start() for node in nodes])
     refusal = error(nodes[0], "FT._LIST")
     assert "cluster-secret" not in refusal and not lists_search(nodes[0])
     admin(*refusal.partition("run skein-admin ")[2].replace("HOST:PORT", at(nodes[0])).split())
