@@ -56,7 +56,7 @@ def assert_named(text: str, **reasons: str) -> None:
 def assert_stream_applied(node: Node) -> None:
     assert_named(node.log_text(), filtered="FILTER", shapes="GEOSHAPE", words="synonyms")
     assert searches.keys(node, "a", "lake") == [b"d:5"]
-    node.stop()
+    node.terminate()
     node.start()
     assert len(searches.keys(node, "i", "*")) == 6
     assert_defined_by(node, SAMPLE_COMMANDS[0], "FT.CREATE j PREFIX 1 d: SCHEMA price NUMERIC title TEXT",
