@@ -398,7 +398,7 @@ def test_replication_goes_on_without_search_threads(make_node: Factory, make_lim
 
 @pytest.mark.slow
 def test_graphs_are_built_without_their_thread(make_node: Factory, make_limited: Factory, limit: Limit) -> None:
-    primary, replica = graphs.build(make_node(**ALONE).start()), make_limited(**ALONE).start()
+    primary, replica = graphs.build(make_node(**ALONE).start()), make_limited(**ALONE, save="3600 1").start()
     limit.set("once")
     replicas.follow(replica, primary)
     await_refused(replica, "graph-keeper")

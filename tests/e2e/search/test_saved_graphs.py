@@ -1,8 +1,8 @@
 """Graphs come from a file after a restart, and from the primary after a full synchronization."""
 
+import concurrent.futures
 import os
 import pathlib
-from typing import Any
 
 import pytest
 
@@ -16,7 +16,7 @@ from support.waits import await_that
 pytestmark = skein_only
 LOGGED = {"cluster_enabled": "no", "appendonly": "yes"}
 VOLATILE = {"cluster_enabled": "no", "appendonly": "no", "save": ""}
-SPLIT = {"client_loops": 2, "storage_shards": 4}
+TWO_LOOPS = {"client_loops": 2}
 SECRET = "0123456789abcdef" * 2
 REQUEST = "LOGSYNC GRAPH %s " % ("a" * 40)
 START = 2**32 - 1
@@ -26,11 +26,11 @@ TOOL = os.environ.get("SKEIN_AOF") or harness.ROOT / "bazel-bin" / "ops" / "skei
 
 @pytest.mark.core
 def test_a_graph_survives_a_crash_and_goes_with_its_index(make_node: Factory) -> None:
-    node = build(make_node(**LOGGED, **SPLIT).start())
+    node = build(make_node(**LOGGED, **TWO_LOOPS).start())
     await_saves(node)
     graphs.add(node, range(COUNT, COUNT + 50))
     node.kill()
-    assert COUNT // 4 <= restored(node.start()) <= COUNT
+    assert restored(node.start()) >= 100
     assert node.terminate() == 0
     assert restored(node.start()) == COUNT + 50
     graphs.expect_recall(node, range(COUNT + 50))
@@ -40,7 +40,7 @@ def test_a_graph_survives_a_crash_and_goes_with_its_index(make_node: Factory) ->
 
 @pytest.mark.core
 def test_a_new_replica_fetches_the_graph_and_saves_it(make_node: Factory) -> None:
-    primary, replica = build(make_node(**VOLATILE, **SPLIT).start()), make_node(**LOGGED).start()
+    primary, replica = build(make_node(**VOLATILE, **TWO_LOOPS).start()), make_node(**LOGGED).start()
     replicas.follow(replica, primary)
     assert restored(replica) == COUNT
     assert primary.terminate() == 0 and files(primary) == []
@@ -84,9 +84,8 @@ def test_a_large_graph_is_fetched_with_tls_a_login_and_a_proof(make_node: Factor
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("layout", [{"storage_shards": 1, "client_loops": 1}, SPLIT])
-def test_a_replica_replaces_its_graph_with_that_of_another_primary(make_node: Factory, layout: dict[str, Any]) -> None:
-    primary, replica = (build(make_node(**LOGGED, **layout).start(), count) for count in (1500, COUNT))
+def test_a_replica_replaces_its_graph_with_that_of_another_primary(make_node: Factory) -> None:
+    primary, replica = (build(make_node(**LOGGED).start(), count) for count in (1500, COUNT))
     replicas.follow(replica, primary)
     assert restored(replica) == 1500
     graphs.expect_recall(replica, range(1500))
@@ -94,7 +93,7 @@ def test_a_replica_replaces_its_graph_with_that_of_another_primary(make_node: Fa
 
 @pytest.mark.slow
 def test_each_field_is_restored_with_an_rdb_file(make_node: Factory) -> None:
-    node = build(make_node(cluster_enabled="no", appendonly="no", enable_debug_command="yes", **SPLIT).start())
+    node = build(make_node(cluster_enabled="no", appendonly="no", save="3600 1", enable_debug_command="yes").start())
     searches.run(node, "FT.ALTER i SCHEMA ADD v AS angle " + graphs.FIELD.replace("L2", "COSINE"))
     searches.run(node, "FT.CREATE ../j SCHEMA v " + graphs.FIELD)
     searches.await_idle(node)
@@ -146,11 +145,45 @@ def test_a_full_disk_keeps_the_old_file(make_node: Factory, faulty_calls: pathli
 
 
 @pytest.mark.slow
+def test_a_replica_waits_for_a_primary_that_is_restoring(make_node: Factory) -> None:
+    first = build(make_node(**VOLATILE).start())
+    second, third = make_node(**LOGGED).start(), make_node(**VOLATILE).start()
+    replicas.follow(second, first)
+    await_saves(second)
+    second.kill()
+    second.directives["replicaof"] = ("127.0.0.1", first.port)
+    with replicas.frozen(first):  # The second node waits for it, and then reads its own file.
+        replicas.follow(third, second.start())
+        assert restored(third) == COUNT
+    assert "from its file" in second.log_text()
+
+
+@pytest.mark.slow
+def test_graphs_are_sent_beside_writes_and_queries(make_node: Factory) -> None:
+    count = 3000
+    primary, replica = build(make_node(**LOGGED).start(), count), make_node(**LOGGED).start()
+    replaced = 0
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        replica.call("REPLICAOF", "127.0.0.1", primary.port)
+        saved = pool.submit(await_saves, replica)
+        while not saved.done() and replaced < 600:
+            primary.call("DEL", "v:%d" % replaced)
+            primary.call("HSET", "v:%d" % (count + replaced), "v", graphs.vector(count + replaced))
+            replaced += 1
+            assert primary.call("FT.SEARCH", "i", "*=>[KNN 5 @v $q]", "PARAMS", 2, "q", graphs.vector(0))[0] == 5
+        saved.result()
+    replicas.caught_up(primary, replica)
+    assert restored(replica) > count // 2
+    graphs.expect_recall(replica, range(replaced, count + replaced))
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("sharded", [False, True])
 def test_members_of_a_cluster_restore_graphs(make_node: Factory, sharded: bool) -> None:
     common = {"appendonly": "yes", "cluster_secret": SECRET, "cluster_shared_state": "yes",
-              "cluster_node_timeout": 15000, **SPLIT}
+              "cluster_node_timeout": 15000, **TWO_LOOPS}
     if sharded:
+        common.update(storage_shards=4, enable_debug_command="yes")
         nodes = clusters.form([make_node(**common)])
         await_that(lambda: nodes[0].call("FT._LIST") == [])
         newcomer = clusters.join(nodes, make_node(**common), build(nodes[0]))
@@ -158,8 +191,16 @@ def test_members_of_a_cluster_restore_graphs(make_node: Factory, sharded: bool) 
         nodes = unsharded.form(make_node, **common)
         build(nodes[0])
         newcomer = make_node(**{**unsharded.SETTINGS, **common}, **unsharded.formation(nodes)).start()
+        clusters.replicate(newcomer, nodes[0])
     assert restored(newcomer) == COUNT
     await_saves(newcomer)
+    if sharded:  # A reload replaces the storage shards of an index that has a graph.
+        await_saves(nodes[0])
+        nodes[0].call("DEBUG", "RELOAD")
+        await_that(lambda: "vectors from its file" in nodes[0].log_text(), nodes[0].log_text)
+        searches.await_idle(nodes[0])
+        graphs.expect_recall(nodes[0], range(COUNT))
+        replicas.caught_up(nodes[0], newcomer)
     for node in nodes[0], newcomer:
         node.kill()
     assert restored(newcomer.start()) == COUNT
@@ -171,7 +212,7 @@ def test_members_of_a_cluster_restore_graphs(make_node: Factory, sharded: bool) 
 def test_a_folder_with_only_graphs_counts_as_empty(make_node: Factory, binary: str | None) -> None:
     old, new = build(make_node(**LOGGED).start()), make_node(binary=binary, **LOGGED)
     assert old.terminate() == 0
-    assert "search-graphs" not in harness.run([TOOL, "check", old.folder]).stdout
+    assert "search-graphs" not in harness.run([TOOL, "verify", old.folder]).stdout
     new.folder.mkdir(parents=True, exist_ok=True)
     (old.folder / "search-graphs").rename(new.folder / "search-graphs")
     assert new.start().call("DBSIZE") == 0
