@@ -82,9 +82,9 @@ void GraphKeeper::Adopt(const IndexSetPtr& indexes) {
   std::vector<GraphName> names;
   for (const search::RegisteredIndex& index : indexes->registry().List()) {
     auto& graphs = graphs_[index.id];
-    for (search::FieldId field = 0; field < index.definition->fields.size(); ++field) {
+    for (size_t field = 0; field < index.definition->fields.size(); ++field) {
       if (!HasGraph(index.definition->fields[field])) continue;
-      names.push_back({index.definition->name, field});
+      names.push_back({index.definition->name, static_cast<search::FieldId>(field)});
       graphs.try_emplace(field, names.back(), indexes->live().at(index.id), &workers_);
     }
   }

@@ -35,7 +35,7 @@ void IndexWriter::Clear() {
 void IndexWriter::FreeVectorsDownTo(size_t bytes) {
   const size_t tolerated = std::max(size_t{1} << 20, bytes / 16);
   if (!index_->NeedsMaintenance()) return;
-  for (search::FieldId field = 0; field < definition_->fields.size(); ++field) {
+  for (size_t field = 0; field < definition_->fields.size(); ++field) {
     if (graph(field) == nullptr) continue;
     search::VectorIndex& vectors = index_->mutable_vectors(field);
     while (vectors.Stats().deleted != 0 && index_->memory() > bytes &&

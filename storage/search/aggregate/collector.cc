@@ -48,6 +48,7 @@ class RangeCollector final : public Collector {
 
   std::vector<DocumentRef> Documents() const override {
     std::vector<DocumentRef> documents;
+    documents.reserve(heap_.size());
     for (const Row& row : heap_) documents.push_back(row.document);
     return documents;
   }

@@ -33,17 +33,17 @@ bool Expression::Compare(Op op, const Value& left, const Value& right) {
   const std::partial_ordering order = OrderOf(left, right);
   switch (op) {
     case Op::kEqual:
-      return order == 0;
+      return std::is_eq(order);
     case Op::kNotEqual:
-      return order != 0;
+      return std::is_neq(order);
     case Op::kLess:
-      return order < 0;
+      return std::is_lt(order);
     case Op::kLessOrEqual:
-      return order <= 0;
+      return std::is_lteq(order);
     case Op::kGreater:
-      return order > 0;
+      return std::is_gt(order);
     default:
-      return order >= 0;
+      return std::is_gteq(order);
   }
 }
 

@@ -199,7 +199,8 @@ class Planner final : ExpressionScope {
     return column.value_or(0);
   }
   void Charge(size_t bytes) {
-    if ((bytes_ += bytes) > kMaxPipelineBytes && error_.ok())
+    bytes_ += bytes;
+    if (bytes_ > kMaxPipelineBytes && error_.ok())
       Fail(fmt::format("A pipeline may have at most {} bytes", kMaxPipelineBytes));
   }
   void Fail(const std::string& message) { error_.Update(absl::InvalidArgumentError(message)); }

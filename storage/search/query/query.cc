@@ -275,9 +275,9 @@ bool QueryNode::HasScoredText() const {
 
 size_t Query::memory() const {
   size_t bytes = QueryNodeMemory(*root) + (knn ? knn->vector.size() : 0);
-  for (const std::string& name : distance_names) bytes += sizeof(name) + name.size();
+  for (const std::string& name : distance_names) bytes += sizeof(std::string) + name.size();
   if (!in_keys) return bytes;
-  for (const std::string& key : *in_keys) bytes += sizeof(key) + key.size();
+  for (const std::string& key : *in_keys) bytes += sizeof(std::string) + key.size();
   return bytes;
 }
 

@@ -108,6 +108,7 @@ DocSet QueryEvaluation::Intersect(PlanNode& plan, const DocSet& candidates, bool
   DocSet docs;
   const DocSet* remaining = &candidates;
   std::vector<std::tuple<int, uint64_t, PlanNode*>> order;
+  order.reserve(plan.children.size());
   for (PlanNode& child : plan.children)
     order.emplace_back(IntersectionStage(*child.node), EstimateTermDocuments(child), &child);
   std::sort(order.begin(), order.end());

@@ -29,7 +29,8 @@ QUERIES: list[tuple[Any, ...]] = [
     ("FT.SEARCH", "i", "apple | riv*", "WITHSCORES", "LIMIT", 20, 15),
     ("FT.SEARCH", "i", "@t:{a}", "SORTBY", "n", "DESC", "RETURN", 1, "extra"),
     ("FT.SEARCH", "i", "@n:[5 40]=>[KNN 12 @v $q]", "LIMIT", 3, 20, *NEAR),
-    tuple("FT.AGGREGATE i * LOAD 1 extra GROUPBY 1 @t REDUCE COUNT 0 REDUCE AVG 1 extra REDUCE QUANTILE 2 n .5".split()),
+    tuple("FT.AGGREGATE i * LOAD 1 extra GROUPBY 1 @t REDUCE COUNT 0 REDUCE AVG 1 extra "
+          "REDUCE QUANTILE 2 n .5".split()),
     tuple("FT.AGGREGATE i red ADDSCORES LOAD * SORTBY 2 @__score DESC LIMIT 2 9".split()),
     ("FT.TAGVALS", "i", "t")]
 

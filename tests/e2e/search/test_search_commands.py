@@ -199,8 +199,8 @@ def test_eviction_frees_indexes_and_does_not_overshoot(node: harness.Node) -> No
     for _ in range(2):
         await_that(lambda: node.info("search")["search_indexing_backlog"] == "0" and memory(node) <= limit)
         with node.client() as client:
-            stored, found = client.pipeline([("MULTI",), ("KEYS", "*"), ("FT.SEARCH", "i", "*", "NOCONTENT", *EVERYTHING),
-                                             ("EXEC",)])[-1]
+            stored, found = client.pipeline([("MULTI",), ("KEYS", "*"),
+                                             ("FT.SEARCH", "i", "*", "NOCONTENT", *EVERYTHING), ("EXEC",)])[-1]
         assert sorted(stored) == found[1:] and len(stored) > 3000
         searches.fill(node, 10000, first=10000)
 
