@@ -16,9 +16,7 @@ class RunningClusterJob final : public SearchContinuation {
   RunningClusterJob(const SearchCall& context, std::shared_ptr<ClusterJob> job)
       : SearchContinuation(context),
         workers_(context.service.workers()),
-        definitions_(context.shared),
-        index_(job->question().index),
-        fingerprint_(job->question().fingerprint),
+        index_(*context.shared->Find(job->question().index)),
         job_(std::move(job)) {}
   ~RunningClusterJob() override {
     if (!replied_) job_->OnAbandoned();
@@ -27,8 +25,9 @@ class RunningClusterJob final : public SearchContinuation {
 
   Progress Continue(SearchCall& context) override {
     const bool writes = (context.call.spec->flags & kFlagWrite) != 0;
-    if (!writes && HasOtherDefinition(context)) return Progress::kRestart;
-    absl::Status status;
+    const bool changed = HasOtherDefinition(context);
+    if (changed && !writes) return Progress::kRestart;
+    absl::Status status = changed ? absl::AbortedError("another client has changed the index") : absl::OkStatus();
     while (status.ok()) {
       if (job_->interruption() != SearchJob::Interruption::kNone) {
         status = QueryTimeoutError(context, {});
@@ -41,15 +40,15 @@ class RunningClusterJob final : public SearchContinuation {
         return Progress::kReplied;
       }
     }
-    context.call.reply->Error(TextOf(status));
+    constexpr char kPartlyDeleted[] = "INDOUBT Documents may have been deleted, but the index has not been dropped: ";
+    context.call.reply->Error(std::string(writes ? kPartlyDeleted : "").append(TextOf(status)));
     return Progress::kReplied;
   }
 
  private:
-  bool HasOtherDefinition(const SearchCall& context) {
-    if (std::exchange(definitions_, context.shared) == context.shared) return false;
-    const auto index = definitions_->Find(index_);
-    return !index.ok() || FingerprintOf(*index->definition) != fingerprint_;
+  bool HasOtherDefinition(const SearchCall& context) const {
+    const auto now = context.shared->Find(index_.definition->name);
+    return !now.ok() || now->id != index_.id || now->definition->fields.size() != index_.definition->fields.size();
   }
 
   // Returns whether the shards have answered.
@@ -90,9 +89,7 @@ class RunningClusterJob final : public SearchContinuation {
   }
 
   SearchWorkers& workers_;
-  std::shared_ptr<const search::IndexRegistry> definitions_;
-  const std::string index_;
-  const uint64_t fingerprint_;
+  const search::RegisteredIndex index_;
   std::shared_ptr<ClusterJob> job_;
   std::optional<SlotCoverage> coverage_;
   size_t received_ = 0;

@@ -11,6 +11,7 @@
 #include "node/commands/search/shard_job.h"
 #include "node/commands/search/shared_indexes.h"
 #include "node/forward/peer_calls.h"
+#include "node/shards/routing.h"
 #include "storage/base/address_space.h"
 
 namespace skein::node {
@@ -18,7 +19,12 @@ namespace skein::node {
 void SearchCall::Run(Call& call, absl::Status (*command)(SearchCall&), bool as_entry) {
   const bool sharded = Sharded(*call.config);
   if (sharded && (call.caller.queued || call.caller.scripted)) return call.reply->Error(kSearchSpansShards);
-  if (call.caller.db != 0) return call.reply->Error(kSearchNeedsDatabase0);
+  if (storage::DatabaseNumber(call.caller.db) != 0)
+    return call.reply->Error("ERR Search indexes exist only in database 0: use SELECT 0");
+  if (call.caller.db != 0 || !call.loop->routing().ServesDatabase(0)) {
+    if (call.session != nullptr) call.session->continuation().reset();
+    return call.reply->Error("ERR Search is not available while database 0 is a whole database");
+  }
   Session* const client = call.session != nullptr ? call.session : call.loop->FindSession(call.caller.client_id);
   if (client == nullptr) return call.reply->Error("ERR The client of this script has been closed");
   SearchService& service = *call.node->search();

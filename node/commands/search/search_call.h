@@ -18,9 +18,6 @@ namespace skein::node {
 
 struct ShardPart;  // shard_job.h
 
-inline constexpr char kSearchNeedsDatabase0[] =
-    "ERR Search works only in database 0, which must not be a whole database: use SELECT 0";
-
 struct FoundIndex : search::RegisteredIndex {
   LiveIndexPtr live;  // null on an entry
 };

@@ -4,7 +4,6 @@
 
 #include "node/api/loop.h"
 #include "node/commands/search/running_job.h"
-#include "node/shards/routing.h"
 #include "storage/search/index/reader.h"
 
 namespace skein::node {
@@ -100,7 +99,6 @@ absl::Status AnswerShardRequest(SearchCall& context, absl::Status (*command)(Sea
   const bool may_ignore_state =
       call.config->cluster_allow_reads_when_down && !writes && !topology.bootstrap_conflict.has_value();
   if (!topology.ok && !may_ignore_state) return absl::UnavailableError("CLUSTERDOWN The cluster is down");
-  if (!call.loop->routing().ServesDatabase(0)) return absl::FailedPreconditionError(kSearchNeedsDatabase0);
 
   const ShardSet& shards = context.service.shards();
   ServedSlots served(shards, *decoded, writes);

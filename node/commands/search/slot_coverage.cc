@@ -63,6 +63,11 @@ bool SlotCoverage::Advance(const SearchCall& context) {
 
 bool SlotCoverage::Advance(Part& part) {
   if (part.call == nullptr) {
+    // One more attempt would end in the owner's timeout, which would hide the cause.
+    if (part.attempts > 3 && SearchClock::now() + kTimeoutGrace >= options_.deadline) {
+      GiveUp(part);
+      return true;
+    }
     if (now_ms_ < part.not_before_ms) return false;
     return part.node.empty() ? SplitByOwner(part) : Send(part);
   }
@@ -167,7 +172,7 @@ void SlotCoverage::Follow(const Part& part, const ShardReply& reply, const SlotR
             .attempts = part.attempts + 1,
             .not_before_ms = now_ms_ + RetryDelayMs(part.attempts + 1),
             .failing_since_ms = part.failing_since_ms != 0 ? part.failing_since_ms : now_ms_,
-            .failure = "it is being moved to another shard"};
+            .failure = "its migration has not ended; see CLUSTER DOCTOR"};
   if (redirection.migrating) {
     std::vector<std::string> keys = reply.migrating_keys;
     if (part.excluded_keys != nullptr) keys.insert(keys.end(), part.excluded_keys->begin(), part.excluded_keys->end());
@@ -201,11 +206,9 @@ bool SlotCoverage::OnFailure(Part& part, bus::NodeIndex node, std::string failur
 void SlotCoverage::GiveUp(const Part& part) {
   for (const auto& [first, end] : part.slots) missing_slots_ += end - first;
   if (part.slots.empty() || (options_.tolerates_missing && missing_slots_ < storage::kSlots)) return;
-  status_.Update(absl::UnavailableError(
-      fmt::format("{} without slot {}: {}",
-                  options_.writes ? "ERR Some documents may have been deleted, but the index cannot be dropped"
-                                  : "TRYAGAIN The answer would be incomplete",
-                  part.slots.front().first, part.failure)));
+  const char* const what =
+      options_.writes ? "no node has confirmed" : "TRYAGAIN The answer would be incomplete without";
+  status_.Update(absl::UnavailableError(fmt::format("{} slot {}: {}", what, part.slots.front().first, part.failure)));
 }
 
 }  // namespace skein::node

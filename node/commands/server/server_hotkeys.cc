@@ -38,7 +38,7 @@ std::string ParseMetrics(Args* rest, HotKeys::Options* options) {
 }
 
 // A replica tracks the slots of its primary.
-std::vector<uint16_t> ServedSlots(const bus::Topology* topology) {
+std::vector<uint16_t> SlotsOfOwnShard(const bus::Topology* topology) {
   const bus::NodeIndex owner = topology == nullptr || topology->me().primary ? 0 : topology->me().primary_index;
   std::vector<uint16_t> slots;
   if (owner == bus::kNobody) return slots;
@@ -54,7 +54,7 @@ std::string ParseTrackedSlots(const Call& call, Args* rest, std::vector<uint16_t
   int64_t count;
   if (!ParseBetween((*rest)[1], 1, storage::kSlots, &count)) return "ERR SLOTS count must be between 1 and 16384";
   if (std::ssize(*rest) < 2 + count) return "ERR not enough slot numbers provided";
-  const std::vector<uint16_t> served = ServedSlots(call.loop->topology());
+  const std::vector<uint16_t> served = SlotsOfOwnShard(call.loop->topology());
   for (const std::string_view word : rest->subspan(2, count)) {
     int64_t slot;
     if (!ParseBetween(word, 0, storage::kSlots - 1, &slot)) return "ERR Invalid or out of range slot";
@@ -157,7 +157,7 @@ void HotkeysGet(Call& call) {
   reply.Bulk("sample-ratio");
   reply.Integer(options.sample_ratio);
   reply.Bulk("selected-slots");
-  WriteSlotRuns(reply, options.slots.empty() ? ServedSlots(call.loop->topology()) : options.slots);
+  WriteSlotRuns(reply, options.slots.empty() ? SlotsOfOwnShard(call.loop->topology()) : options.slots);
   for (const auto& [name, value] : totals) {
     reply.Bulk(name);
     reply.Integer(value);

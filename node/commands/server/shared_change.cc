@@ -26,7 +26,7 @@ std::string SharedStateError(const absl::Status& status) {
   return why.starts_with("ERR ") || why.starts_with("NOPERM ") ? why : "ERR " + why;
 }
 
-uint64_t FingerprintOf(const Call& call) {
+uint64_t CommandFingerprint(const Call& call) {
   std::string text = call.spec->name;
   for (const std::string_view word : call.argv.subspan(std::min<size_t>(2, call.argv.size())))
     Append(&text, " ", Digest64(word));
@@ -71,7 +71,7 @@ void SubmitSharedChange(const Call& call, CatalogEdit edit, std::function<void(c
     done(status.ok() ? status : absl::Status(status.code(), SharedStateError(status)));
   };
   call.node->catalog()->Submit({.client_id = call.caller.client_id,
-                                .fingerprint = FingerprintOf(call),
+                                .fingerprint = CommandFingerprint(call),
                                 .changes_libraries = (call.spec->acl & kAclScripting) != 0,
                                 .edit = AuthorizedEdit(std::move(edit), call.node->acl(), call.session->state()),
                                 .done = report});

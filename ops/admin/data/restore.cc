@@ -113,11 +113,12 @@ absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents
       return patience.Retry([&] {
         // A library that does not compile fails before any key is deleted.
         RETURN_IF_ERROR(load_libraries());
-        // Flushing each shard keeps the indexes. If they cannot be read for dropping, no key is deleted either.
+        // Flushing each shard keeps the indexes. If they cannot be dropped, no key is deleted either.
         Primaries& primaries = target.primaries();
-        if (primaries.all().size() > 1) RETURN_IF_ERROR(ReadSearchIndexes(primaries).status());
-        RETURN_IF_ERROR(primaries.CallAll({"FLUSHALL"}).status());
-        return WriteSearchIndexes(primaries, {}, OtherIndexes::kDrop);
+        if (primaries.all().size() > 1 && !arguments.Has("--skip-indexes")) {
+          RETURN_IF_ERROR(WriteSearchIndexes(primaries, {}, OtherIndexes::kDrop));
+        }
+        return primaries.CallAll({"FLUSHALL"}).status();
       });
     }));
     RETURN_IF_ERROR(databases.ChangeAfterFlush());

@@ -34,8 +34,12 @@ absl::StatusOr<storage::IndexDefinitions> ReadSearchIndexes(Primaries& servers) 
   storage::IndexDefinitions indexes;
   ASSIGN_OR_RETURN(const bool any, HasSearchIndexes(servers));
   if (!any) return indexes;
-  ASSIGN_OR_RETURN(const Reply dump, servers.CallOne({"FT._DUMP"}));
-  for (const Reply& encoded : dump.elements) {
+  const absl::StatusOr<Reply> dump = servers.CallOne({"FT._DUMP"});
+  if (absl::IsAborted(dump.status())) {
+    return absl::AbortedError(fmt::format("FT._DUMP failed: {}; {}", Message(dump.status()), kSkipIndexesAdvice));
+  }
+  RETURN_IF_ERROR(dump.status());
+  for (const Reply& encoded : dump->elements) {
     std::optional<storage::IndexDefinition> index = storage::DecodeIndexDefinition(encoded.text);
     if (!index) return absl::DataLossError("FT._DUMP has returned a malformed index definition");
     storage::PutIndexDefinition(*std::move(index), &indexes);

@@ -185,7 +185,7 @@ def test_a_missing_shard_is_an_error_unless_the_reply_can_say_so(make_node: Fact
             assert reply[b"warning"][0].startswith(b"Partial results")
         for caller, command in (entry, "FT.SEARCH i *"), (client, "FT.INFO i"), (client, "FT.AGGREGATE i * WITHCURSOR"):
             assert error(caller, command).startswith("TRYAGAIN")
-        assert "cannot be dropped" in error(client, "FT.DROPINDEX i DD") and run(entry, "FT._LIST") == [b"i"]
+        assert "not been dropped" in error(client, "FT.DROPINDEX i DD") and run(entry, "FT._LIST") == [b"i"]
 
 
 @pytest.mark.slow
@@ -221,3 +221,19 @@ def test_permissions_memory_and_traffic(make_node: Factory) -> None:
     assert 2000 < int(nodes[1].info("stats")["total_net_input_bytes"]) - before < 20000
     run(nodes[1], "CONFIG SET search-query-memory 1mb")
     assert "memory" in error(nodes[1], "FT.SEARCH i * LIMIT 0 30000")
+
+
+def test_a_half_closed_slot_is_named_and_a_waiting_drop_spares_a_newer_index(make_node: Factory) -> None:
+    source, target, other = form(make_node, proxy_retry_timeout=60000)
+    proxies.begin_key_by_key(source, target, 0)
+    proxies.move_keys(source, target, name(0))
+    run(target, "CLUSTER SETSLOT 0 STABLE")
+    await_that(lambda: "without slot 0: its migration" in error(other, "FT.SEARCH i * TIMEOUT 500"))
+    with other.client(60) as dropping:
+        dropping.send("FT.DROPINDEX", "i", "DD")
+        await_that(lambda: other.call("DBSIZE") == 0)
+        run(source, "FT.DROPINDEX i")
+        run(source, "FT.CREATE i " + SCHEMA)
+        with pytest.raises(resp.Error, match="^INDOUBT .* another client"):
+            dropping.reply()
+    assert run(source, "FT._LIST") == [b"i"] and source.call("EXISTS", name(8)) == 1

@@ -255,6 +255,22 @@ def test_restore_and_import_bring_them(make_node: Factory, tmp_path: pathlib.Pat
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("denied", ["ft.dropindex", "ft._dump"])
+def test_a_restore_that_cannot_drop_them_deletes_no_key(make_node: Factory, tmp_path: pathlib.Path,
+                                                        denied: str) -> None:
+    nodes, backup = form(make_node, "PP", appendonly="yes"), tmp_path / "backup"
+    admin("backup", at(nodes[0]), backup)
+    create(nodes[0], "i")
+    nodes[0].call("SET", "b", "kept")
+    for node in nodes:
+        node.call("ACL", "SETUSER", "default", f"-{denied}")
+    assert "--skip-indexes" in admin("restore", backup, at(nodes[0]), "--replace", code=1)
+    assert nodes[0].call("DBSIZE") == 1
+    admin("restore", backup, at(nodes[0]), "--replace", "--skip-indexes")
+    assert nodes[0].call("DBSIZE") == 0 and names(nodes[0]) == {"i"}
+
+
+@pytest.mark.slow
 def test_a_restore_to_a_time_has_those_of_that_time(make_node: Factory, follow: Factory,
                                                     tmp_path: pathlib.Path) -> None:
     nodes, archive = proxies.form(make_node, appendonly="yes", **SHARED), tmp_path / "archive"
