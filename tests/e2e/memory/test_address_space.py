@@ -272,5 +272,6 @@ def test_an_index_refuses_writes_or_waits_for_memory(make_node: Make) -> None:
         assert "ulimit" in searches.error(client, "FT.SEARCH i * TIMEOUT 0")
         client.call("DEL", "huge")
         assert await_that(lambda: client.call("FT.SEARCH", "i", "*")) == [0]
+    with limited(node, 150 * MIB), node.client(120) as client:
         assert_refused(client.pipeline(searches.wordy_writes(8000, 300))[-1])
         assert len(searches.keys(client, "i", "*")) == client.call("DBSIZE") > 0

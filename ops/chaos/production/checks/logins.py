@@ -60,6 +60,7 @@ class Logins(Check):
         return found
 
     def judge(self, patience: float) -> list[Finding]:
+        self._closed.set()  # The doctor rightly reports clients that keep trying a wrong password.
         return self.after_step()
 
     def close(self) -> None:
