@@ -55,9 +55,9 @@ TEST(Server, InfoReadsAsRedisToolsReadIt) {
   client.Ask({"NOSUCH"});
   std::vector<std::string> sections;
   auto fields = Fields(Payload(client.Ask({"INFO"})), &sections);
-  EXPECT_EQ(sections,
-            (std::vector<std::string>{"Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "Flows",
-                                      "CPU", "Modules", "Errorstats", "Cluster", "Keyspace", "Loops", "Shards"}));
+  EXPECT_EQ(sections, (std::vector<std::string>{"Server", "Clients", "Memory", "Persistence", "Stats", "Replication",
+                                                "Flows", "CPU", "Modules", "Search", "Errorstats", "Cluster",
+                                                "Keyspace", "Loops", "Shards"}));
   EXPECT_EQ(fields["redis_version"], "7.4.0");
   EXPECT_EQ(fields["redis_mode"], "cluster");
   EXPECT_EQ(fields["connected_clients"], "1");

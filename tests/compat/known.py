@@ -26,7 +26,7 @@ ALL = [
     Known("commands of Skein alone", r"(changefeed|logsync|client\|quorum-reads|cluster\|[a-z-]+):", redis="None$"),
     Known("added in Redis 8.10", r"(b?lmovem|s(union|diff)card):|xread(group)?: option MAX(COUNT|SIZE)$",
           redis="None$"),
-    Known("the peers run without their modules", r"(bf|json)\.", redis="None$"),
+    Known("the peers run without their modules", r"(bf|json|ft)\.", redis="None$"),
     Known("SORT does not convert a small sorted set", "OBJECT ENCODING", r"\$8\\r\\nlistpack", r"\$8\\r\\nskiplist"),
     Known("SORT reads an empty string as 0", "SORT ", r"\*", "-ERR One or more scores can't be converted"),
     Known("a whole number from INCRBYFLOAT is stored as an integer", "OBJECT ENCODING", r"\$3\\r\\nint",

@@ -111,7 +111,7 @@ def rewrite(node: harness.Node, meanwhile: list[Command]) -> None:
 def test_clients_can_detect_the_type(kind: Kind, start: MakeNode) -> None:
     node = start()
     modules = node.call("MODULE", "LIST")
-    assert {module[1].decode() for module in modules} == {each.module for each in KINDS}
+    assert {module[1].decode() for module in modules} == {each.module for each in KINDS} | {"search"}
     assert resp.as_map(node.call("HELLO"))["modules"] == modules
     assert "module:name=%s,ver=" % kind.module in node.call("INFO", "modules").decode()
     commands = node.call("COMMAND", "LIST", "FILTERBY", "MODULE", kind.module)
