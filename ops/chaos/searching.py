@@ -116,7 +116,9 @@ class SearchLoad:
 
     def judge(self, verdict: Verdict, patience: float) -> None:
         """Queries every node once more, and adds to the verdict."""
-        compare: Callable[[Node, Index], str] = self._compare_copy if self._fleet.unsharded else self._compare_cluster
+        compare: Callable[[Node, Index], str] = self._compare_cluster
+        if self._fleet.unsharded:
+            compare = self._compare_copy
         for index in self.indexes:
             verdict.reads += len(index.answers)
             for answer, began, ended in index.answers:
