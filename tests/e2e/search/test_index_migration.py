@@ -80,8 +80,8 @@ def test_indexes_count_in_the_forecasts(make_node: Factory) -> None:
     assert "has no room" in error(target, "CLUSTER SETSLOT 0 IMPORTING", source.node_id())
     migrations.begin(source, target, 0, 0)
     assert "has no room" in migrations.ended(source)["message"]
-    # The part of the index that has been built must not count twice.
-    leave_room(target, data + index * 1.3)
+    # The part of the index that has been built must not count twice. Changes that wait for a worker need room too.
+    leave_room(target, data + index * 1.6)
     admin("drain", at(source), "--dry-run")
     migrations.move(source, target, 0, 0)
 
