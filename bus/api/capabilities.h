@@ -34,6 +34,7 @@ enum class Capability : uint32_t {
   kSlotsAssigned = 5,   // It claims an imported slot when the source reports that it has assigned the slot to it.
   kMemoryCopies = 5,    // It counts what a copy in memory has applied, and knows that a shard can start again.
   kWholeDatabases = 5,  // It takes part in changes of a DatabasePlacement, and reads log records up to level 6.
+  kStandbyRole = 5,     // It refuses writes while the shared state says that its cluster is a standby.
   kProxySessions = 5,   // Its client IDs are unique in the cluster, and its proxy links carry invalidations.
   kCatalogTurns = 5,    // It grants turns to change the shared state, and reads updates without full voter lists.
   kInterestWatch = 5,   // It announces subscriptions to publishers without a lease, and accepts deferred messages.

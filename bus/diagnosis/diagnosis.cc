@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/api/quorum_reasons.h"
 #include "bus/diagnosis/diagnosis_checks.h"
+#include "bus/diagnosis/standby_link.h"
 #include "bus/util/shell_word.h"
 
 namespace skein::bus {
@@ -201,6 +202,7 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
   CheckNodes(cluster, unix_ms, &findings);
   CheckDifferences(cluster, &findings);
   CheckSafeguards(cluster, BackupStateOf(accounts, unix_ms), &findings);
+  CheckStandby(StandbyLinkOf(accounts), &findings);
   CheckClients(cluster, &findings);
   std::ranges::stable_sort(findings, {}, &Finding::severity);
   if (findings.size() > kMaxFindings) findings.resize(kMaxFindings);

@@ -19,6 +19,7 @@
 #include "node/api/session.h"
 #include "node/api/shard_figures.h"
 #include "node/api/slot_stats.h"
+#include "node/api/standby_gate.h"
 #include "node/config/config.h"
 #include "node/pubsub/registry.h"
 
@@ -28,6 +29,7 @@ class Routing;      // node/shards/routing.h
 class CommandLogs;  // node/stats/command_logs.h
 class HotKeys;      // node/stats/hot_keys.h
 class Scripts;      // node/scripting/scripts.h
+struct WriteGate;   // node/shards/write_gate.h
 
 // CLIENT PAUSE, per loop: set on all loops through their mailboxes.
 struct PauseState {
@@ -123,6 +125,10 @@ class Loop {
   // All storage shards of the node, in order, for a command with kFlagLocksAll. `stats` is null unless
   // cluster-slot-stats-enabled is yes.
   virtual void ForEachShard(absl::FunctionRef<void(storage::Shard& shard, const SlotStats* stats)> fn) = 0;
+  // What a storage shard admits. The caller holds its lock.
+  virtual const WriteGate& GateOf(uint32_t shard) = 0;
+  // Call it in a control message.
+  virtual void ApplyStandby(const StandbyGate& standby) = 0;
   // Answers the running MIGRATE (kSession), now or once its target has.
   virtual void Migrate(Call& call) = 0;
   // Counts the keys of a slot, and calls `counted` on the slot's home loop. If it is ours and empty, writes to it wait

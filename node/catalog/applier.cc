@@ -40,6 +40,7 @@ void CatalogApplier::RestoreUsers(const CatalogEntries& entries) {
 
 void CatalogApplier::RestoreSettings(const CatalogEntries& entries) {
   ApplySettings(SettingsToApply(entries, entries));
+  ApplyStandbyRole(entries);
 }
 
 void CatalogApplier::Apply(const CatalogEntries& entries, const CatalogEntries& changes, bool first,
@@ -52,8 +53,15 @@ void CatalogApplier::Apply(const CatalogEntries& entries, const CatalogEntries& 
   const bool new_libraries = first || !WithPrefix(changes, kLibraryPrefix).empty();
   const bool expected = std::exchange(expects_libraries_, false);
   if (new_libraries) TakeLibraries(entries);
+  ApplyStandbyRole(entries);
   if (new_libraries || expected) next_write_ms_ = 0;
   PollLibraries(new_libraries || expected ? kAwaitLoopsMs : 0);
+}
+
+void CatalogApplier::ApplyStandbyRole(const CatalogEntries& entries) {
+  if (!standby_.TakeRole(entries, ReadMonoMs())) return;
+  RunOnLoopsAndWait(*parts_.loops, parts_.node->loop_count(), MessageKind::kControl,
+                    [gate = standby_.gate()](Loop& loop) { loop.ApplyStandby(gate); });
 }
 
 // ---- Users

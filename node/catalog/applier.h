@@ -3,6 +3,7 @@
 #ifndef SKEIN_NODE_CATALOG_APPLIER_H_
 #define SKEIN_NODE_CATALOG_APPLIER_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <future>
@@ -16,6 +17,7 @@
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/catalog/entries.h"
+#include "node/catalog/standby_state.h"
 #include "node/config/change.h"
 #include "node/runtime/loops.h"
 #include "node/scripting/sources.h"
@@ -62,10 +64,14 @@ class CatalogApplier {
   }
   // Called when the node no longer has a catalog. Entries that have been applied remain in effect.
   void Forget();
+  // Takes the cluster's standby role from the entries. A node that has left its cluster passes none.
+  void ApplyStandbyRole(const CatalogEntries& entries);
 
   // ---- Any thread
   // Nothing if there is no catalog.
   std::optional<storage::Libraries> libraries() const;
+  uint64_t libraries_digest() const { return libraries_digest_; }
+  StandbyState& standby() { return standby_; }
   // One of the entries that could not be applied, with the reason. Empty: none.
   std::string error() const;
 
@@ -80,8 +86,9 @@ class CatalogApplier {
   void NoteResult(const std::string& key, const absl::Status& status);
 
   const CatalogParts& parts_;
-  uint64_t libraries_digest_ = 0;  // 0: there is no catalog
-  bool cautious_ = false;          // see CatalogParts::write_libraries
+  StandbyState standby_;
+  std::atomic<uint64_t> libraries_digest_ = 0;  // 0: there is no catalog
+  bool cautious_ = false;                       // see CatalogParts::write_libraries
   bool expects_libraries_ = false;
   std::future<absl::Status> write_;
   int64_t next_write_ms_ = 0;

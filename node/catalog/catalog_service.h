@@ -78,6 +78,7 @@ class CatalogService {
   const CatalogApplier& applier() const { return applier_; }
   AclFileBaseline& acl_file_baseline() { return baseline_; }
   LibraryEditor& library_editor() { return library_editor_; }
+  StandbyState& standby() { return applier_.standby(); }
 
  private:
   struct Inbox {

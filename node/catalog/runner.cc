@@ -75,6 +75,7 @@ void CatalogRunner::Follow() {
   const bus::catalog::Saved& saved = protocol_.has_value() ? protocol_->saved() : loaded_;
   if ((saved.token != 0 && saved.cluster != topology->cluster_id) || HasLeft(topology_.get(), *topology)) {
     Discard("this node has left its cluster");
+    applier_->ApplyStandbyRole({});
     informed_ = false;
     const absl::Status status = file_.RetireSetAside();
     LOG_IF(ERROR, !status.ok()) << "shared state: delete the file of the former cluster: " << status.message();

@@ -31,6 +31,7 @@ std::span<const CommandSpec> PubsubCommands();         // pubsub.cc
 std::span<const CommandSpec> ScriptingCommands();      // scripting.cc
 std::span<const CommandSpec> ReplicationCommands();    // replication.cc
 std::span<const CommandSpec> ClusterCommands();        // cluster.cc
+std::span<const CommandSpec> StandbyCommands();        // standby.cc
 std::span<const CommandSpec> CommandCommands();        // command.cc: COMMAND itself
 
 // Those of module types, such as BloomCommands.

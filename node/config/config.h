@@ -178,6 +178,7 @@ struct Config {
   int64_t proxy_retry_timeout = 0;  // milliseconds; 0: derived from cluster-node-timeout
   std::string proxy_tls = "auto";
   bool proxy_count_all_receivers = false;
+  bool proxy_tunnels = false;
   bool proxy_split_transactions = false;
   std::string cluster_preferred_endpoint_type = "ip";  // ip | hostname | unknown-endpoint
   bool cluster_require_full_coverage = true;

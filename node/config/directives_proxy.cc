@@ -12,6 +12,11 @@ std::vector<Directive> ProxyDirectives() {
        .field = &Config::proxy_count_all_receivers,
        .help = "On proxy-port, PUBLISH counts the subscribers of all nodes, which takes a round trip to each; no: only "
                "those of the client's node."},
+      {.name = "proxy-tunnels",
+       .type = Directive::Type::kBool,
+       .field = &Config::proxy_tunnels,
+       .help = "Users with +standby may reach the ordinary port of every node through proxy-port, as the link of a "
+               "standby cluster does if it has only that address."},
       {.name = "proxy-port",
        .type = Directive::Type::kInteger,
        .flags = Directive::kImmutable,

@@ -233,6 +233,8 @@ void Blocking::Review() {
       if (!gate.Redirects(work.spec->flags, work.caller, config, &refusal)) {
         if (!Sharded(config) && work.may_write() && !gate.is_primary()) {
           refusal.Error(kStateChanged);
+        } else if (work.may_write() && gate.standby.read_only()) {
+          refusal.Error(kIsStandby);
         } else {
           gate.CheckRouting(work.slot, *work.spec, work.caller, config, &refusal);
         }

@@ -173,7 +173,7 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   const WriteGate& gate = parts_.home->gate();
   // Clients of proxy-port use the data of the primaries, so it does not matter if this node's is loading or stale.
   const bool exempt = kills || (s.st.proxied && p.info->locks != CommandLocks::kAll);
-  const RefusalKind refusal = gate.guard.any() && !exempt
+  const RefusalKind refusal = (gate.guard.any() || gate.standby.read_only()) && !exempt
                                   ? gate.CheckGuard(spec, WriteGate::Target::kNoShard, reply.writer())
                                   : RefusalKind::kNone;
   if (IsRefusal(refusal)) {

@@ -180,7 +180,7 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
   } else if (gate.Redirects(spec.flags, s.caller(), config, &refusal) ||
              (p.routed && IsRefusal(gate.CheckRouting(p.slot, spec, s.caller(), config, &refusal))) ||
              (!channels.empty() && !gate.ServesChannels(storage::KeySlot(channels[0]), s.caller(), config, &refusal)) ||
-             (gate.guard.any() && IsRefusal(gate.CheckGuard(spec, WriteGate::Target::kNoShard, &refusal)))) {
+             (!gate.Open() && IsRefusal(gate.CheckGuard(spec, WriteGate::Target::kNoShard, &refusal)))) {
     // They have written the error.
   } else if ((spec.flags & kFlagDenyOom) != 0 && memory_->Exhausted()) {
     refusal.Error(kOutOfMemory);

@@ -15,6 +15,10 @@ absl::StatusOr<FeedAccess> FeedAccess::Open(const AccessControl* acl, UserPtr us
   absl::StatusOr<std::vector<Selector>> selectors = access.Selectors(selection.has_value());
   if (!selectors.ok()) return selectors.status();
   if (selection) access.view_.emplace(*std::move(selection), *std::move(selectors));
+  if (access.view_ && access.view_->selection().requires_all && !access.view_->everything()) {
+    return absl::PermissionDeniedError("NOPERM User " + access.user_->name() +
+                                       " may read only some keys, but this feed must have all");
+  }
   return access;
 }
 

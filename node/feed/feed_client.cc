@@ -13,12 +13,23 @@
 #include "node/util/clock.h"
 #include "storage/base/wall_clock.h"
 #include "storage/follow/flows.h"
+#include "storage/rdb/lz4_block.h"
 
 namespace skein::node {
 namespace {
 
 constexpr int kFeedRoundMs = 100;
 constexpr size_t kFeedPieceBytes = size_t{1} << 20;
+
+void CompressFeedMessage(std::string* message) {
+  std::vector<std::string> words = {"lz4"};
+  for (size_t at = 0; at < message->size(); at += storage::kMaxLz4BlockBytes) {
+    words.push_back(storage::CompressLz4Block(std::string_view(*message).substr(at, storage::kMaxLz4BlockBytes)));
+  }
+  std::string compressed;
+  storage::AppendResp({words.begin(), words.end()}, &compressed);
+  if (compressed.size() < message->size()) *message = compressed;
+}
 
 }  // namespace
 
@@ -200,6 +211,7 @@ absl::Status FeedClient::Send(const std::vector<std::string_view>& words) {
   if (absl::Status allowed = access_.Recheck(); !allowed.ok()) return allowed;
   message_.clear();
   storage::AppendResp(words, &message_);
+  if (access_.view() != nullptr && access_.view()->selection().compressed) CompressFeedMessage(&message_);
   sent_ms_ = ReadMonoMs();
   if (snapshot_writer_) return snapshot_writer_->Write(message_);
   std::string_view rest = message_;

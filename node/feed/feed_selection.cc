@@ -26,6 +26,10 @@ absl::StatusOr<std::optional<FeedSelection>> FeedSelection::Take(std::span<const
         return absl::InvalidArgumentError("ERR DB index is out of range");
       }
       selection.databases.insert(static_cast<uint32_t>(db));
+    } else if (IsWord(name, "REQUIRE") && IsWord(value, "ALL")) {
+      selection.requires_all = true;
+    } else if (IsWord(name, "COMPRESS") && IsWord(value, "LZ4")) {
+      selection.compressed = true;
     } else if (IsWord(name, "COPY")) {
       if (value.size() != selection.copied.size() || value.find_first_not_of("01") != std::string_view::npos) {
         return absl::InvalidArgumentError("ERR COPY takes a 0 or a 1 for each slot");

@@ -21,6 +21,8 @@ struct FeedSelection {
   std::set<std::string> matched, excluded;
   std::set<uint32_t> databases;  // their numbers; an empty set selects all
   std::bitset<storage::kSlots> copied = std::bitset<storage::kSlots>().set();  // the slots that a snapshot covers
+  bool requires_all = false;  // The feed is refused unless it shows every key.
+  bool compressed = false;
 
   // Returns nothing unless the first argument is READABLE. Otherwise it shortens *argv so that the version is at index
   // 1, as FeedRequest::Parse expects. The message of an error is the reply.

@@ -7,6 +7,7 @@
 
 #include "fmt/format.h"
 #include "node/acl/access_control.h"
+#include "node/api/standby_gate.h"
 #include "node/catalog/catalog_service.h"
 #include "node/forward/inbound_link.h"
 #include "node/forward/refusal_code.h"
@@ -210,7 +211,7 @@ std::string_view ChannelSession::TargetOf(std::string_view error) const {
 // refusal in a transaction: after a refused MULTI, its commands would run one by one.
 void ChannelSession::OnRefusal(size_t start, bool unknown) {
   const std::string_view error = s_.out.view().substr(start + 1);
-  const bool temporary = IsTemporary(RefusalCodeOf(error));
+  const bool temporary = IsTemporary(RefusalCodeOf(error)) && !error.starts_with(kIsStandby);
   const bool multi = s_.state().last_command == "multi";
   if (!temporary && !multi && !s_.queuing() && !unknown) return;
   const std::string marked = fmt::format("{}{} {}", kRefusalMark, temporary ? TargetOf(error) : kDoNotRetry, error);

@@ -87,6 +87,7 @@ constexpr PolicyRow kPolicies[] = {
     {"commandlog", "", {Route::kLocal}},
     {"latency", "", {Route::kLocal}},
     {"module", "", {Route::kLocal}},
+    {"standby", "tunnel", {Route::kLocal}},
 };
 
 CommandPolicy PolicyOfKeys(const CommandSpec& spec) {

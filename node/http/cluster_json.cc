@@ -8,6 +8,7 @@
 #include "bus/diagnosis/causes.h"
 #include "bus/diagnosis/diagnosis.h"
 #include "bus/diagnosis/safeguards.h"
+#include "bus/diagnosis/standby_link.h"
 #include "node/stats/traffic.h"
 #include "node/util/json.h"
 #include "storage/base/database_id.h"
@@ -280,6 +281,8 @@ void AddFindings(const ClusterView& view, Json* json) {
   const bus::BackupState backups = bus::BackupStateOf(statuses, view.unix_ms);
   AddFreshnessJson("backup", backups.backup, json);
   AddFreshnessJson("archive", backups.archive, json);
+  if (const auto* const link = bus::StandbyLinkOf(statuses); link != nullptr && link->role() == "standby")
+    json->Number("standby_lag_ms", link->lag_ms());
   std::vector<bus::Finding> findings = bus::Diagnose(*view.cluster, statuses, view.unix_ms);
   bus::AddUserToCommands(view.user, &findings);
   json->Array("findings");

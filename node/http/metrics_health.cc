@@ -8,6 +8,7 @@
 
 #include "bus/diagnosis/diagnosis.h"
 #include "bus/diagnosis/safeguards.h"
+#include "bus/diagnosis/standby_link.h"
 #include "bus/tls/validity.h"
 #include "node/http/metrics_families.h"
 #include "storage/base/wall_clock.h"
@@ -48,6 +49,14 @@ std::string BackupMetrics(const bus::BackupState& state) {
   return out.Text();
 }
 
+std::string StandbyMetrics(const proto::NodeStatus::Standby* link) {
+  if (link == nullptr || link->role() != "standby") return "";
+  MetricFamilies out;
+  out.Add("skein_standby_lag_seconds", MetricKind::kGauge, "How far this standby cluster is behind its source.",
+          static_cast<double>(link->lag_ms()) / 1000);
+  return out.Text();
+}
+
 }  // namespace
 
 DoctorMetrics::DoctorMetrics(MemberStatusCache::Inquire inquire, std::function<void()> wake)
@@ -72,6 +81,7 @@ void DoctorMetrics::Poll(const bus::Topology& cluster, int64_t now_ms) {
   const int64_t unix_ms = storage::WallClock();
   text_ =
       FindingMetrics(bus::Diagnose(cluster, statuses, unix_ms)) + BackupMetrics(bus::BackupStateOf(statuses, unix_ms));
+  text_ += StandbyMetrics(bus::StandbyLinkOf(statuses));
   deadline_ms_.reset();
   fresh_until_ms_ = now_ms + kSurveyReuseMsPerMember * std::ssize(cluster.nodes);
 }

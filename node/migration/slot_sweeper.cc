@@ -70,7 +70,7 @@ void SlotSweeper::Update(const bus::Topology* before) {
     const uint16_t slot = *begun_;
     begun_.reset();
     // The rest must not mix with the keys that are about to arrive.
-    bool more = home_->routing().state(slot) == SlotState::kImporting && HostOf(slot).shard()->expiration().enabled();
+    bool more = home_->routing().state(slot) == SlotState::kImporting && home_->writes_logs();
     while (more) more = DeleteSome(slot);
   }
   std::erase_if(lost_, [&](const auto& lost) { return !IsStray(lost.first); });
@@ -195,8 +195,8 @@ void SlotSweeper::Slice() {
   const ShardGuard guard(locks_, &HostOf(slot));
   if (!guard) return;
   const storage::Shard& shard = *HostOf(slot).shard();
-  // It deletes whenever expiry could. The loop's tick tries again.
-  if (!shard.expiration().enabled() || !shard.MayWrite().ok() || loop_->paused()) return;
+  // The loop's tick tries again.
+  if (!home_->writes_logs() || shard.loading() || !shard.MayWrite().ok() || loop_->paused()) return;
   if (!DeleteSome(slot)) {
     lost_.erase(slot);
     begun_.reset();

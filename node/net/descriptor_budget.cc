@@ -61,6 +61,7 @@ DescriptorNeeds DescriptorNeeds::Of(const Config& config, ClusterSize cluster) {
   needs.links = kLinkHeadroom;
   needs.links += 2 * flows;  // a full synchronization can take a second connection
   needs.links += 64 + 32;    // the cached connections of MIGRATE; SYNC and CHANGEFEED
+  if (config.proxy_tunnels) needs.links += 256;
   // An HTTPS connection is relayed through a pair of sockets.
   needs.links += config.https_port != 0 ? 3 * 64 : config.http_port != 0 ? 64 : 0;
   if (config.tls_port != 0) needs.links += ClientLimiter::kRefusals;

@@ -136,6 +136,8 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   void ForEachShard(absl::FunctionRef<void(storage::Shard&, const SlotStats*)> fn) override {
     executor_.ForEachShard(fn);
   }
+  const WriteGate& GateOf(uint32_t shard) override { return locks_.shards().at(shard).state().gate; }
+  void ApplyStandby(const StandbyGate& standby) override { home_.ApplyStandby(standby); }
   void Migrate(Call& call) override { migration_.migrator().Begin(call); }
   void CountToGiveAway(uint16_t slot, SlotCounted counted) override;
   void Subscribe(Session& s, SubscriptionKind kind, Args names) override {

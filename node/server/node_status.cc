@@ -29,6 +29,7 @@
 #include "node/util/allocator.h"
 #include "node/util/available_cpus.h"
 #include "node/util/available_memory.h"
+#include "node/util/clock.h"
 #include "node/util/version.h"
 #include "proto/bus.pb.h"
 #include "storage/base/address_space.h"
@@ -173,6 +174,17 @@ void AddReplication(const ReplicationInfo& info, int64_t data_age_ms, proto::Nod
   status->set_behind(behind);
 }
 
+void AddStandbyStatus(const StandbyState::Status& link, proto::NodeStatus* status) {
+  if (link.role.serial == 0) return;
+  proto::NodeStatus::Standby* const standby = status->mutable_standby();
+  standby->set_serial(link.role.serial);
+  standby->set_role(link.role.name);
+  standby->set_lag_ms(static_cast<uint64_t>(std::max<int64_t>(0, link.lag_ms)));
+  standby->set_reported(link.reported);
+  standby->set_silent_ms(static_cast<uint64_t>(std::max<int64_t>(0, link.silent_ms)));
+  standby->set_problem(link.problem);
+}
+
 uint64_t Millis(const timeval& t) {
   return static_cast<uint64_t>(t.tv_sec) * 1000 + static_cast<uint64_t>(t.tv_usec) / 1000;
 }
@@ -297,6 +309,7 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   status.set_lacks_masterauth(LacksMasterauth(*now, node_->topology().get()));
   AddComparedStatus(shared_->acl, shared_->libraries, *now, &status);
   if (now->cluster_shared_state) AddSharedStateStatus(*node_->catalog(), &status);
+  AddStandbyStatus(node_->catalog()->standby().status(ReadMonoMs()), &status);
   for (const bus::SharedSetting& shared : bus::kSharedSettings) {
     proto::NodeStatus::Setting* const setting = status.add_setting();
     setting->set_name(shared.name);

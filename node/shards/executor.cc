@@ -19,7 +19,7 @@ namespace {
 
 // During CLIENT PAUSE a read hides an expired key instead of deleting it, as on a replica. This ends that.
 void RestoreExpiry(ShardHost& host) {
-  host.shard()->expiration().set_enabled(host.state().gate.is_primary() && !host.state().frozen);
+  host.shard()->expiration().set_enabled(host.state().gate.expires_keys() && !host.state().frozen);
 }
 
 // Under write-commit quorum, a read must be able to log the deletion of what it finds expired.
@@ -200,6 +200,7 @@ RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyW
   if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
     return gate.Refuse(Verdict::kDown, work.slot, work.caller, config, reply);
   }
+  if (!write && !host.loading() && IsRefusal(gate.CheckCopied(*host.shard(), slot, reply))) return RefusalKind::kOther;
   const bool loading = host.loading() || (gate.guard.replica && !locks_->shards().units().all_complete());
   const auto target = loading ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;
   const RefusalKind why = own.CheckGuard(spec, target, reply);

@@ -80,7 +80,7 @@ void HomeShards::Distribute() {
     state.gate.guard.stale = state.gate.guard.few_replicas = false;
     state.frozen = frozen();
     // Who takes no writes decides no expiry.
-    host->shard()->expiration().set_enabled(gate_.is_primary() && !frozen());
+    host->shard()->expiration().set_enabled(gate_.expires_keys() && !frozen());
     host->shard()->expiration().set_deletes_omitted(routing().governs());
     host->shard()->migration().pinned_slots().set_hidden(routing().hidden());
     UpdateSealedSlots(*host);
@@ -119,6 +119,12 @@ void HomeShards::ApplyGuard(const RoleGuard& guard) {
   Distribute();
   observer_->OnGateChanged(topology());
   loop_->NotifyProgressLater(~LoopSet{0});
+}
+
+void HomeShards::ApplyStandby(const StandbyGate& standby) {
+  gate_.standby = standby;
+  Distribute();
+  if (!gate_.starting) observer_->OnGateChanged(topology());
 }
 
 void HomeShards::ApplyPolicy(const RoleGuard& guard) {

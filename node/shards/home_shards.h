@@ -44,6 +44,8 @@ class HomeShards {
   const bus::Topology* topology() const { return routing().topology(); }
   const SlotJournal& slot_journal() const { return slot_journal_; }
   bool frozen() const { return frozen_until_ms_ != 0; }
+  // Whether this node may add records of its own to the logs.
+  bool writes_logs() const { return gate_.is_primary() && !frozen(); }
   // See FreezeSlots. Null: none.
   const storage::SlotSet* frozen_slots() const { return frozen_slots_.get(); }
 
@@ -54,6 +56,7 @@ class HomeShards {
 
   void ApplyTopology(bus::TopologyPtr topology);
   void ApplyGuard(const RoleGuard& guard);
+  void ApplyStandby(const StandbyGate& standby);
   // Applies only the `stale` and `few_replicas` flags, which depend on directives, ahead of the rest. Needs no lock.
   void ApplyPolicy(const RoleGuard& guard);
   // Called when the node has loaded its data and joined the cluster.

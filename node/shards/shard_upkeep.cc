@@ -1,6 +1,7 @@
 #include "node/shards/shard_upkeep.h"
 
 #include "storage/shard/group_effects.h"
+#include "storage/shard/standby_slots.h"
 
 namespace skein::node {
 namespace {
@@ -10,6 +11,15 @@ namespace {
 constexpr uint32_t kExpireKeys = 32;
 constexpr int64_t kExpireSliceNanos = 200'000;
 constexpr uint64_t kExpirePauseMs = 1;
+
+// The positions of a former standby become wrong once it accepts writes.
+void DropStandbyPositions(ShardHost& host, int64_t now_ms) {
+  storage::Shard& shard = *host.shard();
+  if (shard.standby_positions().empty() || !shard.expiration().enabled() || !shard.MayWrite().ok()) return;
+  host.BeginBackground(now_ms);
+  storage::RecordStandbyNote(shard, storage::StandbyPositions::DropNote(storage::SlotSet().set()));
+  host.EndBackground();
+}
 
 }  // namespace
 
@@ -23,6 +33,7 @@ void ShardUpkeep::Tick() {
     if (!guard) continue;
     host->shard()->Housekeep();
     if (timed && host->log() != nullptr) host->log()->AppendTime(loop_->now_unix_ms());
+    if (timed && home_->gate().Open()) DropStandbyPositions(*host, loop_->now_unix_ms());
   }
   expiry_due_.assign(home_->hosts().size(), true);
   ExpireSlice();

@@ -19,6 +19,7 @@ RefusalKind WriteGate::CheckGuard(const CommandSpec& spec, Target target, ReplyW
     return refuse(RefusalKind::kReroute,
                   "CLUSTERDOWN The cluster is down: this node is recovering recent writes from its replicas");
   }
+  if (write && standby.read_only()) return refuse(RefusalKind::kNotPrimary, kIsStandby);
   if (write && guard.few_replicas) return refuse(RefusalKind::kOther, "NOREPLICAS Not enough good replicas to write.");
   if (write && guard.replica) return refuse(RefusalKind::kNotPrimary, kReadOnly);
   // ROLE still says master, so a client would take an outdated value for the current one.
@@ -36,6 +37,14 @@ RefusalKind WriteGate::CheckGuard(const CommandSpec& spec, Target target, ReplyW
   const uint32_t served = of_session ? kFlagLoading | kFlagStale | kFlagAdmin : kFlagLoading;
   const bool loading = target == Target::kNoShard ? guard.loading : target == Target::kLoadingShard;
   return !loading || (spec.flags & served) != 0 ? RefusalKind::kNone : refuse(RefusalKind::kOther, kLoading);
+}
+
+RefusalKind WriteGate::CheckCopied(const storage::Shard& shard, uint16_t slot, ReplyWriter* reply) const {
+  if (!standby.read_only() || standby.yielding || slot == storage::kNoSlot) return RefusalKind::kNone;
+  const storage::SlotPosition position = shard.standby_positions().at(routing->unsharded() ? 0 : slot);
+  if (position.generation == standby.generation && !position.partial) return RefusalKind::kNone;
+  reply->Error(kStandbyLacksSlot);
+  return RefusalKind::kOther;
 }
 
 bool WriteGate::Redirects(uint32_t flags, const Caller& caller, const Config& config, ReplyWriter* reply) const {

@@ -8,6 +8,7 @@
 
 #include "node/api/call.h"
 #include "node/api/command.h"
+#include "node/api/standby_gate.h"
 #include "node/config/config.h"
 #include "node/resp/reply.h"
 #include "node/shards/refusal.h"
@@ -19,6 +20,7 @@ namespace skein::node {
 struct WriteGate {
   std::shared_ptr<const Routing> routing = std::make_shared<const Routing>();
   RoleGuard guard;
+  StandbyGate standby;
   bool starting = true;  // the node is reading its data set
   // Counts the topologies and guards that have been applied. All loops get the same ones.
   uint64_t changes = 0;
@@ -26,12 +28,16 @@ struct WriteGate {
   // Whether commands for the slot need no further check.
   bool Open(uint16_t slot) const { return Open() && routing->Plain(slot); }
   // The same, apart from routing.
-  bool Open() const { return !starting && !guard.any(); }
+  bool Open() const { return !starting && !guard.any() && !standby.read_only(); }
   bool is_primary() const { return routing->is_primary() && !guard.replica; }
+  // A standby waits for the deletions of its source, as a replica does.
+  bool expires_keys() const { return is_primary() && !standby.read_only(); }
 
   // The kind of shard that a command runs on, for the checks of the RoleGuard.
   enum class Target : uint8_t { kNoShard, kShard, kLoadingShard };
   RefusalKind CheckGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const;
+  // Refuses reads of a slot that a standby has not copied completely. `slot` is kNoSlot for a command without keys.
+  RefusalKind CheckCopied(const storage::Shard& shard, uint16_t slot, ReplyWriter* reply) const;
   // Does not check which keys exist, so a migrating slot passes.
   RefusalKind CheckRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
                            ReplyWriter* reply) const;

@@ -5,6 +5,7 @@
 
 #include "node/api/refusals.h"
 #include "node/feed/feed_client.h"
+#include "node/feed/tunnel_client.h"
 #include "node/sync/sync_client.h"
 #include "node/util/numbers.h"
 
@@ -13,6 +14,8 @@ namespace {
 
 // The limit for each kind. Every client has a thread, and may have a snapshot on disk while that is sent.
 constexpr int kMaxClients = 8;
+// A link has several connections to each node of a cluster, and may open them all through this one.
+constexpr int kMaxTunnels = 256;
 
 }  // namespace
 
@@ -37,6 +40,10 @@ const char* SyncClients::Refusal(const Call& call) const {
 bool SyncClients::Begin(Call& call) {
   if (std::string_view(call.spec->name) == "changefeed") {
     BeginFeed(call);
+    return false;
+  }
+  if (std::string_view(call.spec->name) == "tunnel") {
+    BeginTunnel(call);
     return false;
   }
   if (const char* refusal = Refusal(call)) {
@@ -72,10 +79,22 @@ void SyncClients::BeginFeed(Call& call) {
   if (!status.ok()) call.reply->Error("TRYAGAIN " + std::string(status.message()));
 }
 
+void SyncClients::BeginTunnel(Call& call) {
+  const absl::StatusOr<TunnelTarget> target = TunnelTarget::Of(call);
+  if (!target.ok()) return call.reply->Error(TextOf(target.status()));
+  const auto& session = static_cast<ClientSession&>(*call.session);
+  if (session.output_bytes() != 0) return call.reply->Error("ERR STANDBY TUNNEL is invalid with pending output");
+  const absl::Status status =
+      Start(Kind::kTunnel, [&] { return std::make_unique<TunnelClient>(node_, DetachFlow(call), *target); });
+  if (!status.ok()) call.reply->Error("TRYAGAIN " + std::string(status.message()));
+}
+
 absl::Status SyncClients::Start(Kind kind, absl::FunctionRef<std::unique_ptr<ExportClient>()> make) {
   const storage::MutexLock lock(&mutex_);
   clients_.remove_if([](const Running& running) { return running.client->finished(); });
-  if (std::ranges::count(clients_, kind, &Running::kind) == kMaxClients) {
+  const auto count = std::ranges::count(clients_, kind, &Running::kind);
+  if (count == kMaxTunnels) return absl::UnavailableError("this node has too many tunnels; use more nodes' proxy-port");
+  if (count == kMaxClients && kind != Kind::kTunnel) {
     return absl::UnavailableError("this node serves " + std::to_string(kMaxClients) +
                                   (kind == Kind::kSync ? " clients of SYNC already" : " change feeds already"));
   }

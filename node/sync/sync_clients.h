@@ -35,7 +35,7 @@ class SyncClients final : public SyncService {
 
  private:
   // Each kind of client has its own limit, so that consumers of changes cannot lock out the archive or their snapshots.
-  enum class Kind : uint8_t { kSync, kFeed, kReadableFeed, kReadableSnapshot };
+  enum class Kind : uint8_t { kSync, kFeed, kReadableFeed, kReadableSnapshot, kTunnel };
   struct Running {
     Kind kind;
     std::unique_ptr<ExportClient> client;
@@ -43,6 +43,7 @@ class SyncClients final : public SyncService {
   };
 
   void BeginFeed(Call& call);
+  void BeginTunnel(Call& call);
   // Calls `make`, which takes the connection, only if the client is within the limit and has got a thread.
   absl::Status Start(Kind kind, absl::FunctionRef<std::unique_ptr<ExportClient>()> make);
   // The error reply, or null.

@@ -8,6 +8,7 @@
 #include "ops/admin/base/output.h"
 #include "ops/admin/changes/command.h"
 #include "ops/admin/data/commands.h"
+#include "ops/admin/standby/commands.h"
 
 namespace skein::admin {
 namespace {
@@ -18,6 +19,7 @@ std::vector<Command> Commands() {
                                    AclCommand(),     DatabaseCommand()};
   for (Command& command : WithArchiveCommands(DataCommands())) commands.push_back(std::move(command));
   commands.push_back(ChangesCommand());
+  for (Command& command : StandbyCommands()) commands.push_back(std::move(command));
   commands.push_back(KubernetesCommand());
   return commands;
 }

@@ -60,6 +60,9 @@ absl::Status ReadClusterStatus(Connection& connection, StatusDetail detail, Node
   }
   node->epoch = InfoNumber(info.text, "cluster_current_epoch");
   node->cluster_id = InfoField(info.text, "cluster_id");
+  node->standby_role = InfoField(info.text, "cluster_standby_role");
+  node->standby_lag_ms = InfoNumber(info.text, "cluster_standby_lag_ms");
+  node->standby_following = InfoField(info.text, "cluster_standby_following") == "1";
   node->cluster_state = InfoField(info.text, "cluster_state");
   node->quorum_state = InfoField(info.text, "cluster_quorum_state");
   if (node->quorum_state == "off") node->quorum_state.clear();

@@ -51,6 +51,9 @@ struct NodeStatus {
   std::string stopped;       // why write-commit quorum keeps it from serving
   bool clients_failing = false;
   bool slow_commits = false;
+  std::string standby_role;  // empty if the cluster has never had one
+  int64_t standby_lag_ms = 0;
+  bool standby_following = false;
 
   bool up() const { return state == State::kUp; }
 };

@@ -34,7 +34,23 @@ struct Totals {
   bool in_memory = false;  // while the quorum modes are mixed, only the weaker promise holds
   bool well = true;
   bool unsharded = false;
+  const NodeStatus* standby = nullptr;  // the node that knows most about the link, unless the cluster accepts writes
 };
+
+// Without a link, a node that has restarted knows only a part of the lag.
+bool KnowsLinkBetter(const NodeStatus& node, const NodeStatus* other) {
+  if (node.standby_role.empty() || node.standby_role == "primary") return false;
+  return other == nullptr || std::pair(node.standby_following, node.standby_lag_ms) >
+                                 std::pair(other->standby_following, other->standby_lag_ms);
+}
+
+std::string StandbyLine(const NodeStatus* node) {
+  if (node == nullptr) return "";
+  if (node->standby_role != "standby") return "  it refuses writes until a switchover or rejoin has finished\n";
+  return fmt::format("  it is a read-only standby, {} behind its source{}\n",
+                     DurationText(static_cast<double>(node->standby_lag_ms) / 1000),
+                     node->standby_following ? "" : "; the link is stopped or still copying");
+}
 
 Totals TotalsOf(const NodeStatuses& nodes) {
   Totals totals;
@@ -45,6 +61,7 @@ Totals TotalsOf(const NodeStatuses& nodes) {
     totals.unsharded = totals.unsharded || node.unsharded;
     totals.in_memory = totals.in_memory || node.in_memory;
     totals.served |= node.slots;
+    if (KnowsLinkBetter(node, totals.standby)) totals.standby = &node;
     if (node.primary || node.id.empty()) totals.keys += node.keys;
     totals.epoch = std::max(totals.epoch, node.epoch);
     if (!node.quorum_state.empty()) totals.quorum_states.insert(node.quorum_state);
@@ -203,7 +220,7 @@ std::string Headline(const Totals& totals, size_t nodes) {
     text += fmt::format(", write-commit {} {}", totals.in_memory ? "quorum-memory" : "quorum",
                         fmt::join(totals.quorum_states, "/"));
   }
-  return "  " + Paint(verdict, Style::kBold) + ": " + SafeText(text) + "\n\n";
+  return "  " + Paint(verdict, Style::kBold) + ": " + SafeText(text) + "\n" + StandbyLine(totals.standby) + "\n";
 }
 
 // Asks a running node about those that are not, and fills in their names and zones. Empty if it cannot tell, as with
@@ -260,6 +277,12 @@ Json StatusJson(const NodeStatuses& nodes, const Totals& totals) {
   for (const NodeStatus& node : nodes) list.Add(NodeJson(node, nodes));
   Json json = Json::Object();
   json.Set("ok", totals.well).Set("nodes_up", totals.up).Set("slots_served", totals.served.count());
+  if (const NodeStatus* const node = totals.standby) {
+    json.Set("standby", Json::Object()
+                            .Set("role", node->standby_role)
+                            .Set("following", node->standby_following)
+                            .Set("lag_ms", node->standby_lag_ms));
+  }
   return json.Set("keys", totals.keys).Set("epoch", totals.epoch).Set("nodes", list);
 }
 

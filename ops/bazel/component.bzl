@@ -20,7 +20,7 @@ _SEARCH_ROOMS = "text schema index query aggregate reply".split(" ")
 _FOLDERS = {
     "bus": ["bus/" + room for room in BUS_ROOMS],
     "node": ["node/" + room for room in NODE_ROOMS + ["commands/docs", "http/console"]],
-    "ops/admin": ["ops/admin"] + ["ops/admin/" + room for room in ["archive", "base", "changes", "data", "feed", "http", "store"]],
+    "ops/admin": ["ops/admin"] + ["ops/admin/" + room for room in ["archive", "base", "changes", "data", "feed", "http", "standby", "store"]],
     "storage": ["storage"] + ["storage/" + room for room in _STORAGE_ROOMS],
     "storage/search": ["storage/search/" + room for room in _SEARCH_ROOMS],
 }

@@ -173,6 +173,13 @@ inline constexpr std::string_view kKillPoints[] = {
     "migrate.taken",
     "migrate.sweeping",
     "migrate.swept",
+    // skein-admin switchover.
+    "switchover.fenced",
+    "switchover.marked",
+    "switchover.drained",
+    "switchover.reversed",
+    "switchover.promoted",
+    "switchover.cancelled",
     // Closing.
     "close.logs-ended",
     "close.listed",

@@ -90,9 +90,8 @@ void AofLog::Encode(const LoggedEffect& effect) {
     tail_.Advance(PutEffect(tail_.Reserve(bound), effect));
     return;
   }
-  constexpr size_t kMostName = 64;
-  DCHECK_LE(effect.name.size() + effect.event.size(), kMostName);
-  char frame[2 * kEffectFrame + kMostName];
+  std::string room(2 * kEffectFrame + effect.name.size() + effect.event.size(), '\0');
+  char* const frame = room.data();
   char* const name = PutNumber(frame, '*', effect.words());
   tail_.Write({frame, static_cast<size_t>(PutEffectName(name, effect) - frame)});
   tail_.Write("\r\n");

@@ -7,7 +7,6 @@ namespace skein::storage {
 
 void AppendSlotMark(const SlotMark& mark, UnixMillis time, Log* log) {
   const std::string name = std::string(kSlotMarkEffect) + mark.owned + "/" + mark.open + "/" + mark.changes;
-  // AppendEffect takes only short names.
   std::string record(kRecordHeaderSize, '\0');
   AppendResp({name, "0"}, &record);
   const uint64_t size = record.size() - kRecordHeaderSize;

@@ -82,7 +82,8 @@ bool LeavesWholeDatabase(const EffectRow& row, uint32_t db, LoggedEffect::Words 
 
 }  // namespace
 
-absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_view body, ParsedEffects* parsed) {
+absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_view body, ParsedEffects* parsed,
+                          std::vector<std::string_view>* notes) {
   BodyReader reader(body);
   if (!IsDatabaseId(db, options.databases)) {
     return absl::DataLossError("record of database " + std::to_string(db) + ", which does not exist");
@@ -106,6 +107,8 @@ absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_
         return bad("no such database");
       }
       db = static_cast<uint32_t>(number);
+      if (notes != nullptr && word.substr(mark + 1).starts_with(kStandbyEvent))
+        notes->push_back(word.substr(mark + 1 + kStandbyEvent.size()));
       continue;
     }
     const EffectRow* const row = FindEffect(name);
@@ -154,8 +157,11 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
   effects.clear();
   ends.clear();
   absl::Status status;
+  std::vector<std::string_view> notes;
   for (const RecordRef& record : records) {
-    if (status = ParseEffects(context_.options(), record.db, record.body, &parsed); !status.ok()) break;
+    if (status = ParseEffects(context_.options(), record.db, record.body, &parsed, &notes); !status.ok()) break;
+    for (const std::string_view note : notes) standby_positions_.Apply(note);
+    notes.clear();
     ends.push_back(effects.size());
   }
   *applied = ends.size();

@@ -52,6 +52,14 @@ void HashSetKeepExpiry(WriteContext& context, uint32_t db, const Key& key, std::
     HashSet(context, db, key, arguments, event);
     return;
   }
+  // A standby cluster applies the effect without a clock, so the times that have passed are removed explicitly.
+  for (size_t i = 0; i + 1 < arguments.size(); i += 2) {
+    FoundField found;
+    if (Hash(*FindStored(context, db, key)).Find(arguments[i], &found) && found.expire_at != kNoExpiry &&
+        found.expire_at < context.clock().now) {
+      HashExpire(context, db, key, kNoExpiry, arguments.subspan(i, 1), kSilentEvent);
+    }
+  }
   if (!context.Append(db, key.slot, Verb::kHashSetKeep, event, {key.bytes}, arguments)) return;
   context.keyspace().db(db).Edit(key, [&](Entry* entry) {
     for (size_t i = 0; i + 1 < arguments.size(); i += 2) {

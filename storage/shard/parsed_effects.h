@@ -32,7 +32,9 @@ struct ParsedEffects {
 };
 
 // Appends to `parsed`. DataLoss if the body is malformed, or does not fit a shard with these options.
-absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_view body, ParsedEffects* parsed);
+// `notes` gets the standby notes (standby_positions.h).
+absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_view body, ParsedEffects* parsed,
+                          std::vector<std::string_view>* notes = nullptr);
 
 }  // namespace skein::storage
 

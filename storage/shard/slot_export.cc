@@ -7,12 +7,14 @@
 #include "storage/base/address_space.h"
 #include "storage/base/copy_once.h"
 #include "storage/base/prefetch.h"
+#include "storage/base/resp_array.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/slot_effects.h"
+#include "storage/shard/standby_positions.h"
 
 namespace skein::storage {
 namespace {
@@ -146,6 +148,13 @@ void SlotExport::AddEffect(uint32_t db, Verb verb, LoggedEffect::Words words, Lo
   WriteEffect(verb, words, rest, &out);
   if (db != 0) WriteSelect(0, &out);
   bytes_ += out.size() - before;
+}
+
+void SlotExport::AddStandbyNote(std::string_view note) {
+  if (!status_.ok()) return;
+  if (pieces_.empty() || pieces_.back().effects.size() >= PackedChunk::kBytes) pieces_.emplace_back();
+  AppendResp({std::string("SELECT:").append(kStandbyEvent).append(note), "0"}, &pieces_.back().effects);
+  bytes_ += note.size();
 }
 
 absl::Status EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send) {

@@ -42,6 +42,9 @@ class SlotExport {
   absl::StatusOr<std::vector<Piece>> Take(const Keyspace& keyspace, const AccessTracker& access, size_t keys);
   bool scanned() const { return db_ == kScanned; }
   bool Covers(uint16_t slot) const { return slots_[slot]; }
+  const SlotSet& slots() const { return slots_; }
+  // The note must concern only exported slots of this shard (standby_positions.h).
+  void AddStandbyNote(std::string_view note);
   // The keys' LRU or LFU data. It must reach the target after the pieces that have been taken so far.
   UseHints& hints() { return hints_; }
 

@@ -10,6 +10,7 @@
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/restore_effects.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/standby_slots.h"
 
 namespace skein::storage {
 
@@ -18,11 +19,13 @@ absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots, uint3
   parsed_.words.clear();
   parsed_.effects.clear();
   values_.clear();
-  if (absl::Status status = ParseEffects({.databases = std::max(databases, whole_databases)}, 0, body, &parsed_);
+  notes_.clear();
+  if (absl::Status status =
+          ParseEffects({.databases = std::max(databases, whole_databases)}, 0, body, &parsed_, &notes_);
       !status.ok())
     return status;
   values_.resize(size());
-  for (size_t i = 0; i < size(); ++i) {
+  for (size_t i = 0; i < parsed_.effects.size(); ++i) {
     ParsedEffect& e = parsed_.effects[i];
     const auto in_other_slot = [&e](std::string_view key) { return KeySlot(e.db, key) != e.key.slot; };
     if (!e.row->shape.has_key() || !slots[e.key.slot] ||
@@ -44,13 +47,17 @@ absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots, uint3
 }
 
 size_t SlotImport::NextOf(uint32_t shard, uint32_t shards, size_t from) const {
-  while (from < size() && parsed_.effects[from].key.slot % shards != shard) ++from;
+  while (from < parsed_.effects.size() && parsed_.effects[from].key.slot % shards != shard) ++from;
   return from;
 }
 
 absl::Status SlotImport::ApplyTo(Shard& shard, size_t* next, size_t limit) {
   WriteContext& context = shard.context();
   for (; (*next = NextOf(shard.index(), context.options().count, *next)) < size() && limit > 0; ++*next, --limit) {
+    if (*next == parsed_.effects.size()) {
+      for (const std::string_view note : notes_) RecordStandbyNote(shard, note);
+      continue;
+    }
     const ParsedEffect& e = parsed_.effects[*next];
     const LoggedEffect::Words arguments = parsed_.WordsOf(e);
     const uint8_t level = LevelIn(e.db, e.row->level);

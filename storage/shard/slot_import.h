@@ -20,7 +20,8 @@ class SlotImport {
   // in the first `databases` databases. ApplyTo reads `body` with CopyOnce.
   absl::Status Read(std::string_view body, const SlotSet& slots, uint32_t databases = 1, uint32_t whole_databases = 1);
 
-  size_t size() const { return parsed_.effects.size(); }
+  // Any standby notes count as one last effect, which belongs to every shard.
+  size_t size() const { return parsed_.effects.size() + (notes_.empty() ? 0 : 1); }
   // The first effect from `from` on that belongs to this shard; size() if there is none.
   size_t NextOf(uint32_t shard, uint32_t shards, size_t from) const;
   // Applies and logs up to `limit` of the shard's effects from `*next` on, and advances `*next`. Between Shard::Begin
@@ -29,6 +30,7 @@ class SlotImport {
 
  private:
   ParsedEffects parsed_;
+  std::vector<std::string_view> notes_;
   std::vector<EntryPtr> values_;  // by effect: of a RESTORE
 };
 

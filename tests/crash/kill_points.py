@@ -40,7 +40,8 @@ def names():
 def places():
     """What there is to visit: "POINT" of a node, "COMMAND:POINT" of ops/aof, and at any instant, ":random"."""
     # Those of migrations need a cluster: tests/e2e/resharding/test_migration_faults.py visits them.
-    points = [point for point in names() if not point.startswith("migrate.")]
+    # tests/e2e/standby/test_switchover.py visits those of a switchover.
+    points = [point for point in names() if not point.startswith(("migrate.", "switchover."))]
     listed = [point for point in points if point.split(".")[0] in SCENARIOS or replica_kills.place_of(point)]
     listed += ["%s:%s" % (replica_kills.WIPED, point) for point in replica_kills.WIPED_PLACES]
     listed += ["%s:%s" % (scenario, tool_kills.RANDOM) for scenario in AT_ANY_INSTANT]

@@ -10,10 +10,12 @@
 #include "fmt/format.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
+#include "node/catalog/catalog_service.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/cluster/cluster_view.h"
 #include "node/commands/parse.h"
 #include "node/replication/replication.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 namespace {
@@ -67,7 +69,10 @@ void ClusterInfo(Call& call) {
   Node* const node = call.node;
   const bool serves = node->replication() == nullptr || !node->replication()->catching_up();
   const bus::TopologyPtr topology = node->topology();
-  call.reply->Verbatim("txt", InfoText(*topology, node->bus()->stats(), serves) + node->balance().MigrationInfo());
+  const std::string standby =
+      node->catalog() != nullptr ? StandbyInfoText(node->catalog()->standby().status(ReadMonoMs())) : "";
+  call.reply->Verbatim("txt",
+                       InfoText(*topology, node->bus()->stats(), serves) + node->balance().MigrationInfo() + standby);
 }
 
 void ClusterLinks(Call& call) {

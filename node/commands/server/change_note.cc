@@ -52,6 +52,10 @@ ChangeNote MakeChangeNote(const Call& call, bool of_users, ChangeScope scope, st
 
 }  // namespace
 
+ChangeNote NoteStandbyRole(const Call& call, std::string_view role) {
+  return MakeChangeNote(call, /*of_users=*/false, ChangeScope::kCluster, Cat("set the cluster's role to ", role));
+}
+
 ChangeNote NoteSettings(const Call& call, ChangeScope scope, Args words) {
   std::vector<std::string> items;
   for (size_t i = 0; i + 1 < words.size(); i += 2) {

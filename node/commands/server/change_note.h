@@ -17,6 +17,7 @@ enum class ChangeScope : bool { kNode, kCluster };
 // `words` are directives and their values. Only numbers and keywords are recorded, as other values may be secret.
 ChangeNote NoteSettings(const Call& call, ChangeScope scope, Args words);
 ChangeNote NoteUnsharedSettings(const Call& call, Args names);
+ChangeNote NoteStandbyRole(const Call& call, std::string_view role);
 
 // These two look at the current users, so they precede the change. Rules are not recorded.
 ChangeNote NoteSetUser(const Call& call, ChangeScope scope, std::string_view name);

@@ -58,6 +58,8 @@ void SubmitSharedChange(const Call& call, CatalogEdit edit, std::function<void(c
   const auto report = [done = std::move(done)](const absl::Status& status) {
     done(status.ok() ? status : absl::Status(status.code(), SharedStateError(status)));
   };
+  // A change of functions that was admitted just before a switchover must not take effect after it.
+  if ((call.spec->flags & kFlagWrite) != 0) edit = EditInGeneration(0, std::move(edit));
   call.node->catalog()->Submit({.client_id = call.caller.client_id,
                                 .fingerprint = FingerprintOf(call),
                                 .changes_libraries = (call.spec->acl & kAclScripting) != 0,

@@ -29,6 +29,7 @@ export function overview(cluster) {
     findings(cluster),
     totals(cluster),
     backups(cluster),
+    standby(cluster),
     cluster.sharded ? map(cluster) : null,
     nodeTable(cluster),
     quorum(cluster),
@@ -58,6 +59,13 @@ function backups(cluster) {
     state?.age_seconds === undefined ? "none recorded" : `${duration(1000 * Math.max(1, state.age_seconds))} ${suffix}`,
     state?.overdue && " (overdue)"));
   return h("p", { class: "backups", "data-key": "backups" }, fact("Last backup", cluster.backup, "ago"), fact("Archive", cluster.archive, "behind"));
+}
+
+/** @param {Cluster} cluster */
+function standby(cluster) {
+  const lag = cluster.standby_lag_ms;
+  return lag === undefined ? null : h("p", { class: "backups", "data-key": "standby" },
+    h("span", {}, "Read-only standby: ", h("b", {}, `${duration(lag)} behind its source`)));
 }
 
 /** @param {Cluster} cluster */

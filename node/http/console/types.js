@@ -135,6 +135,7 @@
  * @property {(Finding & {consequences: number[]})[]} [groups] the same by cause, with indexes of `findings`
  * @property {{state: "off" | "starting" | "on" | "stopping", shards: Configuration[]}} [quorum] in cluster.json only
  * @property {Traffic} [traffic] of all nodes that report it; in nodes/ID.json, of that node
+ * @property {number} [standby_lag_ms] in the cluster.json of a standby cluster
  * @property {Freshness} [backup] this and the next four are in cluster.json only
  * @property {Freshness} [archive]
  * @property {string} [user] who is logged in

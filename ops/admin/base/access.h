@@ -44,6 +44,8 @@ struct Access {
   std::chrono::milliseconds timeout{30000};  // of a read or write that makes no progress
   // Set by Cluster::Open, and checked by every new connection. Null: any server is accepted.
   std::shared_ptr<Identities> identities;
+  // If there are any, each connection is a tunnel through the proxy-port at one of these addresses.
+  std::vector<Address> tunnels = {};
 };
 
 enum class Side : uint8_t {

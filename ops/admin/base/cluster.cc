@@ -12,6 +12,7 @@ namespace skein::admin {
 namespace {
 
 constexpr char kOtherCluster[] = "no given address leads to the cluster ";
+constexpr char kIsProxyPort[] = " is a proxy-port, which hides the cluster: give a node's ordinary port";
 
 // For nodes without a cluster ID: whether the node that reports `now` is still in the cluster of `before`.
 bool ContinuesCluster(const ClusterMap& before, const ClusterMap& now) {
@@ -22,6 +23,8 @@ bool ContinuesCluster(const ClusterMap& before, const ClusterMap& now) {
 }
 
 }  // namespace
+
+bool IsProxyPort(const absl::Status& status) { return Message(status).ends_with(kIsProxyPort); }
 
 bool IsOtherCluster(const absl::Status& status) {
   return absl::IsNotFound(status) && Message(status).starts_with(kOtherCluster);
@@ -112,8 +115,7 @@ absl::Status Cluster::ReadMap(const Address& address) {
     const absl::StatusOr<Reply> info = Call(address, {"INFO", "cluster"});
     if (!info.ok() || InfoField(info->text, "cluster_enabled") != "0") return nodes.status();
     if (InfoField(info->text, "cluster_proxied") == "yes") {
-      return absl::FailedPreconditionError(address.Text() +
-                                           " is a proxy-port, which hides the cluster: give a node's ordinary port");
+      return absl::FailedPreconditionError(address.Text() + kIsProxyPort);
     }
     if (InfoField(info->text, "cluster_sharding") == "no") return nodes.status();
     if (!id().empty()) return NotAMember(address, "");

@@ -69,6 +69,8 @@ class Cluster {
 
 // Whether OpenAny has failed because all seeds lead to other clusters.
 bool IsOtherCluster(const absl::Status& status);
+// Whether Open has failed because the address is a proxy-port.
+bool IsProxyPort(const absl::Status& status);
 
 // The refusal of a command that needs cluster mode.
 inline absl::Status NotClustered(const Address& address) {

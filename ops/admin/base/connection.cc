@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -88,8 +89,13 @@ Connection::~Connection() {
 
 absl::StatusOr<std::unique_ptr<Connection>> Connection::Open(const Address& address, const Access& access) {
   std::unique_ptr<Connection> connection(new Connection(address, access));
-  RETURN_IF_ERROR(connection->Connect());
-  if (access.tls != nullptr) RETURN_IF_ERROR(connection->Handshake(access));
+  bool secure = true;
+  if (access.tunnels.empty()) {
+    RETURN_IF_ERROR(connection->Connect());
+  } else {
+    ASSIGN_OR_RETURN(secure, connection->OpenTunnel(access));
+  }
+  if (secure && access.tls != nullptr) RETURN_IF_ERROR(connection->Handshake(access));
   connection->set_timeout(access.timeout);
   RETURN_IF_ERROR(Authenticate(*connection, access));
   if (access.identities != nullptr) RETURN_IF_ERROR(access.identities->Verify(*connection));
@@ -122,9 +128,36 @@ absl::Status Connection::Connect() {
   return Fail(std::strerror(error));
 }
 
+absl::StatusOr<bool> Connection::OpenTunnel(const Access& access) {
+  static std::atomic<size_t> turn = 0;
+  Access direct = access;
+  direct.tunnels.clear();
+  direct.identities = nullptr;
+  const bool to_any_node = std::ranges::count(access.tunnels, address_) != 0;
+  absl::StatusOr<std::unique_ptr<Connection>> entry = absl::UnavailableError("");
+  const size_t first = turn++, count = to_any_node ? 1 : access.tunnels.size();
+  for (size_t i = 0; i < count && absl::IsUnavailable(entry.status()); ++i) {
+    entry = Open(to_any_node ? address_ : access.tunnels[(first + i) % count], direct);
+  }
+  RETURN_IF_ERROR(entry.status());
+  ASSIGN_OR_RETURN(const Reply reply, (*entry)->Call({"STANDBY", "TUNNEL", to_any_node ? "" : address_.Text()}));
+  fd_ = std::exchange((*entry)->fd_, -1);
+  tls_ = std::exchange((*entry)->tls_, nullptr);
+  return reply.text == "TLS";
+}
+
 absl::Status Connection::Handshake(const Access& access) {
-  tls_ = SSL_new(access.tls.get());
-  if (tls_ == nullptr || SSL_set_fd(tls_, fd_) != 1) return Fail("OpenSSL cannot create a session");
+  SSL* const session = SSL_new(access.tls.get());
+  // In a tunnel, the new session runs inside the one with proxy-port, and owns it.
+  BIO* const transport = tls_ != nullptr ? BIO_new(BIO_f_ssl()) : BIO_new_socket(fd_, BIO_NOCLOSE);
+  if (session == nullptr || transport == nullptr) {
+    SSL_free(session);
+    BIO_free(transport);
+    return Fail("OpenSSL cannot create a session");
+  }
+  if (tls_ != nullptr) BIO_set_ssl(transport, tls_, BIO_CLOSE);
+  SSL_set_bio(session, transport, transport);
+  tls_ = session;
   const std::string& name = access.sni.empty() && IsHostName(address_.host) ? address_.host : access.sni;
   if (!name.empty() && SSL_set_tlsext_host_name(tls_, name.c_str()) != 1) return Fail("invalid SNI name");
   while (true) {

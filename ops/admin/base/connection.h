@@ -65,6 +65,8 @@ class Connection final : public ReplyReader {
   absl::Status Malformed(std::string_view why) override;
 
   absl::Status Connect();
+  // Returns whether the far end of the tunnel expects TLS.
+  absl::StatusOr<bool> OpenTunnel(const Access& access);
   absl::Status Handshake(const Access& access);
   // Whether the socket became ready for `events` of poll(2) in time.
   absl::StatusOr<bool> Poll(int events, std::chrono::milliseconds wait);

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "ops/admin/changes/change.h"
 #include "storage/rdb/item.h"
@@ -24,6 +25,8 @@ class ChangeListener {
   virtual absl::Status OnChange(const CommittedChange& change) = 0;
   // These slots are no longer synced. Some of their changes may still be delivered.
   virtual absl::Status OnResync(const Slots& slots, ResyncReason why) = 0;
+  // Precedes OnSnapshot with the reigns of the log that the snapshot is from.
+  virtual void OnHistory(const std::vector<storage::Reign>& /*history*/) {}
   // The libraries and keys up to the next OnSynced replace the contents of these slots. No change comes in between.
   virtual absl::Status OnSnapshot(const Slots& slots, storage::UnixMillis time) = 0;
   virtual absl::Status OnLibrary(std::string_view source) = 0;

@@ -90,10 +90,28 @@ ChangeCursor LiveReader::Cursor() const {
   return cursor;
 }
 
-bool LiveReader::Complete() const {
+bool LiveReader::Complete() const { return CaughtUp() && (Unsynced() & listing_->assigned).none(); }
+
+bool LiveReader::CaughtUp() const {
   const auto is_current = [](const auto& entry) { return entry.second.connected() && entry.second.caught_up(); };
-  return listing_ != nullptr && listing_->has_all_slots && std::ranges::all_of(sources_, is_current) &&
-         (Unsynced() & listing_->assigned).none();
+  return listing_ != nullptr && listing_->has_all_slots && std::ranges::all_of(sources_, is_current);
+}
+
+std::optional<Clock::time_point> LiveReader::DeliveredUntil() {
+  Clock::time_point until = Clock::time_point::max();
+  Slots covered;
+  for (const auto& [id, source] : sources_) {
+    const Slots& followed = context_.reader.FollowedIn(id);
+    if (followed.any()) until = std::min(until, source.delivered().own);
+    covered |= followed;
+  }
+  return covered.all() && context_.state.stale.none() ? std::optional(until) : std::nullopt;
+}
+
+std::map<std::string, storage::UnixMillis> LiveReader::DeliveredTimes() const {
+  std::map<std::string, storage::UnixMillis> times;
+  for (const auto& [id, source] : sources_) times[id] = source.delivered().of_node;
+  return times;
 }
 
 absl::Status LiveReader::Obstacle() const {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,12 +31,22 @@ class LiveReader final : private ClusterReader::Sink {
 
   // Waits briefly for news, and delivers some of what is ready. An error is final, and leaves no valid cursor.
   absl::Status Step();
+  // Makes these slots unsynced until a new snapshot, without a call of OnResync. The stream must have `copies`.
+  void Resync(const Slots& slots) { context_.state.stale |= slots & ~context_.reader.unfollowed(); }
+  // A listener that takes long over a snapshot calls this meanwhile, to keep the feeds open. Cancelled after a signal.
+  absl::Status ReadAhead();
 
   // The position after everything that has been delivered.
   ChangeCursor Cursor() const;
   Slots Unsynced() const { return context_.Unsynced(); }
   // Whether every shard is being read, every slot is synced, and all that was committed before Open has been delivered.
   bool Complete() const;
+  // The same, except that slots may be unsynced.
+  bool CaughtUp() const;
+  // All changes from before this time have been delivered. It is empty while a slot is unsynced or between two shards.
+  std::optional<Clock::time_point> DeliveredUntil();
+  // The same for each shard, by its ID and its own clock. 0: unknown.
+  std::map<std::string, storage::UnixMillis> DeliveredTimes() const;
   // Unavailable, with the reason, if the stream cannot become complete until something changes in the cluster.
   absl::Status Obstacle() const;
 
@@ -43,7 +54,6 @@ class LiveReader final : private ClusterReader::Sink {
   LiveReader(Cluster cluster, const Options& options, ClusterReader reader, ChangeListener* listener, Output* output);
 
   absl::Status FeedAll();
-  absl::Status ReadAhead();
   absl::Status OnTransaction(const Transaction& transaction) override;
   absl::Status OnLost(const Slots& slots, SlotLoss why) override;
 

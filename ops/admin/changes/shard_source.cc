@@ -73,6 +73,7 @@ absl::StatusOr<uint64_t> ShardSource::PassMessages() {
     if (message.kind != FeedMessage::Kind::kCheckpoint) continue;
     if (!connected()) last_warning_.clear();
     checkpoint_ = std::move(message.positions);
+    checkpoint_time_ = {message.asked, message.time};
   }
   return bytes;
 }
@@ -124,6 +125,7 @@ absl::Status ShardSource::Sync(absl::FunctionRef<absl::Status()> between_keys) {
   if (copy_ != nullptr) return AwaitCopy();
   if (!context_.reader.CaughtUp(id_)) return absl::OkStatus();
   caught_up_ = true;
+  delivered_ = checkpoint_time_;
   read_ahead_ = 0;
   // An unlisted shard may still claim slots that the cluster has given to another.
   return replaced_since_ ? absl::OkStatus() : BeginSync();

@@ -50,6 +50,12 @@ class ShardSource {
   bool copying() const { return copy_ != nullptr; }
   // Whether everything has been delivered that the shard had committed when this object was created.
   bool caught_up() const { return caught_up_; }
+  // Everything that the shard has logged before this moment has been delivered. Both times are 0 at first.
+  struct Moment {
+    Clock::time_point own;
+    storage::UnixMillis of_node = 0;
+  };
+  const Moment& delivered() const { return delivered_; }
   // Whether the shard has left the cluster, and nothing more can be read from it.
   bool Departed(const ShardListing& listing) const;
 
@@ -79,6 +85,7 @@ class ShardSource {
   std::map<uint32_t, storage::Lsn> stops_;  // by storage shard, where its log is held so that slots can be synced
   uint64_t read_ahead_ = 0;                 // bytes since the reader has last caught up
   bool history_lost_ = false, caught_up_ = false;
+  Moment checkpoint_time_, delivered_;
   Clock::time_point next_attempt_, copy_began_, next_copy_;
   std::optional<Clock::time_point> replaced_since_;  // since when it is unlisted, and other shards have all slots
   std::string last_warning_;

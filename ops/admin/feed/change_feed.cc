@@ -6,8 +6,30 @@
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/aof_tool/text.h"
+#include "storage/log/record.h"
+#include "storage/rdb/lz4_block.h"
 
 namespace skein::admin {
+namespace {
+
+// Returns the message inside an "lz4" message, or a null reply if that is malformed.
+Reply ExpandFeedMessage(const Reply& compressed) {
+  constexpr size_t kMaxBlocks = 2;
+  if (compressed.elements.size() > 1 + kMaxBlocks) return {};
+  std::string bytes;
+  for (size_t i = 1; i < compressed.elements.size(); ++i) {
+    if (!storage::ExpandLz4Block(compressed.At(i).text, &bytes)) return {};
+  }
+  std::string_view rest = bytes;
+  std::vector<std::string_view> words;
+  if (!storage::TakeResp(&rest, &words)) return {};
+  Reply message;
+  message.type = Reply::Type::kArray;
+  for (const std::string_view word : words) message.elements.emplace_back().text = word;
+  return message;
+}
+
+}  // namespace
 
 std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text) {
   std::vector<SlotRange> ranges;
@@ -55,6 +77,7 @@ bool FeedMessage::ParseSlots(const storage::SlotMark& mark) {
 
 std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
   constexpr uint64_t kMaxShards = 1024, kMaxDatabases = 65535;
+  if (reply.At(0).text == "lz4") reply = ExpandFeedMessage(reply);
   FeedMessage message;
   bool valid = true;
   const auto number = [&](size_t index, uint64_t max = INT64_MAX / 2) {

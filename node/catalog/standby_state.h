@@ -1,0 +1,82 @@
+// The cluster's role in a standby link, and what the link has last reported to this node. ops/admin/standby/README.md
+// has the rules for changing roles.
+#ifndef SKEIN_NODE_CATALOG_STANDBY_STATE_H_
+#define SKEIN_NODE_CATALOG_STANDBY_STATE_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "absl/base/thread_annotations.h"
+#include "node/api/standby_gate.h"
+#include "node/catalog/edits.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+struct StandbyRole {
+  uint64_t serial = 0;           // counts the changes of the role
+  std::string name = "primary";  // or "standby" or "yielding"
+  uint64_t generation = 0;
+  std::string peer;        // the ID of the other cluster
+  uint64_t cancelled = 0;  // the generation of the last switchover to this cluster that was cancelled
+
+  // `words` begin with the five fields above. Returns nothing if they are invalid.
+  static std::optional<StandbyRole> Parse(std::span<const std::string_view> words);
+  static StandbyRole In(const CatalogEntries& entries);
+  StandbyGate gate() const { return {name == "primary" ? 0 : generation, name == "yielding"}; }
+  bool operator==(const StandbyRole&) const = default;
+};
+
+// Fails unless `role` has the next serial number, or is the present role. Only skein-admin interprets `note`.
+CatalogEdit SetStandbyRoleEdit(StandbyRole role, std::string note);
+// Makes `edit` fail unless StandbyGate::generation has this value when the cluster comes to it.
+CatalogEdit EditInGeneration(uint64_t generation, CatalogEdit edit);
+
+// Thread-safe. Times are those of CLOCK_MONOTONIC.
+class StandbyState {
+ public:
+  // For so long after its last report, a link keeps other copies of the tool waiting. That only saves work.
+  static constexpr int64_t kTurnMs = 3000;
+
+  enum class Turn : uint8_t { kAsk, kTake, kLeave };
+  struct Report {
+    std::string link;  // identifies one run of the tool
+    Turn turn;
+    int64_t lag_ms;  // negative while some slots are not followed
+    std::string problem;
+  };
+  struct Status {
+    StandbyRole role;
+    int64_t lag_ms;     // for how long some of the source's writes may have been missing
+    int64_t silent_ms;  // since the last report, or else since this node has had the role
+    bool reported, linked;
+    std::string problem;
+  };
+
+  // Returns whether the role has changed.
+  bool TakeRole(const CatalogEntries& entries, int64_t now_ms);
+  // Returns false, and ignores the report, if it is another link's turn.
+  bool Receive(Report report, int64_t now_ms);
+
+  Status status(int64_t now_ms) const;
+  StandbyGate gate() const;
+  std::string note() const;
+
+ private:
+  mutable storage::Mutex mutex_;
+  StandbyRole role_ ABSL_GUARDED_BY(mutex_);
+  std::string note_ ABSL_GUARDED_BY(mutex_);
+  Report last_ ABSL_GUARDED_BY(mutex_) = {"", Turn::kLeave, -1, ""};
+  int64_t reported_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  int64_t complete_ms_ ABSL_GUARDED_BY(mutex_) = 0;  // The standby has all writes from before this time.
+};
+
+// The fields of CLUSTER INFO. There are none in a cluster that has never had a role.
+std::string StandbyInfoText(const StandbyState::Status& status);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_CATALOG_STANDBY_STATE_H_

@@ -1,0 +1,124 @@
+// skein-admin standby.
+#include <atomic>
+
+#include "fmt/format.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/standby/commands.h"
+#include "ops/admin/standby/definitions.h"
+#include "ops/admin/standby/site_pair.h"
+#include "ops/admin/standby/standby_link.h"
+
+namespace skein::admin {
+namespace {
+
+// For two clusters of which neither follows the other.
+absl::Status CheckNewStandby(const Site& source, const Site& target) {
+  for (const auto& [site, other] : {std::pair(&target, &source), std::pair(&source, &target)}) {
+    const ClusterRole& role = site->role();
+    if (role.YieldsTo(other->role())) {
+      return absl::UnavailableError(site->name() + " is waiting for skein-admin switchover or rejoin to finish");
+    }
+    if (!role.writable()) {
+      return absl::FailedPreconditionError(
+          fmt::format("{} is a standby of the cluster {}, but {} is another cluster, {}", site->name(), role.peer,
+                      other->name(), other->role().cluster));
+    }
+  }
+  if (source.role().peer == target.role().cluster || target.role().peer == source.role().cluster) {
+    return absl::FailedPreconditionError(
+        fmt::format("both {} and {} accept writes, because one of them has been promoted. Keep clients away from the "
+                    "former source, and run skein-admin rejoin",
+                    source.name(), target.name()));
+  }
+  RETURN_IF_ERROR(target.survey().completeness);
+  if (target.role().serial != 0 || target.survey().SumOfPrimaries("keys") != 0) {
+    return absl::FailedPreconditionError(
+        target.name() + " has keys or has been promoted. Check the order of the addresses, or use rejoin --force");
+  }
+  return CheckCanFollow(source, target);
+}
+
+absl::Status FollowSource(Site& source, Site& standby, const Arguments& arguments, Output& output) {
+  StandbyLink link(&source, &standby, {.accept_emptied_source = arguments.Has("--accept-emptied-source")}, &output);
+  RETURN_IF_ERROR(link.Start());
+  output.Say(fmt::format("{} is following {}.", standby.name(), source.name()));
+
+  Site from = source.Copy(), to = standby.Copy();
+  Patience patience(kEndlessRetries, &output);
+  std::atomic<Clock::time_point> complete = Clock::time_point();
+  const auto copy_definitions = [&, asked = Clock::now()]() mutable {
+    absl::Status status = from.Refresh();
+    status.Update(to.Refresh());
+    // They wait for the keys, so that a source that has lost its data does not take the indexes with it.
+    if (status.ok() && complete.load() > asked) {
+      status = CopyDefinitions(from, to).status();
+      asked = Clock::now();
+    }
+    if (!status.ok()) asked = Clock::now();
+    return patience.Endure(OutlastingFaults(status));
+  };
+  PeriodicTask definitions;
+  RETURN_IF_ERROR(definitions.Start("definitions", std::chrono::seconds(1), copy_definitions));
+
+  for (bool was_complete = false; !Interrupted();) {
+    RETURN_IF_ERROR(definitions.status());
+    RETURN_IF_ERROR(link.Step());
+    const std::optional<Clock::time_point> now_complete = link.complete();
+    complete = now_complete.value_or(Clock::time_point());
+    if (!std::exchange(was_complete, now_complete.has_value()) && was_complete)
+      output.Say("The standby has caught up.");
+  }
+  return link.AddCheckpoint().status();
+}
+
+absl::Status AttemptStandby(SitePair& pair, const Arguments& arguments, Output& output) {
+  RETURN_IF_ERROR(pair.Update());
+  const bool reversed = pair.source().role().Follows(pair.target().role());
+  Site& source = reversed ? pair.target() : pair.source();
+  Site& standby = reversed ? pair.source() : pair.target();
+  // The two clusters are not surveyed at the same moment, so a switchover can make them seem to have the same role.
+  if (source.role().Follows(standby.role())) return absl::UnavailableError("the roles are changing");
+  const bool is_new = !standby.role().Follows(source.role());
+  if (const absl::Status fits = is_new ? CheckNewStandby(source, standby) : absl::OkStatus(); !fits.ok()) {
+    const int64_t serials = source.role().serial + standby.role().serial;
+    RETURN_IF_ERROR(pair.Update());
+    return source.role().serial + standby.role().serial == serials ? fits
+                                                                   : absl::UnavailableError("the roles are changing");
+  }
+  if (arguments.dry_run()) {
+    output.Say(fmt::format("Would keep {} as a standby of {}.", standby.name(), source.name()));
+    return absl::OkStatus();
+  }
+  if (is_new) RETURN_IF_ERROR(standby.SetRole(standby.role().Join(kStandbyRole, source.role())));
+  return FollowSource(source, standby, arguments, output);
+}
+
+}  // namespace
+
+absl::Status RunStandby(const Arguments& arguments, Output& output) {
+  constexpr std::chrono::milliseconds kPause(200);
+  constexpr std::chrono::seconds kRepeatWarning(60);
+  if (arguments.Has("--json"))
+    return absl::InvalidArgumentError("--json does not apply; use skein-admin status --json");
+  ASSIGN_OR_RETURN(SitePair pair, SitePair::Read(arguments));
+  if (arguments.dry_run()) return AttemptStandby(pair, arguments, output);
+  DeferInterrupts();
+  std::string warned;
+  Clock::time_point warned_at;
+  do {
+    const absl::Status status = OutlastingFaults(AttemptStandby(pair, arguments, output));
+    if (Interrupted()) break;
+    if (!absl::IsUnavailable(status)) {
+      if (Site* const standby = pair.standby()) LinkReporter::ReportEnd(*standby, Message(status));
+      return status;
+    }
+    if (std::exchange(warned, Message(status)) != Message(status) || Clock::now() - warned_at >= kRepeatWarning) {
+      output.Warn(warned + "; retrying");
+      warned_at = Clock::now();
+    }
+  } while (Sleep(kPause).ok());
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,79 @@
+#include "ops/admin/standby/link_reporter.h"
+
+#include <utility>
+#include <vector>
+
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/standby/resume_point.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr std::chrono::milliseconds kLinkReportPause(200);
+
+std::vector<absl::StatusOr<Reply>> SendLinkReport(Site& standby, const std::vector<Address>& nodes,
+                                                  std::string_view turn, int64_t lag_ms, std::string_view problem) {
+  static const uint64_t process = RandomPosition();
+  return standby.CallAll(nodes, {"STANDBY", "REPORT", std::to_string(standby.role().generation),
+                                 std::to_string(process), turn, std::to_string(lag_ms), problem});
+}
+
+absl::Status AnotherLinkRuns(const Site& standby) {
+  return absl::UnavailableError("another skein-admin is working on the standby " + standby.name());
+}
+
+}  // namespace
+
+LinkReporter::~LinkReporter() {
+  task_.Stop();
+  if (started_) ReportEnd(standby_, "");
+}
+
+void LinkReporter::ReportEnd(Site& standby, std::string_view problem) {
+  SendLinkReport(standby, standby.LiveNodes(), "LEAVE", -1, problem);
+}
+
+absl::Status LinkReporter::Start(bool displace) {
+  ASSIGN_OR_RETURN(const Address arbiter, standby_.FirstPrimary());
+  ASSIGN_OR_RETURN(const Reply granted, SendLinkReport(standby_, {arbiter}, "ASK", -1, "").front());
+  if (granted.integer == 0) {
+    if (!displace) return AnotherLinkRuns(standby_);
+    RETURN_IF_ERROR(SendLinkReport(standby_, {arbiter}, "TAKE", -1, "").front().status());
+    // The other link stops at its next report. Starting earlier would be safe, but would make both start again.
+    RETURN_IF_ERROR(Sleep(2 * kLinkReportPause));
+  }
+  started_ = true;
+  return task_.Start("report", kLinkReportPause, [this] { return Report(); });
+}
+
+void LinkReporter::Update(std::optional<Clock::time_point> complete, std::string problem) {
+  const storage::MutexLock lock(&mutex_);
+  complete_ = complete;
+  problem_ = std::move(problem);
+}
+
+absl::Status LinkReporter::Report() {
+  if (Clock::now() >= next_refresh_) {
+    if (absl::Status found = standby_.Refresh(); absl::IsFailedPrecondition(found)) return found;
+    next_refresh_ = Clock::now() + std::chrono::seconds(2);
+  }
+  int64_t lag_ms = -1;
+  std::string problem;
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (complete_) lag_ms = std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - *complete_).count();
+    problem = problem_;
+  }
+  std::vector<Address> others = standby_.LiveNodes();
+  if (const absl::StatusOr<Address> arbiter = standby_.FirstPrimary(); arbiter.ok()) {
+    const absl::StatusOr<Reply> granted = SendLinkReport(standby_, {*arbiter}, "ASK", lag_ms, problem).front();
+    if (granted.ok() && granted->integer == 0) return AnotherLinkRuns(standby_);
+    if (!absl::IsUnavailable(granted.status())) RETURN_IF_ERROR(OutlastingFaults(granted.status()));
+    std::erase(others, *arbiter);
+  }
+  SendLinkReport(standby_, others, "TAKE", lag_ms, problem);  // A node that misses a report gets the next one.
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,91 @@
+// skein-admin promote.
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/commands.h"
+#include "ops/admin/standby/commands.h"
+#include "ops/admin/standby/link_reporter.h"
+#include "ops/admin/standby/resume_point.h"
+#include "ops/admin/standby/site_pair.h"
+#include "ops/admin/standby/step_sender.h"
+#include "storage/base/wall_clock.h"
+
+namespace skein::admin {
+namespace {
+
+absl::StatusOr<ResumePoint> ReadFinalPoint(Site& standby, const Arguments& arguments) {
+  const SlotLayout layout(standby.sharded());
+  ASSIGN_OR_RETURN(const storage::StandbyPositions positions, ReadPositions(standby));
+  const Slots incomplete = layout.Covered(IncompleteSlots(positions, layout));
+  if (incomplete.none() || arguments.Has("--accept-incomplete-slots")) return ResumePoint::Of(positions, layout);
+  return absl::FailedPreconditionError(
+      fmt::format("{} has no complete copy of {}. Let skein-admin standby finish, or add --accept-incomplete-slots",
+                  standby.name(), Count(incomplete.count(), "slot")));
+}
+
+// Prints a line for each shard of the source, and returns the same as JSON.
+Json ShowPossibleLoss(const ResumePoint& point, const SlotLayout& layout, Output& output) {
+  Json shards = Json::Array();
+  absl::StatusOr<ClusterReader> logs = ClusterReader::FromCursor(point.checkpoint.cursor.logs);
+  Slots unknown = Slots().set();
+  for (const auto& [shard, time] : point.checkpoint.times) {
+    const Slots slots = logs.ok() && time != 0 ? logs->FollowedIn(shard) & ~layout.Covered(point.unusable) : Slots();
+    if (slots.none()) continue;
+    unknown &= ~slots;
+    const double age = static_cast<double>(std::max<int64_t>(0, storage::WallClock() - time)) / 1000;
+    output.Say(fmt::format("Shard {:.8} ({}): writes after {} may be lost; that was {} ago.", shard,
+                           Count(slots.count(), "slot"), ops::TimeText(time), DurationText(age)));
+    shards.Add(Json::Object().Set("shard", shard).Set("slots", RangesText(slots)).Set("complete_until_ms", time));
+  }
+  if (unknown.none()) return shards;
+  output.Say(fmt::format("The age of {} is unknown, because of an unfinished copy or migration.",
+                         Count(unknown.count(), "slot")));
+  return shards.Add(Json::Object()
+                        .Set("shard", Json::Null())
+                        .Set("slots", RangesText(unknown))
+                        .Set("complete_until_ms", Json::Null()));
+}
+
+}  // namespace
+
+absl::Status RunPromote(const Arguments& arguments, Output& output) {
+  if (!arguments.Has("--accept-data-loss") && !arguments.dry_run()) {
+    return absl::InvalidArgumentError(
+        "the standby may lack the last writes of its source. Use switchover if the source is running. Otherwise see "
+        "the possible loss with --dry-run, and confirm it with --accept-data-loss");
+  }
+  ASSIGN_OR_RETURN(const SiteAddress address, SiteAddress::Read(arguments.operands()[0], arguments, Side::kTarget));
+  ASSIGN_OR_RETURN(const std::chrono::seconds limit, RetryLimit(arguments));
+  std::optional<Site> opened;
+  std::optional<ResumePoint> point;
+  const auto attempt = [&]() -> absl::Status {
+    RETURN_IF_ERROR(UpdateSite(address, &opened));
+    Site& site = *opened;
+    if (site.role().serial == 0) return absl::FailedPreconditionError(site.name() + " is not a standby");
+    if (site.role().writable()) {
+      ASSIGN_OR_RETURN(const std::string note, site.ReadNote());
+      point = ResumePoint::Parse(note);
+      return absl::OkStatus();
+    }
+    if (site.role().name == kYieldingRole) {
+      output.Warn("warning: this cluster has all its own writes, but none that the other cluster has accepted since.");
+      return arguments.dry_run() ? absl::OkStatus() : site.SetRole(site.role().Become(kPrimaryRole));
+    }
+    // A link that is replacing a slot may have the only complete copy, so it is stopped only after this check.
+    ASSIGN_OR_RETURN(point, ReadFinalPoint(site, arguments));
+    if (arguments.dry_run()) return absl::OkStatus();
+    LinkReporter turn(site);
+    RETURN_IF_ERROR(turn.Start(/*displace=*/true));
+    ASSIGN_OR_RETURN(point, ReadFinalPoint(site, arguments));
+    return site.SetRole(site.role().Become(kPrimaryRole), point->Text());
+  };
+  RETURN_IF_ERROR(Patience(limit, &output).Retry([&] { return OutlastingFaults(attempt()); }));
+  const Json shards = point ? ShowPossibleLoss(*point, SlotLayout(opened->sharded()), output) : Json::Array();
+  output.Say(arguments.dry_run() ? "Would make " + address.text + " writable."
+                                 : address.text +
+                                       " accepts writes. If its former source returns, keep clients away "
+                                       "from it, and run skein-admin rejoin.");
+  output.Result(Json::Object().Set("shards", shards).Set("dry_run", arguments.dry_run()));
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,138 @@
+#include "ops/admin/standby/resume_point.h"
+
+#include <algorithm>
+#include <random>
+#include <tuple>
+#include <utility>
+
+#include "fmt/format.h"
+#include "ops/admin/base/reply.h"
+#include "ops/aof_tool/text.h"
+#include "storage/base/murmur.h"
+
+namespace skein::admin {
+
+void SlotLayout::ForEachHolder(const Operation& operation, absl::FunctionRef<void(uint16_t)> visit) const {
+  if (operation.row->shape.has_key()) return visit(HolderOf(operation.db, operation.key));
+  if (operation.slots == nullptr) return;
+  const Slots holders = Holders(*operation.slots);
+  for (uint16_t slot = 0; slot < kSlots; ++slot) {
+    if (holders[slot]) visit(slot);
+  }
+}
+
+uint64_t PositionAfter(const CommittedChange& change) { return storage::MurmurHash64A(change.id(), 0) | 1; }
+
+uint64_t RandomPosition() {
+  thread_local std::mt19937_64 random(uint64_t{std::random_device()()} << 32 | std::random_device()());
+  return random() << 2 | 2;
+}
+
+void LinkCheckpoint::TakeReignsOfCursor() {
+  reigns.clear();
+  const absl::StatusOr<ClusterReader> logs = ClusterReader::FromCursor(cursor.logs);
+  if (!logs.ok()) return;
+  for (const std::string& shard : logs->ShardIds()) {
+    for (const std::string& position : logs->Positions(shard)) reigns += position.substr(0, position.find(':')) + ",";
+  }
+}
+
+std::string LinkCheckpoint::Text() const {
+  std::string text = fmt::format("s1 {} {} ={}", number, cursor.Text(), reigns);
+  for (const auto& [shard, time] : times) text += fmt::format(" {} {}", shard, time);
+  return text;
+}
+
+std::optional<LinkCheckpoint> LinkCheckpoint::Parse(std::string_view text) {
+  const std::vector<std::string_view> words = Split(text, " ");
+  if (words.size() < 4 || words.size() % 2 != 0 || words[0] != "s1") return std::nullopt;
+  const std::optional<uint64_t> number = ops::ParseNumber(words[1]);
+  absl::StatusOr<ChangeCursor> cursor = ChangeCursor::Parse(words[2]);
+  if (!number || !cursor.ok()) return std::nullopt;
+  LinkCheckpoint checkpoint{*number, *std::move(cursor), std::string(words[3].substr(1)), {}};
+  for (size_t i = 4; i < words.size(); i += 2) {
+    checkpoint.times.emplace(words[i], ops::ParseNumber(words[i + 1], INT64_MAX).value_or(0));
+  }
+  return checkpoint;
+}
+
+Slots IncompleteSlots(const storage::StandbyPositions& positions, const SlotLayout& layout) {
+  Slots incomplete = ~positions.slots();
+  for (uint16_t slot = 0; slot < kSlots; ++slot) {
+    if (positions.at(slot).partial) incomplete.set(slot);
+  }
+  return incomplete & layout.Holders();
+}
+
+ResumePoint ResumePoint::Of(const storage::StandbyPositions& positions, const SlotLayout& layout) {
+  struct Candidate {
+    const storage::StandbyCheckpoint* stored;
+    LinkCheckpoint parsed;
+  };
+  std::vector<Candidate> candidates;
+  uint64_t highest = 0;
+  for (const storage::StandbyCheckpoint& stored : positions.checkpoints()) {
+    std::optional<LinkCheckpoint> parsed = LinkCheckpoint::Parse(stored.text);
+    if (!parsed) continue;
+    highest = std::max(highest, parsed->number);
+    candidates.push_back({&stored, *std::move(parsed)});
+  }
+  std::ranges::sort(candidates, std::greater(), [](const Candidate& candidate) {
+    return std::tuple(candidate.stored->reached.count(), candidate.parsed.number);
+  });
+  ResumePoint point;
+  point.checkpoint.cursor.copies = true;
+  point.unusable = layout.Holders();
+  if (candidates.empty()) return point;
+  const storage::StandbyCheckpoint& best = *candidates.front().stored;
+  point.checkpoint = std::move(candidates.front().parsed);
+  point.checkpoint.number = highest;
+  point.unusable &= ~best.reached | IncompleteSlots(positions, layout);
+  for (uint16_t slot = 0; slot < kSlots; ++slot) {
+    if (best.passed[slot] && !point.unusable[slot]) point.ahead[slot] = positions.at(slot).id;
+  }
+  for (size_t i = 0; i < std::min<size_t>(2, candidates.size()); ++i) {
+    point.kept.push_back(storage::StandbyPositions::CheckpointName(candidates[i].stored->text));
+  }
+  return point;
+}
+
+bool ResumePoint::Skips(uint16_t slot, uint64_t position) {
+  const auto found = ahead.find(slot);
+  if (found == ahead.end()) return false;
+  if (found->second == position) ahead.erase(found);
+  return true;
+}
+
+Slots ResumePoint::TakeDiverged() {
+  Slots diverged;
+  for (const auto& [slot, position] : std::exchange(ahead, {})) diverged.set(slot);
+  return diverged;
+}
+
+void ResumePoint::Forget(const Slots& holders) {
+  std::erase_if(ahead, [&holders](const auto& entry) { return holders[entry.first]; });
+}
+
+std::string ResumePoint::Text() const {
+  std::string text = checkpoint.Text() + ";=" + storage::SlotSetText(unusable);
+  for (const auto& [slot, position] : ahead) text += fmt::format(";{};{}", slot, position);
+  return text;
+}
+
+std::optional<ResumePoint> ResumePoint::Parse(std::string_view text) {
+  const std::vector<std::string_view> fields = Split(text, ";");
+  if (fields.empty() || fields.size() % 2 != 0) return std::nullopt;
+  std::optional<LinkCheckpoint> checkpoint = LinkCheckpoint::Parse(fields[0]);
+  const std::optional<Slots> unusable = storage::ParseSlotSet(fields[1].substr(1));
+  if (!checkpoint || !unusable) return std::nullopt;
+  ResumePoint point{*std::move(checkpoint), *unusable, {}, {}};
+  for (size_t i = 2; i < fields.size(); i += 2) {
+    const auto slot = ops::ParseNumber(fields[i], kSlots - 1), position = ops::ParseNumber(fields[i + 1], UINT64_MAX);
+    if (!slot || !position) return std::nullopt;
+    point.ahead[static_cast<uint16_t>(*slot)] = *position;
+  }
+  return point;
+}
+
+}  // namespace skein::admin

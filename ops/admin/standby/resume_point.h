@@ -1,0 +1,76 @@
+// Where a link continues, as the positions of the standby determine it. Pure.
+#ifndef SKEIN_OPS_ADMIN_STANDBY_RESUME_POINT_H_
+#define SKEIN_OPS_ADMIN_STANDBY_RESUME_POINT_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "ops/admin/changes/change.h"
+#include "ops/admin/changes/cursor.h"
+#include "storage/shard/standby_positions.h"
+
+namespace skein::admin {
+
+// Each slot of a sharded cluster has its own position. In an unsharded cluster, that of slot 0 covers all keys.
+class SlotLayout {
+ public:
+  explicit SlotLayout(bool sharded) : sharded_(sharded) {}
+
+  // The slots that hold the positions of these slots, and the reverse.
+  Slots Holders(const Slots& slots = Slots().set()) const { return sharded_ ? slots : Slots().set(0, slots.any()); }
+  Slots Covered(const Slots& holders) const { return sharded_ || holders.none() ? holders : Slots().set(); }
+  uint16_t HolderOf(uint32_t db, std::string_view key) const { return sharded_ ? storage::KeySlot(db, key) : 0; }
+  // Visits none for an operation on functions or indexes.
+  void ForEachHolder(const Operation& operation, absl::FunctionRef<void(uint16_t slot)> visit) const;
+
+ private:
+  bool sharded_;
+};
+
+// The position of a slot whose last change is this one.
+uint64_t PositionAfter(const CommittedChange& change);
+// A position that no change has, for copies.
+uint64_t RandomPosition();
+
+// The text of a storage::StandbyCheckpoint.
+struct LinkCheckpoint {
+  uint64_t number = 0;  // Later ones have higher numbers. Only efficiency depends on that.
+  ChangeCursor cursor;
+  std::string reigns;  // the IDs that the source's logs had when all slots were last followed
+  std::map<std::string, storage::UnixMillis> times;  // by shard ID and its own clock; only for people
+
+  void TakeReignsOfCursor();
+  std::string Text() const;
+  static std::optional<LinkCheckpoint> Parse(std::string_view text);
+};
+
+struct ResumePoint {
+  LinkCheckpoint checkpoint;           // Its cursor has no logs if there is none.
+  Slots unusable;                      // These holders have not reached it, and must be copied.
+  std::map<uint16_t, uint64_t> ahead;  // the holders that have passed it, with their positions
+  std::vector<std::string> kept;       // the names of this checkpoint and of the next best one
+
+  // Chooses the checkpoint that the most slots have reached.
+  static ResumePoint Of(const storage::StandbyPositions& positions, const SlotLayout& layout);
+  // Whether the standby already has this change of the slot. Call it for each change after the checkpoint, in order.
+  bool Skips(uint16_t slot, uint64_t position);
+  // Call it once the reader has caught up. It returns the slots whose last change the source no longer has.
+  Slots TakeDiverged();
+  void Forget(const Slots& holders);
+
+  // The note that a promoted cluster keeps. It omits `kept`.
+  std::string Text() const;
+  static std::optional<ResumePoint> Parse(std::string_view text);
+};
+
+// The holders that have no copy, or only a part of one.
+Slots IncompleteSlots(const storage::StandbyPositions& positions, const SlotLayout& layout);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_STANDBY_RESUME_POINT_H_

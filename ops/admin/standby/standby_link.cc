@@ -1,0 +1,225 @@
+#include "ops/admin/standby/standby_link.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "fmt/format.h"
+#include "fmt/ranges.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+#include "storage/log/effect_text.h"
+#include "storage/shard/slot_effects.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr size_t kMaxQueuedStepBytes = size_t{64} << 20;
+constexpr std::chrono::seconds kLinkCheckpointPause(5);
+
+// The effects begin and end in database 0, so that they can be concatenated.
+void AppendAsEffect(const Operation& operation, std::string* out) {
+  const storage::EffectRow& row = *operation.row;
+  const storage::LoggedEffect effect(row.name, operation.event == row.event ? "" : operation.event,
+                                     {&operation.key, row.head_words() - 1}, operation.words, row.level);
+  if (operation.db != 0) storage::WriteSelect(operation.db, out);
+  const size_t start = out->size();
+  out->resize(start + storage::EffectBound(effect));
+  out->resize(static_cast<size_t>(storage::PutEffect(out->data() + start, effect) - out->data()));
+  if (operation.db != 0) storage::WriteSelect(0, out);
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<LiveReader>> ReadAllChanges(const Site& site, const ChangeCursor& from,
+                                                           ChangeListener* listener, Output* output) {
+  const LiveReader::Options options{from, {"REQUIRE", "ALL", "COMPRESS", "LZ4"}, kEndlessRetries};
+  return LiveReader::Open(std::move(site.Copy().cluster()), options, listener, output);
+}
+
+StandbyLink::StandbyLink(Site* source, Site* standby, const Options& options, Output* output)
+    : source_(*source),
+      standby_(*standby),
+      options_(options),
+      output_(*output),
+      layout_(standby->sharded()),
+      reporter_(*standby),
+      sender_(*standby, standby->role().generation, output) {}
+
+absl::Status StandbyLink::Start() {
+  RETURN_IF_ERROR(reporter_.Start(options_.displace));
+  RETURN_IF_ERROR(sender_.Start());
+  // The positions are read before the feeds open, so a reader that has caught up has passed all that still exist.
+  ASSIGN_OR_RETURN(const storage::StandbyPositions positions, ReadPositions(standby_));
+  sender_.queues().Reset(positions);
+  resume_ = ResumePoint::Of(positions, layout_);
+  ASSIGN_OR_RETURN(reader_, ReadAllChanges(source_, resume_.checkpoint.cursor, this, &output_));
+  followed_ = layout_.Holders() & ~layout_.Holders(reader_->Unsynced());
+  CopyAgain(resume_.unusable, "the standby has lost their position");
+  return absl::OkStatus();
+}
+
+void StandbyLink::CopyAgain(const Slots& holders, std::string_view why) {
+  const Slots slots = layout_.Covered(holders & followed_);
+  if (slots.any()) output_.Say(fmt::format("Copying {} again, because {}.", Count(slots.count(), "slot"), why));
+  followed_ &= ~holders;
+  resume_.Forget(holders);
+  reader_->Resync(layout_.Covered(holders));
+}
+
+absl::Status StandbyLink::Pump(bool wait) {
+  RETURN_IF_ERROR(reporter_.status());
+  RETURN_IF_ERROR(sender_.Pump(wait));
+  const Clock::time_point now = Clock::now();
+  if (now < next_update_) return absl::OkStatus();
+  next_update_ = now + std::chrono::milliseconds(20);
+  complete_ = std::min(queued_, sender_.queues().Oldest());
+  if (followed_ != layout_.Holders() || complete_ == Clock::time_point()) complete_.reset();
+  reporter_.Update(complete_, sender_.Problem());
+  if (now < options_.deadline) return absl::OkStatus();
+  return absl::UnavailableError(standby_.name() + " has not caught up with " + source_.name());
+}
+
+absl::Status StandbyLink::Advance() {
+  const bool full = sender_.queues().bytes() >= kMaxQueuedStepBytes;
+  if (!full) RETURN_IF_ERROR(reader_->Step());
+  if (!resume_.ahead.empty() && reader_->CaughtUp()) {
+    CopyAgain(resume_.TakeDiverged(), "the source's log does not have their last change");
+  }
+  if (const std::optional<Clock::time_point> delivered = reader_->DeliveredUntil();
+      delivered && resume_.ahead.empty()) {
+    queued_ = std::max(queued_, *delivered);
+  }
+  return Pump(/*wait=*/full);
+}
+
+absl::Status StandbyLink::Step() {
+  RETURN_IF_ERROR(Advance());
+  const bool is_due = Clock::now() >= next_checkpoint_ && resume_.ahead.empty() && followed_.any();
+  return is_due ? AddCheckpoint().status() : absl::OkStatus();
+}
+
+absl::StatusOr<bool> StandbyLink::AddCheckpoint() {
+  // A primary that is down must not hold up the others for long.
+  constexpr std::chrono::milliseconds kMaxStall(500);
+  if (!resume_.ahead.empty() || followed_.none()) return false;
+  for (Clock::time_point progressed = Clock::now(); !sender_.drained() && Clock::now() - progressed < kMaxStall;) {
+    const size_t before = sender_.queues().bytes();
+    RETURN_IF_ERROR(Pump(/*wait=*/true));
+    if (sender_.queues().bytes() != before) progressed = Clock::now();
+  }
+  next_checkpoint_ = Clock::now() + kLinkCheckpointPause;
+  if (!sender_.drained()) return false;
+
+  LinkCheckpoint& checkpoint = resume_.checkpoint;
+  ++checkpoint.number;
+  checkpoint.cursor = reader_->Cursor();
+  if (followed_ == layout_.Holders() && (checkpoint.reigns.empty() || reader_->Complete()))
+    checkpoint.TakeReignsOfCursor();
+  std::map<std::string, storage::UnixMillis> times = reader_->DeliveredTimes();
+  for (auto& [shard, time] : times) time = time != 0 ? time : checkpoint.times[shard];
+  checkpoint.times = std::move(times);
+  const std::string text = checkpoint.Text();
+  ASSIGN_OR_RETURN(const bool added,
+                   sender_.AddCheckpoint(followed_, text, fmt::format("{}", fmt::join(resume_.kept, ","))));
+  if (!added) return false;
+  // Two earlier ones stay, because a failover can take a shard of the standby back.
+  resume_.kept.insert(resume_.kept.begin(), storage::StandbyPositions::CheckpointName(text));
+  resume_.kept.resize(std::min<size_t>(2, resume_.kept.size()));
+  return true;
+}
+
+absl::Status StandbyLink::CatchUp() {
+  for (const Clock::time_point began = Clock::now(); queued_ <= began || followed_ != layout_.Holders();) {
+    RETURN_IF_ERROR(Step());
+  }
+  while (!sender_.drained()) RETURN_IF_ERROR(Pump(/*wait=*/true));
+  return absl::OkStatus();
+}
+
+absl::Status StandbyLink::Confirm() {
+  ASSIGN_OR_RETURN(const bool added, AddCheckpoint());
+  if (!added) return absl::UnavailableError("not all primaries of " + standby_.name() + " have confirmed their data");
+  return sender_.AwaitReplicas(standby_.cluster().map());
+}
+
+absl::Status StandbyLink::OnChange(const CommittedChange& change) {
+  std::map<uint16_t, std::string> effects;
+  for (const Operation& operation : change.operations()) {
+    layout_.ForEachHolder(operation, [&](uint16_t slot) {
+      if (followed_[slot]) AppendAsEffect(operation, &effects[slot]);
+    });
+  }
+  const uint64_t position = PositionAfter(change);
+  for (const auto& [slot, bytes] : effects) {
+    if (!resume_.Skips(slot, position)) sender_.queues().Add(slot, position, bytes, /*partial=*/false, queued_);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status StandbyLink::OnResync(const Slots& slots, ResyncReason why) {
+  CopyAgain(layout_.Holders(slots), why == ResyncReason::kKeyByKey ? "the source is migrating them key by key"
+                                                                   : "the source no longer has their history");
+  return absl::OkStatus();
+}
+
+absl::Status StandbyLink::OnSnapshot(const Slots& slots, storage::UnixMillis /*time*/) {
+  if (layout_.Covered(layout_.Holders(slots)) != slots)
+    return absl::UnavailableError("the snapshot of an unsharded cluster lacks some slots");
+  copy_.emplace();
+  return absl::OkStatus();
+}
+
+void StandbyLink::OnHistory(const std::vector<storage::Reign>& history) {
+  const std::string& known = resume_.checkpoint.reigns;
+  const auto is_known = [&](const storage::Reign& reign) { return known.find(reign.IdHex()) != std::string::npos; };
+  copy_is_related_ = std::ranges::any_of(history, is_known);
+}
+
+absl::Status StandbyLink::OnKey(const storage::RdbItem& item) {
+  return copy_->Add(layout_.HolderOf(item.db, item.key), item);
+}
+
+absl::Status StandbyLink::CheckSourceHasData(const Slots& holders) {
+  if (copy_is_related_ || resume_.checkpoint.reigns.empty() || options_.accept_emptied_source) return absl::OkStatus();
+  RETURN_IF_ERROR(standby_.Refresh());
+  ASSIGN_OR_RETURN(const storage::StandbyPositions positions, ReadPositions(standby_));
+  uint64_t held = 0;
+  for (uint16_t slot = 0; slot < kSlots; ++slot) held += holders[slot] ? positions.at(slot).keys : 0;
+  if (2 * copy_->keys() >= held) return absl::OkStatus();
+  return absl::DataLossError(fmt::format(
+      "a shard of {} seems to have lost its data: it has a new log and {} where the standby has {}. Promote the "
+      "standby, or follow the source anyway with --accept-emptied-source",
+      source_.name(), Count(copy_->keys(), "key"), held));
+}
+
+absl::Status StandbyLink::AwaitRoom(size_t bytes) {
+  while (sender_.queues().bytes() > bytes) {
+    // The first signal does not stop a replacement that is making progress, because it would leave a slot partial.
+    const absl::Status read = reader_->ReadAhead();
+    if (!absl::IsCancelled(read) || Aborted() || !sender_.Problem().empty()) RETURN_IF_ERROR(read);
+    RETURN_IF_ERROR(Pump(/*wait=*/true));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status StandbyLink::OnSynced(const Slots& slots) {
+  if (!copy_) return absl::InternalError("the standby's checkpoint is from a stream without snapshots");
+  const Slots holders = layout_.Holders(slots);
+  RETURN_IF_ERROR(CheckSourceHasData(holders));
+  for (uint16_t slot = 0; slot < kSlots; ++slot) {
+    if (!holders[slot]) continue;
+    RETURN_IF_ERROR(copy_->Read(slot, [&](std::string_view effects, bool last) {
+      sender_.queues().Add(slot, RandomPosition(), effects, /*partial=*/!last, queued_);
+      return AwaitRoom(kMaxQueuedStepBytes / 4);
+    }));
+  }
+  RETURN_IF_ERROR(AwaitRoom(0));
+  output_.Say(fmt::format("Copied {} in {}.", Count(copy_->keys(), "key"), Count(slots.count(), "slot")));
+  copy_.reset();
+  followed_ |= holders;
+  resume_.Forget(holders);
+  next_checkpoint_ = {};
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,82 @@
+// Reads the changes of a source, and applies them to its standby, from where the standby's positions say.
+#ifndef SKEIN_OPS_ADMIN_STANDBY_STANDBY_LINK_H_
+#define SKEIN_OPS_ADMIN_STANDBY_STANDBY_LINK_H_
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "ops/admin/changes/live_reader.h"
+#include "ops/admin/standby/copy_sorter.h"
+#include "ops/admin/standby/link_reporter.h"
+#include "ops/admin/standby/resume_point.h"
+#include "ops/admin/standby/step_sender.h"
+
+namespace skein::admin {
+
+// Opens a compressed stream of all keys, which outlasts any outage.
+absl::StatusOr<std::unique_ptr<LiveReader>> ReadAllChanges(const Site& site, const ChangeCursor& from,
+                                                           ChangeListener* listener, Output* output);
+
+// Used by one thread, and not again after an error. After Unavailable, a new link continues without loss.
+class StandbyLink final : private ChangeListener {
+ public:
+  struct Options {
+    bool displace = false;  // see LinkReporter::Start
+    bool accept_emptied_source = false;
+    Clock::time_point deadline = Clock::time_point::max();  // for every wait
+  };
+
+  // Both sites have been surveyed. They and `output` outlive this object.
+  StandbyLink(Site* source, Site* standby, const Options& options, Output* output);
+  absl::Status Start();
+
+  // Waits briefly for changes, passes them on, and adds a checkpoint when one is due.
+  absl::Status Step();
+  // Returns when the standby's primaries have everything that the source had committed before the call.
+  absl::Status CatchUp();
+  // Call it after CatchUp. It succeeds if the primaries still have all that, and their replicas have it too.
+  absl::Status Confirm();
+  // Tries for a short time, and returns whether all followed slots have got it.
+  absl::StatusOr<bool> AddCheckpoint();
+
+  // The standby has all writes from before this time. It is empty while some slots are not followed.
+  std::optional<Clock::time_point> complete() const { return complete_; }
+
+ private:
+  absl::Status OnChange(const CommittedChange& change) override;
+  absl::Status OnResync(const Slots& slots, ResyncReason why) override;
+  absl::Status OnSnapshot(const Slots& slots, storage::UnixMillis time) override;
+  void OnHistory(const std::vector<storage::Reign>& history) override;
+  absl::Status OnLibrary(std::string_view /*source*/) override { return absl::OkStatus(); }  // see definitions.h
+  absl::Status OnKey(const storage::RdbItem& item) override;
+  absl::Status OnSynced(const Slots& slots) override;
+
+  absl::Status Advance();
+  absl::Status Pump(bool wait);
+  // Sends steps, while a snapshot is being delivered, until at most so many bytes are queued.
+  absl::Status AwaitRoom(size_t bytes);
+  void CopyAgain(const Slots& holders, std::string_view why);
+  absl::Status CheckSourceHasData(const Slots& holders);
+
+  Site &source_, &standby_;
+  const Options options_;
+  Output& output_;
+  const SlotLayout layout_;
+  LinkReporter reporter_;
+  StepSender sender_;
+  ResumePoint resume_;  // Its checkpoint is the last one that was sent.
+  Slots followed_;      // the holders whose changes are applied
+  std::unique_ptr<LiveReader> reader_;
+  std::optional<CopySorter> copy_;
+  bool copy_is_related_ = false;  // The snapshot's log shares a reign with those that were followed.
+  Clock::time_point queued_;      // All writes from before this time have been queued.
+  Clock::time_point next_checkpoint_, next_update_;
+  std::optional<Clock::time_point> complete_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_STANDBY_STANDBY_LINK_H_
