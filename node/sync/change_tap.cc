@@ -101,6 +101,8 @@ absl::Status ChangeTap::AddOutdatedKey() {
 absl::Status ChangeTap::AddNodeEffect(uint32_t db, storage::Verb verb) {
   using storage::Verb;
   if (absl::Status status = AddOutdatedKey(); !status.ok()) return status;
+  // A Redis or Valkey replica may have no search module.
+  if (storage::RowOf(verb).shape.scope == storage::EffectScope::kIndexes) return absl::OkStatus();
   if (verb == Verb::kLibraryDelete) {
     record_.Add(0, {"FUNCTION", "DELETE", words_[0]});
   } else if (verb == Verb::kLibrarySet || verb == Verb::kLibraryReset) {

@@ -442,6 +442,13 @@ constexpr EffectRow kRows[] =
          ApplyBitOperation},
         {"PFMERGE", "pfadd", kFormulaLevel, shapes::kMerge, 0, EffectRow::kAny, nullptr, ApplyHllUnion},
         {"SORTSTORE", "sortstore", kFormulaLevel, shapes::kFromOne, 5, 6, CheckSort, ApplySort},
+        {"IDXSET", "", kIndexLevel, shapes::kIndexes, 2, EffectRow::kAny,
+         [](Words words, uint32_t) { return ParseIndexDefinition(words) ? nullptr : "malformed index definition"; },
+         [](Shard& s, const AppliedEffect& e) { s.index_store().Set(*ParseIndexDefinition(e.words)); }},
+        {"IDXDEL", "", kIndexLevel, shapes::kIndexes, 1, 1, nullptr,
+         [](Shard& s, const AppliedEffect& e) { s.index_store().Delete(e.words[0]); }},
+        {"IDXCLEAR", "", kIndexLevel, shapes::kIndexes, 0, 0, nullptr,
+         [](Shard& s, const AppliedEffect&) { s.index_store().Clear(); }},
 };
 
 // A slot migration may have copied only some of an effect's keys. It handles a transfer (SlotExport::OnTransfer), and
