@@ -57,7 +57,10 @@ class BaseVisitor : public RdbVisitor {
   BaseVisitor(const Manifest& manifest, uint32_t shard, RecordSink* sink)
       : manifest_(manifest), shard_(shard), sink_(sink) {}
 
-  absl::Status OnAux(std::string_view name, std::string_view value) override { return head_.OnAux(name, value); }
+  absl::Status OnAux(std::string_view name, std::string_view value) override {
+    if (name == kStandbyField && sink_ != nullptr) return sink_->LoadStandbyPositions(value);
+    return head_.OnAux(name, value);
+  }
   absl::Status OnDefinitions(const StoredDefinitions& definitions) override {
     if (shard_ != kLibraryShard)
       return absl::DataLossError("a function library or search index outside storage shard 0");
@@ -361,12 +364,18 @@ absl::Status ShardSink::LoadDefinitions(const StoredDefinitions& definitions) {
   return absl::OkStatus();
 }
 
+absl::Status ShardSink::LoadStandbyPositions(std::string_view encoded) {
+  shard_->standby_positions().Load(encoded);
+  return absl::OkStatus();
+}
+
 void ShardSink::LoadEnd() {
   shard_->LoadItems(batch_.items());
   batch_.Clear();
 }
 
 void ShardSink::Clear() {
+  shard_->standby_positions().Clear();
   std::string body;
   AppendResp({"FLUSHALL"}, &body);
   if (shard_->index() == kLibraryShard) AppendResp({"LIBRESET"}, &body);

@@ -91,6 +91,13 @@ absl::Status FeedingSink::LoadDefinitions(const StoredDefinitions& definitions) 
   });
 }
 
+absl::Status FeedingSink::LoadStandbyPositions(std::string_view encoded) {
+  return feeder_->Post([encoded = std::string(encoded)](Shard& shard) {
+    shard.standby_positions().Load(encoded);
+    return absl::OkStatus();
+  });
+}
+
 absl::Status FeedingSink::Flush() {
   if (batch_->items().empty()) return absl::OkStatus();
   return feeder_->PostItems(std::exchange(batch_, feeder_->TakeBatch()));

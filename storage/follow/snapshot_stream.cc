@@ -81,6 +81,8 @@ void SnapshotStream::Head(const SaveQueue::Begun& begun) {
                  .history = begun_->history,
                  .dependencies = begun.dependencies},
                 &encoder_);
+  if (definitions_ && begun.start.standby_positions != nullptr)
+    encoder_.Aux(kStandbyField, begun.start.standby_positions->Encode());
   if (definitions_) encoder_.AddDefinitions(begun.start.definitions);
   if (wanted_) return;
   for (const SnapshotStart::Db& db : begun.start.databases) encoder_.SizeHint(db.db, db.keys, db.expiring);

@@ -74,6 +74,7 @@ class StagedLoad {
   std::unique_ptr<File> file_;
   std::string path_;  // of the file, while it has a temporary name
   BaseHead head_;
+  std::string standby_positions_;  // the value of kStandbyField
   uint32_t stream_db_ = 0;
   SkipLog skipped_;
 };

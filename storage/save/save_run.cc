@@ -231,6 +231,7 @@ absl::Status SaveRun::Head(Output& output, const Part* part) {
                    .history = env_.logs->HistoryUpTo(part->shard, part->start->lsn),
                    .dependencies = part->dependencies},
                   &encoder);
+    if (const auto& positions = part->start->standby_positions) encoder.Aux(kStandbyField, positions->Encode());
     count(*part);
   } else {
     for (const Part& p : parts_) {

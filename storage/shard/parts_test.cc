@@ -102,7 +102,9 @@ TEST_F(ShardParts, AnExportGetsLaterWritesToItsSlotsOnly) {
 TEST_F(ShardParts, AQueuedSnapshotBeginsWhenTheRunningOneEnds) {
   const StoredDefinitions definitions;
   Lsn second_lsn = 0;
-  Snapshots snapshots(&context_.keyspace(), &context_.effect_log(), &context_.access().rule(), &definitions);
+  const StandbyPositions positions;
+  Snapshots snapshots(&context_.keyspace(), &context_.effect_log(), &context_.access().rule(), &definitions,
+                      &positions);
   const auto budget = std::make_shared<SnapshotBudget>(64 << 20, [] {});
   const auto first = std::make_shared<HoldingSink>(), second = std::make_shared<HoldingSink>();
   Write("k", "old");

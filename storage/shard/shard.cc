@@ -11,6 +11,7 @@
 #include "storage/shard/effect_steps.h"
 #include "storage/shard/eviction.h"
 #include "storage/shard/key_effects.h"
+#include "storage/shard/standby_slots.h"
 
 namespace skein::storage {
 
@@ -20,8 +21,9 @@ Shard::Shard(const ShardOptions& options, Log* log)
       eviction_(std::make_unique<Eviction>(&context_, &expiration_)),
       library_store_(&context_, &definitions_.libraries),
       index_store_(&context_, &definitions_.indexes),
+      standby_positions_(options.index, options.count),
       random_state_(HashKey("random") | 1),
-      snapshots_(&keyspace(), &effect_log(), &access().rule(), &definitions_) {}
+      snapshots_(&keyspace(), &effect_log(), &access().rule(), &definitions_, &standby_positions_) {}
 
 Shard::~Shard() = default;
 
@@ -89,6 +91,7 @@ void Shard::DetachDatabase(uint32_t db) {
 void Shard::ClearDefinitions() {
   library_store_.Reset({});
   index_store_.Clear();
+  if (!standby_positions_.empty()) RecordStandbyNote(*this, StandbyPositions::DropNote(SlotSet().set()));
 }
 
 void Shard::LoadDefinitions(const StoredDefinitions& definitions) {

@@ -21,6 +21,7 @@
 #include "storage/shard/index_store.h"
 #include "storage/shard/library_store.h"
 #include "storage/shard/snapshots.h"
+#include "storage/shard/standby_positions.h"
 #include "storage/shard/write_context.h"
 
 namespace skein::storage {
@@ -66,6 +67,8 @@ class Shard {
   LibraryStore& library_store() { return library_store_; }
   IndexStore& index_store() { return index_store_; }
   const IndexStore& index_store() const { return index_store_; }
+  StandbyPositions& standby_positions() { return standby_positions_; }
+  const StandbyPositions& standby_positions() const { return standby_positions_; }
 
   // ---- Commands
   // Every command, and every slice of active expiry, runs between Begin and End. `now` is the command's clock: every
@@ -113,7 +116,7 @@ class Shard {
   uint64_t FlushAll(bool lazy);
   // Grows whenever a database is emptied.
   uint64_t flushes() const { return flushes_; }
-  // Deletes all function libraries and index definitions, with the effects of their stores.
+  // Deletes all function libraries, index definitions and standby positions, and logs that.
   void ClearDefinitions();
 
   // ---- Replay and loading
@@ -200,6 +203,7 @@ class Shard {
   StoredDefinitions definitions_;
   LibraryStore library_store_;
   IndexStore index_store_;
+  StandbyPositions standby_positions_;
   uint64_t flushes_ = 0;
   uint64_t random_state_;
   bool writes_held_ = false;

@@ -21,6 +21,7 @@
 #include "storage/base/types.h"
 #include "storage/rdb/item.h"
 #include "storage/rdb/stored_definitions.h"
+#include "storage/shard/standby_positions.h"
 
 namespace skein::storage {
 
@@ -87,6 +88,7 @@ struct SnapshotStart {
   std::vector<Db> databases;  // that are not empty
   bool timed_fields = false;  // whether there are hashes with fields that go by themselves
   StoredDefinitions definitions = {};
+  std::shared_ptr<const StandbyPositions> standby_positions = nullptr;  // null if there are none
 };
 
 enum class SnapshotStep : uint8_t {

@@ -29,7 +29,7 @@ class Snapshots {
  public:
   // All four outlive this. The last three are read when a snapshot begins.
   Snapshots(Keyspace* keyspace, const EffectLog* effect_log, const AccessRule* access_rule,
-            const StoredDefinitions* definitions);
+            const StoredDefinitions* definitions, const StandbyPositions* standby_positions);
   // Cancels the queued snapshots, and then the running one.
   ~Snapshots();
 
@@ -78,6 +78,7 @@ class Snapshots {
   const EffectLog& effect_log_;
   const AccessRule& access_rule_;
   const StoredDefinitions& definitions_;
+  const StandbyPositions& standby_positions_;
 };
 
 }  // namespace skein::storage

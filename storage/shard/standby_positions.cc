@@ -5,6 +5,8 @@
 
 #include "fmt/format.h"
 #include "storage/base/murmur.h"
+#include "storage/base/resp_array.h"
+#include "storage/log/record.h"
 
 namespace skein::storage {
 namespace {
@@ -143,6 +145,20 @@ std::vector<std::string> StandbyPositions::Describe(const SlotSet& slots) const 
     if ((reached & own).any()) notes.push_back(CheckpointNote({text, reached & own, passed & own}, "*"));
   }
   return notes;
+}
+
+std::string StandbyPositions::Encode() const {
+  const std::vector<std::string> notes = Describe();
+  std::string encoded;
+  AppendResp({notes.begin(), notes.end()}, &encoded);
+  return encoded;
+}
+
+void StandbyPositions::Load(std::string_view encoded) {
+  Clear();
+  std::vector<std::string_view> notes;
+  if (!TakeResp(&encoded, &notes)) return;
+  for (const std::string_view note : notes) Apply(note);
 }
 
 }  // namespace skein::storage

@@ -15,7 +15,7 @@ namespace skein::storage {
 
 // A note follows this prefix in the event of a SELECT effect.
 inline constexpr std::string_view kStandbyEvent = "standby/";
-// The auxiliary field of a base file that holds one note.
+// The auxiliary field of a base file that holds the table.
 inline constexpr std::string_view kStandbyField = "skein-standby";
 
 struct SlotPosition {
@@ -51,6 +51,10 @@ class StandbyPositions {
   void Clear();
   // Returns the notes that make another table equal to this one in these slots.
   std::vector<std::string> Describe(const SlotSet& slots = SlotSet().set()) const;
+  // The value of kStandbyField, which is a RESP array of those notes.
+  std::string Encode() const;
+  // Replaces the table. It is empty afterwards if the value is malformed.
+  void Load(std::string_view encoded);
 
   bool empty() const { return positions_.empty(); }
   // The slots that have a position.
