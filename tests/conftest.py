@@ -20,7 +20,7 @@ from support.wire import Wire
 pytest_plugins = ["support." + name for name in ("browser", "buckets", "change_streams", "client_ports",
                                                  "client_processes", "extras", "followers", "imports", "loading",
                                                  "memory_bucket", "node_faults", "ops_scripts", "quorum_trio",
-                                                 "replica_groups")]
+                                                 "replica_groups", "standbys")]
 
 REPORTS = pytest.StashKey[sanitizers.Reports]()
 

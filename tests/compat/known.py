@@ -23,7 +23,8 @@ def _missing(reason: str, commands: str) -> Known:
 ALL = [
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
     _missing("modules cannot be loaded", "module|load module|loadex module|unload"),
-    Known("commands of Skein alone", r"(changefeed|logsync|standby[a-z|]*|client\|quorum-reads|cluster\|[a-z-]+):", redis="None$"),
+    Known("commands of Skein alone", r"(changefeed|logsync|standby[a-z|]*|client\|quorum-reads|cluster\|[a-z-]+):",
+          redis="None$"),
     Known("added in Redis 8.10", r"(b?lmovem|s(union|diff)card):|xread(group)?: option MAX(COUNT|SIZE)$",
           redis="None$"),
     Known("the peers run without their modules", r"(bf|json)\.", redis="None$"),

@@ -47,12 +47,14 @@ absl::Status FollowSource(Site& source, Site& standby, const Arguments& argument
   Site from = source.Copy(), to = standby.Copy();
   Patience patience(kEndlessRetries, &output);
   std::atomic<Clock::time_point> complete = Clock::time_point();
+  std::atomic<bool> has_definitions = false;
   const auto copy_definitions = [&, asked = Clock::now()]() mutable {
     absl::Status status = from.Refresh();
     status.Update(to.Refresh());
     // They wait for the keys, so that a source that has lost its data does not take the indexes with it.
     if (status.ok() && complete.load() > asked) {
       status = CopyDefinitions(from, to).status();
+      if (status.ok()) has_definitions = true;
       asked = Clock::now();
     }
     if (!status.ok()) asked = Clock::now();
@@ -66,7 +68,7 @@ absl::Status FollowSource(Site& source, Site& standby, const Arguments& argument
     RETURN_IF_ERROR(link.Step());
     const std::optional<Clock::time_point> now_complete = link.complete();
     complete = now_complete.value_or(Clock::time_point());
-    if (!std::exchange(was_complete, now_complete.has_value()) && was_complete)
+    if (!std::exchange(was_complete, now_complete && has_definitions) && was_complete)
       output.Say("The standby has caught up.");
   }
   return link.AddCheckpoint().status();

@@ -71,6 +71,7 @@ class UnsentWrites final : private ChangeListener {
     return lines_.OnSnapshot(slots, time);
   }
   absl::Status OnLibrary(std::string_view source) override { return lines_.OnLibrary(source); }
+  absl::Status OnIndex(const storage::IndexDefinition& index) override { return lines_.OnIndex(index); }
   absl::Status OnKey(const storage::RdbItem& item) override {
     ++counts_.keys;
     return lines_.OnKey(item);

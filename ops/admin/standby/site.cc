@@ -166,8 +166,11 @@ absl::Status CheckCanFollow(const Site& source, const Site& standby) {
   if (is_lower("record_level")) return refuse("it runs an older release");
   if (is_lower("databases") || is_lower("usable_databases"))
     return refuse("its databases or cluster-databases is lower");
-  if (from.Least("retention_seconds") == 0)
-    return refuse("every node of " + source.name() + " needs appendonly yes and aof-retention-seconds");
+  // The standby keeps its positions in the AOF, and becomes the source in a switchover.
+  for (const Site* const site : {&source, &standby}) {
+    if (site->survey().Least("retention_seconds") == 0)
+      return refuse("every node of " + site->name() + " needs appendonly yes and aof-retention-seconds");
+  }
   const int64_t needed = from.SumOfPrimaries("data_bytes"), room = to.SumOfPrimaries("maxmemory");
   if (to.Least("maxmemory") == 0 || to.SumOfPrimaries("slots") != kSlots || needed <= room) return absl::OkStatus();
   return refuse(fmt::format("the data takes {}, but the maxmemory of its primaries adds up to {}",

@@ -180,12 +180,15 @@ absl::Status RunSwitchover(const Arguments& arguments, Output& output) {
   const bool cancel = arguments.Has("--cancel");
   std::optional<Clock::time_point> fenced, promoted;
   bool may_be_fenced = false;
+  std::optional<int64_t> last_cancelled;
   const auto attempt = [&]() -> absl::Status {
     RETURN_IF_ERROR(pair.Update());
     Site &source = pair.source(), &target = pair.target();
     if (cancel) return CancelSwitchover(source, target, arguments.dry_run());
     if (source.role().Follows(target.role()) && target.role().writable()) return absl::OkStatus();
     may_be_fenced = source.role().YieldsTo(target.role()) && !target.role().writable();
+    if (std::exchange(last_cancelled, target.role().cancelled).value_or(INT64_MAX) < target.role().cancelled)
+      return absl::FailedPreconditionError("this switchover has been cancelled by another skein-admin");
     RETURN_IF_ERROR(CheckCanSwitch(source, target));
     if (arguments.dry_run()) return absl::OkStatus();
     Switchover switchover(&source, &target, Clock::now() + std::max(limit, std::chrono::seconds(10)), &output);

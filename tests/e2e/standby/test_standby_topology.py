@@ -1,0 +1,131 @@
+"""A standby through failovers, migrations and restarts of both clusters and of the link."""
+
+import signal
+
+import pytest
+
+from conftest import skein_only
+from support import clusters, proxies, retention
+from support.admin_tool import Factory
+from support.migrations import Appender, move
+from support.replicas import caught_up
+from support.standbys import KEY, SETTINGS, SLOT, await_same, fail_over, single_nodes, site, writable
+from support.waits import await_that
+
+pytestmark = [skein_only, pytest.mark.slow]
+
+
+@pytest.mark.parametrize("side", [0, 1], ids=["source", "standby"])
+def test_failovers_and_migrations_copy_nothing(make_node: Factory, start_link: Factory, side: int) -> None:
+    nodes = clusters.form([make_node(storage_shards=count, **SETTINGS) for count in (2, 3, 2)], "PP0")
+    first, second, replica = nodes
+    source, standby = (site(make_node), nodes) if side else (nodes, site(make_node))
+    source[0].call("HSET", "{b}:idle", "field", 1)
+    link, writer = start_link(source[0], standby[0]), Appender(source, KEY)
+    copies = link.copies()
+    writer.start()
+    for step in (lambda: move(first, second, 3000, 4000), lambda: move(second, first, 3200, 3400),
+                 lambda: fail_over(first, replica, nodes), lambda: move(replica, second, SLOT, SLOT)):
+        writer.await_more()
+        step()
+        clusters.await_whole(nodes)
+    writer.await_more()
+    writer.check(source[0] if side else second)
+    await_same(source, standby)
+    link.kill()
+    assert link.copies() == copies and start_link(source[0], standby[0]).copies() == 0
+
+
+def test_restarts_copy_nothing(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node, storage_shards=2)
+    link = start_link(source, standby)
+    copies = link.copies()
+    for rewrite in False, True:
+        for node in source, standby:
+            source.call("RPUSH", KEY, "element")
+            if rewrite:
+                retention.rewrite(node)
+            node.kill()
+            node.start().await_state("ok")
+            assert not writable(standby)
+            await_same([source], [standby])
+    link.kill()
+    assert link.copies() == copies and start_link(source, standby).copies() == 0
+
+
+@pytest.mark.parametrize("load", ["disabled", "swapdb"])
+def test_a_new_replica_of_the_standby_gets_the_positions(make_node: Factory, start_link: Factory, load: str) -> None:
+    source, standby = site(make_node), site(make_node, storage_shards=2)
+    source[0].call("RPUSH", KEY, 1)
+    start_link(source[0], standby[0]).stop()
+    retention.rewrite(standby[0])
+    replica = clusters.join(standby, make_node(storage_shards=2, repl_diskless_load=load, **SETTINGS), standby[0])
+    assert standby[0].info("stats")["sync_full"] != "0"
+    fail_over(standby[0], replica, standby)
+    source[0].call("RPUSH", KEY, 2)
+    assert not writable(replica) and start_link(source[0], replica).copies() == 0
+    await_same(source, standby)
+
+
+def test_two_links_apply_nothing_twice(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node)
+    first, writer = start_link(source, standby), Appender([source], KEY)
+    second = start_link(source, standby, until="another skein-admin is working")
+    writer.start()
+    for paused in first, second, first:
+        writer.await_more()
+        paused.process.send_signal(signal.SIGSTOP)
+        goal = source.call("LLEN", KEY)
+        await_that(lambda: standby.call("LLEN", KEY) > goal)
+        paused.process.send_signal(signal.SIGCONT)
+    second.kill()
+    writer.await_more()
+    writer.check(source)
+    await_same([source], [standby])
+    assert "again" not in first.output() + second.output()
+
+
+@pytest.mark.parametrize("side", [0, 1], ids=["source", "standby"])
+def test_a_failover_that_loses_a_write_is_repaired(make_node: Factory, start_link: Factory, side: int) -> None:
+    primary, other, replica = nodes = site(make_node, "PP0", cluster_node_timeout=10000)
+    source, standby = (site(make_node), nodes) if side else (nodes, site(make_node))
+    source[0].call("RPUSH", KEY, "kept")
+    start_link(source[0], standby[0])
+    caught_up(primary, replica)
+    replica.terminate()
+    source[0].call("RPUSH", KEY, "lost")
+    await_that(lambda: standby[0].call("LLEN", KEY) == 2)
+    primary.kill()
+    replica.start()
+    await_that(lambda: replica.call("CLUSTER", "FAILOVER", "TAKEOVER"))
+    await_that(lambda: replica.call("LLEN", KEY) == 1 + side)
+    await_same(source, standby)
+
+
+def test_a_key_by_key_migration_copies_only_its_slot(make_node: Factory, start_link: Factory) -> None:
+    (first, second), (standby,) = site(make_node, "PP"), site(make_node)
+    first.call("RPUSH", KEY, 1)
+    link = start_link(first, standby)
+    proxies.begin_key_by_key(first, second, SLOT)
+    first.call("RPUSH", KEY, 2)
+    proxies.move_keys(first, second, KEY)
+    link.await_text("Copying 1 slot again")
+    second.call("SET", "a", 1)
+    await_that(lambda: standby.call("GET", "a"))
+    assert standby.call("LINDEX", KEY, 0) == b"1"
+    proxies.end_key_by_key(first, second, SLOT)
+    link.await_text("Copied 1 key in 1 slot.")
+    await_same([first, second], [standby])
+
+
+def test_lost_history_is_copied_again(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node)
+    source.call("MSET", "{b}1", 1, "{b}2", 2, "{b}3", 3)
+    start_link(source, standby).stop()
+    source.call("CONFIG", "SET", "aof-retention-seconds", 0)
+    source.call("DEL", "{b}1", "{b}2")
+    retention.rewrite(source)
+    source.terminate()
+    source.start()
+    assert "no longer has their history" in start_link(source, standby).output()
+    assert standby.call("KEYS", "*") == [b"{b}3"]
