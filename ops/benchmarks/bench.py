@@ -52,6 +52,7 @@
                        Skein: lost writes, cutover time, and the tool's memory, also at ten times the size
   ops/bench archive    a primary's CPU time per write with skein-admin backup --follow, against that with a replica
   ops/bench changes    the delay and rate of skein-admin changes, and the write rate while its consumer stalls
+  ops/bench standby    lag and traffic of a standby cluster beside a Valkey replica, and the pause of a switchover
   ops/bench stalls     the slowest command while tables and large values grow, shrink and are saved (Skein alone), and
                        the longest pause that a group with a million pending entries causes; --only tables,groups
   ops/bench storm      Skein alone: the effect of heavy cluster bus traffic, with bus-io-threads auto and 0
@@ -78,8 +79,8 @@ from benchmarks import (bench_acl, bench_archive, bench_bus, bench_changes, benc
                         bench_datasets, bench_defrag, bench_expiry, bench_failover, bench_hit_rate, bench_idle,
                         bench_import, bench_json, bench_latency, bench_loads, bench_log, bench_memory, bench_migration,
                         bench_peers, bench_proxy, bench_pubsub, bench_quorum, bench_replication, bench_scaling,
-                        bench_scripts, bench_snapshot, bench_stalls, bench_steady, bench_storm, bench_threads,
-                        bench_search, bench_unsharded, servers, termination)
+                        bench_scripts, bench_search, bench_snapshot, bench_stalls, bench_standby, bench_steady,
+                        bench_storm, bench_threads, bench_unsharded, servers, termination)
 from benchmarks.bench_peers import Row
 
 PIPELINES = (1, 16, 64)
@@ -159,7 +160,7 @@ def main() -> int:
     parser.add_argument("what", nargs="?",
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
-                                 "threads", "acl", "quorum", "unsharded", "import", "archive", "changes",
+                                 "threads", "acl", "quorum", "unsharded", "import", "archive", "changes", "standby",
                                  "loads", "defrag", "datasets", "search",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
                                  "pubsub", "proxy", "bus", "all"))
@@ -274,6 +275,7 @@ def main() -> int:
              "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
              "datasets": bench_datasets.datasets, "bus": bench_bus.bus, "search": bench_search.search,
              "proxy": bench_proxy.proxy, "archive": bench_archive.archive, "changes": bench_changes.changes,
+             "standby": bench_standby.standby,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow, "json": bench_json.documents,
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,

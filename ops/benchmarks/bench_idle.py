@@ -43,9 +43,9 @@ def measure(binary: str, write_commit: str | None, count: int, defaults: bool) -
                  for index in range(count)]
         bench_failover.join(nodes, bench_failover.Setup("", count // 2, 2, write_commit))
         time.sleep(SETTLE_SECONDS)
-        cpu, sent = cpu_seconds(nodes), private_network.loopback_bytes()
+        cpu, sent = cpu_seconds(nodes), private_network.sent_bytes("lo")
         time.sleep(MEASURED_SECONDS)
-        cpu, sent = cpu_seconds(nodes) - cpu, private_network.loopback_bytes() - sent
+        cpu, sent = cpu_seconds(nodes) - cpu, private_network.sent_bytes("lo") - sent
         private = statistics.mean(private_mib(node) for node in nodes)
     return {"cpu_percent": cpu * 100 / MEASURED_SECONDS / count, "private_mib": private,
             "kib_per_second": sent / 1024 / MEASURED_SECONDS / count}

@@ -39,10 +39,10 @@ def started(function: Callable[..., Any], *arguments: Any) -> Iterator[Callable[
             child.terminate()
 
 
-def loopback_bytes() -> int:
+def sent_bytes(device: str) -> int:
     """Sent so far, with all headers."""
     with open("/proc/net/dev", encoding="ascii") as table:
-        return next(int(row.partition(":")[2].split()[8]) for row in table if row.strip().startswith("lo:"))
+        return next(int(row.partition(":")[2].split()[8]) for row in table if row.strip().startswith(device + ":"))
 
 
 def _ip(*lines: str) -> None:
@@ -63,11 +63,11 @@ def _reflect(device: int, delay: float, loss: float, done: threading.Event) -> N
 
 
 @contextlib.contextmanager
-def link(delay: float, loss: float) -> Iterator[None]:
+def link(delay: float, loss: float, mtu: int = 1500) -> Iterator[None]:
     """Delays each packet by so many seconds, and drops this share of them, so that TCP retransmits."""
     with open("/dev/net/tun", "r+b", buffering=0) as device:
         fcntl.ioctl(device, _TUNSETIFF, struct.pack("16sH", b"link", _TUN_WITHOUT_HEADER))
-        _ip("addr add %s peer %s dev link" % (NEAR, FAR), "link set dev link up")
+        _ip("addr add %s peer %s dev link" % (NEAR, FAR), "link set dev link mtu %d up" % mtu)
         done = threading.Event()
         reflector = threading.Thread(target=_reflect, args=(device.fileno(), delay, loss, done))
         reflector.start()

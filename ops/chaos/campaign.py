@@ -4,6 +4,7 @@ A round is one fault or a pair, the recovery, and the checks. Its seed selects t
 It also takes the options of skein-chaos for a local cluster, such as --node, --timeout, --set and --only.
 With --unsharded, rounds with one replica have a witness. With --witness, all rounds do.
 For the recommended configuration with all its features, see skein-chaos campaign production --help.
+For a standby cluster in another region, see skein-chaos campaign standby --help.
 
 Exit code: 0 passed, 1 the cluster failed, 2 the harness failed, 130 interrupted.
 """
@@ -24,6 +25,7 @@ from fleet import IN_MEMORY
 from needs import Need
 from production import command as production
 from rounds import Job, Result, Round
+from standby import command as standby
 from targets import namespaces
 
 # The first four get their strongest setting for the disk. That of write-commit quorum must not need one.
@@ -104,6 +106,8 @@ def _tell_faults(results: list[Result]) -> None:
 def main(arguments: list[str]) -> int:
     if arguments[:1] == ["production"]:
         return production.main(arguments[1:])
+    if arguments[:1] == ["standby"]:
+        return standby.main(arguments[1:])
     parser = argparse.ArgumentParser(prog="skein-chaos campaign", description=__doc__, allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("configuration", choices=CONFIGURATIONS,

@@ -76,7 +76,7 @@ jobs:
   resources:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {cpu: 1, memory: 256Mi}
-# The pod of backup.follow, where it differs from jobs: {resources: {limits: {memory: 1Gi}}}
+# The pods of backup.follow and standby.source, where they differ from jobs: {resources: {limits: {memory: 1Gi}}}
 follower: {}
 
 # ---- Backups (README.md)
@@ -111,6 +111,16 @@ restore:
   backup: ""           # such as 2026-03-02T03-00-00Z-5f0c1d9e27ab; "": the newest
   toTime: ""           # or a time that backup.follow has archived, such as "2026-03-02T04:00:00Z"
   clusterName: ""      # with toTime, if several clusters were archived there at that time
+
+# ---- A standby in another region (README.md)
+standby:
+  enabled: false       # in both releases: retains the AOF, and lets the link reach all nodes through the Service `...-proxy`
+  retentionHours: 6    # After a longer outage of the link, the data is copied again.
+  source: ""           # only in the standby's release: HOST:PORT of the other cluster
+  user: ""             # the link's user there; "": default
+  secretName: ""       # a Secret with that user's `password`, and the source's `ca.crt`
+  tls: true            # whether the source uses TLS
+  clientCertificate: false  # whether that Secret also has `tls.crt` and `tls.key` for the link
 
 # ---- The node
 image:
@@ -221,6 +231,7 @@ networkPolicy:
     dns: []            # []: port 53 of any address
     apiServer: []      # the Kubernetes API; []: ports 443 and 6443 of any address
     objectStorage: []  # only for the pods of backup.url and restore.url; []: anywhere
+    standbySource: []  # only for the pod of standby.source; []: anywhere
     extra: []          # such as the addresses of `external`, to which backups are redirected
 
 # ---- Monitoring

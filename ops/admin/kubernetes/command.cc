@@ -31,9 +31,11 @@ absl::Status RunReleaseTest(const Release& release, const Arguments& arguments, 
     ASSIGN_OR_RETURN(connection, cluster.Connect(address));
     ASSIGN_OR_RETURN(reply, connection->Try(write));
   }
-  RETURN_IF_ERROR(connection->Check(reply));
+  const bool is_standby = reply.IsError("READONLY") && reply.text.find("standby cluster") != std::string::npos;
+  if (!is_standby) RETURN_IF_ERROR(connection->Check(reply));
   ASSIGN_OR_RETURN(reply, connection->Call({"GET", kKey}));
-  if (reply.text != value) return absl::InternalError(address.Text() + " did not return the value that was written");
+  if (!is_standby && reply.text != value)
+    return absl::InternalError(address.Text() + " did not return the value that was written");
   ASSIGN_OR_RETURN(reply, connection->Call({"CLUSTER", "INFO"}));
   for (const char* field : {"cluster_state", "cluster_slots_assigned", "cluster_known_nodes", "cluster_size"}) {
     output.Say(fmt::format("{}:{}", field, InfoField(reply.text, field)));

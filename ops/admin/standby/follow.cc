@@ -1,5 +1,7 @@
 // skein-admin standby.
 #include <atomic>
+#include <filesystem>
+#include <vector>
 
 #include "fmt/format.h"
 #include "ops/admin/base/interrupt.h"
@@ -11,6 +13,28 @@
 
 namespace skein::admin {
 namespace {
+
+// A link can run for longer than its certificates are valid, so it starts again when their files change.
+class TlsFileWatch {
+ public:
+  explicit TlsFileWatch(const Arguments* arguments) : arguments_(arguments), times_(Times()) {}
+  bool Changed() const { return Times() != times_; }
+
+ private:
+  std::vector<std::filesystem::file_time_type> Times() const {
+    std::vector<std::filesystem::file_time_type> times;
+    // Reading the options again would prompt for the password.
+    if (arguments_->Has("--askpass") || arguments_->Has("--source-askpass")) return times;
+    for (const char* const name : {"--cacert", "--cert", "--key", "--source-cacert", "--source-cert", "--source-key"}) {
+      std::error_code missing;
+      if (arguments_->Has(name)) times.push_back(std::filesystem::last_write_time(arguments_->Value(name), missing));
+    }
+    return times;
+  }
+
+  const Arguments* arguments_;
+  std::vector<std::filesystem::file_time_type> times_;
+};
 
 // For two clusters of which neither follows the other.
 absl::Status CheckNewStandby(const Site& source, const Site& target) {
@@ -39,7 +63,8 @@ absl::Status CheckNewStandby(const Site& source, const Site& target) {
   return CheckCanFollow(source, target);
 }
 
-absl::Status FollowSource(Site& source, Site& standby, const Arguments& arguments, Output& output) {
+absl::Status FollowSource(Site& source, Site& standby, const TlsFileWatch& files, const Arguments& arguments,
+                          Output& output) {
   StandbyLink link(&source, &standby, {.accept_emptied_source = arguments.Has("--accept-emptied-source")}, &output);
   RETURN_IF_ERROR(link.Start());
   output.Say(fmt::format("{} is following {}.", standby.name(), source.name()));
@@ -49,6 +74,7 @@ absl::Status FollowSource(Site& source, Site& standby, const Arguments& argument
   std::atomic<Clock::time_point> complete = Clock::time_point();
   std::atomic<bool> has_definitions = false;
   const auto copy_definitions = [&, asked = Clock::now()]() mutable {
+    if (files.Changed()) return absl::UnavailableError("the TLS files have changed");
     absl::Status status = from.Refresh();
     status.Update(to.Refresh());
     // They wait for the keys, so that a source that has lost its data does not take the indexes with it.
@@ -74,7 +100,7 @@ absl::Status FollowSource(Site& source, Site& standby, const Arguments& argument
   return link.AddCheckpoint().status();
 }
 
-absl::Status AttemptStandby(SitePair& pair, const Arguments& arguments, Output& output) {
+absl::Status AttemptStandby(SitePair& pair, const TlsFileWatch& files, const Arguments& arguments, Output& output) {
   RETURN_IF_ERROR(pair.Update());
   const bool reversed = pair.source().role().Follows(pair.target().role());
   Site& source = reversed ? pair.target() : pair.source();
@@ -93,7 +119,7 @@ absl::Status AttemptStandby(SitePair& pair, const Arguments& arguments, Output& 
     return absl::OkStatus();
   }
   if (is_new) RETURN_IF_ERROR(standby.SetRole(standby.role().Join(kStandbyRole, source.role())));
-  return FollowSource(source, standby, arguments, output);
+  return FollowSource(source, standby, files, arguments, output);
 }
 
 }  // namespace
@@ -103,13 +129,22 @@ absl::Status RunStandby(const Arguments& arguments, Output& output) {
   constexpr std::chrono::seconds kRepeatWarning(60);
   if (arguments.Has("--json"))
     return absl::InvalidArgumentError("--json does not apply; use skein-admin status --json");
+  TlsFileWatch files(&arguments);
   ASSIGN_OR_RETURN(SitePair pair, SitePair::Read(arguments));
-  if (arguments.dry_run()) return AttemptStandby(pair, arguments, output);
+  if (arguments.dry_run()) return AttemptStandby(pair, files, arguments, output);
   DeferInterrupts();
   std::string warned;
   Clock::time_point warned_at;
   do {
-    const absl::Status status = OutlastingFaults(AttemptStandby(pair, arguments, output));
+    if (files.Changed()) {
+      files = TlsFileWatch(&arguments);
+      if (absl::StatusOr<SitePair> renewed = SitePair::Read(arguments); renewed.ok()) {
+        pair = *std::move(renewed);
+      } else {
+        output.Warn(Message(renewed.status()) + "; keeping the previous ones");
+      }
+    }
+    const absl::Status status = OutlastingFaults(AttemptStandby(pair, files, arguments, output));
     if (Interrupted()) break;
     if (!absl::IsUnavailable(status)) {
       if (Site* const standby = pair.standby()) LinkReporter::ReportEnd(*standby, Message(status));

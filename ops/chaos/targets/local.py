@@ -54,7 +54,7 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
     fleet = Fleet("", nodes, network, {need for need in offers if only_if.get(need, True)}, options.timeout)
     fleet.proxy_port = net.PROXY_PORT if options.proxy else 0
     fleet.place = "%s on this machine (%s%s), formed in %.1f s" % (
-        os.path.basename(binary), options.network, ", TLS" if options.tls else "", _form(fleet, options.primaries))
+        os.path.basename(binary), options.network, ", TLS" if options.tls else "", form(fleet, options.primaries))
     return fleet
 
 
@@ -146,7 +146,7 @@ def _meet(first: Node, others: Sequence[Node]) -> bool:
     return not unaware
 
 
-def _form(fleet: Fleet, count: int) -> float:
+def form(fleet: Fleet, count: int) -> float:
     """The first `count` nodes become primaries. Returns the seconds from the first MEET until all agree."""
     nodes = fleet.nodes
     for index, node in enumerate(nodes):

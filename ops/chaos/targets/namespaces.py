@@ -14,12 +14,12 @@ from typing import Sequence
 from errors import CannotRun
 from needs import Need
 from node import Node
-from targets import held_packets, net, tool
+from targets import held_packets, long_link, net, tool
 
 _HUB = "10.77.0.1"
 _CLONE_NEWNET = 0x40000000
 _CLIENT_PORT_RULE = "ipproto tcp sport %d blackhole" % net.PORT
-_HOLDING_TABLE = 77
+_HOLDING_TABLE, _LONG_LINK_TABLE = 77, 78
 
 
 def possible() -> bool:
@@ -38,6 +38,7 @@ class Namespaces(net.Blackholes, net.Loopback):
         self._made: list[str] = []
         self._closed_ports: list[Node] = []
         self._held: held_packets.HeldPackets | None = None
+        self._long_link: long_link.LongLink | None = None
         self._holding_rules: list[str] = []
         self._devices: dict[Node, str] = {}  # at the hub; the node's namespace is named after it
         self._add("hub")
@@ -85,6 +86,15 @@ class Namespaces(net.Blackholes, net.Loopback):
         self._ip("hub", *("rule add " + rule for rule in rules))
         self._holding_rules += rules
 
+    def separate(self, some: Sequence[Node], others: Sequence[Node], seconds: float) -> long_link.LongLink:
+        """Delays each packet between the two groups until close(). Call it only once."""
+        self._long_link = long_link.LongLink(seconds)
+        self._ip("hub", "link set %s txqueuelen %d up" % (long_link.DEVICE, held_packets.MAX_PACKETS),
+                 "route add default dev %s table %d" % (long_link.DEVICE, _LONG_LINK_TABLE),
+                 *("rule add iif %s to %s table %d" % (self._devices[sender], receiver.announced, _LONG_LINK_TABLE)
+                   for one in some for other in others for sender, receiver in ((one, other), (other, one))))
+        return self._long_link
+
     def stall(self, node: Node, port: int) -> None:
         """Until heal(), drops the packets of the connection that the node has opened from this port."""
         rules = [rule % (node.announced, port) for rule in ("from %s ipproto tcp sport %d blackhole",
@@ -107,6 +117,8 @@ class Namespaces(net.Blackholes, net.Loopback):
     def close(self) -> None:
         if self._held:
             self._held.close()
+        if self._long_link:
+            self._long_link.close()
         _enter("/proc/self/fd/%d" % self._home)
         os.close(self._home)
         tool.run("ip", "-force", "-batch", "-", text="".join("netns del %s\n" % name for name in self._made))

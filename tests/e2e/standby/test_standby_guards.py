@@ -128,6 +128,16 @@ def test_it_needs_only_proxy_port_and_the_user_of_the_manual(make_node: Factory,
     assert [entry for node in east + west for entry in node.call("ACL", "LOG")] == []
 
 
+def test_a_link_takes_renewed_certificates(make_node: Factory, start_link: Factory, tmp_path: pathlib.Path) -> None:
+    tls, port = Site(tmp_path / "tls"), harness.free_port()
+    (source,), (standby,) = site(make_node), site(make_node, **tls.directives(port))
+    start_link(source, "127.0.0.1:%d" % port, *tls.words())
+    standby.terminate()
+    Site(tls.folder, "another authority")
+    source.call("SET", KEY, 1)
+    await_same([source], [standby.start()])
+
+
 def remote_ports(pid: int) -> set[int]:
     files = " ".join(map(os.path.realpath, pathlib.Path("/proc/%d/fd" % pid).iterdir()))
     rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]]

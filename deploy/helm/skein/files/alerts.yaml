@@ -34,6 +34,13 @@
   annotations:
     summary: The archive of NAME is further behind than archive-max-lag
     description: Later changes cannot be restored. Check that the follower runs, and read its log.
+- alert: SkeinStandbyBehind
+  expr: max(skein_doctor_findings{SERIES,severity="risk",code=~"standby-behind|standby-stopped"}) > 0
+  for: 2m
+  labels: {severity: warning}
+  annotations:
+    summary: The standby NAME is not keeping up with its source
+    description: A promotion would lose the later writes. CLUSTER DOCTOR and the log of the link give the reason.
 - alert: SkeinDiskSpaceLow
   expr: max(skein_doctor_findings{SERIES,severity="risk",code="disk-space"}) > 0
   for: 5m

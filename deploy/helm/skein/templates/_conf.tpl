@@ -44,6 +44,10 @@ appendonly {{ and (eq .Values.writeCommit "quorum-memory") (not .Values.persiste
 {{- with (.Values.resources.limits).memory }}
 maxmemory {{ mulf (include "skein.bytes" (list "resources.limits.memory" .) | float64) (divf $.Values.maxmemoryPercent 100) | floor | int64 }}
 {{- end }}
+{{- if .Values.standby.enabled }}
+aof-retention-seconds {{ mul 3600 (.Values.standby.retentionHours | default 6) }}
+proxy-tunnels yes
+{{- end }}
 {{- range $name, $value := .Values.config }}
 {{- range (kindIs "slice" $value | ternary $value (list $value)) }}
 {{ $name }} {{ include "skein.word" . }}

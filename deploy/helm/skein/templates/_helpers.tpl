@@ -8,7 +8,7 @@ replaces the default size.
 {{- $_ = set .Values "updateZone" (toString .Values.updateZone) }}
 {{- range $name, $default := dict "rollout" (dict "guarded" true) "jobs" (dict "resources" .Values.reload.resources)
       "backup" dict "restore" dict "external" dict "sharding" true "sentinel" dict "witness" dict "proxy" dict
-      "follower" dict "https" dict "readService" dict "serviceAccount" dict "drainSeconds" 3600
+      "follower" dict "standby" dict "https" dict "readService" dict "serviceAccount" dict "drainSeconds" 3600
       "podSecurityContext" (dict "runAsNonRoot" true "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001 "seccompProfile" (dict "type" "RuntimeDefault"))
       "securityContext" (dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL"))) }}
 {{- if not (hasKey $.Values $name) }}{{ $_ = set $.Values $name $default }}{{ end }}

@@ -102,6 +102,52 @@ spec:
     {{- end }}
 {{- end }}
 
+{{/* The pod of standby.source. Its passwords are variables, so that commands of `kubectl exec` have them too. */}}
+{{- define "skein.standbyPod" -}}
+{{- $link := .Values.standby -}}
+metadata:
+  labels: {{- include "skein.taskLabels" (list . "standby") | nindent 4 }}
+spec:
+  restartPolicy: Always
+  automountServiceAccountToken: false
+  containers:
+    - name: standby
+      image: {{ include "skein.image" . | quote }}
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      command: [skein-admin, standby]
+      args:
+        - {{ quote $link.source }}
+        - {{ include "skein.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:6379
+        {{- with $link.user }}
+        - {{ print "--source-user=" . | quote }}
+        {{- end }}
+        {{- if dig "tls" true $link }}
+        - --source-tls
+        - --source-cacert=/etc/skein/source/ca.crt
+        {{- if $link.clientCertificate }}
+        - --source-cert=/etc/skein/source/tls.crt
+        - --source-key=/etc/skein/source/tls.key
+        {{- end }}
+        {{- end }}
+        {{- if .Values.tls.enabled }}
+        - --tls
+        - --cacert=/etc/skein/tls/ca.crt
+        - --cert=/etc/skein/tls/tls.crt
+        - --key=/etc/skein/tls/tls.key
+        {{- end }}
+      env:
+        - {name: SKEIN_SOURCE_AUTH, valueFrom: {secretKeyRef: {name: {{ quote $link.secretName }}, key: password}}}
+        - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: {{ include "skein.secret" . | quote }}, key: {{ quote .Values.auth.secretKeys.password }}}}}
+      volumeMounts:
+        {{- include "skein.secretMounts" . | nindent 8 }}
+        - {name: source, mountPath: /etc/skein/source, readOnly: true}
+        - {name: scratch, mountPath: /var/tmp}
+  volumes:
+    {{- include "skein.secretVolumes" (list . false) | nindent 4 }}
+    - {name: source, secret: {secretName: {{ quote $link.secretName }}}}
+    - {name: scratch, emptyDir: {}}
+{{- end }}
+
 {{/* The interactive client of NOTES.txt. Its password comes from the Secret, since what is typed ends up in the pod's log. */}}
 {{- define "skein.clientPod" -}}
 apiVersion: v1

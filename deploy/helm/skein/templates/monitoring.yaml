@@ -27,7 +27,7 @@ spec:
 {{- if .Values.metrics.alerts.enabled }}
 {{- $series := include "skein.series" (list . .Release.Namespace .Release.Name) }}
 {{- /* These have their own alerts. Those that are added below follow from the choice to run without replicas. */}}
-{{- $ignored := "certificate-expiry|memory-limit|thread-limit|backup-overdue|archive-behind|disk-space|backfill-paused" }}
+{{- $ignored := "certificate-expiry|memory-limit|thread-limit|backup-overdue|archive-behind|disk-space|backfill-paused|standby-behind|standby-stopped" }}
 {{- if not (int .Values.replicasPerPrimary) }}
 {{- $ignored = print $ignored "|no-replica|one-in-sync-copy|too-few-voters|single-point-of-failure" }}
 {{- end }}

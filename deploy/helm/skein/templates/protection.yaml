@@ -11,7 +11,7 @@ spec:
 {{- if .Values.networkPolicy.enabled }}
 {{- $own := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | fromYaml)) }}
 {{- $tasks := list }}
-{{- range list "test" "scale" "rollout" "controller" "backup" "follower" "restore" }}
+{{- range list "test" "scale" "rollout" "controller" "backup" "follower" "restore" "standby" }}
 {{- $tasks = append $tasks (printf "%s-%s" (include "skein.appName" $) .) }}
 {{- end }}
 {{- $jobs := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/instance" .Release.Name) "matchExpressions" (list
@@ -46,6 +46,9 @@ spec:
 {{- $policies := dict "egress" (list (concat (list $app (print $app "-check")) $tasks) (concat $rules ($egress.extra | default list))) }}
 {{- if or .Values.backup.url .Values.restore.url }}
 {{- $_ := set $policies "object-storage" (list (list (print $app "-backup") (print $app "-follower") (print $app "-restore")) ($egress.objectStorage | default (list dict))) }}
+{{- end }}
+{{- if .Values.standby.source }}
+{{- $_ := set $policies "standby" (list (list (print $app "-standby")) ($egress.standbySource | default (list dict))) }}
 {{- end }}
 {{- range $suffix, $policy := $policies }}
 ---

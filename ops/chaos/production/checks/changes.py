@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import pathlib
 import pickle
 import random
 import signal
@@ -62,6 +63,12 @@ def stored_keys(client: resp.Client) -> Keys:
             if not isinstance(value, resp.Error):
                 found[database, key] = kind, as_mirrored(kind, value), expires
     return found
+
+
+def mirrored_keys(file: pathlib.Path) -> Keys:
+    _, slots, _ = pickle.loads(file.read_bytes())
+    return {key: (one["type"], one["value"]["entries"] if one["type"] == "stream" else one["value"],
+                  one["expires"] or -1) for keys in slots.values() for key, one in keys.items()}
 
 
 def differences(mirrored: Keys, stored: Keys) -> list[Finding]:
@@ -138,11 +145,8 @@ class Changes(Check):
             run.wait(patience + 30)
         if run.returncode != 0:
             return [self._failure(run.returncode, BEHIND)]
-        _, slots, _ = pickle.loads(self._file.read_bytes())
-        mirrored = {key: (one["type"], one["value"]["entries"] if one["type"] == "stream" else one["value"],
-                          one["expires"] or -1) for keys in slots.values() for key, one in keys.items()}
         stored: Keys = {}
         for primary in self.stage.fleet.roles():
             with primary.client(60) as client:
                 stored |= stored_keys(client)
-        return differences(mirrored, stored)
+        return differences(mirrored_keys(self._file), stored)
