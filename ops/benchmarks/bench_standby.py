@@ -119,7 +119,8 @@ def compare(node: str, admin: str, valkey: str, load: str, seconds: float) -> di
     """Runs in a network namespace."""
     filling, batches = ([b"".join(LOADS[load]() for _ in range(BATCH)) for _ in range(BATCHES)] for _ in range(2))
     with private_network.link(ROUND_TRIP / 2, 0, mtu=9000):
-        with pair(node, {"aof-retention-seconds": 3600}, {"cluster-announce-ip": FAR}) as (source, copy):
+        with pair(node, {"aof-retention-seconds": 3600, "cluster-shared-state": "yes"},
+                  {"cluster-announce-ip": FAR}) as (source, copy):
             rate = write(source, filling, seconds) / seconds / 2
             with running(admin, "standby", source, copy):
                 ours = measure(source, copy, batches, seconds, rate)

@@ -42,6 +42,11 @@ SECTIONS = [
         "cluster_lost_shards_replaced": "lost shards replaced since the node started, and in the day before",
         "cluster_sharding": "`no` in an [unsharded cluster](unsharded.md); otherwise absent",
         "cluster_witness": "`yes` on a [witness](witness.md); otherwise absent",
+        "cluster_standby_role": "`primary`, [`standby`](standby.md), or `yielding` during a switchover; absent if the "
+                                "cluster has never been a standby or yielded to one",
+        "cluster_standby_peer": "the ID of the other cluster; absent likewise",
+        "cluster_standby_following cluster_standby_lag_ms":
+            "on a standby, 1 if a link follows all slots, and the lag; otherwise absent",
     }),
     Section("Quorum mode", {
         "cluster_quorum_state":

@@ -149,17 +149,20 @@ tests:
     input_series:
       - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="backup-overdue",severity="risk"}', values: '1x20'}
       - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="archive-behind",severity="risk"}', values: '1x20'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="standby-behind",severity="risk"}', values: '1x20'}
+      - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="standby-stopped",severity="risk"}', values: '1x20'}
       - {series: 'skein_doctor_findings{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",code="disk-space",severity="risk"}', values: '1x20'}
     alert_rule_test:
       - {eval_time: 4m, alertname: SkeinBackupTooOld}
       - {eval_time: 4m, alertname: SkeinArchiveBehind}
       - {eval_time: 4m, alertname: SkeinDiskSpaceLow}
     promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertstate="firing",alertname=~"Skein(Backup|Archive|Disk|Doctor).*"})
+      - expr: count by (alertname) (ALERTS{alertstate="firing",alertname=~"Skein(Backup|Archive|Standby|Disk|Doctor).*"})
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="SkeinBackupTooOld"}', value: 1}
           - {labels: '{alertname="SkeinArchiveBehind"}', value: 1}
+          - {labels: '{alertname="SkeinStandbyBehind"}', value: 1}
           - {labels: '{alertname="SkeinDiskSpaceLow"}', value: 1}
   - name: only another alias of the chart answers
     interval: 30s

@@ -36,6 +36,8 @@ SETS: dict[str, tuple[str, ...]] = {
     "roles": ("backup.schedule=@daily", "backup.url=s3://b/p", "backup.serviceAccountName=writer",
               "backup.env.AWS_REGION=eu-west-1", "restore.url=s3://b/p", "restore.serviceAccountName=reader",
               "restore.webIdentity.roleArn=arn:role"),
+    "standby": ("sharedState=true", "standby.enabled=true", "standby.source=east.example:6379", "standby.user=link",
+                "standby.secretName=east", "networkPolicy.egress.enabled=true"),
     "unsharded": ("sharding=false",),
     "witness, tls": ("sharding=false", "witness.enabled=true", "zones={1,2}", "witness.zone=0", "writeCommit=quorum",
                      "tls.enabled=true", "tls.issuer.name=ca", "updateZone=witness"),
@@ -351,6 +353,20 @@ def test_one_follower_keeps_running(render: Render) -> None:
     assert "--to-time=2026-03-02T04:00:00Z" in job["containers"][0]["args"]
     assert {"name": "scratch", "mountPath": "/var/tmp"} in job["containers"][0]["volumeMounts"]
     assert {"name": "scratch", "emptyDir": {}} in job["volumes"]
+
+
+def test_the_link_of_a_standby_reaches_both_clusters(render: Render) -> None:
+    objects = render(*SETS["standby"])
+    link, policy = (next(one for one in of(objects, kind) if one["metadata"]["name"] == "kv-skein-standby")
+                    for kind in ("Deployment", "NetworkPolicy"))
+    pod = link["spec"]["template"]
+    source, target, *options = pod["spec"]["containers"][0]["args"]
+    assert source == "east.example:6379" and target.startswith("kv-skein.")
+    assert options == ["--source-user=link", "--source-tls", "--source-cacert=/etc/skein/source/ca.crt"]
+    assert {"name": "source", "secret": {"secretName": "east"}} in pod["spec"]["volumes"]
+    assert policy["spec"]["podSelector"]["matchExpressions"][0]["values"] == [
+        pod["metadata"]["labels"]["app.kubernetes.io/name"]]
+    assert "aof-retention-seconds 21600" in str(of(objects, "ConfigMap"))
 
 
 def test_alerts_fire_when_they_should(render: Render, tmp_path: pathlib.Path) -> None:

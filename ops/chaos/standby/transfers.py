@@ -90,7 +90,7 @@ class Transfers:
     def _write(self, fleet: Fleet, router: Router, tag: str) -> None:
         turn, number = self.turn, len(self.sent[tag])
         begun = turn.begun
-        _, outcome = router.step(slot_of(tag), steps.transaction, [
+        _, outcome = router.step(slot_of(tag), steps.by_transaction, [
             ("INCR", tag + "plus"), ("RPUSH", tag + "log", number), ("DECR", tag + "minus")])
         self.sent[tag][number] = outcome
         if outcome is not Outcome.ACKNOWLEDGED:
@@ -101,7 +101,7 @@ class Transfers:
             self.findings.append(Finding("two writable clusters", tag, "the %s accepted a write" % fleet.place))
 
     def _read(self, fleet: Fleet, router: Router, tag: str) -> None:
-        reply, outcome = router.step(slot_of(tag), steps.transaction, [
+        reply, outcome = router.step(slot_of(tag), steps.by_transaction, [
             ("GET", tag + "plus"), ("GET", tag + "minus"), ("LLEN", tag + "log")])
         if outcome is Outcome.ACKNOWLEDGED:
             self.findings += check_sum(tag, *reply)

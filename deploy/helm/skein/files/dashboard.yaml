@@ -141,6 +141,9 @@
   queries:
     - - min(skein_archive_lag_seconds{SERIES}) or vector(NaN)
       - "archive"
+- title: Lag of this standby
+  unit: s
+  queries: [["min(skein_standby_lag_seconds{SERIES}) or vector(NaN)", standby]]
 - title: Memory of search indexes, the ten highest
   unit: bytes
   queries: [["topk(10, redis_search_used_memory_indexes_bytes{SERIES})", "{{pod}}"]]

@@ -1,5 +1,6 @@
 {{- include "skein.normalize" . }}
 {{- with .Values.standby }}
+{{- if and .enabled (not $.Values.sharedState) }}{{ fail "\n\nstandby.enabled needs sharedState=true" }}{{ end }}
 {{- if .source }}
 {{- if not .enabled }}{{ fail "\n\nstandby.source needs standby.enabled=true, here and in the release of the source" }}{{ end }}
 {{- if not .secretName }}{{ fail "\n\nstandby.source needs standby.secretName, a Secret with the password for the source" }}{{ end }}

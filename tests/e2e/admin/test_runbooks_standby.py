@@ -1,0 +1,36 @@
+"""The runbook for a standby cluster."""
+
+import pytest
+
+from conftest import skein_only
+from support import harness, runbooks
+from support.admin_tool import Factory, at
+from support.outages import fill_in
+from support.standbys import await_same, single_nodes
+from support.waits import await_that
+
+pytestmark = [skein_only, pytest.mark.slow]
+
+
+def test_lost_region(make_node: Factory, make_sandbox: Factory, start_link: Factory) -> None:
+    (east, west), sandbox = single_nodes(make_node), make_sandbox()
+    page = fill_in(runbooks.Page("lost-region"), EAST=at(east), WEST=at(west))
+    page.substitute("skein-admin", harness.admin_binary())
+    link = start_link(east, west)
+    await_that(lambda: west.cluster_info()["cluster_standby_following"] == "1")
+    page.run(sandbox)
+    west.call("SET", "drill", 1)
+    page.run(sandbox)
+    await_same([east], [west])
+    link.kill()
+    east.call("SET", "unsent", 1)
+    east.kill()
+    page.run(sandbox, 2)
+    west.call("SET", "disaster", 1)
+    east.start()
+    page.run(sandbox)
+    start_link(west, east)
+    page.run(sandbox)
+    page.finish()
+    assert sorted(east.call("KEYS", "*")) == [b"disaster", b"drill"]
+    assert '"key":"unsent"' in (sandbox.backup / "unsent.jsonl").read_text()
