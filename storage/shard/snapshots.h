@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "storage/rdb/stored_definitions.h"
+#include "storage/shard/standby_positions.h"
 
 namespace skein::storage {
 
