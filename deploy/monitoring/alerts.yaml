@@ -27,7 +27,7 @@ groups:
       summary: skein has the problem {{ $labels.code }}
       description: Clients are affected. CLUSTER DOCTOR and the console show the cause and the fix.
   - alert: SkeinDoctorRisk
-    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit|backup-overdue|archive-behind|disk-space|backfill-paused"})
+    expr: max by (code) (skein_doctor_findings{job="skein",severity="risk",code!~"certificate-expiry|memory-limit|thread-limit|backup-overdue|archive-behind|disk-space|backfill-paused|standby-behind|standby-stopped"})
       > 0
     for: 10m
     labels:
@@ -51,6 +51,14 @@ groups:
     annotations:
       summary: The archive of skein is further behind than archive-max-lag
       description: Later changes cannot be restored. Check that the follower runs, and read its log.
+  - alert: SkeinStandbyBehind
+    expr: max(skein_doctor_findings{job="skein",severity="risk",code=~"standby-behind|standby-stopped"}) > 0
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: The standby skein is not keeping up with its source
+      description: A promotion would lose the later writes. CLUSTER DOCTOR and the log of the link give the reason.
   - alert: SkeinDiskSpaceLow
     expr: max(skein_doctor_findings{job="skein",severity="risk",code="disk-space"}) > 0
     for: 5m

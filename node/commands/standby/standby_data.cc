@@ -56,7 +56,7 @@ class StandbyShards {
   // The margin lets it follow a source that evicts at the same limit.
   bool IsFull() const {
     const uint64_t limit = call_.config->maxmemory;
-    uint64_t used = call_.node->search().counted_bytes();
+    uint64_t used = call_.node->search()->counted_bytes();
     for (const Part& part : parts_) used += part.shard->memory().live;
     return limit != 0 && used > limit + limit / 16;
   }
@@ -133,7 +133,7 @@ void StandbyApply(Call& call, std::span<const std::string_view> /*partials*/) {
     if (!step) return call.reply->Error("ERR A step is malformed");
     storage::StandbySlots& slots = shards.Of(step->slot);
     std::optional<uint64_t> position;
-    if (shards.Serves(step->slot) && slots.flushed_keys() < kMaxFlushedKeys && !call.node->search().any_overloaded()) {
+    if (shards.Serves(step->slot) && slots.flushed_keys() < kMaxFlushedKeys && !call.node->search()->any_overloaded()) {
       if (const absl::Status status = slots.Apply(*step); !status.ok()) {
         return call.reply->Error("ERR A change of the source cannot be applied: " + std::string(TextOf(status)));
       }
