@@ -202,7 +202,7 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
   CheckNodes(cluster, unix_ms, &findings);
   CheckDifferences(cluster, &findings);
   CheckSafeguards(cluster, BackupStateOf(accounts, unix_ms), &findings);
-  CheckStandby(StandbyLinkOf(accounts), &findings);
+  diagnosis::CheckStandby(StandbyLinkOf(accounts), &findings);
   CheckClients(cluster, &findings);
   std::ranges::stable_sort(findings, {}, &Finding::severity);
   if (findings.size() > kMaxFindings) findings.resize(kMaxFindings);
