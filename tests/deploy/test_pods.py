@@ -76,7 +76,7 @@ class TestQuorum(Faults):
             release.ask("kv-skein-0", "NOSUCHCOMMAND")
         exported = re.findall(r"^\w+", "".join(map(release.metrics, release.pods())), re.MULTILINE)
         assert metric_names(render(*MONITORING)) - set(exported) <= {
-            "skein_backup_age_seconds", "skein_archive_lag_seconds",
+            "skein_backup_age_seconds", "skein_archive_lag_seconds", "skein_standby_lag_seconds",
             "skein_doctor_findings", "skein_tls_certificate_expiry_timestamp_seconds"}, "only these are conditional"
 
 

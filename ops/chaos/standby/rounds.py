@@ -146,7 +146,8 @@ def _compare(regions: Regions, load: Transfers) -> list[Finding]:
     deadline = time.monotonic() + regions.standby.patience
     while (source := _stored(regions.source)) != (standby := _stored(regions.standby)) and time.monotonic() < deadline:
         time.sleep(0.2)
-    found = [Finding("standby differs", key[1].decode(), "%.200r instead of %.200r" % (standby.get(key), source.get(key)))
+    found = [Finding("standby differs", key[1].decode(),
+                     "%.200r instead of %.200r" % (standby.get(key), source.get(key)))
              for key in source | standby if source.get(key) != standby.get(key)]
     found += [Finding("idle key lost", IDLE + str(index), "the source lacks it") for index in range(_IDLE_KEYS)
               if (0, (IDLE + str(index)).encode()) not in source]

@@ -6,7 +6,7 @@ import pytest
 
 import cluster_info_reference as reference
 from conftest import skein_only
-from support import quorum, unsharded
+from support import quorum, standbys, unsharded
 
 pytestmark = [skein_only, pytest.mark.core]
 
@@ -18,6 +18,9 @@ def test_the_reference_is_current() -> None:
 def test_the_reference_has_exactly_the_printed_fields(make_node: quorum.MakeNode) -> None:
     nodes = [make_node(cluster_witness="yes").start(), make_node(cluster_bootstrap="yes").start(),
              *unsharded.form(make_node, 2)]
+    (standby,) = standbys.site(make_node)
+    standby.call("STANDBY", "SETROLE", 1, "standby", 1, "abc", 0, "")
+    nodes.append(standby)
     typed = re.compile(r"(?<=^cluster_stats_messages_)(%s)(?=_(sent|received)$)" % "|".join(reference.message_types()))
     printed = {typed.sub("TYPE", name) for node in nodes for name in node.cluster_info()}
     assert printed == {name for section in reference.SECTIONS for names in section.fields for name in names.split()}
