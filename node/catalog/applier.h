@@ -1,5 +1,5 @@
-// Applies catalog entries (the shared users, settings and function libraries) to this node. Used only on the catalog
-// thread, unless stated otherwise.
+// Applies catalog entries (the shared users, settings, function libraries and search indexes) to this node. Used only
+// on the catalog thread, unless stated otherwise.
 #ifndef SKEIN_NODE_CATALOG_APPLIER_H_
 #define SKEIN_NODE_CATALOG_APPLIER_H_
 
@@ -17,6 +17,7 @@
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/catalog/entries.h"
+#include "node/catalog/index_follower.h"
 #include "node/catalog/standby_state.h"
 #include "node/config/change.h"
 #include "node/runtime/loops.h"
@@ -32,8 +33,8 @@ struct CatalogParts {
   const LibrarySources* libraries;
   // Disconnects the clients that a change of users affects; those in `waiting` get their replies first.
   void (*review_clients)(Node& node, Loop& loop, std::span<const uint64_t> waiting);
-  // Replaces this primary's libraries with CatalogApplier::libraries(). With `cautious`, does not write while the
-  // primary may have lost data that a replica still has.
+  // Replaces this primary's libraries and search indexes with those of the catalog. With `cautious`, does not write
+  // while the primary may have lost data that a replica still has.
   std::function<void(bool cautious, std::function<void(const absl::Status&)> done)> write_libraries;
   // See NodeCredentials::SecretsWith.
   std::function<bus::SecretsPtr(const bus::Topology* topology, std::string_view node_id)> secrets;
@@ -42,7 +43,7 @@ struct CatalogParts {
 class CatalogApplier {
  public:
   // `parts` must outlive this.
-  explicit CatalogApplier(const CatalogParts* parts) : parts_(*parts) {}
+  explicit CatalogApplier(const CatalogParts* parts) : parts_(*parts), indexes_(parts->node) {}
 
   // Called by the startup threads: RestoreUsers before any client is served, RestoreSettings before data is loaded.
   void RestoreUsers(const CatalogEntries& entries);
@@ -55,7 +56,8 @@ class CatalogApplier {
   void LockUsers();
   // See bus::catalog::Host::OnLate. Disconnects the clients whose logins the users among `keys` refuse.
   void ReviewLogins(const std::vector<std::string>& keys, const std::vector<uint64_t>& waiting);
-  // Writes the catalog's libraries if this node is a primary whose libraries differ, for example after a promotion.
+  // Writes the catalog's libraries and indexes if this node is a primary whose own differ, for example after a
+  // promotion.
   void PollLibraries(int64_t wait_ms);
   // A client has asked this node to change libraries.
   void ExpectLibraryChange() {
@@ -66,12 +68,15 @@ class CatalogApplier {
   void Forget();
   // Takes the cluster's standby role from the entries. A node that has left its cluster passes none.
   void ApplyStandbyRole(const CatalogEntries& entries);
+  IndexFollower& index_follower() { return indexes_; }
 
   // ---- Any thread
   // Nothing if there is no catalog.
   std::optional<storage::Libraries> libraries() const;
   uint64_t libraries_digest() const { return libraries_digest_; }
   StandbyState& standby() { return standby_; }
+  // Null if there is no catalog, or if the cluster is unsharded.
+  IndexCatalogPtr indexes() const { return indexes_.current(); }
   // One of the entries that could not be applied, with the reason. Empty: none.
   std::string error() const;
 
@@ -86,6 +91,7 @@ class CatalogApplier {
   void NoteResult(const std::string& key, const absl::Status& status);
 
   const CatalogParts& parts_;
+  IndexFollower indexes_;
   StandbyState standby_;
   std::atomic<uint64_t> libraries_digest_ = 0;  // 0: there is no catalog
   bool cautious_ = false;                       // see CatalogParts::write_libraries

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -30,7 +31,8 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   struct Environment {
     SearchWorkers* workers;
     IndexTotals* totals;
-    std::function<void()> on_room;  // An overloaded index has caught up.
+    std::function<void()> on_room;                             // An overloaded index has caught up.
+    std::atomic<size_t> queue_bytes = ChangeQueue::kMaxBytes;  // the current limit of each queue
   };
   using Ticket = JobList::Ticket;
 
@@ -51,7 +53,9 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
 
   void BeginBackfill(uint32_t shard, std::shared_ptr<const BackfillProgress> progress);
   void EndBackfill(uint32_t shard, size_t fields);
+  // Unless the system refuses memory, a backfill begins only under the lock of a storage shard.
   BackfillSummary backfill() const;
+  bool NeedsBackfill(uint32_t shard) const;
 
   // ---- Jobs. The caller of the first three holds the locks of all storage shards.
   // A worker runs the job once the earlier changes have been applied, and then passes it to its loop.
@@ -67,6 +71,16 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   // Returns the value that a document had when the job read the index, or null if that is its current value.
   BeforeImage FindImage(Ticket ticket, std::string_view key) const;
   void Finish(Ticket ticket);
+
+  // ---- Saved graphs. ReadGraph and LoadGraph wait for access to the index, so no loop may call them.
+  // Returns false, without calling `read`, if there is no such graph or the index is closed.
+  bool ReadGraph(search::FieldId field, absl::FunctionRef<void(const search::VectorIndex&)> read);
+  RestoreState restore_state() const;
+  // Returns the number of the attempt, if the index has all its vectors and waits for their links.
+  std::optional<uint64_t> ReadyToRestore() const;
+  // Returns false if the attempt has become outdated. Only one thread may call it.
+  bool LoadGraph(uint64_t attempt, GraphLoad* load);
+  void EndRestore(uint64_t attempt);
 
   // Interrupts the jobs that have timed out or have delayed writes for too long.
   void Tick(SearchClock::time_point now);
@@ -87,6 +101,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   Task NextTask() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RunTask(Task task) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Write() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Prepare() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Plan() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   bool MayStartJob() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -105,6 +120,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   JobList jobs_ ABSL_GUARDED_BY(mutex_);
   BeforeImages images_ ABSL_GUARDED_BY(mutex_);
   BackfillState backfill_ ABSL_GUARDED_BY(mutex_);
+  RestoreState restore_ ABSL_GUARDED_BY(mutex_);
   uint32_t readers_ ABSL_GUARDED_BY(mutex_) = 0;
   bool writing_ ABSL_GUARDED_BY(mutex_) = false, closed_ ABSL_GUARDED_BY(mutex_) = false;
   bool task_offered_ ABSL_GUARDED_BY(mutex_) = false, job_offered_ ABSL_GUARDED_BY(mutex_) = false;

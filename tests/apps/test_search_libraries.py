@@ -22,7 +22,7 @@ MISSING_INDEX = {"errorstat_Unknown"}
 def server(request: pytest.FixtureRequest, make_node: Callable[..., Node]) -> Node:
     if request.param == "unsharded":
         return unsharded.form(make_node, cluster_node_timeout=15000)[0]
-    return make_node(cluster_enabled="no", client_loops=2, storage_shards=2).start()
+    return make_node(cluster_enabled="no", client_loops=2).start()
 
 
 def test_redisvl(server: Node) -> None:
@@ -35,7 +35,8 @@ def test_redisvl(server: Node) -> None:
 
 def test_node_redis(server: Node) -> None:
     each = {**COMMANDS, "pages": [3, 1], "tags": ["hand-tool", "power tool"]}
-    assert drivers.run("search/node_redis.js", [server]) == [each] * 4
+    # With RESP3, it tries CLIENT MAINT_NOTIFICATIONS, and continues without it.
+    assert drivers.run("search/node_redis.js", [server], frozenset({"errorstat_ERR"})) == [each] * 4
     assert server.call("DBSIZE") == 0
 
 

@@ -1,9 +1,11 @@
 #include "node/commands/server/shared_change.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "node/acl/digest.h"
 #include "node/api/command.h"
 #include "node/api/node.h"
@@ -14,16 +16,20 @@
 namespace skein::node {
 namespace {
 
+constexpr char kVerbatimPayload[] = "skein/verbatim";
+
 std::string SharedStateError(const absl::Status& status) {
-  const std::string why(status.message());
+  std::string why(status.message());
+  if (status.GetPayload(kVerbatimPayload).has_value()) return why;
   if (absl::IsUnavailable(status)) return "TRYAGAIN The shared state has not been changed: " + why;
   if (absl::IsDeadlineExceeded(status)) return "INDOUBT The change may or may not take effect; repeat it: " + why;
   return why.starts_with("ERR ") || why.starts_with("NOPERM ") ? why : "ERR " + why;
 }
 
-uint64_t FingerprintOf(const Call& call) {
+uint64_t CommandFingerprint(const Call& call) {
   std::string text = call.spec->name;
-  for (const std::string_view word : call.argv.subspan(2)) Append(&text, " ", Digest64(word));
+  for (const std::string_view word : call.argv.subspan(std::min<size_t>(2, call.argv.size())))
+    Append(&text, " ", Digest64(word));
   return Digest64(text);
 }
 
@@ -44,6 +50,12 @@ bool MaySaveUsers(Call& call) {
   return !locked;
 }
 
+absl::Status VerbatimRefusal(std::string_view reply) {
+  absl::Status status = absl::InvalidArgumentError(std::string(reply));
+  status.SetPayload(kVerbatimPayload, absl::Cord());
+  return status;
+}
+
 void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write, ChangeNote note) {
   const auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   const auto done = [owed, write = std::move(write), note = std::move(note)](const absl::Status& status) {
@@ -61,7 +73,7 @@ void SubmitSharedChange(const Call& call, CatalogEdit edit, std::function<void(c
   // A change of functions that was admitted just before a switchover must not take effect after it.
   if ((call.spec->flags & kFlagWrite) != 0) edit = EditInGeneration(0, std::move(edit));
   call.node->catalog()->Submit({.client_id = call.caller.client_id,
-                                .fingerprint = FingerprintOf(call),
+                                .fingerprint = CommandFingerprint(call),
                                 .changes_libraries = (call.spec->acl & kAclScripting) != 0,
                                 .edit = AuthorizedEdit(std::move(edit), call.node->acl(), call.session->state()),
                                 .done = report});

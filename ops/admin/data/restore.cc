@@ -113,7 +113,12 @@ absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents
       return patience.Retry([&] {
         // A library that does not compile fails before any key is deleted.
         RETURN_IF_ERROR(load_libraries());
-        return target.primaries().CallAll({"FLUSHALL"}).status();
+        // Flushing each shard keeps the indexes. If they cannot be dropped, no key is deleted either.
+        Primaries& primaries = target.primaries();
+        if (primaries.all().size() > 1 && !arguments.Has("--skip-indexes")) {
+          RETURN_IF_ERROR(WriteSearchIndexes(primaries, {}, OtherIndexes::kDrop));
+        }
+        return primaries.CallAll({"FLUSHALL"}).status();
       });
     }));
     RETURN_IF_ERROR(databases.ChangeAfterFlush());
@@ -207,7 +212,12 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
                                           ? "pass --replace to delete its data, or --merge to keep it"
                                           : "pass --merge to add the selected keys"));
   RETURN_IF_ERROR(target.CheckDatabases(contents.demand));
-  if (!contents.indexes.empty()) RETURN_IF_ERROR(CheckSupportsSearch(target.primaries()));
+  if (absl::Status status = contents.indexes.empty() ? absl::OkStatus() : CheckSupportsSearch(target.primaries());
+      !status.ok()) {
+    if (!absl::IsFailedPrecondition(status) || !arguments.Has("--skip-unsupported")) return status;
+    output.Warn("skipping all search indexes: " + Message(status));
+    contents.indexes.clear();
+  }
   RestoredDatabases databases(&target.primaries(), retry_limit, &output);
   RETURN_IF_ERROR(databases.Plan(contents.whole, replace));
   RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));
