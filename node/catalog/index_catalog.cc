@@ -114,4 +114,19 @@ CatalogEntries IndexCatalog::DropFrom(const CatalogEntries& later) const {
   return changes;
 }
 
+CatalogEntries IndexCatalog::Replace(const CatalogEntries& entries, const storage::IndexDefinitions& wanted) {
+  const CatalogEntries present = WithPrefix(entries, kIndexPrefix);
+  CatalogEntries changes;
+  for (const auto& [name, value] : present) {
+    if (!wanted.contains(name)) DeleteIndexEntry(name, &changes);
+  }
+  for (const auto& [name, definition] : wanted) {
+    const auto before = present.find(name);
+    std::string value(IndexTokenIn(before != present.end() ? *before->second : RandomId()));
+    value += storage::EncodeIndexDefinition(*definition);
+    if (before == present.end() || *before->second != value) PutEntry(kIndexPrefix, name, std::move(value), &changes);
+  }
+  return changes;
+}
+
 }  // namespace skein::node

@@ -31,6 +31,8 @@ class IndexCatalog {
   CatalogEntries Adopt(const storage::IndexDefinitions& own) const;
   // Drops the indexes of this version from a later one, but not those that have been created again since.
   CatalogEntries DropFrom(const CatalogEntries& later) const;
+  // Makes `wanted` the only indexes in `entries`, for a standby cluster.
+  static CatalogEntries Replace(const CatalogEntries& entries, const storage::IndexDefinitions& wanted);
 
  private:
   // Returns false unless `after` is the registered index with the same or additional fields.

@@ -37,10 +37,14 @@ bool CanHaveStandbyRole(Call& call) {
 
 std::vector<std::string> EncodedIndexes(Call& call) {
   std::vector<std::string> encoded;
-  call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
-    for (const auto& [name, index] : shard.index_store().all())
-      encoded.push_back(storage::EncodeIndexDefinition(*index));
-  });
+  const auto add = [&encoded](const storage::IndexDefinitions& indexes) {
+    for (const auto& [name, index] : indexes) encoded.push_back(storage::EncodeIndexDefinition(*index));
+  };
+  if (const IndexCatalogPtr shared = call.node->catalog()->applier().indexes()) {
+    add(shared->definitions());
+  } else {
+    call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) { add(shard.index_store().all()); });
+  }
   return encoded;
 }
 
@@ -121,6 +125,14 @@ void StandbySetLibraries(Call& call) {
   ChangeSharedState(call, EditInGeneration(std::stoull(std::string(call.argv[2])), std::move(edit)));
 }
 
+void StandbyShareIndexes(Call& call) {
+  storage::IndexDefinitions wanted;
+  if (!IsStandbyOfRequest(call) || !ParseStandbyIndexes(call, &wanted)) return;
+  if (!Sharded(*call.config)) return call.reply->Error("ERR An unsharded cluster needs STANDBY SETINDEXES");
+  const auto edit = [wanted](const CatalogEntries& entries, bool) { return IndexCatalog::Replace(entries, wanted); };
+  ChangeSharedState(call, EditInGeneration(std::stoull(std::string(call.argv[2])), edit));
+}
+
 void StandbyReport(Call& call) {
   constexpr size_t kMaxLinkBytes = 64, kMaxProblemBytes = 512;
   constexpr int64_t kMaxLagMs = int64_t{1} << 40;
@@ -144,7 +156,8 @@ void StandbyHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "STATUS",
       "    Show the cluster's role in a standby link, and what the link needs to know of this node.",
-      "APPLY, CHECKPOINT, DEFINITIONS, NOTE, POSITIONS, REPORT, SETINDEXES, SETLIBRARIES, SETROLE, TUNNEL",
+      "APPLY, CHECKPOINT, DEFINITIONS, NOTE, POSITIONS, REPORT, SETINDEXES, SETLIBRARIES, SETROLE, SHAREINDEXES, "
+      "TUNNEL",
       "    These are sent by skein-admin standby, switchover, promote and rejoin.",
   };
   ReplyHelp(call, "STANDBY", kLines);
@@ -167,6 +180,7 @@ constexpr CommandSpec kStandbySubcommandRows[] = {
     OnAllShards("setindexes", -3, kLogsOnStandby, 0, SkipStandbyShard, StandbySetIndexes),
     OnSession("setlibraries", -3, kOfStandby, 0, StandbySetLibraries),
     OnSession("setrole", 8, kOfStandby | kFlagStale, 0, StandbySetRole),
+    OnSession("shareindexes", -3, kOfStandby, 0, StandbyShareIndexes),
     OnSession("status", 2, kOfStandby | kFlagStale | kFlagLocksAll, 0, StandbyStatus),
     OnSession("tunnel", 3, kOfStandby | kFlagStale, 0, StandbyTunnel),
 };
@@ -191,6 +205,18 @@ bool IsStandbyOfRequest(Call& call) {
   if (gate.read_only() && std::to_string(gate.generation) == call.argv[2]) return true;
   call.reply->Error("NOTSTANDBY This cluster is not a standby of that generation");
   return false;
+}
+
+bool ParseStandbyIndexes(Call& call, storage::IndexDefinitions* indexes) {
+  for (const std::string_view bytes : call.argv.subspan(3)) {
+    std::optional<storage::IndexDefinition> definition = storage::DecodeIndexDefinition(bytes);
+    if (!definition) {
+      call.reply->Error("ERR An index definition is malformed");
+      return false;
+    }
+    storage::PutIndexDefinition(*std::move(definition), indexes);
+  }
+  return true;
 }
 
 std::span<const CommandSpec> StandbyCommands() { return kStandbyRows; }

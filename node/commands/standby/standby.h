@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "node/api/call.h"
+#include "storage/rdb/index_definitions.h"
 
 namespace skein::node {
 
@@ -13,6 +14,8 @@ namespace skein::node {
 bool MayChangeStandby(Call& call);
 // The same, unless this cluster is a standby in the generation that the first argument names.
 bool IsStandbyOfRequest(Call& call);
+// The same, unless the remaining arguments are index definitions.
+bool ParseStandbyIndexes(Call& call, storage::IndexDefinitions* indexes);
 
 // These run with the locks of all storage shards.
 void StandbyPositionsCommand(Call& call);

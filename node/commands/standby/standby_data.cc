@@ -175,13 +175,9 @@ void StandbyAddCheckpoint(Call& call, std::span<const std::string_view> /*partia
 void StandbySetIndexes(Call& call, std::span<const std::string_view> /*partials*/) {
   StandbyShards shards(call);
   if (!shards.Admit()) return;
-  if (Sharded(*call.config)) return call.reply->Error("ERR A sharded cluster has no search indexes");
+  if (Sharded(*call.config)) return call.reply->Error("ERR A sharded cluster needs STANDBY SHAREINDEXES");
   storage::IndexDefinitions wanted;
-  for (const std::string_view bytes : call.argv.subspan(3)) {
-    std::optional<storage::IndexDefinition> definition = storage::DecodeIndexDefinition(bytes);
-    if (!definition) return call.reply->Error("ERR An index definition is malformed");
-    storage::PutIndexDefinition(*std::move(definition), &wanted);
-  }
+  if (!ParseStandbyIndexes(call, &wanted)) return;
   storage::IndexStore& store = shards.parts()[storage::kLibraryShard].shard->index_store();
   const storage::IndexDefinitions present = store.all();
   for (const auto& [name, definition] : present) {

@@ -51,7 +51,7 @@ absl::StatusOr<bool> CopyDefinitions(Site& source, Site& standby) {
       return standby.cluster().Call(to.address, command).status();
     };
     if (libraries) RETURN_IF_ERROR(replace("SETLIBRARIES", definitions.At(0)));
-    if (indexes) RETURN_IF_ERROR(replace("SETINDEXES", definitions.At(1)));
+    if (indexes) RETURN_IF_ERROR(replace(standby.sharded() ? "SHAREINDEXES" : "SETINDEXES", definitions.At(1)));
   }
   RETURN_IF_ERROR(CopyPlacements(from, to, standby));
   return libraries || indexes || differs("whole_databases");

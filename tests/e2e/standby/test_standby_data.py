@@ -171,8 +171,9 @@ def test_whole_databases_follow(make_node: Factory, start_link: Factory) -> None
 
 
 @pytest.mark.slow
-def test_search_indexes_follow(make_node: Factory, start_link: Factory) -> None:
-    source, standby = single_nodes(make_node, **UNSHARDED)
+@LAYOUTS
+def test_search_indexes_follow(make_node: Factory, start_link: Factory, layout: dict[str, Any]) -> None:
+    source, standby = single_nodes(make_node, **layout)
     whole_tools.write(source, 0, "FT.CREATE first SCHEMA color TAG", "HSET copied color red")
     start_link(source, standby)
     assert standby.call("FT._LIST") == [b"first"]
