@@ -27,6 +27,7 @@ from benchmarks.private_network import FAR, NEAR
 
 ROUND_TRIP, SECONDS, PATIENCE = 0.06, 10, 300
 BATCH, BATCHES = 500, 200
+DIRECTIVES = {"aof-retention-seconds": 3600, "cluster-shared-state": "yes", "cluster-secret": os.urandom(16).hex()}
 LOADS: dict[str, Callable[[], bytes]] = {
     "SET, 64 bytes": lambda: resp.encode("SET", "key:%012d" % random.randrange(10**5), os.urandom(32).hex()),
     "HSET in 30 KB hashes": lambda: resp.encode("HSET", "hash:%d" % random.randrange(20),
@@ -119,8 +120,7 @@ def compare(node: str, admin: str, valkey: str, load: str, seconds: float) -> di
     """Runs in a network namespace."""
     filling, batches = ([b"".join(LOADS[load]() for _ in range(BATCH)) for _ in range(BATCHES)] for _ in range(2))
     with private_network.link(ROUND_TRIP / 2, 0, mtu=9000):
-        with pair(node, {"aof-retention-seconds": 3600, "cluster-shared-state": "yes"},
-                  {"cluster-announce-ip": FAR}) as (source, copy):
+        with pair(node, DIRECTIVES, {"cluster-announce-ip": FAR}) as (source, copy):
             rate = write(source, filling, seconds) / seconds / 2
             with running(admin, "standby", source, copy):
                 ours = measure(source, copy, batches, seconds, rate)

@@ -11,13 +11,14 @@ import pytest
 
 import launcher
 import resp
-from support import clusters, harness, random_writes
+from support import clusters, harness, proxies, random_writes
 from support.admin_tool import Factory, at
 from support.replicas import linked, replication
 from support.waits import TIMEOUT, await_that, poll_until
 
 SETTINGS = {"appendonly": "yes", "aof_retention_seconds": 600, "cluster_node_timeout": 60000, "client_loops": 1,
-            "cluster_databases": 16, "cluster_allow_replica_migration": "no", "cluster_shared_state": "yes"}
+            "cluster_databases": 16, "cluster_allow_replica_migration": "no", "cluster_shared_state": "yes",
+            "cluster_secret": proxies.SECRET}
 UNSHARDED = {"cluster_sharding": "no"}
 KEY, SLOT = "b", 3300  # It is on the first of up to four shards.
 REFUSAL = "READONLY You can't write against a standby cluster"

@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import os
 import pathlib
+import secrets
 import signal
 import subprocess
 
@@ -94,7 +95,8 @@ class Regions:
         directives = {"cluster-enabled": "yes", "cluster-node-timeout": options.timeout, "protected-mode": "no",
                       "save": "", "appendonly": "yes", "aof-retention-seconds": 86400, "write-commit": "quorum",
                       "cluster-quorum-timeout": options.timeout * 2 // 5, "client-loops": options.loops,
-                      "storage-shards": options.loops, "cluster-shared-state": "yes", **dict(options.set or ())}
+                      "storage-shards": options.loops, "cluster-shared-state": "yes",
+                      "cluster-secret": secrets.token_hex(16), **dict(options.set or ())}
         setup = Setup(self.folder / name, self.network, options.node, options.node, True, directives, libraries, None)
         nodes = [LocalNode(setup, index, options.node) for index in range(2 * SHARDS[name])]
         for node in nodes:

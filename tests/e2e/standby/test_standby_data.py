@@ -78,7 +78,7 @@ def test_large_values_and_module_types_follow(make_node: Factory, start_link: Fa
 
 @pytest.mark.slow
 def test_no_kind_of_write_is_accepted(make_node: Factory, start_link: Factory) -> None:
-    (source,), (standby, other) = site(make_node), site(make_node, "PP", cluster_secret=proxies.SECRET)
+    (source,), (standby, other) = site(make_node), site(make_node, "PP")
     source.call("SET", KEY, "kept")
     source.call("FUNCTION", "LOAD", LIBRARY)
     other.terminate()

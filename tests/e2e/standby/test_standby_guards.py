@@ -106,7 +106,7 @@ def test_it_needs_only_proxy_port_and_the_user_of_the_manual(make_node: Factory,
     for prefix in "--source-", "--":
         tls = Site(tmp_path / ("tls" + prefix), prefix)
         nodes = clusters.form([make_node(**SETTINGS, **tls.directives(harness.free_port()), proxy_tls="yes",
-                                         proxy_port=harness.free_port(), cluster_secret=proxies.SECRET)
+                                         proxy_port=harness.free_port())
                                for _ in range(3)], "PP0")
         await_that(lambda: nodes[0].call("ACL", "SETUSER", "link", "on", ">word" + prefix, *rules_in_manual()))
         await_that(lambda: all(node.call("ACL", "GETUSER", "link") for node in nodes))
@@ -145,7 +145,7 @@ def remote_ports(pid: int) -> set[int]:
 
 
 def test_a_tunnel_leads_only_to_members_and_has_no_login(make_node: Factory) -> None:
-    (node,) = site(make_node, proxy_port=harness.free_port(), proxy_tunnels="yes", cluster_secret=proxies.SECRET)
+    (node,) = site(make_node, proxy_port=harness.free_port(), proxy_tunnels="yes")
     (stranger,) = site(make_node)
     with node.client() as direct, proxies.connect(node) as client:
         assert "only on proxy-port" in proxies.error_of(direct, "STANDBY", "TUNNEL", "")
