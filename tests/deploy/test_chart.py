@@ -363,7 +363,7 @@ def test_the_link_of_a_standby_reaches_both_clusters(render: Render) -> None:
     source, target, *options = pod["spec"]["containers"][0]["args"]
     assert source == "east.example:6379" and target.startswith("kv-skein.")
     assert options == ["--source-user=link", "--source-tls", "--source-cacert=/etc/skein/source/ca.crt"]
-    assert {"name": "source", "secret": {"secretName": "east"}} in pod["spec"]["volumes"]
+    assert [one["secret"]["secretName"] for one in pod["spec"]["volumes"] if one["name"] == "source"] == ["east"]
     assert policy["spec"]["podSelector"]["matchExpressions"][0]["values"] == [
         pod["metadata"]["labels"]["app.kubernetes.io/name"]]
     assert "aof-retention-seconds 21600" in str(of(objects, "ConfigMap"))
