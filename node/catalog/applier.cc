@@ -41,6 +41,7 @@ void CatalogApplier::RestoreUsers(const CatalogEntries& entries) {
 
 void CatalogApplier::RestoreSettings(const CatalogEntries& entries) {
   ApplySettings(SettingsToApply(entries, entries));
+  ApplyStandbyRole(entries);
 }
 
 void CatalogApplier::Apply(const CatalogEntries& entries, const CatalogEntries& changes, bool first,
@@ -55,9 +56,16 @@ void CatalogApplier::Apply(const CatalogEntries& entries, const CatalogEntries& 
   if (new_libraries) TakeLibraries(entries);
   const bool new_indexes = first || !WithPrefix(changes, kIndexPrefix).empty() || changes.contains(kIndexDroppedKey);
   if (new_indexes) indexes_.Take(entries);
+  ApplyStandbyRole(entries);
   const bool writes = new_libraries || new_indexes || expected;
   if (writes) next_write_ms_ = 0;
   PollLibraries(writes ? kAwaitLoopsMs : 0);
+}
+
+void CatalogApplier::ApplyStandbyRole(const CatalogEntries& entries) {
+  if (!standby_.TakeRole(entries, ReadMonoMs())) return;
+  RunOnLoopsAndWait(*parts_.loops, parts_.node->loop_count(), MessageKind::kControl,
+                    [gate = standby_.gate()](Loop& loop) { loop.ApplyStandby(gate); });
 }
 
 // ---- Users

@@ -32,6 +32,7 @@ std::span<const CommandSpec> ScriptingCommands();      // scripting.cc
 std::span<const CommandSpec> SearchCommands();         // search.cc
 std::span<const CommandSpec> ReplicationCommands();    // replication.cc
 std::span<const CommandSpec> ClusterCommands();        // cluster.cc
+std::span<const CommandSpec> StandbyCommands();        // standby.cc
 std::span<const CommandSpec> CommandCommands();        // command.cc: COMMAND itself
 
 // Those of module types, such as BloomCommands.

@@ -180,7 +180,8 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   const WriteGate& gate = parts_.home->gate();
   // Clients of proxy-port use the data of the primaries, so it does not matter if this node's is loading or stale.
   const bool exempt = kills || IsSearchCommand(spec) || (s.st.proxied && p.info->locks != CommandLocks::kAll);
-  const RefusalKind refusal = gate.guard.any() && !exempt
+  const bool writes_to_standby = gate.standby.read_only() && (spec.flags & kFlagWrite) != 0;
+  const RefusalKind refusal = (gate.guard.any() && !exempt) || writes_to_standby
                                   ? gate.CheckGuard(spec, WriteGate::Target::kNoShard, reply.writer())
                                   : RefusalKind::kNone;
   if (IsRefusal(refusal)) {
