@@ -129,7 +129,7 @@ def _latency(options: argparse.Namespace) -> Row:
         with probe.Probe(server.port, PLAIN_KEYS, SERVER_CORE, probe_core) as reader:
             for name in list(loads) * options.search_rounds:
                 periods[name].append(_repeat_for(server, 0.5 if options.quick else 3, loads[name]))
-                change(server, [("PING",)])
+                change(server, [("PING",)], idle_share=0.5)  # The probe keeps the server working.
 
     def figures(samples: probe.Samples, name: str) -> Row:
         return dict(probe.figures(sorted(wait for period in periods[name] for wait in samples.between(*period))))

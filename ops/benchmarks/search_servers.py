@@ -59,15 +59,16 @@ def _has_backlog(server: servers.Server) -> bool:
     return any(int(info.get(name, 0)) for name in _BACKLOGS)
 
 
-def change(server: servers.Server, commands: Iterable[Command]) -> float:
-    """Returns the CPU microseconds for each command, including the background work that follows."""
+def change(server: servers.Server, commands: Iterable[Command], idle_share: float = 0.03) -> float:
+    """Returns the CPU microseconds for each command, including the background work that follows. That work has ended
+    when the server uses less than `idle_share` of a core."""
     before, deadline = cpu(server), time.monotonic() + _PATIENCE
     count = len(send(server, commands))
     while time.monotonic() < deadline:
         # Freeing deleted vectors is not part of a backlog, so the server must also be idle.
         last = cpu(server)
         time.sleep(0.3)
-        if cpu(server) - last < 0.01 and not _has_backlog(server):
+        if cpu(server) - last < 0.3 * idle_share and not _has_backlog(server):
             return (last - before) * 1e6 / count
     raise RuntimeError("%s does not finish indexing" % server.name)
 
