@@ -45,6 +45,8 @@ CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier,
 absl::Status CatalogRunner::Open(uint64_t noted_round) {
   noted_round_ = noted_round;
   if (!parts_.node->config()->cluster_shared_state) {
+    if (const auto saved = file_.Load(); saved.ok() && StandbyRole::In(saved->state.entries).gate().read_only())
+      return absl::FailedPreconditionError(Cat("'cluster-shared-state no': ", kStandbyNeedsSharedState));
     // Only the bus can clear the round in nodes.conf, and it starts after the data has been loaded.
     if (noted_round != 0) file_.MarkOff();
     // Users may change while sharing is off, and an old catalog would then undo that.

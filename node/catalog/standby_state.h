@@ -16,6 +16,10 @@
 
 namespace skein::node {
 
+inline constexpr char kStandbyNeedsSharedState[] =
+    "this node belongs to a standby cluster, and would accept writes without the shared state. Keep "
+    "cluster-shared-state yes until skein-admin promote has made the cluster writable";
+
 struct StandbyRole {
   uint64_t serial = 0;           // counts the changes of the role
   std::string name = "primary";  // or "standby" or "yielding"

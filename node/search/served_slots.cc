@@ -78,7 +78,17 @@ void ServedSlots::Redirect(uint16_t slot, bool migrating, std::string_view node)
   AppendSlotRun(slot, slot + 1, &same->slots);
 }
 
+bool ServedSlots::AwaitsCopy(const ShardSet& shards) const {
+  if (!shards.at(0).state().gate.standby.read_only()) return false;
+  for (uint16_t slot = 0; slot < storage::kSlots; ++slot) {
+    if (!served_[slot]) continue;
+    if (ShardHost& host = shards.OfSlot(slot); host.state().gate.AwaitsCopy(*host.shard(), slot)) return true;
+  }
+  return false;
+}
+
 bool ServedSlots::StillHolds(const ShardSet& shards, const ShardRequest& request) const {
+  if (AwaitsCopy(shards)) return false;
   if (SumOfGateChanges(shards) == gate_changes_) return true;
   const ServedSlots now(shards, request, /*writes=*/false);
   return now.epoch_ == epoch_ && now.served_ == served_ && now.migrating_ == migrating_;

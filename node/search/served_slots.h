@@ -25,6 +25,8 @@ class ServedSlots {
   const std::vector<SlotRedirection>& redirections() const { return redirections_; }
   // Whether the node has had all keys of the served slots since this object was made.
   bool StillHolds(const ShardSet& shards, const ShardRequest& request) const;
+  // Whether this is a standby cluster that has no complete copy of one of the served slots.
+  bool AwaitsCopy(const ShardSet& shards) const;
 
  private:
   void Classify(ShardHost& host, uint16_t slot, const ShardRequest& request, bool writes);

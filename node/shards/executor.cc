@@ -205,7 +205,10 @@ RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyW
   if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
     return gate.Refuse(Verdict::kDown, work.slot, work.caller, config, reply);
   }
-  if (!write && !host.loading() && IsRefusal(gate.CheckCopied(*host.shard(), slot, reply))) return RefusalKind::kOther;
+  if (!write && !host.loading() && gate.AwaitsCopy(*host.shard(), slot)) {
+    reply->Error(kStandbyLacksSlot);
+    return RefusalKind::kOther;
+  }
   const bool loading = host.loading() || (gate.guard.replica && !locks_->shards().units().all_complete());
   const auto target = loading ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;
   const RefusalKind why = own.CheckGuard(spec, target, reply);

@@ -39,12 +39,10 @@ RefusalKind WriteGate::CheckGuard(const CommandSpec& spec, Target target, ReplyW
   return !loading || (spec.flags & served) != 0 ? RefusalKind::kNone : refuse(RefusalKind::kOther, kLoading);
 }
 
-RefusalKind WriteGate::CheckCopied(const storage::Shard& shard, uint16_t slot, ReplyWriter* reply) const {
-  if (!standby.read_only() || standby.yielding || slot == storage::kNoSlot) return RefusalKind::kNone;
+bool WriteGate::AwaitsCopy(const storage::Shard& shard, uint16_t slot) const {
+  if (!standby.read_only() || standby.yielding || slot == storage::kNoSlot) return false;
   const storage::SlotPosition position = shard.standby_positions().at(routing->unsharded() ? 0 : slot);
-  if (position.generation == standby.generation && !position.partial) return RefusalKind::kNone;
-  reply->Error(kStandbyLacksSlot);
-  return RefusalKind::kOther;
+  return position.generation != standby.generation || position.partial;
 }
 
 bool WriteGate::Redirects(uint32_t flags, const Caller& caller, const Config& config, ReplyWriter* reply) const {

@@ -36,8 +36,8 @@ struct WriteGate {
   // The kind of shard that a command runs on, for the checks of the RoleGuard.
   enum class Target : uint8_t { kNoShard, kShard, kLoadingShard };
   RefusalKind CheckGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const;
-  // Refuses reads of a slot that a standby has not copied completely. `slot` is kNoSlot for a command without keys.
-  RefusalKind CheckCopied(const storage::Shard& shard, uint16_t slot, ReplyWriter* reply) const;
+  // Whether this is a standby that has no complete copy of the slot. `slot` is kNoSlot for a command without keys.
+  bool AwaitsCopy(const storage::Shard& shard, uint16_t slot) const;
   // Does not check which keys exist, so a migrating slot passes.
   RefusalKind CheckRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
                            ReplyWriter* reply) const;

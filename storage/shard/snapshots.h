@@ -28,7 +28,7 @@ enum class SnapshotStep : uint8_t;
 
 class Snapshots {
  public:
-  // All four outlive this. The last three are read when a snapshot begins.
+  // All five outlive this. The last four are read when a snapshot begins.
   Snapshots(Keyspace* keyspace, const EffectLog* effect_log, const AccessRule* access_rule,
             const StoredDefinitions* definitions, const StandbyPositions* standby_positions);
   // Cancels the queued snapshots, and then the running one.

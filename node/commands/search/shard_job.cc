@@ -102,6 +102,7 @@ absl::Status AnswerShardRequest(SearchCall& context, absl::Status (*command)(Sea
 
   const ShardSet& shards = context.service.shards();
   ServedSlots served(shards, *decoded, writes);
+  if (served.AwaitsCopy(shards)) return absl::UnavailableError(kStandbyLacksSlot);
   context.part = std::make_shared<const ShardPart>(ShardPart{*std::move(decoded), std::move(served)});
   const auto& [request, slots] = *context.part;
   if (slots.served().none() || request.phase == ShardRequest::Phase::kPosition) {

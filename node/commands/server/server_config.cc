@@ -9,6 +9,7 @@
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
+#include "node/catalog/catalog_service.h"
 #include "node/commands/help.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/change_note.h"
@@ -87,6 +88,10 @@ void ConfigSetCommand(Call& call) {
   const ConfigPtr config = call.node->config();
   const absl::StatusOr<Config> changed = ConfigSet(*config, pairs, call.session->state().addr);
   if (!changed.ok()) return call.reply->Error(std::string(changed.status().message()));
+  if (!changed->cluster_shared_state && config->cluster_shared_state &&
+      call.node->catalog()->standby().gate().read_only()) {
+    return call.reply->Error(std::string(SetFailed("cluster-shared-state", kStandbyNeedsSharedState).message()));
+  }
   const auto is_password = [](const auto& pair) { return SameName(pair.first, "requirepass"); };
   const bool shared_password = std::ranges::any_of(pairs, is_password) && SharesUser(call, kDefaultUser);
   const bool switches_aof = changed->appendonly != config->appendonly;

@@ -15,11 +15,6 @@
 namespace skein::admin {
 namespace {
 
-absl::Status ScratchError(const absl::Status& status) {
-  return absl::InternalError("cannot write a temporary file: " + Message(status) +
-                             "; set TMPDIR to a writable folder with more free space");
-}
-
 class ScratchMappings {
  public:
   void Add(void* start, size_t size) {
@@ -48,9 +43,18 @@ ScratchMappings& AllScratchMappings() {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<ScratchFile>> ScratchFile::Create() {
+absl::Status ScratchError(const absl::Status& status) {
+  return absl::InternalError("cannot write a temporary file: " + Message(status) +
+                             "; set TMPDIR to a writable folder with more free space");
+}
+
+std::string ScratchFolder() {
   const char* const variable = std::getenv("TMPDIR");
-  const std::string folder = variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
+  return variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
+}
+
+absl::StatusOr<std::unique_ptr<ScratchFile>> ScratchFile::Create() {
+  const std::string folder = ScratchFolder();
   std::string path = folder + "/skein-admin-XXXXXX";
   const int fd = mkstemp(path.data());
   if (fd < 0) return ScratchError(storage::ErrnoStatus(errno, folder));

@@ -13,6 +13,10 @@
 
 namespace skein::admin {
 
+std::string ScratchFolder();
+// Adds advice to the error of a write in that folder.
+absl::Status ScratchError(const absl::Status& status);
+
 class ScratchFile {
  public:
   static absl::StatusOr<std::unique_ptr<ScratchFile>> Create();

@@ -35,11 +35,18 @@ absl::Status CopySorter::Spill(Content& content) {
   return file_->Append(bytes);
 }
 
+bool CopySorter::FitsOnePart(uint16_t slot) const {
+  size_t bytes = 0;
+  for (const auto& [offset, size] : slots_[slot].spilled) bytes += size;
+  return bytes <= kPartBytes;
+}
+
 absl::Status CopySorter::Read(uint16_t slot, absl::FunctionRef<absl::Status(std::string_view, bool)> take) {
+  const bool splits = !FitsOnePart(slot);
   std::string part;
   storage::WriteEffect(storage::Verb::kFlushAll, {}, {}, &part);
   for (const auto& [offset, size] : slots_[slot].spilled) {
-    if (part.size() > kPartBytes) RETURN_IF_ERROR(take(std::exchange(part, {}), /*last=*/false));
+    if (splits && part.size() > kPartBytes) RETURN_IF_ERROR(take(std::exchange(part, {}), /*last=*/false));
     part.resize(part.size() + size);
     RETURN_IF_ERROR(file_->Read(offset, part.data() + part.size() - size, size));
   }

@@ -26,6 +26,7 @@ class CopySorter {
 
   absl::Status Add(uint16_t slot, const storage::RdbItem& item);
   uint64_t keys() const { return keys_; }
+  bool FitsOnePart(uint16_t slot) const;
   // Passes the effects that replace the slot's keys, in at least one part.
   absl::Status Read(uint16_t slot, absl::FunctionRef<absl::Status(std::string_view effects, bool last)> take);
 

@@ -8,6 +8,7 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/standby/commands.h"
 #include "ops/admin/standby/definitions.h"
+#include "ops/admin/standby/saved_copy.h"
 #include "ops/admin/standby/site_pair.h"
 #include "ops/admin/standby/standby_link.h"
 
@@ -101,7 +102,11 @@ absl::Status FollowSource(Site& source, Site& standby, const TlsFileWatch& files
 }
 
 absl::Status AttemptStandby(SitePair& pair, const TlsFileWatch& files, const Arguments& arguments, Output& output) {
-  RETURN_IF_ERROR(pair.Update());
+  const absl::Status updated = pair.Update();
+  // This must not depend on the source, which may have been lost.
+  if (Site* const site = pair.standby(); site != nullptr && !arguments.dry_run())
+    RETURN_IF_ERROR(FinishSavedCopies(*site, output));
+  RETURN_IF_ERROR(updated);
   const bool reversed = pair.source().role().Follows(pair.target().role());
   Site& source = reversed ? pair.target() : pair.source();
   Site& standby = reversed ? pair.source() : pair.target();

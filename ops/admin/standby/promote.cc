@@ -5,6 +5,7 @@
 #include "ops/admin/standby/commands.h"
 #include "ops/admin/standby/link_reporter.h"
 #include "ops/admin/standby/resume_point.h"
+#include "ops/admin/standby/saved_copy.h"
 #include "ops/admin/standby/site_pair.h"
 #include "ops/admin/standby/step_sender.h"
 #include "storage/base/wall_clock.h"
@@ -70,6 +71,7 @@ absl::Status RunPromote(const Arguments& arguments, Output& output) {
       output.Warn("warning: this cluster has all its own writes, but none that the other cluster has accepted since.");
       return arguments.dry_run() ? absl::OkStatus() : site.SetRole(site.role().Become(kPrimaryRole));
     }
+    if (!arguments.dry_run()) RETURN_IF_ERROR(FinishSavedCopies(site, output));
     // A link that is replacing a slot may have the only complete copy, so it is stopped only after this check.
     ASSIGN_OR_RETURN(point, ReadFinalPoint(site, arguments));
     if (arguments.dry_run()) return absl::OkStatus();

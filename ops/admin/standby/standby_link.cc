@@ -7,6 +7,7 @@
 #include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/standby/saved_copy.h"
 #include "storage/log/effect_text.h"
 #include "storage/shard/slot_effects.h"
 
@@ -202,16 +203,32 @@ absl::Status StandbyLink::AwaitRoom(size_t bytes) {
   return absl::OkStatus();
 }
 
+absl::Status StandbyLink::ReplaceSlot(uint16_t slot) {
+  const auto send = [&](const storage::StandbyStep& step) {
+    sender_.queues().Add(slot, step.to, step.effects, step.partial, queued_);
+    return AwaitRoom(kMaxQueuedStepBytes / 4);
+  };
+  if (copy_->FitsOnePart(slot) || !sender_.queues().HasPosition(slot)) {
+    return copy_->Read(slot, [&](std::string_view effects, bool last) {
+      return send({.partial = !last, .to = RandomPosition(), .effects = effects});
+    });
+  }
+  SavedCopy saved(standby_.role().cluster, RandomPosition());
+  if (const absl::Status written = saved.Write(slot, *copy_); !written.ok()) return ScratchError(written);
+  const absl::Status sent = saved.Read(/*position=*/0, send);
+  // A link that has taken over may have removed the file.
+  RETURN_IF_ERROR(absl::IsNotFound(sent) ? absl::UnavailableError(Message(sent)) : sent);
+  RETURN_IF_ERROR(AwaitRoom(0));
+  saved.Remove();
+  return absl::OkStatus();
+}
+
 absl::Status StandbyLink::OnSynced(const Slots& slots) {
   if (!copy_) return absl::InternalError("the standby's checkpoint is from a stream without snapshots");
   const Slots holders = layout_.Holders(slots);
   RETURN_IF_ERROR(CheckSourceHasData(holders));
   for (uint16_t slot = 0; slot < kSlots; ++slot) {
-    if (!holders[slot]) continue;
-    RETURN_IF_ERROR(copy_->Read(slot, [&](std::string_view effects, bool last) {
-      sender_.queues().Add(slot, RandomPosition(), effects, /*partial=*/!last, queued_);
-      return AwaitRoom(kMaxQueuedStepBytes / 4);
-    }));
+    if (holders[slot]) RETURN_IF_ERROR(ReplaceSlot(slot));
   }
   RETURN_IF_ERROR(AwaitRoom(0));
   output_.Say(fmt::format("Copied {} in {}.", Count(copy_->keys(), "key"), Count(slots.count(), "slot")));

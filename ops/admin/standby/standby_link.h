@@ -58,6 +58,7 @@ class StandbyLink final : private ChangeListener {
   absl::Status Pump(bool wait);
   // Sends steps, while a snapshot is being delivered, until at most so many bytes are queued.
   absl::Status AwaitRoom(size_t bytes);
+  absl::Status ReplaceSlot(uint16_t slot);
   void CopyAgain(const Slots& holders, std::string_view why);
   absl::Status CheckSourceHasData(const Slots& holders);
 

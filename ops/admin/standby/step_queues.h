@@ -37,6 +37,7 @@ class StepQueues {
   // Drops the steps up to this position. Returns false if the queue does not lead through it.
   [[nodiscard]] bool Confirm(uint16_t slot, uint64_t position);
 
+  bool HasPosition(uint16_t slot) const { return queues_[slot].confirmed != 0; }
   const Slots& waiting() const { return waiting_; }
   size_t bytes() const { return bytes_; }
   // The earliest `complete` of any step, or the maximum.

@@ -18,6 +18,7 @@ from errors import await_true, describe
 from fleet import Fleet
 from judge.history import Finding
 from production.checks import changes
+from production.checks.standby import differences
 from production.load import PREFIX
 from production.overload import LoadMeter
 from production.rounds import Result, Round
@@ -134,25 +135,17 @@ def _take_steps(stage: Stage, names: Sequence[str]) -> None:
                 stage.findings.append(Finding("copied again", name, words))
 
 
-def _stored(fleet: Fleet) -> changes.Keys:
-    stored: changes.Keys = {}
-    for primary in fleet.roles():
-        with primary.client(60) as client:
-            stored |= changes.stored_keys(client)
-    return stored
-
-
 def _compare(regions: Regions, load: Transfers) -> list[Finding]:
     deadline = time.monotonic() + regions.standby.patience
-    while (source := _stored(regions.source)) != (standby := _stored(regions.standby)) and time.monotonic() < deadline:
+    source = changes.stored_in(regions.source)
+    while (found := differences(changes.stored_in(regions.standby), source)) and time.monotonic() < deadline:
         time.sleep(0.2)
-    found = [Finding("standby differs", key[1].decode(),
-                     "%.200r instead of %.200r" % (standby.get(key), source.get(key)))
-             for key in source | standby if source.get(key) != standby.get(key)]
+        source = changes.stored_in(regions.source)
     found += [Finding("idle key lost", IDLE + str(index), "the source lacks it") for index in range(_IDLE_KEYS)
               if (0, (IDLE + str(index)).encode()) not in source]
     for tag, sent in load.sent.items():
         _, numbers, _ = source.get((0, (tag + "log").encode()), ("list", [], -1))
         found += check_log(tag, sent, list(map(int, numbers)))
     _start_consumer(regions, "--once").finish()
-    return found + changes.differences(changes.mirrored_keys(regions.folder / "mirror.pickle"), _stored(regions.west))
+    mirrored = changes.mirrored_keys(regions.folder / "mirror.pickle")
+    return found + changes.differences(mirrored, changes.stored_in(regions.west))

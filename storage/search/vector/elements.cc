@@ -12,14 +12,25 @@ namespace {
 
 static_assert(std::endian::native == std::endian::little);
 
+// The compiler uses vector instructions for local arrays of a fixed size.
+constexpr size_t kElementBlock = 8;
+
+template <typename From, typename To, size_t kBlock = kElementBlock, typename Convert>
+void ConvertElements(const char* from, size_t count, char* to, Convert convert) {
+  for (; count >= kBlock; count -= kBlock, from += kBlock * sizeof(From), to += kBlock * sizeof(To)) {
+    From in[kBlock];
+    To out[kBlock];
+    std::memcpy(in, from, sizeof(in));
+    for (size_t i = 0; i < kBlock; ++i) out[i] = static_cast<To>(convert(in[i]));
+    std::memcpy(to, out, sizeof(out));
+  }
+  if constexpr (kBlock != 1) ConvertElements<From, To, 1>(from, count, to, convert);
+}
+
 template <typename T, typename Convert = std::identity>
 std::vector<double> DecodeAs(std::string_view bytes, Convert convert = {}) {
   std::vector<double> numbers(bytes.size() / sizeof(T));
-  for (size_t i = 0; i < numbers.size(); ++i) {
-    T element;
-    std::memcpy(&element, bytes.data() + i * sizeof(T), sizeof(T));
-    numbers[i] = convert(element);
-  }
+  ConvertElements<T, double>(bytes.data(), numbers.size(), reinterpret_cast<char*>(numbers.data()), convert);
   return numbers;
 }
 
@@ -75,6 +86,34 @@ std::vector<double> DecodeElements(VectorType type, std::string_view bytes) {
       return DecodeAs<uint8_t>(bytes);
   }
   return {};
+}
+
+double LargestMagnitude(std::span<const double> numbers) {
+  // Separate maxima do not wait for each other.
+  double a = 0, b = 0, c = 0, d = 0;
+  for (; numbers.size() >= 4; numbers = numbers.subspan(4)) {
+    a = std::max(a, std::abs(numbers[0]));
+    b = std::max(b, std::abs(numbers[1]));
+    c = std::max(c, std::abs(numbers[2]));
+    d = std::max(d, std::abs(numbers[3]));
+  }
+  for (const double number : numbers) a = std::max(a, std::abs(number));
+  return std::max({a, b, c, d});
+}
+
+void ScaleElements(VectorType type, double factor, double divisor, std::span<char> bytes) {
+  const auto scale = [factor, divisor](double number) { return number * factor / divisor; };
+  if (type == VectorType::kFloat32) {
+    ConvertElements<float, float>(bytes.data(), bytes.size() / sizeof(float), bytes.data(), scale);
+  } else {
+    ConvertElements<double, double>(bytes.data(), bytes.size() / sizeof(double), bytes.data(), scale);
+  }
+}
+
+void RoundToInt8(std::span<const double> numbers, double factor, char* to) {
+  ConvertElements<double, int8_t, 2 * kElementBlock>(
+      reinterpret_cast<const char*>(numbers.data()), numbers.size(), to,
+      [factor](double number) { return static_cast<int>(number * factor + std::copysign(0.5, number)); });
 }
 
 bool EncodeElement(VectorType type, double number, char* to) {

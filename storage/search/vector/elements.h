@@ -3,6 +3,7 @@
 #define SKEIN_STORAGE_SEARCH_VECTOR_ELEMENTS_H_
 
 #include <cstddef>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -13,6 +14,12 @@ namespace skein::storage::search::ann {
 size_t ElementBytes(VectorType type);
 
 std::vector<double> DecodeElements(VectorType type, std::string_view bytes);
+
+double LargestMagnitude(std::span<const double> numbers);
+// Multiplies and then divides each element in place. The type must be FLOAT32 or FLOAT64.
+void ScaleElements(VectorType type, double factor, double divisor, std::span<char> bytes);
+// Writes each number times `factor`, rounded to the nearest integer, which must fit into a signed byte.
+void RoundToInt8(std::span<const double> numbers, double factor, char* to);
 
 // Writes the nearest value of a floating-point type, with ties to even. Returns false if `number` is out of range, or
 // has a fraction although the type is an integer.

@@ -28,11 +28,11 @@ std::string Metric::Prepare(std::string_view vector) const {
   if (spec_.metric != VectorMetric::kCosine) return prepared;
   prepared.resize(prepared_bytes());
   const std::vector<double> numbers = DecodeElements(spec_.type, vector);
-  double largest = 0, squares = 0;
-  for (const double number : numbers) largest = std::max(largest, std::abs(number));
+  const double largest = LargestMagnitude(numbers);
   if (largest == 0) return prepared;
   // Scaling by a power of two changes no digit, and keeps the squares in range.
   const double scale = std::ldexp(1.0, -std::clamp(std::ilogb(largest), -1000, 1000));
+  double squares = 0;
   for (const double number : numbers) squares += (number * scale) * (number * scale);
   double length = std::sqrt(squares);
   if (appends_length_) {
@@ -40,9 +40,7 @@ std::string Metric::Prepare(std::string_view vector) const {
     return prepared;
   }
   if (spec_.type == VectorType::kFloat32) length = static_cast<float>(length);  // gives the last digits of Redis
-  const size_t width = ElementBytes(spec_.type);
-  for (size_t i = 0; i < numbers.size(); ++i)
-    EncodeElement(spec_.type, numbers[i] * scale / length, &prepared[i * width]);
+  ScaleElements(spec_.type, scale, length, prepared);
   return prepared;
 }
 

@@ -9,6 +9,15 @@
 #include "storage/search/vector/elements.h"
 
 namespace skein::storage::search::ann {
+namespace {
+
+double EuclideanLength(const std::vector<double>& numbers) {
+  const Kernel product = ChooseKernels()[static_cast<size_t>(VectorType::kFloat64)].inner_product;
+  const auto* const bytes = reinterpret_cast<const char*>(numbers.data());
+  return std::sqrt(product(bytes, bytes, numbers.size()));
+}
+
+}  // namespace
 
 // A code is this header and the elements. It stands for the "rounded vector", which is the elements times `scale`.
 struct Quantizer::Header {
@@ -38,26 +47,20 @@ Quantizer::Quantizer(const VectorSpec& spec)
 size_t Quantizer::code_bytes() const { return sizeof(Header) + padded_dimension_; }
 
 std::string Quantizer::Encode(std::string_view prepared) const {
-  const std::vector<double> numbers = DecodeElements(spec_.type, prepared);
-  double largest = 0;
-  for (const double number : numbers) largest = std::max(largest, std::abs(number));
+  std::vector<double> numbers = DecodeElements(spec_.type, prepared);
+  const double largest = LargestMagnitude(numbers);
   std::string code(code_bytes(), '\0');
   Header header;
   // Outside this range, floats could overflow or underflow. The infinite error then keeps the code from being used.
   if (largest > 1e-10 && largest < 1e15) {
     header.scale = static_cast<float>(largest / 127);
-    const double inverse = 127 / largest;
-    double squares = 0, errors = 0;
-    for (size_t i = 0; i < numbers.size(); ++i) {
-      const int element = static_cast<int>(numbers[i] * inverse + std::copysign(0.5, numbers[i]));
-      const double error = numbers[i] - element * double{header.scale};
-      code[sizeof(Header) + i] = static_cast<char>(element);
-      header.squares += element * element;
-      squares += numbers[i] * numbers[i];
-      errors += error * error;
-    }
-    header.length = static_cast<float>(std::sqrt(squares));
-    header.error = static_cast<float>(std::sqrt(errors) + 1e-6 * header.length);
+    char* const elements = code.data() + sizeof(Header);
+    RoundToInt8(numbers, 127 / largest, elements);
+    header.squares = static_cast<int32_t>(kernel_(elements, elements, padded_dimension_));
+    header.length = static_cast<float>(EuclideanLength(numbers));
+    const char* element = elements;
+    for (double& number : numbers) number -= static_cast<int8_t>(*element++) * double{header.scale};
+    header.error = static_cast<float>(EuclideanLength(numbers) + 1e-6 * header.length);
   }
   std::memcpy(code.data(), &header, sizeof(header));
   return code;

@@ -13,6 +13,7 @@ import resp
 from conftest import skein_only
 from support import clusters, doctor, harness, http_port, proxies, typed_keys
 from support.admin_tool import Factory, admin, admin_json, at
+from support.browser import NEEDS_CHROMIUM, Page
 from support.standbys import KEY, SETTINGS, SLOT, UNSHARDED, await_same, role, single_nodes, site
 from support.tls_site import Site
 from support.waits import await_that
@@ -93,6 +94,34 @@ def test_the_lag_is_reported(make_node: Factory, start_link: Factory) -> None:
     admin("promote", at(standby), "--accept-data-loss")
     await_that(lambda: "skein_standby_lag_seconds" not in http_port.metrics(port), interval=0.2)
     doctor.expect_keys(standby)
+
+
+class TestConsole:
+    pytestmark = NEEDS_CHROMIUM
+
+    def test_it_shows_the_lag(self, make_node: Factory, start_link: Factory, chromium: Any) -> None:
+        (source,), (standby,) = site(make_node), site(make_node, http_port=harness.free_port())
+        start_link(source, standby)
+        page = Page(chromium, standby)
+        page.await_that(lambda: re.search(r"Read-only standby: .+ behind its source", page.text()))
+        admin("switchover", at(source), at(standby))
+        page.await_that(lambda: "Read-only standby" not in page.text())
+        assert page.complaints() == []
+
+
+def test_a_standby_keeps_its_shared_state_until_it_is_promoted(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node)
+    start_link(source, standby).stop()
+    with pytest.raises(resp.Error, match="skein-admin promote"):
+        standby.call("CONFIG", "SET", "cluster-shared-state", "no")
+    standby.terminate()
+    standby.directives["cluster_shared_state"] = "no"
+    assert standby.launch().wait() == 2 and "skein-admin promote" in standby.log_text()
+    standby.directives["cluster_shared_state"] = "yes"
+    standby.start().await_state("ok")
+    admin("promote", at(standby), "--accept-data-loss")
+    standby.call("CONFIG", "SET", "cluster-shared-state", "no")
+    assert standby.call("INCR", KEY) == 1
 
 
 def rules_in_manual() -> list[str]:

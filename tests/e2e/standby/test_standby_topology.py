@@ -1,15 +1,17 @@
 """A standby through failovers, migrations and restarts of both clusters and of the link."""
 
+import os
+import pathlib
 import signal
 
 import pytest
 
 from conftest import skein_only
-from support import clusters, proxies, retention
-from support.admin_tool import Factory
+from support import clusters, proxies, retention, typed_keys
+from support.admin_tool import Factory, admin, at
 from support.migrations import Appender, move
 from support.replicas import caught_up
-from support.standbys import KEY, SETTINGS, SLOT, await_same, fail_over, single_nodes, site, writable
+from support.standbys import KEY, SETTINGS, SLOT, UNSHARDED, await_same, fail_over, single_nodes, site, writable
 from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow]
@@ -129,3 +131,34 @@ def test_lost_history_is_copied_again(make_node: Factory, start_link: Factory) -
     source.start()
     assert "no longer has their history" in start_link(source, standby).output()
     assert standby.call("KEYS", "*") == [b"{b}3"]
+
+
+@pytest.mark.parametrize("layout, finisher", [({}, "standby"), (UNSHARDED, "promote")])
+def test_a_large_slot_is_finished_without_its_source(make_node: Factory, start_link: Factory, tmp_path: pathlib.Path,
+                                                     monkeypatch: pytest.MonkeyPatch, layout: dict[str, str],
+                                                     finisher: str) -> None:
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    source, standby = single_nodes(make_node, **layout)
+    source.call("FT.CREATE", "index", "SCHEMA", "color", "TAG")
+    source.call("SET", KEY, "old")
+    start_link(source, standby).stop()
+    source.call("CONFIG", "SET", "aof-retention-seconds", 0)
+    typed_keys.call_all(source, [["SET", "{b}%d" % index, os.urandom(100_000)] for index in range(120)])
+    expected = typed_keys.content(source)
+    retention.rewrite(source)
+    source.terminate()
+    source.start()
+    # The lack of memory stops the replacement halfway.
+    standby.call("CONFIG", "SET", "maxmemory", "5mb")
+    start_link(source, standby, until="does not fit into maxmemory").kill()
+    source.kill()
+    with standby.client() as client:
+        assert "LOADING" in proxies.error_of(client, "GET", KEY)
+        assert "still copying" in proxies.error_of(client, "FT.SEARCH", "index", "*")
+    (saved,) = tmp_path.glob("skein-standby-*")
+    assert saved.stat().st_mode & 0o077 == 0
+    standby.call("CONFIG", "SET", "maxmemory", 0)
+    if finisher == "standby":
+        start_link(source, standby, until="Finished an interrupted copy")
+    admin("promote", at(standby), "--accept-data-loss")
+    assert typed_keys.content(standby) == expected and not saved.exists()

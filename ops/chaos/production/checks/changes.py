@@ -17,6 +17,7 @@ import installation
 import launcher
 import resp
 from errors import await_true
+from fleet import Fleet
 from judge.history import Finding
 from production.admin import last_line
 from production.cluster import new_password
@@ -67,6 +68,14 @@ def stored_keys(client: resp.Client) -> Keys:
             if not isinstance(value, resp.Error):
                 found[database, key] = kind, as_mirrored(kind, value), expires
     return found
+
+
+def stored_in(fleet: Fleet) -> Keys:
+    stored: Keys = {}
+    for primary in fleet.roles():
+        with primary.client(60) as client:
+            stored |= stored_keys(client)
+    return stored
 
 
 def mirrored_keys(file: pathlib.Path) -> Keys:
@@ -149,8 +158,4 @@ class Changes(Check):
             run.wait(patience + 30)
         if run.returncode != 0:
             return [self._failure(run.returncode, BEHIND)]
-        stored: Keys = {}
-        for primary in self.stage.fleet.roles():
-            with primary.client(60) as client:
-                stored |= stored_keys(client)
-        return differences(mirrored_keys(self._file), stored)
+        return differences(mirrored_keys(self._file), stored_in(self.stage.fleet))
