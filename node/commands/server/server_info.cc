@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "node/api/command_words.h"
 #include "node/api/node.h"
 #include "node/api/peer_answers.h"

@@ -62,6 +62,7 @@ class Standby(Check):
     def _open(self, stack: contextlib.ExitStack) -> _Region:
         setup, admin, cluster = self.stage.site.setup, self.stage.site.admin, self.stage.cluster
         password = new_password()
+        admin.on(cluster.members[0], "config", "set", "aof-retention-seconds", 3600)
         admin.on(cluster.members[0], "acl", "setuser", USER, "on", ">" + password, *RULES)
         await_true(lambda: all(node.call("ACL", "GETUSER", USER) for node in cluster.members), cluster.patience,
                    "a new user does not reach every node")
@@ -75,4 +76,6 @@ class Standby(Check):
                        setup.folder / "standby.log", admin.environment("") | {"SKEIN_SOURCE_AUTH": password})
         stack.callback(link.kill)
         await_true(lambda: "caught up" in link.output(), cluster.patience, "the standby's link does not start", 0.1)
+        if self.stage.trial.seed % 2:  # The other checks must also hold without retention, which is the default.
+            admin.on(cluster.members[0], "config", "set", "aof-retention-seconds", 0)
         return _Region(node, link)
