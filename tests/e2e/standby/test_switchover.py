@@ -138,7 +138,7 @@ def test_a_former_source_saves_its_unsent_writes(make_node: Factory, start_link:
         assert list(rebuilt(lines)[0, KEY.encode()]["value"]) == [b"sent", b"unsent"]
     with pytest.raises(resp.Error, match="LOADING"):
         east.call("LLEN", KEY)
-    assert "no complete copy of 16,384 slots" in admin("promote", at(east), "--accept-data-loss", code=2)
+    assert "no complete copy of 16384 slots" in admin("promote", at(east), "--accept-data-loss", code=2)
     start_link(east, west)
     assert east.call("LRANGE", KEY, 0, -1) == [b"sent", b"new"] and not writable(east)
 
