@@ -1,7 +1,8 @@
 """ops/bench standby: the lag and traffic of a standby cluster beside a Valkey replica, and the pause of a switchover.
 
 The source is a round trip of 60 ms away from its copy, and from the link, which runs beside the standby. Both sources
-get the same writes, at half of the highest rate that Skein's source reaches alone. Values are random hexadecimal text.
+get the same writes, at several fractions of the highest rate that Skein's source reaches alone with deep pipelines.
+Values are random hexadecimal text.
 """
 
 import argparse
@@ -25,7 +26,8 @@ from benchmarks.bench_commands import CLIENT_CORE, SERVER_CORE
 from benchmarks.bench_peers import Row
 from benchmarks.private_network import FAR, NEAR
 
-ROUND_TRIP, SECONDS, PATIENCE = 0.06, 10, 300
+ROUND_TRIP, SECONDS, PATIENCE = 0.06, 4, 300
+DIVISORS = (8, 4, 2)  # of the highest rate
 BATCH, BATCHES = 500, 200
 DIRECTIVES = {"aof-retention-seconds": 3600, "cluster-shared-state": "yes", "cluster-secret": os.urandom(16).hex()}
 LOADS: dict[str, Callable[[], bytes]] = {
@@ -86,7 +88,7 @@ def changes_of(server: servers.Server) -> int:
 @contextlib.contextmanager
 def running(admin: str, command: str, source: servers.Server, copy: servers.Server) -> Iterator[subprocess.Popen]:
     words = [admin, command, "%s:%d" % (FAR, source.port), "127.0.0.1:%d" % copy.port]
-    with subprocess.Popen(["taskset", "-c", str(CLIENT_CORE), *words], stdout=subprocess.DEVNULL) as tool:
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL) as tool:
         try:
             yield tool
         finally:
@@ -116,32 +118,37 @@ def pair(binary: str, directives: Row, of_source: Row) -> Iterator[tuple[servers
         yield source, copy
 
 
-def compare(node: str, admin: str, valkey: str, load: str, seconds: float) -> dict[str, Row]:
+def compare(node: str, admin: str, valkey: str, load: str, seconds: float) -> list[Row]:
     """Runs in a network namespace."""
+    def at_each_rate(server: str) -> list[Row]:
+        return [{"load": load, "server": server, "divisor": divisor,
+                 **measure(source, copy, batches, seconds, highest / divisor)} for divisor in DIVISORS]
+
     filling, batches = ([b"".join(LOADS[load]() for _ in range(BATCH)) for _ in range(BATCHES)] for _ in range(2))
     with private_network.link(ROUND_TRIP / 2, 0, mtu=9000):
         with pair(node, DIRECTIVES, {"cluster-announce-ip": FAR}) as (source, copy):
-            rate = write(source, filling, seconds) / seconds / 2
+            highest = write(source, filling, seconds) / seconds
             with running(admin, "standby", source, copy):
-                ours = measure(source, copy, batches, seconds, rate)
-                ours["switchover_ms"] = switchover_pause(admin, source, copy)
+                rows = at_each_rate("Skein")
+                rows[-1]["switchover_ms"] = switchover_pause(admin, source, copy)
         with pair(valkey, {"cluster-enabled": "no"}, {"repl-diskless-sync-delay": 0}) as (source, copy):
-            write(source, filling, seconds, 2 * rate)
+            write(source, filling, seconds)
             copy.call("REPLICAOF", FAR, source.port)
-            return {"Skein": ours, "Valkey": measure(source, copy, batches, seconds, rate)}
+            return rows + at_each_rate("Valkey")
 
 
 def standby(options: argparse.Namespace) -> Row:
     def show(label: str, cells: list[str]) -> None:
         if not options.json:
-            terminal.say("  %-30s" % label + "".join("%15s" % cell for cell in cells))
+            terminal.say("  %-35s" % label + "".join("%15s" % cell for cell in cells))
 
     programs, rows = (servers.built_node(), bench_import.built_admin(), peers.valkey()), []
     show("60 ms round trip", list(COLUMNS.values()))
     for load in LOADS:
-        with private_network.started(compare, *programs, load, SECONDS / (5 if options.quick else 1)) as result:
-            for server, row in result().items():
-                show("%s: %s" % (server, load), [format(value, ",.0f") for value in row.values()])
-                rows.append({"load": load, "server": server, **row})
+        with private_network.started(compare, *programs, load, SECONDS / (4 if options.quick else 1)) as result:
+            for row in result():
+                show("%(server)s: %(load)s, 1/%(divisor)d" % row,
+                     [format(row[name], ",.0f") for name in COLUMNS if name in row])
+                rows.append(row)
     show("Bytes include both directions and the packet headers. Valkey has a replica in place of the standby.", [])
     return {"standby": rows}

@@ -11,7 +11,11 @@ namespace skein::admin {
 absl::Status CommittedChange::Read(const Transaction& transaction) {
   constexpr size_t kReignDigits = 16;
   const LogRecord& first = *transaction.parts.front();
-  id_ = fmt::format("{}-{}-{}", first.reign.substr(0, kReignDigits), first.log, first.header.lsn);
+  id_ = first.reign.substr(0, kReignDigits);
+  for (const uint64_t number : {uint64_t{first.log}, first.header.lsn}) {
+    const fmt::format_int digits(number);
+    (id_ += '-').append(digits.data(), digits.size());
+  }
   time_ = first.header.time;
   parsed_.words.clear();
   parsed_.effects.clear();
@@ -48,10 +52,13 @@ absl::Status CommittedChange::Read(const Transaction& transaction) {
 
 Operation CommittedChange::OperationAt(size_t index) const {
   const storage::ParsedEffect& effect = parsed_.effects[index];
-  return {effect.row, effect.db, effect.key.bytes, parsed_.WordsOf(effect), effect.event};
+  return {effect.row, effect.db, effect.key.bytes, parsed_.WordsOf(effect), effect.event, effect.key.slot};
 }
 
 void CommittedChange::AddOnKeys(const Operation& operation, const Slots& followed) {
+  const storage::EffectShape& shape = operation.row->shape;
+  if (shape.has_key() && shape.others == storage::KeyAccess::kNone && followed[operation.slot])
+    return operations_.push_back(operation);
   const storage::EffectKeys keys = operation.Keys();
   const auto is_followed = [&](const storage::EffectKey& key) { return followed[storage::KeySlot(key.db, key.name)]; };
   if (std::ranges::all_of(keys, is_followed)) return operations_.push_back(operation);
@@ -59,7 +66,8 @@ void CommittedChange::AddOnKeys(const Operation& operation, const Slots& followe
   for (const storage::EffectKey& key : keys) {
     if (!key.written() || !is_followed(key)) continue;
     const bool moved_away = operation.row->shape.action == storage::EffectAction::kTransfer && &key == &keys.front();
-    operations_.push_back({&del, key.db, key.name, {}, moved_away ? del.event : kChangedEvent});
+    operations_.push_back(
+        {&del, key.db, key.name, {}, moved_away ? del.event : kChangedEvent, storage::KeySlot(key.db, key.name)});
   }
 }
 

@@ -25,7 +25,8 @@ struct Operation {
   std::string_view key;
   storage::LoggedEffect::Words words;  // the arguments after the key
   std::string_view event;
-  const Slots* slots = nullptr;  // those to which an effect on whole databases applies
+  uint16_t slot = storage::kNoSlot;  // of the key
+  const Slots* slots = nullptr;      // those to which an effect on whole databases applies
 
   bool unknown() const { return event == kChangedEvent; }
   storage::EffectKeys Keys() const { return row->shape.Keys(db, key, words); }

@@ -34,6 +34,10 @@ uint64_t LoggedSizeOf(std::string_view body) {
 
 absl::StatusOr<SpooledBytes> CopyOfLog(LogSpool& log, storage::Lsn lsn, uint64_t size) {
   if (size > log.end() - lsn) return absl::DataLossError(fmt::format("the record near LSN {} is incomplete", lsn));
+  if (size != 0) {
+    ASSIGN_OR_RETURN(const std::string_view start, log.Read(lsn, size));
+    if (start.size() == size) return SpooledBytes(std::string(start));
+  }
   SpooledBytes copy = SpooledBytes::Expecting(size);
   for (const storage::Lsn end = lsn + size; lsn < end;) {
     ASSIGN_OR_RETURN(const std::string_view piece, log.Read(lsn, end - lsn));
@@ -41,6 +45,13 @@ absl::StatusOr<SpooledBytes> CopyOfLog(LogSpool& log, storage::Lsn lsn, uint64_t
     lsn += piece.size();
   }
   return copy;
+}
+
+absl::StatusOr<storage::RecordHeader> HeaderInLog(LogSpool& log, storage::Lsn lsn) {
+  ASSIGN_OR_RETURN(const std::string_view start, log.Read(lsn, storage::kRecordHeaderSize));
+  if (start.size() == storage::kRecordHeaderSize) return storage::DecodeRecordHeaderUnsummed(start);
+  ASSIGN_OR_RETURN(const SpooledBytes whole, CopyOfLog(log, lsn, storage::kRecordHeaderSize));
+  return storage::DecodeRecordHeaderUnsummed(whole.view());
 }
 
 }  // namespace
@@ -88,8 +99,7 @@ absl::StatusOr<LogRecord> ShardLogs::Load(uint32_t log) {
   LogRecord record;
   record.log = log;
   record.reign = logs_[log].reign;
-  ASSIGN_OR_RETURN(const SpooledBytes header, CopyOfLog(bytes, offset, storage::kRecordHeaderSize));
-  ASSIGN_OR_RETURN(record.header, storage::DecodeRecordHeaderUnsummed(header.view()));
+  ASSIGN_OR_RETURN(record.header, HeaderInLog(bytes, offset));
   if (logs_[log].selected ? record.header.lsn < lsn(log) : record.header.lsn != lsn(log)) {
     return absl::DataLossError(fmt::format("no record starts at LSN {}", lsn(log)));
   }

@@ -13,7 +13,7 @@
 namespace skein::admin {
 
 void SlotLayout::ForEachHolder(const Operation& operation, absl::FunctionRef<void(uint16_t)> visit) const {
-  if (operation.row->shape.has_key()) return visit(HolderOf(operation.db, operation.key));
+  if (operation.row->shape.has_key()) return visit(sharded_ ? operation.slot : 0);
   if (operation.slots == nullptr) return;
   const Slots holders = Holders(*operation.slots);
   for (uint16_t slot = 0; slot < kSlots; ++slot) {

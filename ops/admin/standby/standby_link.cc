@@ -144,16 +144,22 @@ absl::Status StandbyLink::Confirm() {
 }
 
 absl::Status StandbyLink::OnChange(const CommittedChange& change) {
+  const uint64_t position = PositionAfter(change);
+  const auto queue = [&](uint16_t slot, std::string_view bytes) {
+    if (followed_[slot] && !resume_.Skips(slot, position))
+      sender_.queues().Add(slot, position, bytes, /*partial=*/false, queued_);
+  };
+  if (change.operations().size() == 1) {
+    std::string effect;
+    AppendAsEffect(change.operations().front(), &effect);
+    layout_.ForEachHolder(change.operations().front(), [&](uint16_t slot) { queue(slot, effect); });
+    return absl::OkStatus();
+  }
   std::map<uint16_t, std::string> effects;
   for (const Operation& operation : change.operations()) {
-    layout_.ForEachHolder(operation, [&](uint16_t slot) {
-      if (followed_[slot]) AppendAsEffect(operation, &effects[slot]);
-    });
+    layout_.ForEachHolder(operation, [&](uint16_t slot) { AppendAsEffect(operation, &effects[slot]); });
   }
-  const uint64_t position = PositionAfter(change);
-  for (const auto& [slot, bytes] : effects) {
-    if (!resume_.Skips(slot, position)) sender_.queues().Add(slot, position, bytes, /*partial=*/false, queued_);
-  }
+  for (const auto& [slot, bytes] : effects) queue(slot, bytes);
   return absl::OkStatus();
 }
 
