@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "glog/logging.h"
+#include "node/catalog/standby_state.h"
 #include "node/config/text.h"
 #include "storage/log/record.h"
 
@@ -18,6 +19,13 @@ struct CatalogRecordHeader {
 // The records after the first may take this much, or as much as the first.
 constexpr uint64_t kLeastAppendedBytes = uint64_t{1} << 20;
 constexpr uint64_t kMaxCatalogFileBytes = 4 * bus::catalog::kMaxStateBytes;
+
+// Releases that would accept writes in a standby cluster refuse a file that begins like this.
+constexpr std::string_view kStandbyCatalogMagic = "SKEIN-SHARED-2\n";
+
+std::string_view CatalogMagicFor(const bus::catalog::Saved& saved) {
+  return StandbyRole::In(saved.state.entries).gate().read_only() ? kStandbyCatalogMagic : kCatalogMagic;
+}
 
 uint32_t ChecksumOfSize(uint32_t size) {
   return storage::Crc32c({reinterpret_cast<const char*>(&size), sizeof size}, /*crc=*/1);
@@ -44,7 +52,8 @@ std::string EncodeCatalogRecord(std::string_view payload) {
 }
 
 absl::StatusOr<bus::catalog::Saved> DecodeCatalogFile(std::string_view bytes) {
-  if (!bytes.starts_with(kCatalogMagic)) return absl::DataLossError("its format is unknown");
+  if (!bytes.starts_with(kCatalogMagic) && !bytes.starts_with(kStandbyCatalogMagic))
+    return absl::DataLossError("its format is unknown");
   size_t at = kCatalogMagic.size();
   bus::catalog::Saved saved;
   while (const std::optional<std::string_view> payload = IntactPayload(bytes.substr(at))) {
@@ -103,7 +112,7 @@ void CatalogFile::MarkOff() {
 }
 
 absl::Status CatalogFile::Write(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) {
-  if (added == nullptr || file_ == nullptr ||
+  if (added == nullptr || file_ == nullptr || magic_ != CatalogMagicFor(saved) ||
       size_ - rewritten_size_ > std::max(rewritten_size_, kLeastAppendedBytes)) {
     return Rewrite(saved);
   }
@@ -117,7 +126,8 @@ absl::Status CatalogFile::Write(const bus::catalog::Saved& saved, const proto::C
 
 absl::Status CatalogFile::Rewrite(const bus::catalog::Saved& saved) {
   file_.reset();
-  const std::string bytes = Cat(kCatalogMagic, EncodeCatalogRecord(saved.Whole().SerializeAsString()));
+  magic_ = CatalogMagicFor(saved);
+  const std::string bytes = Cat(magic_, EncodeCatalogRecord(saved.Whole().SerializeAsString()));
   if (absl::Status status = fs_->ReplaceFile(path_, bytes); !status.ok()) return status;
   size_ = rewritten_size_ = bytes.size();
   absl::StatusOr<std::unique_ptr<storage::File>> file = fs_->Open(path_, storage::FileSystem::Mode::kWrite);

@@ -51,6 +51,7 @@ class CatalogFile {
   storage::FileSystem* const fs_;
   const std::string path_;
   std::unique_ptr<storage::File> file_;  // null: the next save rewrites it
+  std::string_view magic_;               // with which the file begins
   uint64_t size_ = 0, rewritten_size_ = 0;
 };
 

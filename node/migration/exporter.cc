@@ -93,6 +93,8 @@ absl::Status Exporter::BeginScans(uint8_t level) {
     if (parts.home->gate().guard.catching_up || host.loading())
       return absl::UnavailableError("this node's data is not complete yet");
     const uint64_t limit = parts.loop->config().output_replica.hard;
+    if (host.state().gate.standby.read_only() && level < storage::kWholeDatabaseLevel)
+      return absl::FailedPreconditionError("upgrade the target first: its release cannot be part of a standby cluster");
     host.shard()->migration().set_export(
         std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit, target->databases, level));
     for (const std::string& note : host.shard()->standby_positions().Describe(*slots_))

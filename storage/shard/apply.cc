@@ -161,6 +161,7 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
   for (const RecordRef& record : records) {
     if (status = ParseEffects(context_.options(), record.db, record.body, &parsed, &notes); !status.ok()) break;
     for (const std::string_view note : notes) standby_positions_.Apply(note);
+    if (!notes.empty()) effect_log().NoteLevel(kWholeDatabaseLevel);
     notes.clear();
     ends.push_back(effects.size());
   }

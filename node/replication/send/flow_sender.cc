@@ -126,6 +126,8 @@ void FlowSender::Start() {
   }
   if (const uint8_t needed = host_->needed_level(); needed > LevelOf(flow_version()))
     return Refuse(ReplicaTooOld(needed));
+  if (loop_->home().gate().standby.read_only() && LevelOf(flow_version()) < storage::kWholeDatabaseLevel)
+    return Refuse("ERR LOGSYNC: upgrade this replica first: its release cannot be part of a standby cluster");
   if (flow_.request.term != 0) {
     const bus::Topology* const topology = loop_->home().topology();
     if (topology == nullptr || !topology->quorum.leading || topology->quorum.term != flow_.request.term)

@@ -23,6 +23,7 @@ constexpr ServerErrorRow kServerErrors[] = {
     {"MOVED", ServerError::kTemporary},
     {"NOMASTERLINK", ServerError::kTemporary},
     {"NOREPLICAS", ServerError::kTemporary},
+    {"READONLY You can't write against a standby", ServerError::kRejected},
     {"READONLY", ServerError::kTemporary},
     {"TRYAGAIN", ServerError::kTemporary},
     {"UNBLOCKED", ServerError::kTemporary},

@@ -98,7 +98,7 @@ absl::Status ShardSource::Close(const absl::Status& outcome) {
   checkpoint_.clear();
   next_attempt_ = Clock::now() + kPause;
   if (absl::IsOutOfRange(outcome)) {
-    Warn(Message(outcome) + "; continuing at the end of its log");
+    Warn(Message(outcome) + "; its slots must be resynchronized");
     context_.reader.Remove(id_);
     history_lost_ = true;
     return absl::OkStatus();

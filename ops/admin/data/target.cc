@@ -105,6 +105,10 @@ absl::StatusOr<Target> Target::Open(std::string_view operand, const Arguments& a
         fmt::format("the target's primary {} is not a Skein node; check the order of the operands",
                     primaries.all()[0].address.Text()));
   }
+  for (const Reply& info : primaries.CallAll({"CLUSTER", "INFO"}).value_or(std::vector<Reply>())) {
+    if (InfoField(info.text, "cluster_standby_role") == "standby")
+      return absl::FailedPreconditionError("the target is a standby, which refuses writes; name its source instead");
+  }
   // If CONFIG is disabled or denied, the default is assumed.
   constexpr uint64_t kDefaultLimit = uint64_t{512} << 20;
   uint64_t max_payload = UINT64_MAX;

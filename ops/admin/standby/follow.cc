@@ -1,4 +1,5 @@
 // skein-admin standby.
+#include <algorithm>
 #include <atomic>
 #include <filesystem>
 #include <vector>
@@ -37,8 +38,33 @@ class TlsFileWatch {
   std::vector<std::filesystem::file_time_type> times_;
 };
 
+absl::StatusOr<Reply> ReadDefinitionsOf(Site& site) {
+  ASSIGN_OR_RETURN(const Address primary, site.FirstPrimary());
+  return site.cluster().Call(primary, {"STANDBY", "DEFINITIONS"});
+}
+
+absl::Status CheckLosesNoDefinition(Site& source, Site& target) {
+  ASSIGN_OR_RETURN(const Reply wanted, ReadDefinitionsOf(source));
+  ASSIGN_OR_RETURN(const Reply present, ReadDefinitionsOf(target));
+  for (size_t kind = 0; kind < present.elements.size(); ++kind) {
+    for (const Reply& definition : present.At(kind).elements) {
+      if (std::ranges::count(wanted.At(kind).elements, definition.text, &Reply::text) != 0) continue;
+      return absl::FailedPreconditionError(fmt::format(
+          "{} has function libraries or search indexes that {} lacks. Check the order of the addresses, or delete them",
+          target.name(), source.name()));
+    }
+  }
+  return absl::OkStatus();
+}
+
+// A standby can be behind or incomplete, and a cluster that followed it would not know that.
+absl::Status CheckIsNoStandby(const Site& source) {
+  if (source.role().name != kStandbyRole) return absl::OkStatus();
+  return absl::UnavailableError(source.name() + " is itself a standby, and cannot be followed until it accepts writes");
+}
+
 // For two clusters of which neither follows the other.
-absl::Status CheckNewStandby(const Site& source, const Site& target) {
+absl::Status CheckNewStandby(Site& source, Site& target) {
   for (const auto& [site, other] : {std::pair(&target, &source), std::pair(&source, &target)}) {
     const ClusterRole& role = site->role();
     if (role.YieldsTo(other->role())) {
@@ -46,8 +72,9 @@ absl::Status CheckNewStandby(const Site& source, const Site& target) {
     }
     if (!role.writable()) {
       return absl::FailedPreconditionError(
-          fmt::format("{} is a standby of the cluster {}, but {} is another cluster, {}", site->name(), role.peer,
-                      other->name(), other->role().cluster));
+          fmt::format("{} is a standby of the cluster {}, but {} is another cluster, {}. A standby can be linked only "
+                      "with its own source",
+                      site->name(), role.peer, other->name(), other->role().cluster));
     }
   }
   if (source.role().peer == target.role().cluster || target.role().peer == source.role().cluster) {
@@ -61,7 +88,8 @@ absl::Status CheckNewStandby(const Site& source, const Site& target) {
     return absl::FailedPreconditionError(
         target.name() + " has keys or has been promoted. Check the order of the addresses, or use rejoin --force");
   }
-  return CheckCanFollow(source, target);
+  RETURN_IF_ERROR(CheckCanFollow(source, target));
+  return CheckLosesNoDefinition(source, target);
 }
 
 absl::Status FollowSource(Site& source, Site& standby, const TlsFileWatch& files, const Arguments& arguments,
@@ -74,9 +102,10 @@ absl::Status FollowSource(Site& source, Site& standby, const TlsFileWatch& files
   Patience patience(kEndlessRetries, &output);
   std::atomic<Clock::time_point> complete = Clock::time_point();
   std::atomic<bool> has_definitions = false;
-  const auto copy_definitions = [&, asked = Clock::now()]() mutable {
+  const auto copy_definitions = [&, asked = Clock::now()]() mutable -> absl::Status {
     if (files.Changed()) return absl::UnavailableError("the TLS files have changed");
     absl::Status status = from.Refresh();
+    if (status.ok() && from.Survey().ok()) RETURN_IF_ERROR(CheckIsNoStandby(from));
     status.Update(to.Refresh());
     // They wait for the keys, so that a source that has lost its data does not take the indexes with it.
     if (status.ok() && complete.load() > asked) {
@@ -122,6 +151,10 @@ absl::Status AttemptStandby(SitePair& pair, const TlsFileWatch& files, const Arg
   if (arguments.dry_run()) {
     output.Say(fmt::format("Would keep {} as a standby of {}.", standby.name(), source.name()));
     return absl::OkStatus();
+  }
+  if (absl::Status chained = CheckIsNoStandby(source); !chained.ok()) {
+    LinkReporter::ReportEnd(standby, Message(chained));
+    return chained;
   }
   if (is_new) RETURN_IF_ERROR(standby.SetRole(standby.role().Join(kStandbyRole, source.role())));
   return FollowSource(source, standby, files, arguments, output);

@@ -94,10 +94,11 @@ absl::StatusOr<ResumePoint> FindPromotionPoint(Site& source, Site& former, bool 
   const bool was_promoted_later = !other_note.empty() && former.role().generation >= source.role().generation;
   if (point && source.role().peer == former.role().cluster && !was_promoted_later) return *std::move(point);
   if (force) return ResumePoint::Of(storage::StandbyPositions(), SlotLayout(former.sharded()));
-  return absl::FailedPreconditionError(fmt::format(
-      "{0} was not promoted in place of {1}. Name the promoted cluster first, or add --force to replace the "
-      "data of {1} anyway",
-      source.name(), former.name()));
+  return absl::FailedPreconditionError(
+      fmt::format("{0} was not promoted in place of {1}, or has switched over since. Name the promoted cluster first, "
+                  "or add --force to replace the "
+                  "data of {1} anyway",
+                  source.name(), former.name()));
 }
 
 absl::Status UnsentFileError(const std::string& path) {

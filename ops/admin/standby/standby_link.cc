@@ -48,6 +48,7 @@ StandbyLink::StandbyLink(Site* source, Site* standby, const Options& options, Ou
 
 absl::Status StandbyLink::Start() {
   RETURN_IF_ERROR(reporter_.Start(options_.displace));
+  RETURN_IF_ERROR(CheckEarlierRefusal());
   RETURN_IF_ERROR(sender_.Start());
   // The positions are read before the feeds open, so a reader that has caught up has passed all that still exist.
   ASSIGN_OR_RETURN(const storage::StandbyPositions positions, ReadPositions(standby_));
@@ -164,6 +165,8 @@ absl::Status StandbyLink::OnChange(const CommittedChange& change) {
 }
 
 absl::Status StandbyLink::OnResync(const Slots& slots, ResyncReason why) {
+  // A lost history may also concern the slots that are migrating.
+  migrating_ = why == ResyncReason::kKeyByKey ? migrating_ | slots : Slots();
   CopyAgain(layout_.Holders(slots), why == ResyncReason::kKeyByKey ? "the source is migrating them key by key"
                                                                    : "the source no longer has their history");
   return absl::OkStatus();
@@ -187,16 +190,30 @@ absl::Status StandbyLink::OnKey(const storage::RdbItem& item) {
 }
 
 absl::Status StandbyLink::CheckSourceHasData(const Slots& holders) {
-  if (copy_is_related_ || resume_.checkpoint.reigns.empty() || options_.accept_emptied_source) return absl::OkStatus();
+  // With a known log, so few keys may simply have been deleted, or have been the last writes before a failover.
+  constexpr uint64_t kToleratedLoss = 32;
+  if (resume_.checkpoint.reigns.empty() || options_.accept_emptied_source) return absl::OkStatus();
+  if ((holders & ~migrating_).none()) return absl::OkStatus();
   RETURN_IF_ERROR(standby_.Refresh());
   ASSIGN_OR_RETURN(const storage::StandbyPositions positions, ReadPositions(standby_));
   uint64_t held = 0;
   for (uint16_t slot = 0; slot < kSlots; ++slot) held += holders[slot] ? positions.at(slot).keys : 0;
-  if (2 * copy_->keys() >= held) return absl::OkStatus();
-  return absl::DataLossError(fmt::format(
-      "a shard of {} seems to have lost its data: it has a new log and {} where the standby has {}. Promote the "
-      "standby, or follow the source anyway with --accept-emptied-source",
-      source_.name(), Count(copy_->keys(), "key"), held));
+  if (2 * copy_->keys() >= held || (copy_is_related_ && held - copy_->keys() <= kToleratedLoss))
+    return absl::OkStatus();
+  const std::string refusal = fmt::format(
+      "a shard of {} seems to have lost its data: its log has a gap, and it had {} where the standby has {}. Promote "
+      "the standby, or follow the source anyway with skein-admin standby --accept-emptied-source",
+      source_.name(), Count(copy_->keys(), "key"), held);
+  // The standby remembers this, because new keys in the source would otherwise satisfy a restarted link.
+  RETURN_IF_ERROR(standby_.SetRole(standby_.role().Become(kStandbyRole), refusal));
+  return absl::DataLossError(refusal);
+}
+
+absl::Status StandbyLink::CheckEarlierRefusal() {
+  ASSIGN_OR_RETURN(const std::string refusal, standby_.ReadNote());
+  if (refusal.empty()) return absl::OkStatus();
+  if (!options_.accept_emptied_source) return absl::DataLossError(refusal);
+  return standby_.SetRole(standby_.role().Become(kStandbyRole));
 }
 
 absl::Status StandbyLink::AwaitRoom(size_t bytes) {
@@ -240,6 +257,7 @@ absl::Status StandbyLink::OnSynced(const Slots& slots) {
   output_.Say(fmt::format("Copied {} in {}.", Count(copy_->keys(), "key"), Count(slots.count(), "slot")));
   copy_.reset();
   followed_ |= holders;
+  migrating_ &= ~holders;
   resume_.Forget(holders);
   next_checkpoint_ = {};
   return absl::OkStatus();

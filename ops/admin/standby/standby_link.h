@@ -61,6 +61,7 @@ class StandbyLink final : private ChangeListener {
   absl::Status ReplaceSlot(uint16_t slot);
   void CopyAgain(const Slots& holders, std::string_view why);
   absl::Status CheckSourceHasData(const Slots& holders);
+  absl::Status CheckEarlierRefusal();
 
   Site &source_, &standby_;
   const Options options_;
@@ -70,6 +71,7 @@ class StandbyLink final : private ChangeListener {
   StepSender sender_;
   ResumePoint resume_;  // Its checkpoint is the last one that was sent.
   Slots followed_;      // the holders whose changes are applied
+  Slots migrating_;     // These wait for a copy only because of a key-by-key migration.
   std::unique_ptr<LiveReader> reader_;
   std::optional<CopySorter> copy_;
   bool copy_is_related_ = false;  // The snapshot's log shares a reign with those that were followed.

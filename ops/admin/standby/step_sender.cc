@@ -90,6 +90,8 @@ absl::Status StepSender::Connect(const Address& address, Primary& primary) {
 
 absl::Status StepSender::Send(const Address& address, Primary& primary) {
   constexpr size_t kRoundBytes = size_t{8} << 20;
+  // Even a block that grows in compression must fit the lowest proto-max-bulk-len.
+  constexpr size_t kBlockBytes = storage::kMaxLz4BlockBytes - storage::kMaxLz4BlockBytes / 64;
   const Slots ready = primary.slots & queues_.waiting() & ~in_flight_;
   if (ready.none()) return absl::OkStatus();
   // After a failure, one batch tests the node.
@@ -100,8 +102,8 @@ absl::Status StepSender::Send(const Address& address, Primary& primary) {
   for (StepBatch& batch : queues_.Batches(ready, limit)) {
     const std::string bytes = std::move(batch.bytes);
     std::vector<std::string> words = {"STANDBY", "APPLY", generation_};
-    for (size_t at = 0; at < bytes.size(); at += storage::kMaxLz4BlockBytes) {
-      words.push_back(storage::CompressLz4Block(std::string_view(bytes).substr(at, storage::kMaxLz4BlockBytes)));
+    for (size_t at = 0; at < bytes.size(); at += kBlockBytes) {
+      words.push_back(storage::CompressLz4Block(std::string_view(bytes).substr(at, kBlockBytes)));
     }
     primary.connection->Queue({words.begin(), words.end()});
     RETURN_IF_ERROR(primary.connection->Flush());

@@ -77,6 +77,14 @@ def test_large_values_and_module_types_follow(make_node: Factory, start_link: Fa
 
 
 @pytest.mark.slow
+def test_a_write_may_exceed_the_bulk_limit(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node, proto_max_bulk_len="1mb")
+    start_link(source, standby)
+    source.call("RPUSH", KEY, *(os.urandom(100_000) for _ in range(30)))
+    await_that(lambda: standby.call("LLEN", KEY) == 30)
+
+
+@pytest.mark.slow
 def test_no_kind_of_write_is_accepted(make_node: Factory, start_link: Factory) -> None:
     (source,), (standby, other) = site(make_node), site(make_node, "PP")
     source.call("SET", KEY, "kept")

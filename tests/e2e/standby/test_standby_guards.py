@@ -54,11 +54,61 @@ def test_an_emptied_source_is_not_followed(make_node: Factory, start_link: Facto
     source.start()
     link.await_failure("seems to have lost its data")
     doctor.await_findings(standby, "standby-stopped", saying="lost its data")
+    doctor.write_keys(source, prefix="refilled")
     start_link(source, standby, until="").await_failure("seems to have lost its data")
     assert standby.call("DBSIZE") == doctor.KEYS
     assert "may be lost" in admin("promote", at(standby), "--dry-run")
-    start_link(source, standby, "--accept-emptied-source")
-    assert standby.call("DBSIZE") == 0
+    start_link(source, standby, "--accept-emptied-source").stop()
+    await_same([source], [standby])
+    start_link(source, standby)
+
+
+def test_a_source_with_an_old_directory_is_not_followed(make_node: Factory, start_link: Factory,
+                                                        tmp_path: pathlib.Path) -> None:
+    source, standby = single_nodes(make_node)
+    source.call("SET", KEY, 1)
+    link = start_link(source, standby)
+    shutil.copytree(source.folder / "appendonlydir", tmp_path / "old")
+    typed_keys.call_all(source, [["SET", index, 1] for index in range(1000)])
+    await_same([source], [standby])
+    source.kill()
+    shutil.rmtree(source.folder / "appendonlydir")
+    shutil.copytree(tmp_path / "old", source.folder / "appendonlydir")
+    source.start()
+    link.await_failure("seems to have lost its data")
+    assert standby.call("DBSIZE") == 1001
+
+
+def test_a_second_standby_waits_during_a_drill(make_node: Factory, start_link: Factory) -> None:
+    source, first, second = single_nodes(make_node) + site(make_node)
+    start_link(source, first)
+    start_link(first, second, until="").await_failure("only with its own source")
+    link = start_link(source, second)
+    admin("switchover", at(source), at(first))
+    doctor.await_findings(second, "standby-stopped", saying="itself a standby")
+    assert second.cluster_info()["cluster_standby_following"] == "0"
+    first.call("RPUSH", KEY, 1)
+    admin("switchover", at(first), at(source))
+    await_same([source], [second])
+    doctor.await_findings(second, "standby-stopped", 0)
+    assert "again" not in link.output()
+
+
+def test_swapped_addresses_delete_no_index(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node)
+    source.call("FT.CREATE", "index", "SCHEMA", "color", "TAG")
+    assert "order of the addresses" in admin("standby", at(standby), at(source), "--dry-run", code=2)
+    start_link(source, standby)
+    assert standby.call("FT._LIST") == [b"index"]
+
+
+def test_a_restore_into_a_standby_is_refused(make_node: Factory, start_link: Factory, tmp_path: pathlib.Path) -> None:
+    source, standby = single_nodes(make_node)
+    source.call("SET", KEY, 1)
+    start_link(source, standby)
+    admin("backup", at(source), tmp_path / "backup")
+    said = admin("restore", tmp_path / "backup", at(standby), "--replace", "--retry-for", 1, code=2)
+    assert "is a standby" in said and "--replace" not in said
 
 
 @doctor.remedy("standby-stopped")
