@@ -182,7 +182,7 @@ absl::Status RunStandby(const Arguments& arguments, Output& output) {
         output.Warn(Message(renewed.status()) + "; keeping the previous ones");
       }
     }
-    const absl::Status status = OutlastingFaults(AttemptStandby(pair, files, arguments, output));
+    absl::Status status = OutlastingFaults(AttemptStandby(pair, files, arguments, output));
     if (Interrupted()) break;
     if (!absl::IsUnavailable(status)) {
       if (Site* const standby = pair.standby()) LinkReporter::ReportEnd(*standby, Message(status));

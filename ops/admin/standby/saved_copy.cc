@@ -122,7 +122,7 @@ absl::Status FinishSavedCopies(Site& standby, Output& output) {
   for (uint16_t slot = 0; slot < kSlots; ++slot) {
     const storage::SlotPosition position = positions.at(slot);
     if (!position.partial) continue;
-    const absl::Status status = SavedCopy(id, position.id).Read(position.id, [&](const storage::StandbyStep& step) {
+    absl::Status status = SavedCopy(id, position.id).Read(position.id, [&](const storage::StandbyStep& step) {
       sender.queues().Add(slot, step.to, step.effects, step.partial, {});
       return DeliverQueuedSteps(sender, turn);
     });

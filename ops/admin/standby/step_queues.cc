@@ -50,7 +50,8 @@ std::vector<StepBatch> StepQueues::Batches(const Slots& slots, size_t limit) {
 }
 
 bool StepQueues::Confirm(uint16_t slot, uint64_t position) {
-  auto& [confirmed, steps] = queues_[slot];
+  uint64_t& confirmed = queues_[slot].confirmed;
+  std::list<Step>& steps = queues_[slot].steps;
   if (position != confirmed && std::ranges::find(steps, position, &Step::to) == steps.end()) return false;
   for (; confirmed != position; steps.pop_front()) {
     confirmed = steps.front().to;
