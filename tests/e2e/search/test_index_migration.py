@@ -1,6 +1,7 @@
 """What slot migrations do to the search indexes of their source and target."""
 
 import random
+import signal
 
 import pytest
 
@@ -58,13 +59,13 @@ def test_every_way_of_moving_keys_reaches_the_indexes(make_node: Factory) -> Non
     expect(0, 30)
     target.call("CLUSTER", "FLUSHSLOT", 1)
     expect(0, 10)
-    # A paused replica keeps the job from its cutover.
+    # A frozen replica keeps the job from its cutover.
     put(source, 3, 5)
-    nodes[3].call("CLIENT", "PAUSE", 600000, "WRITE")
+    nodes[3].freeze()
     migrations.begin(source, target, 3, 3)
     await_figures([target], "documents", 15)
     source.call("CLUSTER", "CANCELSLOTMIGRATIONS")
-    nodes[3].call("CLIENT", "UNPAUSE")
+    nodes[3].process.send_signal(signal.SIGCONT)
     expect(5, 10)
 
 
