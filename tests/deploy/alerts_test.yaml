@@ -155,6 +155,7 @@ tests:
     alert_rule_test:
       - {eval_time: 4m, alertname: SkeinBackupTooOld}
       - {eval_time: 4m, alertname: SkeinArchiveBehind}
+      - {eval_time: 1m, alertname: SkeinStandbyBehind}
       - {eval_time: 4m, alertname: SkeinDiskSpaceLow}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing",alertname=~"Skein(Backup|Archive|Standby|Disk|Doctor).*"})

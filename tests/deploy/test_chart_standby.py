@@ -11,7 +11,8 @@ from kubernetes.namespace import Namespace
 from kubernetes.release import Release
 from release_tasks import use_certificate
 
-BOTH = ("replicasPerPrimary=0", "sharedState=true", "standby.enabled=true", "tls.enabled=true", "tls.secretName=kv-tls")
+BOTH = ("replicasPerPrimary=0", "writeCommit=disk", "sharedState=true", "standby.enabled=true", "tls.enabled=true",
+        "tls.secretName=kv-tls")
 
 
 def test_the_link_follows_and_reverses(make_namespace: Callable[[], Namespace], tmp_path: pathlib.Path) -> None:
