@@ -19,7 +19,7 @@ def test_L46_every_page_is_tested():
     for name in runbooks.names():
         assert "[%s](%s.md)" % (name, name) in index, name
         assert 'runbooks.Page("%s")' % name in here, name
-        assert runbooks.Page(name).messages() or name in ("back-to-redis", "restore-point-in-time"), name
+        assert runbooks.Page(name).messages() or name in ("back-to-redis", "lost-region", "restore-point-in-time"), name
     for name in re.findall(r"\]\(([\w-]+)\.md\)", index):
         assert (runbooks.FOLDER / (name + ".md")).is_file(), name
 
@@ -98,7 +98,8 @@ def test_L46_pages_quote_the_messages_that_name_them():
     """Every statement in the source that names a page: the page is there, and its message blocks hold the words."""
     known = re.findall(r'(?m)^    "([a-z-]+)",', (harness.ROOT / "storage" / "base" / "runbook.h").read_text(encoding="utf-8"))
     named_by_the_bus = ["backfill-paused", "second-cluster", "stopped-shard", "wiped-bootstrap-node"]
-    assert sorted(known + named_by_the_bus) == runbooks.names()
+    named_by_the_manual = ["lost-region"]
+    assert sorted(known + named_by_the_bus + named_by_the_manual) == runbooks.names()
     named = set()
     for path, text in sources():
         for words in literals(text):
