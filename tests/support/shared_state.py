@@ -20,3 +20,5 @@ def await_status(nodes: Sequence[harness.Node], **wanted: Any) -> None:
     expected = {name: str(value) for name, value in wanted.items()}
     await_that(lambda: all(expected.items() <= status(node).items() for node in nodes),
                lambda: [status(node) for node in nodes])
+    if expected.get("state") == "off":  # STATUS reports the directive before the node has set its copy aside.
+        await_that(lambda: not any((node.folder / "nodes.conf.shared").exists() for node in nodes))

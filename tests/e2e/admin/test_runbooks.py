@@ -68,7 +68,7 @@ WITHOUT_PAGE = {
     # Parts of a message: what calls them adds the page.
     "a key of database ", "a key of another shard than ", "the file is incomplete", "its checksum does not match",
     "written by a newer version", 'not a name: "', "the data is in database ", "; choose a folder without a data set",
-    "a function library outside storage shard 0",
+    "a function library or search index outside storage shard 0",
 }
 
 

@@ -153,7 +153,7 @@ def test_a_node_that_has_left_joins_as_a_new_one(make_node: MakeNode, reset: str
 def test_a_node_that_does_not_take_the_state_is_not_ready_and_forwards_nothing(make_node: MakeNode) -> None:
     owner, entry = form(make_node, "PS")
     entry.call("CONFIG", "SET", "cluster-shared-state", "no")
-    await_that((entry.folder / "nodes.conf.shared.old").exists)  # STATUS reports "off" before that.
+    await_status([entry], state="off")
     entry.call("CONFIG", "SET", "cluster-shared-state", "yes")
     await_status([entry], state="blocked")
     assert reply_to(entry.directives["proxy_port"], "GET", "key").startswith("LOADING")
