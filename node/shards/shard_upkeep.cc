@@ -25,9 +25,10 @@ void DropStandbyPositions(ShardHost& host, int64_t now_ms) {
 
 void ShardUpkeep::Tick() {
   // Once a second, so that a log tells how long it was silent.
-  const bool timed =
+  const bool due =
       !loop_->draining() && !home_->frozen() && !loop_->paused() && loop_->now_mono_ms() - timed_ms_ >= 1000;
-  if (timed) timed_ms_ = loop_->now_mono_ms();
+  if (due) timed_ms_ = loop_->now_mono_ms();
+  const bool timed = due && home_->routing().is_primary() && !HasSuccessorInShard(home_->topology());
   for (ShardHost* host : home_->hosts()) {
     const ShardGuard guard(locks_, host);
     if (!guard) continue;

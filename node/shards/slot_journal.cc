@@ -9,14 +9,6 @@
 namespace skein::node {
 namespace {
 
-// A failover moves no slot out of the shard. The former primary is about to replicate its successor's log.
-bool HasSuccessorInShard(const bus::Topology* topology) {
-  if (topology == nullptr || topology->me().slot_count != 0) return false;
-  return std::ranges::any_of(topology->nodes, [topology](const bus::TopologyNode& node) {
-    return node.slot_count != 0 && node.shard_id() == topology->me().shard_id();
-  });
-}
-
 bool HasSlotOfHost(const bus::SlotSet& slots, const ShardHost& host, uint32_t storage_shards) {
   for (uint32_t slot = host.index; slot < bus::kSlots; slot += storage_shards) {
     if (slots[slot]) return true;
@@ -32,6 +24,13 @@ bool AcceptsSlotMark(ShardHost& host) {
 }
 
 }  // namespace
+
+bool HasSuccessorInShard(const bus::Topology* topology) {
+  if (topology == nullptr || topology->me().slot_count != 0) return false;
+  return std::ranges::any_of(topology->nodes, [topology](const bus::TopologyNode& node) {
+    return node.slot_count != 0 && node.shard_id() == topology->me().shard_id();
+  });
+}
 
 void SlotJournal::Clear() {
   entries_.clear();

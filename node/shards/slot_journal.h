@@ -15,6 +15,10 @@
 
 namespace skein::node {
 
+// Whether another node of this shard has its slots. A former primary must log nothing from then on, because its
+// successor would lack the record, and a change feed that had read it could not continue there.
+bool HasSuccessorInShard(const bus::Topology* topology);
+
 class SlotJournal {
  public:
   struct Entry {

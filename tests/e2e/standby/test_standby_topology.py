@@ -6,6 +6,7 @@ import signal
 
 import pytest
 
+import faulty_disk
 from conftest import skein_only
 from support import clusters, proxies, retention, typed_keys
 from support.admin_tool import Factory, admin, at
@@ -36,6 +37,26 @@ def test_failovers_and_migrations_copy_nothing(make_node: Factory, start_link: F
     await_same(source, standby)
     link.kill()
     assert link.copies() == copies and start_link(source[0], standby[0]).copies() == 0
+
+
+def test_a_slow_handover_leaves_no_record_behind(make_node: Factory, start_link: Factory, faulty_calls: pathlib.Path,
+                                                 tmp_path: pathlib.Path) -> None:
+    """The pause of writes lasts so long that a time record is due when it ends."""
+    nodes = [make_node(hz=500, **SETTINGS) for _ in range(2)]
+    disk = faulty_disk.Disk(faulty_calls, "%s/node-" % tmp_path, tmp_path / "faults")
+    for node in nodes:
+        node.environment.update(disk.environment())
+    primary, replica = clusters.form(nodes, "P0")
+    standby = site(make_node)
+    link = start_link(primary, standby[0])
+    disk.set("fsync delay 300", "fdatasync delay 300")
+    for _ in range(4):
+        primary.call("RPUSH", KEY, "element")
+        fail_over(primary, replica, nodes)
+        assert "divergent bytes" not in primary.log_text()
+        primary, replica = replica, primary
+    await_same(nodes, standby)
+    assert "again" not in link.output()
 
 
 def test_restarts_copy_nothing(make_node: Factory, start_link: Factory) -> None:
