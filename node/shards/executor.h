@@ -113,8 +113,6 @@ class Executor {
   }
   // Whether a write may start: OK, Unavailable (wait for room) or FailedPrecondition (the error for the client).
   absl::Status MayWrite(ShardHost& host) const;
-  // Whether the node holds its write lease.
-  bool HasLease() { return !cluster_ || lease_checked_ms_ == loop_->now_mono_ms() || CheckLease(); }
   // Whether the node has lost its role or the slot, and a long script has kept the shard from learning that.
   bool Outdated(ShardHost& host, uint16_t slot) const;
   // What a reply must wait for if its command accessed `slot` (kNoSlot: the entire shard) and appended records up to
@@ -124,6 +122,8 @@ class Executor {
     FindPoint(host, slot, end, write, &point);
     return point;
   }
+  // Whether the node holds its write lease.
+  bool HasLease() { return !cluster_ || lease_checked_ms_ == loop_->now_mono_ms() || CheckLease(); }
 
  private:
   bool CheckLease();

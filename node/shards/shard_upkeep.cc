@@ -23,12 +23,12 @@ void DropStandbyPositions(ShardHost& host, int64_t now_ms) {
 
 }  // namespace
 
-void ShardUpkeep::Tick() {
+void ShardUpkeep::Tick(bool has_lease) {
   // Once a second, so that a log tells how long it was silent.
   const bool due =
       !loop_->draining() && !home_->frozen() && !loop_->paused() && loop_->now_mono_ms() - timed_ms_ >= 1000;
   if (due) timed_ms_ = loop_->now_mono_ms();
-  const bool timed = due && home_->routing().is_primary() && !HasSuccessorInShard(home_->topology());
+  const bool timed = due && has_lease && home_->routing().is_primary() && !HasSuccessorInShard(home_->topology());
   for (ShardHost* host : home_->hosts()) {
     const ShardGuard guard(locks_, host);
     if (!guard) continue;

@@ -22,7 +22,8 @@ class ShardUpkeep {
           ExpireSlice();
         }) {}
 
-  void Tick();
+  // Without the write lease it logs no time records, because a replica may already have taken over.
+  void Tick(bool has_lease);
   // `executed`: the loop has run commands in this turn.
   void EndOfTurn(bool executed) {
     slicer_.Work(home_->hosts(), executed);

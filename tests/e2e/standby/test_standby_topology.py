@@ -39,8 +39,9 @@ def test_failovers_and_migrations_copy_nothing(make_node: Factory, start_link: F
     assert link.copies() == copies and start_link(source[0], standby[0]).copies() == 0
 
 
+@pytest.mark.parametrize("sync_ms", [300, 700], ids=["within the pause", "beyond the pause"])
 def test_a_slow_handover_leaves_no_record_behind(make_node: Factory, start_link: Factory, faulty_calls: pathlib.Path,
-                                                 tmp_path: pathlib.Path) -> None:
+                                                 tmp_path: pathlib.Path, sync_ms: int) -> None:
     """The pause of writes lasts so long that a time record is due when it ends."""
     nodes = [make_node(hz=500, **SETTINGS) for _ in range(2)]
     disk = faulty_disk.Disk(faulty_calls, "%s/node-" % tmp_path, tmp_path / "faults")
@@ -49,12 +50,11 @@ def test_a_slow_handover_leaves_no_record_behind(make_node: Factory, start_link:
     primary, replica = clusters.form(nodes, "P0")
     standby = site(make_node)
     link = start_link(primary, standby[0])
-    disk.set("fsync delay 300", "fdatasync delay 300")
-    for _ in range(4):
-        primary.call("RPUSH", KEY, "element")
-        fail_over(primary, replica, nodes)
-        assert "divergent bytes" not in primary.log_text()
-        primary, replica = replica, primary
+    disk.set("fsync delay %d" % sync_ms, "fdatasync delay %d" % sync_ms)
+    primary.call("RPUSH", KEY, "element")
+    fail_over(primary, replica, nodes)
+    assert "divergent bytes" not in primary.log_text()
+    replica.call("RPUSH", KEY, "element")
     await_same(nodes, standby)
     assert "again" not in link.output()
 
