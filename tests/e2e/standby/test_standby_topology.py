@@ -39,7 +39,7 @@ def test_failovers_and_migrations_copy_nothing(make_node: Factory, start_link: F
     assert link.copies() == copies and start_link(source[0], standby[0]).copies() == 0
 
 
-@pytest.mark.parametrize("sync_ms", [300, 700], ids=["within the pause", "beyond the pause"])
+@pytest.mark.parametrize("sync_ms", [300, 560], ids=["within the pause", "beyond the pause"])
 def test_a_slow_handover_leaves_no_record_behind(make_node: Factory, start_link: Factory, faulty_calls: pathlib.Path,
                                                  tmp_path: pathlib.Path, sync_ms: int) -> None:
     """The pause of writes lasts so long that a time record is due when it ends."""
