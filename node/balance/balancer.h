@@ -67,7 +67,7 @@ class Balancer {
   bool MoveSlots(const View& view, SlotMigrations& migrations);
   // This node's part of the plan, for the targets that can take slots now.
   std::vector<PlannedMove> OwnMoves(const bus::Topology& cluster, const WeightedPlan& weighted);
-  // The whole database to move next. One that keeps failing waits until this node has no `other_moves`.
+  // Returns the whole database to move next. A move that keeps failing is deferred while this node has `other_moves`.
   std::optional<WeightedPlan::DatabaseMove> NextDatabaseMove(const bus::Topology& cluster, const WeightedPlan& weighted,
                                                              bool other_moves) const;
   // Whether the forecast lets a drain begin.
@@ -85,7 +85,8 @@ class Balancer {
   std::optional<bus::ScaleCommand> told_;
   int64_t next_command_ms_ = 0;
   ZoneSpread zones_;
-  std::optional<int64_t> needed_for_lease_ms_;  // last time a write lease may have needed this vote, if recent
+  // The last time that a write lease may have needed this node's vote. It is set only if that was recent.
+  std::optional<int64_t> needed_for_lease_ms_;
 
   std::vector<std::string> joining_;  // ids of groups, sorted
   int64_t disturbed_ms_ = 0;          // when cluster-auto-balance-delay last restarted

@@ -1,5 +1,5 @@
-// Whether the keys of all draining groups fit on the others. A drain that cannot finish must not start, because it
-// would fill those groups to their limits.
+// Predicts whether the keys of all draining groups fit on the remaining groups. A drain that cannot finish must not
+// start, because it would fill the remaining groups to their memory limits.
 #ifndef SKEIN_NODE_BALANCE_DRAIN_FORECAST_H_
 #define SKEIN_NODE_BALANCE_DRAIN_FORECAST_H_
 

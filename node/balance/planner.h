@@ -37,7 +37,7 @@ std::vector<bus::NodeIndex> DrainTargets(const bus::Topology& cluster);
 // The primaries of the joining groups.
 std::vector<bus::NodeIndex> FillTargets(const bus::Topology& cluster);
 
-// The `count` highest of the sorted `slots`, or all of them; sorted.
+// Returns the `count` highest of the sorted `slots`, or all slots if there are fewer. The result is sorted.
 std::vector<bus::SlotRange> LastSlots(const std::vector<bus::SlotRange>& slots, uint32_t count);
 
 }  // namespace skein::node

@@ -21,11 +21,12 @@ class ZoneSpread {
   void Disturb(int64_t now_ms) { changed_ms_ = now_ms; }
 
  private:
-  uint64_t version_ = 0;    // of the topology that the next four describe
+  uint64_t version_ = 0;    // the topology version that the next four members describe
   uint64_t signature_ = 0;  // of members, roles, slots and health
   std::vector<bool> working_;
   bool at_rest_ = false;
-  std::optional<bool> chosen_;  // planned only when the wait is over
+  // Whether this node is the chosen replica. It is computed only after the `settle_ms` period.
+  std::optional<bool> chosen_;
   int64_t changed_ms_ = 0;
   uint32_t attempts_ = 0;  // since the signature changed
 };

@@ -54,9 +54,10 @@ class CatalogApplier {
              const std::vector<uint64_t>& waiting);
   // Disables all users that are not local, until the first Apply. Called at startup in place of RestoreUsers.
   void LockUsers();
-  // See bus::catalog::Host::OnLate. Disconnects the clients whose logins the users among `keys` refuse.
+  // See bus::catalog::Host::OnLate. Checks the logins of the users named in `keys` again, and disconnects the clients
+  // whose logins are no longer valid.
   void ReviewLogins(const std::vector<std::string>& keys, const std::vector<uint64_t>& waiting);
-  // Writes the catalog's libraries and indexes if this node is a primary whose own differ, for example after a
+  // Writes the catalog's libraries and indexes if this node is a primary and has different ones, for example after a
   // promotion.
   void PollLibraries(int64_t wait_ms);
   // A client has asked this node to change libraries.
@@ -71,13 +72,13 @@ class CatalogApplier {
   IndexFollower& index_follower() { return indexes_; }
 
   // ---- Any thread
-  // Nothing if there is no catalog.
+  // Returns nullopt if there is no catalog.
   std::optional<storage::Libraries> libraries() const;
   uint64_t libraries_digest() const { return libraries_digest_; }
   StandbyState& standby() { return standby_; }
   // Null if there is no catalog, or if the cluster is unsharded.
   IndexCatalogPtr indexes() const { return indexes_.current(); }
-  // One of the entries that could not be applied, with the reason. Empty: none.
+  // Names one of the entries that could not be applied, with the reason. Returns an empty string if there is none.
   std::string error() const;
 
  private:

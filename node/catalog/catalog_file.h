@@ -27,8 +27,8 @@ class CatalogFile {
   // `fs` must outlive this.
   CatalogFile(storage::FileSystem* fs, std::string path) : fs_(fs), path_(std::move(path)) {}
 
-  // The result has token 0 if there is no file. An error names the file and the remedy.
-  // `least_round`: the file is known to have had a version of this round.
+  // The result has token 0 if there is no file. An error names the file and the remedy. `least_round` is a round that
+  // this node is known to have saved, so a state from an earlier round counts as data loss.
   absl::StatusOr<bus::catalog::Saved> Load(uint64_t least_round = 0) const;
   // As bus::catalog::Host::Save.
   absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added);
@@ -36,7 +36,7 @@ class CatalogFile {
   absl::Status SetAside(std::string_view why);
   // Whether the file that was last set aside belonged to this cluster, and the node has not left the cluster since.
   bool WasSetAside(std::string_view cluster) const;
-  // The node has left its cluster. Renames the file that was set aside, if there is one, so that it no longer counts.
+  // Call when the node has left its cluster. Renames the file that was set aside, if any, so WasSetAside ignores it.
   absl::Status RetireSetAside();
   // Records that sharing has been turned off, so that a missing file does not count as lost. Call it before SetAside.
   // The mark lasts until a state is saved again. A failure is only logged, because it can at worst lock the logins.
@@ -50,8 +50,8 @@ class CatalogFile {
 
   storage::FileSystem* const fs_;
   const std::string path_;
-  std::unique_ptr<storage::File> file_;  // null: the next save rewrites it
-  std::string_view magic_;               // with which the file begins
+  std::unique_ptr<storage::File> file_;  // if null, the next save rewrites the file
+  std::string_view magic_;               // the magic string at the start of the file
   uint64_t size_ = 0, rewritten_size_ = 0;
 };
 

@@ -27,8 +27,8 @@ struct ClientState;
 // node.
 using CatalogEdit = std::function<absl::StatusOr<CatalogEntries>(const CatalogEntries& entries, bool repeated)>;
 
-// Fails if the client's user has lost the login or changed its permissions by the time that `edit` runs. The node
-// authorized the command with the users that it had then, which may have been outdated.
+// Wraps `edit` so that it fails if the client's login has been revoked, or its user's permissions have changed, by the
+// time that it runs. The node may have authorized the command with outdated users.
 CatalogEdit AuthorizedEdit(CatalogEdit edit, const AccessControl* acl, const ClientState& client);
 
 CatalogEdit SetUserEdit(std::string name, std::vector<std::string> rules, AclEnvironment env);
@@ -38,7 +38,7 @@ CatalogEdit DeleteUsersEdit(std::vector<std::string> names, std::shared_ptr<int6
 CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config,
                           std::optional<AclFileBaseline::Digests> baseline);
 
-// requirepass sets the password of the default user. `config`: the one that the values are checked against.
+// Setting requirepass changes the password of the default user. The values are validated against `config`.
 CatalogEdit SetSettingsEdit(ConfigPairs pairs, ConfigPtr config, AclEnvironment env);
 CatalogEdit UnsetSettingsEdit(std::vector<std::string> names);
 

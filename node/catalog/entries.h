@@ -18,14 +18,14 @@ inline constexpr std::string_view kUserPrefix = "user/", kSettingPrefix = "setti
                                   kAclFilePrefix = "aclfile/", kRenewalPrefix = "renewal/", kIndexPrefix = "index/";
 inline constexpr std::string_view kIndexDroppedKey = "index-dropped";
 
-// The entries whose keys have this prefix, without it.
+// Returns the entries whose keys start with `prefix`, with the prefix removed from the keys.
 CatalogEntries WithPrefix(const CatalogEntries& entries, std::string_view prefix);
 void PutEntry(std::string_view prefix, std::string_view name, std::string value, CatalogEntries* entries);
 
-// Whether cluster-local-state lists it.
+// Whether cluster-local-state lists the entry.
 bool IsLocalEntry(const Config& config, std::string_view prefix, std::string_view name);
 
-// The value of a user's entry. The error never contains a password hash.
+// Parses the value of a user's entry. The error never contains a password hash.
 absl::StatusOr<UserRules> ParseSharedUser(std::string_view name, std::string_view rules, CommandTable commands);
 
 }  // namespace skein::node

@@ -19,15 +19,15 @@ class IndexCatalog {
   // Returns the indexes in `entries`. Those that this version also has keep their IDs, and are not parsed again.
   IndexCatalog Update(const CatalogEntries& entries) const;
 
-  // It lacks the definitions that this release cannot parse.
+  // The registry omits the definitions that this release cannot parse.
   const Registry& registry() const { return registry_; }
   const storage::IndexDefinitions& definitions() const { return definitions_; }
 
   // ---- These return changes of the catalog.
   // Stores or drops the indexes with these names, according to a changed copy of the registry.
   CatalogEntries Store(const Registry& changed, std::span<const std::string> names) const;
-  // Adds those of a primary's own indexes whose names are free. Once the cluster has dropped an index, it adds none,
-  // because the primary may have missed that.
+  // Adds each of a primary's own indexes whose name is not in use. Adds nothing once the cluster has dropped any index,
+  // because the primary may have missed the drop.
   CatalogEntries Adopt(const storage::IndexDefinitions& own) const;
   // Drops the indexes of this version from a later one, but not those that have been created again since.
   CatalogEntries DropFrom(const CatalogEntries& later) const;

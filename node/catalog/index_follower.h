@@ -45,7 +45,8 @@ class IndexFollower {
 
   const Node& node_;
   Comparison compared_;
-  IndexCatalogPtr latest_ = std::make_shared<IndexCatalog>();  // It outlasts Forget, so that no ID is used twice.
+  // Forget does not reset this catalog, so that no index ID is used twice.
+  IndexCatalogPtr latest_ = std::make_shared<IndexCatalog>();
   mutable storage::Mutex mutex_;
   IndexCatalogPtr current_ ABSL_GUARDED_BY(mutex_);
 };

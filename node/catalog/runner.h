@@ -28,7 +28,7 @@ class CatalogRunner final : private bus::catalog::Host {
   absl::Status Open(uint64_t noted_round);
   void RestoreSettings();
 
-  // Starts or ends the protocol if the directive or the cluster has changed. Call it before the others.
+  // Starts or ends the protocol if the directive or the cluster has changed. Call it before the methods below.
   void Follow();
   void Receive(const std::string& from, const std::string& message);
   void Submit(CatalogRequest request);
@@ -68,7 +68,8 @@ class CatalogRunner final : private bus::catalog::Host {
   std::multiset<uint64_t> waiting_clients_;
   CatalogReport report_;
   uint64_t noted_round_ = 0;
-  // Since it has started or joined its cluster, this node has heard enough members, or has served with sharing off.
+  // True if this node has heard from enough members, or has served with sharing off, since it started or joined its
+  // cluster.
   bool informed_ = false;
   int64_t waiting_since_ms_ = 0;
   int64_t next_offer_ms_ = 0;  // INT64_MAX while an offer of indexes is pending

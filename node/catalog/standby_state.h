@@ -36,13 +36,13 @@ struct StandbyRole {
 
 // Fails unless `role` has the next serial number, or is the present role. Only skein-admin interprets `note`.
 CatalogEdit SetStandbyRoleEdit(StandbyRole role, std::string note);
-// Makes `edit` fail unless StandbyGate::generation has this value when the cluster comes to it.
+// Wraps `edit` so that it fails unless StandbyGate::generation equals `generation` when the edit runs.
 CatalogEdit EditInGeneration(uint64_t generation, CatalogEdit edit);
 
 // Thread-safe. Times are those of CLOCK_MONOTONIC.
 class StandbyState {
  public:
-  // For so long after its last report, a link keeps other copies of the tool waiting. That only saves work.
+  // Other instances of the tool must wait for this long after a link's last report. This only avoids duplicate work.
   static constexpr int64_t kTurnMs = 3000;
 
   enum class Turn : uint8_t { kAsk, kTake, kLeave };
@@ -55,7 +55,7 @@ class StandbyState {
   struct Status {
     StandbyRole role;
     int64_t lag_ms;     // for how long some of the source's writes may have been missing
-    int64_t silent_ms;  // since the last report, or else since this node has had the role
+    int64_t silent_ms;  // time since the last report or, without one, since this node took the role
     bool reported, linked;
     std::string problem;
   };

@@ -34,7 +34,8 @@ class ExportClient {
   virtual uint64_t unsent_bytes() const = 0;
 
   // Runs `step` for each storage shard on its home loop, on all loops at once, and calls `keep_waiting` while a loop is
-  // slow. Returns the first error of either, but only after every step, because the data set may be closed afterwards.
+  // slow. Returns the first error of either function. It always waits for all steps to finish, because the data set may
+  // be closed afterwards.
   absl::Status OnShards(MessageKind kind, absl::FunctionRef<absl::Status(LoopReplication&, ShardHost&)> step,
                         absl::FunctionRef<absl::Status()> keep_waiting);
 

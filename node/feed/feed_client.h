@@ -44,9 +44,10 @@ class FeedClient final : public ExportClient {
   absl::Status OpenTaps();
   absl::Status SendSnapshots();
   absl::Status SendSnapshot(uint32_t shard);
-  // Begins a round unless one is open, and has the loops report to `commit`.
+  // Begins a round unless one is open, and makes the loops report their commit points to `commit`.
   absl::Status Observe(CommitWait* commit);
-  // Sends a round once it is committed. A snapshot must not wait for that, so it leaves the round open instead.
+  // Waits until the round is committed, and sends it. While snapshots are being sent, it does not wait, and leaves an
+  // uncommitted round open.
   absl::Status Poll();
   absl::Status SendRecords(uint32_t shard);
   absl::Status Send(const std::vector<std::string_view>& words);

@@ -33,7 +33,8 @@ class LogTap {
   absl::Status Observe(LoopReplication& loop, bool advance);
   const FeedPosition& goal() const { return goal_; }
 
-  // The next bytes up to the goal, which may end inside a record; none at the goal. They live until the next call.
+  // Returns the next bytes of the log, which may end inside a record, or no bytes once the goal has been reached. The
+  // bytes are valid until the next call.
   absl::StatusOr<std::string_view> Read();
   storage::Lsn lsn() const { return lsn_; }
 

@@ -13,7 +13,7 @@
 
 namespace skein::node {
 
-// It keeps one copy of a record that has not arrived completely.
+// The filter buffers one copy of a record that has not arrived completely.
 class RecordFilter {
  public:
   using Sink = absl::FunctionRef<absl::Status(std::string_view bytes)>;

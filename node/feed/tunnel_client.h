@@ -19,8 +19,8 @@ struct TunnelTarget {
   uint16_t port;
   bool tls;
 
-  // Finds the member that the command names as in CLUSTER NODES. An empty name stands for this node. The message of an
-  // error is the reply.
+  // Finds the member that the command names. The name has the form used in CLUSTER NODES, and an empty name stands for
+  // this node. The message of an error is the reply to the client.
   static absl::StatusOr<TunnelTarget> Of(const Call& call);
 };
 

@@ -27,7 +27,7 @@ class ChannelSession final : public ScheduledRelay {
       : ScheduledRelay(Kind::kChannel), context_(context), link_(link), id_(id), s_(*session) {}
 
   // ---- Frames
-  // Only while the session has nothing to run. Closes the channel if the user is not accepted.
+  // Call only while the session has nothing to run. Closes the channel if the user is not accepted.
   void SetIdentity(const ChannelIdentity& identity);
   void OnData(std::string_view bytes);
   // See Link::Lend.
@@ -60,13 +60,13 @@ class ChannelSession final : public ScheduledRelay {
 
  private:
   bool takes_input() const { return !s_.st.close_after_reply && !s_.st.close_now && !s_.dropped; }
-  // The error, or "".
+  // Returns the error, or an empty string on success.
   std::string LogIn(const ChannelIdentity& identity);
   // The ID of the node that a MOVED or ASK error names, or kRetryLater.
   std::string_view TargetOf(std::string_view error) const;
 
   const ForwardContext* const context_;
-  InboundLink* link_;  // null once it is abandoned
+  InboundLink* link_;  // null once the session has been abandoned
   const uint64_t id_;
   ClientSession& s_;
   Buffer backlog_;                  // input received while the session's script was running

@@ -28,7 +28,7 @@ enum class Route : uint8_t {
   kRefused,
 };
 
-// What a command that runs on the entry needs to know from the other nodes.
+// The information that a command which runs on the entry needs from the other nodes.
 enum class Subject : uint8_t {
   kNone,
   kChannels,

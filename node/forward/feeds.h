@@ -61,9 +61,9 @@ class Feeds {
     Feeds* const owner;
     const std::string node_id;
     ForwardChannel* channel = nullptr;
-    std::map<Name, bool> names;  // true: confirmed
-    Fifo<Request> requests;      // that have not been answered
-    Buffer reply;                // an incomplete one
+    std::map<Name, bool> names;  // the value is true once the node has confirmed the subscription
+    Fifo<Request> requests;      // the unanswered requests
+    Buffer reply;                // a partially received reply
   };
 
   // The nodes that produce the messages, in ascending order. Index 0 is this node, even if it is a replica that gets
@@ -81,9 +81,9 @@ class Feeds {
 
   const ForwardContext* const context_;
   ClientSession& s_;
-  std::map<Name, bool> wanted_;  // true: this node itself was among its sources
+  std::map<Name, bool> wanted_;  // the value is true if this node was among the subscription's sources
   std::map<std::string, Feed, std::less<>> feeds_;
-  size_t memory_ = 0;  // of the names
+  size_t memory_ = 0;  // the bytes that the names use
   // The state of the subscription in progress.
   int64_t deadline_ms_ = 0;
   std::string last_error_;

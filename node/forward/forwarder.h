@@ -45,7 +45,7 @@ class Forwarder final : public ForwardHandler {
   }
   void OnTopology();
   void Tick();
-  // A long script suspends the ticks. It calls this whenever it serves the other clients.
+  // A long script suspends the ticks, so the script calls this whenever it yields to other clients.
   void NoteAlive();
   // While the loop drains: closes the links once no client needs them.
   void Drain();
@@ -68,7 +68,7 @@ class Forwarder final : public ForwardHandler {
   Inquiries inquiries_{&context_};
   PeerCalls peer_calls_{&context_};
   bool has_called_peers_ = false;
-  std::vector<uint64_t> accepted_;  // sessions; some may have ended or moved
+  std::vector<uint64_t> accepted_;  // the session IDs of accepted links; some sessions may have ended or moved
   int64_t ticked_ms_ = 0, swept_ms_ = 0;
   uint64_t config_version_ = 0;
 };

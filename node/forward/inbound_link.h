@@ -19,7 +19,7 @@ namespace skein::node {
 class InboundLink final : public Link {
  public:
   explicit InboundLink(const ForwardContext* context) : Link(context) {}
-  // Answers `PROXYLINK version node-id nonce`, and makes the session a link unless that is an error.
+  // Answers `PROXYLINK version node-id nonce`, and turns the session into a link unless the answer is an error.
   static void Accept(const ForwardContext* context, ClientSession& s, Args argv);
 
   // Called after the link's session has moved to this loop.
@@ -27,7 +27,7 @@ class InboundLink final : public Link {
     context_ = context;
     moving_ = false;
   }
-  // Whether the entry is later than 0.4.0, which its offer of leases shows.
+  // Whether the entry runs a release later than 0.4.0. Only such an entry offers leases.
   bool extended() const { return local() || lease_.has_value(); }
   bool has_channels() const { return !channels_.empty(); }
   // The channel's session has ended, or goes on without the link.
@@ -36,7 +36,7 @@ class InboundLink final : public Link {
   std::shared_ptr<const std::atomic<int64_t>> ChannelLease() const {
     return lease_.has_value() ? lease_->expiry() : nullptr;
   }
-  // A channel has found the lease expired. All channels get OnLease when it has been renewed.
+  // Called by a channel that finds the lease expired. All channels get OnLease when the lease has been renewed.
   void AwaitLease();
   void Tick(int64_t elapsed_ms);
   // Closes the link, and tells the entry node that its unanswered commands have not run. No channel may be open.

@@ -58,15 +58,16 @@ class Inquiry {
   const ForwardContext* const context_;
   const PeerQuestion question_;
   const int64_t deadline_ms_;
-  Buffer identity_;  // encoded, because the client may leave before the others that wait
+  // The client's identity is kept encoded, because the client may disconnect while other clients still wait.
+  Buffer identity_;
   std::list<Respondent> awaited_;
-  size_t unanswered_ = 0;  // of those
+  size_t unanswered_ = 0;  // the respondents in `awaited_` that have not answered
   size_t received_ = 0;    // bytes
   std::set<uint64_t> waiters_;
   const std::shared_ptr<PeerAnswers> answers_ = std::make_shared<PeerAnswers>();
 };
 
-// Starts the inquiries of one loop. Many clients send INFO whenever they connect, so those share one.
+// Starts the inquiries of one loop. INFO commands share one inquiry, because many clients send INFO when they connect.
 class Inquiries {
  public:
   explicit Inquiries(const ForwardContext* context) : context_(context) {}

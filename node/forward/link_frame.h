@@ -70,9 +70,10 @@ struct ChannelIdentity {
     kDisabled = 2,    // the user has been disabled on the entry since the client logged in
     kNoTouch = 4,
     kNoEvict = 8,
-    kAsking = 16,      // as if ASKING had been sent
-    kWaits = 32,       // WAIT follows, and covers all that the node has written so far
-    kLocalReads = 64,  // CLIENT QUORUM-READS; with neither, the owner's directive decides
+    kAsking = 16,  // as if ASKING had been sent
+    kWaits = 32,   // WAIT follows, and covers all that the node has written so far
+    // This flag and the next reflect CLIENT QUORUM-READS. If neither is set, the owner's directive decides.
+    kLocalReads = 64,
     kLinearizableReads = 128,
   };
 

@@ -57,7 +57,7 @@ class LinkRest {
 
   State state_ = State::kAwake;
   bool used_ = true;   // since the last tick
-  int64_t since_ = 0;  // the last use of a link that is awake, or else the start of the state
+  int64_t since_ = 0;  // the time of the last use if the link is awake; otherwise the time when the state began
 };
 
 }  // namespace skein::node

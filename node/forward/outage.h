@@ -1,5 +1,5 @@
-// Remembers since when a node or the cluster has been unavailable, so that new connections do not each wait for it
-// again. Times are monotonic milliseconds. Pure.
+// Records when a node or the cluster became unavailable, so that each new connection does not have to wait for the same
+// outage again. Times are monotonic milliseconds. Pure.
 #ifndef SKEIN_NODE_FORWARD_OUTAGE_H_
 #define SKEIN_NODE_FORWARD_OUTAGE_H_
 

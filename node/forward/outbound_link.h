@@ -32,11 +32,11 @@ enum class ChannelEnd : uint8_t {
 // (see Relay).
 class ChannelUser {
  public:
-  // The next bytes of a reply. `last` says whether they end it.
+  // Receives the next bytes of a reply. `last` is true if they complete the reply.
   virtual void OnReplyBytes(std::string_view bytes, bool last) = 0;
-  // After the replies of a frame, if the channel needs credit or a reply is incomplete.
+  // Called after the replies in a frame have been delivered, if the channel needs credit or a reply is incomplete.
   virtual void OnBacklog() = 0;
-  // ForwardChannel::Send may take more now.
+  // Called when ForwardChannel::Send may accept more bytes.
   virtual void OnTurn() {}
   // The oldest command is blocked. If it has to be sent again, this text continues the same wait.
   virtual void OnRestated(std::string_view /*command*/) {}
@@ -52,21 +52,21 @@ class ForwardChannel {
   ForwardChannel(OutboundLink* link, uint64_t id, ChannelUser* user) : link_(link), id_(id), user_(user) {}
 
   OutboundLink* link() const { return link_; }
-  // The bytes that are missing of the string that is being received.
+  // Returns how many bytes of the string that is being received have yet to arrive.
   size_t announced() const { return scanner_.announced(); }
   // The bytes of replies that the owner is known to have for this channel.
   size_t awaited() const;
-  // Whether the owner has marked the reply that is being delivered, this error, with kUnconfirmedMark.
+  // Whether the owner has marked `error`, the reply that is being delivered, with kUnconfirmedMark.
   bool IsUnconfirmed(std::string_view error) const;
 
-  // Returns how many bytes the link has taken. If these are not all, OnTurn follows. Small commands are always taken,
-  // unless they are `bulky`: a few of very many.
+  // Returns how many bytes the link has accepted. If some remain, OnTurn is called later. Small commands are always
+  // accepted unless `bulky` is set, which means that they belong to a large backlog of requests.
   size_t Send(std::string_view commands, bool bulky);
   // Sends the commands whatever the link's backlog is.
   void SendAll(std::string_view commands);
   // See Link::Lend.
   void Lend(std::shared_ptr<Buffer> command);
-  // Only while all its commands have been answered.
+  // Call only when all commands on the channel have been answered.
   void SetIdentity(const ChannelIdentity& identity);
   void Unblock(bool with_error);
   // Makes the owner close its end and drop the commands that have not started. Close must follow.
@@ -83,7 +83,7 @@ class ForwardChannel {
   friend class OutboundLink;
 
   void Continue();
-  // False: the last reply was a refusal, which ends the channel.
+  // Returns false if the last reply was a refusal, which ends the channel.
   bool OnData(std::string_view bytes);
 
   OutboundLink* const link_;
@@ -92,7 +92,7 @@ class ForwardChannel {
   bool awaits_turn_ = false;
   ReplyScanner scanner_;
   bool refused_ = false;      // the current reply is a refusal
-  bool unconfirmed_ = false;  // it follows a kUnconfirmedMark
+  bool unconfirmed_ = false;  // the current reply follows a kUnconfirmedMark
   size_t received_ = 0;       // reply bytes for which no credit has been returned yet
 };
 
@@ -104,7 +104,7 @@ class OutboundLink final : public Link {
 
   const std::string& node_id() const { return node_id_; }
   const GrantedLinkLease& lease() const { return lease_; }
-  // Whether the owner is later than 0.4.0. Such an owner asks for a lease before it sends any reply.
+  // Whether the owner runs a release later than 0.4.0. Such an owner asks for a lease before it sends any reply.
   bool extended() const { return local() || lease_.expiry() != 0; }
   bool ready() const { return proven_ && rest_.awake(); }
   // Ends or postpones the link's rest. Sessions that sleep in the Agenda are woken when it is ready again.

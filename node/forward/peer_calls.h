@@ -18,10 +18,11 @@
 
 namespace skein::node {
 
-// One command on a channel of its own. When it ends, the client's command runs again. Destroying it cancels it.
+// Runs one remote command on a channel of its own. When the call ends, the client's command runs again. The destructor
+// cancels the call.
 class PeerCall final : private ChannelUser {
  public:
-  // The request and the reply are subtracted from `*free_bytes`, which must outlive the call.
+  // The sizes of the request and the reply are subtracted from `*free_bytes`, which must outlive the call.
   PeerCall(const ForwardContext* context, OutboundLink& link, const ClientState& client, int resp, Args command,
            size_t* free_bytes);
   ~PeerCall();
@@ -29,12 +30,12 @@ class PeerCall final : private ChannelUser {
   PeerCall& operator=(const PeerCall&) = delete;
 
   bool ended() const { return ended_; }
-  // Whether the command can no longer start, which takes longer if its link has broken.
+  // Whether the call has ended and its command can no longer start. If the link broke, its lease must expire first.
   bool settled() const { return ended_ && context_.loop->now_mono_ms() >= lease_expiry_; }
-  // After the end, one of these two is empty. The reply is in RESP, and the error has no leading '-'.
+  // Once the call has ended, either reply() or error() is empty. The reply is RESP, and the error has no leading '-'.
   std::string_view reply() const { return reply_.view(); }
   const std::string& error() const { return error_; }
-  // Whether another attempt, perhaps on another node, may not get that error.
+  // Whether another attempt, perhaps on another node, might avoid the error.
   bool may_retry() const { return may_retry_; }
 
  private:

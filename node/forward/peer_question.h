@@ -17,9 +17,9 @@ inline constexpr std::string_view kSubscriptionsCommand = "PROXYPUBSUB";
 
 struct PeerQuestion {
   Subject subject = Subject::kNone;
-  std::vector<std::string> nodes;  // their IDs
+  std::vector<std::string> nodes;  // the IDs of the nodes to ask
   std::string command;             // in RESP
-  std::string older_command;       // replaces it for a node without Capability::kProxySessions
+  std::string older_command;       // replaces `command` for a node without Capability::kProxySessions
   const char* refusal = nullptr;   // the error if the question cannot be asked
 };
 

@@ -26,11 +26,11 @@ class Peers {
 
   // Adopts the loop's current topology. Returns whether the owner of any slot or this node's primary has changed.
   bool Refresh();
-  // After the first Refresh.
+  // Valid only after the first Refresh.
   const bus::Topology& topology() const { return *topology_; }
-  // Changes with the owner of any slot.
+  // The epoch changes whenever the owner of any slot changes.
   uint64_t epoch() const { return epoch_; }
-  // kNobody if there is none.
+  // These return kNobody if there is no such node.
   bus::NodeIndex Find(std::string_view node_id) const;
   bus::NodeIndex PrimaryOf(std::string_view shard_id) const;
 
@@ -54,7 +54,7 @@ class Peers {
   // ---- For links
   void OnProven(OutboundLink& link);
   void OnFailed(OutboundLink& link, std::string_view why);
-  // The link closes after a rest, which says nothing about the health of its node.
+  // Called when a link closes after resting. That does not indicate a failure of the remote node.
   void OnRetired(OutboundLink& link, bool redial);
 
   void Tick(int64_t elapsed_ms);
@@ -87,7 +87,8 @@ class Peers {
   bool departed_ = false;
   std::map<std::string, Peer, std::less<>> peers_;  // by node ID
   std::vector<Peer*> by_index_;
-  std::set<Peer*> dialed_;  // includes all that have a link or a dialer, so that Tick need not visit the others
+  // Includes every peer that has a link or a dialer, so that Tick need not visit the other peers.
+  std::set<Peer*> dialed_;
   absl::flat_hash_map<std::string_view, bus::NodeIndex> primaries_;  // by shard ID, borrowed from topology_
 };
 

@@ -61,7 +61,7 @@ class ProxyClient final : public ScheduledRelay {
     std::shared_ptr<Script> script = nullptr;  // of an EVALSHA, if it is known
   };
 
-  // Follows the selected database, which has become whole or sharded, to its new ID.
+  // Switches the client to the new ID of its selected database, which has become whole or sharded.
   Outcome Reselect(uint32_t id);
   Outcome Await(bool until_empty);
   Outcome Refuse(const Command& c, std::string_view error);
@@ -74,7 +74,7 @@ class ProxyClient final : public ScheduledRelay {
   Outcome SendSplit(const Command& c);
   Outcome SendToAll(const Command& c);
   Outcome SendWait(const Command& c);
-  // kNoSlot if it has no key.
+  // Returns kNoSlot if the command has no key.
   uint16_t SlotOf(const Command& c) const;
   // Also remembers the script of an EVAL.
   Inspection Inspect(const Command& c) const;
@@ -102,8 +102,9 @@ class ProxyClient final : public ScheduledRelay {
   std::shared_ptr<Inquiry> inquiry_;  // the next command waits for it
   std::unique_ptr<ProxyTransaction> transaction_;
   uint16_t watched_slot_ = storage::kNoSlot;
-  bool watch_refused_ = false;    // the next EXEC fails, because the client may not have read that error
-  std::unique_ptr<Feeds> feeds_;  // null: it has never needed any
+  // WATCH was refused. The next EXEC fails, because the client may not have read the error.
+  bool watch_refused_ = false;
+  std::unique_ptr<Feeds> feeds_;  // null until the client first needs a feed
   bool prunes_feeds_ = false;
 };
 

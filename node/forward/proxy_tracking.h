@@ -61,7 +61,7 @@ class ProxyTracking {
     enum class Reading : uint8_t { kNothing, kReply, kRefusal, kPush, kOversizedPush };
 
     ForwardChannel* channel = nullptr;
-    uint64_t version = 0;        // of the settings that the owner has; 0: it does not track
+    uint64_t version = 0;        // the version of the owner's settings; 0 if the owner does not track
     uint32_t unconfirmed = 0;    // frames for which kBroadcastConfirmed is still to come
     bool relied_on = false;      // the client's cache may depend on this channel
     uint64_t sent_end = 0;       // one past the highest part with a slot that has been sent
@@ -109,7 +109,7 @@ class ProxyTracking {
   bool muted_ = false;                         // the client wants no reply to that command
   bool has_gap_ = false;          // a flush must follow that reply, because earlier prefixes were not covered
   int64_t subscribe_at_ms_ = 0;   // delays the next attempt after an owner has refused a channel
-  int64_t stalled_since_ms_ = 0;  // 0: IsStalled was false; a flush restarts the period
+  int64_t stalled_since_ms_ = 0;  // when the stall began or the last flush was sent; 0 if IsStalled was false
 
   HeldInvalidations held_;
   uint64_t replied_ = 0;  // one past the highest part whose reply has arrived

@@ -28,14 +28,14 @@ class ProxyTransaction {
 
   // A command without keys has kNoSlot, and runs with the previous one. `script` may be null.
   void Add(uint16_t slot, std::string_view text, bool write, std::shared_ptr<Script> script);
-  // The same for a command that may run PUBLISH. The groups that have one run in order.
+  // Like Add, for a command that may run PUBLISH. The groups that contain such a command run in order.
   void AddPublishing(uint16_t slot, std::string_view text, std::shared_ptr<Script> script);
   void AddSplit(Args argv, size_t arguments_per_key, Merge merge, bool write);
   // Adds a part for each slot, and submits them.
   void Submit(std::string_view exec, RequestQueue* queue);
 
-  uint32_t db;           // in which the next command will run
-  bool selects = false;  // it has a SELECT
+  uint32_t db;           // the database in which the next command will run
+  bool selects = false;  // the transaction contains a SELECT
   bool broken = false;   // a command was refused
 
  private:
@@ -51,11 +51,11 @@ class ProxyTransaction {
   uint32_t GroupFor(uint16_t slot);
   uint32_t Append(uint16_t slot, std::string_view text, bool write);
 
-  ClientSession& s_;  // is dropped if the system has no memory for a command
+  ClientSession& s_;  // the session is dropped if the system has no memory for a command
   const std::string multi_;
   const uint16_t watched_slot_;
   std::vector<Group> groups_;
-  absl::flat_hash_map<uint16_t, uint32_t> by_slot_;  // all but the first
+  absl::flat_hash_map<uint16_t, uint32_t> by_slot_;  // the index of each group except the first
   uint32_t last_ = 0, last_publishing_ = 0;
   ReplyPlan plan_;
   size_t memory_ = 0;

@@ -31,11 +31,11 @@ class PublishOrder final : public ChannelUser {
 
   // Cancels the request for a confirmation.
   void Close();
-  // The client has come from another loop.
+  // Takes over the state that the client had on its previous loop.
   void Inherit(const PublishOrder& other) { node_id_ = other.node_id_; }
 
  private:
-  // False: the node cannot be reached.
+  // Returns false if the node cannot be reached.
   bool AskForConfirmation(std::string_view node_id);
 
   void OnReplyBytes(std::string_view, bool) override {}
@@ -47,7 +47,7 @@ class PublishOrder final : public ChannelUser {
   std::optional<std::string> node_id_;  // the node whose messages may still be in flight
   uint32_t in_flight_ = 0;
   ForwardChannel* fence_ = nullptr;
-  int64_t link_deadline_ms_ = 0;  // 0: it is not waiting for a link
+  int64_t link_deadline_ms_ = 0;  // 0 unless the client is waiting for a link
 };
 
 }  // namespace skein::node

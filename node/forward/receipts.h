@@ -45,7 +45,8 @@ class Receipts {
     Loop::ReplyHold hold;
   };
 
-  std::list<Receipt> receipts_;  // An owner limits its open fences, and a silent link ends.
+  // The list is bounded, because an owner limits its open fences and a silent link is closed.
+  std::list<Receipt> receipts_;
 };
 
 }  // namespace skein::node

@@ -18,10 +18,10 @@ namespace skein::node {
 enum class Merge : uint8_t {
   kFirst,    // all replies are the same
   kByKey,    // arrays with an element for each key
-  kSum,      // of integers
-  kMinimum,  // of integers, or element by element of integer arrays
-  kJoin,     // arrays
-  kRandom,   // any that is not null
+  kSum,      // the sum of integers
+  kMinimum,  // the minimum of integers, taken element by element for integer arrays
+  kJoin,     // the concatenation of arrays
+  kRandom,   // any reply that is not null
   kAnyOk,    // any success, or else the most informative error
 };
 
@@ -32,7 +32,8 @@ struct ReplyPlan {
     absl::InlinedVector<uint32_t, 16> keys;   // kByKey: for each key, its piece
   };
 
-  // Each part is a transaction, whose reply has an element for each of its pieces. Otherwise there is one command.
+  // If true, each part is a transaction whose reply has an element for each of its pieces. If false, the plan has
+  // exactly one command.
   bool transaction = false;
   bool write = false;
   absl::InlinedVector<Command, 1> commands;

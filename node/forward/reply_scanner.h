@@ -14,7 +14,7 @@ class ReplyScanner {
   size_t Scan(std::string_view bytes);
   // After Scan: the reply has ended. The next Scan begins another.
   bool complete() const { return values_ == 0; }
-  // After Scan: the bytes that are missing of the string in which the input has ended.
+  // If the input of the last Scan ended inside a string, returns how many bytes of that string have yet to arrive.
   uint64_t announced() const { return state_ == State::kString ? number_ : 0; }
 
  private:
@@ -35,7 +35,8 @@ class ReplyScanner {
 
 // These consume a prefix of `replies`. Truncated input is consumed to its end.
 std::string_view TakeReply(std::string_view* replies);
-// The line of an integer, or the first line of a string or an aggregate. Returns its number; 0 if it has none.
+// Consumes an integer, or the header line of a string or an aggregate. Returns the number in that line, or 0 if the
+// line has none.
 int64_t TakeReplyHeader(std::string_view* replies);
 // Returns the contents of a bulk string.
 std::string_view TakeBulkReply(std::string_view* replies);

@@ -35,27 +35,27 @@ struct RequestPart {
   Kind kind = Kind::kSlot;
   bool write = false;
   bool publishes = false;    // it may run PUBLISH
-  bool runs_script = false;  // so an error in its reply may be any text
+  bool runs_script = false;  // if true, an error in the reply may have any text
   uint16_t slot = storage::kNoSlot;
   uint32_t preamble = 0;  // replies to skip before the result: those to MULTI and the queued commands
   std::string target;
-  std::vector<std::shared_ptr<Script>> scripts;  // that it calls by digest
+  std::vector<std::shared_ptr<Script>> scripts;  // the scripts that the part calls by digest
 
   // ---- Set by the RequestQueue
   State state = State::kWaiting;
   bool redirected = false, asking = false;  // the next attempt goes to the node `target`
   bool met_cluster_down = false;            // an owner has refused it with CLUSTERDOWN
   uint32_t skipped = 0;                     // preamble replies received so far
-  uint32_t index = 0;                       // in its request
+  uint32_t index = 0;                       // the position of the part in its request
   uint64_t text_begin = 0;                  // see RequestTexts
   size_t text_size = 0;
   std::shared_ptr<Buffer>
       own_text;  // null if the text is small; empty while it is lent, or if the owner has used it up
   Buffer reply;
 
-  // ---- Of the whole request, in its first part
+  // ---- The state of the whole request, which is stored in its first part
   uint32_t count = 1, unfinished = 1;
-  std::unique_ptr<ReplyPlan> plan;  // null: the reply is that of its only part
+  std::unique_ptr<ReplyPlan> plan;  // null if the reply of the only part is the reply to the request
 };
 
 }  // namespace skein::node

@@ -59,7 +59,7 @@ class RequestQueue {
   void Submit(std::unique_ptr<ReplyPlan> plan = nullptr);
 
   // ---- Channels
-  // The client's user, database or protocol is about to change. The queue is empty.
+  // Call before the client's user, database or protocol changes. The queue must be empty.
   void ForgetIdentity() { ++identity_; }
   // Whether the channel of the client's WATCH still exists, and has all watched keys.
   bool watch_intact() const;
@@ -82,7 +82,7 @@ class RequestQueue {
   ProxyTracking* tracking() const { return tracking_.get(); }
   void StartTracking();
 
-  // Lets the owners send more replies, unless the client has too many unread.
+  // Lets the owners send more replies, unless the client has too many unread replies.
   void Pace();
   // Called by the Agenda when the session is scheduled.
   void Run();
@@ -106,7 +106,7 @@ class RequestQueue {
     size_t transmitted = 0, offset = 0;
     bool paused = false;  // nothing more is transmitted before the next reply
     Buffer reply;         // an incomplete reply
-    size_t passed = 0;    // or else, its bytes that have been passed on to the client
+    size_t passed = 0;    // the bytes of the incomplete reply that were passed on to the client instead of buffered
     uint64_t identity = 0;
     bool used = true, watching = false;
     bool wrote = false;  // a write on this channel is recorded in written_
@@ -129,7 +129,7 @@ class RequestQueue {
   void CloseLanes(absl::FunctionRef<bool(Lane&)> which);
 
   // ---- Transferring bytes (request_transfer.cc)
-  // Gives the link as much of the lane's parts as it takes.
+  // Passes the text of the lane's parts to the link until the link accepts no more.
   void Transmit(Lane& lane);
   // Whether the owner gets the part's buffer instead of a copy.
   bool IsLent(const Lane& lane, const RequestPart& part) const;
@@ -182,12 +182,12 @@ class RequestQueue {
   bool muted_ = false;  // the client wants no replies to the parts
   size_t held_ = 0;     // bytes of the parts' replies
   uint32_t in_flight_ = 0, waiting_ = 0;
-  LostWrites lost_;     // they count as in flight
+  LostWrites lost_;     // lost writes count as in flight
   uint64_t epoch_ = 0;  // Peers::epoch() when the parts in flight were routed
 
   std::vector<std::unique_ptr<Lane>> lanes_;
   uint64_t identity_ = 0;
-  uint32_t watching_lanes_ = 0;  // since the first WATCH, including lost ones
+  uint32_t watching_lanes_ = 0;  // the lanes that have watched keys since the first WATCH, including lost lanes
   WrittenShards written_;
   PublishOrder order_;
   std::unique_ptr<ProxyTracking> tracking_;
@@ -195,7 +195,7 @@ class RequestQueue {
   bool alone_ = false, awaits_empty_ = false, starved_ = false, counted_as_blocked_ = false;
   std::function<void(std::string_view)> on_reply_;
 
-  // Since the last progress: attempts, and the times of the first and the last.
+  // The number of attempts since the last progress, and the times of the first and the last attempt.
   uint32_t rounds_ = 0;
   int64_t stalled_since_ms_ = 0, resent_ms_ = 0;
   bool rested_ = false;  // the session has slept since the last attempt

@@ -26,7 +26,7 @@ class RequestTexts {
   void Encode(Args words, RequestPart* part);
   void Adopt(Buffer text, RequestPart* part);
 
-  // Gives any part that has a text a different one.
+  // Replaces the text of a part, which need not be the newest part.
   void Replace(std::string_view text, RequestPart* part);
 
   std::string_view Of(const RequestPart& part) const {
@@ -38,24 +38,24 @@ class RequestTexts {
   // The bytes of the part and of all later ones.
   size_t SizeFrom(const RequestPart& part) const { return base_ + size() - part.text_begin; }
 
-  // The part will not be sent again.
+  // Call when the part will not be sent again.
   void Release(RequestPart* part) {
     if (part->own_text == nullptr) return;
     own_bytes_ -= std::exchange(part->text_size, 0);
     part->own_text.reset();
   }
-  // The parts before `first` are gone. Null: all are.
+  // Releases the texts of the parts before `first`, or of all parts if `first` is null.
   void ReleaseBefore(const RequestPart* first);
   // Frees the capacity that is kept for the next request. There must be no parts.
   void ReleaseSpare() { shared_.Release(); }
 
  private:
-  // The text of the part is the end of the shared buffer, from `begin` on.
+  // Makes the bytes from `begin` to the end of the shared buffer the text of the part.
   void Share(size_t begin, RequestPart* part) const;
 
   ClientSession& s_;
   Buffer shared_;
-  uint64_t base_ = 0;  // the position of its first byte among all that it has held
+  uint64_t base_ = 0;  // the offset of the first byte of `shared_` among all bytes that the buffer has ever held
   size_t own_bytes_ = 0;
 };
 

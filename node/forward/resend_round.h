@@ -20,7 +20,7 @@ class ResendRound {
   bool Offer(uint16_t slot, bool publishes, bool redirected, Send send) {
     const bool has_slot = slot != storage::kNoSlot;
     const bool waits = has_slot && (held_[slot] || (publishes && holds_messages_));
-    // Behind another part of its slot, it must take the same channel.
+    // A part that follows another part of the same slot must use the same channel.
     if (has_slot && begun_[slot]) redirected = false;
     const bool sent = !waits && send(redirected);
     holds_messages_ |= publishes && !sent;
@@ -30,8 +30,9 @@ class ResendRound {
 
  private:
   std::bitset<storage::kSlots> begun_;
-  std::bitset<storage::kSlots> held_;  // an earlier part of the slot is not on the channel that the next would take
-  bool holds_messages_ = false;        // an earlier part that publishes is still waiting
+  // The slots in which an earlier part is not on the channel that the next part would use.
+  std::bitset<storage::kSlots> held_;
+  bool holds_messages_ = false;  // an earlier part that publishes is still waiting
 };
 
 }  // namespace skein::node

@@ -15,7 +15,7 @@ namespace skein::node {
 inline constexpr char kWritesMayBeLost[] =
     "UNBLOCKED a primary failed or was replaced after the client wrote to it: those writes may be lost";
 
-// A frozen primary cannot announce that it has been replaced, but its slots show that.
+// A frozen primary cannot announce that it has been replaced, so this also checks which node owns its shard's slots.
 inline bool IsCurrentPrimary(const bus::Topology& topology, const bus::TopologyNode& node) {
   const auto succeeds = [&](const bus::TopologyNode& other) {
     return other.slot_count != 0 && other.shard_id() == node.shard_id();
@@ -28,7 +28,7 @@ class WrittenShards {
   struct Entry {
     std::string node_id;
     bool confirmed = false;  // a replica has all of the writes
-    bool lost = false;       // the link to the node has broken since
+    bool lost = false;       // the link to the node broke after a write
   };
 
   void Add(const std::string& node_id) {

@@ -14,8 +14,8 @@ namespace skein::node {
 std::string FunctionsPayload(MigrationWorker& worker);
 // Loads the libraries that this node lacks, all or none. Fails if one conflicts with an existing library.
 absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload);
-// With cluster-shared-state: makes this primary's libraries those of the catalog. TakeFunctions then does the same,
-// and also takes the search indexes.
+// With cluster-shared-state, replaces this primary's libraries with those of the catalog. In that mode, TakeFunctions
+// does the same, and also copies the catalog's search indexes.
 absl::Status TakeSharedFunctions(MigrationWorker& worker);
 
 }  // namespace skein::node

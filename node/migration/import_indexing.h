@@ -14,10 +14,10 @@ class ImportIndexing {
   // `worker` must outlive this.
   explicit ImportIndexing(MigrationWorker* worker) : worker_(*worker) {}
 
-  // Both fail unless all backfills end in time. Call the first before any key arrives.
+  // Both methods fail unless all index backfills finish in time. Call Begin before any key arrives.
   absl::Status Begin();
   absl::Status PrepareCutover();
-  // Call it between frames. Waits while the import has added much to the backlog of changes and vectors.
+  // Call between frames. Waits while the import has added too much to the indexing backlog of changes and vectors.
   absl::Status Pace();
   // The bytes by which the indexes have grown since Begin. A loop may call it while the job waits for that loop.
   uint64_t growth() const;

@@ -29,7 +29,7 @@ class Importer {
   absl::Status Admit(std::string_view size);
   // On a loop. Checks that the keys received so far, plus `bytes`, fit in memory.
   absl::Status CheckRoom(const MigrationParts& parts, uint64_t bytes);
-  // The same from the job's thread.
+  // Performs the same check from the job's thread.
   absl::Status CheckRoom(uint64_t bytes);
   // The memory that the announced keys and their index entries will still take.
   uint64_t Outstanding() const;

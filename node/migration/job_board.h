@@ -86,7 +86,7 @@ class JobBoard {
   bus::TopologyPtr topology_ ABSL_GUARDED_BY(mutex_);
   JobSummary failures_ ABSL_GUARDED_BY(mutex_);
   std::vector<TaskPtr> running_
-      ABSL_GUARDED_BY(mutex_);  // of tasks_, so that frequent calls need not visit the ended ones
+      ABSL_GUARDED_BY(mutex_);  // the running subset of tasks_, so that frequent calls skip the ended tasks
 };
 
 }  // namespace skein::node

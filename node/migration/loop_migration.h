@@ -1,4 +1,4 @@
-// One loop's part in moving keys to other nodes. The loop's thread.
+// One loop's part in moving keys to other nodes. Used only on the loop's thread.
 #ifndef SKEIN_NODE_MIGRATION_LOOP_MIGRATION_H_
 #define SKEIN_NODE_MIGRATION_LOOP_MIGRATION_H_
 
@@ -20,7 +20,7 @@ class LoopMigration {
   const Migrator& migrator() const { return migrator_; }
   SlotSweeper& sweeper() { return sweeper_; }
 
-  // At the end of a batch.
+  // Call at the end of a batch.
   void Advance() {
     migrator_.Advance();
     if (!parts_.loop->draining()) sweeper_.Advance();

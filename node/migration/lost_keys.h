@@ -34,7 +34,7 @@ class LostKeysFileCount {
   static constexpr int64_t kListing = INT64_MAX, kLongAgo = INT32_MIN;
 
   std::atomic<size_t> value_{0};
-  std::atomic<int64_t> ended_ms_{kLongAgo};  // of the last listing, by CLOCK_MONOTONIC
+  std::atomic<int64_t> ended_ms_{kLongAgo};  // when the last listing ended, by CLOCK_MONOTONIC
 };
 
 }  // namespace skein::node

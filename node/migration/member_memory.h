@@ -25,7 +25,7 @@ namespace skein::node {
 struct ReplicaLimits {
   uint64_t maxmemory = 0;                       // the lowest; 0: no limit
   const bus::TopologyNode* smallest = nullptr;  // the replica with that limit
-  const bus::TopologyNode* unknown = nullptr;   // a reachable one that has no current report
+  const bus::TopologyNode* unknown = nullptr;   // a reachable replica that has no current report
   bool current = true;                          // no answer is awaited
 };
 
@@ -50,7 +50,7 @@ class MemberMemory {
     std::optional<int64_t> ended_ms;  // when the last question was answered or timed out
   };
 
-  // Asks the member if its report is `renew_ms` old, unless `most_asking` questions are open.
+  // Returns the member's report. Requests a new one if it is `renew_ms` old, unless `most_asking` requests are pending.
   MemoryReport Of(const bus::TopologyNode& member, int64_t renew_ms, size_t most_asking = SIZE_MAX);
   void OnReply(const std::string& id, const bus::OperatorReply& reply);
 

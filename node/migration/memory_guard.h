@@ -22,7 +22,7 @@ class MemoryGuard {
   struct Import {
     std::string_view source_id;
     uint32_t slots;
-    uint64_t bytes;  // that have yet to arrive
+    uint64_t bytes;  // the bytes that have yet to arrive
   };
 
   // `node` outlives this.
@@ -34,8 +34,8 @@ class MemoryGuard {
   // ---- On any loop
   // This node's memory, from the stats that its storage shards publish. Ignores the limits of replicas.
   GroupMemory Own(const Config& config) const;
-  // ResourceExhausted if the keys do not fit. Unavailable, with the same message, if a pending memory report may change
-  // that.
+  // Returns ResourceExhausted if the keys do not fit. Returns Unavailable instead, with the same message, if a pending
+  // memory report may change the result.
   absl::Status Check(const bus::Topology& topology, const Config& config, const Import& import);
 
  private:

@@ -45,7 +45,7 @@ class MigrateWorker {
   absl::Status DeliverOn(Cached cached, const Parcel& parcel, Receipt* receipt);
 
   const std::function<void(Receipt)> done_;
-  std::vector<Cached> cache_;  // the thread's own; the least recently used comes first
+  std::vector<Cached> cache_;  // used only by the worker thread; the least recently used link comes first
   std::atomic<size_t> cached_links_{0};
   std::atomic<bool> cancel_{false};
   storage::Mutex mutex_;

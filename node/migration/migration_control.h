@@ -54,7 +54,7 @@ class MigrationControl final : public SlotMigrations {
   size_t PollLostKeysFiles();
   // Call after the topology has been posted to the loops.
   void OnTopology(const bus::TopologyPtr& topology);
-  // Waits for the threads, which need the loops and the bus until then. Not on a loop's thread.
+  // Joins the threads. The loops and the bus must keep running until this returns. Do not call it on a loop's thread.
   void Stop();
 
  private:

@@ -49,7 +49,7 @@ class SlotFlow {
   bool open() const { return open_; }
 
   absl::Status Send(Frame type, std::string_view payload = {});
-  // The peer's kError becomes the status.
+  // If the peer sends a kError frame, these return its error as the status.
   absl::Status Receive(Frame* type, std::string* payload);
   absl::Status Expect(Frame type, std::string* payload = nullptr);
   // Sends, and waits for kOk.

@@ -22,7 +22,7 @@ struct Config;
 struct ExportOrder {
   std::string target_id;
   std::vector<bus::SlotRange> slots;
-  uint64_t bytes_per_second = 0;  // of the snapshot; 0: no limit
+  uint64_t bytes_per_second = 0;  // the rate limit for the snapshot; 0 means no limit
   bool automatic = false;         // no operator has chosen the target
 };
 
@@ -58,7 +58,7 @@ struct MigrationJob {
 struct JobSummary {
   uint32_t running = 0;
   std::string waiting = "";  // why a running job has made no progress for a second or more
-  // Of the exports since the node started.
+  // These fields describe the exports that have failed since the node started.
   uint64_t failed = 0;
   uint32_t failed_in_a_row = 0;
   std::string last_error = "", last_target_id = "";
@@ -98,14 +98,14 @@ class SlotMigrations {
   // Running and recently finished jobs, newest first.
   virtual std::vector<MigrationJob> Jobs() const = 0;
   virtual JobSummary Summary() const = 0;
-  // Returns the report of each group at the index of its primary. Does not wait, but asks for those that are not
-  // recent.
+  // Returns the report of each group at the index of its primary. Outdated reports are renewed in the background.
   virtual std::vector<MemoryReport> MemoryOfGroups(const bus::Topology& topology) = 0;
-  // False: there is no such job, or it is too late.
+  // Returns false if there is no such job, or if it is too late to cancel the job.
   virtual bool Cancel(std::string_view name) = 0;
   // Takes the connection of the running command, or writes an error.
   virtual void Accept(Call& call, SlotFlowRequest request) = 0;
-  // Ends the accepted connections that AccessControl::Revokes, and fails their jobs unless the cutover has begun.
+  // Closes the accepted connections for which AccessControl::Revokes is true, and fails their jobs unless the cutover
+  // has begun.
   virtual void ReviewLogins() = 0;
   // Copies missing function libraries from another primary. `done` is called once, on any thread. An unreachable peer
   // is not an error, so that the slots of a lost node can be taken over.

@@ -30,8 +30,8 @@ class SlotSweeper {
 
   // Call with the home shards locked when the topology or role has changed. `before` is the previous topology, or null.
   void OnGateChanged(const bus::Topology* before);
-  // Before an atomic import of `slots`, with the home shards locked: sweeps them without the node timeout, whenever
-  // they were lost. Unavailable while keys remain.
+  // Call before an atomic import of `slots`, with the home shards locked. Sweeps the slots without waiting for the node
+  // timeout, no matter when they were lost. Returns Unavailable while keys remain.
   absl::Status Vacate(const bus::SlotSet& slots);
   // Call without locks when the loop's storage shards have been replaced.
   void Reset();
@@ -72,7 +72,7 @@ class SlotSweeper {
   void BeginSave(const bus::SlotSet& slots);
   void OnSaved(const absl::Status& status);
   void Slice();
-  // Deletes some keys of the slot as one record. False: there were none.
+  // Deletes some keys of the slot in one log record. Returns false if the slot had no keys.
   bool DeleteSome(uint16_t slot);
 
   EventLoop* const loop_;
@@ -81,7 +81,7 @@ class SlotSweeper {
   const Save save_;
   std::map<uint16_t, LostSlot> lost_;
   int64_t next_ms_ = 0;            // no slot is due before this time
-  std::optional<uint16_t> begun_;  // the one that is being emptied
+  std::optional<uint16_t> begun_;  // the slot that is being emptied
   int64_t next_save_ms_ = 0;       // kNever while a save is running
   uint32_t failed_saves_ = 0;      // in a row
   bool may_have_unsaved_ = false;  // SaveForEviction has not looked since the last change

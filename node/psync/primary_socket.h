@@ -22,14 +22,15 @@ class PrimarySocket {
  public:
   PrimarySocket(LoopReplication* loop, std::unique_ptr<FlowChannel> channel);
 
-  // `on_input` is called when Read may find something, and may destroy this object. False: it cannot be watched.
+  // `on_input` is called when Read may find input, and may destroy this object. Returns false if the socket cannot be
+  // watched.
   bool Watch(std::function<void()> on_input);
-  // Whether `on_input` is wanted. Initially it is.
+  // Enables or disables the calls of `on_input`. They are enabled initially.
   void set_reading(bool yes);
-  // Whether `on_input` may come some milliseconds late, and so less often.
+  // Sets whether `on_input` may be delayed by a few milliseconds, so that it is called less often.
   void set_batching(bool yes);
 
-  // Reads a bounded number of bytes into the input, and returns that number. An error: the connection has ended.
+  // Reads a bounded number of bytes into the input, and returns that number. Fails if the connection has ended.
   absl::StatusOr<size_t> Read();
   // Whether TLS has buffered input, for which `on_input` will not be called.
   bool has_pending() const { return channel_->has_pending(); }

@@ -28,7 +28,8 @@ class RedisLink;
 // The clients of SYNC, PSYNC and CHANGEFEED.
 class SyncService {
  public:
-  // On the session's loop: takes its connection, or writes the error. True if a full synchronization begins.
+  // Call on the session's loop. Takes over the session's connection, or writes an error reply. Returns true if a full
+  // synchronization begins.
   virtual bool Begin(Call& call) = 0;
   // For INFO: sets `sync_replicas` and `sync_refusal`.
   virtual void Describe(ReplicationInfo* info) const = 0;
@@ -59,7 +60,7 @@ class CommitSignals {
 // Replaces the node's data set (receive/shape_change.h).
 class DataSetControl {
  public:
-  // Held by a thread that is replacing the data set, or that needs it to stay.
+  // A thread holds this mutex while it replaces the data set, or to keep the data set from being replaced.
   virtual storage::Mutex& layout_mutex() = 0;
   // The options for opening a data set, with this node's callbacks.
   virtual storage::DataSetOptions Options(const Config& config) = 0;
@@ -97,7 +98,7 @@ class ReplicationHost : public Node {
   void Post(uint32_t loop, std::function<void(LoopReplication&)> fn) {
     loops().Post(loop, [this, loop, fn = std::move(fn)] { fn(flows_of(loop)); });
   }
-  // The same, and waits for the result. Not on a loop's thread.
+  // Like Post, but waits for the result. Do not call it on a loop's thread.
   template <typename F>
   auto OnLoop(uint32_t loop, const F& fn) {
     return loops().Ask(loop, [&] { return fn(flows_of(loop)); }).get();
@@ -112,7 +113,7 @@ class ReplicationHost : public Node {
       });
     }
   }
-  // The same on every loop, and waits. Not on a loop's thread.
+  // Runs `fn` on every loop, and waits until all have finished. Do not call it on a loop's thread.
   void OnAllLoops(const std::function<void(LoopReplication&)>& fn) {
     loops().RunOnAll([this, &fn](uint32_t loop) { fn(flows_of(loop)); });
   }

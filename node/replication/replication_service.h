@@ -60,14 +60,15 @@ class ReplicationService final : public Replication, public FlowEvents {
   }
   void Describe(bus::DataPlane* data_plane);
   void OnConfigChanged();
-  // The node has another data set, without flows. While all loops are paused.
+  // Call while all loops are paused, after the data set has been exchanged. The new data set has no flows.
   void OnDataExchanged();
-  // No further replica is served. Waits for background threads. Not on a loop's thread.
+  // Stops accepting replicas, and waits for the background threads. Do not call it on a loop's thread.
   void BeginStop();
   // Loop 0.
   void Tick();
   void OnTopology(const bus::TopologyPtr& topology);
-  // What skein-admin has reported to this process, in Unix seconds; 0: nothing. Any thread.
+  // These return the Unix times, in seconds, that skein-admin has reported to this process, or 0 without a report. Any
+  // thread may call them.
   int64_t last_backup_time() const { return last_backup_time_.load(); }
   int64_t last_archived_time() const { return last_archived_time_.load(); }
 

@@ -1,6 +1,6 @@
-// Turns the effects of one storage shard into commands for one client of SYNC. Thread: the holder of the shard's lock.
+// Turns the effects of one storage shard into commands for one client of SYNC. The caller holds the shard's lock.
 //
-// It sees an effect before the change, because some commands can only be derived from the data.
+// The tap sees each effect before the data changes, because some commands can only be derived from the data.
 #ifndef SKEIN_NODE_SYNC_CHANGE_TAP_H_
 #define SKEIN_NODE_SYNC_CHANGE_TAP_H_
 
@@ -24,7 +24,8 @@ namespace skein::node {
 
 class ChangeTap final : public storage::EffectListener {
  public:
-  // Above this, a flush of one storage shard among several ends the feed: a new RDB is cheaper than a list of keys.
+  // If one of several storage shards flushes more keys than this, the feed ends, because a new RDB is cheaper than a
+  // list of the keys.
   static constexpr uint64_t kMaxFlushedKeys = 65536;
 
   // The taps of one client share `joiner`.

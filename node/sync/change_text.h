@@ -16,11 +16,11 @@ class ChangeText {
  public:
   using Words = std::span<const std::string_view>;
 
-  // One command, made of these three parts. SELECT precedes it if the previous one was in another database.
-  // `db` is an ID, and the client gets its number.
+  // Adds one command, made of `head`, `middle` and `tail`. SELECT precedes it if the previous command was in another
+  // database. `db` is a database ID, and the client receives the corresponding database number.
   void Add(uint32_t db, std::initializer_list<std::string_view> head, Words middle = {},
            std::initializer_list<std::string_view> tail = {});
-  // A command names this database in its arguments.
+  // Call when a command names this database in its arguments, so that highest_db() covers it.
   void NoteDatabase(uint32_t db);
   // Adds the commands of `other`, and clears it.
   void TakeFrom(ChangeText& other);
@@ -33,7 +33,7 @@ class ChangeText {
   uint32_t highest_db() const { return highest_db_; }
 
  private:
-  // Before commands that begin in this database.
+  // Call before adding commands that begin in this database.
   void Select(uint32_t db);
 
   std::string text_;

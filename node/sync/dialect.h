@@ -19,7 +19,7 @@ struct Dialect {
   // Infers the dialect from REPLCONF. Releases of Redis 8 cannot be told apart, so they get the newest version first.
   static Dialect Of(const ReplconfOptions& options);
 
-  // FailedPrecondition, naming the key and the feature, if `needed` is above `version`.
+  // Returns FailedPrecondition, naming the key and the feature, if `needed` is above `version`.
   absl::Status Require(int needed, std::string_view key) const;
   // The same for the features that a value uses.
   absl::Status Require(const storage::RdbItem& item) const;
@@ -31,10 +31,11 @@ struct Dialect {
   // See RdbEncoderOptions. A Redis before 8.8 rejects the RDB's version before it reads a listpack.
   bool short_backlen() const { return valkey ? valkey_9_1 : version >= storage::kRdbVersionOfReleasedEntries; }
 
-  bool replica = false;  // else a tool such as redis-cli, which gets the node's usual RDB
+  bool replica = false;  // false for a tool such as redis-cli, which gets the node's usual RDB
   bool valkey = false;
-  bool valkey_9_1 = false;  // or later
-  // The features that it has, as the RDB version of Redis that introduced the newest of them (storage/rdb/encoder.h).
+  bool valkey_9_1 = false;  // the client is Valkey 9.1 or later
+  // The features that the client supports, expressed as the Redis RDB version that introduced the newest of them
+  // (storage/rdb/encoder.h).
   int version = storage::kRdbVersionOfReleasedEntries;
   WholeDatabases whole_databases = WholeDatabases::kByNumber;
 };

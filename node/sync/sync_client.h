@@ -26,7 +26,7 @@ struct SyncRequest {
   bool psync = false;
   std::string ip;
 
-  // Of a replica.
+  // Returns the address that identifies the client if it is a replica.
   std::string name() const { return ip + ":" + std::to_string(options.port.value_or(0)); }
 };
 
@@ -47,8 +47,8 @@ class SyncClient final : public ExportClient {
   absl::Status Serve();
   absl::Status WriteRdb();
   absl::Status WriteCommittedRdb();
-  // Waits for every change that was made before the call. Fails if the node has discarded any change since the client
-  // connected, or with an error of `keep_waiting`, which is called several times a second.
+  // Waits until all changes made before the call are committed. Fails if the node has discarded any change since the
+  // client connected, or if `keep_waiting` fails. That function is called several times a second.
   absl::Status AwaitCommit(absl::FunctionRef<absl::Status()> keep_waiting);
   uint64_t CountReplacements() const;
   absl::Status SendRdb();

@@ -34,7 +34,8 @@ class SyncClients final : public SyncService {
   void EndAll(std::string_view why) override;
 
  private:
-  // Each kind of client has its own limit, so that consumers of changes cannot lock out the archive or their snapshots.
+  // Each kind of client has its own limit, so that consumers of changes cannot lock out the archive's feed or the
+  // snapshots that they need themselves.
   enum class Kind : uint8_t { kSync, kFeed, kReadableFeed, kReadableSnapshot, kTunnel };
   struct Running {
     Kind kind;

@@ -17,7 +17,8 @@ class AckSchedule {
 
   void OnAsk(AckPayload asked) {
     asked_ = asked;
-    if (asked_.received == acked_.received) acked_.received = 0;  // a stopping primary asks who still responds
+    // A stopping primary asks for an acknowledged position again, to find out which replicas still respond.
+    if (asked_.received == acked_.received) acked_.received = 0;
   }
   void OnProbe(uint64_t number) { probe_ = number; }
 
@@ -45,7 +46,7 @@ class AckSchedule {
   const bool eager_;
   int64_t acked_ms_;
   AckPayload acked_, asked_;
-  uint64_t probe_ = 0;  // not answered yet; 0: none
+  uint64_t probe_ = 0;  // the number of the unanswered probe, or 0 if there is none
 };
 
 }  // namespace skein::node::flow

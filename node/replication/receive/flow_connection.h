@@ -26,20 +26,21 @@ class FlowConnection {
 
   explicit FlowConnection(const FlowContext* context) : context_(*context) {}
 
-  // `received` has arrived behind the handshake. Returns false if the socket cannot be watched.
+  // `received` holds the bytes that arrived after the handshake. Returns false if the socket cannot be watched.
   bool Open(std::unique_ptr<FlowChannel> channel, std::string_view received, std::function<void(int events)> on_ready);
   void Close();
   bool open() const { return channel_ != nullptr; }
   bool tls() const { return channel_->tls() != nullptr; }
   std::optional<FlowClient> Client() const;
-  // While there is a spool, that decides whether input is wanted.
+  // Updates the socket events to wait for. While there is a spool, the spool decides whether to read, and
+  // `takes_frames` is ignored.
   void Watch(bool takes_frames);
 
   void Queue(std::string_view bytes) { out_ += bytes; }
   void Flush();
   bool sending() const { return !out_.empty(); }
 
-  // Extends input() from the spool or the socket, and returns by how much. The flow may have failed if that is 0.
+  // Appends bytes from the spool or the socket to input(), and returns their number. After 0, the flow may have failed.
   size_t ReadPiece();
   std::string_view input() const { return in_.view().substr(in_done_); }
   // The bytes stay valid until the next ReadPiece or Close.
@@ -49,7 +50,7 @@ class FlowConnection {
 
   // The spool lasts until ReadPiece has emptied it.
   void OpenSpool();
-  // The flow may have failed afterwards.
+  // This call may make the flow fail.
   void FillSpool();
   const FlowSpool* spool() const { return spool_.get(); }
 

@@ -74,7 +74,8 @@ class FlowMachine {
   void CheckSilence(Step& step);
   void EndTick(Step& step);
 
-  // Whether a FULL or SHAPE answer may be acted on. If not, the flow has failed, or asks for the primary's history.
+  // Whether a FULL or SHAPE answer may be acted on. If not, this call has either failed the flow or begun to request
+  // the primary's history.
   bool MayReplace(const Answered& answer, Step& step);
   void OnInquiryAnswered(const Answered& answer, Step& step);
   // Asks the discard policy. If that refuses, the flow fails and the result is false.
@@ -90,11 +91,12 @@ class FlowMachine {
   uint64_t attempt_ = 0;
   int64_t pause_ms_ = 0, dial_ms_ = 0;  // the length and the end of the last pause
   int64_t tick_ms_ = 0;                 // when the last tick began
-  std::optional<Lsn> offered_end_;      // in the request of this attempt
+  std::optional<Lsn> offered_end_;      // the end of the log, as sent in this attempt's request
   bool needs_snapshot_ = false;
-  std::string vetted_run_id_;    // the primary process that may replace the data
-  uint32_t inquiry_shards_ = 0;  // while the flow only asks for the primary's history: its storage shard count
-  TruncationFacts cut_;          // of the last truncation
+  std::string vetted_run_id_;  // the primary process that may replace the data
+  // The primary's storage shard count while the flow only asks for the primary's history; otherwise 0.
+  uint32_t inquiry_shards_ = 0;
+  TruncationFacts cut_;  // of the last truncation
   std::optional<FlowStream> stream_;
 };
 

@@ -30,13 +30,13 @@ struct Settings {
 // The state of the buffer that takes the input while no frame can be processed; see FlowSpool.
 enum class Spool : uint8_t { kNone, kOpen, kFull, kClosed };
 
-// The flow's surroundings, as of the call.
+// Lets the state machine read the state of the node. Each method returns the value at the time of the call.
 class View {
  public:
   virtual Settings settings() const = 0;
   virtual uint32_t shard_count() const = 0;
 
-  // Nothing while the storage shard has no log.
+  // Returns nullopt while the storage shard has no log.
   virtual std::optional<Lsn> log_end() const = 0;
   // The position of the storage shard, whether or not it has a log.
   virtual Lsn data_end() const = 0;
@@ -47,13 +47,13 @@ class View {
   virtual bool replacing_data() const = 0;
   // Whether the logs have all parts of the transactions that they share.
   virtual bool units_complete() const = 0;
-  // What may be acknowledged. It must be zero unless FlowMachine::Follows and units_complete hold.
+  // Returns the position that may be acknowledged. It must be zero unless FlowMachine::Follows and units_complete hold.
   virtual AckPayload Position() const = 0;
 
   // Whether earlier output still waits for the socket.
   virtual bool sending() const = 0;
   virtual Spool spool() const = 0;
-  // The number of bytes that have arrived of a record whose end has not.
+  // Returns how many bytes of an incomplete record have arrived.
   virtual size_t partial_bytes() const = 0;
 
   // These two describe the flow's own snapshot, and are called only while it has one.
@@ -97,7 +97,7 @@ struct Then {
     kResumeAfterSnapshot,
   };
   Stage stage;
-  bool locked = false;  // it needs the storage shard's lock, and is dropped if that is taken
+  bool locked = false;  // the stage needs the storage shard's lock, and is skipped if the lock is busy
 };
 
 // ---- Events of the flow. Their views must stay valid until the effects have been carried out. An event with an
@@ -107,7 +107,7 @@ struct Begin {
   Upstream upstream;
 };
 struct End {};
-// Ten times a second.
+// Occurs ten times a second.
 struct Tick {};
 // The dialer or the link to Redis has advanced.
 struct StateChanged {
@@ -119,7 +119,7 @@ struct Failed {
 };
 // The primary is Redis or Valkey, so RedisLink takes the connection.
 struct RedisFound {};
-// That primary has sent what this node can never apply.
+// The Redis or Valkey primary has sent data that this node can never apply.
 struct RedisStopped {
   std::string_view why;
 };
@@ -131,7 +131,8 @@ struct Answered {
   Shape shape = {};
   int64_t snapshot_ms = 0;
   bool reports_commits = true;
-  std::optional<Replacement> relation = {};  // none: only the primary's history can tell, which kKnows brings
+  // `relation` is unset if it can only be derived from the primary's history, which a kKnows answer provides.
+  std::optional<Replacement> relation = {};
   bool has_keys = false, shard_has_slots = false;
 };
 struct Opened {
@@ -246,8 +247,8 @@ using Event =
     std::variant<StreamEvent, Then, Begin, End, Tick, StateChanged, Failed, RedisFound, RedisStopped, Answered, Opened,
                  Rewound, TailSaved, CutRefused, CutEnded, SnapshotBegun, ShapePlanned, ShapeFailed>;
 
-// ---- Effects. The driver carries them out in order. Unless a comment says "later", it reports an effect's outcome,
-// and carries out what follows from that, before it turns to the next.
+// ---- Effects. The driver carries them out in order. Unless a comment says "later", the driver reports an effect's
+// outcome, and carries out the resulting effects, before it starts the next effect.
 
 // Connect, send FlowMachine::MakeRequest, and report Answered, RedisFound or Failed, usually later.
 struct Dial {};
@@ -260,7 +261,7 @@ struct Close {
   bool redis;
 };
 struct Send {
-  uint64_t probe;  // 0: there is none to answer
+  uint64_t probe;  // the probe to answer, or 0 if there is none
   std::optional<AckPayload> ack;
 };
 // Make the log durable up to here, and report Advanced later.
@@ -271,7 +272,7 @@ enum class Io : uint8_t {
   kTickDial,
   kTickRedis,
   kRead,
-  kProcess,  // the buffered frames first, and then further input
+  kProcess,  // process the buffered frames first, and then further input
   kWatch,    // whether the flow wants input may have changed
   kOpenSpool,
   kResumeLater,   // report Resume in the loop's next turn
@@ -337,9 +338,9 @@ struct FetchShape {
 };
 enum class Snapshot : uint8_t {
   kBegin,      // report SnapshotBegun
-  kFinish,     // all of it has arrived
+  kFinish,     // the whole snapshot has arrived
   kPoll,       // report SnapshotPolled
-  kRelease,    // it has been installed
+  kRelease,    // the snapshot has been installed
   kTickShape,  // report ShapeFailed if a fetch has failed
 };
 
@@ -353,7 +354,7 @@ struct ShowError {
   std::string text;
   bool permanent = false;
 };
-// When the data was last known to be current; -1: its origin tells.
+// Reports when the data was last known to be current. With -1, the time is taken from the data's origin.
 struct ShowContact {
   int64_t ms;
 };

@@ -20,12 +20,13 @@ struct FlowStatus {
   std::atomic<bool> whole{true};
   std::atomic<bool> cutting{false};       // the log is being truncated, which outlasts the receiver
   std::atomic<bool> stopped{false};       // no further attempt is made until the next REPLICAOF
-  std::atomic<int64_t> sync_since_ms{0};  // Unix: when the last full synchronization began; 0: there was none
-  std::atomic<uint64_t> synced_bytes{0};  // that it has brought
-  std::atomic<int64_t> sync_io_ms{-1};    // CLOCK_MONOTONIC: when it last brought some
+  std::atomic<int64_t> sync_since_ms{0};  // the Unix time when the last full synchronization began, or 0
+  std::atomic<uint64_t> synced_bytes{0};  // the bytes received in that synchronization
+  std::atomic<int64_t> sync_io_ms{-1};    // when that synchronization last received data (CLOCK_MONOTONIC)
   std::atomic<bool> keeps_backlog{false};
   std::atomic<uint64_t> backlog_bytes{0};
-  std::atomic<uint64_t> lost_records{0}, lost_bytes{0};  // kept aside: what the primary it came back to had not
+  // These count the records that were set aside because the primary did not have them when this node reconnected.
+  std::atomic<uint64_t> lost_records{0}, lost_bytes{0};
   storage::Mutex mutex;
   std::string error ABSL_GUARDED_BY(mutex);
   std::string primary_id ABSL_GUARDED_BY(mutex);

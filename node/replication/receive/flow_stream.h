@@ -21,7 +21,7 @@ struct Link {
   uint32_t shard = 0;
   std::optional<role::Source> source = {};  // set if it fetches from a node that is not its primary
   Upstream upstream = {};
-  std::string run_id = {};  // of the process that has answered last
+  std::string run_id = {};  // the run ID of the process that answered last
   int64_t heard_ms = 0;
   int64_t changed_ms = 0;  // see DataOrigin
 
@@ -45,10 +45,10 @@ struct Failure {
 
 class FlowStream {
  public:
-  // Nothing: the connection goes on.
+  // nullopt means that the connection stays open.
   using Result = std::optional<Failure>;
 
-  // Records are expected from `end` on. Without it, a snapshot comes first. `link` must outlive this.
+  // Records are expected from `end` on. If `end` is unset, a snapshot comes first. `link` must outlive this.
   FlowStream(Link* link, std::optional<Lsn> end, int64_t now_ms);
 
   [[nodiscard]] Result Handle(const StreamEvent& event, Step& step);
@@ -91,22 +91,23 @@ class FlowStream {
   Result CheckHeld(Step& step);
   // Looks for the records that staged snapshots wait for.
   Result ScanAhead(Step& step);
-  // They are not among what has been received. `progress` grows with every byte of a record.
+  // Called when the awaited records are not in the received input. `progress` grows with every byte of a record.
   Result OnAwaitedRecordMissing(uint64_t progress, Step& step);
-  // Whether installed snapshots need records that this flow has buffered, so that it must outlive its connection.
+  // Whether installed snapshots need records that this flow has buffered. If so, the flow must outlive its connection.
   bool CompletesSnapshots(const Step& step) const;
 
   Link& link_;
   AckSchedule acks_;
-  bool in_snapshot_;                // until it is installed
-  Lsn end_;                         // of the log; 0 during a snapshot
-  bool waits_ = false;              // for room, the lock, the snapshot or other flows: no frame is processed
+  bool in_snapshot_;  // true until the snapshot is installed
+  Lsn end_;           // the end of the log; 0 during a snapshot
+  // True while the flow waits for room, the lock, the snapshot or other flows. No frame is processed meanwhile.
+  bool waits_ = false;
   std::optional<HeldPolled> held_;  // while records wait for other parts of a transaction
-  int64_t held_ms_ = 0;             // when that last changed
+  int64_t held_ms_ = 0;             // when `held_` last changed
   bool scanning_ = false;
   Lsn scanned_ = 0;                        // the furthest end of a scan
   std::optional<uint64_t> scan_progress_;  // while snapshots wait for this flow
-  int64_t scan_progress_ms_ = 0;           // when that last changed
+  int64_t scan_progress_ms_ = 0;           // when `scan_progress_` last changed
 };
 
 }  // namespace skein::node::flow

@@ -6,7 +6,7 @@
 
 namespace skein::node {
 
-// The work that it starts may outlast the receiver.
+// Background work that this function starts may outlive the FlowReceiver.
 void RunCutEffect(const FlowContext& context, const flow::CutEffect& effect);
 
 }  // namespace skein::node

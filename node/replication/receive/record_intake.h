@@ -45,8 +45,8 @@ class RecordIntake {
   const FlowContext& context_;
   const FlowConnection& connection_;
   std::string partial_;         // the beginning of a record whose end has not arrived
-  uint64_t partial_needs_ = 0;  // its size when it is worth another look
-  std::string held_records_;    // for `scan_`
+  uint64_t partial_needs_ = 0;  // the size that `partial_` must reach before it is parsed again
+  std::string held_records_;    // a copy of the held records, for `scan_`
   std::unique_ptr<UnitScan> scan_;
 };
 

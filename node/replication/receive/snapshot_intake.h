@@ -16,7 +16,7 @@ class SnapshotIntake {
   explicit SnapshotIntake(const FlowContext* context) : context_(*context) {}
 
   void Run(const flow::SnapshotEffect& effect);
-  // The snapshots of another shape may have room again.
+  // Resumes reading the snapshots from a primary of another shape, because there may be room for them again.
   void OnProgress();
   // Drops the snapshots, unless those of all storage shards have arrived.
   void Reset();

@@ -17,25 +17,26 @@ namespace skein::node {
 
 class CopyFiles {
  public:
-  // Both must outlive this.
+  // `node` and `copy` must outlive this.
   CopyFiles(ReplicationHost* node, LocalCopy* copy) : node_(node), copy_(copy) {}
 
-  // Once, when the data has been loaded. Not on a loop's thread. `quorum`: the node takes part in that mode.
+  // Call once, after the data has been loaded, and not on a loop's thread. `quorum` says whether the node takes part in
+  // write-commit quorum.
   void Load(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms, bool quorum);
   // Loop 0. These write what has changed, in the background.
   void UpdateOrigins(const bus::Topology& topology);
   void UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role);
   void UpdateSyncedOffsets(const bus::QuorumStatus& quorum);
-  // The data set has been exchanged. While all loops are paused.
+  // Call after the data set has been exchanged, while all loops are paused.
   void OnReplaced() {
     folder_id_.Clear();
     memory_.OnReplaced();
   }
   void Stop() { origin_file_.Stop(); }
 
-  // The writer thread of that log.
+  // Called on the writer thread of the storage shard's log.
   void OnDurable(uint32_t shard, storage::Lsn lsn) { synced_offsets_.OnDurable(shard, lsn); }
-  // The bus thread. `recovering`: a restarted primary may still lack records.
+  // Called on the bus thread. `recovering` means that this node is a restarted primary that may still lack records.
   bus::CopyReport Report(bool recovering) const;
 
  private:

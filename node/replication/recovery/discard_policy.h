@@ -46,7 +46,7 @@ enum class Staging : uint8_t {
   kFlushFirst,  // in memory, after the old keys have been dropped
   kVerifyOnly,  // discarded: a trial run that checks the primary's snapshot before the old keys are dropped
 };
-// What the previous attempts with this primary process have found, in this order.
+// The shortage that previous attempts with this primary process have found. The values are reached in this order.
 enum class Shortage : uint8_t {
   kNone,
   kDisk,
@@ -63,7 +63,7 @@ struct StagingFacts {
   bool may_be_last_copy = true;  // the node fetches from a replica, or refuses its primary
   bool abandonable = false;      // an elected node, which serves its own data if the snapshot does not arrive in time
 };
-// Whether memory may stand in for a disk that cannot take the snapshot. An AOF needs it as its base file.
+// Whether the snapshot may be staged in memory if the disk cannot take it. An AOF needs the snapshot as its base file.
 bool MayFallBackToMemory(std::string_view diskless_load, bool appendonly);
 Staging ChooseStaging(const StagingFacts& facts);
 

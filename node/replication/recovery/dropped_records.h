@@ -14,7 +14,7 @@
 namespace skein::node {
 
 struct DroppedRecords {
-  uint64_t term = 0;  // of the flow on which the primary has rejected them; 0 without write-commit quorum
+  uint64_t term = 0;  // the term of the flow on which the primary rejected the records; 0 without write-commit quorum
   uint32_t shard = 0;
   storage::Lsn from = 0;  // where the logs diverge
 };

@@ -16,9 +16,9 @@ namespace skein::node {
 class FolderId {
  public:
   // ---- Any thread
-  // 0 while the copy has none.
+  // Returns 0 while the copy has no ID.
   uint64_t get() const { return id_.load(); }
-  // The ID may end with this process.
+  // Whether the ID may be lost when this process exits.
   bool in_memory() const { return in_memory_.load(); }
 
   // ---- At startup. These wait for the disk.
@@ -26,17 +26,17 @@ class FolderId {
   void Load(const storage::DataSetOptions& options);
   void CreateInMemory(const storage::DataSetOptions& options);
 
-  // ---- Loop 0, or while all loops stand still
-  // Takes the result of background work. Returns whether one of the next three may be called.
+  // ---- On loop 0, or while all loops are paused
+  // Collects the result of background work. Returns whether one of the next three methods may be called.
   bool Poll();
   void LoadInBackground(storage::DataSetOptions options);
   // Keeps the ID, or creates one, and removes it from the directory.
   void MoveToMemory(storage::DataSetOptions options);
   // Stores the ID. Everything that the copy has confirmed, or will confirm, must be synced.
   void MoveToDisk(storage::DataSetOptions options);
-  // No later process can have this ID, so the copy may confirm records that are not synced.
+  // If true, no later process can have this ID, so the copy may confirm records that are not synced.
   bool only_in_memory() const { return only_in_memory_; }
-  // The directory no longer holds the data, or is being replaced.
+  // Call when the directory no longer holds the data, or is being replaced.
   void Clear();
 
  private:
@@ -48,7 +48,7 @@ class FolderId {
   std::atomic<uint64_t> id_{0};
   std::atomic<bool> in_memory_{false};
   bool only_in_memory_ = false;
-  bool to_memory_ = false;  // what worker_ does
+  bool to_memory_ = false;  // whether worker_ is moving the ID to memory
   bool stale_ = false;      // worker_ has the ID of the former data
   int64_t next_try_ms_ = 0;
   Result result_;  // written by worker_, and read after it has been joined

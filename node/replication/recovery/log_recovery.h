@@ -21,11 +21,12 @@ class LogRecovery {
     // The primary may have lost any amount of data. It waits a node timeout for replicas that are down, and fetches for
     // as long as that takes, because a replica can take over meanwhile.
     kRestart,
-    // The shard is down until this ends. Only running replicas are awaited, and it ends after a node timeout without
-    // progress, or ten in total.
+    // The shard is down until the recovery ends. The recovery waits only for running replicas, and ends after one node
+    // timeout without progress, or after ten node timeouts in total.
     kFailover,
-    // The winner has every acknowledged write. It fetches the predecessor's other writes from the in-sync replicas only
-    // because these would have to load all their data again to remove them. The limits are a few quorum timeouts.
+    // The elected node has every acknowledged write. It fetches the predecessor's other writes from the in-sync
+    // replicas only because those replicas would have to reload all their data to remove the writes. The time limits
+    // are a few quorum timeouts.
     kQuorumElection,
   };
 
@@ -37,7 +38,7 @@ class LogRecovery {
   // Call once the old flows are closed and the logs can accept records, and again if the data set is replaced.
   void Start(const bus::Topology& topology, Step& step);
   void OnAnswer(Answered answer, const bus::Topology& topology, const Step& step);
-  // After every event from Start on. Returns whether the node should now become a primary.
+  // Call after every event once Start has been called. Returns whether the node should now become a primary.
   bool Advance(const bus::Topology& topology, Step& step);
 
   bool fetching() const { return fetching_; }
@@ -64,23 +65,24 @@ class LogRecovery {
   // Asks again if a source has stopped sending.
   void CheckProgress(const bus::Topology& topology, const std::vector<LocalLog>& logs, Step& step);
 
-  const bool failover_;  // also after a quorum election
-  const bool in_sync_;   // only then
+  const bool failover_;  // true for kFailover and kQuorumElection
+  const bool in_sync_;   // true only for kQuorumElection
   const std::string predecessor_;
   uint64_t* const turn_;
   const int64_t began_ms_;
   std::set<uint32_t> truncatable_;  // storage shards whose logs may end in records that the predecessor did not have
 
   std::vector<Upstream> peers_;
-  std::vector<std::vector<Reply>> replies_;  // by storage shard, then like `peers_`
+  std::vector<std::vector<Reply>> replies_;  // indexed by storage shard, and then by position in `peers_`
   int64_t asked_ms_ = 0;
 
   bool fetching_ = false, had_live_source_ = false, asked_for_rest_ = false;
   Sources sources_;
-  std::set<std::pair<uint32_t, std::string>> stalled_;  // storage shard and peer ID; used only if no other is ahead
+  // The sources that have stalled, as storage shard and peer ID. They are used only if no other peer is ahead.
+  std::set<std::pair<uint32_t, std::string>> stalled_;
   uint64_t progress_ = 0;
   int64_t received_ms_ = began_ms_;  // when data last arrived
-  int64_t progress_ms_ = 0;          // the same, or when the present sources were chosen
+  int64_t progress_ms_ = 0;          // when data last arrived, or when the current sources were chosen
 };
 
 }  // namespace skein::node::role

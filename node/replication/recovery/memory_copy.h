@@ -1,4 +1,5 @@
-// Makes this node's copy one in memory for write-commit quorum-memory, and one on disk again (bus/quorum/README.md).
+// Turns this node's copy into an in-memory copy for write-commit quorum-memory, and back into an on-disk copy
+// (bus/quorum/README.md).
 //
 // The copy keeps its ID in both directions, and so stays in sync. The ID is never on disk while the copy has confirmed
 // a record that is not synced.
@@ -21,20 +22,20 @@ class MemoryCopy {
   // The pointers must outlive this.
   MemoryCopy(ReplicationHost* node, const LocalCopy* copy, FolderId* id) : node_(node), copy_(copy), id_(id) {}
 
-  // Once, as CopyFiles::Load. Returns whether the node starts as a new copy in memory.
+  // Call once, under the same conditions as CopyFiles::Load. Returns whether the node starts as a new in-memory copy.
   bool Load(const storage::DataSetOptions& options, bool quorum);
-  // Loop 0, on every tick. Returns whether the copy is in memory, or is to be.
+  // Call on loop 0, on every tick. Returns whether the copy is, or is about to become, an in-memory copy.
   bool Tend(const role::Role& role, bool governed);
-  // The data set has been exchanged. While all loops are paused.
+  // Call after the data set has been exchanged, while all loops are paused.
   void OnReplaced() { sync_.reset(); }
-  // Any thread. A full synchronization has deleted keys and then failed.
+  // Whether a full synchronization has deleted keys and then failed. Any thread may call it.
   bool emptied() const { return emptied_.load(); }
 
  private:
   // What must be synced before the ID is stored.
   struct Sync {
-    std::vector<storage::Lsn> ends;  // each loop writes those of its storage shards
-    bool asked = false;              // all have done so
+    std::vector<storage::Lsn> ends;  // each loop fills in the log ends of its storage shards
+    bool asked = false;              // all loops have filled in `ends`
   };
 
   void TendLogs(const role::Role& role);
@@ -46,7 +47,7 @@ class MemoryCopy {
   const LocalCopy* const copy_;
   FolderId* const id_;
   std::shared_ptr<Sync> sync_;
-  bool used_ = false;  // in this process
+  bool used_ = false;  // the in-memory mode has been used since this process started
   std::atomic<bool> emptied_{false};
 };
 

@@ -18,7 +18,7 @@ namespace skein::node {
 
 // `unix_offset_ms` is Unix time minus CLOCK_MONOTONIC.
 std::string EncodeOrigins(const std::vector<DataOrigin>& origins, int64_t unix_offset_ms);
-// One origin for each of the logs whose `histories` are given. It is unknown unless `text` describes that log.
+// Returns one origin for each log in `histories`. An origin is unknown unless `text` describes its log.
 std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<std::vector<storage::Reign>>& histories,
                                       int64_t unix_offset_ms);
 

@@ -1,5 +1,5 @@
-// The file `synced-offsets` (storage/FORMAT.md), which says how far each log has been synced. A log cannot say that of
-// its own tail: a damaged last record looks like a torn one, and a missing one leaves no trace.
+// The file `synced-offsets` (storage/FORMAT.md), which records how far each log has been synced. The log itself cannot
+// show this: a damaged last record looks like a torn write, and a missing record leaves no trace.
 //
 // An entry is raised after each sync of its log, but is not synced itself, so after a power loss it is a lower bound.
 #ifndef SKEIN_NODE_REPLICATION_RECOVERY_SYNCED_OFFSETS_H_
@@ -24,9 +24,10 @@ namespace skein::node {
 
 class SyncedOffsets {
  public:
-  // Once, when the data has been loaded and synced up to `durable`. `folder`: its FolderId, or 0. Waits for the disk.
+  // Call once, after the data has been loaded and synced up to `durable`. `folder` is the data's FolderId, or 0. Waits
+  // for the disk.
   void Load(const storage::DataSetOptions& options, uint64_t folder, const std::vector<storage::Lsn>& durable);
-  // The writer thread of that log.
+  // Called on the writer thread of the storage shard's log.
   void OnDurable(uint32_t shard, storage::Lsn lsn);
   // Any thread. Whether a log was shorter than its entry at the start, and still is.
   bool shortened() const { return shortened_.load(); }

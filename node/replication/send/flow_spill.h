@@ -1,7 +1,7 @@
-// The records that wait for a synchronizing replica of a primary without an AOF: a queue in a SpillFile.
+// Queues records in a SpillFile while a replica synchronizes with a primary that has no AOF.
 //
-// The loop adds to it, its own thread writes the file, and a FlowFeed reads it. If the disk refuses or falls behind,
-// the records stay in the backlog, within its limits.
+// The loop adds the records, a dedicated thread writes the file, and a FlowFeed reads it. If disk writes fail or fall
+// behind, the records stay in the backlog, within the backlog's limits.
 #ifndef SKEIN_NODE_REPLICATION_SEND_FLOW_SPILL_H_
 #define SKEIN_NODE_REPLICATION_SEND_FLOW_SPILL_H_
 
@@ -30,8 +30,8 @@ class FlowSpill {
 
   // Queues the cursor's bytes and advances it, if it can. Never waits for the disk. Call on the cursor's thread.
   void Take(storage::Backlog::Cursor* cursor);
-  // The oldest bytes that have not been read. Empty if there are none: it is then exhausted, and takes no more.
-  // Cancelled after Cancel. One thread, which may wait for the disk.
+  // Reads the oldest unread bytes. If there are none, `bytes` is empty, and the spill is exhausted and accepts no more
+  // records. Returns Cancelled after Cancel. Only one thread may call it, and the call may wait for the disk.
   absl::Status Read(std::vector<char>* bytes);
 
   // ---- Any thread

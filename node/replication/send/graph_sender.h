@@ -17,7 +17,8 @@ class GraphSender {
   void Answer(Call& call, const GraphRequest& request, const std::string& proof) const;
 
  private:
-  // Each request holds a copy while it waits for a thread, even if its client has left. Their number is limited.
+  // Each request holds a copy of this pointer while it waits for a thread, even if its client has disconnected. The
+  // number of waiting requests is limited.
   const std::shared_ptr<std::monostate> waiting_ = std::make_shared<std::monostate>();
 };
 

@@ -16,14 +16,14 @@ class QuorumFlow {
  public:
   QuorumFlow(std::shared_ptr<CopyProgress> progress, uint32_t shard);
 
-  // Whether records are sent from memory, so that the replica's answers are read.
+  // The flow counts as connected while records are sent from memory, which is when the replica's answers are read.
   void SetConnected(bool connected);
   void OnLeft() { progress_->left.store(true); }
   void OnInput(int64_t now_ms) { shard_.heard_ms.store(now_ms, std::memory_order_relaxed); }
   void OnDurable(storage::Lsn lsn);
   // False if no such probe was sent.
   bool OnProbeAnswer(uint64_t probe);
-  // Notes whether the replica makes progress. `end`: of the primary's log.
+  // Records whether the replica is making progress. `end` is the end of the primary's log.
   void Watch(storage::Lsn end, int64_t now_ms);
 
   void Probe(uint64_t number) { wanted_probe_ = std::max(wanted_probe_, number); }

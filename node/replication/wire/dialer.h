@@ -30,11 +30,11 @@ class Dialer {
         source_(std::move(source)),
         tls_(std::move(tls)) {}
 
-  // Unavailable: the address cannot be reached, or refuses the connection.
+  // Returns Unavailable if the address cannot be reached or refuses the connection.
   absl::StatusOr<Next> Advance();
-  // After the first Advance.
+  // Valid only after the first Advance.
   int fd() const { return channel_->fd(); }
-  // After kDone.
+  // Call only after Advance has returned kDone.
   std::unique_ptr<FlowChannel> TakeChannel() { return std::move(channel_); }
 
  private:

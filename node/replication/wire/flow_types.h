@@ -11,19 +11,22 @@ enum class FlowState : uint8_t { kConnect, kConnecting, kHandshake, kSync, kConn
 
 // See LogsyncRequest.
 enum class LogsyncRequestKind : uint8_t {
-  kWhole,     // it has what its log says
-  kPart,      // what it has is a part of a snapshot, nothing of it counts
-  kAsk,       // it only wants to be told what the log here is
-  kFailover,  // it is this node's primary, and asks it to take over if its log reaches `end`
+  kWhole,     // The sender has all the data that its log describes.
+  kPart,      // The sender has only part of a snapshot, so none of its data is usable.
+  kAsk,       // The sender only asks for the end and the history of this node's log.
+  kFailover,  // The sender is this node's primary, and asks this node to take over if the local log reaches `end`.
 };
 
 // See LogsyncAnswer.
 enum class LogsyncAnswerKind : uint8_t {
-  kContinue,  // records from the replica's end on
-  kFull,      // a snapshot, then records
-  kParted,    // nothing more: the replica has records past `common` that this log has not. It comes back without them
-  kShape,     // nothing more: the data set here has other numbers of shards or databases. It comes back with these
-  kKnows,     // nothing more: where this log ends, and its history; it was asked for nothing else
+  kContinue,  // Records follow, starting at the end of the replica's log.
+  kFull,      // A snapshot follows, and then records.
+  // No data follows. The replica has records past `common` that this log lacks. It removes them and reconnects.
+  kParted,
+  // No data follows. This node has a different number of storage shards or databases, and the replica reconnects with
+  // this node's numbers.
+  kShape,
+  kKnows,  // No data follows. This is the answer to kAsk, and gives the end and the history of this log.
 };
 
 // The LSNs in a kAck or kAsk frame.
@@ -31,7 +34,7 @@ struct AckPayload {
   uint64_t received = 0, durable = 0;
   bool in_memory = false;  // the copy confirms what it has applied; needs Capability::kMemoryCopies of the primary
 
-  // What counts for a quorum commit.
+  // Returns the LSN that counts for a quorum commit.
   uint64_t confirmed() const { return in_memory ? received : durable; }
   bool operator==(const AckPayload&) const = default;
 };
