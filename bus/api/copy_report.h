@@ -39,13 +39,14 @@ struct CopyReport {
   std::vector<LogTip> logs = {};
   std::vector<uint64_t> durable = {};
   bool shortened = false;     // a log lacks records that it had synced before this process started
-  bool replies_wait = false;  // for the confirmation of replicas
+  bool replies_wait = false;  // replies to clients are waiting for confirmation from replicas
   uint64_t probe = 0;         // the highest read probe that replicas have to answer
   int64_t unread_ms = 0;      // answers of this age may not have been read yet, because a loop is busy
   // By storage shard, a value that changes whenever anything arrives from the primary.
   std::vector<uint64_t> input = {};
-  bool in_memory = false;  // `folder` ends with this process, and `durable` may be what it has applied
-  bool emptied = false;    // such a copy has deleted keys for a full synchronization that failed
+  // The copy is in memory, so `folder` is valid only for this process, and `durable` may hold the applied LSNs.
+  bool in_memory = false;
+  bool emptied = false;  // the copy in memory has deleted keys for a full synchronization that failed
 };
 
 }  // namespace skein::bus

@@ -27,7 +27,7 @@ struct DatabasePlacement {
   };
 
   uint32_t database = 0;
-  uint32_t change = 0;  // counts the attempts
+  uint32_t change = 0;  // counts the attempts to change this database's placement
   Stage stage = Stage::kDone;
   bool whole = false;  // It changes only with kDone.
 
@@ -48,7 +48,7 @@ class DatabasePlacements {
   const std::vector<DatabasePlacement>& all() const { return entries_; }
   DatabasePlacement Of(uint32_t database) const;
 
-  // Takes the entry if it is newer, and returns whether it was.
+  // Stores the entry if it is newer than the one known for its database. Returns whether it was stored.
   bool Merge(const DatabasePlacement& entry);
   void Merge(const DatabasePlacements& other);
   // Takes a member's own vote, unless it has already voted on that change. Others may have counted its agreement.

@@ -17,7 +17,7 @@ struct IntactHistory {
   // By storage shard, the LSN since which every election was won by an in-sync copy that had kept running. Empty if
   // nothing is known.
   std::vector<uint64_t> from = {};
-  std::vector<uint64_t> epochs = {};  // of the latest of those elections, without that of `term`
+  std::vector<uint64_t> epochs = {};  // the epochs of the latest such elections, except the election of `term`
 };
 
 }  // namespace skein::bus

@@ -11,12 +11,12 @@
 
 namespace skein::bus::catalog {
 
-// A larger difference is not sent; its receivers fetch the whole state in chunks of this size.
+// An update larger than this is not sent. Other members then fetch the whole state in chunks of this size.
 inline constexpr size_t kMaxPartBytes = size_t{256} << 10;
 
 class Acceptor {
  public:
-  // `host` must outlive this. Saves at once.
+  // `host` must outlive this object. The constructor saves the state immediately.
   Acceptor(Saved saved, Host* host);
 
   // Does nothing unless the ballot is higher.
@@ -25,7 +25,8 @@ class Acceptor {
   // even if it cannot be saved, so that a full disk does not keep a revoked password valid.
   // `fetched`: this node had missed the update, and has asked for it.
   absl::Status Accept(const proto::CatalogUpdate& update, bool fetched = false);
-  // Another node has acknowledged this version, which this node has by now, without waiting for this node.
+  // Call when another node has acknowledged `version` to a client without waiting for this node. This node must have
+  // received that version by now.
   void OnMissed(Ballot version);
   void RetrySave();
 

@@ -1,4 +1,5 @@
-// Whose agreement a round needs, and who should vote in the next state. Pure functions of the peers and the acceptor.
+// Determines which members must agree to a round, and which should vote in the next state. The methods are pure
+// functions of the peers and the acceptor.
 #ifndef SKEIN_BUS_CATALOG_ELECTORATE_H_
 #define SKEIN_BUS_CATALOG_ELECTORATE_H_
 
@@ -34,7 +35,7 @@ class Electorate {
  private:
   enum class Need : uint8_t { kMember, kReachable };
   bool HasMajority(const Voters& voters, Need need) const;
-  // A remark about a voter that has another token by now. Empty if there is none.
+  // Describes a voter that cannot vote because its token has changed. Returns an empty string if there is none.
   std::string DescribeAbstention() const;
   Voters Desired() const;
 

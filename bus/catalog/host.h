@@ -11,10 +11,10 @@
 
 namespace skein::bus::catalog {
 
-// Digests of what a node has before it shares anything.
+// Digests of the users and function libraries that a node has before it starts sharing them.
 struct Contents {
   uint64_t users = 0;
-  uint64_t libraries = 0;  // 0: they do not matter, as on a witness
+  uint64_t libraries = 0;  // 0 if this node's libraries do not matter, as on a witness
   bool operator==(const Contents&) const = default;
 };
 
@@ -28,8 +28,8 @@ class Host {
   virtual absl::Status Save(const Saved& saved, const proto::CatalogRecord* added) = 0;
   // Puts a new state into effect. `first`: there was none before, so it replaces what the node had.
   virtual void Apply(const State& state, const Changes& changes, bool first) = 0;
-  // These entries are in effect, but their change may have been acknowledged before that. Meanwhile this node may have
-  // accepted logins that they refuse.
+  // Reports entries whose change may have been acknowledged to a client before it took effect on this node. In the
+  // meantime, this node may have accepted logins that the new entries reject.
   virtual void OnLate(const std::vector<std::string>& keys) = 0;
 
   // These are called only while there is no state.

@@ -47,7 +47,7 @@ class MemoryHost final : public Host {
   }
   Entries OwnEntries() override { return entries; }
 
-  // What a restart finds.
+  // Returns the state that a restarted node would read from disk.
   Saved Load() const {
     Saved saved;
     for (const proto::CatalogRecord& record : disk) CHECK(saved.Replay(record).ok());

@@ -24,7 +24,8 @@ class MemoryNetwork {
     MemoryHost host;
     std::optional<Protocol> protocol;
     bool frozen = false;
-    bool old_release = false;  // it ignores what release 0.4.0 does not know; the others learn that when they start
+    // The member ignores messages that release 0.4.0 does not know. Other members learn of this flag when they start.
+    bool old_release = false;
     std::multimap<int64_t, std::pair<int, std::string>> inbox;  // senders and messages, by their time of arrival
     int64_t tick_ms = 0;
   };

@@ -17,7 +17,7 @@ namespace skein::bus::catalog {
 
 struct Peer {
   bool off() const { return heard && token == 0; }
-  // Whether it can still be the voter with this token.
+  // Whether this peer may still be the voter that `voter_token` identifies.
   bool MayBe(uint64_t voter_token) const { return !heard || token == voter_token; }
   std::string name() const;  // ip:port
 
@@ -28,7 +28,7 @@ struct Peer {
   bool reachable = false, leaving = false;
   bool failing = false;  // it is suspected or has failed
   bool forgot_us = false;
-  bool owner = false;       // of slots
+  bool owner = false;       // the peer owns slots
   bool capable = true;      // its release knows cluster-shared-state
   bool takes_turns = true;  // it has Capability::kCatalogTurns
 
@@ -38,7 +38,8 @@ struct Peer {
   Ballot promised, version;
   Contents contents;
 
-  // The first version that was acknowledged without it, until it has confirmed knowing that, and the next such version.
+  // `missed` is the first version that was acknowledged to a client before this peer had reported it. It is kept until
+  // the peer confirms that it knows this. `missed_next` is the next such version.
   Ballot missed, missed_next;
 
   int64_t probe_ms = 0;  // when to send it a status
@@ -51,20 +52,21 @@ class Peers {
   Peers(const Acceptor* acceptor, Host* host) : acceptor_(acceptor), host_(host) {}
 
   void SetTopology(const Topology& topology);
-  // Null if the sender is no member, belongs to another cluster, or reports nonsense.
+  // Records the status and returns its sender. Returns null if the sender is not a member, belongs to another cluster,
+  // or has sent an invalid status.
   const Peer* TakeStatus(const std::string& from, const proto::CatalogStatus& status);
   // Adds this node's status.
   void Send(const std::string& to, proto::CatalogMessage message);
   // Sends to the reachable members that may take part, or to those of them that `filter` accepts.
   using Filter = std::function<bool(const std::string& id, const Peer& peer)>;
   void SendToAll(const proto::CatalogMessage& message, const Filter& filter = nullptr);
-  // The own version has changed. Members that have not reported it after `delay_ms` are probed.
+  // Call when this node's version has changed. Members that have not reported it after `delay_ms` are probed.
   void ExpectVersion(int64_t delay_ms);
   // Like ExpectVersion, for a version that has come from `source`. Only two of the voters are probed.
   void SpotCheckVersion(const std::string& source, int64_t delay_ms);
   // This version is being acknowledged to a client. The members that have not reported it will be told so.
   void NoteAcknowledged(Ballot version);
-  // While there is no state: reads the own contents, and announces a change.
+  // While there is no state yet, reads this node's Contents again, and announces them if they have changed.
   void RefreshContents();
   // Probes the members that are due. When all agree, that is one member every few seconds.
   void Probe();

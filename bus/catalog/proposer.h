@@ -29,8 +29,9 @@ struct Request {
   uint64_t fingerprint = 0;  // equal for identical requests
   // May run several times, but takes effect at most once. `repeated`: the entries contain an identical recent request.
   std::function<absl::StatusOr<Changes>(const Entries& entries, bool repeated)> change;
-  // Called once. OK: a quorum has saved the change, and the reachable members have applied it or are slow to.
-  // Unavailable: nothing has changed. DeadlineExceeded: the change may still take effect. Else the error of `change`.
+  // Called once with the result. OK means that a quorum has saved the change, and that every reachable member has
+  // applied it or is taking too long. Unavailable means that nothing has changed, and DeadlineExceeded that the change
+  // may still take effect. Any other status is the error that `change` returned.
   std::function<void(const absl::Status&)> done;
 };
 
@@ -42,7 +43,8 @@ class Proposer {
 
   void Submit(Request request);
   void OnStatus(const std::string& from, const Peer& peer);
-  // Answers the requests that fail or change nothing in a version that another node's round has shown to be current.
+  // When another node's round has shown a version to be current, answers the requests that would fail or change nothing
+  // in that version.
   void FinishUnchanging();
   // Call after every batch of events. `tick`: also look for maintenance.
   void Advance(bool tick);
@@ -100,7 +102,7 @@ class Proposer {
   // The round in progress.
   Phase phase_ = Phase::kIdle;
   Ballot ballot_;
-  uint64_t turn_ = 0;  // during which it began, or 0
+  uint64_t turn_ = 0;  // the turn during which the round began, or 0
   bool for_request_ = false, every_member_ = false;
   int64_t began_ms_ = 0, next_ms_ = 0;
   std::map<std::string, Promise> promises_;

@@ -36,8 +36,9 @@ class Protocol {
  public:
   static constexpr int64_t kTickMs = 100, kBusyTickMs = 5;
 
-  // `saved`: what the node has for the cluster of `topology`; with token 0, nothing. `host` must outlive this.
-  // If the node has been restored since `saved` was written, it keeps the state and becomes another voter.
+  // `saved` is this node's saved state for the cluster of `topology`; its token is 0 if there is none. `host` must
+  // outlive this object. If the node has been restored since `saved` was written, it keeps the state but counts as a
+  // new voter.
   Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* host, Past past = Past::kNone);
   Protocol(const Protocol&) = delete;
   Protocol& operator=(const Protocol&) = delete;
@@ -57,7 +58,7 @@ class Protocol {
   Stage stage() const;
   // What keeps this node from changing the catalog. Empty: nothing.
   std::string WaitingFor() const;
-  // Whether other members have reported a state that this node has to take, and it has none.
+  // Whether this node has no state, although other members have reported one that it must adopt.
   bool LacksState() const;
   // Whether most of the slot owners have reported, and no reachable member is ahead. Otherwise the users of this node
   // may be outdated without its knowledge. A node that has a state does not wait for owners that are failing.
@@ -66,13 +67,13 @@ class Protocol {
   bool Forgotten() const;
   const Saved& saved() const { return acceptor_.saved(); }
 
-  // The answer of a node with cluster-shared-state off. Empty: none is needed.
+  // Returns the reply that a node with cluster-shared-state off sends to a message, or "" if no reply is needed.
   static std::string Decline(std::string_view bytes);
 
  private:
   void OnNewVersion(const std::string& source, bool first);
-  // Whether the state of other members may be older than this node's own users and libraries. `certainly`: also if all
-  // members that have not reported yet have it.
+  // Whether the state of other members may be older than this node's own users and libraries. With `certainly`, the
+  // members that have not reported yet are assumed to have that state too.
   bool Distrusts(bool certainly) const;
   std::string WhyBlocked() const;
   bool AwaitsLostState() const { return past_ == Past::kLost && acceptor_.state().empty(); }
@@ -81,7 +82,7 @@ class Protocol {
 
   Host* const host_;
   const Past past_;
-  bool founding_ = false;  // this node has promised to take the first state, which has the same users as it has
+  bool founding_ = false;  // this node has promised to accept the first state, whose users match its own
   Random random_;
   Acceptor acceptor_;
   Peers peers_{&acceptor_, host_};

@@ -36,7 +36,7 @@ class TurnQueue {
  private:
   struct Waiter {
     uint64_t ticket = 0;
-    uint64_t turn = 0;                  // the last one that it was granted
+    uint64_t turn = 0;                  // the last turn that this waiter was granted
     uint64_t arrived = 0, granted = 0;  // values of `events_`
     int64_t heard_ms = 0;
   };

@@ -24,7 +24,8 @@ class Turns {
 
   // Draws a ticket and asks for a turn. This node must not have a ticket.
   void Ask();
-  // Returns the ticket, if there is one. `chosen`: the acknowledged version of a round that began during `turn`.
+  // Gives up this node's ticket, if it has one. `chosen` is the acknowledged version of a round that began during
+  // `turn`.
   void Release(uint64_t turn = 0, Ballot chosen = {});
   void Receive(const std::string& from, const proto::CatalogTurn& message);
   // Repeats the ticket, replaces a coordinator that does not answer, and grants turns.

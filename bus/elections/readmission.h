@@ -42,7 +42,8 @@ class Readmission : private ReadmissionParts {
   bool pending() const { return pending_; }
   // Whether this node neither confirms `primary`, which may be itself, nor votes on its replacement.
   bool Abstains(const Node& primary) const { return pending_ && HasElections(primary); }
-  // Whom this node has to hear from, if it has abstained for longer than a lease. Otherwise it is empty.
+  // Names the nodes that this node must still hear from, once it has abstained for longer than a lease. Otherwise the
+  // string is empty.
   const std::string& waiting_for() const { return waiting_for_; }
 
  private:
@@ -52,7 +53,7 @@ class Readmission : private ReadmissionParts {
   size_t CountAgreeing(int64_t since_ms) const;
   // Returns the time at which every lease and election that could rely on a forgotten promise has ended.
   int64_t PromisesExpireAt() const;
-  // Both return whom this node has to hear from, or an empty string. The first covers all primaries.
+  // Both name the nodes that this node must still hear from, or return "". FindUnheard covers all primaries.
   std::string FindUnheard(int64_t since_ms) const;
   std::string FindUnheardOf(const Node& primary, int64_t since_ms) const;
   void AskMembers(int64_t since_ms);
@@ -62,8 +63,8 @@ class Readmission : private ReadmissionParts {
   int64_t started_ms_ = 0;  // of this process
   int64_t since_ms_ = 0;    // when the restore was noticed
   int64_t next_ask_ms_ = 0;
-  size_t agreeing_ = 0;       // members, at the last tick
-  int fruitless_rounds_ = 0;  // of pings, since that number has changed
+  size_t agreeing_ = 0;       // the number of members that agreed at the last tick
+  int fruitless_rounds_ = 0;  // the rounds of pings since `agreeing_` last changed
   std::string waiting_for_;
 };
 

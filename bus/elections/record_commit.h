@@ -27,8 +27,8 @@ class RecordCommit {
                Clock clock, Outbox* out);
 
   // ---- As a primary.
-  // Whether every successor will know its transfers and reserved epoch. If need be, AskForCommit asks the voters at the
-  // end of the step.
+  // Returns whether every possible successor will know this node's transfers and reserved epoch. If necessary,
+  // AskForCommit asks the voters at the end of the step.
   bool CommitRecord();
   bool CommitGiven(const NodeId& transfer);  // the same for one given transfer, ignoring later changes
   bool MayCommit() const;                    // false: a successor may have been elected already
@@ -37,20 +37,21 @@ class RecordCommit {
   void ForgetEndedTransfers();
 
   // ---- As a voter.
-  // Whether its record is on our disk. If not, and its owner waits for that, it is written now, and SayRecordsKept
-  // tells the owner afterwards.
+  // Returns whether the record of `of` is on this node's disk. If it is not, and `of` is waiting for a commit, a write
+  // is scheduled, and SayRecordsKept notifies `of` afterwards.
   bool RecordKept(const Node& of);
   void SayRecordsKept();
   // Before an answer on `link`: sends a node that imports slots the records it must know.
   void BriefTarget(const Node& target, LinkId link);
 
-  // The members whose records await a commit, as of the last FindTransferring.
+  // Rebuilds the list of members whose records await a commit. Transferring returns that list.
   void FindTransferring();
   // Updates that list for one record, which is about to enter the table.
   void OnRecord(const Record& record);
   std::vector<const Node*> Transferring() const;
   bool any_transferring() const { return !transferring_.empty(); }
-  // Whether one of them has a transfer. When quorum mode starts, all owners await a commit without having any.
+  // Whether any member in Transferring() has a transfer. When quorum mode starts, all slot owners await a commit
+  // without having one.
   bool any_transfers() const { return any_transfers_; }
 
  private:
@@ -73,7 +74,7 @@ class RecordCommit {
   std::vector<NodeId> to_tell_;             // the nodes to notify once their record is on our disk
   std::map<NodeId, uint64_t> given_since_;  // by transfer: a record version since which it is kGiven
   int64_t next_ask_ms_ = 0;
-  bool wanted_ = false;  // in this step: voters are to be asked
+  bool wanted_ = false;  // the voters must be asked at the end of this step
 };
 
 }  // namespace skein::bus

@@ -26,11 +26,11 @@ class VotingRules {
               const Configurations* groups, const Readmission* readmission);
 
   Node* SuccessorOf(const Node& primary) const;  // a primary of its group that was elected later, or null
-  bool Superseded(const Node& primary) const;    // a successor has inherited what it imports
-  bool Replaceable(const Node& primary) const;   // by an election
+  bool Superseded(const Node& primary) const;    // whether a successor has inherited the imports of `primary`
+  bool Replaceable(const Node& primary) const;   // whether an election can replace `primary`
   // Whether this node was restored, and may have forgotten a vote about `primary`.
   bool Abstains(const Node& primary) const;
-  // False: this node abstains, or another node may vote about it in this node's place by now.
+  // Returns false if this node abstains, or if another node may have replaced it as a voter for `about`.
   bool MayVoteAbout(const Node& about) const;
   // Whether votes against `primary` must wait, because it has not failed or an earlier promise may still be binding.
   bool TooEarly(const Node& primary, const Node& candidate) const;

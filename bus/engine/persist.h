@@ -81,7 +81,7 @@ class Persistence : private PersistenceParts {
 
   uint64_t DecidedEpoch() const;  // see View.decided_epoch
   bool Calm() const;              // everything is on disk
-  size_t waiting() const;         // writes and requests
+  size_t waiting() const;         // the number of pending writes and of requests that wait for them
 
  private:
   struct PendingPersist {

@@ -40,8 +40,8 @@ class FailureDetector {
   // stalled.
   void CheckOwnHealth(int64_t gap_ms, uint64_t stalled_ms);
 
-  // ---- What others say. `bytes`: the id of a member, unchecked.
-  // `from` suspects the member. Returns it if this node should ping it now, or else null.
+  // ---- Reports from other nodes. `bytes` is a member ID that has not been validated.
+  // Records that `from` suspects the member. Returns the member if this node should ping it now, and otherwise null.
   Node* TakeReport(const Node& from, std::string_view bytes);
   void TakeCleared(const Node& from, std::string_view bytes);
   // `from` reports that a majority has declared the member failed.

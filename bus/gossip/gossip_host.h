@@ -40,7 +40,7 @@ class MemberEvents {
  public:
   // A member's record has been accepted. `known` still has the previous one; null for a new member.
   virtual void OnRecord(const Record& record, const Node* known) = 0;
-  // A peer has a newer record of this node than its own disk.
+  // Called when a peer has a newer record of this node than the one on this node's disk.
   virtual void OnRestored() = 0;
   // Before `node` leaves the table.
   virtual void OnForgotten(const Node& node) = 0;

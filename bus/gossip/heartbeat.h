@@ -41,7 +41,7 @@ class Heartbeats : private HeartbeatsParts {
 
   // Call on every tick.
   void TendMembers();
-  // This node was paused, so the silence says nothing about the others yet.
+  // Call after this node was paused. The silence of other members during the pause is no evidence that they failed.
   void ExcuseSilence();
   // The node timeout may have changed.
   void SweepSoon() { next_sweep_ms_ = 0; }

@@ -49,7 +49,7 @@ class ClusterIdentity : private ClusterIdentityParts {
   bool Fresh() const;
   void JoinCluster(const ClusterId& cluster);
   void LeaveCluster(const char* reason);
-  // Stops waiting for the slots of a cluster that it has found.
+  // Stops waiting for the slot assignments of a cluster that this node has found.
   void Detach() { attached_until_ms_ = 0; }
   void FindCluster();   // after the slot map was rebuilt
   void TendCluster();   // at the end of a step
@@ -77,7 +77,7 @@ class ClusterIdentity : private ClusterIdentityParts {
 
   // ---- CLUSTER MARK-RESTORED
   void On(uint64_t request, MarkRestoredCommand c);
-  // Copies the mark from a member's record, so that it outlives every node that had it.
+  // Copies the restored mark from a member's record, so that the mark remains after the nodes that had it are gone.
   void AdoptRestoredMark(const Record& record);
 
   // ---- CLUSTER FORGET
@@ -102,7 +102,8 @@ class ClusterIdentity : private ClusterIdentityParts {
   void ForgetNode(Node* node, int64_t ms, const char* reason);
 
   GoneMemory<NodeId> forgotten_{kMaxForgotten};
-  int64_t attached_until_ms_ = 0;  // has found a cluster without an id, and will soon be told of its slots
+  // Until this time, this node expects to learn the slot assignments of a cluster without an ID that it has found.
+  int64_t attached_until_ms_ = 0;
   GoneMemory<NodeId> strangers_{kMaxStrangers};  // nodes of other clusters, found through seeds
   GoneMemory<NodeId> doubtful_{kMaxStrangers};   // nodes that may belong to another cluster
   GoneMemory<NodeId> departed_{kMaxStrangers};   // former members that have joined another cluster

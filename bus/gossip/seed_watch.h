@@ -75,7 +75,7 @@ class SeedWatch : private SeedWatchParts {
   std::string ip_;
   uint64_t lookup_ = 0;
   LinkId link_ = 0;
-  bool found_ = false;  // it has reached another cluster, so the next check repeats it
+  bool found_ = false;  // the check has reached another cluster, so the next check uses the same address
 
   // Addresses at which this cluster has answered, although no link to a member uses them.
   GoneMemory<std::string> aliases_{kMaxSeedAddresses};

@@ -27,7 +27,7 @@ class Alarms {
   void Over(const std::string& place);
   // Records that a TLS handshake with a dialled `place` was rejected, by either side.
   void OnRejected(const std::string& place, int64_t now_ms) { rejected_ = {place, now_ms}; }
-  // Returns the last such place while its fault is recent and not over, and otherwise "".
+  // Returns the place last passed to OnRejected if its fault is recent and has not been cleared, and otherwise "".
   std::string Rejected(int64_t now_ms) const { return now_ms - rejected_.second <= kRowMs ? rejected_.first : ""; }
   size_t size() const { return faults_.size(); }
 

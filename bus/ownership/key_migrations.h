@@ -25,7 +25,7 @@ class KeyMigrations : private KeyMigrationsParts {
  public:
   explicit KeyMigrations(const KeyMigrationsParts& parts) : KeyMigrationsParts(parts) {}
 
-  // After any record has changed. The slot map must be up to date, and is so afterwards.
+  // Call after any record has changed. The slot map must be up to date before the call, and is up to date after it.
   void FollowFailovers();
 
   // In every tick, the source reports the slots that it has assigned to a target that still imports them.

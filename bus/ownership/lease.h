@@ -23,7 +23,7 @@ class Lease {
   Lease(NodeTable* table, const Electorate* electorate, const VotingRight* right, Clock clock)
       : table_(table), electorate_(electorate), right_(right), clock_(clock) {}
 
-  // `duration_ms`: of this node's record on disk.
+  // `duration_ms` is the lease duration in this node's saved record.
   void Load(const proto::NodeState& state, int64_t duration_ms);
   void Save(proto::NodeState* state) const;
   // In the first step.
@@ -35,7 +35,8 @@ class Lease {
   int64_t renewal_ms() const { return std::min(duration_ms(), clock_.timeout()); }
   // Whether the duration can be lowered to `ms` without interrupting writes.
   bool MayShorten(int64_t ms) const;
-  // Returns whether it is longer than before. Then it must be in the durable record; earlier answers keep their expiry.
+  // Returns whether the duration has increased. A longer duration must already be in the durable record. Answers that
+  // were received earlier keep their expiry times.
   bool SetDuration(int64_t ms);
 
   // The end of the write lease, as last sent to the data plane; INT64_MAX: unlimited.
@@ -44,7 +45,7 @@ class Lease {
   // Whether this slot owner's voting lease is valid. If not, a successor may be voting in its place.
   bool MayVote() const { return vote_until_ms_ > clock_.now(); }
 
-  // What the leases depend on beside the answers.
+  // The conditions, other than the voters' answers, on which the leases depend.
   struct Terms {
     bool withheld;  // this node owns slots and withholds its confirmation from itself
     bool closing;   // the data plane may still serve slots that are being released
@@ -55,10 +56,12 @@ class Lease {
   int64_t Count(Terms terms) const { return Count(terms, table_->confirmed_ms()); }
   // The same if only these confirmations counted.
   int64_t Count(Terms terms, const NodeTable::Times& confirmed) const;
-  // Until when a majority is bound, in an electorate of this node and `count` others; 0 if none is. `others`:
-  // Node::index of the known ones. `when`: the send times of the pings that they have answered.
+  // Returns the time until which a majority is bound by its answers, or 0 if no majority is. The electorate consists of
+  // this node and `count` other voters. `others` holds the Node::index of the known voters, and `when` holds the send
+  // times of the pings that they have answered.
   int64_t MajorityUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const;
-  // The same, but also blocking an election by any other electorate that some node may consider current.
+  // Like MajorityUntil, but the answers must also block an election in every other electorate that some node may
+  // consider current.
   int64_t VotersUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const;
 
   // Call on every tick. Returns whether the periodic Update is due.
@@ -76,8 +79,8 @@ class Lease {
     return over() && wanted_ == 0;
   }
 
-  // This node replaces `primary`, which may not know it and may have a lease until `until_ms`. There are no writes here
-  // until then, even after a restart, unless it gives up its slots earlier.
+  // Call when this node replaces `primary`, which may be unaware of that and may hold a lease until `until_ms`. This
+  // node accepts no writes until then, even after a restart, unless `primary` gives up its slots earlier.
   void HoldAfter(const Node& primary, int64_t until_ms);
   int64_t held_until_ms() const { return held_until_ms_; }
   bool Held() const;
@@ -87,7 +90,7 @@ class Lease {
  private:
   // Until when at least `need` of `others` are bound by their answers.
   int64_t AnsweredUntil(const std::vector<uint16_t>& others, size_t need, const NodeTable::Times& when) const;
-  // Until when they bind a majority of each past electorate.
+  // Returns the time until which these confirmations bind a majority of each past electorate.
   int64_t PastUntil(const NodeTable::Times& confirmed) const;
   // How long this node relies on an answer: the duration, less a margin for clock drift.
   static int64_t Length(int64_t duration_ms) { return duration_ms - duration_ms / 16; }

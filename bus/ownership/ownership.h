@@ -60,7 +60,7 @@ class SlotOwnership : private SlotOwnershipParts {
   // Whether the owners must be rebuilt when a member's record changes from `before` to `after`.
   bool AffectsOwners(const Record& before, const Record& after) const;
 
-  // As of the last rebuild, it includes this node's slots, void claims, and every slot that several nodes claim.
+  // Includes this node's slots, void claims, and every slot that several nodes claim, as of the last rebuild.
   SlotSet contested_;
 };
 

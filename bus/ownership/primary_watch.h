@@ -34,9 +34,10 @@ class PrimaryWatch {
   Fault Explain(const Node& primary, int64_t now_ms) const;
 
   NodeId primary_;
-  int64_t followed_ms_ = 0;              // since when `primary_` has been observed
-  std::optional<int64_t> data_ms_;       // when replication last delivered anything
-  std::optional<int64_t> refused_ms_;    // when its process was last seen down, until replication resumes
+  int64_t followed_ms_ = 0;         // since when `primary_` has been observed
+  std::optional<int64_t> data_ms_;  // when replication last delivered anything
+  // When the primary's process was last seen down; cleared when replication resumes.
+  std::optional<int64_t> refused_ms_;
   std::optional<Fault> fault_;           // the latest cause, and the start of the whole outage
   std::optional<int64_t> recovered_ms_;  // when `fault_` ended
   bool cut_off_ = false;

@@ -46,11 +46,11 @@ class Promises {
 
   void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const;
-  // In the first step: elections that were under way may still be won.
+  // Call in the first step. Elections that were in progress before the restart may still be won.
   void Begin();
   // Call first in each step. `heartbeat`: the event is a ping or pong, which can end elections but changes no record.
   void BeginStep(bool heartbeat);
-  // Call periodically. Drops expired promises once there are more than members.
+  // Call periodically. Drops expired promises once more groups have promises than the cluster has members.
   void Purge();
   // Call when this node gets a new ID.
   void ForgetVotes();
@@ -78,7 +78,7 @@ class Promises {
   void Release(const NodeId& group, const NodeId& node);
   // The promise that `to` may still rely on, or null.
   const Promise* Binding(const Node& to) const;
-  // This node has replaced a voter, which may have just confirmed the owners of the other groups.
+  // Call when this node has replaced a voter. That voter may have just confirmed the slot owners of the other groups.
   void InheritFromPredecessor();
   // Whether a promise may let another node in the shard of `node` write to `slots`. `but`, if not null, is ignored.
   bool BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but) const;

@@ -40,21 +40,22 @@ class Promotion {
   Promotion(NodeTable* table, Promises* promises, VotingRight* right, const Lease* lease, OwnState* own, Dirty* dirty,
             Epochs* epochs, EngineStats* stats, Clock clock, Outbox* out);
 
-  // Takes the claims of `victory`, and the electorate, stage and transfers of `primary`. Not while pending().
-  // `primary` is this node if it is elected again, or does not know its predecessor.
+  // Takes over the claims of `victory`, and the electorate, stage and transfers of `primary`. Must not be called while
+  // pending(). `primary` is this node if this node is re-elected or does not know its predecessor.
   void Win(const Victory& victory, const Node& primary, const std::string& why);
   // After a restart: the record shows a won election, but the data plane may not have been promoted.
   void Resume(uint64_t epoch) { epoch_ = epoch; }
-  // `record` is durable, and was written while epoch() was `epoch`. True: it is held back until OnPromoted.
+  // Call when `record`, which was written while epoch() was `epoch`, is durable. Returns true if the record is held
+  // back until OnPromoted.
   bool HoldRecord(uint64_t epoch, std::shared_ptr<const proto::NodeRecord> record);
-  // The answer of the data plane. Unless it is late, the held record is passed to `announce`.
+  // OnPromoted handles the data plane's answer. Unless the answer is stale, it passes the held record to `announce`.
   using Announce = absl::FunctionRef<void(std::shared_ptr<const proto::NodeRecord>)>;
   void OnPromoted(uint64_t epoch, Announce announce);
   void Cancel();
   // Supplies the cause that Win reports to the timeline.
   PrimaryWatch& watch() { return watch_; }
 
-  // From Win until OnPromoted; else epoch() is 0.
+  // A promotion is pending from Win until OnPromoted. At other times, epoch() is 0.
   bool pending() const { return epoch_ != 0; }
   uint64_t epoch() const { return epoch_; }
   const proto::NodeRecord* held_record() const { return held_record_.get(); }
@@ -64,11 +65,11 @@ class Promotion {
   void Confirm(const Node& voter);
   void ForgetVictory() { won_.epoch = 0; }
 
-  // In every step: after an agreed failover, freezes writes until the first lease. `freezing`: a manual failover has
-  // frozen them too, so they are not resumed.
+  // Call in every step. After an agreed failover, it freezes writes until this node has its first lease. `freezing`
+  // means that a manual failover has frozen writes too, so they are not resumed.
   void HoldForLease(bool freezing);
   bool holds_writes() const { return won_.holds; }
-  // The data plane has frozen writes. True: that answers HoldForLease.
+  // Call when the data plane has frozen writes. Returns true if HoldForLease requested that freeze.
   bool TakeFrozen();
 
  private:
@@ -78,8 +79,8 @@ class Promotion {
     int64_t asked_ms = 0;       // when the votes were requested
     bool agreed = false;        // see Victory
     bool in_sync = false;       // see PromoteEffect
-    int64_t hold_until_ms = 0;  // writes may wait for the first lease; 0: not any more
-    bool holds = false;         // writes are waiting for it
+    int64_t hold_until_ms = 0;  // writes may wait for the first lease until this time; 0 if they no longer may
+    bool holds = false;         // writes are waiting for the first lease
   };
 
   NodeTable* table_;
@@ -95,7 +96,7 @@ class Promotion {
   PrimaryWatch watch_;
   Won won_;
   uint64_t epoch_ = 0;
-  uint64_t asked_epoch_ = 0;  // for which the data plane has been asked
+  uint64_t asked_epoch_ = 0;  // the epoch for which the data plane has been asked to promote this node
   std::shared_ptr<const proto::NodeRecord> held_record_;
   uint32_t holds_unanswered_ = 0;  // requests to pause writes that the data plane has not confirmed
 };

@@ -47,13 +47,15 @@ class Formation {
             const Promotion* promotion, const Scaling* scaling, Places* places, Membership* membership,
             const EngineOptions* options, EngineStats* stats, Random* random, Clock clock, Outbox* out);
 
-  // A decided plan is persisted until every slot has an owner, and then only the fact that it is obsolete.
+  // A decided plan is saved until every slot has an owner. After that, the state records only that the plan is
+  // obsolete.
   void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const;
   // Call on every tick. Once every slot has an owner it calls Places::Tend(may_move).
   void Tend(bool may_move);
   void OnMessage(Node* from, const proto::Formation& message);
-  // This node serves slots. They may be written to, so it does not give them up for another cluster any more.
+  // Records that this node serves slots. Clients may write to them, so the node no longer gives them up to join another
+  // cluster.
   void MarkServed() { state_.served = true; }
   // Forgets all plans and agreements.
   void Reset();
@@ -89,7 +91,7 @@ class Formation {
   };
 
   bool MayForm() const;
-  // Lengthens a time of the agreement for a large cluster.
+  // Scales a timeout or interval of the formation protocol up if the cluster is large.
   int64_t Paced(int64_t ms) const;
   std::vector<const Node*> NodesWithData() const;
   std::vector<NodeId> Formable() const;

@@ -26,7 +26,8 @@ inline bool IsIdle(const Node& node, const OwnState& own, const Promotion& promo
   return !node.fail && !node.pfail && node.link() != 0;
 }
 
-// Locations for decisions that all nodes must make alike. They lack the host while a member's release ignores it.
+// Node locations for decisions on which all nodes must agree. The host is omitted as long as some member runs a release
+// that ignores hosts.
 class AgreedLocations {
  public:
   explicit AgreedLocations(const NodeTable& table)

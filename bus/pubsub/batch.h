@@ -23,7 +23,7 @@ struct PublishedMessage {
   std::string_view channel, text;
 };
 
-// Appends all of a message but its text.
+// Appends the encoding of a message, except for its text, to `out`.
 void AppendMessageHead(bool sharded, std::string_view channel, size_t text_size, std::string* out);
 // Takes the first message from `encoded`. Returns nothing if it is empty or malformed.
 std::optional<PublishedMessage> TakeMessage(std::string_view* encoded);
@@ -66,7 +66,8 @@ class BatchBuilder {
   std::string bytes_;
 };
 
-// The batch of a parcel of kind kGainedSlots. Decoding skips what is not a range above the last one.
+// Encode and decode the batch of a kGainedSlots parcel. Decoding skips entries that are not valid ranges or do not
+// start after the previous range.
 Batch EncodeSlotRanges(std::span<const SlotRange> ranges, uint64_t epoch = 0);
 std::vector<SlotRange> DecodeSlotRanges(const Batch& batch);
 uint64_t DecodeGainEpoch(const Batch& batch);

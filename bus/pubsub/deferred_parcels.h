@@ -1,5 +1,5 @@
-// The parcels that a node did not want according to its last announcement, but may have subscribed to since. They are
-// newer than all that was sent to the node, and older than its backlog. The bus thread.
+// The parcels that a peer did not want according to its last announcement, but may have subscribed to since. They are
+// newer than everything that was sent to the peer, and older than its backlog. Used only on the bus thread.
 #ifndef SKEIN_BUS_PUBSUB_DEFERRED_PARCELS_H_
 #define SKEIN_BUS_PUBSUB_DEFERRED_PARCELS_H_
 

@@ -1,5 +1,5 @@
-// How much this node had received from members that it has forgotten. If such a member returns, it offers its
-// unacknowledged batches again, and they must not be delivered twice. The bus thread.
+// Remembers how much this node had received from members that it has forgotten. If such a member returns, it offers its
+// unacknowledged batches again, and they must not be delivered twice. Used only on the bus thread.
 #ifndef SKEIN_BUS_PUBSUB_ENDED_STREAMS_H_
 #define SKEIN_BUS_PUBSUB_ENDED_STREAMS_H_
 

@@ -20,10 +20,10 @@ namespace skein::bus {
 // Thread-safe.
 class ParcelQueue {
  public:
-  // While it holds more than `limit` bytes, new parcels are replaced by one of kind kLostAll.
+  // While the queue holds more than `limit` bytes, new parcels are replaced by one parcel of kind kLostAll.
   explicit ParcelQueue(size_t limit) : limit_(limit) {}
 
-  // Returns whether it was empty.
+  // Returns whether the queue was empty before the call.
   bool Push(Parcel parcel);
   std::optional<Parcel> Pop();
   size_t bytes() const { return bytes_.load(std::memory_order_acquire); }
@@ -31,7 +31,7 @@ class ParcelQueue {
 
  private:
   const size_t limit_;
-  std::atomic<size_t> bytes_{0};  // changed with the mutex
+  std::atomic<size_t> bytes_{0};  // modified only while `mutex_` is held
   std::atomic<uint64_t> dropped_{0};
   storage::Mutex mutex_;
   std::deque<Parcel> parcels_ ABSL_GUARDED_BY(mutex_);
@@ -56,13 +56,14 @@ class Exchange {
   ChannelCounts& subscribed() { return interest_.subscribed(); }
 
   // ---- The loops
-  // Before the bus starts.
+  // Call before the bus starts.
   void SetLoopHooks(LoopHooks hooks) { hooks_ = std::move(hooks); }
-  // To the nodes that may have a subscriber, in the order of the calls. Calls of this and Fence must not overlap.
+  // Sends the batch to the nodes that may have a subscriber. Batches are sent in call order. Calls to Send and Fence
+  // must not overlap.
   void Send(Batch batch);
   void Send(Batch batch, int64_t now_ms);
-  // Asks other nodes to acknowledge what has been sent. They have received it when delivered() reaches the result.
-  // Nodes that do not keep up are left out.
+  // Asks other nodes to acknowledge the batches sent so far. They have received those batches when delivered() reaches
+  // the returned number. Nodes that do not keep up are not waited for.
   uint64_t Fence();
   uint64_t delivered() const { return delivered_.load(); }
   // Whether publishers should wait.
@@ -76,7 +77,7 @@ class Exchange {
   void SetLoopsBehind(bool behind);
 
   // ---- The bus thread
-  // `wake` is called on any thread when the Relay has work. Null: no more.
+  // `wake` is called on any thread when the Relay has work. Pass null to stop these calls.
   void SetWake(std::function<void()> wake);
   void WakeBus();
   std::optional<Parcel> TakeDeparture();
@@ -89,7 +90,7 @@ class Exchange {
   bool receivers_behind() const { return loops_behind_.load() || arrivals_.bytes() > kCongestedBytes; }
   void ConfirmInterest(uint64_t version);
   int64_t created_ms() const { return created_ms_; }
-  // Messages, in both directions.
+  // The number of outgoing and incoming messages that were dropped.
   uint64_t dropped() const { return departures_.dropped() + arrivals_.dropped(); }
 
  private:

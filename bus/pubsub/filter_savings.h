@@ -11,7 +11,7 @@ namespace skein::bus {
 
 class FilterSavings {
  public:
-  // In frames. The bounds limit how long an earlier load affects the decision.
+  // The initial balance and its bounds, in frames. The bounds limit how long an earlier load affects the decision.
   static constexpr int64_t kInitial = 32, kMost = 256, kLeast = -8;
 
   // A publisher is busy if it offers `busy_rate` messages within a second.
@@ -29,7 +29,7 @@ class FilterSavings {
     recent_since_ms_ = now_ms;
   }
   void OnFrames(int64_t frames) { Add(-kFrame * frames); }
-  // Forgives a small part of a frame, so that a stream that has stopped filtering eventually tries again.
+  // Adds a fraction of a frame to the balance, so that a stream that has stopped filtering eventually tries again.
   void OnUnwantedSent() { Add(1); }
 
  private:

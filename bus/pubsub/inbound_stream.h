@@ -1,4 +1,5 @@
-// The messages of one other node, and the leases under which it filters them. The bus thread.
+// Receives the messages of one peer, and tracks the leases under which that peer filters them. Used only on the bus
+// thread.
 #ifndef SKEIN_BUS_PUBSUB_INBOUND_STREAM_H_
 #define SKEIN_BUS_PUBSUB_INBOUND_STREAM_H_
 
@@ -29,7 +30,7 @@ class Assembly {
   bool active() const { return missing_ != 0; }
   // `missing` bytes follow `head`. They are discarded if there is no room.
   void Begin(std::string head, uint64_t missing);
-  // Returns false if it is too long.
+  // Returns false if `part` has more bytes than are still missing.
   bool Add(std::string_view part);
   // Returns nothing if the bytes were discarded.
   std::optional<std::string> Take();
@@ -38,7 +39,7 @@ class Assembly {
   RelayParts* const parts_;
   std::string bytes_;
   uint64_t missing_ = 0;
-  size_t reserved_ = 0;  // of RelayParts::partial_bytes
+  size_t reserved_ = 0;  // this assembly's share of RelayParts::partial_bytes
 };
 
 class InboundStream {
@@ -52,10 +53,10 @@ class InboundStream {
   void OnLinkDown();
   // The node is no longer a member.
   void OnForgotten() { parts_->ended.Add(stream_, received_); }
-  // Returns false if it is invalid.
+  // Returns false if the frame is invalid.
   bool OnFrame(const MessagePtr& frame, int64_t now_ms);
 
-  // Sends changes of the interest to a node with a lease or a watch, and an acknowledgement that had to wait.
+  // Sends changes of this node's interest if the peer has a lease or a watch. Also sends any delayed acknowledgement.
   void Update(int64_t now_ms);
   // The newest version of the interest that the node is known to obey.
   uint64_t obeyed_version(int64_t now_ms) const;
@@ -78,7 +79,7 @@ class InboundStream {
 
   RelayParts* const parts_;
   LinkId link_ = 0;
-  bool open_ = false;  // the link
+  bool open_ = false;  // whether `link_` is open
   uint64_t stream_ = 0;
   uint64_t received_ = 0, acknowledged_ = 0;  // sequence numbers
   bool owes_acknowledgement_ = false;

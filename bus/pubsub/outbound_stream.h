@@ -1,4 +1,5 @@
-// This node's messages for one other node: filtered, in order, and sent again after a broken link. The bus thread.
+// Sends this node's messages to one peer. They are filtered, sent in order, and resent after a link breaks. Used only
+// on the bus thread.
 #ifndef SKEIN_BUS_PUBSUB_OUTBOUND_STREAM_H_
 #define SKEIN_BUS_PUBSUB_OUTBOUND_STREAM_H_
 
@@ -22,8 +23,8 @@ class PublishReply;
 
 namespace skein::bus {
 
-// Whether a node takes messages fast enough for publishers to wait for it. It counts ticks, so that a pause of this
-// node is not held against the other.
+// Tracks whether a peer accepts messages fast enough for publishers to wait for it. Time is counted in ticks, so that a
+// pause of this node does not make the peer look slow.
 class DrainRate {
  public:
   static constexpr size_t kLeastBytes = 1u << 20;
@@ -62,14 +63,15 @@ class OutboundStream {
 
   // ---- Messages. `budget` is reduced by the work that was done, in bytes.
   void Offer(const Parcel& parcel, int64_t now_ms, int64_t* budget);
-  // Sends what it can. Returns whether only the budget has stopped it.
+  // Sends as much as possible. Returns true if sending stopped only because the budget was used up.
   bool Pump(int64_t now_ms, int64_t* budget);
   // Call it every 100 ms while needs_ticks(), and otherwise a few times within RelayOptions::idle_ms.
   void Tick(int64_t now_ms);
   bool needs_ticks() const;
   // Asks for an acknowledgement of all that has been sent, and whether the node needs what has been deferred.
   void Settle(int64_t now_ms);
-  // Polls if the node may lack a parcel up to `number`. Returns the number up to which there is nothing to wait for.
+  // Requests an acknowledgement if the peer may lack a parcel up to `number`. Returns the parcel number up to which the
+  // caller need not wait for this peer.
   uint64_t AwaitDelivery(uint64_t number, int64_t now_ms);
 
   // Messages that are published before this time need not be offered, unless a reply arrives or the link is lost.
@@ -77,7 +79,7 @@ class OutboundStream {
   bool same_shard() const { return same_shard_; }
   bool waiting() const { return !backlog_.empty() || !framer_.done(); }
   bool holds_publishers() const { return backlog_.bytes() > parts_->options.peer_limit && keeps_up(); }
-  // Nothing is left that the node is likely to take soon.
+  // Whether no remaining parcel is likely to be accepted by the peer soon.
   bool settled() const;
   bool idle(int64_t now_ms) const;
   size_t memory() const { return backlog_.bytes() + deferred_.bytes() + sent_bytes_; }
@@ -89,7 +91,7 @@ class OutboundStream {
   void Dial(LinkId link);
   void OnLinkUp(int64_t now_ms);
   void OnLinkDown(size_t unsent_frames, int64_t now_ms);
-  // Returns false if it is invalid.
+  // Returns false if the reply is invalid.
   bool OnReply(const proto::PublishReply& reply, int64_t now_ms);
 
  private:
@@ -109,7 +111,7 @@ class OutboundStream {
   Batch Filter(const Batch& batch, bool same_shard, bool by_interest, int64_t* budget) const;
   // Moves the next parcel to the framer, defers it or discards it. Returns false if it has to wait.
   bool TakeNext(int64_t now_ms, int64_t* budget);
-  // What to do with a parcel that no lease covers, and of which the node is not known to want everything.
+  // Decides what to do with a parcel that no lease covers, when the peer is not known to want all of its messages.
   Step StepWithoutLease(const Parcel& parcel, bool partly_wanted, int64_t now_ms) const;
   void BeginSending(Parcel parcel, int64_t now_ms);
   void Request(Ask ask, int64_t now_ms);
@@ -126,7 +128,7 @@ class OutboundStream {
   std::string ip_;
   uint16_t port_ = 0;
   bool same_shard_ = false, failed_ = false, reachable_ = false;
-  bool legacy_ = false;    // its release is older than 0.4.0: it gets everything, and acknowledges nothing
+  bool legacy_ = false;    // the peer is older than 0.4.0, so it receives every message and acknowledges none
   bool can_watch_ = true;  // Capability::kInterestWatch
 
   State state_ = State::kDown;
@@ -137,9 +139,10 @@ class OutboundStream {
   PeerInterest interest_;
   uint64_t interest_version_ = 0;
   int64_t lease_until_ms_ = 0;  // messages that were published earlier may be filtered
-  int64_t asked_ms_ = 0;        // for the lease that has not arrived yet; 0: none
+  int64_t asked_ms_ = 0;        // when the pending lease was requested; 0 if none is pending
   Ask asked_ = Ask::kLease;
-  // The numbers of the last parcel that was offered: at all, before the last request, and before the last granted one.
+  // The number of the last parcel that was offered, and the value of that number at the last request and at the last
+  // request that was granted.
   uint64_t offered_ = 0, asked_number_ = 0, granted_number_ = 0;
   Watch watch_ = Watch::kNone;  // whether the node announces changes of its interest on this link
   FilterSavings savings_;
@@ -148,10 +151,10 @@ class OutboundStream {
   Backlog backlog_;
   Framer framer_;
   std::deque<Parcel> sent_;  // not acknowledged; the last may still be in the framer
-  uint64_t first_sent_ = 0;  // the sequence number of the first
+  uint64_t first_sent_ = 0;  // the sequence number of the first parcel in `sent_`
   size_t sent_bytes_ = 0, unpolled_bytes_ = 0;
   int64_t unpolled_since_ms_ = 0;
-  int awaited_ticks_ = 0;  // from 1, since AwaitDelivery began to wait for the next acknowledgement
+  int awaited_ticks_ = 0;  // the ticks, counted from 1, since AwaitDelivery began to wait for the next acknowledgement
   DrainRate rate_;
 };
 

@@ -45,18 +45,20 @@ class OwnInterest {
   ChannelCounts& subscribed() { return subscribed_; }
 
   // ---- The loops
-  // An earlier process of this node may have granted leases.
+  // Assumes that leases granted by an earlier process of this node may still be valid.
   void AssumeLeases(int64_t now_ms);
-  // Adds the topic if necessary. Returns whether no publisher can discard its messages any more.
+  // Adds the topic if necessary. Returns true once no publisher can filter out the topic's messages.
   bool Announce(const Topic& topic, int64_t now_ms);
   // Keeps only the topics of these subscriptions (at most kMaxExact), and those announced since the last call.
   void Shrink(std::span<const TopicHash> subscribed);
 
   // ---- The bus thread
   uint64_t version() const { return version_.load(std::memory_order_acquire); }
-  // What a publisher with version `known` lacks; 0: everything. It may filter by that until `lease_until_ms`.
+  // Returns the changes since version `known`, or the whole interest if `known` is 0. The publisher may filter by the
+  // result until `lease_until_ms`.
   InterestUpdate Since(uint64_t known, int64_t lease_until_ms = 0);
-  // Every publisher that may filter has this version. Returns whether a subscription may be waiting for that.
+  // Records that every publisher that may filter has `version`. Returns whether a subscription may be waiting for this
+  // confirmation.
   bool Confirm(uint64_t version);
   // Whether some publisher has a watch. Set it before the call of Since that starts one. The loops read it.
   void SetWatched(bool watched) { watched_.store(watched); }
@@ -66,9 +68,9 @@ class OwnInterest {
 
  private:
   struct Entry {
-    uint64_t version;  // that added it
+    uint64_t version;  // the version that added this entry
     uint64_t length_bit;
-    int64_t since_ms;  // none of the subscriptions that it stands for is older
+    int64_t since_ms;  // no subscription that this entry covers is older than this
   };
   using Entries = std::unordered_map<uint32_t, Entry>;  // by hash
 
@@ -76,11 +78,11 @@ class OwnInterest {
   Entries::iterator Add(Topic topic, int64_t now_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   ChannelCounts subscribed_;
-  std::atomic<uint64_t> version_{1};  // changed with the mutex
+  std::atomic<uint64_t> version_{1};  // modified only while `mutex_` is held
   std::atomic<bool> watched_{false};
   storage::Mutex mutex_;
   Entries entries_ ABSL_GUARDED_BY(mutex_);
-  Entries recent_ ABSL_GUARDED_BY(mutex_);  // they include all that was announced since the last Shrink
+  Entries recent_ ABSL_GUARDED_BY(mutex_);  // covers every topic that was announced since the last Shrink
   uint64_t prefix_lengths_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<uint32_t> order_ ABSL_GUARDED_BY(mutex_);  // the hashes; each version since shrunk_ has added one
   uint64_t shrunk_ ABSL_GUARDED_BY(mutex_) = 1;          // the version at the last Shrink

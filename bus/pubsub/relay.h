@@ -1,4 +1,5 @@
-// Carries published messages between the Exchange of this node and those of the other members. The bus thread.
+// Carries published messages between the Exchange of this node and those of the other members. Used only on the bus
+// thread.
 #ifndef SKEIN_BUS_PUBSUB_RELAY_H_
 #define SKEIN_BUS_PUBSUB_RELAY_H_
 
@@ -36,7 +37,7 @@ class Relay {
   void Work(int64_t now_ms);
   // Every 100 ms.
   void Tick(int64_t now_ms);
-  // For a shutdown: repeat it until it returns true. Then all nodes that keep up have received everything.
+  // During shutdown, call this until it returns true. All nodes that keep up have then received every message.
   bool Flush(int64_t now_ms);
 
   // ---- Events of links for publishing
@@ -46,7 +47,7 @@ class Relay {
   void OnWritten(LinkId link);
 
   const RelayCounters& counters() const { return parts_.counters; }
-  // Of the messages that wait or are incomplete. Those that several nodes share count for each.
+  // The bytes used by queued and partly received messages. A message queued for several nodes is counted once per node.
   size_t memory() const;
 
  private:
@@ -82,18 +83,19 @@ class Relay {
   RelayLinks& links_;
   RelayParts parts_;
   TopologyPtr topology_;
-  bool stale_ = false;  // peers_ is of an older topology
+  bool stale_ = false;  // `peers_` reflects an older topology
   std::map<std::string, std::unique_ptr<Peer>> peers_;
   absl::flat_hash_map<LinkId, Peer*> by_link_;
   std::vector<Peer*> audience_;
-  int64_t audience_until_ms_ = 0;  // it is valid for messages before this time
+  int64_t audience_until_ms_ = 0;  // `audience_` is valid for messages that were published before this time
   std::deque<Peer*> ready_;
   std::vector<Peer*> ticking_;  // the next tick visits only these, unless it is time for a sweep
   int64_t sweep_ms_ = 0;        // when all peers are next visited, to close idle links
   size_t connecting_ = 0;
   LinkId next_link_ = kPublishLinks + 1;
-  int64_t published_ms_ = 0, shard_published_ms_ = 0;  // the last PUBLISH, and SPUBLISH in this shard; 0: none
-  uint64_t taken_ = 0;                                 // the number of the last departure
+  // The times of the last PUBLISH, and of the last SPUBLISH in this shard; 0 if there was none.
+  int64_t published_ms_ = 0, shard_published_ms_ = 0;
+  uint64_t taken_ = 0;  // the number of the last departure
   uint64_t announced_version_ = 0;
   bool full_ = false;         // publishers must wait for some node's backlog
   bool withholds_ = false;    // an acknowledgement is being delayed

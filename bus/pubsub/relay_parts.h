@@ -1,4 +1,4 @@
-// What the streams of a Relay share. The bus thread.
+// The options and state that the streams of a Relay share. Used only on the bus thread.
 #ifndef SKEIN_BUS_PUBSUB_RELAY_PARTS_H_
 #define SKEIN_BUS_PUBSUB_RELAY_PARTS_H_
 
@@ -13,16 +13,16 @@
 namespace skein::bus {
 
 struct RelayOptions {
-  size_t peer_limit = 16u << 20;           // bytes that may wait for one node before publishers do
+  size_t peer_limit = 16u << 20;           // publishers wait when more bytes than this are queued for one node
   size_t partial_limit = size_t{2} << 30;  // bytes of long messages that are still arriving, from all nodes
-  int64_t max_age_ms = 30'000;             // of a message that waits for a node
-  int64_t idle_ms = 600'000;               // after which a link is closed
+  int64_t max_age_ms = 30'000;             // how long a message may stay queued for a node
+  int64_t idle_ms = 600'000;               // a link that is idle for this long is closed
   size_t max_connecting = 64;
   uint64_t lease_rate = 16;  // messages per second from which a publisher takes leases
 };
 
 struct RelayCounters {
-  uint64_t dropped = 0;  // messages, for each node that has not failed
+  uint64_t dropped = 0;  // dropped messages, counted once for each destination that has not failed
   uint64_t refused = 0;  // frames from a node that is not a member, and malformed ones
   // Messages in batches, by PublishedMessage::sharded.
   uint64_t sent[2] = {}, received[2] = {};

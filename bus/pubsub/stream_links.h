@@ -1,4 +1,5 @@
-// What the streams need of Links, so that tests can run them in virtual time. The bus thread.
+// The part of Links that the streams use, as an interface so that tests can run them in virtual time. Used only on the
+// bus thread.
 #ifndef SKEIN_BUS_PUBSUB_STREAM_LINKS_H_
 #define SKEIN_BUS_PUBSUB_STREAM_LINKS_H_
 

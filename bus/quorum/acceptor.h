@@ -32,13 +32,15 @@ class Acceptor final : public Configurations {
   }
   bool empty() const { return groups_.empty(); }
 
-  // The sum of the group's commit points had reached `offset` under `configuration`. Returns whether that is news.
+  // Records that the sum of the group's commit points had reached `offset` under `configuration`. Returns whether the
+  // known offset has increased.
   bool LearnCommitted(const Configuration& configuration, uint64_t offset);
-  // The logs of every intact member of the newest configuration are together at least this long.
+  // Returns a lower bound on the total log length of each intact member of the group's newest configuration.
   uint64_t Committed(const NodeId& group) const;
 
-  // Votes may have been forgotten. It abstains in each group until a configuration lists the new, random `token`: that
-  // one is younger than the restore, so no forgotten vote concerns it or a later one (rule 14).
+  // Call when this node was restored and may have forgotten votes. The acceptor then abstains in each group until a
+  // configuration lists the new, random `token`. Such a configuration was created after the restore, so no forgotten
+  // vote can concern it or its successors (rule 14).
   void OnRestored(uint64_t token);
   uint64_t token() const { return token_; }
 
@@ -62,8 +64,8 @@ class Acceptor final : public Configurations {
  private:
   struct Group {
     ConfigurationPtr newest;
-    bool voted = false;  // at any time
-    // About the successor of `newest`.
+    bool voted = false;  // whether this node has ever voted in the group
+    // The Paxos state for choosing the successor of `newest`.
     Ballot promised = {}, accepted = {};
     ConfigurationPtr value = nullptr;
     uint64_t committed = 0;

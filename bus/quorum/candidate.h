@@ -11,7 +11,8 @@
 
 namespace skein::bus::quorum {
 
-// A winner saves its victory, begins its reigns and lists them before it announces itself.
+// Before the winner of an election announces itself, it writes to disk to save its victory, to begin its reigns (new
+// replication IDs), and to list those reigns.
 inline constexpr int64_t kWritesPerPromotion = 8;
 
 class Candidate {
@@ -23,7 +24,7 @@ class Candidate {
   struct Standing {
     Member self;
     bool whole = false;      // its data can be served
-    bool automatic = false;  // it may replace a failed primary unasked
+    bool automatic = false;  // this node may replace a failed primary without being asked to
     bool verified = false;   // it has caught up with the present primary, so it may act on its own probes
     bool cut_off = false;    // replication is silent, although both nodes report being healthy
     bool stranded = false;   // see CopyCheck
@@ -32,7 +33,7 @@ class Candidate {
   void Tend(const ConfigurationPtr& newest, const Standing& standing);
   // Whether the last Tend found a reason for an election.
   bool election_due() const { return gone_ms_ >= 0; }
-  // Until `until_ms`, stands against the primary of `term` even if it is well.
+  // Until `until_ms`, this node stands for election against the primary of `term`, even if that primary is healthy.
   void Force(uint64_t term, int64_t until_ms) { forced_ = {term, until_ms}; }
   bool forced(uint64_t term) const { return forced_.term == term && cluster_->now_ms() < forced_.until_ms; }
 
@@ -45,7 +46,7 @@ class Candidate {
   // Whether this process has been elected as the primary of `configuration`, and has not resigned. A restarted process
   // has won nothing.
   bool Won(const Configuration& configuration) const { return configuration.term == term_; }
-  // It has to be elected again before it leads.
+  // After this call, this node must be elected again before it can lead.
   void Resign() { term_ = 0; }
 
  private:
@@ -63,7 +64,7 @@ class Candidate {
   const ClusterView* cluster_;
   Consensus* consensus_;
   Random* random_;
-  uint64_t term_ = 0;  // that it has proposed, for the successor of `against_`
+  uint64_t term_ = 0;  // the term that this node has proposed for the successor of `against_`
   Version against_;
   struct {
     uint64_t term = 0;

@@ -24,12 +24,12 @@ class Consensus {
 
   // Must be called before any other method. A node with a new ID has made no promises.
   void SetSelf(const NodeId& self);
-  // For configurations that gossip has brought, and for the first of a generation.
+  // Call with each configuration that arrives by gossip, and with the first configuration of a generation.
   void Learn(const ConfigurationPtr& configuration);
   const Acceptor& groups() const { return acceptor_; }
   void OnRestored();
-  // For the primary of `configuration`; see Acceptor::LearnCommitted. Every message carries the offset, and the voters
-  // get one soon after it has grown.
+  // Called on the primary of `configuration`; see Acceptor::LearnCommitted. Every message carries the offset, and the
+  // voters are sent a message soon after the offset has grown.
   void ShareCommitted(const ConfigurationPtr& configuration, uint64_t offset);
 
   // Replaces the present proposal. It ends when a later configuration than `base` is known. See Proposer.
@@ -47,14 +47,15 @@ class Consensus {
   // Returns the messages for other nodes that are due.
   std::vector<Outgoing> Poll();
   const Accusations& accusations() const { return accusations_; }
-  // How long this node, or a node that has spoken about its group, has recently needed to save its state.
+  // The longest time that this node, or a peer that has sent a message about this node's group, has recently needed to
+  // save its state.
   int64_t SlowestWriteMs() const;
 
-  // An answer waits for the disk, and no write that covers it has begun.
+  // Whether an answer is waiting for a state change to be saved, and no write that includes the change has begun.
   bool needs_save() const { return acceptor_.changes() > (saving_.empty() ? saved_ : saving_.back().changes); }
-  // A committed offset has been unsaved for some time. Nothing waits for it.
+  // Whether a committed offset has been unsaved for some time. No answer waits for that write.
   bool wants_save() const { return cluster_->now_ms() >= save_committed_ms_; }
-  // `write` names the write of `state` and increases.
+  // `write` identifies this write of `state`, and must increase with each call.
   void Save(uint64_t write, proto::NodeState* state);
   // `write`, or a later state, is on disk.
   void OnSaved(uint64_t write);

@@ -27,7 +27,7 @@ struct CopyState {
   std::vector<LogTip> logs = {};  // empty while the data is not whole
 };
 void Encode(const CopyState& state, proto::CopyState* out);
-// Nothing if it exceeds a limit.
+// Returns nothing if the message exceeds a limit.
 std::optional<CopyState> Decode(const proto::CopyState& in);
 
 class CopyCheck {
@@ -40,7 +40,7 @@ class CopyCheck {
   // Updates the verdict. Returns the nodes to ask for their CopyState now.
   // `cut_off`: the flows from the primary are silent, although both nodes say that they are well.
   std::vector<NodeId> Tend(const Configuration& newest, const NodeId& self, bool cut_off = false);
-  // The copy is the primary's in `term`, or has caught up with it.
+  // Records that this copy belongs to the primary of `term`, or has caught up with that primary.
   void Verify(uint64_t term);
 
   enum class Verdict : uint8_t {
@@ -51,13 +51,14 @@ class CopyCheck {
   };
   Verdict verdict() const { return verdict_; }
   bool may_stand() const { return verdict_ == Verdict::kVerified || verdict_ == Verdict::kBest; }
-  // It was verified in an earlier term, and the present primary has become unreachable before the copy could catch up.
-  // The verdict then leaves out that primary and all unresponsive or unfit nodes. The voters decide whether it has
-  // failed.
+  // Whether the copy was verified in an earlier term, and the current primary became unreachable before the copy could
+  // catch up. The verdict then ignores that primary and all unresponsive or unfit nodes. The voters decide whether the
+  // primary has failed.
   bool stranded() const { return stranded_; }
-  // Whether it is known to have lost records, also by what the voters have said since the last Tend.
+  // Whether the copy is known to have lost records. This includes what the voters have reported since the last Tend.
   bool shortened() const;
-  // By storage shard, the node with the best log if that is better than this node's. Empty if there is none for any.
+  // For each storage shard, the node with the best log, if that log is better than this node's. The vector is empty if
+  // no storage shard has such a node.
   const std::vector<NodeId>& sources() const { return sources_; }
   // Where the log of sources()[shard] ended when it was compared.
   uint64_t source_end(size_t shard) const { return source_ends_[shard]; }
@@ -75,19 +76,19 @@ class CopyCheck {
 
   const ClusterView* cluster_;
   const Acceptor* groups_;
-  std::vector<LogTip> logs_;  // when the data was last whole
+  std::vector<LogTip> logs_;  // the ends of the local logs when the data was last whole
   bool lost_synced_ = false;  // CopyReport::shortened
   int64_t started_ms_ = -1;
   int64_t progress_ms_ = 0;  // when the logs last changed, or a primary was last there to supply records
   NodeId group_;
   NodeId verified_in_;  // the group in which this process has last been verified
 
-  uint64_t term_ = 0;    // the term to which the following members refer
-  int64_t term_ms_ = 0;  // when it became known
+  uint64_t term_ = 0;    // the term to which the following fields refer
+  int64_t term_ms_ = 0;  // when `term_` became known
   Verdict verdict_ = Verdict::kComparing;
   bool stranded_ = false;
   std::vector<NodeId> peers_;
-  std::map<NodeId, Answer> answers_;  // of `peers_`, for a node timeout
+  std::map<NodeId, Answer> answers_;  // the answers of `peers_`, each kept for one node timeout
   std::vector<LogTip> goal_;          // the first answer of the primary
   std::vector<NodeId> sources_;
   std::vector<uint64_t> source_ends_;

@@ -21,18 +21,18 @@ class InSyncSet {
 
   // A configuration of this term is on disk, so no earlier proposal can still be chosen.
   void OnSaved(const Configuration& configuration);
-  // Of the primary's own data plane.
+  // The health of the primary's own data plane.
   enum class Health : uint8_t { kWell, kDiskStalled, kLoopsStalled };
   // `ends`: where the primary's logs end. `needed`: a client or a migration waits for the copies.
   void OnReport(const CopyReport& own, const std::vector<uint64_t>& ends, bool needed, Health health);
   // The copies on `node` are not coming back soon.
   void OnLeft(const NodeId& node);
-  // `node` shuts down cleanly. The whole cluster may be stopping, and then its copy should remain electable, so it
-  // stays a member until it is needed, or for a few node timeouts.
+  // Call when `node` shuts down cleanly. The whole cluster may be stopping, in which case the node's copy should remain
+  // electable. The copy therefore stays a member until something has to wait for it, or for a few node timeouts.
   void OnStopped(const NodeId& node);
   std::vector<NodeId> stopped() const;
 
-  // The copy says that nothing has arrived for so long, although the primary waits for it.
+  // Call when `member` reports that it has received nothing for `ms`, although the primary is waiting for it.
   void OnStarved(const Member& member, int64_t ms);
   // When the latest starvation that still lasts was reported; INT64_MIN if there is none.
   int64_t starved_since_ms() const;
@@ -43,7 +43,8 @@ class InSyncSet {
   };
   void SetReach(Reach reach) { reach_ = reach; }
 
-  // The data plane must wait for these. The list has a version, and OnApplied says which one all loops use.
+  // The IDs of the copies that the data plane must wait for. The list has a version, and OnApplied reports the version
+  // that all loops use.
   std::vector<uint64_t> awaited() const;
   uint64_t version() const { return version_; }
   void OnApplied(uint64_t version);
@@ -69,7 +70,7 @@ class InSyncSet {
   std::vector<NodeId> good_replicas() const;
   // The number of awaited copies that respond.
   uint32_t responsive() const;
-  // For how long a member has been considered failed, at most; -1 if none is.
+  // The longest time for which any member has been considered failed, or -1 if no member has failed.
   int64_t FailedForMs() const;
   // Whether every awaited copy has synced the logs up to `ends`, except stopped ones that nothing waits for.
   bool AllHave(const std::vector<uint64_t>& ends) const;
@@ -89,7 +90,7 @@ class InSyncSet {
   struct Copy {
     Member member;
     Stage stage = Stage::kBehind;
-    int64_t since_ms = 0;  // kBehind: when `goal` was set. Else: since when it is awaited
+    int64_t since_ms = 0;  // in kBehind, when `goal` was set; in other stages, since when the copy has been awaited
     uint64_t admitted_in = 0;
     std::vector<uint64_t> goal = {};
     ReplicaReport report = {};
@@ -98,11 +99,11 @@ class InSyncSet {
     bool left = false, stopped = false;
     Lag owed = {};             // behind the primary
     Lag behind = {};           // behind the best of the other members
-    int64_t allowance_ms = 0;  // how long they needed for the goal of `behind`
+    int64_t allowance_ms = 0;  // how long the other members needed to reach the goal of `behind`
     int64_t slow_until_ms = 0;
     struct {
-      int64_t ms = 0;                     // as it has last said; 0: it is not starved
-      int64_t first_ms = 0, last_ms = 0;  // when it has said so
+      int64_t ms = 0;                     // the duration that the copy last reported; 0 if it is not starved
+      int64_t first_ms = 0, last_ms = 0;  // the times of the first and the latest such report
     } starved = {};
 
     bool responds() const { return failed_ms < 0 && !stopped; }
@@ -113,13 +114,14 @@ class InSyncSet {
   void MeasureLag(Copy* copy, const CopyReport& own);
   // How long `lag` has lasted while this node could have noticed its end.
   int64_t AgeMs(const Lag& lag) const;
-  // Whether it stays because the primary may be unreachable, and then needs it as a successor.
+  // Whether the copy stays in the set because the primary may be unreachable and would then need it as a successor.
   bool IsSpared(const Copy& copy) const;
-  // Whether it has failed by the node timeout. If it cannot be removed, the primary stops.
+  // Whether the copy has failed, as judged by the node timeout. If such a copy cannot be removed, the primary stops.
   bool HasFailed(const Copy& copy) const;
-  // Whether a reply waits for it, and its node does not answer, its data is gone, or records do not reach it.
+  // Whether a reply is waiting for the copy while its node does not answer, its data is gone, or records do not reach
+  // it.
   bool IsDown(const Copy& copy) const;
-  // Whether a reply waits for it, and other members have long confirmed.
+  // Whether a reply is waiting for the copy although other members confirmed the same records long ago.
   bool IsSlow(const Copy& copy) const;
   void OnDropped(const Copy& copy);
   void NoteFailures();
@@ -128,17 +130,18 @@ class InSyncSet {
   Member self_;
   uint64_t term_;
   NodeId group_;
-  std::vector<Copy> copies_;  // without the primary's
+  std::vector<Copy> copies_;  // excludes the primary's own copy
   Probation probation_;
   uint64_t version_ = 0;
-  std::vector<uint64_t> ends_;  // of the last report
+  std::vector<uint64_t> ends_;  // the ends of the primary's logs in the last report
   bool idle_ = false;           // the logs have not grown between the last two reports, and nothing waited
   bool needed_ = false;
   Health health_ = Health::kWell;
   Reach reach_;
   int64_t reported_ms_ = 0;
-  int64_t seen_ms_ = 0;   // the data plane has read all answers that arrived before
-  int64_t awake_ms_ = 0;  // since when reports have come without a gap; silence during a gap may have been this node's
+  int64_t seen_ms_ = 0;  // the data plane has read all answers that arrived before this time
+  // Since when reports have arrived without a gap. Silence during a gap may have been caused by a pause of this node.
+  int64_t awake_ms_ = 0;
 };
 
 }  // namespace skein::bus::quorum

@@ -34,7 +34,7 @@ class Leader {
   const InSyncSet& in_sync() const { return in_sync_; }
   SlotChanges& slots() { return slots_; }
   const SlotChanges& slots() const { return slots_; }
-  // It has proposed the last configuration, so it takes no further requests.
+  // Whether the leader has proposed the group's final configuration, and therefore accepts no further requests.
   bool ending() const { return ending_; }
 
   enum class Stop : uint8_t { kNone, kTooFewReplicas, kNoMajority, kIsolated };
@@ -55,14 +55,14 @@ class Leader {
   ConfigurationPtr saved_;
   InSyncSet in_sync_;
   SlotChanges slots_;
-  bool proposed_ = false;                     // a successor of `saved_`
+  bool proposed_ = false;                     // a successor of `saved_` has been proposed
   std::vector<InSyncSet::Removal> removals_;  // in that proposal
   bool ending_ = false;
   int64_t isolated_ms_ = -1;  // since when a member and most voters have not answered
   int64_t next_voters_ms_ = 0;
   int64_t voter_lost_ms_ = -1;  // since when some voter is suspected
   int64_t most_connected_ = 0;
-  int64_t unsettled_ms_ = 0;  // when that last rose, or a failed voter was replaced
+  int64_t unsettled_ms_ = 0;  // when `most_connected_` last rose, or a failed voter was replaced
   int64_t used_ms_;           // when the group last had slots or transfers
 };
 

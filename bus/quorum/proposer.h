@@ -13,7 +13,7 @@ namespace skein::bus::quorum {
 
 // What a proposer says about itself.
 struct Stance {
-  // After all candidates, whose ranks start at 0.
+  // These ranks come after those of all candidates, which start at 0.
   static constexpr uint8_t kLeaderRank = 200, kLastRank = 201;
 
   uint8_t rank = kLeaderRank;  // of two proposers, the one with the higher rank yields
@@ -30,16 +30,16 @@ struct Stance {
 
 class Proposer {
  public:
-  // Proposes `wanted` as the successor of `base`. With null, it only completes a proposal that a voter has accepted.
-  // `random` must outlive this.
+  // Proposes `wanted` as the successor of `base`. If `wanted` is null, the proposer only completes a proposal that a
+  // voter has already accepted. `random` must outlive this object.
   Proposer(ConfigurationPtr base, ConfigurationPtr wanted, Stance stance, Random* random, int64_t now_ms);
 
   struct Request {
     Message message;
     std::vector<NodeId> to;
   };
-  // What is to be sent now; `to` is empty if nothing is. Requests are repeated until they are answered, with pauses
-  // that grow to `longest_pause_ms`, because all groups share the voters and could overload them.
+  // Returns the request to send now; its `to` is empty if none is due. Requests are repeated until they are answered,
+  // with pauses that grow to `longest_pause_ms`, because all groups share the voters and could overload them.
   Request Poll(int64_t now_ms, int64_t longest_pause_ms = 0);
   // Takes PROMISE, ACCEPTED or REJECT. Returns the successor once it is chosen; it may be another proposer's.
   ConfigurationPtr OnAnswer(const NodeId& from, const Message& answer, int64_t now_ms);
@@ -50,7 +50,7 @@ class Proposer {
   const Configuration& base() const { return *base_; }
   const ConfigurationPtr& wanted() const { return wanted_; }
   const Stance& stance() const { return stance_; }
-  // Whether a voter may have accepted a value from it. Until then, giving up leaves nothing behind.
+  // Whether a voter may have accepted a value from this proposer. If not, an abandoned proposal cannot be chosen later.
   bool offered() const { return offered_; }
 
  private:

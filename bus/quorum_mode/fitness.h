@@ -1,6 +1,6 @@
-// Finds out whether this node could serve as the primary of its shard, and tells the other nodes in its heartbeats
-// (Node::handicaps and Node::seeks_successor). They prefer fit copies in elections, and replace a primary that asks for
-// it. No safety rule depends on it.
+// Determines whether this node could serve as the primary of its shard, and reports the result in its heartbeats
+// (Node::handicaps and Node::seeks_successor). Other nodes prefer fit copies in elections, and replace a primary that
+// asks to be replaced. No safety rule depends on this class.
 #ifndef SKEIN_BUS_QUORUM_MODE_FITNESS_H_
 #define SKEIN_BUS_QUORUM_MODE_FITNESS_H_
 
@@ -37,8 +37,8 @@ class Fitness {
   void Announce(Handicaps handicaps, bool seeks_successor);
 
   const Parts parts_;
-  Handicaps reported_ = 0;          // by the data plane
-  int64_t stalled_ms_ = INT64_MAX;  // since when that has been unhealthy
+  Handicaps reported_ = 0;          // the handicaps that the data plane has reported
+  int64_t stalled_ms_ = INT64_MAX;  // since when the data plane has been unhealthy
   int64_t fit_ms_ = 0;              // when this node last had no handicap
   uint64_t term_ = 0;
   int64_t term_ms_ = 0;        // when `term_` became known

@@ -32,7 +32,7 @@ class GroupAssertions {
   void OnFenced(const quorum::Leader* leader);
   void OnCopyState(const proto::CopyState& state);
 
-  // ---- The end of each step, in this order. Only between the first two may the node make a proposal.
+  // ---- Call these in order at the end of each step. The node may propose only between OnObeyed and OnProposed.
   void OnObeyed(const NodeId& group, const quorum::Member& self, const quorum::Leader* leader);
   void OnProposed(const quorum::Leader* leader);
   void OnStatus(const QuorumStatus& status, const quorum::Leader* leader) const;
@@ -68,7 +68,7 @@ class GroupAssertions {
   const quorum::Consensus* consensus_;
   struct {
     uint64_t folder = 0, highest_probe = 0;
-    std::optional<uint64_t> offset;  // when the data was last whole
+    std::optional<uint64_t> offset;  // the log offset when the data was last whole
     bool shortened = false;
   } reported_;
   struct {
@@ -84,8 +84,8 @@ class GroupAssertions {
     bool knows_primary = false;  // this node is the primary of `term`, or has heard where that primary's logs end
     bool verified = false;
   } compared_;
-  uint64_t own_term_ = 0;              // the last that this process has proposed or founded
-  quorum::Version saved_;              // the highest on disk since this node has led
+  uint64_t own_term_ = 0;              // the last term that this process has proposed or founded
+  quorum::Version saved_;              // the highest version on disk since this node became the leader
   std::map<uint64_t, Fenced> fenced_;  // by copy ID
 };
 

@@ -23,7 +23,8 @@ class IntactTracker {
   // Call with each configuration of this node's group, beginning with the saved one.
   void OnConfiguration(const quorum::ConfigurationPtr& next, const quorum::Member& self);
   void OnReport(const CopyReport& report);
-  // This replica has caught up with the primary of the newest configuration, which is null if it is unknown.
+  // Call when this replica has caught up with the primary of the newest configuration. `primary` is null if that node
+  // is unknown.
   void OnVerified(const Node* primary);
 
   // What this node announces when it is promoted. `saved` is its last announcement.
@@ -33,12 +34,13 @@ class IntactTracker {
 
  private:
   quorum::ConfigurationPtr newest_;
-  uint64_t elected_epoch_ = 0;  // of the first known configuration of the newest term
+  uint64_t elected_epoch_ = 0;  // the epoch of the first known configuration of the newest term
   std::vector<uint64_t> ends_;  // of the local logs
-  uint64_t log_epoch_ = 0;      // the lowest epoch in which one of them ends
-  uint64_t resumed_term_ = 0;   // the previous term, if this node has succeeded itself with logs that reach it
+  uint64_t log_epoch_ = 0;      // the lowest epoch in which a local log ends
+  // The previous term, if this node was re-elected as its own successor and its logs reach that term.
+  uint64_t resumed_term_ = 0;
   IntactHistory own_;
-  bool verified_ = false;  // in the newest term
+  bool verified_ = false;  // this copy has been verified in the newest term
   bool doubts_ = false;    // since this copy last caught up, a primary was chosen that it did not know to be in sync
 };
 

@@ -22,19 +22,19 @@ class Liveness {
   Liveness(const NodeTable* table, PeerLinks* links, const EngineOptions* options, Clock clock, Outbox* out)
       : table_(table), links_(links), options_(options), clock_(clock), out_(out) {}
 
-  // At least in every tick.
+  // Call at least once per tick.
   void NoteStep();
   // Both must be repeated in every tick for as long as the result is needed. Watch probes twice per timeout, and Probe
   // in every tick.
   void Watch(const NodeId& id);
   void Probe(const NodeId& id);
-  // The same, once in two timeouts, for voters, which all groups share.
+  // Like Watch, but probes only once every two timeouts, because all groups share the voters.
   void WatchVoter(const NodeId& id) { ProbeEvery(id, 2 * timeout_ms()); }
-  // A decision waits for the link to this node. This probes it, and replaces it if no answer comes.
+  // Call while a decision waits for the link to node `id`. Probes the link, and replaces it if no answer arrives.
   void CheckLink(const NodeId& id);
-  // Tries its client port, unless there is a recent result.
+  // Tries to connect to the client port of node `id`, unless there is a recent result.
   void CheckPort(const NodeId& id);
-  // The same, but an earlier result does not count. Returns whether an attempt is running.
+  // Like CheckPort, but ignores earlier results. Returns whether an attempt is in progress.
   bool CheckPortAgain(const NodeId& id);
   void OnPortChecked(const PortCheckedEvent& event);
 
@@ -43,9 +43,9 @@ class Liveness {
   std::optional<bool> PortIsOpen(const NodeId& id) const;
   int64_t LagLimitMs(const Node& node) const;
   int64_t SilenceLimitMs(const Node& node) const;
-  // How long an attempt to connect to its client port may take.
+  // How long an attempt to connect to the client port of `node` may take.
   int64_t ConnectLimitMs(const Node& node) const;
-  // The timeout by which silence is judged. That is the node timeout if only that has been set.
+  // The timeout after which a node counts as silent. It is the node timeout unless the quorum timeout is set lower.
   int64_t timeout_ms() const;
   // cluster-quorum-timeout, or its default.
   int64_t quorum_timeout_ms() const;
@@ -55,7 +55,7 @@ class Liveness {
     uint64_t id;
     int64_t expires_ms;
     std::optional<bool> open = {};
-    int attempts = 0;  // that are running; a node may have a port with TLS and one without
+    int attempts = 0;  // connection attempts in progress; a node may have one port with TLS and one without
   };
 
   void ProbeEvery(const NodeId& id, int64_t interval_ms);

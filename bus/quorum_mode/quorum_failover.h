@@ -67,7 +67,7 @@ class QuorumFailover {
   struct Shutdown {
     uint64_t request = 0;  // 0: none
     int64_t until_ms = 0;
-    bool lingers = false;  // until it has been removed, which needs its own vote
+    bool lingers = false;  // this node keeps running until it has been removed, because the removal needs its vote
     FailoverCause cause = FailoverCause::kHandedOver;
   };
 
@@ -93,7 +93,7 @@ class QuorumFailover {
   Request request_;
   Freeze freeze_;
   Shutdown shutdown_;
-  // From the last resignation in favor of this node.
+  // These fields come from the last resignation in favor of this node.
   NodeId leaving_;               // the primary, if it shuts down as soon as it has been removed
   std::vector<NodeId> stopped_;  // see InSyncSet::OnStopped
 };

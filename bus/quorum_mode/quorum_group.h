@@ -1,5 +1,5 @@
-// Joins this node's replica group to //bus/quorum: it follows the group's configurations with the node's record, role
-// and slots.
+// Connects this node's replica group to //bus/quorum, and keeps the node's record, role and slots consistent with the
+// group's configuration.
 #ifndef SKEIN_BUS_QUORUM_MODE_QUORUM_GROUP_H_
 #define SKEIN_BUS_QUORUM_MODE_QUORUM_GROUP_H_
 
@@ -57,7 +57,7 @@ class QuorumGroup {
   // A query is answered with the next report, so that the answer is not older than the sender's process.
   void OnQuery(const Node& from);
   void AnswerQueries(const CopyReport& report, bool healthy);
-  // Forgets all about the former group if the node has joined another.
+  // Discards all state about the former group if this node has joined another group.
   void NoteGroup();
   // Brings the node's record, role and slots in line with the newest configuration.
   void Obey();
@@ -67,7 +67,7 @@ class QuorumGroup {
   void Found(quorum::Configuration first, bool takeover);
 
   NodeId id() const;
-  // Null if the group has never had one.
+  // Returns null if the group has never had a configuration.
   quorum::ConfigurationPtr newest() const { return parts_.consensus->groups().Newest(id()); }
   bool governed() const;
   quorum::Member self() const;
@@ -82,7 +82,8 @@ class QuorumGroup {
   const quorum::CopyCheck& check() const { return check_; }
   // See QuorumStatus::repair_from.
   std::vector<QuorumStatus::RepairSource> RepairSources() const;
-  // Null unless this node is the elected and promoted primary. It remains after the last configuration.
+  // Returns null unless this node is the elected and promoted primary. The Leader still exists after the group's final
+  // configuration.
   quorum::Leader* leader() { return leader_.has_value() ? &*leader_ : nullptr; }
   const quorum::Leader* leader() const { return leader_.has_value() ? &*leader_ : nullptr; }
   quorum::Candidate& candidate() { return candidate_; }
@@ -93,8 +94,8 @@ class QuorumGroup {
   // See QuorumStatus::intact_history.
   IntactHistory intact_history() const { return intact_.Of(parts_.own->PrimaryIn(*parts_.table)); }
 
-  // Whether this node is a fit primary that waits to be elected again in a large cluster, whose voters are running.
-  // Flagging it would add to their work, and a successor would need the same voters.
+  // Whether this node is a fit primary that is waiting to be re-elected in a large cluster while its voters are
+  // running. Flagging it as failed would add to the voters' work, and a successor would need the same voters.
   bool AwaitsBusyVoters() const;
 
  private:
@@ -112,9 +113,9 @@ class QuorumGroup {
   quorum::CopyCheck check_;
   IntactTracker intact_;
   GroupAssertions assertions_{parts_.table, parts_.options, parts_.view, parts_.consensus};
-  std::vector<NodeId> querying_;  // distinct nodes of this group
+  std::vector<NodeId> querying_;  // the nodes of this group whose queries await an answer, without duplicates
   std::optional<quorum::Leader> leader_;
-  NodeId group_;                       // the shard ID to which the other members refer
+  NodeId group_;                       // the shard ID to which the other fields refer
   quorum::ConfigurationPtr recorded_;  // in the node's record
   uint64_t promoted_term_ = 0;
   SlotSet slots_;  // of the newest configuration of `promoted_term_`
@@ -122,9 +123,10 @@ class QuorumGroup {
   std::pair<uint64_t, uint64_t> without_collision_;
   uint64_t folder_ = 0, incarnation_ = 0;
   bool whole_ = false, reported_ = false;
-  bool flows_silent_ = false;      // although this replica is healthy
-  int64_t unheard_since_ms_ = -1;  // a healthy replica has had nothing yet from the primary that it follows
-  NodeId closed_port_;             // the primary whose client port was closed at the last check, if any
+  bool flows_silent_ = false;  // the flows from the primary are silent, although this replica is healthy
+  // Since when this replica, although healthy, has been waiting for the first data from its primary.
+  int64_t unheard_since_ms_ = -1;
+  NodeId closed_port_;  // the primary whose client port was closed at the last check, if any
 };
 
 }  // namespace skein::bus

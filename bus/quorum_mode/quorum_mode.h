@@ -68,13 +68,13 @@ class QuorumMode final : public OwnershipProtocol {
 
   // ---- Persistence. Load follows the loading of all records.
   void Load(const proto::NodeState& state);
-  // Before the record is written: it must not name one group and carry the configuration of another.
+  // Call before the record is written, so that it does not name one group and carry the configuration of another.
   void NoteGroup() { group_.NoteGroup(); }
   void Save(uint64_t write, proto::NodeState* state);
   void OnSaved(uint64_t write) { consensus_.OnSaved(write); }
 
   // ---- Events.
-  // Of any node.
+  // Call with the record of any node.
   void OnRecord(const Record& record);
   // The state that this process started with was not the last that the node had saved.
   void OnRestored();
@@ -94,20 +94,20 @@ class QuorumMode final : public OwnershipProtocol {
   bool governed() const { return in_use() && group_.governed(); }
   // Whether the configuration alone decides if this primary serves, so that it needs no lease.
   bool replaces_lease() const;
-  // Whether that has changed since the last call.
+  // Whether replaces_lease() has changed since the last call.
   bool TakeLeaseChange() { return std::exchange(replaced_lease_, replaces_lease()) != replaces_lease(); }
   // Whether cluster_state depends on stopped() instead of a majority of the primaries.
   bool decides_service() const;
   // Why this governed primary does not serve, or "".
   const std::string& stopped() const { return shown_.stopped; }
-  // For how long other nodes are to believe that this primary has stalled, so that they replace it.
+  // The stall duration that this primary reports to other nodes so that they replace it.
   uint64_t StalledMs() const;
   // The reason for StalledMs, if it is known.
   std::optional<FailoverCause> StopCause() const;
-  // Whether this replica may move to another group unasked.
+  // Whether this replica may move to another group automatically.
   bool MayLeaveGroup() const;
   size_t waiting() const { return commands_.waiting() + failover_.handing_over(); }
-  // `place`: the index in `topology` by Node::index.
+  // `place` maps each Node::index to that node's index in `topology`.
   void Publish(const std::vector<NodeIndex>& place, Topology* topology);
 
  private:
@@ -138,7 +138,7 @@ class QuorumMode final : public OwnershipProtocol {
   Fitness fitness_;
   StalledFlows stalled_flows_;
   ShardRestart restart_{{parts_.table, parts_.successors, parts_.options, &view_, &group_, parts_.out}};
-  QuorumStatus shown_;  // without its groups
+  QuorumStatus shown_;  // the published status, without the list of groups
   bool replaced_lease_ = false;
   bool restored_ = false;    // OnRestored has been called
   bool only_voted_ = false;  // this step has brought a Paxos message about another group

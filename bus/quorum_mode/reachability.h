@@ -30,7 +30,7 @@ class Reachability {
   void OnAnswer(const NodeId& from, uint64_t round, bool open);
   // A replica's data has arrived through the port at that time.
   void OnContact(int64_t at_ms);
-  // Drops the running round of questions and a bad result.
+  // Cancels the current round of queries, and forgets any finding that the port is closed.
   void Forget();
 
   bool WasOpenSince(int64_t ms) const { return open_ms_ >= ms; }
@@ -47,7 +47,7 @@ class Reachability {
     bool only_primary = false;
     NodeId primary = {};
     std::vector<NodeId> awaited = {};
-    int open = 0, closed = 0;  // the answers
+    int open = 0, closed = 0;  // the number of answers with each result
   };
 
   std::vector<const Node*> ChooseTesters(const quorum::Configuration& configuration) const;

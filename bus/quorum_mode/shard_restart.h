@@ -1,8 +1,8 @@
-// Starts a shard again after all its in-sync copies in memory have been lost (cluster-replace-lost-shards).
+// Restarts a shard after all its in-sync copies in memory have been lost (cluster-replace-lost-shards).
 //
-// Each node of the group that has no in-sync copy tells the others so. Once the node of every member has, the one with
-// the best data proposes itself as the only member. The voters decide that like any other change, so only one node
-// succeeds, and none whose configuration is outdated.
+// Each node of the group that has no in-sync copy reports this to the others. Once the nodes of all members have
+// reported a loss, the node with the best data proposes itself as the only member. The voters decide on that proposal
+// as on any other change, so only one node can succeed, and a node with an outdated configuration cannot.
 #ifndef SKEIN_BUS_QUORUM_MODE_SHARD_RESTART_H_
 #define SKEIN_BUS_QUORUM_MODE_SHARD_RESTART_H_
 
@@ -46,7 +46,8 @@ class ShardRestart {
 
   void Announce(const quorum::Configuration& newest, const std::vector<NodeId>& nodes);
   bool IsLost(const quorum::Member& member) const;
-  // Empty while a running node has not answered, or none may lead.
+  // Returns the node that should restart the shard. The ID is empty while a running node has not answered, or if no
+  // node may lead.
   NodeId ChooseHeir(const quorum::Configuration& newest, const std::vector<NodeId>& nodes) const;
 
   const Parts parts_;

@@ -1,8 +1,9 @@
-// Tells a replication connection that loses its packets from a replica that is merely slow.
+// Distinguishes a replication connection that loses packets from a replica that is merely slow.
 //
-// The primary tells a replica over the bus which storage shards it has been waiting for. If the replica has nothing to
-// do for those and receives nothing, it is starved. It then opens new connections, and the primary removes it if that
-// does not help. A slow disk, a long command or a large value in transit causes neither.
+// The primary tells a replica over the bus which storage shards it has been waiting for. If the replica has no work for
+// those storage shards and receives nothing, it is starved. It then opens new connections, and the primary removes it
+// if that does not help. A slow disk, a long command or a large value in transit causes neither a reconnection nor a
+// removal.
 #ifndef SKEIN_BUS_QUORUM_MODE_STALLED_FLOWS_H_
 #define SKEIN_BUS_QUORUM_MODE_STALLED_FLOWS_H_
 

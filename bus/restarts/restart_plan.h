@@ -11,8 +11,8 @@
 
 namespace skein::bus {
 
-// Returns at most `limit` of the node IDs in `pending`, such that the rules admit no further one. Nodes that do not
-// answer or are not ready count as stopped. They are never chosen, nor are unknown IDs. `accounts` is as for Diagnose.
+// Returns up to `limit` node IDs from `pending`, adding nodes for as long as the rules allow. Nodes that do not answer
+// or are not ready count as stopped. They are never chosen, nor are unknown IDs. `accounts` is as for Diagnose.
 std::vector<std::string> PlanRestart(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                                      std::span<const std::string> pending, size_t limit);
 

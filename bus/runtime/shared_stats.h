@@ -18,10 +18,10 @@ class SharedStats {
  public:
   SharedStats();
 
-  // The bus thread.
+  // Call on the bus thread.
   void Update(const Links& links, const RelayCounters& publishing, const EngineStats& engine,
               uint64_t persist_failures);
-  // The bus thread, at every tick. It visits all links, but only once per second.
+  // Call on the bus thread at every tick. It visits all links, but only once per second.
   void SampleLinks(const Links& links, int64_t now_ms);
   // Any thread.
   BusStats Get() const;
@@ -33,7 +33,7 @@ class SharedStats {
   BusStats stats_ ABSL_GUARDED_BY(mutex_);
 };
 
-// For CLUSTER LINKS. The bus thread.
+// Describes the links for CLUSTER LINKS. Call on the bus thread.
 std::vector<LinkInfo> LinkInfos(const Links& links);
 // Returns a serialized proto::NodeStatus that describes the waiting and rejected TLS handshakes.
 std::string HandshakeStatus(const Links& links);

@@ -17,7 +17,7 @@ namespace skein::bus::quorum {
 
 inline constexpr size_t kMaxMembers = 65;  // a primary and as many replicas as it accepts
 inline constexpr size_t kMaxVoters = 11;
-inline constexpr size_t kMaxLegacyVoters = 5;  // release 0.2.0 takes no part in decisions of more
+inline constexpr size_t kMaxLegacyVoters = 5;  // release 0.2.0 takes no part in decisions with more voters
 
 struct Version {
   uint64_t generation = 0;  // the epoch at which the first configuration of this sequence was created
@@ -47,8 +47,8 @@ struct Transfer {
   Stage stage = Stage::kExpected;
   NodeId peer_group;
   std::vector<SlotRange> slots;
-  uint64_t epoch = 0;    // of the source, when this side's entry was made
-  Version peer_version;  // of the other group, at the same time
+  uint64_t epoch = 0;    // the source's epoch when this side's entry was created
+  Version peer_version;  // the other group's version at that time
 
   bool incoming() const { return stage == Stage::kExpected || stage == Stage::kInDoubt; }
   bool operator==(const Transfer&) const = default;
@@ -67,7 +67,8 @@ struct Configuration {
   std::vector<Transfer> transfers;
   bool ended = false;      // the group has returned to asynchronous replication; nobody chooses a successor
   uint32_t takeovers = 0;  // how often an operator or cluster-replace-lost-shards has accepted the loss of data
-  // When the group last got slots other than by a migration. It decides between groups that were given the same slot.
+  // When the group last received slots other than by a migration. This time resolves conflicts between groups that were
+  // assigned the same slot.
   int64_t assigned_unix_ms = 0;
 
   bool HasMember(const Member& member) const;
@@ -76,7 +77,7 @@ struct Configuration {
   size_t majority() const { return voters.size() / 2 + 1; }
   // Null if there is none.
   const Transfer* FindTransfer(const NodeId& id) const;
-  // A copy with the next number.
+  // Returns a copy of this configuration with the next version number.
   Configuration Successor() const;
   bool IsSuccessorOf(const Configuration& other) const;
   bool operator==(const Configuration&) const = default;

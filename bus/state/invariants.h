@@ -1,4 +1,4 @@
-// Rules that a node asserts for what it creates, and by which it refuses messages and state files.
+// Invariants that a node asserts for the values that it creates. It rejects messages and state files that violate them.
 #ifndef SKEIN_BUS_STATE_INVARIANTS_H_
 #define SKEIN_BUS_STATE_INVARIANTS_H_
 
@@ -10,7 +10,8 @@
 
 namespace skein::bus {
 
-// For epochs and ballots in a state file: far above any that a command or message can set, and far from overflowing.
+// The limit for epochs and ballots in a state file. It is far above any value that a command or message can set, and
+// far from overflowing.
 inline constexpr uint64_t kMaxSavedCounter = uint64_t{3} << 62;
 
 inline uint64_t HighestEpochOf(const Record& record) {

@@ -26,7 +26,7 @@ namespace skein::bus {
 
 class OwnState {
  public:
-  // Its slots, transfers and migrations are those of the last BeginWrite.
+  // The slots, transfers and migrations in this record are those of the last BeginWrite.
   const proto::NodeRecord& record() const { return record_; }
   const SlotClaims& slots() const { return slots_; }
 
@@ -40,7 +40,7 @@ class OwnState {
   void Reset(Random* random);
   // Copies the announced addresses and settings. Lazy.
   void Announce(const EngineOptions& options);
-  // The same at startup, including the lease duration. Suspends the durable record if that has become outdated.
+  // Like Announce, but for startup, and also copies the lease duration. Suspends the durable record if it is outdated.
   void AdoptOptions(const EngineOptions& options);
   void SetIp(const std::string& ip) { Edit().set_ip(ip); }
   void SetLeaseDuration(uint32_t ms) { Edit().set_lease_ms(ms); }
@@ -112,7 +112,7 @@ class OwnState {
 
   void SetConfigEpoch(uint64_t epoch) { Edit().set_config_epoch(epoch); }
   void ReserveEpoch(uint64_t epoch) { Edit().set_reserved_epoch(epoch); }
-  // `own`: this node and `witnesses` decide on its failover, instead of all slot owners.
+  // If `own` is true, this node and `witnesses`, rather than all slot owners, decide on this node's failover.
   void SetElectorate(bool own, const std::vector<NodeId>& witnesses);
   std::vector<NodeId> Witnesses() const;
   // Confirmations of older record versions no longer count toward the lease. Not saved.
@@ -144,7 +144,7 @@ class OwnState {
   bool dirty() const { return dirty_; }
   // Answers `request` after the write.
   void WaitDurable(uint64_t request, std::string text = "OK");
-  // The same, once the replicas have the record too.
+  // Like WaitDurable, but also waits until the replicas have the record.
   void WaitReplicated(uint64_t request, const SetSlotCommand& command);
   // The number of requests and releases that wait for BeginWrite or OnFenced.
   size_t waiting() const { return waiting_.size() + slots_.waiting(); }
@@ -159,10 +159,10 @@ class OwnState {
   // new owner.
   Write BeginWrite(const proto::NodeRecord* previous, bool unassigns);
   void OnDurable(std::shared_ptr<const proto::NodeRecord> record);
-  // Null before the first write and while it is suspended. The node then sends nothing.
+  // Returns null before the first write and while the durable record is suspended. The node then sends nothing.
   const proto::NodeRecord* durable() const { return durable_.get(); }
   bool started() const { return durable_ != nullptr; }
-  // Both last until OnDurable, and are lazy. The second also keeps the slots closed.
+  // Both suspend the durable record until OnDurable, and are lazy. SuspendRecordAndSlots also keeps the slots closed.
   void SuspendRecord() { durable_ = nullptr; }
   void SuspendRecordAndSlots();
 

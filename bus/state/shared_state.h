@@ -22,12 +22,12 @@ struct Dirty {
   bool lease = true;        // the leases must be recomputed
   bool check_state = true;  // cluster_state may have changed
   bool publish = true;      // the topology has changed
-  bool urgent = true;       // and its publication may not wait
-  // Saved as soon as no write is in progress. `vote`: a vote or record that another node waits for. `members`: the
-  // member list, which a restart needs to find the cluster.
+  bool urgent = true;       // the topology must be published without delay
+  // These changes are saved as soon as no write is in progress. `vote` marks a vote or record that another node waits
+  // for. `members` marks the member list, which a restarted node needs to find the cluster.
   bool vote = false, members = false;
   bool migrations = false;   // the primary's migrations have changed; saved likewise, at most once per tick
-  bool state = false;        // anything else that is persisted: within a second
+  bool state = false;        // other persistent state has changed, and is saved within a second
   bool groups = true;        // roles, owners or failures have changed since ReplicaMigration looked
   bool push_own = false;     // the own record is to be sent
   bool push_to_all = false;  // the own record goes to every member, not only to a few
@@ -58,7 +58,7 @@ struct SlotMap {
   std::vector<uint16_t> owner = std::vector<uint16_t>(kSlots, kNobody);  // Node::index, or kNobody
   uint32_t unassigned = kSlots;
   std::map<uint16_t, Override> overrides;
-  SlotsInTransit in_transit;  // some of the unassigned ones
+  SlotsInTransit in_transit;  // a subset of the unassigned slots
   Intrusion intrusion;
   uint64_t rebuilds = 0;  // rises whenever an owner may have changed, or may have taken this node's epoch
 };
@@ -68,7 +68,7 @@ struct DataState {
   std::vector<uint64_t> positions;
   int64_t age_ms = -1;            // negative: the data is not complete
   int64_t age_at_ms = 0;          // when the age was reported
-  int64_t stalled_since_ms = -1;  // negative: it makes progress
+  int64_t stalled_since_ms = -1;  // negative while the data plane makes progress
   bool only_disk_stalls = false;  // see DiskReport::only_stall
   bool unserved_keys = false;
 };

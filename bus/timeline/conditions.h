@@ -1,4 +1,5 @@
-// Changes that every node sees, and one records: failures and returns, outages, and forgotten nodes (README.md).
+// Tracks changes that every node sees but only one node records: node failures and recoveries, outages, and forgotten
+// nodes (README.md).
 #ifndef SKEIN_BUS_TIMELINE_CONDITIONS_H_
 #define SKEIN_BUS_TIMELINE_CONDITIONS_H_
 
@@ -40,7 +41,8 @@ class Conditions {
     uint64_t listed_in = 0;  // see topologies_
   };
   struct Change {
-    // Null for the failure or return of `member`. A restart notes one for every member, and hardly any is recorded.
+    // Null if the change is the failure or recovery of `member`. A restarted node notes such a change for every member,
+    // but records hardly any of them.
     EntryPtr entry;
     Member member;
     bool begins = false;
@@ -53,7 +55,7 @@ class Conditions {
   void Note(uint64_t condition, Change change, int64_t now_ms);
 
   std::map<std::string, Member> members_;  // by ID
-  uint64_t topologies_ = 0;                // how many it has seen
+  uint64_t topologies_ = 0;                // the number of topologies seen so far
   Health cluster_ = Health::kUnknown;
   int64_t delay_ms_ = 0;
   std::map<uint64_t, Change> changes_;  // by condition

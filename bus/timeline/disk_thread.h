@@ -13,7 +13,8 @@ namespace skein::bus::timeline {
 
 class DiskThread {
  public:
-  // Called once on that thread, unless this has been destroyed; with no entries if the file is unusable.
+  // Called once on the disk thread, unless this object has been destroyed. The argument has no entries if the file is
+  // unusable.
   using Loaded = std::function<void(proto::TimelineFile)>;
 
   // `thread` has been reserved.
@@ -21,7 +22,7 @@ class DiskThread {
   // Writes what is unsaved, but abandons the thread if that takes over a second.
   ~DiskThread();
 
-  // Returns at once. The latest entries are written a second later, and again until that succeeds.
+  // Returns immediately. The latest entries are written a second later, and the write is retried until it succeeds.
   void Save(std::string cluster_id, std::shared_ptr<const Entries> entries);
 
  private:

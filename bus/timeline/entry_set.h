@@ -14,8 +14,8 @@ namespace skein::bus::timeline {
 
 class EntrySet {
  public:
-  // Of two versions with one ID it keeps the one with more repetitions, or else the earlier. False if nothing has
-  // changed: the entry is malformed, known, or too old for its full section.
+  // If two versions have the same ID, the set keeps the one with more repetitions, or else the earlier one. Returns
+  // false if nothing has changed because the entry is malformed, already known, or too old for a section that is full.
   bool Add(const Entry& entry);
 
   // Newest first, without those that have the given fingerprints.

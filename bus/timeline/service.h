@@ -43,7 +43,7 @@ class Service {
   void Stop();
 
  private:
-  // Each has its own limit, so that a flood from clients or peers cannot displace a failover.
+  // Each source has its own queue limit, so that a flood from clients or peers cannot displace a failover entry.
   enum Source : uint8_t { kNode, kPeers, kClients, kDisk, kSources };
   using Work = std::function<void(Timeline&, Now)>;
   struct Task {
@@ -55,7 +55,7 @@ class Service {
   void Run(const std::string& path, const Send& send);
   // Null if the service stops first.
   TopologyPtr AwaitFirstTopology();
-  // Waits for tasks until the monotonic time `due_ms`. False: these are the last.
+  // Waits for tasks until the monotonic time `due_ms`. Returns false if these tasks are the last ones.
   bool Take(int64_t due_ms, std::vector<Task>* tasks);
 
   Now (*const clock_)();

@@ -14,7 +14,7 @@ namespace skein::bus::timeline {
 
 class Symptoms {
  public:
-  // An entry is dropped if the timeline has so many from the preceding period.
+  // An entry is dropped if the timeline already has this many such entries from the preceding kPeriodMs.
   static constexpr size_t kEnough = 16;
   static constexpr int64_t kPeriodMs = 10'000;
 

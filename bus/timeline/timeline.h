@@ -20,7 +20,7 @@ namespace skein::bus::timeline {
 // A client's change of settings or users. It must contain no secret.
 struct ClientChange {
   bool of_users = false;
-  bool shared = false;  // by the whole cluster
+  bool shared = false;  // the change applies to the whole cluster
   std::string user, address;
   std::string action;  // "set maxmemory to 1gb"
 };
@@ -71,7 +71,7 @@ class Timeline {
   ShardEvents shard_;
   KeyImports imports_;
   uint64_t next_id_;                   // consecutive, so that events of one millisecond keep their order
-  std::array<Entry, kSections> last_;  // that this process has recorded
+  std::array<Entry, kSections> last_;  // the last entry that this process has recorded in each section
   std::optional<Arrival> arrival_;
 };
 

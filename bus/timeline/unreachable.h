@@ -15,7 +15,7 @@ namespace skein::bus::timeline {
 
 class Unreachable {
  public:
-  // `delay_ms` is this node's turn to record a condition.
+  // `delay_ms` is how long this node waits for other nodes to record a condition before it does so itself.
   void OnTopology(const Topology& topology, int64_t now_ms, int64_t delay_ms);
   // Appends the entry if it is due, and no other node has recorded it. Returns when it must be called again.
   int64_t Tick(const Topology& topology, const EntrySet& entries, int64_t now_ms, std::vector<Draft>* out);

@@ -8,7 +8,8 @@
 
 namespace skein::bus {
 
-// Why a peer would reject a certificate, to follow "the certificate in FILE". Empty: no such fault.
+// The reasons why a peer would reject a certificate. Each text completes "the certificate in FILE ...", and is empty if
+// the certificate does not have that fault.
 struct CertificateFaults {
   std::string usage;  // its key usage excludes the role, so every peer rejects it
   std::string trust;  // the context's own CAs do not verify it

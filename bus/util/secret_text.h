@@ -26,11 +26,13 @@ struct InvisibleCharacter {
   size_t offset;     // of its first byte
   std::string name;  // such as "a no-break space (U+00A0)"
 };
-// Returns the first one.
+// Returns the first invisible character in `text`, if there is one.
 std::optional<InvisibleCharacter> FindInvisibleCharacter(std::string_view text);
-// Returns a sentence about the first one in a line of directives or rules, with the remedy, or an empty string.
+// Returns a sentence that describes the first invisible character in a line of directives or rules and gives the
+// remedy. Returns an empty string if there is no such character.
 std::string InvisibleCharacterAdvice(std::string_view line);
-// Cuts a word at the first one, for an error message. What follows was meant as other words, and may be a password.
+// Truncates a word at its first invisible character, for use in an error message. The remainder was meant as separate
+// words, and may be a password.
 std::string UpToInvisibleCharacter(std::string_view word);
 
 }  // namespace skein::bus
