@@ -13,14 +13,15 @@ namespace skein::storage {
 
 class LogSet;
 
-// Makes all records of `live`, the shards of `logs`, durable, and replays the files into `into`.
+// Makes all records of the `live` shards, which write to `logs`, durable. Then replays the files into `into`.
 absl::Status ReplayLogs(const DataSetOptions& options, LogSet* logs, const std::vector<Shard*>& live,
                         const std::vector<std::unique_ptr<Shard>>& into);
 
-// Whether a key is in both shards.
+// Whether any key exists in both shards.
 bool SharesKeys(const Shard& a, Shard& b);
 
-// The following write nothing to the log of `to`, and tell its observers nothing about keys. Between commands.
+// Call the next two functions between commands. They write nothing to the log of `to`, and do not notify its observers
+// of key changes.
 // Copies all keys and stored definitions, replacing those of the same name.
 void CopyContent(const Shard& from, Shard* to);
 // Exchanges the keys of `to` for those of `from`, which has the same digest. No snapshot may be running.

@@ -23,7 +23,7 @@ struct Change {
   Step validate;                // changes nothing; Aborted if the node would refuse the change
   Step apply;                   // atomic; Aborted or Unauthenticated means that nothing has changed
   Step save;                    // null: the change is not persisted
-  std::set<std::string> users;  // whose passwords or rules a shared change affects
+  std::set<std::string> users;  // the users whose passwords or rules a shared change affects
 };
 
 class NodeSet {
@@ -41,7 +41,7 @@ class NodeSet {
   absl::Status Apply(const Change& change, bool dry_run, Output& output);
   // Whether a change on one node reaches all, through cluster-shared-state.
   absl::StatusOr<bool> SharesState();
-  // The directives that can be changed like that.
+  // Returns the directives whose changes reach all nodes through cluster-shared-state.
   absl::StatusOr<std::set<std::string>> SharedDirectives();
   // Validates and applies on one node, which passes the change on and has all nodes save it.
   absl::Status ApplyShared(const Change& change, bool dry_run, Output& output);

@@ -11,7 +11,7 @@
 
 namespace skein::admin {
 
-// For Access: a node that takes longer to answer is not worth waiting for.
+// The Access timeout for status queries. A node that takes longer to answer is not worth waiting for.
 inline constexpr std::chrono::seconds kStatusTimeout{3};
 
 struct NodeStatus {
@@ -21,7 +21,7 @@ struct NodeStatus {
   State state = State::kSilent;
   absl::Status error;
   std::string loaded_percent;  // while loading, if known
-  std::string name, zone;      // of an unreachable node, if the caller has learned them from another
+  std::string name, zone;      // set for an unreachable node, if the caller has learned them from another node
 
   // The rest is set only for a node that is up.
   std::string id;
@@ -46,12 +46,12 @@ struct NodeStatus {
   std::string cluster_id;
   std::string cluster_state;
   std::string quorum_state;  // of write-commit quorum; empty if it is off
-  bool in_memory = false;    // it holds a copy under write-commit quorum-memory
-  bool out_of_sync = false;  // its shard uses write-commit quorum, and it is not an in-sync copy
-  std::string stopped;       // why write-commit quorum keeps it from serving
+  bool in_memory = false;    // the node holds a copy under write-commit quorum-memory
+  bool out_of_sync = false;  // the shard uses write-commit quorum, and this node is not an in-sync copy
+  std::string stopped;       // why write-commit quorum keeps the node from serving
   bool clients_failing = false;
   bool slow_commits = false;
-  std::string standby_role;  // empty if the cluster has never had one
+  std::string standby_role;  // empty if the cluster has never had a standby role
   int64_t standby_lag_ms = 0;
   bool standby_following = false;
 
@@ -60,8 +60,8 @@ struct NodeStatus {
 
 // Asks several nodes at a time. The results are in the order of `addresses`.
 std::vector<NodeStatus> ReadNodeStatuses(const std::vector<Address>& addresses, const Access& access);
-// The same without links and open slots. Only one of the nodes is asked for CLUSTER NODES, so the traffic is linear in
-// their number.
+// Like ReadNodeStatuses, but without links and open slots. Only one node is asked for CLUSTER NODES, so the traffic is
+// linear in the number of nodes.
 std::vector<NodeStatus> ReadNodeHealth(const std::vector<Address>& addresses, const Access& access);
 
 }  // namespace skein::admin

@@ -13,8 +13,9 @@ namespace skein::admin {
 
 inline constexpr int64_t kMaxBatchSize = 100000;
 
-// Why these nodes are not a cluster that serves all slots with all copies synchronized; empty if they are one. With
-// `needs_replicas`, every primary that has slots must have a replica among them. `names` has one entry for each node.
+// Returns "" if these nodes form a cluster that serves all slots with all copies synchronized, and otherwise describes
+// the problem. With `needs_replicas`, every primary that has slots must have a replica among the nodes. `names` has one
+// entry for each node.
 std::string FindUnhealthy(const std::vector<std::string>& names, const std::vector<NodeStatus>& nodes,
                           bool needs_replicas);
 

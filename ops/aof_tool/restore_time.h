@@ -9,8 +9,8 @@
 
 namespace skein::ops {
 
-// As ParseTime, but a number must have 10, 13, 16 or 19 digits (seconds to nanoseconds), and may follow an @. Any other
-// is more likely a date, such as 20261229. InvalidArgument, with the forms that are accepted.
+// Like ParseTime, but a number must have 10, 13, 16 or 19 digits (seconds to nanoseconds), and may follow an @. Any
+// other number is more likely a date, such as 20261229. Errors are InvalidArgument, and list the accepted forms.
 absl::StatusOr<storage::UnixMillis> ParseRestoreTime(std::string_view text);
 
 }  // namespace skein::ops

@@ -17,7 +17,7 @@ enum class SetOperation : uint8_t { kUnion, kIntersection, kDifference };
 // The result of an operation. Its members may be views of the sets, which must not change while it is used.
 class SetCombination {
  public:
-  // There is at least one set. Null stands for an empty one.
+  // `sets` must have at least one element. A null element stands for an empty set.
   SetCombination(SetOperation operation, std::span<const Entry* const> sets);
 
   const std::vector<std::string_view>& members() const { return members_; }
@@ -31,9 +31,9 @@ class SetCombination {
   KeptTexts texts_;
 };
 
-// The size of the result, or `limit`, which is above 0, if that is smaller. Counting stops at the limit.
+// Returns the size of the result, but at most `limit`, which must be positive. Counting stops at the limit.
 uint64_t CountSetCombination(SetOperation operation, std::span<const Entry* const> sets, uint64_t limit);
-// The same for a union in constant memory, as a HyperLogLog estimates it.
+// Like CountSetCombination for a union, but estimates the size with a HyperLogLog, in constant memory.
 uint64_t EstimateSetUnion(std::span<const Entry* const> sets, uint64_t limit);
 
 }  // namespace skein::storage

@@ -39,7 +39,7 @@ inline bool IsAddressSpaceLow() { return LastMeasuredAddressSpace() < 2 * kAddre
 inline bool CanAllocate(size_t bytes) {
   return (bytes < kLargeAllocation && !IsAddressSpaceLow()) || address_space_internal::Probe(bytes);
 }
-// The same, as a status of kind ResourceExhausted that tells the operator what to do.
+// Like CanAllocate, but reports a refusal as a ResourceExhausted status that tells the operator what to do.
 absl::Status CheckAllocation(size_t bytes);
 absl::Status AllocationRefusal(size_t bytes);
 
@@ -52,7 +52,7 @@ bool IsProbing();
 
 struct MemoryRefusals {
   uint64_t count = 0;
-  bool recent = false;  // the last one was less than five minutes ago
+  bool recent = false;  // the last refusal was less than five minutes ago
 };
 MemoryRefusals ReadMemoryRefusals();
 void ResetMemoryRefusals();

@@ -21,7 +21,7 @@ constexpr bool IsWhole(uint64_t id) { return (id & kWholeDatabase) != 0; }
 constexpr uint32_t WholeId(uint32_t number) { return number | kWholeDatabase; }
 // The number that clients see.
 constexpr uint32_t DatabaseNumber(uint32_t id) { return id & ~kWholeDatabase; }
-// Whether a data set with `databases` numbers has this ID.
+// Whether `id` is valid in a data set that has `databases` databases.
 constexpr bool IsDatabaseId(uint64_t id, uint32_t databases) { return (id & ~uint64_t{kWholeDatabase}) < databases; }
 
 // The slot of a whole database, given by its number or its ID. The step is odd, so no two databases share a slot. It
@@ -35,13 +35,13 @@ constexpr uint16_t WholeSlot(uint32_t id) {
 constexpr uint16_t SlotIn(uint32_t id, uint16_t name_slot) { return IsWhole(id) ? WholeSlot(id) : name_slot; }
 inline uint16_t KeySlot(uint32_t id, std::string_view key) { return IsWhole(id) ? WholeSlot(id) : KeySlot(key); }
 
-// The IDs of a data set in a dense order, for arrays and for walks that are interrupted.
+// These convert between database IDs and dense indexes, which are used for arrays and for resumable iteration.
 constexpr uint32_t DatabaseIndex(uint32_t id) { return DatabaseNumber(id) * 2 + id / kWholeDatabase; }
 constexpr uint32_t DatabaseAt(uint32_t index) { return index / 2 + index % 2 * kWholeDatabase; }
-// In that order, the ID after the last one equals the number of databases.
+// Returns the next ID in the order of DatabaseIndex. After the last ID, the result equals the number of databases.
 constexpr uint32_t NextDatabase(uint32_t id) { return DatabaseAt(DatabaseIndex(id) + 1); }
 
-// The range of all IDs of a data set with `databases` numbers.
+// The range of all IDs in a data set that has `databases` databases.
 class DatabaseIds {
  public:
   struct Iterator {

@@ -69,7 +69,7 @@ bool IsThreadFailure(const absl::Status& status);
 
 struct ThreadFailures {
   uint64_t count = 0;
-  // Whether one happened in the last five minutes. INFO, the doctor and the alert all report this value.
+  // Whether a thread failed to start in the last five minutes. INFO, the doctor and the alert all report this value.
   bool recent = false;
 };
 // Describes the failures in this process since its start or since ResetThreadFailures.

@@ -1,4 +1,5 @@
-// `copy-id` in the AOF directory, which tells this copy of the data from every other (storage/FORMAT.md).
+// The file `copy-id` in the AOF directory, which distinguishes this copy of the data from all others
+// (storage/FORMAT.md).
 #ifndef SKEIN_STORAGE_FOLDER_COPY_ID_H_
 #define SKEIN_STORAGE_FOLDER_COPY_ID_H_
 
@@ -13,8 +14,8 @@ namespace skein::storage {
 
 // The ID of the data in `append_dir`, never 0. NotFound if the file is missing or damaged.
 //
-// The ID depends on the file's creation time where the file system records it, so a directory that was restored from a
-// backup has another.
+// The ID depends on the file's creation time if the file system records it, so a directory that was restored from a
+// backup has a different ID.
 absl::StatusOr<uint64_t> ReadCopyId(FileSystem* fs, const std::string& append_dir);
 // Durably stores `id`, which is not 0, so that ReadCopyId returns it.
 absl::Status WriteCopyId(FileSystem* fs, const std::string& append_dir, uint64_t id);
@@ -25,7 +26,7 @@ uint64_t RandomCopyId();
 
 // The file `copy-in-memory` in `dir` says that the ID is missing on purpose, because the copy ends with its process.
 bool IsMarkedInMemory(FileSystem* fs, const std::string& dir);
-// Durably creates or removes that file.
+// Durably creates or removes the file `copy-in-memory`.
 absl::Status MarkInMemory(FileSystem* fs, const std::string& dir, bool in_memory);
 
 }  // namespace skein::storage

@@ -27,13 +27,13 @@ namespace skein::storage {
 class StagedLoad {
  public:
   struct Options {
-    DataSetOptions data = {};  // of the data set that will take it
+    DataSetOptions data = {};  // the options of the data set that will install the snapshot
     uint32_t shard = 0;
     bool plain = false;        // an RDB file of Redis or Valkey instead of a base; it starts a new history
     bool in_memory = false;    // the keys are loaded as they arrive, and there is a file only with data.append_only
-    bool verify_only = false;  // nothing is kept, so it cannot be installed
+    bool verify_only = false;  // nothing is kept, so the snapshot cannot be installed
   };
-  // Gives at least one byte and at most `size`, or none at the end.
+  // Reads between 1 and `size` bytes into `out` and returns their number, or 0 at the end of the snapshot.
   using Source = std::function<absl::StatusOr<size_t>(char* out, size_t size)>;
 
   explicit StagedLoad(Options options);
@@ -54,11 +54,12 @@ class StagedLoad {
   uint32_t stream_db() const { return stream_db_; }
   // What was left out of a plain file.
   SkipLog TakeSkipped() { return std::move(skipped_); }
-  // Makes it a synced base file at `path`.
+  // Saves the snapshot as a synced base file at `path`.
   absl::Status SaveAs(const std::string& path);
-  // If in_memory: gives the keys and stored definitions to a shard that has just been emptied. Copies no key.
+  // Requires in_memory(). Moves the keys and stored definitions into a shard that has just been emptied, without
+  // copying any key.
   void MoveInto(Shard& shard);
-  // Otherwise: reads them from the file.
+  // Reads the keys and stored definitions from the temporary file. Use this if in_memory() is false.
   absl::Status LoadInto(RecordSink* sink);
 
  private:
@@ -70,7 +71,7 @@ class StagedLoad {
 
   const Options options_;
   FileSystem* const fs_;
-  std::vector<std::unique_ptr<Shard>> tables_;  // one
+  std::vector<std::unique_ptr<Shard>> tables_;  // has at most one element
   std::unique_ptr<File> file_;
   std::string path_;  // of the file, while it has a temporary name
   BaseHead head_;

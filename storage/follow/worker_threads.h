@@ -21,7 +21,7 @@ class WorkerThreads {
   // Runs `job` on the reserved `thread`. Returns Unavailable after Join, or if more jobs are running than this number
   // of shards can need.
   absl::Status Run(uint32_t shards, Thread thread, std::function<void()> job);
-  // The same on a new thread with this name. Also returns Unavailable if that cannot be started.
+  // Runs `job` on a new thread with this name. Also returns Unavailable if the thread cannot be started.
   absl::Status Run(uint32_t shards, std::string_view name, std::function<void()> job);
   // Waits for the jobs, which the caller has cancelled.
   void Join();

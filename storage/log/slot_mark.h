@@ -1,5 +1,5 @@
-// An ownership record says which slots of a storage shard its shard owns from there on (storage/FORMAT.md). It changes
-// no data. Pure functions; any thread.
+// An ownership record says which slots of a storage shard the node's cluster shard owns from that point in the log on
+// (storage/FORMAT.md). It changes no data. These functions are pure, and any thread may call them.
 #ifndef SKEIN_STORAGE_LOG_SLOT_MARK_H_
 #define SKEIN_STORAGE_LOG_SLOT_MARK_H_
 
@@ -12,7 +12,7 @@
 
 namespace skein::storage {
 
-// The ownership is in the event of a SELECT, which earlier releases ignore.
+// The ownership is encoded in the event name of a SELECT effect, which earlier releases ignore.
 inline constexpr std::string_view kSlotMarkEffect = "SELECT:slots/";
 inline constexpr uint8_t kSlotMarkLevel = 1;
 
@@ -24,7 +24,7 @@ struct SlotMark {
 
 // Appends a whole record. The log must have no open record.
 void AppendSlotMark(const SlotMark& mark, UnixMillis time, Log* log);
-// Returns nothing for the body of any other data record, of which it reads only the first bytes.
+// Parses the body of an ownership record. For any other data record, reads only the first bytes and returns nothing.
 std::optional<SlotMark> ReadSlotMark(std::string_view body);
 
 }  // namespace skein::storage

@@ -22,7 +22,7 @@ struct IndexDefinition {
   bool operator==(const IndexDefinition&) const = default;
 };
 
-// By name. A definition never changes, so copies share it, also with other threads.
+// Maps index names to definitions. A definition is immutable, so copies of the map share it, even across threads.
 using IndexDefinitions = std::map<std::string, std::shared_ptr<const IndexDefinition>, std::less<>>;
 
 // The record level of the effects on definitions. Commands must not define an index while the log's level is lower.

@@ -36,7 +36,7 @@ struct RedisIndex {
   std::vector<std::string> prefixes, aliases;
   std::optional<std::vector<std::string>> stop_words;
   std::vector<Field> fields;
-  std::set<std::string> unsupported;  // the features that it uses and Skein lacks
+  std::set<std::string> unsupported;  // the features that the index uses and Skein lacks
 };
 
 // The options of a field that take no argument, in the order of search::CanonicalArguments.
@@ -45,8 +45,8 @@ inline constexpr std::string_view kRedisFieldFlags[] = {
 
 // The indexes of one server or file.
 struct RedisIndexes {
-  // Adds the index to one of the members. The arguments are those of search::CanonicalArguments, except that stop words
-  // keep the case folding of Redis.
+  // Adds the index to `usable` or to `left_out`. The arguments of its definition match search::CanonicalArguments,
+  // except that stop words keep the case folding of Redis.
   void Add(RedisIndex index);
 
   IndexDefinitions usable;

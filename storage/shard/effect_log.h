@@ -23,14 +23,14 @@ enum class Verb : uint8_t;
 
 class EffectLog {
  public:
-  // Both outlive this. Without a log, nothing is written and LSNs stay 0.
+  // `log` and `clock` must outlive this object. If `log` is null, nothing is written and LSNs stay 0.
   EffectLog(Log* log, const ShardClock* clock);
   ~EffectLog();
 
   Log* log() const { return log_; }
-  // Between commands. The new log, which may be null, continues the LSNs of the old one.
+  // Call this between commands. The new log, which may be null, continues the LSNs of the old one.
   void set_log(Log* log) { log_ = log; }
-  // Between commands.
+  // Call these between commands.
   void AddListener(std::unique_ptr<EffectListener> listener);
   void RemoveListeners();
   // See Shard::ObserveKeys.
@@ -38,14 +38,14 @@ class EffectLog {
   // Whether the log or a listener reads the arguments of effects.
   bool ReadsArguments() const { return (log_ != nullptr && !clock_.replaying) || !listeners_.empty(); }
 
-  // Lets the log read the large ones among these arguments with CopyOnce, unless they are keys. They must stay on the
-  // heap until EndRecord.
+  // Allows the log to read large arguments, other than keys, with CopyOnce. The arguments must stay on the heap until
+  // EndRecord.
   void AddDisposable(std::span<const std::string_view> arguments);
   bool IsDisposable(std::string_view bytes) const;
 
   // Counts an effect and shows it to the listeners, before the change.
   void Begin(uint32_t db, Verb verb, std::string_view event, LoggedEffect::Words arguments, LoggedEffect::Words rest);
-  // Adds it to the open record, unless it is being replayed. This may follow the change.
+  // Adds an effect to the open record, unless the effect is being replayed. This may be called after the change.
   void Write(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words arguments,
              LoggedEffect::Words rest, bool disposable);
   // Begin, then Write.
@@ -65,10 +65,10 @@ class EffectLog {
   uint8_t highest_level() const { return highest_level_; }
   void NoteLevel(uint8_t level) { highest_level_ = std::max(highest_level_, level); }
 
-  // What save points count: one change for each effect, and one for each flushed key.
+  // The change counter for save points. Each effect and each flushed key counts as one change.
   uint64_t changes() const { return changes_; }
   void CountChanges(uint64_t count) { changes_ += count; }
-  // The effects since changes() was `before` count as one.
+  // Counts all effects since changes() returned `before` as a single change.
   void CountAsOneChange(uint64_t before) { changes_ = changes_ == before ? before : before + 1; }
 
  private:

@@ -101,10 +101,11 @@ struct EffectRow {
   static constexpr size_t kAny = std::numeric_limits<size_t>::max();
 
   std::string_view name;
-  std::string_view event;  // the default, which is not logged; empty: it has none, or chooses its own
-  uint8_t level;           // the record level that introduced it (storage/log/effect.h)
-  EffectShape shape;       // its scope, and the keys that it reads and writes
-  size_t least, most;      // the number of arguments after the key
+  // The default keyspace event, which is not logged. It is empty if the effect has no event or chooses its own.
+  std::string_view event;
+  uint8_t level;       // the record level that introduced the effect (storage/log/effect.h)
+  EffectShape shape;   // the effect's scope, and the keys that it reads and writes
+  size_t least, most;  // the number of arguments after the key
   // Returns an error message, or null for valid arguments. May itself be null.
   const char* (*check)(std::span<const std::string_view> words, uint32_t databases);
   void (*apply)(Shard& shard, const AppliedEffect& effect);
@@ -121,9 +122,9 @@ struct EffectRow {
 };
 
 const EffectRow& RowOf(Verb verb);
-// The RESTORE whose level a reader needs for this value, which is not a string.
+// Returns the variant of RESTORE that has the record level needed to read this value. The value must not be a string.
 Verb RestoreVerbOf(const Entry& value);
-// Null: there is none.
+// Returns null if no effect has this name.
 const EffectRow* FindEffect(std::string_view name);
 // Makes FindEffect find one more row, until it is called with null. No other thread may use the table during the call.
 void SetEffectForTest(const EffectRow* row);

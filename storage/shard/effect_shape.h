@@ -37,7 +37,7 @@ enum class EffectAction : uint8_t {
 enum class KeyAccess : uint8_t { kNone, kRead, kWrite, kReadWrite };
 
 struct EffectKey {
-  uint32_t db;  // its ID (storage/base/database_id.h)
+  uint32_t db;  // the database ID (storage/base/database_id.h)
   std::string_view name;
   KeyAccess access;
 

@@ -19,7 +19,7 @@ namespace skein::storage {
 
 class Keyspace;
 
-// One thread: the shard's.
+// Used only by the shard's thread.
 class Evictor {
  public:
   struct Candidate {
@@ -27,11 +27,11 @@ class Evictor {
     Key key;  // valid until the next call of Next
   };
 
-  // Whether a key must stay.
+  // Returns whether a key is exempt from eviction.
   using Exempt = absl::FunctionRef<bool(uint32_t db, std::string_view key)>;
 
   struct Choice {
-    std::optional<Candidate> candidate;  // it exists when Next returns
+    std::optional<Candidate> candidate;  // the key exists when Next returns
     bool spared = false;                 // there are keys, but those that were found score below the floor
   };
   // The next key to evict, which has a score of at least `floor`.
@@ -43,7 +43,7 @@ class Evictor {
  private:
   struct Scored {
     uint64_t score;      // the highest is evicted first
-    const Entry* entry;  // may have been freed: Database::Holds tells
+    const Entry* entry;  // may have been freed; check with Database::Holds
     uint64_t hash;
     uint32_t db;
     uint16_t slot;

@@ -1,4 +1,5 @@
-// Which database active expiry visits next. Each has its own position, so a large one does not delay the others.
+// Decides which database active expiry visits next. Each database has its own position, so a large database does not
+// delay the others.
 #ifndef SKEIN_STORAGE_SHARD_EXPIRY_SCHEDULE_H_
 #define SKEIN_STORAGE_SHARD_EXPIRY_SCHEDULE_H_
 
@@ -19,7 +20,8 @@ class ExpirySchedule {
  public:
   struct Position {
     bool keys_due = false;  // the sweep of keys with a TTL has not finished
-    // The last hash with due fields that was skipped because its slot is hidden. The entry is only compared.
+    // These identify the last hash with expired fields that was skipped because its slot is hidden. The pointer is only
+    // compared, never dereferenced.
     UnixMillis skipped_at = kNoExpiry;
     Entry* skipped = nullptr;
   };

@@ -15,7 +15,7 @@ class WriteContext;
 
 class IndexStore {
  public:
-  // Both outlive this. Nothing else may change `indexes`, which must be empty.
+  // Both arguments must outlive this object. `indexes` must be empty, and nothing else may change it.
   IndexStore(WriteContext* context, IndexDefinitions* indexes) : context_(*context), indexes_(*indexes) {}
 
   const IndexDefinitions& all() const { return indexes_; }

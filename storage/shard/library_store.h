@@ -14,7 +14,7 @@ class WriteContext;
 
 class LibraryStore {
  public:
-  // Both outlive this. Nothing else may change `libraries`.
+  // Both arguments must outlive this object. Nothing else may change `libraries`.
   LibraryStore(WriteContext* context, Libraries* libraries) : context_(*context), libraries_(*libraries) {}
 
   const Libraries& all() const { return libraries_; }

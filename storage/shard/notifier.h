@@ -44,7 +44,7 @@ class MutationObserver {
 
 class Notifier {
  public:
-  // Both outlive this.
+  // Both arguments must outlive this object.
   Notifier(const Keyspace* keyspace, const PinnedSlots* pinned) : keyspace_(*keyspace), pinned_(*pinned) {}
 
   void AddObserver(MutationObserver* observer) { observers_.push_back(observer); }
@@ -78,7 +78,9 @@ class Notifier {
   const Keyspace& keyspace_;
   const PinnedSlots& pinned_;
   std::vector<MutationObserver*> observers_;
-  uint64_t keys_before_effect_ = UINT64_MAX;  // of its database, until a new key has been reported
+  // The number of keys in the current effect's database before the change. It is reset once a new key has been
+  // reported.
+  uint64_t keys_before_effect_ = UINT64_MAX;
   bool reports_new_keys_ = false;
 };
 

@@ -22,7 +22,7 @@ struct ParsedEffect {
   size_t begin, end;  // the range of the arguments after the key
 };
 
-// Views of the bodies.
+// The members point into the parsed record bodies.
 struct ParsedEffects {
   std::vector<std::string_view> words;
   std::vector<ParsedEffect> effects;

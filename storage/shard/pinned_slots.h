@@ -1,5 +1,6 @@
-// The slots of a storage shard whose keys must not expire or be evicted, because an atomic migration has another copy
-// of them, and those whose keys must not be evicted, because they may be the only copy. Thread: the shard's.
+// Tracks the slots of a storage shard whose keys are protected. Keys must neither expire nor be evicted while an atomic
+// migration has another copy of them. Keys that may be the only copy must not be evicted. Used only by the shard's
+// thread.
 #ifndef SKEIN_STORAGE_SHARD_PINNED_SLOTS_H_
 #define SKEIN_STORAGE_SHARD_PINNED_SLOTS_H_
 
@@ -18,18 +19,20 @@ using SlotSet = std::bitset<kSlots>;
 
 class PinnedSlots {
  public:
-  // These slots belong to another node. Clients and observers do not see their keys, but snapshots hold them. Null:
-  // none.
+  // Hidden slots belong to another node. Clients and observers do not see their keys, but snapshots include them. Null
+  // means that no slot is hidden.
   void set_hidden(std::shared_ptr<const SlotSet> slots) { hidden_ = std::move(slots); }
   bool any_hidden() const { return hidden_ != nullptr; }
   bool IsHidden(uint16_t slot) const { return any_hidden() && slot < kSlots && (*hidden_)[slot]; }
   bool IsHidden(uint32_t db, std::string_view key) const { return any_hidden() && IsHidden(KeySlot(db, key)); }
 
-  // Another node has a final copy of these slots. Their keys stay visible. Null: none.
+  // A slot is sealed when another node has a final copy of it. Its keys stay visible. Null means that no slot is
+  // sealed.
   void set_sealed(std::shared_ptr<const SlotSet> slots) { sealed_ = std::move(slots); }
   bool any_sealed() const { return sealed_ != nullptr; }
 
-  // Another shard has taken these slots without their keys, which no file has yet. The keys may expire. Null: none.
+  // A slot is unsaved if another shard has taken it over without its keys, and the keys have not been saved to a file
+  // yet. They may expire, but are not evicted. Null means that no slot is unsaved.
   void set_unsaved(std::shared_ptr<const SlotSet> slots) { unsaved_ = std::move(slots); }
   bool any_unsaved() const { return unsaved_ != nullptr; }
 

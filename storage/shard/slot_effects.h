@@ -27,7 +27,7 @@ absl::Status CheckEffectMemory(LoggedEffect::Words words, LoggedEffect::Words re
 // All three append to *out in the form of a record's body.
 void WriteEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest, std::string* out);
 void WriteSelect(uint32_t db, std::string* out);
-// The effects that create the key in the selected database, which is item.db. For `send`, see EncodePiece.
+// Writes the effects that create the key. The selected database must be item.db. For `send`, see EncodePiece.
 absl::Status WriteKey(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send);
 
 }  // namespace skein::storage

@@ -23,18 +23,18 @@ namespace skein::storage {
 
 class SlotExport {
  public:
-  // Whole keys, then effects.
+  // A part of the stream, which consists of complete keys followed by effects.
   struct Piece {
-    std::unique_ptr<PackedChunk> values;  // may be null; shares large ones with the shard
+    std::unique_ptr<PackedChunk> values;  // may be null; shares large values with the shard
     std::string effects;
   };
 
-  // `slots` may name those of other shards too. `limit`: bytes of effects that may wait for Take. `databases`:
-  // how many the target has. `level`: the highest record level that it takes.
+  // `slots` may include slots of other storage shards. At most `limit` bytes of effects may wait for Take. `databases`
+  // is the target's number of databases, and `level` is the highest record level that the target accepts.
   SlotExport(const SlotSet& slots, uint64_t limit, uint32_t databases = 1, uint8_t level = kEffectLevel)
       : slots_(slots), limit_(limit), databases_(databases), level_(level) {}
 
-  // Before the first Take: FailedPrecondition if the slots hold a key that the target cannot take.
+  // Call this before the first Take. Returns FailedPrecondition if the slots hold a key that the target cannot accept.
   absl::Status CheckLevel(const Keyspace& keyspace) const;
 
   // Scans about `keys` more keys, and returns the buffered pieces. Errors are final: the buffer overflowed, the keys
@@ -48,7 +48,7 @@ class SlotExport {
   // The keys' LRU or LFU data. It must reach the target after the pieces that have been taken so far.
   UseHints& hints() { return hints_; }
 
-  // From the shard, before the change itself.
+  // The shard calls this for each effect, before it changes the data.
   void OnEffect(const Keyspace& keyspace, UnixMillis now, uint32_t db, uint16_t slot, Verb verb,
                 LoggedEffect::Words words, LoggedEffect::Words rest);
 
@@ -59,7 +59,7 @@ class SlotExport {
   void OnTransfer(const Keyspace& keyspace, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words);
   void OnHashSetKeep(const Keyspace& keyspace, UnixMillis now, uint32_t db, std::string_view key,
                      LoggedEffect::Words pairs);
-  // Fails the export if the copy lacks the database.
+  // Fails the export if the target lacks the database.
   void Require(uint32_t db);
   void AddValue(uint32_t db, const Entry& entry);
   void AddEffect(uint32_t db, Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {});
@@ -76,9 +76,10 @@ class SlotExport {
   absl::Status status_;
 };
 
-// Appends it in the form of a record's body. Every piece starts and ends in database 0, so pieces can be concatenated.
-// Within a large value it calls `send` now and then, in database 0 too, which may take the content of *body away.
-// The effects of the piece are read with CopyOnce. If memory is refused, it returns an error and *body is incomplete.
+// Appends the piece to *body in the form of a record's body. Every piece starts and ends in database 0, so pieces can
+// be concatenated. While encoding a large value, this periodically calls `send`, also with database 0 selected; `send`
+// may consume the content of *body. The effects of the piece are read with CopyOnce. If memory is refused, this returns
+// an error and *body is incomplete.
 absl::Status EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send);
 
 }  // namespace skein::storage

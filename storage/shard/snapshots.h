@@ -28,7 +28,7 @@ enum class SnapshotStep : uint8_t;
 
 class Snapshots {
  public:
-  // All five outlive this. The last four are read when a snapshot begins.
+  // All arguments must outlive this object. The last four are read when a snapshot begins.
   Snapshots(Keyspace* keyspace, const EffectLog* effect_log, const AccessRule* access_rule,
             const StoredDefinitions* definitions, const StandbyPositions* standby_positions);
   // Cancels the queued snapshots, and then the running one.
@@ -39,11 +39,12 @@ class Snapshots {
   // Calls `before` (if set) and Begin as soon as no snapshot is running, which may be now. `begun` gets the result.
   void Queue(SnapshotOptions options, std::function<void(absl::StatusOr<SnapshotStart>)> begun,
              std::function<void()> before = nullptr);
-  // Saves about `entries` more keys. Repeat while it returns kMore; after kFull, once the budget has free capacity.
+  // Saves about `entries` more keys. Call it again while it returns kMore. After kFull, wait until the budget has free
+  // capacity.
   SnapshotStep Step(size_t entries);
   // Ends the running snapshot, if any. Its sink gets Cancelled.
   void Cancel();
-  // Cancels this sink's snapshot. If that is still queued, `begun` gets Cancelled.
+  // Cancels this sink's snapshot. If the snapshot is still queued, its `begun` callback gets Cancelled.
   void CancelFor(const SnapshotSink* sink);
   // Takes ownership of a flushed database if the running snapshot still needs it.
   void Keep(std::unique_ptr<Database>* detached);
@@ -55,13 +56,13 @@ class Snapshots {
   // Whether unwritten chunks have reached twice the budget. Writes and expiration, which would add more, must wait.
   bool overfull() const { return running() && BudgetOverfull(); }
 
-  // The rest are 0 unless a snapshot is running.
+  // The following counters are 0 unless a snapshot is running.
   uint64_t saved_keys() const;
-  // Flushed databases that have not been saved yet.
+  // The size of the flushed databases that have not been saved yet.
   uint64_t detached_bytes() const;
-  // The same, plus the chunk that is being filled.
+  // detached_bytes() plus the size of the chunk that is being filled.
   uint64_t kept_bytes() const;
-  // All chunks that have not been written yet.
+  // The size of all chunks that have not been written yet.
   uint64_t buffer_bytes() const;
 
  private:

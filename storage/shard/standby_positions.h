@@ -19,9 +19,9 @@ inline constexpr std::string_view kStandbyEvent = "standby/";
 inline constexpr std::string_view kStandbyField = "skein-standby";
 
 struct SlotPosition {
-  uint64_t generation = 0;  // of the cluster's role when it was written
+  uint64_t generation = 0;  // the generation of the cluster's role when the position was written
   uint64_t id = 0;          // identifies the last step that was applied; 0 if there is none
-  uint64_t keys = 0;        // The position is void if the slot has another number of keys.
+  uint64_t keys = 0;        // The slot's key count. The position is invalid if the actual count differs.
   bool partial = false;     // The slot holds only the beginning of a copy.
 
   bool operator==(const SlotPosition&) const = default;
@@ -30,13 +30,13 @@ struct SlotPosition {
 // A point from which the link can continue. Only skein-admin interprets the text.
 struct StandbyCheckpoint {
   std::string text;
-  SlotSet reached;  // These slots have all changes before that point.
-  SlotSet passed;   // These, among them, have changed since.
+  SlotSet reached;  // the slots that have all changes before the checkpoint
+  SlotSet passed;   // the slots in `reached` that have changed since the checkpoint
 };
 
 class StandbyPositions {
  public:
-  // It ignores the slots of other storage shards.
+  // The table ignores the slots of other storage shards.
   explicit StandbyPositions(uint32_t shard = 0, uint32_t shards = 1);
 
   static std::string PositionNote(uint16_t slot, const SlotPosition& position);
@@ -51,7 +51,7 @@ class StandbyPositions {
   void Clear();
   // Returns the notes that make another table equal to this one in these slots.
   std::vector<std::string> Describe(const SlotSet& slots = SlotSet().set()) const;
-  // The value of kStandbyField, which is a RESP array of those notes.
+  // Returns the value of kStandbyField, which is a RESP array of the notes from Describe.
   std::string Encode() const;
   // Replaces the table. It is empty afterwards if the value is malformed.
   void Load(std::string_view encoded);
@@ -75,7 +75,7 @@ class StandbyPositions {
   std::vector<StandbyCheckpoint> checkpoints_;
 };
 
-// "0-99,200", or an empty text.
+// These convert to and from the form "0-99,200". An empty set is an empty string.
 std::string SlotSetText(const SlotSet& slots);
 std::optional<SlotSet> ParseSlotSet(std::string_view text);
 

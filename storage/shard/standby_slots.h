@@ -13,7 +13,7 @@
 
 namespace skein::storage {
 
-// Applies a note to the shard's positions, and logs it if it concerns them.
+// Applies a note to the shard's positions, and logs the note if it concerns this storage shard.
 void RecordStandbyNote(Shard& shard, std::string_view note);
 
 class StandbySlots {
@@ -22,7 +22,8 @@ class StandbySlots {
   StandbySlots(Shard* shard, uint64_t generation, bool sharded)
       : shard_(*shard), generation_(generation), sharded_(sharded) {}
 
-  // Its ID is 0 if it is from another generation, or if the slot has since gained or lost keys in any other way.
+  // Returns the slot's position. The ID is 0 if the position is from another generation, or if the slot has since
+  // gained or lost keys other than through Apply.
   SlotPosition PositionOf(uint16_t slot) const;
   // Does nothing unless the slot is at `step.from`. FLUSHDB and FLUSHALL delete only the keys of the slot. Returns
   // DataLoss, and changes nothing, if the effects are malformed or concern anything else.

@@ -21,7 +21,8 @@ void AppendStandbyStep(const StandbyStep& step, std::string* out);
 // Removes the first step from *bytes. Returns nothing if it is malformed.
 std::optional<StandbyStep> TakeStandbyStep(std::string_view* bytes);
 
-// `position` is that of the slot afterwards, or nothing if the node has postponed the step. `to` is the step's.
+// `position` is the slot's position after the step, or nothing if the node has postponed the step. `to` is
+// StandbyStep::to.
 void AppendStepOutcome(std::optional<uint64_t> position, uint64_t to, std::string* out);
 [[nodiscard]] bool TakeStepOutcome(std::string_view* bytes, uint64_t to, std::optional<uint64_t>* position);
 

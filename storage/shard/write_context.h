@@ -34,16 +34,16 @@ class BackgroundFree;
 // if every copy will get the same result.
 struct Formula {
   Verb verb;
-  std::span<const std::string_view> words;    // after the key
-  std::span<const std::string_view> sources;  // the keys among them
+  std::span<const std::string_view> words;    // the arguments after the key
+  std::span<const std::string_view> sources;  // the source keys among `words`
 };
 
 struct ShardOptions {
   uint32_t index = 0;
   uint32_t count = 1;
   uint32_t databases = 16;
-  // Frees flushed tables and large values on its thread; may serve many shards, and outlives them. Null:
-  // Shard::Housekeep frees them in steps.
+  // Frees flushed tables and large values on a background thread. It may serve many shards, and must outlive them. If
+  // it is null, Shard::Housekeep frees the tables and values incrementally.
   BackgroundFree* background_free = nullptr;
   ValueLimits limits = {};
 };

@@ -31,27 +31,28 @@ struct Flush {
 
 // The primary's clock was set between two checkpoints, or a primary with an earlier clock has taken over.
 struct ClockStep {
-  UnixMillis before = 0, after = 0;  // the times of the two checkpoints
-  UnixMillis seen = 0;               // the follower's clock at the second
-  size_t flushes = 0;                // the number of the chain's flushes before the second
-  std::vector<Lsn> ends, starts;     // by storage shard, the positions of the first and the second
+  UnixMillis before = 0, after = 0;  // the times of the checkpoints before and after the step
+  UnixMillis seen = 0;               // the follower's clock at the checkpoint after the step
+  size_t flushes = 0;                // the number of the chain's flushes before that checkpoint
+  std::vector<Lsn> ends, starts;     // by storage shard, the LSNs of the checkpoints before and after the step
 
   UnixMillis size() const { return after - before; }
 };
 
-// The manifest of a segment, which describes its whole chain up to there.
+// The manifest of a segment. It describes the whole chain up to and including that segment.
 struct Chain {
   struct Log {
     Lsn start = 0;
-    uint64_t memory = 0;   // of the keys in its snapshot
-    std::string position;  // from which the feed continues
+    uint64_t memory = 0;   // the memory used by the keys in this log's snapshot
+    std::string position;  // the position from which the feed continues
   };
-  // From this segment on, the files with records have this name. Two followers thus never write the same file.
+  // From `segment` on, the record files are named `file`. Each follower uses its own name, so two followers never write
+  // the same file.
   struct LogName {
     std::string segment, file;
   };
 
-  std::string name;      // of its folder; not in the manifest
+  std::string name;      // the name of the chain's folder; not in the manifest
   bool damaged = false;  // not in the manifest: a file is missing or damaged, so the chain cannot be continued
   std::string cluster, shard_id;
   uint32_t databases = 0;
@@ -65,13 +66,14 @@ struct Chain {
   std::vector<ClockStep> steps;
   std::map<UnixMillis, DatabaseSet> whole;  // the whole databases after each of these times
 
-  // DataLoss if it is damaged, and FailedPrecondition if it is of a newer release.
+  // Returns DataLoss if the manifest is damaged, and FailedPrecondition if a newer release wrote it.
   static absl::StatusOr<Chain> Parse(std::string_view text);
   std::string Text() const;
 
   // Orders the chains of a shard as they were written, whatever the clock has done.
   UnixMillis Rank() const { return std::max(from, min_rank); }
-  // Takes the first `era` steps out of a time, so that the results ascend. Without arguments, that time is `until`.
+  // Removes the effect of the first `era` clock steps from `time`, so that the results ascend along the chain. The
+  // overload without arguments converts `until`.
   UnixMillis SegmentTime(UnixMillis time, size_t era) const;
   UnixMillis SegmentTime() const { return SegmentTime(until, steps.size()); }
 
@@ -80,14 +82,15 @@ struct Chain {
   void NoteCheckpoint(const FeedMessage& checkpoint, std::vector<Flush> new_flushes, UnixMillis now);
   // Records the role changes in a kSlotChange message. Call it before `until` and the positions advance.
   void NoteSlots(const FeedMessage& message);
-  // The same flush of several storage shards counts once.
+  // Records a flush. A flush that appears in the logs of several storage shards is recorded once.
   void NoteFlush(const Flush& flush);
-  // Records that exactly these databases are whole after that time, unless that is no change.
+  // Records that exactly the databases in `now` are whole after the time `after`. Does nothing if the set is unchanged.
   void NoteWhole(UnixMillis after, const DatabaseSet& now);
   DatabaseSet WholeAt(UnixMillis time) const;
   // The name of the segment's .log file, if it has one.
   std::string LogNameIn(const std::string& segment) const;
-  // Whether `other`, the manifest of that segment, is a part of this chain. That of a replaced follower may not be.
+  // Whether `other`, the manifest of `segment`, belongs to this chain. A manifest written by a follower that has been
+  // replaced may not belong to it.
   bool Continues(const Chain& other, const std::string& segment) const {
     return other.LogNameIn(segment) == LogNameIn(segment);
   }
@@ -105,7 +108,7 @@ inline constexpr size_t kMaxFlushes = 2000;
 inline constexpr UnixMillis kSameFlushMs = 1000;
 
 std::string NewChainName(std::string_view cluster, UnixMillis now);
-// Nothing if the name is not that of a chain.
+// Returns the cluster name within a chain's name, or nothing if `name` is not a chain name.
 std::optional<std::string> ClusterOfChain(std::string_view name);
 // A segment is named after the SegmentTime of the one before it. The first, at 0, has the snapshot.
 std::string SegmentName(UnixMillis after);
@@ -113,10 +116,11 @@ std::string SnapshotName(uint32_t shard);
 // Eight hexadecimal digits.
 std::string RandomToken();
 
-// NotFound if the folder has none.
+// Returns NotFound if the folder has no manifest.
 absl::StatusOr<std::string> ReadManifestText(Store& folder);
 absl::StatusOr<Chain> ReadSegmentManifest(Store& segment);
-// Which chains are checked for missing files. That takes one request for 500 segments in object storage.
+// Selects the chains that are checked for missing files. In object storage, the check takes one request per 500
+// segments.
 enum class Audit : uint8_t {
   kRecent,  // the newest 200,000 segments and each shard's newest chain; of older chains, only the snapshots
   kEveryFile,

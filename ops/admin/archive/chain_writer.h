@@ -25,14 +25,14 @@ class ChainWriter {
   bool has_progress() const { return has_progress_; }
   // Whether no record has arrived since the last checkpoint.
   bool at_checkpoint() const { return !log_ || log_->at_checkpoint(); }
-  // Completes a segment that ends at the last checkpoint. Unless at_checkpoint(), Add must not be called again.
-  // AlreadyExists if the previous follower has completed it after all. This writer is then finished, and chain() is
-  // what that follower has left.
+  // Completes a segment that ends at the last checkpoint. Unless at_checkpoint() is true, Add must not be called again.
+  // Returns AlreadyExists if the previous follower has completed the same segment in the meantime. This writer is then
+  // finished, and chain() returns the chain as that follower left it.
   absl::Status Commit(const Fence& fence);
-  // Instead of Commit: removes a snapshot that has not been committed, as far as it can.
+  // Removes the files of an uncommitted snapshot, as far as possible. Call this instead of Commit.
   void Abandon();
 
-  // As of the last checkpoint.
+  // The state of the chain at the last checkpoint.
   const Chain& chain() const { return chain_; }
 
  private:
@@ -51,7 +51,7 @@ class ChainWriter {
   std::vector<RecordSplitter> splitters_;
   uint32_t snapshots_missing_ = 0;
 
-  // Since the last checkpoint.
+  // The slot changes and flushes that have arrived since the last checkpoint.
   std::vector<FeedMessage> slot_changes_;
   std::vector<Flush> flushes_;
 
@@ -64,7 +64,7 @@ class ChainWriter {
   bool has_progress_ = false;
 
   bool has_committed_ = false;
-  std::unique_ptr<Store> empty_segment_;  // the previous one, if it has only a manifest
+  std::unique_ptr<Store> empty_segment_;  // the previous segment, if it has only a manifest
 };
 
 }  // namespace skein::admin

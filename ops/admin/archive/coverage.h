@@ -11,7 +11,7 @@ namespace skein::admin {
 
 class CoverageWatch {
  public:
-  // Both outlive this object.
+  // `follower` and `output` must outlive this object.
   CoverageWatch(const Follower* follower, Output* output);
 
   // Says when all slots are being archived, and warns when they no longer are. If the chains have changed, it returns

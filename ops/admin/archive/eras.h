@@ -23,18 +23,18 @@ struct Period {
 // A part of a chain in which the clock was not set.
 struct Era {
   const Chain* chain;
-  size_t index;   // the number of steps before it
-  Period period;  // the times that refer to it
+  size_t index;   // the number of clock steps before this era
+  Period period;  // the restore times that resolve to this era
 
-  // The steps at its ends, or null at the ends of the chain.
+  // The clock steps that begin and end this era. They are null at the start and the end of the chain.
   const ClockStep* opening() const { return index == 0 ? nullptr : &chain->steps[index - 1]; }
   const ClockStep* closing() const { return index == chain->steps.size() ? nullptr : &chain->steps[index]; }
 };
 
-// For each chain, the eras that have any times, in order. An era has none if its clock is known to have been wrong, and
-// a time that a shard's clock has shown twice belongs to the later era.
+// Returns, for each chain and in order, the eras whose period is not empty. The period is empty if the era's clock is
+// known to have been wrong. A time that a shard's clock has shown twice belongs to the later era.
 std::vector<std::vector<Era>> ErasOf(std::span<const Chain> chains);
-// No later time needs this chain.
+// Returns the latest restore time for which this chain may be needed.
 UnixMillis LastTimeOf(const Chain& chain);
 
 }  // namespace skein::admin

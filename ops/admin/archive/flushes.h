@@ -1,4 +1,4 @@
-// Combines the parts that a flush has in the logs of several shards. Pure.
+// Merges the records that one flush command leaves in the logs of several shards. Pure.
 #ifndef SKEIN_OPS_ADMIN_ARCHIVE_FLUSHES_H_
 #define SKEIN_OPS_ADMIN_ARCHIVE_FLUSHES_H_
 
@@ -9,7 +9,8 @@
 
 namespace skein::admin {
 
-// One entry for each command, oldest first. Every restorable time before an entry precedes all its parts.
+// Returns one entry for each flush command, oldest first. Any restorable time before an entry's time precedes that
+// flush on every shard.
 std::vector<Flush> FlushesOf(std::span<const Chain> chains);
 
 }  // namespace skein::admin

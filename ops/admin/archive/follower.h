@@ -33,8 +33,8 @@ class Follower {
 
   // Collects progress, and starts and stops tracks. Does not wait. An error is final.
   absl::Status Step(const PrimaryByShard& primaries);
-  // Archives the last changes, and waits for that. For a few seconds, it reconnects to those of `primaries` whose feed
-  // fails.
+  // Archives the last changes, and waits until they are stored. If the feed of one of `primaries` fails, this tries to
+  // reconnect for a few seconds.
   absl::Status Finish(const PrimaryByShard& primaries);
   // Whether a shard is waiting for room in the store.
   bool StoreIsFull() const;
@@ -55,12 +55,14 @@ class Follower {
     std::unique_ptr<Track> successor;  // takes a new snapshot while `current` goes on
     Clock::time_point next_attempt, next_snapshot;
     std::string last_warning;
-    absl::Status failure;                         // of the track that has ended last
-    std::optional<Clock::time_point> full_since;  // until the shard's next segment
+    absl::Status failure;  // the error of the track that ended most recently
+    // When the store was first found full. The shard's next segment resets this.
+    std::optional<Clock::time_point> full_since;
   };
 
   absl::Status Collect(ShardTracks& shard, std::unique_ptr<Track>& track);
-  // One step of Finish. False once nothing more can be done for the shard. It reconnects unless `primary` is null.
+  // Runs one step of Finish for a shard, and reconnects unless `primary` is null. Returns false once nothing more can
+  // be done for the shard.
   bool WindDown(const std::string& shard_id, const Address* primary, ShardTracks& shard, absl::Status* status);
   void NoteProgress(Chain chain, const Address& primary);
   void Advance(const std::string& shard_id, const Address& primary, ShardTracks& shard);

@@ -6,8 +6,8 @@
 
 namespace skein::admin {
 
-// If a file is missing, warns, marks the chain as damaged, and ends it at the last manifest before that file. If there
-// is none, the chain covers no slot, but retention can still delete it.
+// If a file is missing, prints a warning, marks the chain as damaged, and ends it at the last manifest before that
+// file. If there is no such manifest, the chain covers no slot, but retention can still delete it.
 absl::Status TruncateAtMissingFile(Store& archive, Chain* chain, Output& output);
 // Checks only the first segment, which a lifecycle rule would delete first.
 absl::StatusOr<bool> HasWholeSnapshot(Store& archive, const Chain& chain);

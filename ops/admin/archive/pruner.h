@@ -34,13 +34,15 @@ class Pruner {
   // With `keep_ms` 0, it deletes nothing. `output` outlives this object.
   Pruner(std::unique_ptr<Store> archive, Fence fence, std::string cluster, int64_t keep_ms, Output* output);
 
-  // Makes room before the follower writes anything, and waits for that. Removes what it deletes from `chains`.
+  // Deletes expired chains synchronously, to free space before the follower writes anything. Also removes the deleted
+  // chains from `chains`.
   void PruneFirst(std::vector<Chain>* chains);
-  // Deletes in the background when that is due, because a chain can have tens of thousands of objects.
+  // Starts deleting expired chains when pruning is due. The deletion runs in the background, because a chain can have
+  // tens of thousands of objects.
   void Step(Follower& follower);
 
  private:
-  // The chains that end before this time may go.
+  // Returns the retention cutoff. Chains that end before it may be deleted.
   UnixMillis Cutoff(const std::vector<Chain>& chains);
   // The cluster's folders that are not among these sorted names.
   std::vector<std::string> FoldersBesides(const std::vector<std::string>& chains);
@@ -54,7 +56,7 @@ class Pruner {
   Output* const output_;
   CautiousClock clock_;
   Clock::time_point last_ = Clock::time_point::min();
-  std::set<std::string> queued_;  // belongs to the job while that runs
+  std::set<std::string> queued_;  // owned by job_ while that thread runs
   storage::Thread job_;
 };
 

@@ -21,7 +21,7 @@ namespace skein::admin {
 // A value in RDB format, without its type, in a temporary file. Several keys can share it.
 struct StoredValue {
   uint64_t offset = 0, size = 0;
-  uint64_t memory = 0;  // an estimate of what it takes when decoded
+  uint64_t memory = 0;  // the estimated memory usage of the decoded value
   storage::UnixMillis expire_at = storage::kNoExpiry;
   uint8_t type = 0;
 };
@@ -50,7 +50,7 @@ class ReplayShard {
   absl::Status ForEachInMemory(absl::FunctionRef<absl::Status(const storage::RdbItem&)> visit);
   // Does the effect's work on the stored keys. Returns whether it must also be applied in memory.
   absl::StatusOr<bool> ApplyToStored(const storage::ParsedEffect& effect, EffectWords words);
-  // The same for RENAME, MOVE and COPY.
+  // Like ApplyToStored, for RENAME, MOVE and COPY.
   absl::StatusOr<bool> Transfer(const storage::EffectKey& from, const storage::EffectKey& to);
   // Moves the key into memory, if it is stored.
   absl::Status Fetch(uint32_t db, std::string_view key);

@@ -23,7 +23,7 @@ class SlotHistory {
     Period period;            // may be empty
   };
 
-  // `changes` are all those of the slot, chain by chain. Both outlive this object.
+  // `changes` holds all role changes of the slot, grouped by chain. Both arguments must outlive this object.
   SlotHistory(const std::vector<std::vector<Era>>& eras, std::span<const Change> changes);
   SlotHistory(const SlotHistory&) = delete;
   SlotHistory& operator=(const SlotHistory&) = delete;
@@ -38,13 +38,13 @@ class SlotHistory {
   struct Cover {
     Period period;
     const Tenure* owner;
-    bool in_transit;  // the owner has given it, and the next one has not taken it yet
+    bool in_transit;  // the owner has released the slot, and the next owner has not taken it yet
   };
 
   void AddCover(Period period, const Tenure& owner, bool in_transit);
   void CoverTransit(const Tenure& owner);
   void CoverMigration(const Tenure& owner);
-  // Whether a key-by-key migration or a series of handovers leads from one to the other.
+  // Whether the slot passed from `earlier` to `later` through a key-by-key migration or a series of handovers.
   bool Precedes(const Tenure& earlier, const Tenure& later) const;
 
   const std::vector<std::vector<Era>>& eras_;

@@ -11,7 +11,7 @@
 
 namespace skein::admin {
 
-// What to take from one chain.
+// Describes which records a restore replays from one chain.
 struct ChainPlan {
   const Chain* chain = nullptr;
   // By slot: effects are replayed up to this LSN, at which the slot left the shard. 0: another chain has the slot.
@@ -21,8 +21,9 @@ struct ChainPlan {
   std::vector<Lsn> floors;
   // By storage shard: the records from this LSN on are never replayed, because they follow a clock step.
   std::vector<Lsn> ceilings;
-  UnixMillis time = 0;          // Between the two, a log ends before its first record that is later than this.
-  UnixMillis segment_time = 0;  // the same as a Chain::SegmentTime
+  // Between a log's floor and its ceiling, replay stops before the first record that is later than this time.
+  UnixMillis time = 0;
+  UnixMillis segment_time = 0;  // `time`, converted by Chain::SegmentTime
 };
 // The plan that replays all records of all slots.
 ChainPlan WholeChain(const Chain& chain);
@@ -53,7 +54,8 @@ class Timeline {
   std::vector<Period> covered_;
 };
 
-// The time before which nothing is needed to keep `milliseconds` of restorable time. 0 if there is not that much.
+// Returns the time from which history must be kept so that `milliseconds` of restorable time remain. Returns 0 if less
+// time than that is restorable.
 UnixMillis RetentionCutoff(const std::vector<Period>& restorable, int64_t milliseconds);
 
 }  // namespace skein::admin

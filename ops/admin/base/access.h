@@ -41,10 +41,10 @@ struct Access {
   std::string sni;                  // empty: the host, if that is a name
   std::string password_hint;        // appended to NOAUTH errors: how to give a password for this side
   std::chrono::milliseconds connect_timeout{5000};
-  std::chrono::milliseconds timeout{30000};  // of a read or write that makes no progress
+  std::chrono::milliseconds timeout{30000};  // limits a read or write that makes no progress
   // Set by Cluster::Open, and checked by every new connection. Null: any server is accepted.
   std::shared_ptr<Identities> identities;
-  // If there are any, each connection is a tunnel through the proxy-port at one of these addresses.
+  // If this list is not empty, each connection is a tunnel through the proxy-port at one of these addresses.
   std::vector<Address> tunnels = {};
 };
 
@@ -56,7 +56,8 @@ enum class Side : uint8_t {
 // Warns if a secret has blank lines, spaces at its ends or invisible characters (bus/util/secret_text.h).
 void WarnOfStrayCharacters(std::string_view subject, std::string_view secret, Output& output);
 
-// Every command has those of kTarget. A command with a source adds those of kSource to its options.
+// Returns the connection options of one side. Every command has the kTarget options. A command with a source adds the
+// kSource options to its own.
 std::vector<Option> AccessOptions(Side side);
 // Loads the TLS files and may prompt for a password, so call it once. The sides share no setting.
 absl::StatusOr<Access> ReadAccess(const Arguments& arguments, Side side = Side::kTarget);

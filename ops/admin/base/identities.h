@@ -17,24 +17,24 @@ namespace skein::admin {
 // server is identified by its run_id. Thread-safe.
 class Identities {
  public:
-  // `id` is that of the node which has answered at the address that the user gave.
+  // `entry` is the address that the user gave, and `id` identifies the node that answered there.
   Identities(bool clustered, Address entry, std::string id);
 
-  // Each replaces what was expected before.
+  // Each of these calls replaces the previously expected identities.
   void ExpectCluster(const ClusterMap& map);
   void ExpectServer(const Address& address, const std::string& run_id);
 
   // Does nothing if a cluster ID is expected already.
   void LearnClusterId(const std::string& cluster_id);
-  // Empty until a node has reported one. Redis and Valkey have none.
+  // Returns an empty string until a node has reported a cluster ID. Redis and Valkey have no cluster ID.
   std::string cluster_id() const;
 
   // Asks the server for its IDs, and checks them.
   absl::Status Verify(Connection& connection) const;
-  // Unavailable for a wrong node, because a newer map may explain it. Any member is accepted at an address that the map
-  // does not list, such as a host name in a redirection.
+  // Checks that the node `id` is expected at `address`. A wrong node gives Unavailable, because a newer cluster map may
+  // explain it. Any member is accepted at an address that the map does not list, such as a host name in a redirection.
   absl::Status Check(const Address& address, const std::string& id) const;
-  // Likewise for the cluster ID that the node at this address reports.
+  // Like Check, but for the cluster ID that the node at this address reports.
   absl::Status CheckClusterId(const Address& address, const std::string& cluster_id) const;
 
   bool clustered() const { return clustered_; }
@@ -53,8 +53,8 @@ class Identities {
 absl::Status NotAMember(const Address& address, const std::string& now_in);
 bool IsWrongNode(const absl::Status& status);
 
-// The server's own line of CLUSTER NODES. The ID is empty without cluster mode. Unavailable while it is loading or
-// busy.
+// Returns the server's own line of CLUSTER NODES. The ID is empty without cluster mode. Returns Unavailable while the
+// server is loading or busy.
 absl::StatusOr<Node> AskIdentity(Connection& connection);
 
 }  // namespace skein::admin

@@ -14,7 +14,7 @@
 namespace skein::admin {
 
 std::string ScratchFolder();
-// Adds advice to the error of a write in that folder.
+// Adds advice to the error of a failed write in ScratchFolder().
 absl::Status ScratchError(const absl::Status& status);
 
 class ScratchFile {
@@ -29,8 +29,8 @@ class ScratchFile {
   absl::Status Read(uint64_t offset, void* to, size_t size);
   // Maps the first `size` bytes, which need not exist yet. The mapping may outlive this object.
   absl::StatusOr<std::shared_ptr<char>> Map(size_t size) const;
-  // Removes the pages of all such mappings from the process. They keep their contents, and return when they are
-  // accessed. Any thread.
+  // Drops the resident pages of all mappings that Map has created. The pages keep their contents, and are read back
+  // when they are accessed. Any thread may call this.
   static void ReleaseMappedPages();
   uint64_t size() const { return size_; }
   storage::File* file() const { return file_.get(); }

@@ -1,4 +1,5 @@
-// Classifies the error replies of Skein, Redis and Valkey. Every decision to retry after one is based on this.
+// Classifies the error replies of Skein, Redis and Valkey. Every decision to retry after an error reply is based on
+// this classification.
 #ifndef SKEIN_OPS_ADMIN_BASE_SERVER_ERRORS_H_
 #define SKEIN_OPS_ADMIN_BASE_SERVER_ERRORS_H_
 
@@ -27,16 +28,16 @@ ServerError ErrorOf(const Reply& reply);
 // The class of the reply from which StatusOf has made this status.
 ServerError ErrorOf(const absl::Status& status);
 
-// Unavailable for an error that passes without an operator, and Aborted for any other.
+// Converts an error reply to a status: Unavailable if the error clears without operator action, and otherwise Aborted.
 absl::Status StatusOf(const Address& address, const Reply& reply);
 // Replaces the message of an error, and keeps its code and class.
 absl::Status WithMessage(const absl::Status& status, std::string_view message);
-// Makes a kFault Unavailable too. A tool that follows a cluster outlasts those, because it can continue after a repair
-// or a failover.
+// Converts a kFault error to Unavailable, so that it is retried too. A tool that follows a cluster waits out such
+// faults, because it can continue after a repair or a failover.
 absl::Status OutlastingFaults(const absl::Status& status);
 
-// Whether the server would refuse the command in any state of the cluster. This ends even the loops that retry more
-// than temporary errors.
+// Whether the server would refuse the command in any state of the cluster. Such a refusal ends every retry loop,
+// including those that also retry errors that are not temporary.
 bool IsPermanentRefusal(const absl::Status& status);
 // Whether the server has answered that it has not run the command.
 bool IsDefiniteRefusal(const absl::Status& status);

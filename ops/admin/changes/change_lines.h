@@ -14,7 +14,7 @@ namespace skein::admin {
 
 inline constexpr int kChangeFormatVersion = 1;
 
-// It passes a long line on in pieces, so its memory does not depend on the size of values.
+// A long line is passed to the writer in pieces, so memory usage does not depend on the size of values.
 class ChangeLines final : public ChangeListener {
  public:
   using Writer = std::function<absl::Status(std::string_view bytes)>;

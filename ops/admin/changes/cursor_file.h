@@ -1,4 +1,5 @@
-// The file of --cursor-file. It never gets ahead of what the consumer has received. Used by one thread.
+// The file named by --cursor-file. The saved cursor is never ahead of the output that the consumer has received. Used
+// by one thread.
 #ifndef SKEIN_OPS_ADMIN_CHANGES_CURSOR_FILE_H_
 #define SKEIN_OPS_ADMIN_CHANGES_CURSOR_FILE_H_
 

@@ -13,21 +13,21 @@
 
 namespace skein::admin {
 
-// It stops reading while a megabyte of messages has not been taken.
+// The thread stops reading while a megabyte of messages is waiting for Take.
 class FeedThread {
  public:
   struct Request {
     Address primary;
     Access access;
     std::vector<std::string> readable;        // as for ChangeFeed::Open
-    std::vector<std::string> positions = {};  // Without any, the feed starts now.
-    bool try_log_start = false;               // It starts at the first records instead, if the node still has them.
-    bool copy = false;                        // It delivers only snapshots, and ends at the checkpoint after them.
+    std::vector<std::string> positions = {};  // If empty, the feed starts at the current end of the logs.
+    bool try_log_start = false;               // Start at the first records instead, if the node still has them.
+    bool copy = false;                        // Deliver only snapshots, and end at the checkpoint after them.
   };
   struct Opening {
     std::vector<storage::Lsn> starts;
     std::string view;
-    bool now = false;  // The starts are the ends of the logs.
+    bool now = false;  // The feed starts at the current end of the logs.
   };
 
   // `wakeup` is signaled whenever there is news, and outlives this object.

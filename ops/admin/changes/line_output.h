@@ -19,10 +19,11 @@ class LineOutput {
   absl::Status Write(std::string_view bytes);
   uint64_t written() const { return written_; }
 
-  // Returns the offset before which no line can be lost any more. A file is synced for that. The consumer of a pipe
-  // may still hold what it has read in a buffer, so a line counts only once the consumer has come back for more.
+  // Returns the offset before which no line can be lost any more. If the output is a file, this syncs it. The consumer
+  // of a pipe may still hold what it has read in a buffer, so a line counts only once the consumer has read again.
   absl::StatusOr<uint64_t> Delivered();
-  // Whether the consumer had emptied the pipe at the last call of Delivered, which then needs more output to advance.
+  // Whether the pipe was empty at the last call of Delivered. If so, the delivered offset cannot advance until more
+  // output is written.
   bool drained() const { return read_ == written_; }
   absl::Status CheckOpen() const;
 

@@ -19,7 +19,7 @@ class LiveReader final : private ClusterReader::Sink {
   struct Options {
     ChangeCursor from;                   // For a new stream, only `copies` is set.
     std::vector<std::string> selection;  // the options of CHANGEFEED READABLE
-    std::chrono::seconds retry_limit;    // for how long no node at all may answer
+    std::chrono::seconds retry_limit;    // how long to keep retrying while no node answers
   };
 
   // `listener` and `output` outlive the result.
@@ -33,7 +33,8 @@ class LiveReader final : private ClusterReader::Sink {
   absl::Status Step();
   // Makes these slots unsynced until a new snapshot, without a call of OnResync. The stream must have `copies`.
   void Resync(const Slots& slots) { context_.state.stale |= slots & ~context_.reader.unfollowed(); }
-  // A listener that takes long over a snapshot calls this meanwhile, to keep the feeds open. Cancelled after a signal.
+  // Keeps the feeds open. A listener calls this while it is busy with a long snapshot. Returns Cancelled after a
+  // signal.
   absl::Status ReadAhead();
 
   // The position after everything that has been delivered.
@@ -41,11 +42,12 @@ class LiveReader final : private ClusterReader::Sink {
   Slots Unsynced() const { return context_.Unsynced(); }
   // Whether every shard is being read, every slot is synced, and all that was committed before Open has been delivered.
   bool Complete() const;
-  // The same, except that slots may be unsynced.
+  // Like Complete, except that slots may be unsynced.
   bool CaughtUp() const;
-  // All changes from before this time have been delivered. It is empty while a slot is unsynced or between two shards.
+  // Returns a time before which all changes have been delivered, or nothing while a slot is unsynced or in transit
+  // between two shards.
   std::optional<Clock::time_point> DeliveredUntil();
-  // The same for each shard, by its ID and its own clock. 0: unknown.
+  // Like DeliveredUntil, but for each shard ID, and measured by that shard's clock. 0 means unknown.
   std::map<std::string, storage::UnixMillis> DeliveredTimes() const;
   // Unavailable, with the reason, if the stream cannot become complete until something changes in the cluster.
   absl::Status Obstacle() const;
@@ -60,7 +62,7 @@ class LiveReader final : private ClusterReader::Sink {
   LiveContext context_;
   ShardWatch watch_;
   std::shared_ptr<const ShardListing> listing_;
-  Clock::time_point all_attached_;  // when the last listing began of which the reader has every shard
+  Clock::time_point all_attached_;  // the start time of the latest listing whose shards are all attached
   std::map<std::string, ShardSource> sources_;
   CommittedChange change_;
 };

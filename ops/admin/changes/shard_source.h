@@ -48,7 +48,7 @@ class ShardSource {
   // Whether the feed has sent a checkpoint since it was opened.
   bool connected() const { return !checkpoint_.empty(); }
   bool copying() const { return copy_ != nullptr; }
-  // Whether everything has been delivered that the shard had committed when this object was created.
+  // Whether all changes that the shard had committed when this object was created have been delivered.
   bool caught_up() const { return caught_up_; }
   // Everything that the shard has logged before this moment has been delivered. Both times are 0 at first.
   struct Moment {
@@ -87,7 +87,8 @@ class ShardSource {
   bool history_lost_ = false, caught_up_ = false;
   Moment checkpoint_time_, delivered_;
   Clock::time_point next_attempt_, copy_began_, next_copy_;
-  std::optional<Clock::time_point> replaced_since_;  // since when it is unlisted, and other shards have all slots
+  // The time since which this shard has been missing from the listing while other shards own all slots.
+  std::optional<Clock::time_point> replaced_since_;
   std::string last_warning_;
 };
 

@@ -20,8 +20,8 @@ struct ShardListing {
     Slots slots;
   };
 
-  std::map<std::string, Shard> shards;  // by ID, those whose primary has answered
-  Slots assigned;                       // to any shard
+  std::map<std::string, Shard> shards;  // the shards whose primary has answered, by ID
+  Slots assigned;                       // the slots that are assigned to any shard
   bool has_all_slots = false;           // The shards that are missing here own no slots.
   bool has_all_shards = false;          // The shards that are missing here have left the cluster.
   Clock::time_point began;
@@ -37,7 +37,7 @@ class ShardWatch {
   ShardWatch& operator=(const ShardWatch&) = delete;
 
   absl::Status Start();
-  // The latest listing, or null before the first. It is an error once the watch has given up.
+  // Returns the latest listing, or null if there is none yet. Returns an error once the watch has given up.
   absl::StatusOr<std::shared_ptr<const ShardListing>> Current() const;
 
  private:

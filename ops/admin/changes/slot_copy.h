@@ -26,8 +26,8 @@ class SlotCopy {
   absl::Status Receive();
   bool complete() const { return !positions_.empty(); }
 
-  // ---- Once it is complete
-  // Whether it is from the same logs, and shows the same keys, as a feed with this checkpoint and view.
+  // ---- These methods require complete().
+  // Whether the snapshot is from the same logs, and shows the same keys, as a feed with this checkpoint and view.
   bool Matches(const std::vector<std::string>& positions, const std::string& view) const;
   // The LSN of each storage shard's snapshot, for those that have any of the slots.
   absl::StatusOr<std::map<uint32_t, storage::Lsn>> ReadLsns();

@@ -16,7 +16,7 @@ struct ImportFindings {
   Demand demand;
   ImportMethod method;
   bool includes_indexes = false;      // whether search indexes are copied
-  std::vector<std::string> problems;  // they stop the import, and say which option overrides them
+  std::vector<std::string> problems;  // Each problem stops the import, and names the option that overrides it.
   std::vector<std::string> warnings;
 };
 

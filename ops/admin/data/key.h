@@ -17,7 +17,7 @@ struct Key {
   uint32_t db = 0;
   std::string name;
 
-  // The slot of its name. In a whole database, the key is stored in another one.
+  // The hash slot of the key's name. A key in a whole database is stored in that database's slot instead.
   uint16_t slot() const { return storage::KeySlot(name); }
   // For messages: key "cart:7" in database 0.
   std::string Text() const {

@@ -18,7 +18,7 @@ class KeyScan {
   static absl::StatusOr<KeyScan> Begin(Primaries* servers, const Slots& slots);
 
   bool done() const { return cursors_.empty(); }
-  // The next keys, which may be none. After a failure, it can be called again.
+  // Returns the next batch of keys, which may be empty. The call can be repeated after a failure.
   absl::StatusOr<std::vector<Key>> Next();
   // Stops listing these slots.
   void Drop(const Slots& slots);
@@ -38,7 +38,7 @@ class KeyScan {
   explicit KeyScan(Primaries* servers) : servers_(servers) {}
 
   Primaries* servers_;
-  std::deque<Cursor> cursors_;  // they take turns, which spreads the load
+  std::deque<Cursor> cursors_;  // advanced in turn, to spread the load
   uint64_t seen_ = 0;
   uint64_t total_ = 0;
 };

@@ -29,7 +29,7 @@ class Mirror {
   absl::Status CatchUp(bool everything);
   // Looks for failovers and slot migrations on both sides.
   absl::Status Survey();
-  // Call after Survey. If other clients have written to the target, the copy starts over and this is Unavailable.
+  // Call this after Survey. If other clients have written to the target, it restarts the copy and returns Unavailable.
   absl::Status CheckTargetUnused();
   // Closes the replication streams, so that the source does not buffer them during an outage.
   void Disconnect();
@@ -78,7 +78,8 @@ class Mirror {
   Clock::time_point caught_up_ = Clock::now();
 };
 
-// The libraries of all primaries. If they differ in a library's code, the last wins and *conflict is its name.
+// Returns the function libraries of all primaries. If the primaries have different code for a library, the last version
+// wins and *conflict is set to the library's name.
 absl::StatusOr<storage::Libraries> ReadLibraries(Primaries& source, std::string* conflict);
 
 }  // namespace skein::admin

@@ -33,15 +33,15 @@ struct Primary {
 
 // What has happened to slots since the last call of Primaries::TakeChanges.
 struct SlotChanges {
-  Slots moved;    // they have another owner, or have been unsettled
-  Slots lost;     // they may have lost writes, or may still receive some from a broken connection
-  Slots flushed;  // their primary has run FLUSHALL, FLUSHDB or SWAPDB
+  Slots moved;    // slots that have a new owner, or have been unsettled
+  Slots lost;     // slots that may have lost writes, or may still receive writes from a broken connection
+  Slots flushed;  // slots whose primary has run FLUSHALL, FLUSHDB or SWAPDB
 };
 
 // Temporary failures are Unavailable. Used by one thread.
 class Primaries {
  public:
-  // `before_7`: it runs a Redis version before 7.0.
+  // `before_7` says that the servers run a Redis version before 7.0.
   explicit Primaries(Cluster cluster, bool before_7 = false)
       : cluster_(std::move(cluster)), links_(cluster_.access()), before_7_(before_7) {}
 
@@ -52,14 +52,15 @@ class Primaries {
   std::optional<uint32_t> SelectedDb(uint32_t db) const;
   // Key::Text, with the number of the key's database on these servers.
   std::string Describe(const Key& key) const;
-  // Nothing will be written to these servers, so a single Skein node may restart with its keys, or in a new version.
+  // Declares that nothing will be written to these servers. A single Skein node is then allowed to restart with its
+  // keys, or in a new version.
   void set_read_only() { read_only_ = true; }
   // From now on, `locate` decides which single server is the primary.
   void set_locator(std::function<absl::StatusOr<Address>()> locate) { locate_ = std::move(locate); }
 
   // Asks each primary for its slots. Must succeed once before the other methods are used. A failure changes nothing.
   absl::Status Refresh();
-  // The same, unless the last one is recent and nothing has failed since.
+  // Calls Refresh, unless the last refresh is recent and nothing has failed since.
   absl::Status RefreshIfDue();
   SlotChanges TakeChanges();
   // Unavailable if a former replica of this single server has been promoted, so that clients may be writing to it.
@@ -75,7 +76,7 @@ class Primaries {
 
   // The primaries that own slots.
   const std::vector<Primary>& all() const { return primaries_; }
-  // Slots that are being migrated key by key, or that not exactly one primary claims.
+  // Slots that are being migrated key by key, or that are claimed by no primary or by several.
   const Slots& unsettled() const { return unsettled_; }
   bool clustered() const { return cluster_.map().clustered; }
   // Whether the keys of one command must share a slot.
@@ -90,7 +91,7 @@ class Primaries {
   int64_t evicted() const { return evicted_; }
   // Not OK once a primary has restarted with less than half of its keys, or was replaced by such a server.
   const absl::Status& wiped() const { return wiped_; }
-  // Whether they have answered MEMORY USAGE with an error.
+  // Whether the servers have answered MEMORY USAGE with an error.
   bool refuses_memory_usage() const { return refuses_memory_usage_; }
   void set_refuses_memory_usage() { refuses_memory_usage_ = true; }
   Links& links() { return links_; }
@@ -100,11 +101,12 @@ class Primaries {
   absl::StatusOr<Primary> Ask(Links& links, const Address& address);
   absl::StatusOr<std::vector<Primary>> AskCluster();
   absl::StatusOr<std::vector<Primary>> AskSingle();
-  // These only read, through `probes`, which accepts any server. They decide which single server is the right one.
+  // These methods decide which single server is the primary. They only read, and connect through `probes`, which
+  // accepts any server.
   absl::StatusOr<Primary> FindFirstPrimary(Links& probes);
   absl::StatusOr<Primary> FindNextPrimary(Links& probes);
   absl::StatusOr<Primary> FindLocatedPrimary(Links& probes, const Address& located);
-  // The primary that this server is, or replicates.
+  // Returns `server` if it is a primary, and otherwise the primary that it replicates.
   absl::StatusOr<Primary> AskPrimaryOf(Links& probes, Primary server);
   void Adopt(std::vector<Primary> primaries);
   void NoteBrokenLinks();

@@ -13,7 +13,7 @@
 
 namespace skein::admin {
 
-// By shard ID. That of a server without cluster mode is "standalone".
+// Maps each shard ID to its primary. A server without cluster mode has the shard ID "standalone".
 using PrimaryByShard = std::map<std::string, Address>;
 
 // Opens the cluster of an operand HOST:PORT[,HOST:PORT...], and waits out temporary errors. `cluster_id` is that of an
@@ -21,7 +21,8 @@ using PrimaryByShard = std::map<std::string, Address>;
 absl::StatusOr<Cluster> OpenFollowed(std::string_view operand, const Arguments& arguments,
                                      const std::string& cluster_id, Patience& patience);
 
-// Includes the primaries without slots, because a migration may give them some at any moment. Used by one thread.
+// The result includes primaries without slots, because a migration may give them slots at any moment. Used by one
+// thread.
 class PrimaryFinder {
  public:
   // Returns the shard whose feed is being read at an address, or "". Such a primary is not asked again.

@@ -46,7 +46,7 @@ class RdbFiles {
   const KeySelection& selection() const { return selection_; }
   // Declares that all values come from Skein, so that large ones need not be decoded to see if they are supported.
   void set_from_skein(bool from_skein) { from_skein_ = from_skein; }
-  // Names whole databases as a manifest does. The files themselves show only those that have keys.
+  // Declares databases as whole, as a manifest does. The RDB files reveal only the whole databases that have keys.
   void DeclareWhole(const DatabaseSet& whole) { whole_.insert(whole.begin(), whole.end()); }
 
   // Checks every byte. Lists skipped keys and other doubts as warnings. Counts only the selected keys.
@@ -67,12 +67,12 @@ class RdbFiles {
     std::string path;
     std::unique_ptr<HashedFile> file;  // stays open, so that the file that was verified is the one loaded
     uint64_t bytes = 0;
-    uint64_t bytes_before = 0;         // of the earlier files
+    uint64_t bytes_before = 0;         // the total size of the earlier files
     std::optional<BackupFile> listed;  // what the manifest says
   };
 
   RdbFiles(bool skip_unsupported, Output* output) : skip_unsupported_(skip_unsupported), output_(output) {}
-  // `alone`: it is the only operand, and so may be a backup.
+  // `alone` says that `location` is the only operand, in which case it may be a backup.
   absl::Status AddStore(const std::string& location, bool alone, const Arguments& arguments);
   absl::Status AddStream();
   absl::Status AddBackup(BackupReader& backup);

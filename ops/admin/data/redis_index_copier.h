@@ -11,7 +11,8 @@ namespace skein::admin {
 absl::Status CheckRedisIndexes(Primaries& source, Primaries& target, const Arguments& arguments,
                                ImportFindings* findings);
 
-// It drops only indexes that it has copied or replaces, so the user can create a substitute for one that is left out.
+// The copier drops only indexes that it has copied or is replacing, so the user can create a substitute for an index
+// that is left out.
 class RedisIndexCopier {
  public:
   // The pointers outlive this object. `replicates`: the source allows PSYNC.

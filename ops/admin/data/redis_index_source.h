@@ -8,7 +8,7 @@
 
 namespace skein::admin {
 
-// Needs only INFO, so a user needs no search permission while this is false.
+// Uses only INFO, so the user needs no search permission as long as the result is false.
 absl::StatusOr<bool> MayHaveRedisIndexes(Primaries& source);
 
 // Reads the start of a snapshot of the first primary, which is the only complete description. That makes the primary

@@ -24,7 +24,7 @@ class RestoredDatabases {
   absl::Status ChangeAfterFlush() { return Change(occupied_); }
 
  private:
-  // If one of them fails, the earlier ones are made sharded again.
+  // If one database cannot be made whole, the databases changed before it are made sharded again.
   absl::Status Change(const DatabaseSet& databases);
 
   Primaries* const target_;

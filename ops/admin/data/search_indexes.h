@@ -13,7 +13,8 @@ namespace skein::admin {
 // What happens to the target's indexes whose names are not among the wanted ones.
 enum class OtherIndexes : uint8_t { kKeep, kDrop };
 
-// Both find no index on a server that is not Skein. A user needs no search permission while there is no index.
+// Neither function finds an index on a server other than Skein. The user needs no search permission as long as there is
+// no index.
 absl::StatusOr<bool> HasSearchIndexes(Primaries& servers);
 absl::StatusOr<storage::IndexDefinitions> ReadSearchIndexes(Primaries& servers);
 
@@ -24,7 +25,7 @@ absl::Status CheckSupportsSearch(Primaries& target);
 // an index whose arguments are unchanged.
 std::vector<std::vector<std::string>> PlanIndexCommands(const storage::IndexDefinitions& present,
                                                         const storage::IndexDefinitions& wanted, OtherIndexes others);
-// Runs those commands on the target. Repeating it is harmless.
+// Runs the commands from PlanIndexCommands on the target. The call is idempotent.
 absl::Status WriteSearchIndexes(Primaries& target, const storage::IndexDefinitions& wanted, OtherIndexes others);
 
 }  // namespace skein::admin

@@ -22,8 +22,9 @@ namespace skein::admin {
 struct Demand {
   std::vector<uint64_t> bytes_by_slot = std::vector<uint64_t>(kSlots);  // an estimate
   uint64_t keys = 0;
-  DatabaseSet databases;  // that receive keys
-  DatabaseSet whole;      // that a sharded target keeps in one slot; a database must be here before its keys are added
+  DatabaseSet databases;  // the databases that receive keys
+  // The databases that a sharded target keeps in one slot each. Insert a database here before adding its keys.
+  DatabaseSet whole;
 
   void Add(const Key& key, uint64_t bytes);
   uint64_t BytesIn(const Slots& slots) const;
@@ -35,7 +36,7 @@ absl::StatusOr<Primaries> OpenPrimaries(Cluster cluster);
 
 class Target {
  public:
-  // FailedPrecondition unless it is Skein.
+  // Returns FailedPrecondition if the server is not Skein.
   static absl::StatusOr<Target> Open(std::string_view operand, const Arguments& arguments);
 
   // Refreshes the primaries and takes a TargetLock on each, now and at every reconnect. Call it once, before the
@@ -53,9 +54,9 @@ class Target {
 
   // Replaces a key by the value in a DUMP payload. Repeating it is harmless.
   static Request Restore(const Key& key, storage::UnixMillis expire_at, std::string_view payload);
-  // The same for a value that is read from its file while it is sent. The file outlives the result.
+  // This overload reads the value from its file while the request is sent. The file must outlive the result.
   static Request Restore(const Key& key, storage::UnixMillis expire_at, const storage::RdbLargeValue& value);
-  // Likewise. `payload` outlives the result.
+  // This overload reads a spooled payload while the request is sent. `payload` must outlive the result.
   static Request Restore(const Key& key, storage::UnixMillis expire_at, const SpooledBytes& payload);
   // Executes one request for each key. An error names the key.
   absl::Status Write(std::span<const Key> keys, std::span<Request> requests);

@@ -14,10 +14,11 @@
 
 namespace skein::admin {
 
-// The numbers that clients select, not the IDs of storage.
+// Holds the database numbers that clients select, not the database IDs of the storage layer.
 using DatabaseSet = std::set<uint32_t>;
 
-// The form of INFO and of manifests, such as "1,5". Parsing returns nothing if the text is malformed.
+// These convert from and to the form in INFO and manifests, such as "1,5". Parsing returns nothing if the text is
+// malformed.
 std::optional<DatabaseSet> ParseDatabaseSet(std::string_view text);
 std::string DatabaseSetText(const DatabaseSet& databases);
 // Reads the text of INFO cluster. Unlike CLUSTER DATABASE LIST, that needs no administrative permission.

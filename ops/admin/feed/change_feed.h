@@ -24,19 +24,22 @@ namespace skein::admin {
 struct FeedMessage {
   enum class Kind : uint8_t { kBegin, kStart, kSnapshot, kSnapshotEnd, kRecords, kSlotChange, kCheckpoint };
 
-  // Returns nothing if it is malformed, or its storage shard is not below `shards`. With 0, only kBegin is valid.
+  // Returns nothing if the reply is malformed, or its storage shard is not below `shards`. If `shards` is 0, only
+  // kBegin is valid.
   static std::optional<FeedMessage> Parse(Reply reply, uint32_t shards);
   // Sets `owned`, `open` and `changes`. Returns false if one of them is malformed.
   bool ParseSlots(const storage::SlotMark& mark);
 
   Kind kind = Kind::kBegin;
-  uint32_t shard = 0;  // the storage shard; kBegin: their number
+  uint32_t shard = 0;  // the storage shard; for kBegin, the number of storage shards
   storage::Lsn lsn = 0;
   storage::UnixMillis time = 0;
-  uint64_t number = 0;  // kBegin: databases; kSnapshotEnd: bytes of memory; kCheckpoint: requests that it answers
+  // For kBegin, the number of databases. For kSnapshotEnd, the memory usage in bytes. For kCheckpoint, the number of
+  // checkpoint requests answered.
+  uint64_t number = 0;
   std::string bytes;
   bool exact = false;
-  bool selected = false;  // It is from a READABLE feed, whose records have gaps.
+  bool selected = false;  // The message is from a READABLE feed, whose records have gaps.
   std::vector<SlotRange> owned, open;
   // The slots that are known to change exactly here, each with its RoleChange::label.
   std::vector<std::pair<std::string, std::vector<SlotRange>>> changes;
@@ -45,7 +48,7 @@ struct FeedMessage {
   bool clock_stepped = false;  // The primary's clock has been set since the feed's previous checkpoint.
 };
 
-// "0-99,200-200".
+// These convert from and to the form "0-99,200-200".
 std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text);
 std::string SlotRangesText(const std::vector<SlotRange>& ranges);
 std::optional<storage::Lsn> LsnOfPosition(std::string_view position);
@@ -65,7 +68,8 @@ class ChangeFeed {
 
   // Nothing if no message arrives within `wait`.
   absl::StatusOr<std::optional<FeedMessage>> Next(std::chrono::milliseconds wait);
-  // Asks for a checkpoint that covers every write acknowledged so far. Its `number` will be at least the result.
+  // Asks for a checkpoint that covers every write acknowledged so far. That checkpoint's `number` will be at least the
+  // returned value.
   absl::StatusOr<uint64_t> RequestCheckpoint();
 
   uint32_t shards() const { return static_cast<uint32_t>(ends_.size()); }
@@ -90,8 +94,9 @@ class ChangeFeed {
   std::vector<storage::Lsn> ends_;
   std::vector<RecordVerifier> verifiers_;
   uint64_t requests_ = 0;
-  SteadyTime asked_;                                              // before every checkpoint that is yet to come
-  std::optional<std::pair<uint64_t, SteadyTime>> timed_request_;  // one that has not been answered
+  SteadyTime asked_;  // Every future checkpoint is taken after this time.
+  // The number and time of a checkpoint request that has not been answered yet.
+  std::optional<std::pair<uint64_t, SteadyTime>> timed_request_;
   ClockWatch clock_;
 };
 

@@ -1,5 +1,5 @@
-// Notices when the wall clock of a feed's primary is set, by comparing it with this process's monotonic clock. A slow
-// node, network or reader is never mistaken for that. Pure.
+// Detects steps of the wall clock of a feed's primary, by comparing it with this process's monotonic clock. A slow
+// node, network or reader is never mistaken for a clock step. Pure.
 #ifndef SKEIN_OPS_ADMIN_FEED_CLOCK_WATCH_H_
 #define SKEIN_OPS_ADMIN_FEED_CLOCK_WATCH_H_
 

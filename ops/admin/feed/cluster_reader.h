@@ -50,13 +50,13 @@ class ClusterReader {
   std::vector<std::string> ShardIds() const;
   // The positions from which a new feed of this shard must continue, or none if it can start anywhere.
   std::vector<std::string> Positions(const std::string& shard_id) const;
-  // Call it for each new feed, with ChangeFeed::ends(). What is unread of the previous feed is discarded. Returns
+  // Call this for each new feed, with ChangeFeed::ends(). It discards the unread messages of the previous feed. Returns
   // false, without effect, if Advance has read beyond `starts` since Positions was called. The feed must then be
   // reopened.
   bool Attach(const std::string& shard_id, const std::vector<storage::Lsn>& starts);
   // Queues a message of an attached shard; snapshots are ignored. Records become readable at the next checkpoint.
   absl::Status Add(const std::string& shard_id, const FeedMessage& message);
-  // Whether so much is unread that the caller should not read this feed for now.
+  // Whether the shard has so many unread records that the caller should pause its feed.
   bool Full(const std::string& shard_id) const;
   // Forgets a shard that has left the cluster or whose feed cannot continue. The next Advance reports its slots.
   void Remove(const std::string& shard_id);
@@ -70,14 +70,16 @@ class ClusterReader {
   const Slots& FollowedIn(const std::string& shard_id) { return order_.FollowedIn(shard_id); }
   // The unfollowed slots that this shard owns at its present positions, and is not moving key by key.
   Slots Followable(const std::string& shard_id) const { return order_.Followable(shard_id); }
-  // Follows those of them that are in this log from its present position on, and returns them.
+  // Starts following the Followable slots of this log at its current position, and returns those slots.
   Slots Follow(const std::string& shard_id, uint32_t log);
-  // Keeps a log from being read beyond `lsn`, such as that of a snapshot. kNoLimit or Attach ends that. Logs can
-  // wait for each other, so release each one as soon as it is there. Later records wait in a temporary file.
+  // Keeps a log from being read beyond `lsn`, such as the LSN of a snapshot. Passing kNoLimit or calling Attach
+  // releases the hold. Logs can wait for each other, so release each log as soon as it reaches its LSN. Later records
+  // wait in a temporary file.
   void Hold(const std::string& shard_id, uint32_t log, storage::Lsn lsn);
   // Whether the log has been read exactly up to `lsn`, including the changes of ownership there.
   bool IsAt(const std::string& shard_id, uint32_t log, storage::Lsn lsn) const;
-  // Whether the shard's feed has sent a checkpoint, and every whole transaction before its last one has been delivered.
+  // Whether the shard's feed has sent a checkpoint, and every complete transaction before the latest checkpoint has
+  // been delivered.
   bool CaughtUp(const std::string& shard_id) const;
 
  private:

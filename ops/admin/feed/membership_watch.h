@@ -1,5 +1,5 @@
-// A feed outlasts CLUSTER RESET. What the node logs in another cluster counts only once it has slots there, so its
-// identity is checked again before a change of its slots is used.
+// A feed stays open across CLUSTER RESET. The records that the node logs in another cluster matter only once it owns
+// slots there, so this class checks the node's identity again before a change of its slots is used.
 #ifndef SKEIN_OPS_ADMIN_FEED_MEMBERSHIP_WATCH_H_
 #define SKEIN_OPS_ADMIN_FEED_MEMBERSHIP_WATCH_H_
 

@@ -15,7 +15,7 @@ namespace skein::admin {
 // The times of a series of data records.
 struct RecordTimes {
   storage::UnixMillis latest = 0;
-  bool went_back = false;  // by more than a command can have waited for its storage shard
+  bool went_back = false;  // The time decreased by more than a command can have waited for its storage shard.
 };
 
 // Records that a node sends from memory have no checksums, and are accepted.

@@ -28,7 +28,7 @@ struct LogRecord {
 
 class ShardLogs {
  public:
-  // Calls Head, and says whether there is one that may be read now. It may first Skip records.
+  // A gate calls Head, and returns whether the log has a record that may be read now. It may first Skip records.
   using Gate = absl::FunctionRef<absl::StatusOr<bool>(uint32_t log)>;
 
   ShardLogs() = default;
@@ -39,11 +39,11 @@ class ShardLogs {
   absl::Status Append(uint32_t log, storage::Lsn lsn, std::string_view bytes);
   // Makes what has been appended readable. Every log must end with a whole record.
   void Seal();
-  // The same two steps for a READABLE feed, in which records can be missing or shortened (node/feed/README.md).
-  // Such a log cannot be rewound.
+  // The equivalents of Append and Seal for a READABLE feed, in which records can be missing or shortened
+  // (node/feed/README.md). Such a log cannot be rewound.
   absl::Status AppendSelected(uint32_t log, std::string_view bytes) { return logs_[log].bytes.Append(bytes); }
   void SealSelected(uint32_t log, storage::Lsn end);
-  // Frees the records that have been read. Without it, Rewind can return to them.
+  // Frees the records that have been read. Until they are freed, Rewind can return to them.
   absl::Status Trim();
   void Rewind(uint32_t log, storage::Lsn lsn);
 
@@ -67,7 +67,8 @@ class ShardLogs {
     storage::Lsn lsn, sealed;
     std::string reign;
     std::optional<LogRecord> head;
-    uint64_t offset = lsn, sealed_offset = sealed;  // in `bytes`. They differ from the LSNs only if it is `selected`.
+    // These are offsets in `bytes`. They differ from the LSNs only if `selected` is set.
+    uint64_t offset = lsn, sealed_offset = sealed;
     bool selected = false;
   };
 

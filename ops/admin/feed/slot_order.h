@@ -22,15 +22,15 @@ enum class SlotLoss : uint8_t {
 // Each slot is followed in one shard, is between the two records of one handover, or is unfollowed.
 class SlotOrder {
  public:
-  // Applies a kSlotChange message. Returns false, and changes nothing, if it takes a slot that has not been given yet.
-  // With `force`, such a slot is lost instead.
+  // Applies a kSlotChange message. Returns false, and changes nothing, if the shard takes over a slot that the previous
+  // owner has not released yet. With `force`, such a slot is reported as lost instead.
   bool Apply(const std::string& shard_id, uint32_t storage_shards, const FeedMessage& message, bool force);
   void Remove(const std::string& shard_id);
   // Returns the slots that have become unfollowed since the last call.
   std::map<SlotLoss, Slots> TakeLosses() { return std::exchange(losses_, {}); }
 
   Slots Followable(const std::string& shard_id) const;
-  // Follows the followable slots `among` these, and returns them.
+  // Starts following the followable slots that are in `among`, and returns them.
   Slots Follow(const std::string& shard_id, const Slots& among);
   const Slots& FollowedIn(const std::string& shard_id) { return shards_[shard_id].followed; }
   const Slots& unfollowed() const { return unfollowed_; }
@@ -42,7 +42,7 @@ class SlotOrder {
 
  private:
   struct Shard {
-    Slots owned;     // without those that it moves key by key
+    Slots owned;     // excludes the slots that the shard is migrating key by key
     Slots followed;  // a subset of `owned`
   };
 
@@ -53,7 +53,8 @@ class SlotOrder {
   void Lose(const Slots& slots, SlotLoss why);
 
   std::map<std::string, Shard> shards_;
-  std::map<std::string, Slots, std::less<>> handovers_;  // by ID: given, and not taken yet
+  // For each handover ID, the slots that the old owner has released and the new owner has not taken yet.
+  std::map<std::string, Slots, std::less<>> handovers_;
   Slots unfollowed_ = Slots().set();
   std::map<SlotLoss, Slots> losses_;
 };

@@ -25,8 +25,8 @@ struct RoleChange {
   // For kOwner and kNone, the ID of the handover. For kMigrating, the ID of the target's shard. Empty if unknown.
   std::string label = "";
 
-  // The ID of the handover in which the slots leave or arrive with all their keys, or "". The log that takes them
-  // continues the log that gives them under the same ID.
+  // These return the ID of the handover in which the slots leave or arrive with all their keys, or "". The old and the
+  // new owner log the same ID, which shows where the history of the slots continues.
   std::string_view gives() const { return role == SlotRole::kNone ? std::string_view(label) : ""; }
   std::string_view takes() const { return role == SlotRole::kOwner ? std::string_view(label) : ""; }
 };
@@ -47,7 +47,7 @@ Slots SlotsOfLog(uint32_t log, uint32_t storage_shards, const std::vector<SlotRa
 // malformed.
 absl::StatusOr<std::optional<FeedMessage>> SlotChangeIn(uint32_t log, const storage::RecordHeader& header,
                                                         std::string_view body);
-// How a kSlotChange message differs from the roles `before`, which has one for each slot.
+// Returns the differences between a kSlotChange message and `before`, which holds the previous role for each slot.
 std::vector<RoleChange> RoleChangesOf(const FeedMessage& message, uint32_t storage_shards,
                                       const std::vector<SlotRole>& before);
 

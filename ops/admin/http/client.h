@@ -18,7 +18,7 @@ namespace skein::admin {
 struct HttpOptions {
   std::string ca_file = {};          // the only trusted authorities; empty: those of the system
   bool use_proxy = false;            // obey https_proxy, http_proxy and no_proxy
-  std::chrono::seconds timeout{30};  // of connecting, and of a transfer that makes no progress
+  std::chrono::seconds timeout{30};  // limits connecting, and a transfer that makes no progress
   size_t max_response_bytes = size_t{64} << 20;
 };
 
@@ -48,8 +48,8 @@ class HttpClient {
  public:
   explicit HttpClient(HttpOptions options);
 
-  // One attempt. Any HTTP status is a value. Errors are Unavailable if another attempt may succeed, and Cancelled once
-  // Aborted() is set.
+  // Sends the request once, and returns the response whatever its HTTP status is. Errors are Unavailable if another
+  // attempt may succeed, and Cancelled once Aborted() is set.
   absl::StatusOr<HttpResponse> Send(const HttpRequest& request);
 
  private:

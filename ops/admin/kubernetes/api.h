@@ -19,7 +19,7 @@ namespace skein::admin {
 struct ServiceState {
   std::string name;
   std::string version;
-  std::string pod;  // that it selects; empty if none
+  std::string pod;  // the pod that the Service selects; empty if none
 };
 
 // Whether an error of the API means that the object, the account or its Role does not exist.
@@ -55,7 +55,7 @@ class KubernetesApi {
   // Adds an event that `kubectl describe` shows.
   absl::Status Warn(const StatefulSetState& set, std::string_view reason, const std::string& message);
 
-  // Adds these keys to a Secret, unless it already has a value for the first.
+  // Adds these keys to a Secret, unless the Secret already has a value for the first key.
   absl::Status CompleteSecret(const std::string& name, const std::vector<std::pair<std::string, std::string>>& keys);
 
   absl::StatusOr<ServiceState> ReadService(const std::string& name);
@@ -73,7 +73,8 @@ class KubernetesApi {
   std::string account_;  // the folder of the token
   std::chrono::steady_clock::time_point next_request_;
   std::string namespace_;
-  int64_t stop_seconds_ = 0;  // the grace period of DeletePod; 0: that of the pod, which includes the time for a drain
+  // The grace period of DeletePod. 0 selects the pod's own grace period, which includes the time for a drain.
+  int64_t stop_seconds_ = 0;
 };
 
 }  // namespace skein::admin

@@ -26,7 +26,7 @@ struct Passwords {
   std::string current;
   std::string previous;  // empty except during a rotation
 
-  // The one that every node accepts, whether or not the changed Secret has reached it.
+  // Returns the password that every node accepts, whether or not the changed Secret has reached that node.
   const std::string& common() const { return previous.empty() ? current : previous; }
   bool operator==(const Passwords&) const = default;
 };
@@ -39,7 +39,7 @@ void WarnOfStrayCharacters(const Passwords& passwords, Output& output);
 
 // Files are read on every call, because the kubelet replaces them.
 struct Release {
-  std::string files;   // has the folders secret and, optionally, tls and users
+  std::string files;   // the folder that contains secret/ and, optionally, tls/ and users/
   std::string domain;  // of the headless Service
   std::vector<StatefulSetSize> sets;
   int replicas = 0;  // of each primary
@@ -59,7 +59,8 @@ struct Release {
   absl::StatusOr<std::vector<std::string>> AccessWords(bool verify = true) const;
   absl::StatusOr<Access> MakeAccess(bool verify = true) const;
 
-  // One command on a new connection, if the node announces the pod's name. Errors are those of Connection::Call.
+  // Sends one command on a new connection, after checking that the node announces the pod's host name. The command's
+  // errors are those of Connection::Call.
   absl::StatusOr<Reply> Ask(const std::string& pod, const Words& words) const;
   // Waits until FindUnhealthy finds nothing among all pods.
   absl::Status AwaitHealthy(const Access& access, std::chrono::seconds timeout, Output& output) const;

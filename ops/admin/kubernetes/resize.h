@@ -19,9 +19,10 @@ class Resize {
   Resize(const Release* release, int primaries, std::chrono::seconds grace, Output* output)
       : release_(release), primaries_(primaries), grace_(grace), output_(output) {}
 
-  // Whether a node is configured for another size, or a member lies beyond it. Fails if that is not known.
+  // Whether a node is configured for another size, or a member's pod is beyond the new size. Fails if this cannot be
+  // determined.
   absl::StatusOr<bool> IsNeeded() const;
-  // Takes the steps that are possible now. Returns what has yet to happen, which is empty at the end.
+  // Takes the steps that are possible now. Returns a description of the remaining work, or "" when the resize is done.
   absl::StatusOr<std::string> Advance();
 
  private:

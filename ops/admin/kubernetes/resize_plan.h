@@ -21,8 +21,8 @@ struct ResizePlan {
 
   std::vector<Drain> drains;
   std::vector<std::string> staying;   // running pods within the new size
-  std::vector<std::string> leaving;   // pods beyond it
-  std::vector<std::string> gone;      // pods beyond it that are down and hold nothing; not in `leaving`
+  std::vector<std::string> leaving;   // pods beyond the new size
+  std::vector<std::string> gone;      // pods beyond the new size that are down and empty; not in `leaving`
   std::vector<std::string> emptying;  // staying pods that give up their slots
   std::vector<std::string> forget;    // IDs of the nodes beyond the size, and of the former nodes of any pod
   std::vector<std::string> waits;     // what has yet to happen

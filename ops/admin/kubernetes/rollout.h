@@ -17,7 +17,7 @@ class Rollout {
   Rollout(const Release* release, KubernetesApi* api, int64_t batch_size, JobLog* log)
       : release_(release), api_(api), batch_size_(batch_size), log_(log) {}
 
-  // Takes the step if it is safe. Returns what has yet to happen, which is empty at the end.
+  // Takes the step if it is safe. Returns a description of the remaining work, or "" when the rollout is done.
   absl::StatusOr<std::string> Take(const RolloutStep& step, const std::vector<StatefulSetState>& sets);
 
  private:

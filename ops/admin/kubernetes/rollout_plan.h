@@ -27,14 +27,14 @@ struct StatefulSetState {
   int partition = 0;           // Kubernetes updates the pods from this ordinal on
   bool observed = false;       // the status reflects this generation
   bool complete = false;       // a pod that is recreated gets the template's revision, whatever the partition is
-  bool selected = true;        // this rollout updates it
+  bool selected = true;        // this rollout updates the StatefulSet
   std::vector<PodState> pods;  // by ordinal
   bool on_delete = false;      // there is no partition: Kubernetes updates exactly the pods that are deleted
 
   std::string uid;
   std::string version;              // changes with the specification or the status
   std::string revision;             // of the template
-  std::string checksum;             // of the chart's values that it was rendered from
+  std::string checksum;             // the checksum of the chart values that produced the StatefulSet
   bool has_stray_owner = false;     // see KubernetesApi::Disown
   std::map<int, PodState> surplus;  // the pods beyond its size, by ordinal
 };

@@ -30,11 +30,12 @@ class SizeKeeper {
   SizeKeeper(const SizeKeeper&) = delete;
   SizeKeeper& operator=(const SizeKeeper&) = delete;
 
-  // `sets` are in the order of the release. Returns what has yet to happen, which is empty if the cluster fits them.
+  // `sets` are in the same order as in the release. Returns a description of the remaining work, or "" if the cluster
+  // matches the sizes of the StatefulSets.
   absl::StatusOr<std::string> Advance(const std::vector<StatefulSetState>& sets);
 
  private:
-  // Remembers since when a value has been the same.
+  // Tracks how long a value has been unchanged.
   class Observation {
    public:
     // Returns whether the value has changed.

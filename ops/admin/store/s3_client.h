@@ -51,7 +51,8 @@ class S3Client {
   S3Client Clone() const { return Clone(on_signal_); }
 
   absl::StatusOr<HttpResponse> Call(const S3Request& request);
-  // A PUT that is AlreadyExists if the object has other contents. A store without conditional writes replaces it.
+  // Sends a conditional PUT. Returns AlreadyExists if the object exists with other contents. A store without
+  // conditional writes replaces the object instead.
   absl::StatusOr<HttpResponse> PutIfAbsent(const S3Request& put);
   // Advances a listing that is not complete.
   absl::StatusOr<std::vector<S3Object>> NextPage(S3Listing* listing);
@@ -66,9 +67,10 @@ class S3Client {
 
   S3Client(S3Settings settings, std::shared_ptr<Shared> shared, std::chrono::seconds retry_limit, OnSignal on_signal,
            Output* output);
-  // Signs and sends the request, and again if the store has refused it because the clocks differ.
+  // Signs and sends the request. Repeats it if the store has refused it because of clock skew.
   absl::StatusOr<HttpResponse> Send(const S3Settings& settings, const Credentials& keys, const S3Request& request);
-  // One attempt, which follows temporary redirections. An error response is a value, and sets *verdict.
+  // Makes one attempt, following temporary redirections. An error response is returned like any other response, and
+  // *verdict receives the corresponding status.
   absl::StatusOr<HttpResponse> Attempt(const S3Request& request, absl::Status* verdict);
 
   S3Settings settings_;
@@ -84,7 +86,8 @@ class S3Client {
 HttpRequest SignS3Request(const S3Settings& settings, const Credentials& keys, const S3Request& request,
                           const std::string& time);
 
-// The settings with which to repeat a request for `key` at `location`. Refuses to give up TLS.
+// Returns the settings with which to repeat a request for `key` at `location`. Refuses a redirection from HTTPS to
+// HTTP.
 absl::StatusOr<S3Settings> Redirected(S3Settings settings, const std::string& key, std::string_view location);
 
 }  // namespace skein::admin

@@ -22,7 +22,7 @@ namespace skein::admin {
 inline constexpr std::string_view kManifestName = "MANIFEST";
 inline constexpr uint64_t kMaxManifestBytes = uint64_t{16} << 20;
 
-// Apart from manifests, only such objects are ever deleted from a bucket.
+// Apart from manifests, only objects with these names are ever deleted from a bucket.
 inline bool IsDataFileName(std::string_view name) {
   return name.starts_with("part-") && (name.ends_with(".rdb") || name.ends_with(".log"));
 }
@@ -37,11 +37,12 @@ class FileWriter {
   virtual absl::Status Finish() = 0;
 };
 
-// Errors are never Unavailable: temporary failures have already been retried. ResourceExhausted means that it is full.
+// Errors are never Unavailable, because temporary failures have already been retried. ResourceExhausted means that the
+// destination is full.
 class BackupWriter {
  public:
   virtual ~BackupWriter() = default;
-  // For messages.
+  // Describes the location, for use in messages.
   virtual std::string Text() const = 0;
   // Checks that a new backup can go here, and changes nothing.
   virtual absl::Status CheckNew() = 0;
@@ -52,7 +53,7 @@ class BackupWriter {
   // The only method that several threads may call at once. The result must not outlive this object.
   virtual absl::StatusOr<std::unique_ptr<FileWriter>> Create(const std::string& name) = 0;
 
-  // Makes these finished files a complete backup. It may have done so even if it fails.
+  // Makes these finished files a complete backup. The backup may be complete even if this returns an error.
   virtual absl::Status Commit(const std::vector<std::string>& names, std::string_view manifest) = 0;
   // Deletes the files instead of committing them. Any that remain are harmless without a manifest.
   virtual void Discard(const std::vector<std::string>& names) = 0;
@@ -62,7 +63,7 @@ class BackupWriter {
 class BackupReader {
  public:
   virtual ~BackupReader() = default;
-  // For messages.
+  // Describes the location, for use in messages.
   virtual std::string Text() const = 0;
   // NotFound if there is no such file. The result may outlive this object.
   virtual absl::StatusOr<std::unique_ptr<storage::File>> Open(const std::string& name) = 0;
@@ -82,15 +83,16 @@ struct NamePage {
 class Store : public BackupWriter, public BackupReader {
  public:
   std::string Text() const override = 0;
-  // The names of its files and subfolders, sorted. None if it does not exist.
+  // Returns the sorted names of the store's files and subfolders, or an empty list if the folder does not exist.
   virtual absl::StatusOr<std::vector<std::string>> List() = 0;
-  // As much of List as one request gives, from the subfolder `first` on, which need not exist.
+  // Like List, but returns only the page that one request yields. The page starts at the subfolder `first`, which need
+  // not exist.
   virtual absl::StatusOr<NamePage> ListFrom(const std::string& first) = 0;
-  // Visits the files in its subfolders, in any order. `visit` may remove them. Object storage takes one request for a
-  // thousand.
+  // Visits the files in the store's subfolders, in any order. `visit` may remove them. Object storage needs one request
+  // per thousand files.
   using VisitFile = absl::FunctionRef<absl::Status(const std::string& subfolder, const std::string& file)>;
   virtual absl::Status ListNested(VisitFile visit) = 0;
-  // It is used by the same thread as this object.
+  // Returns the store of a subfolder, which must be used by the same thread as this object.
   virtual std::unique_ptr<Store> Child(const std::string& name) const = 0;
   // The same store for another thread, with shared credentials. Any thread may call this.
   virtual std::unique_ptr<Store> Clone(OnSignal on_signal) const = 0;
@@ -101,7 +103,8 @@ class Store : public BackupWriter, public BackupReader {
   virtual absl::StatusOr<std::string> Read(const std::string& name) = 0;
   // Creates or replaces a small file atomically.
   virtual absl::Status Write(const std::string& name, std::string_view bytes) = 0;
-  // Succeeds if the file does not exist. A folder goes with its last file, as a prefix does.
+  // Succeeds if the file does not exist. Removing a folder's last file also removes the folder, as with a prefix in
+  // object storage.
   virtual absl::Status Remove(const std::string& name) = 0;
   // Like Commit, for files that nobody else deletes. AlreadyExists if there is a different manifest, unless the store
   // lacks conditional writes.
@@ -113,7 +116,7 @@ class Store : public BackupWriter, public BackupReader {
   virtual absl::StatusOr<std::unique_ptr<storage::File>> OpenAsFile() { return absl::NotFoundError(Text()); }
   // Deletes this backup, starting with its manifest.
   virtual absl::Status Delete() = 0;
-  // Excludes other processes that call this. Null in object storage and read-only folders.
+  // Takes a lock that excludes other processes that call Lock. Returns null for object storage and read-only folders.
   virtual absl::StatusOr<std::unique_ptr<storage::FileLock>> Lock() { return std::unique_ptr<storage::FileLock>(); }
 };
 

@@ -1,5 +1,5 @@
-// Classifies the error responses of object stores and token services. Every decision to retry after one is based on
-// this.
+// Classifies the error responses of object stores and token services. Every decision to retry after an error response
+// is based on this classification.
 #ifndef SKEIN_OPS_ADMIN_STORE_STORE_ERRORS_H_
 #define SKEIN_OPS_ADMIN_STORE_STORE_ERRORS_H_
 

@@ -1,4 +1,5 @@
-// The end of a stage, which must see all rows before it can give any. Errors fail the budget.
+// A collector is the last step of a stage, and must see all rows before it can produce any. It reports errors through
+// the budget.
 #ifndef SKEIN_STORAGE_SEARCH_AGGREGATE_COLLECTOR_H_
 #define SKEIN_STORAGE_SEARCH_AGGREGATE_COLLECTOR_H_
 
@@ -24,14 +25,15 @@ class Collector {
   static std::unique_ptr<Collector> Create(const Stage& stage, const RunOptions& options, QueryBudget& budget);
   virtual ~Collector() = default;
 
-  // It may exchange the row for another one, whose buffers the caller can reuse.
+  // The collector may swap `row` with another row, whose buffers the caller can reuse.
   virtual void Add(Row& row) = 0;
   virtual void Encode(PartEncoder& out) const = 0;
-  // The documents of the rows that it keeps. Groups have none.
+  // Returns the documents of the rows that the collector keeps. Grouped rows have no documents.
   virtual std::vector<DocumentRef> Documents() const { return {}; }
   // Has the same effect as adding the rows of the collector that was encoded.
   virtual void Merge(PartDecoder& in) = 0;
-  // Gives away the resulting rows. Those of a range come in descending order of rank, and groups in any order.
+  // Passes the resulting rows to `take`, which may move from them. The rows of a range come in descending order of
+  // rank, and groups in any order.
   virtual void Drain(absl::FunctionRef<void(Row&)> take) = 0;
 };
 

@@ -18,7 +18,7 @@ struct CursorLimits {
   size_t memory = size_t{512} << 20;
 };
 
-// A cursor exists only for its index and its user.
+// A cursor can be accessed only through the index, and by the user, for which it was opened.
 struct CursorOwner {
   bool operator==(const CursorOwner&) const = default;
 
@@ -55,7 +55,7 @@ class CursorTable {
 
   const CursorLimits& limits() const { return limits_; }
   size_t size() const { return cursors_.size(); }
-  // The cost of both is proportional to the number of cursors.
+  // Both methods take time proportional to the number of cursors.
   size_t CountOf(uint64_t index) const;
   size_t memory() const;
 

@@ -39,7 +39,7 @@ class Pipeline {
 
   // Returns the state of the first stage, for the node that combines the shards.
   absl::StatusOr<std::string> EncodePart() const;
-  // The documents in that part, whose content the reply may need.
+  // Returns the documents in the part that EncodePart produces. The reply may need their content.
   std::vector<DocumentRef> DocumentsOfPart() const { return collector_->Documents(); }
   // Has the same effect as adding the rows of the part. Parts must cover disjoint sets of keys (see QueryContext).
   absl::Status MergePart(std::string_view part);

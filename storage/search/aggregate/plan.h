@@ -20,7 +20,7 @@ struct ColumnSource {
   enum class Kind : uint8_t { kKey, kScore, kDistance, kIndexed, kIndexedLowerCase, kLoaded };
 
   Kind kind;
-  size_t position = 0;  // of the distance, the field in the schema, or the field in Plan::load
+  size_t position = 0;  // the index of the distance, of the schema field, or of the field in Plan::load
   size_t column = 0;
 };
 
@@ -34,7 +34,7 @@ struct RowStep {
   std::vector<SortKey> keys = {};  // kSort
 };
 
-// Its rows have the keys, followed by the results of the reducers.
+// Each output row of a grouping has the group's keys, followed by the results of the reducers.
 struct Grouping {
   std::vector<size_t> keys;
   std::vector<ReducerSpec> reducers;
@@ -66,13 +66,13 @@ struct Output {
   }
 
   std::vector<Column> columns;
-  // What no step reads is loaded only for the rows of a reply.
+  // The content that no step reads. It is loaded only for the rows of a reply.
   ContentRequest content;
 };
 
 struct Plan {
   std::vector<ColumnSource> sources;
-  // What steps read and the index does not have. It is loaded for every match.
+  // The content that the steps read but the index does not store. It is loaded for every match.
   ContentRequest load;
   // There is at least one stage, and the last one keeps a range.
   std::vector<Stage> stages;

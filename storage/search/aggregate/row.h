@@ -1,4 +1,4 @@
-// What flows through a pipeline.
+// The rows that flow through an aggregation pipeline.
 #ifndef SKEIN_STORAGE_SEARCH_AGGREGATE_ROW_H_
 #define SKEIN_STORAGE_SEARCH_AGGREGATE_ROW_H_
 

@@ -18,10 +18,11 @@ class Scan {
   // pipeline. The pipeline must outlive the scan, and must get no other rows or parts while any match is unloaded.
   Scan(Pipeline& pipeline, const QueryContext& context);
 
-  // The matches from whose keys the caller has yet to read Plan::load.
+  // The number of matches for which the caller has yet to read Plan::load from the key.
   size_t unloaded() const { return waiting_.size(); }
   const DocumentRef& document(size_t position) const { return waiting_[position].document; }
-  // Takes the content of the first of these, as it was when the query was evaluated, and moves from it.
+  // Supplies the content of the first contents.size() unloaded matches, as it was when the query was evaluated. The
+  // values are moved out of `contents`.
   void Supply(std::span<Content> contents);
 
  private:

@@ -32,7 +32,7 @@ class TestStore {
   void Erase(const std::string& key);
 
   const Index& index() const { return index_; }
-  // Sees the documents of one of several shards.
+  // Returns a reader that sees only the documents of one of `shards` shards.
   IndexReader Reader(size_t shard, size_t shards) const;
   TextStatistics Statistics(const Query& query, size_t shards) const;
   // Returns nothing if the key is gone. The content passes through its encoding.

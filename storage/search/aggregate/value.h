@@ -65,7 +65,7 @@ class Value {
 // Writes a 64-bit integer in full, and any other number with 12 significant digits, as Redis does.
 std::string FormatNumber(double number);
 
-// The units of a QueryBudget for copying or comparing so many bytes.
+// Returns the QueryBudget work units for copying or comparing this many bytes.
 inline uint64_t WorkFor(size_t bytes) { return 1 + bytes / 256; }
 
 }  // namespace skein::storage::search::aggregate

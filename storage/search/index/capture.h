@@ -57,7 +57,7 @@ class Capture {
   // Whether the fields of a hash were not copied because of kMaxIndexedBytes.
   bool too_large() const { return content_ == Content::kTooLarge; }
   void ForEachHashField(absl::FunctionRef<void(const HashField&)> visit) const;
-  // Is empty for a hash.
+  // Returns an empty string for a hash.
   std::string_view stored_json() const;
 
  private:

@@ -23,7 +23,7 @@ struct DictionaryTerm {
 
   PostingList postings;
   uint32_t documents = 0;
-  TermId stem = kNoTerm;       // for a word: its stem, if that differs from it
+  TermId stem = kNoTerm;       // for a word: its stem, if the stem differs from the word
   uint32_t stemmed_words = 0;  // for a stem: the number of words that refer to it
   uint32_t text_size : 30 = 0;
   bool is_stem : 1 = false;
@@ -66,7 +66,7 @@ class Dictionary {
     ptrdiff_t run, offset;
   };
 
-  // Returns where the text is or belongs. There must be a run.
+  // Returns the position of the text, or where it would be inserted. `runs_` must not be empty.
   Place LowerBound(std::string_view text, bool is_stem) const;
   void InsertInOrder(TermId id);
   void EraseFromOrder(TermId id);

@@ -43,7 +43,7 @@ class Index {
   // add and remove vectors.
   VectorIndex& mutable_vectors(FieldId field);
 
-  // The cost of both is proportional to the number of fields.
+  // Both methods take time proportional to the number of fields.
   size_t memory() const;
   IndexStatistics Statistics() const;
 

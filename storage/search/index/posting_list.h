@@ -29,7 +29,7 @@ class PostingList {
 
   // Adds the documents that have a posting in one of the fields. Null stands for all fields.
   void AddDocuments(const FieldMask* fields, DocSetBuilder* docs) const;
-  // Calling the first for many lists, and then the second, overlaps the cache misses of changing them.
+  // To overlap the cache misses of changing many lists, call PrefetchDirectory on all of them, and then PrefetchBlock.
   void PrefetchDirectory() const;
   void PrefetchBlock(DocId doc) const;
 

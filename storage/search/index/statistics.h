@@ -28,7 +28,7 @@ struct IndexStatistics {
   uint64_t records = 0;     // entries in the text, tag, numeric and geo indexes
   uint64_t words = 0;       // occurrences of words
 
-  // The first seven add up to `total_bytes`.
+  // The next seven sizes add up to `total_bytes`.
   size_t document_bytes = 0;  // the definition, keys, stored values, word positions, slots and expiration times
   size_t key_table_bytes = 0;
   size_t text_bytes = 0, tag_bytes = 0, numeric_bytes = 0, geo_bytes = 0, vector_bytes = 0;

@@ -28,7 +28,7 @@ class TagIndex {
   void Update(DocId doc, std::string_view before, std::string_view after);
 
  private:
-  // The gap keeps a tag from being converted back and forth.
+  // The gap between the two thresholds keeps a tag from being converted back and forth.
   static constexpr uint32_t kBitmapFrom = 1024, kListBelow = 256;
 
   void Add(TermId id, DocId doc);

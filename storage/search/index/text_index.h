@@ -34,7 +34,8 @@ class TextIndex {
   void Update(const Definition& definition, DocId doc, std::string_view before, std::string_view after);
 
  private:
-  // Returns a sorted value for each occurrence of a word or stem, with the term above the 16 bits of the field.
+  // Returns one value for each occurrence of a word or stem, in sorted order. The low 16 bits of a value hold the
+  // field, and the higher bits hold the term ID.
   std::vector<uint64_t> Occurrences(const Definition& definition, std::string_view fields, uint64_t* words) const;
   void UpdateTerm(TermId id, DocId doc, std::span<const uint64_t> before, std::span<const uint64_t> after);
   void EraseWord(TermId id);

@@ -31,13 +31,13 @@ class ConditionParser {
   // A missing field, or one of another type, is an error in dialect 2, and matches nothing in dialect 1.
   bool HasType(const FieldMention& field, FieldType type);
 
-  // These begin after the opening bracket.
+  // These methods start parsing after the opening bracket.
   std::unique_ptr<QueryNode> Tags(const FieldMention& field);
   std::unique_ptr<QueryNode> Bracketed(const FieldMention& field);
   std::unique_ptr<QueryNode> Missing();
   // Begins at the operator of a comparison such as `@price>=10`.
   std::unique_ptr<QueryNode> Comparison(const FieldMention& field);
-  // These begin at the arrow.
+  // These methods start parsing at the `=>` arrow.
   VectorClause Knn();
   void Attributes(QueryNode& node);
 

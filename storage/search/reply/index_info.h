@@ -11,7 +11,7 @@ namespace skein::storage::search::reply {
 
 struct IndexInfo {
   void Encode(PartEncoder& out) const;
-  // Adds the figures of another shard. Of two last errors, it keeps its own.
+  // Adds the figures of another shard. If both shards have a last error, this object keeps its own.
   void Merge(PartDecoder& in);
 
   IndexStatistics statistics;

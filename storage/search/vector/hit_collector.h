@@ -16,7 +16,7 @@ class HitCollector {
 
   // No hit at a greater distance can be part of the result.
   double limit() const { return limit_; }
-  // Whether `k` documents are known. It may become true late, at the latest in Sorted.
+  // Whether `k` documents have been collected. The flag may lag behind Add, but is up to date after Sorted.
   bool full() const { return full_; }
 
   // If a document is added several times, its lowest distance counts.

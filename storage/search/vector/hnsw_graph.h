@@ -35,16 +35,17 @@ class HnswGraph {
   std::optional<VectorLinkPlan> PlanLinks(size_t lane) const;
   bool ApplyLinks(const VectorLinkPlan& plan);
 
-  // Replaces a bounded number of the links to `node`. Returns true if none is left: then the last node has taken its
-  // number, and the store must follow at once.
+  // Replaces a bounded number of the links to `node`. Returns true if no link is left. The last node has then taken the
+  // number of `node`, and the caller must immediately free `node` in the store too.
   bool TryRemove(Node node);
 
-  // Gives an unlinked node those of its saved targets, by level, that are valid. It stays unlinked if too few of the
-  // `saved` targets of level 0 are left.
+  // Restores the valid links of an unlinked node from `levels`, which lists its saved targets by level. `saved` is the
+  // original number of targets on level 0. The node stays unlinked if too few of those remain.
   void Restore(Node node, const std::vector<std::vector<Node>>& levels, size_t saved);
   // Working memory of LoadGraphBlock, which is freed when maintenance begins.
   std::vector<Node>* restore_hints() { return &restore_hints_; }
-  // A restored node may have lost all its sources. Each call examines a bounded number of nodes for that.
+  // A restored node may have lost all its incoming links. Each call examines a bounded number of nodes, and marks such
+  // nodes as unlinked.
   void CheckRestored();
   bool has_unchecked() const { return unchecked_ > 0; }
 

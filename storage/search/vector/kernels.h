@@ -16,7 +16,7 @@ struct Kernels {
   Kernel squared_distance;
 };
 
-// It is indexed by VectorType.
+// The table is indexed by VectorType.
 using KernelTable = std::array<Kernels, 6>;
 
 const KernelTable& ChooseKernels();

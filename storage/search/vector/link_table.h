@@ -64,7 +64,8 @@ class LinkTable {
   RowArray bottom_;
   std::map<Node, std::unique_ptr<uint32_t[]>> upper_;  // the lists of the other levels
   size_t upper_bytes_ = 0;
-  // Most links are mutual, so that the source is among the targets. These are the other sources of each node.
+  // Most links are mutual, so most sources of a node are also among its targets. These sets hold the remaining sources
+  // of each node.
   std::array<PairSet, kMaxLevels> one_way_;
 };
 

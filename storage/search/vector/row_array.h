@@ -45,7 +45,7 @@ class RowArray {
 
   size_t ChunkBytes(size_t rows) const { return (rows * row_bytes_ + 63) / 64 * 64; }
   size_t RowsInLastChunk() const { return size_ - (chunks_.size() - 1) * chunk_rows_; }
-  // Resizing the last chunk copies its rows several times, which is not worth the little that it saves here.
+  // Resizing the last chunk copies its rows several times. In a large array, the memory saved is not worth that cost.
   bool IsLarge() const { return chunks_.size() > 16; }
   void ResizeLastChunk(size_t rows);
 

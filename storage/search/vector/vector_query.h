@@ -41,7 +41,7 @@ struct VectorQuery {
   size_t max_hits = SIZE_MAX;
   // Orders documents at equal distances, and so decides which are among the nearest. The default is by number.
   std::function<bool(uint32_t, uint32_t)> before = {};
-  // Is told the number of vectors and documents examined, a few hundred at a time. An error ends the query.
+  // Called with the number of vectors and documents examined, a few hundred at a time. An error ends the query.
   std::function<absl::Status(size_t)> charge = {};
 };
 
@@ -55,7 +55,7 @@ struct VectorHit {
 
 struct VectorResult {
   std::vector<VectorHit> hits;
-  VectorStrategy strategy = VectorStrategy::kScan;  // the one that produced the hits
+  VectorStrategy strategy = VectorStrategy::kScan;  // the strategy that produced the hits
 };
 
 }  // namespace skein::storage::search

@@ -12,7 +12,7 @@
 
 namespace skein::storage::search::ann {
 
-// Returns the `k` nearest documents within the radius, if there is one. `graph` may be null.
+// Returns the `k` nearest documents, limited to `radius` if it is set. `graph` may be null.
 absl::StatusOr<VectorResult> SearchVectors(const VectorStore& store, const HnswGraph* graph, const VectorQuery& query,
                                            size_t k, std::optional<double> radius);
 

@@ -40,7 +40,7 @@ class VectorStore {
   void Set(uint32_t document, std::string_view vectors);
   const NumberSet& deleted() const { return deleted_; }
   Node LastDeleted() const { return *deleted_.rbegin(); }
-  // Frees that node, and gives its number to the last node.
+  // Frees the node LastDeleted(), and gives its number to the last node.
   void FreeLastDeleted();
 
   // Stops and returns false as soon as `visit` returns false.
@@ -55,7 +55,7 @@ class VectorStore {
 
   // The checksum of a vector is the same in every process.
   uint64_t Checksum(Node node) const { return RecordOf(node).checksum; }
-  // Also compares the vector itself, unless `prepared` is empty.
+  // Finds a node by its checksum. Also compares the vector itself, unless `prepared` is empty.
   std::optional<Node> Find(uint64_t checksum, std::string_view prepared = {}) const;
 
   Point PointOf(Node node) const { return {vectors_[node], quantizer_ ? codes_[node] : nullptr}; }

@@ -13,7 +13,7 @@
 
 namespace skein::storage::search::ann {
 
-// Its graph is small enough to be built quickly under sanitizers.
+// Returns a spec whose graph is small enough to be built quickly under sanitizers.
 VectorSpec SmallSpec(uint32_t dimension, VectorMetric metric = VectorMetric::kL2,
                      VectorType type = VectorType::kFloat32);
 
@@ -23,7 +23,7 @@ std::string VectorOf(const VectorSpec& spec, const std::vector<double>& numbers)
 // whole range.
 std::string SeededVector(const VectorSpec& spec, uint64_t seed, double centre = 0, double spread = 1);
 
-// Gives each document in [from, to) the vector that has its number as the seed.
+// Gives each document in [from, to) a SeededVector, using the document's number as the seed.
 void Fill(VectorIndex* index, uint32_t from, uint32_t to);
 
 // Computes a distance with a plain loop.
