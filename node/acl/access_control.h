@@ -53,8 +53,8 @@ class AccessControl {
   size_t DeleteUsers(Args names);
   // Defines and deletes users. The default user is never deleted.
   void Update(UserDefinitions defined, const std::vector<std::string>& deleted);
-  // Revokes the existing logins of these users that their present rules would refuse. An ordinary change keeps them,
-  // as in Redis; this is for one that has reached the node late.
+  // Revokes the existing logins of these users that their present rules would refuse. An ordinary ACL change keeps
+  // existing logins, as in Redis; this method is for a change that has reached the node late.
   void RecheckLogins(const std::vector<std::string>& names);
   void SetRequirepass(const std::string& password);
   // Replaces all users with those that the configuration or its aclfile defines.
@@ -70,7 +70,7 @@ class AccessControl {
   bool open() const { return open_.load(std::memory_order_relaxed); }
   // Makes the client the default user, as a new connection is.
   void Reset(ClientState* client) const;
-  // For the node's own connections.
+  // Gives the client all permissions. The node uses this for its own connections.
   void GrantAll(ClientState* client) const;
   const UserPtr& member() const { return member_; }
   // Failures are logged. `session` may be null, as for the console.
@@ -85,7 +85,8 @@ class AccessControl {
     return Replace(&client->account, client->login);
   }
   // Whether a connection has to be closed, because `user` has been deleted or RecheckLogins has revoked the login.
-  // `stream`, unless null, is a command without keys that keeps sending data to it, and has to be allowed too.
+  // `stream`, unless null, is a keyless command that keeps sending data to the connection. The user must still be
+  // allowed to run that command too.
   bool Revokes(UserPtr user, const Login& login, const CommandSpec* stream = nullptr) const;
 
   // ---- The check

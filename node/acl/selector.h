@@ -36,7 +36,7 @@ class Selector {
   // Whether one pattern allows reading, and perhaps writing, every possible key that starts with the prefix.
   bool AllowsPrefix(std::string_view prefix, bool writes) const;
   bool AllowsDatabase(uint32_t db) const;
-  // Whether it may read every key of every database.
+  // Whether the selector allows reading every key of every database.
   bool ReadsEverything() const { return !databases_ && ReadsAllNames(); }
   bool ReadsSomeKeys() const;
   bool ReachesData() const { return all_keys_ || !keys_.empty() || commands_.BypassesKeyPatterns(); }

@@ -44,12 +44,12 @@ struct UserRules {
   std::vector<Selector> selectors;     // the first holds the rules outside parentheses
 };
 
-// For comparing a user with that of another node.
+// Digests for comparing a user with the same user on another node.
 struct UserDigests {
   uint64_t permissions = 0;
   uint64_t without_passwords = 0;  // the name, the flags and the permissions
   uint64_t whole = 0;              // also the passwords, in any order
-  bool reaches_data = false;       // it is enabled, and may use keys, replicate, or change users
+  bool reaches_data = false;       // The user is enabled, and may use keys, replicate, or change users.
 };
 
 class User {

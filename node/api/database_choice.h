@@ -33,7 +33,7 @@ std::string ClosedDatabaseError(const bus::Topology* topology, uint32_t id);
 std::string UnavailableDatabaseError(uint32_t number);
 // The error if a command, script or transaction in the database `id` may not also use `number`, or else null.
 const char* CheckDatabaseChange(const bus::Topology* topology, uint32_t id, uint32_t number);
-// The same for a command of a transaction, if it is SELECT.
+// Applies CheckDatabaseChange to a command of a transaction, if that command is SELECT.
 const char* CheckQueuedSelect(const bus::Topology* topology, uint32_t id, const CommandSpec& spec, Args argv);
 
 }  // namespace skein::node

@@ -16,8 +16,8 @@ struct Login {
   };
 
   Kind kind = Kind::kNone;
-  uint64_t user_version = 0;                    // User::version at that time
-  std::array<unsigned char, 32> password = {};  // its SHA-256
+  uint64_t user_version = 0;                    // User::version at the time of the login
+  std::array<unsigned char, 32> password = {};  // the SHA-256 of the password
 };
 
 }  // namespace skein::node

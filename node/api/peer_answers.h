@@ -22,9 +22,10 @@ struct PeerAnswers {
   std::map<std::string, int64_t, std::less<>> subscribers;  // by channel
   std::string clients;                                      // lines of CLIENT LIST
   std::map<uint64_t, DatabaseFigures> databases;
-  bool entry_has_slots = false;  // otherwise, the keys of the client's node are copies of some in `databases`
-  uint32_t missing = 0;          // the nodes that should have answered, but have not
-  std::string error;             // names one of them, and the reason
+  // Whether the client's node owns slots. If not, its keys are copies of keys that `databases` already counts.
+  bool entry_has_slots = false;
+  uint32_t missing = 0;  // the nodes that should have answered, but have not
+  std::string error;     // names one of the missing nodes, and the reason
 };
 
 // Whether the command comes from a client of proxy-port, on this node or another one.

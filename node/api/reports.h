@@ -20,11 +20,11 @@
 
 namespace skein::node {
 
-// Encoded replies that depend only on the topology. It keeps those of one snapshot.
+// Caches encoded replies that depend only on the topology, for one topology snapshot at a time.
 class TopologyReplies {
  public:
-  // Appends what `write` writes, and calls it only if that is not known yet. `form` must identify everything that the
-  // reply depends on, other than the topology and the protocol. The set of possible forms must be small.
+  // Appends the cached reply, and calls `write` to produce it only on a cache miss. `form` must identify everything
+  // that the reply depends on, other than the topology and the protocol. The set of possible forms must be small.
   void Reply(const bus::TopologyPtr& topology, std::string form, absl::FunctionRef<void(ReplyWriter&)> write,
              ReplyWriter* reply);
 
@@ -38,7 +38,7 @@ class TopologyReplies {
   std::map<Key, std::shared_ptr<const Buffer>> replies_ ABSL_GUARDED_BY(mutex_);
 };
 
-// Computes replies one after the other, on a thread that exists only while there are any.
+// Computes replies one after the other, on a thread that exists only while replies are pending.
 class ReportThread {
  public:
   static constexpr size_t kMaxWaiting = 64;

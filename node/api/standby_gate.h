@@ -11,7 +11,7 @@ inline constexpr char kStandbyLacksSlot[] = "LOADING This standby cluster is sti
 
 struct StandbyGate {
   uint64_t generation = 0;  // 0: the cluster accepts writes
-  bool yielding = false;    // It still has its own data, so slots without a position can be read.
+  bool yielding = false;    // The cluster still has its own data, so slots without a position can be read.
 
   bool read_only() const { return generation != 0; }
   bool operator==(const StandbyGate&) const = default;

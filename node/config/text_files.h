@@ -16,7 +16,7 @@ namespace skein::node {
 absl::StatusOr<std::string> ReadText(std::istream& in, const std::string& name);
 absl::StatusOr<std::string> ReadTextFile(const std::string& path, std::string_view what);
 
-// Adds to the error about a line that it contains a no-break space or a similar character, if it does.
+// If `line` contains a no-break space or a similar character, adds a note about that character to `error`.
 absl::Status WithInvisibleCause(const absl::Status& error, std::string_view line);
 
 // Replaces the file in one step, durably, and keeps its mode. A new file is readable only by its owner.

@@ -13,8 +13,8 @@
 namespace skein::node {
 
 struct HeldDatabases {
-  uint32_t databases = 0;        // the directive
-  std::set<uint32_t> with_keys;  // IDs
+  uint32_t databases = 0;        // the value of the `databases` directive
+  std::set<uint32_t> with_keys;  // the IDs of the databases that have keys
 };
 
 // Returns kAgreed, or why this node objects to the change.

@@ -33,8 +33,8 @@ class Blocking {
   void Cancel(const ClientSession& s, std::string_view why);
   // Called when the session closes.
   void Forget(ClientSession& s);
-  // Ends the wait without a reply, and closes the connection after earlier replies. Job queue workers reconnect after
-  // that, whereas an error ends them.
+  // Ends the wait without a reply, and closes the connection once earlier replies have been sent. Job queue workers
+  // reconnect after a disconnection, whereas an error reply makes them exit.
   void Disconnect(const ClientSession& s);
   Deadlines& deadlines() { return deadlines_; }
   size_t timeouts() const { return deadlines_.size(); }

@@ -88,7 +88,7 @@ class Dispatcher final : public ConnectionHandler {
   void LockShardsOf(std::span<const Prepared> commands);
   // Returns the number of input bytes consumed if the session must stop, or nullopt to continue with the next batch.
   std::optional<size_t> ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size);
-  // The same for the commands [begin, end), each with all checks.
+  // Like ExecuteBatch, but runs only the commands [begin, end), and makes all checks for each of them.
   std::optional<size_t> ExecuteEach(ClientSession& s, const RespLimits& limits, size_t size, size_t begin, size_t end);
   std::optional<size_t> ExecuteSentinelBatch(ClientSession& s, size_t size);
 
@@ -107,7 +107,7 @@ class Dispatcher final : public ConnectionHandler {
   void Reject(ClientSession& s, Prepared& p, Responder::Write write);
   Outcome ExecuteOnShard(ClientSession& s, Prepared& p, Args argv);
   Outcome ExecuteOnSession(ClientSession& s, Prepared& p, Args argv);
-  // A script, or a command on all shards.
+  // Executes a script, or a command that runs on all storage shards.
   Outcome ExecuteUnit(ClientSession& s, Prepared& p, Args argv);
   Outcome RunUnit(ClientSession& s, Prepared& p, const ShardWork& work, std::span<ShardHost* const> hosts);
 

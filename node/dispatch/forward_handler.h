@@ -20,9 +20,10 @@ class ForwardHandler {
   // Forwards, queues or rejects a command, or parks the session. Returns nullopt if the command must run on this node;
   // all earlier ones have then been answered. `input` holds the command and all input received after it.
   virtual std::optional<Outcome> Forward(ClientSession& s, const Prepared& p, Args argv, std::string_view input) = 0;
-  // If this unknown command is another node's request for a link, or its question on one, answers it and returns true.
+  // If this unknown command is another node's request to open a link, or a query on an open link, answers the command
+  // and returns true.
   virtual bool AcceptLink(ClientSession& s, Args argv) = 0;
-  // A session with a relay has come from another loop.
+  // Called when a session that has a relay arrives from another loop.
   virtual void OnArrive(ClientSession& s) = 0;
 
  protected:

@@ -24,7 +24,7 @@ struct Prepared {
     kArity,
     kNoAuth,
     kHostile,
-    // It names keys of several slots.
+    // The command names keys in several slots.
     kCrossSlot,
     kSession,  // also a data command whose arguments select no storage shard, and which only writes an error
     kAllShards,
@@ -49,7 +49,7 @@ struct Prepared {
   size_t begin, end;  // bytes of the input
   Kind kind;
   bool multiple_keys;
-  bool routed;    // Only the owner of `slot` serves it, because it has keys or works on a whole database.
+  bool routed;    // Only the owner of `slot` may serve the command, which has keys or works on a whole database.
   uint16_t slot;  // selects the storage shard; may be kNoSlot
   uint32_t shard;
   int32_t key_index;  // of its first key; -1: none
@@ -57,7 +57,8 @@ struct Prepared {
   std::span<const storage::Key> further_keys;  // see Call
 };
 
-// Fills in all but the positions in the input. `info` null: the command is unknown. `positions` is scratch space.
+// Fills in all fields of `p` except the positions in the input. `info` is null if the command is unknown. `positions`
+// is scratch space.
 void Prepare(Args argv, CommandInfo* info, bool authenticated, uint32_t db, const Config& config, uint32_t shards,
              std::vector<uint32_t>* positions, Prepared* p);
 

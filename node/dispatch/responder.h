@@ -65,7 +65,7 @@ class Responder {
       if (!executed) [[unlikely]]
         responder_.commits_->HoldRefusal(s_, start_, refusal);
     }
-    // The command has started, and answers later.
+    // Call this instead of End if the command has started but will reply later.
     void EndDeferred(CommandInfo* info) {
       responder_.connections_->limits().Settle(s_, budget_, writer_);
       responder_.meter_->NoteDeferred(info, s_.st.blocked);
@@ -145,7 +145,7 @@ class Responder {
       return meter_->CountCall(info);
     CountUnusual(s, info, executed, start, mode);
   }
-  // After the command of a tracking client.
+  // Called after each command of a client that has CLIENT TRACKING on.
   void EndTracked();
   void CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode,
                     bool unknown = false);

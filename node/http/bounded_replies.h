@@ -27,7 +27,7 @@ class BoundedReplies {
   // The limits for all replies together.
   static constexpr size_t kMaxReceived = size_t{64} << 20, kMaxKept = size_t{5} << 20, kMaxValues = 32'768;
 
-  // Of each string that is longer than `window`, keeps that many bytes from `offset` on.
+  // If a string is longer than `window`, the parser keeps only `window` bytes of it, starting at `offset`.
   BoundedReplies(size_t offset, size_t window) : offset_(offset), window_(window) {}
 
   // Returns OutOfRange at a limit, and Unavailable for invalid input. Do not call it again after an error.
@@ -46,7 +46,7 @@ class BoundedReplies {
   size_t received_ = 0, kept_ = 0, values_ = 0;
   std::string line_;
   std::vector<BoundedReply> open_;  // the incomplete arrays, outermost first, and then any incomplete string
-  size_t position_ = 0;             // in that string
+  size_t position_ = 0;             // the read position in the incomplete string
   std::vector<BoundedReply> complete_;
 };
 

@@ -41,7 +41,7 @@ class DataQuery {
  private:
   struct Command {
     std::string name;  // with its subcommand
-    bool permitted;    // Otherwise it is not sent.
+    bool permitted;    // A command that is not permitted is not sent.
   };
 
   DataQuery(std::vector<Command> commands, std::string_view encoded, uint32_t db, size_t offset, ConsoleUser user);
@@ -54,7 +54,8 @@ class DataQuery {
   BoundedReplies replies_;
   std::string output_, after_login_;
   bool logged_in_ = false;
-  size_t preamble_ = 0, expected_ = 0;  // replies after the login: to our own commands, and in all
+  // The numbers of replies expected after the login: for the query's own setup commands, and in total.
+  size_t preamble_ = 0, expected_ = 0;
   std::string response_;
 };
 

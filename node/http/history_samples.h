@@ -43,13 +43,14 @@ struct HistoryValues {
 
 struct HistorySample {
   struct Reading {
-    // The samples share it. It is empty for this node, because a standalone node gets a new ID at each start.
+    // The member's ID, which its samples share. It is empty for this node, because a standalone node gets a new ID at
+    // each start.
     std::shared_ptr<const std::string> id;
     HistoryValues values;
   };
 
   int64_t at_ms = 0;        // CLOCK_MONOTONIC; it can be negative after a reboot
-  int64_t interval_ms = 0;  // until the next is due
+  int64_t interval_ms = 0;  // the time until the next sample is due
   HistoryValues total;
   std::vector<Reading> readings;
 };

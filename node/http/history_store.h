@@ -1,4 +1,5 @@
-// Keeps the console's history in a file (README.md). A thread of its own writes it, so a slow disk delays no probe.
+// Keeps the console's history in a file (README.md). A separate thread writes the file, so that a slow disk does not
+// delay health probes.
 #ifndef SKEIN_NODE_HTTP_HISTORY_STORE_H_
 #define SKEIN_NODE_HTTP_HISTORY_STORE_H_
 

@@ -40,7 +40,7 @@ struct HttpSources {
   std::function<bus::TlsContextPtr()> tls;  // the current certificates; never null with https-port
   std::function<bool()> plain_logins;       // http-plain-logins
   uint16_t https_port = 0;
-  std::function<bool()> has_cluster_info;  // without it, sending CLUSTER INFO would add to errorstats
+  std::function<bool()> has_cluster_info;  // If false, sending CLUSTER INFO would add to errorstats.
   OwnQuery::Serve serve;
   std::function<void(int fd)> serve_client;  // like `serve`, but the client has to log in
   std::string history_path;
@@ -71,7 +71,7 @@ class HttpServer {
   // A suspended request that waits for data from this node or from others.
   struct WaitingRequest {
     MHD_Connection* connection;
-    std::shared_ptr<OwnQuery> query;  // of /metrics, once one has been started for it
+    std::shared_ptr<OwnQuery> query;  // the query for a /metrics request, once it has started
     std::string path;
     int64_t until_ms;  // CLOCK_MONOTONIC
     bool over = false;

@@ -1,7 +1,7 @@
 // Samples the load of every member for the console's charts. Used by the HTTP thread only.
 //
-// Each console samples all members, so it keeps the history of one that has failed. The interval grows with the
-// cluster, which keeps a node's requests per second and its memory independent of the cluster's size.
+// Each console samples all members, so the history of a failed member remains available. The sampling interval grows
+// with the cluster, which keeps a node's request rate and memory independent of the cluster's size.
 #ifndef SKEIN_NODE_HTTP_LOAD_HISTORY_H_
 #define SKEIN_NODE_HTTP_LOAD_HISTORY_H_
 

@@ -25,7 +25,7 @@ class QueryConnection {
   QueryConnection(DataQuery query, const bus::TopologyNode& member, bus::TlsContextPtr tls);
 
   bool finished() const { return dialer_ == nullptr && channel_ == nullptr; }
-  // Adds what Advance waits for.
+  // Appends to `watched` the descriptors that Advance is waiting for.
   void Watch(std::vector<pollfd>* watched) const;
   // May be called at any time.
   void Advance();

@@ -27,9 +27,9 @@ class ClientEndpoints {
   static bool Differ(const Config& a, const Config& b) {
     return a.bind != b.bind || a.port != b.port || a.tls_port != b.tls_port;
   }
-  // Binds the addresses of `config`, where connections wait until FinishMove or CancelMove. One of those must follow a
-  // success, before the next move. A current socket whose port is needed stops listening meanwhile. After an error,
-  // the node still listens on the addresses of `before`. Established connections are never affected.
+  // Binds the addresses of `config`. New connections to them wait until FinishMove or CancelMove. After a success, call
+  // one of these two before starting another move. Meanwhile, a current socket whose port is needed stops listening.
+  // After an error, the node still listens on the addresses of `before`. Established connections are never affected.
   absl::Status PrepareMove(const Config& before, const Config& config);
   void FinishMove();
   void CancelMove();

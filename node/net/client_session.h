@@ -1,4 +1,4 @@
-// A client's connection with its buffers, and what it is waiting for. The thread of the loop that serves it.
+// A client's connection, with its buffers and its wait state. Only the loop that serves the client may use it.
 #ifndef SKEIN_NODE_NET_CLIENT_SESSION_H_
 #define SKEIN_NODE_NET_CLIENT_SESSION_H_
 
@@ -36,19 +36,19 @@ namespace skein::node {
 class Connections;
 class FlowChallenge;  // node/replication/wire/flow_proof.h
 
-// Replies that may not leave before their shard's commit point has passed `lsn`: bytes [begin, end) of the session's
-// output stream.
+// Holds back the replies in bytes [begin, end) of the session's output stream until the commit point of their storage
+// shard has reached `lsn`.
 struct Barrier {
   uint64_t begin, end;
   storage::Lsn lsn;
   uint32_t shard;
   uint32_t replies;
-  uint64_t since;  // ReadCycles, about when the first of them was made
-  bool write;      // they answer writes; set only where that matters: min-replicas-to-write and write-commit quorum
-  bool fenced = false;         // see LogPoint
-  bool follows_write = false;  // the reply of a write was still held back when they were made
+  uint64_t since;       // roughly when the first of the replies was produced (ReadCycles)
+  bool write;           // The replies are for writes. Set only with min-replicas-to-write or write-commit quorum.
+  bool fenced = false;  // see LogPoint
+  bool follows_write = false;  // The reply to a write was still held back when these replies were produced.
   bool refusal = false;        // see CommitQueue::HoldRefusal
-  uint64_t probe = 0;          // that the in-sync copies must also have answered; 0: none
+  uint64_t probe = 0;          // the probe that the in-sync copies must also have answered; 0: none
 };
 
 // A WAIT or WAITAOF that has not been answered.
@@ -65,37 +65,37 @@ struct PendingBlock {
   std::shared_ptr<ConnectionProbe> probe;
 };
 
-// What a session has that speaks TLS.
+// The TLS state of a session.
 struct SecureChannel {
   std::unique_ptr<bus::TlsStream> stream;
   bool shaking = true;       // the handshake has not ended
   bool queued = false;       // in the loop's queue of handshakes
-  bool wants_write = false;  // the handshake
+  bool wants_write = false;  // The handshake is waiting for the socket to become writable.
   bool ready = false;        // in the loop's list of sessions with decrypted input
-  std::string_view denial;   // what it is told after the handshake, before it is closed; empty: it is welcome
+  std::string_view denial;   // the error to send after the handshake, before closing; empty if admitted
 };
 
-// How a session stands to the replies that it holds back for their commit point.
+// Where a session is registered while its replies wait for their commit point.
 enum class Gate : uint8_t {
-  kNone,   // it holds none, or has not been asked
-  kTurn,   // looked at once the logs have been written at the end of this turn
-  kQueue,  // in the queue of the shard that its first one waits for
+  kNone,   // The session holds back no replies, or has not been checked yet.
+  kTurn,   // The session is checked at the end of this loop iteration, after the logs have been written.
+  kQueue,  // The session is in the queue of the storage shard that its first held reply waits for.
 };
 
-// Why a session does not go on with its commands.
+// The reason why a session has suspended the execution of its commands.
 enum class Park : uint8_t {
   kNo,
-  kDeferred,  // a deferred reply is owed
-  kProgress,  // for a lock, or for room in a log: see EventLoop::NotifyProgress
+  kDeferred,  // waiting for a deferred reply
+  kProgress,  // waiting for a lock, or for space in a log: see EventLoop::NotifyProgress
   kScript,    // its command cannot run in the middle of the script that its loop is running
   kPause,     // CLIENT PAUSE
   kOutput,    // the client does not read its replies; input is still buffered
   kTurn,      // it continues after other clients have had their turn
   kWorkers,   // its command has left a continuation
-  kForward,   // for the replies to commands that have been forwarded, or for a link lease (proxy-port)
+  kForward,   // waiting for the replies to forwarded commands, or for a link lease (proxy-port)
 };
 
-// What a script takes before it starts, because its last attempt had to be given up without that.
+// The locks that a script takes before it restarts, because its last attempt was abandoned for lack of them.
 enum class ScriptRetry : uint8_t { kNo, kCrossShardLock, kAllShards };
 
 inline constexpr std::string_view kUnwantedReply = "*0\r\n";
@@ -138,7 +138,7 @@ class ClientSession final : public Session {
   // See Relay::MayStart. The rest of a transaction that has begun does not wait.
   bool LacksLinkLease() { return st.forwarded && exec == nullptr && !relay->MayStart(); }
   bool waits_long() const { return st.blocked || park == Park::kPause || st.script_debug == ScriptDebug::kRunning; }
-  // Whether it has no ties to its loop that would keep it from moving to another, beyond replies that are held back.
+  // Whether the session's state allows it to move to another loop. Replies that are held back are not considered.
   bool movable() const;
 
   // ---- For SessionLimits
@@ -158,7 +158,8 @@ class ClientSession final : public Session {
     buffer->Append(bytes);
     return true;
   }
-  // A ReplyWriter writes its first ReplyLimit::kStep bytes without asking, so a large buffer must have room for them.
+  // A ReplyWriter writes its first ReplyLimit::kStep bytes without checking for memory, so a large buffer must reserve
+  // that space in advance.
   bool MakeRoomForReply() {
     constexpr size_t kLeastAtRisk = size_t{512} << 10;
     return replies()->size() < kLeastAtRisk || Reserve(replies(), 2 * ReplyLimit::kStep);
@@ -169,17 +170,17 @@ class ClientSession final : public Session {
   // ---- Input
   // The first `n` bytes of the unexecuted part of `query` are no longer needed.
   void ConsumeQuery(size_t n);
-  // Takes the command that is being executed out of `query` without copying it. The input behind it stays, and must be
-  // parsed again. Returns an empty buffer if the command lies elsewhere, or is the smaller part of `query`.
+  // Takes the running command out of `query` without copying it. The input that follows the command stays in `query`,
+  // and must be parsed again. Returns an empty buffer if the command is not in `query`, or fills less than half of it.
   Buffer TakeQuery(std::string_view command);
 
   // ---- Output
   size_t unsent_bytes() const { return out.size() - sent; }
   // Where the next reply goes.
   Buffer* replies() { return exec != nullptr ? &exec->reply : &out; }
-  // What may leave now. It may have gaps, unless `references` is empty.
+  // Returns the output that may be sent now. It may have gaps for the values in `references`.
   std::string_view Outgoing();
-  // Nothing is owed and nothing is left to send.
+  // Whether all output has been sent and no reply is outstanding.
   bool Quiet() const { return out.size() == sent && park != Park::kDeferred && exec == nullptr && !awaits_forwarded(); }
   bool awaits_forwarded() const { return relay != nullptr && relay->owes_replies(); }
   // Whether a reply has been begun, so that push messages must wait.
@@ -194,8 +195,8 @@ class ClientSession final : public Session {
   Connections* owner = nullptr;
   int fd;                              // -1 for a channel of proxy-port
   uv_poll_t* poll = nullptr;           // freed by its loop
-  std::unique_ptr<SecureChannel> tls;  // null: it does not speak TLS
-  std::unique_ptr<Relay> relay;        // null: it has no part in proxy-port
+  std::unique_ptr<SecureChannel> tls;  // null without TLS
+  std::unique_ptr<Relay> relay;        // null unless the session is involved in proxy-port
   uint32_t position = 0;               // in the loop's list of sessions
   Admission admission;
   ClientMemory::Account memory;
@@ -203,67 +204,68 @@ class ClientSession final : public Session {
   const CommandSpec* last_spec = nullptr;
 
   // input
-  Buffer query;  // what could not be executed yet; a command starts at `query_done`
+  Buffer query;  // input that has not been executed yet; the next command starts at `query_done`
   size_t query_done = 0;
   std::unique_ptr<PartialCommand> partial;
   int low_water = 1;  // see SessionIo::SetLowWater
   bool end_of_input = false;
-  bool query_taken = false;  // by TakeQuery, while the current input was executed
+  bool query_taken = false;  // TakeQuery has taken the buffer during the execution of the current input.
 
   // output
   Buffer out;
   ValueReferences references;  // for the gaps in `out`
-  size_t sent = 0;             // of `out`
+  size_t sent = 0;             // the number of bytes of `out` that have been sent
   uint64_t out_base = 0;       // position of out's first byte in the session's output stream
-  size_t counted_output = 0;   // what the loop's sum holds of this session
-  size_t counted_memory = 0;   // likewise, of its other memory
-  Buffer pushes;               // what goes out behind the reply of the command that runs
+  size_t counted_output = 0;   // this session's share of LoopStats::output_bytes
+  size_t counted_memory = 0;   // this session's share of LoopStats::session_bytes
+  Buffer pushes;               // push messages to send after the reply of the running command
   bool reply_open = false;     // `out` ends inside a large forwarded reply, whose rest is still to arrive
-  // It is a channel whose client has said CLIENT REPLY OFF or SKIP. A large reply is replaced by kUnwantedReply.
+  // Set on a proxy-port channel whose client has sent CLIENT REPLY OFF or SKIP. A large reply is then replaced by
+  // kUnwantedReply.
   bool replies_unwanted = false;
   Fifo<Barrier> barriers;
-  // While one of them is a refusal: how many of those behind it may still keep it waiting.
+  // Set while one of `barriers` is a refusal. It is the number of later barriers that may still delay the refusal.
   std::optional<uint32_t> refusal_awaits;
   Gate gate = Gate::kNone;
-  // By shard, the end of the last record that it wrote; empty until it has written one.
+  // For each storage shard, the end of the last log record that this session wrote. Empty until its first write.
   std::vector<storage::Lsn> wrote;
-  bool wrote_before_demotion = false;  // and not since: its last write may have been discarded
+  bool wrote_before_demotion = false;  // The session's last write preceded a demotion, and may have been discarded.
   int64_t over_soft_limit_since = 0;   // CLOCK_MONOTONIC ms; 0: below
 
   // commands
-  std::unique_ptr<Transaction> transaction;  // null: it has neither said MULTI nor WATCH
+  std::unique_ptr<Transaction> transaction;  // null until the client sends MULTI or WATCH
   std::unique_ptr<PendingExec> exec;
   std::unique_ptr<PendingWait> wait;
   std::unique_ptr<PendingBlock> block;
   std::unique_ptr<Continuation> continued;
-  uint64_t continued_since = 0;              // ReadCycles, when that command first ran; 0: there is none
-  bool wait_registered = false;              // in the queue of a shard, for this wait or one before
-  std::shared_ptr<FlowChallenge> challenge;  // of a LOGSYNC that is to be proven next; else null
-  std::unique_ptr<Subscriber> subscriber;    // null: it has never subscribed
+  uint64_t continued_since = 0;              // when the continued command first ran (ReadCycles); 0: none
+  bool wait_registered = false;              // queued on a storage shard, for the current `wait` or an earlier one
+  std::shared_ptr<FlowChallenge> challenge;  // the LOGSYNC challenge that the peer must answer next, or null
+  std::unique_ptr<Subscriber> subscriber;    // null if the client has never subscribed
   ReplconfOptions replconf;
-  uint64_t deferred_ticket = 0;  // of the reply that is owed; 0: none is
+  uint64_t deferred_ticket = 0;  // identifies the outstanding deferred reply; 0: none
   uint64_t tickets = 0;
   DeferredCall deferred_call;
   Park park = Park::kNo;
-  int64_t waiting_since_ms = 0;  // CLOCK_MONOTONIC; when its next command first met a script, or 0
+  int64_t waiting_since_ms = 0;  // when the next command began to wait for a script (CLOCK_MONOTONIC), or 0
   ScriptRetry script_retry = ScriptRetry::kNo;
   bool caught_up = false;  // its running command has delivered the messages that precede it
   bool executing = false;  // the reply of one of its commands is being written
 
   uint8_t armed = 0;      // UV_READABLE | UV_WRITABLE
   bool noted = false;     // in the loop's list of sessions that are read from together
-  bool answered = false;  // in its list of sessions whose replies leave together
-  bool touched = false;   // in its list of sessions to be flushed
-  bool bulky = false;     // its last read took so much that it is read from by itself
+  bool answered = false;  // in the loop's list of sessions whose replies are sent together
+  bool touched = false;   // in the loop's list of sessions to be flushed
+  bool bulky = false;     // The last read was large, so reads from this session are not batched.
   bool want_write = false;
-  bool deaf = false;               // replies reach nobody any more; what the client had sent before is still executed
-  bool dropped = false;            // it has exceeded a limit
-  bool was_authenticated = false;  // now, or before a RESET
-  bool needs_primary = false;      // it has published, or was refused because this node is not the primary
-  bool has_published = false;      // to other nodes, so its scripts wait while those are behind
+  bool deaf = false;               // Replies are discarded, but the input already received is still executed.
+  bool dropped = false;            // The client has exceeded a limit.
+  bool was_authenticated = false;  // The client is authenticated, or was before a RESET.
+  bool needs_primary = false;      // The client has published, or was refused because this node is not the primary.
+  bool has_published = false;      // The client has published to other nodes, so its scripts wait while those lag.
   bool stop_reading = false;
   bool closing = false;
-  bool internal = false;  // the node itself, for probes and metrics
+  bool internal = false;  // a connection from the node to itself, for probes and metrics
 
  private:
   // Returns false.

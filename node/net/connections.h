@@ -41,7 +41,8 @@ class Connections {
   // Any thread. Takes a new session that ClientPlacement has counted for this loop. `internal` marks a connection that
   // the node has made to itself.
   void Hand(std::unique_ptr<ClientSession> session, bool internal = false);
-  // Takes a session that this loop has made for proxy-port. Null: the loop is stopping, and the session has ended.
+  // Takes a session that this loop has created for proxy-port. If the loop is stopping, ends the session and returns
+  // null.
   ClientSession* AddRelayed(std::unique_ptr<ClientSession> session);
   void Close(ClientSession& s);
   // Checks the session's close flags at the end of the batch.
@@ -79,7 +80,7 @@ class Connections {
   void Tick();
 
  private:
-  // Takes ownership. False: the session has been closed instead.
+  // Takes ownership of the session. Returns false if it had to be closed instead.
   bool Attach(std::unique_ptr<ClientSession> session);
   // Unregisters the session and stops polling its descriptor.
   void Remove(ClientSession& s, bool destroy);

@@ -56,8 +56,9 @@ class DescriptorBudget {
   // `newest_config` is called under a lock, so that a concurrent review cannot bring back an older maxclients.
   void Review(absl::FunctionRef<ConfigPtr()> newest_config, ClusterSize cluster);
   // Moves a newly accepted connection out of the file reserve, which may change `*fd`. Returns an empty admission if
-  // there is no room for another client. `is_member` is asked only then, and says whether another node may be calling.
-  // With `tls`, a refused client may get an admission that is `refusing()` instead.
+  // there is no room for another client. `is_member` is called only when there is no room, and returns whether the
+  // connection may come from another node. With `tls`, a refused client may get an admission that is `refusing()`
+  // instead.
   Admission Admit(int* fd, bool tls, absl::FunctionRef<bool()> is_member);
   // As of the last review.
   DescriptorFigures figures() const;
@@ -71,11 +72,12 @@ class DescriptorBudget {
 
   mutable storage::Mutex mutex_;
   DescriptorFigures figures_ ABSL_GUARDED_BY(mutex_);
-  // What files and links really took at the last exhaustion, which can be more than their share. It is reported until
-  // `measured_until_ms_`.
+  // The number of descriptors that files and links were using when descriptors last ran out, which can exceed their
+  // share. It is reported until `measured_until_ms_`.
   uint64_t measured_ ABSL_GUARDED_BY(mutex_) = 0;
   int64_t measured_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;
-  // Closed while the limit is even lower than the file reserve, so that nodes.conf can be saved and clients refused.
+  // Spare descriptors. They are closed while the limit is lower than even the file reserve, so that the node can still
+  // save nodes.conf and refuse clients.
   std::vector<bus::Fd> spares_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -12,7 +12,8 @@
 
 namespace skein::node {
 
-// OnSent and OnClose are called while other sessions' output is being sent, so they must not append to any.
+// OnSent and OnClose are called while other sessions' output is being sent, so they must not append to the output of
+// any session.
 class Relay {
  public:
   enum class Kind : uint8_t {
@@ -33,20 +34,20 @@ class Relay {
   virtual bool owes_replies() const { return false; }
   // The memory that the relay holds for the session. It counts towards maxmemory-clients.
   virtual size_t memory() const { return 0; }
-  // The part of it that holds the commands of an open transaction.
+  // The part of memory() that holds the commands of an open transaction.
   virtual size_t queued_memory() const { return 0; }
   // The bytes of replies that are known to be on their way. They count towards client-output-buffer-limit.
   virtual size_t awaited_output() const { return 0; }
   // Whether another session of this node is charged for the commands of this one.
   virtual bool input_is_counted_elsewhere() const { return false; }
 
-  // The session has sent what it could.
+  // Called after the session has sent as much output as it could.
   virtual void OnSent() = 0;
   virtual void OnClose() = 0;
-  // It is about to move to another loop.
+  // Called before the session moves to another loop.
   virtual void OnLeave() {}
 
-  // kClient: CLIENT UNBLOCK. False if it is not blocked.
+  // kClient: implements CLIENT UNBLOCK. Returns false if the client is not blocked.
   virtual bool Unblock(bool /*with_error*/) { return false; }
   // kLink: returns the number of input bytes consumed.
   virtual size_t OnInput(std::string_view /*input*/) { return 0; }
@@ -62,7 +63,8 @@ class Relay {
   // kChannel: a command was rejected without running. Its error begins at `start` in the session's output.
   // `unknown` says that this node has no such command.
   virtual void OnRefusal(size_t /*start*/, bool /*unknown*/) {}
-  // kChannel: the bytes to put before an error that replaces the reply of a command which may be repeated elsewhere.
+  // kChannel: returns the prefix for an error that replaces a command's reply, when the command may be retried on
+  // another node.
   virtual std::string_view unconfirmed_mark() const { return ""; }
 
  private:

@@ -78,7 +78,7 @@ class QueuedCommands {
 struct Transaction {
   bool queuing = false;  // inside MULTI
   bool broken = false;   // a command was rejected after MULTI, so EXEC will fail
-  uint32_t db = 0;       // in which the next queued command will run
+  uint32_t db = 0;       // the database in which the next queued command will run
   QueuedCommands queued;
 
   uint64_t watch_id = 0;                // see WatchedKeys; 0: nothing is watched
@@ -100,8 +100,8 @@ struct PendingExec {
     size_t command;  // in `queued`
   };
 
-  Buffer reply;  // so far
-  Buffer made;   // the replies of all that has run
+  Buffer reply;  // the part of the reply to EXEC that has been assembled so far
+  Buffer made;   // the replies of the commands that have already run
   size_t copied = 0;
   Fifo<Postponed> postponed;
   QueuedCommands queued;

@@ -73,14 +73,15 @@ class Broker {
   void ShrinkInterest();
 
   // ---- Messages
-  // Set when a script has published while delivery to other nodes was backlogged. All scripts then wait for it.
+  // Set when a script has published while delivery to other nodes was backlogged. All scripts then wait for the backlog
+  // to drain.
   std::atomic<bool>& scripts_overflow() { return scripts_overflow_; }
   // Appends the messages to the inboxes, and returns the loops to wake. If `earlier` is given, first moves the inbox of
   // `loop` there.
   LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr);
-  // The same for one message that is in no list.
+  // Commits a single message that is not in a MessageList.
   LoopSet Commit(const ListedMessage& message);
-  // The same for the messages that have arrived from other nodes, until they exceed kReceivedBytes.
+  // Receive commits the messages that have arrived from other nodes, and stops once they exceed kReceivedBytes.
   static constexpr size_t kReceivedBytes = 4 * bus::kBatchBytes;
   LoopSet Receive();
   // Exchanges the loop's inbox with `empty`.
@@ -99,7 +100,7 @@ class Broker {
     Registry registry;
     bool monitored = false;
     Inbox inbox;
-    size_t subscriber_bytes = 0;  // of the inbox
+    size_t subscriber_bytes = 0;  // the bytes of the inbox that are messages to subscribers
     uint64_t dropped = 0;
   };
   struct alignas(64) InboxSize {
@@ -115,7 +116,7 @@ class Broker {
   mutable Trackers trackers_;
   std::atomic<LoopSet> subscribed_{0};
   std::atomic<LoopSet> monitors_{0};
-  std::atomic<uint32_t> congested_{0};  // inboxes
+  std::atomic<uint32_t> congested_{0};  // the number of congested inboxes
   std::vector<InboxSize> sizes_;        // by loop
 
   bus::Exchange exchange_;

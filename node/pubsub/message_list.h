@@ -33,8 +33,8 @@ struct ListedMessage {
 
   Kind kind;
   std::string_view channel, text;
-  LoopSet loops = 0;       // that have a receiver
-  bool for_peers = false;  // other nodes get it too
+  LoopSet loops = 0;       // the loops that have a receiver
+  bool for_peers = false;  // The message is also sent to other nodes.
 
   Broadcast broadcast() const {
     Broadcast value{};

@@ -26,13 +26,13 @@ class User;  // node/acl/user.h
 // Thread-safe.
 class Trackers {
  public:
-  // The limit for the prefixes of a client of proxy-port, which every primary gets a copy of.
+  // Limits the total size of a proxy-port client's prefixes, because they are copied to every primary.
   static constexpr size_t kMaxProxiedPrefixBytes = size_t{256} << 10;
 
   enum class Role : uint8_t {
     kOrdinary,
     kProxied,  // a client of proxy-port, whose broadcasts come through its channels
-    kChannel,  // such a channel: the client's node has checked the prefixes, and may repeat them
+    kChannel,  // a channel of such a client; the client's node has checked the prefixes, and may send them again
   };
   struct Options {
     uint64_t redirect = 0;  // the receiver; 0: the client itself
@@ -50,7 +50,7 @@ class Trackers {
     LoopSet loops = 0;
   };
 
-  // The clients of one user that track one prefix. It never changes, so all their invalidations can share it.
+  // The clients of one user that track one prefix. A group is immutable, so all invalidations for it can share it.
   struct Group : std::enable_shared_from_this<Group> {
     std::shared_ptr<const User> user;  // may be outdated
     Recipients recipients;
@@ -101,7 +101,7 @@ class Trackers {
   static absl::Status CheckPrefixes(const Tracker& tracker, const std::vector<std::string>& added);
   void AddPrefix(uint64_t client, const std::string& prefix, Tracker* tracker) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void MakeGroups(Prefix* prefix) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // After any change of the tracker or its receiver.
+  // Call this after any change to the tracker or its receiver.
   void DropGroups(const Tracker& tracker) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Address(uint64_t client, const Tracker& tracker, uint64_t author, Recipients* out) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -110,7 +110,7 @@ class Trackers {
   std::atomic<uint64_t> version_{0};
   alignas(64) mutable storage::Mutex mutex_;
   std::unordered_map<uint64_t, Tracker> trackers_ ABSL_GUARDED_BY(mutex_);
-  std::unordered_map<uint64_t, uint32_t> receivers_ ABSL_GUARDED_BY(mutex_);  // with their loops
+  std::unordered_map<uint64_t, uint32_t> receivers_ ABSL_GUARDED_BY(mutex_);  // maps client IDs to loops
   std::map<std::string, Prefix, std::less<>> by_prefix_ ABSL_GUARDED_BY(mutex_);
   std::map<size_t, size_t> prefix_lengths_ ABSL_GUARDED_BY(mutex_);  // how many of by_prefix_ have each length
 };

@@ -64,7 +64,8 @@ class CommitQueue {
     points.size() == 1 ? Hold(s, begin, points.front()) : HoldSeveral(s, begin, points);
   }
   // Holds the latest reply, which rejects its command. Clients use a pipeline's first error to decide whether to retry
-  // all of it, so the error waits for the pipeline's fenced writes (TermFence), and becomes INDOUBT if they do.
+  // the whole pipeline. The error therefore waits for the pipeline's fenced writes (TermFence), and is replaced by
+  // INDOUBT if those writes end in INDOUBT.
   void HoldRefusal(ClientSession& s, size_t begin, RefusalKind refusal);
   // Whether a reply waits for a probe that has not been requested yet (LoopReplication::Probe).
   bool TakeProbeRequest() { return fence_.TakeProbeRequest(); }
@@ -79,7 +80,7 @@ class CommitQueue {
   // Notices logs that have failed or recovered.
   void CheckLogs();
   void Tick();
-  // This node begins or ceases to take writes.
+  // Call this when the node starts or stops accepting writes.
   void OnLeadership(bool primary);
   // Replies that wait for this shard get `why`, now and until its log recovers.
   void FailShard(uint32_t shard, const std::string& why);
@@ -92,7 +93,8 @@ class CommitQueue {
   // Enables NotifyAcks. With `now`, also checks for acknowledgements that have already arrived.
   void ExpectAcks(bool now);
   bool has_acks() const { return acks_.load(std::memory_order_relaxed); }
-  // Any thread. While replies are fenced, whether a reply waits. It is updated at least with every tick.
+  // Whether any reply is waiting. The value is maintained only while replies are fenced, and is then updated at least
+  // once per tick. Any thread may call this.
   bool replies_wait() const { return replies_wait_.load(std::memory_order_relaxed); }
   // Clears has_acks() and processes the acknowledgements. Then calls `others_wait`, which returns whether anything else
   // still needs notifications.
@@ -116,11 +118,12 @@ class CommitQueue {
   bool NeedsProbe(const ClientSession& s, const LogPoint& point) const;
   void AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, bool may_merge);
   void PushBarrier(ClientSession& s, Barrier barrier);
-  // Gives the first barrier, a refusal, the commit point of the last write that it still waits for.
+  // The session's first barrier must be a refusal. Sets that barrier's commit point to that of the last write that the
+  // refusal still waits for.
   void UpdateRefusal(ClientSession& s);
   CommitInputs Inputs() const;
   LogWaits::Reached ReachedOf(uint32_t shard);
-  // Releases the session's committed replies. `waited`: they have been in a storage shard's queue.
+  // Releases the session's committed replies. `waited` says that they have been in a storage shard's queue.
   void PassBarriers(ClientSession& s, bool waited = false);
   // The index of the queue of replies that wait for a probe. It follows the queues of the storage shards.
   uint32_t probe_queue() const { return shards_.count(); }

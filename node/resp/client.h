@@ -1,7 +1,7 @@
 // The client side of RESP, without I/O. Replication, MIGRATE, slot migration and skein-admin add their own transports.
 //
-// hiredis's reader does not fit them: it limits no line, holds each value in memory, and buffers beyond the end of a
-// reply, where these connections switch to an RDB file or to binary frames.
+// These users cannot use hiredis's reader: it has no limit on line length, holds each value in memory, and buffers
+// beyond the end of a reply, where these connections switch to an RDB file or to binary frames.
 #ifndef SKEIN_NODE_RESP_CLIENT_H_
 #define SKEIN_NODE_RESP_CLIENT_H_
 

@@ -1,5 +1,5 @@
-// The thread and the libuv loop of a client loop, with what all of its parts need: clock, configuration and counters.
-// The loop's thread, unless stated otherwise.
+// The thread and the libuv loop of a client loop, with the clock, configuration and counters that its components share.
+// Only the loop's thread may call the methods, unless stated otherwise.
 #ifndef SKEIN_NODE_RUNTIME_EVENT_LOOP_H_
 #define SKEIN_NODE_RUNTIME_EVENT_LOOP_H_
 
@@ -31,13 +31,13 @@ class EventLoop : public LoopClock {
   // What the loop does in each turn, in this order.
   class Handler {
    public:
-    // The last step before it waits for events.
+    // Called just before the loop waits for events.
     virtual void BeforeWait() = 0;
     // Something that clients or flows wait for may have happened: see NotifyProgress.
     virtual void OnProgress() = 0;
     // Runs a kControl message. Returns false if it must be retried; OnProgress is then called later.
     virtual bool RunControl(const std::function<void()>& fn) = 0;
-    // After the events, and after each timer.
+    // Called after the events have been handled, and after each timer.
     virtual void AfterEvents() = 0;
     // Runs outside libuv, so it may write logs. Returns false if another thread has taken over the loop (see
     // LoopThreads::Write).
@@ -54,7 +54,7 @@ class EventLoop : public LoopClock {
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
 
-  // Null on other threads.
+  // Returns the loop that the calling thread runs, or null if it runs none.
   static EventLoop* Current();
 
   // ---- Any thread
@@ -73,19 +73,19 @@ class EventLoop : public LoopClock {
   int64_t polled_ms() const { return polled_ms_.load(std::memory_order_relaxed); }
   // The loop is in the middle of a long script, and serves other clients only between the script's steps.
   bool in_script() const { return in_script_.load(std::memory_order_relaxed); }
-  // The share of the last tick in which it had work, in percent. Waiting for a core counts as work.
+  // The percentage of the last tick during which the loop was busy. Waiting for a CPU core counts as busy.
   uint32_t load() const { return load_.load(std::memory_order_relaxed); }
   LoopThreads& threads() { return threads_; }
 
   // ---- Life cycle
   // Requires a successful threads().Reserve().
   void Start();
-  // Closes its handles. The thread ends when all others are closed too.
+  // Closes the libuv handles that this class owns. The thread ends once the loop's other handles are closed too.
   void Stop();
   bool stopped() const { return stopped_; }
-  // For a loop that was never started, after Stop.
+  // Closes the libuv loop. Call this after Stop if the loop was never started.
   void Finish();
-  // After the end of all loops, while their parts still exist. Destroying a message may post another.
+  // Call this after all loops have ended, while their components still exist. Destroying a message may post another.
   void DiscardMessages();
   bool finished() const { return finished_; }
 
@@ -130,7 +130,7 @@ class EventLoop : public LoopClock {
 
   // For a command that blocks the event loop: runs the kImmediate messages, and leaves the others queued.
   void RunImmediateMessages();
-  // Likewise. Returns whether NotifyProgress has been called since the last time.
+  // Also for a command that blocks the event loop. Returns whether NotifyProgress has been called since the last check.
   bool TakeProgress() { return progress_.exchange(false, std::memory_order_acq_rel); }
 
  private:
@@ -165,7 +165,7 @@ class EventLoop : public LoopClock {
   LatencyMonitor latency_monitor_;
   PauseState pause_;
   bool draining_ = false, stopped_ = false, finished_ = false;
-  uint64_t idle_since_ = 0, idle_cycles_ = 0;  // the sum is since load_read_ms_
+  uint64_t idle_since_ = 0, idle_cycles_ = 0;  // idle_cycles_ is the total since load_read_ms_
   uint64_t busy_since_ = 0;
   int64_t load_read_ms_ = 0;
 

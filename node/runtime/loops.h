@@ -23,7 +23,7 @@ namespace skein::node {
 class Loops {
  public:
   Loops(uint32_t count, ConfigPtr config, AccessControl* acl) : loops_(count), acl_(acl), config_(std::move(config)) {}
-  // Each loop does this before any starts.
+  // Every loop must be registered before any loop starts.
   void Register(EventLoop* loop) { loops_[loop->index()] = loop; }
 
   uint32_t count() const { return static_cast<uint32_t>(loops_.size()); }
@@ -49,7 +49,8 @@ class Loops {
     Post(loop, run, kind);
     return future;
   }
-  // Runs `fn` as a control message on every loop, with its index, and waits for all. Not on a loop's thread.
+  // Runs `fn` as a control message on every loop, passing the loop's index, and waits for all loops. Do not call it on
+  // a loop's thread.
   void RunOnAll(const std::function<void(uint32_t loop)>& fn) const;
   void Wake(LoopSet loops) const;
   void NotifyProgress() const;

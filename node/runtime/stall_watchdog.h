@@ -12,8 +12,8 @@ namespace skein::node {
 
 class StallWatchdog {
  public:
-  // Calls `check` ten times a second, on the reserved `thread`, until it is destroyed. While it returns false, because
-  // there is no AOF, it is called once a second.
+  // Calls `check` ten times a second, on the reserved `thread`, until the watchdog is destroyed. While `check` returns
+  // false, which means that there is no AOF, it is called only once a second.
   StallWatchdog(storage::Thread thread, std::function<bool()> check);
   ~StallWatchdog();
 

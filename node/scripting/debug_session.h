@@ -16,7 +16,7 @@ namespace skein::node {
 class ClientSession;
 struct ScriptEnvironment;
 
-// The thread of the client's loop.
+// Only the thread of the client's loop may use this class.
 class DebugSession {
  public:
   // `eval` is a validated EVAL with `keys` keys and these ScriptFlag bits. `ticket` identifies its deferred reply.

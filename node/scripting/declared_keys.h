@@ -1,4 +1,4 @@
-// Proves from the source of a script that it uses only the keys in KEYS, so that it needs no other lock than theirs.
+// Proves from a script's source that it uses only the keys in KEYS, and therefore needs only the lock for those keys.
 #ifndef SKEIN_NODE_SCRIPTING_DECLARED_KEYS_H_
 #define SKEIN_NODE_SCRIPTING_DECLARED_KEYS_H_
 

@@ -45,7 +45,7 @@ class ScriptCache {
 
   void Clear();
   void HeedFlush();
-  // Null if it has not been compiled, or has been dropped since.
+  // Returns null if the script has not been compiled, or has been dropped since.
   const Routine* Find(const Index& index, const std::string Script::*field, std::string_view key);
   absl::StatusOr<Routine> Compile(std::string_view source);
   const Routine* Keep(std::shared_ptr<Script> script, Routine routine);

@@ -1,5 +1,5 @@
-// One run of a script on a loop: which of its commands may run, and on which storage shards. They go through the
-// executor, as part of the unit that the script's own command has begun.
+// One run of a script on a loop. It decides which of the script's commands may run, and on which storage shards. The
+// commands go through the executor, as part of the unit that the EVAL or FCALL has begun.
 //
 // A script starts with the lock of its keys' storage shard, and locks others on first access. Before its first write,
 // it restarts instead of waiting for a lock. Afterwards it has to block, which only the holder of the cross-shard lock
@@ -25,7 +25,7 @@ namespace skein::node {
 // Whether a scripting command is FCALL or FCALL_RO.
 inline bool CallsFunction(const CommandSpec& spec) { return spec.name[0] == 'f'; }
 
-// `user` null: everything is allowed.
+// If `user` is null, every command is allowed.
 AclAnswer CheckScriptCommand(const CommandInfos& commands, const User* user, Args command, uint32_t db);
 
 class ScriptRun final : public ScriptHost {
@@ -35,7 +35,8 @@ class ScriptRun final : public ScriptHost {
   ScriptRun(const ScriptEnvironment* env, const Call& call, const UserPtr& user, Args keys, uint8_t flags,
             bool may_restart);
 
-  // A failed allocation ends the process, as it does outside a script. Lua would catch it in the middle of a change.
+  // A failed allocation ends the process, as it does outside a script. Without noexcept, Lua would catch the exception
+  // and leave a change half done.
   void Execute(Words command, ReplyWriter* reply) noexcept override;
   AclAnswer CheckAcl(Words command) const override {
     return CheckScriptCommand(env_.meter->commands(), user_.get(), command, db());
@@ -44,17 +45,18 @@ class ScriptRun final : public ScriptHost {
 
   // For the debugger: commands run on this copy instead of the data.
   void set_scratch(storage::Shard* shard) { scratch_ = shard; }
-  // Call after the script's reply has been written at `start`. If the script must restart, returns what it needs.
+  // Call after the script's reply has been written at `start`. If the script must restart, returns the locks it needs.
   ScriptRetry End(size_t start);
   RunningScript Describe() const;
-  // Whether it runs on a replica whose primary has failed. The successor cannot read the logs that it has locked.
+  // Whether the script runs on a replica whose primary has failed. The primary's successor cannot read the logs that
+  // the script has locked.
   bool DelaysFailover() const;
   const char* overdue() const { return long_.overdue(); }
   uint32_t db() const { return inner_.caller.db; }
 
  private:
   absl::Status CheckLogs(ShardHost& host) const;
-  // Whether the client takes the cluster for one server, although the script can reach only this node.
+  // Whether the client sees the cluster as a single server, although the script can reach only this node.
   bool ExpectsWholeCluster() const;
   // Whether a command without keys would miss the keys or subscribers of other nodes.
   bool MissesOtherNodes(const CommandSpec& spec, Words command) const;
@@ -79,15 +81,15 @@ class ScriptRun final : public ScriptHost {
   const uint8_t flags_;
   const bool may_restart_;
   const uint64_t spills_;
-  UserPtr user_;                     // as it was when the script began; null: it may do everything
-  Call inner_;                       // the command that it runs
+  UserPtr user_;                     // the user as of the script's start; null if everything is allowed
+  Call inner_;                       // the command that the script is running
   std::optional<storage::Key> key_;  // the first key of inner_
   std::vector<uint32_t> positions_;
-  uint16_t slot_;  // of its keys, else of its first access
+  uint16_t slot_;  // the slot of the script's keys or, if it has none, of its first access
   storage::Shard* scratch_ = nullptr;
   bool written_ = false;
-  absl::InlinedVector<ShardHost*, 2> writable_;  // the shards that have admitted its writes
-  size_t record_memory_ = 0;                     // an estimate for its writes so far, if the address space is limited
+  absl::InlinedVector<ShardHost*, 2> writable_;  // the storage shards that have admitted the script's writes
+  size_t record_memory_ = 0;                     // estimated memory of the writes so far, if address space is limited
   ScriptRetry retry_ = ScriptRetry::kNo;
   LongScript long_;
 };

@@ -37,19 +37,19 @@ inline constexpr char kBadName[] =
 constexpr bool MayCrossShards(uint8_t flags) {
   return (flags & kScriptKeepsToKeys) == 0 && (flags & (kScriptCrossSlot | kScriptNamesAllKeys)) != 0;
 }
-// kScriptNamesAllKeys if the source has the name of such a command in quotes, or computes the name of a command.
+// Returns kScriptNamesAllKeys if the source quotes the name of a command on all keys, or computes a command name.
 uint8_t FindAllKeysCommand(std::string_view source);
-// The same test for PUBLISH.
+// Whether the script may call PUBLISH. This is assumed if it computes a command name or uses loadstring.
 bool SourceMayPublish(std::string_view source);
 
-// 0: there is no such flag.
+// Returns the ScriptFlag that `word` names, or 0 if there is no such flag.
 uint8_t ScriptFlagOf(std::string_view word);
-// Of a library or a function.
+// Whether `name` is a valid name for a library or a function.
 bool IsValidName(std::string_view name);
 
-// "#!lua flags=no-writes,allow-stale"
+// Parses the flags from a shebang line such as "#!lua flags=no-writes,allow-stale".
 absl::StatusOr<uint8_t> FlagsOfScript(std::string_view source);
-// "#!lua name=mylib"
+// Parses the name from a shebang line such as "#!lua name=mylib".
 absl::StatusOr<std::string> NameOfLibrary(std::string_view source);
 // The text to compile. Line numbers are preserved.
 std::string_view WithoutShebang(std::string_view source);

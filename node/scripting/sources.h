@@ -21,8 +21,8 @@ struct Script {
   Script(std::string its_digest, std::string_view its_source);
   const std::string digest, source;
   const bool may_publish;
-  std::atomic<bool> used{false};      // since it was last considered for eviction
-  std::atomic<bool> supplied{false};  // by another node, since it was last considered for eviction
+  std::atomic<bool> used{false};      // used since the script was last considered for eviction
+  std::atomic<bool> supplied{false};  // sent by another node since the script was last considered for eviction
   std::atomic<bool> dropped{false};   // evicted; loops must discard their compiled copies
 };
 
@@ -33,12 +33,12 @@ class ScriptSources {
   static constexpr size_t kMaxPassing = 2000, kMaxPassingBytes = size_t{32} << 20;
   static constexpr size_t kMaxBytes = size_t{256} << 20;
 
-  // `digest` in lower case. Null: there is none.
+  // `digest` must be in lower case. Returns null if there is no such script.
   std::shared_ptr<Script> Find(std::string_view digest) const;
   // `stays` exempts the script from eviction. Returns null if such a script would exceed kMaxBytes.
   std::shared_ptr<Script> Add(std::string_view source, bool stays);
-  // Adds a script that the proxy-port of another node is about to call by digest. That node does not send it again for
-  // some seconds, so only kMaxPassingBytes of other such scripts can displace it, and those of EVAL cannot.
+  // Adds a script that the proxy-port of another node is about to call by digest. That node will not resend the script
+  // for some seconds, so scripts cached by EVAL cannot evict it. Only kMaxPassingBytes of other supplied scripts can.
   void AddSupplied(std::string_view source) { Add(source, /*stays=*/false)->supplied = true; }
   void Flush();
   size_t count() const;

@@ -1,6 +1,7 @@
 // One scan of a storage shard that passes the existing documents to some indexes. The shard's lock guards it.
 //
-// Its captures join the same queues as later changes do, and under the same lock, so they never overwrite newer ones.
+// The scan queues the documents that it captures in the same queues as later changes, and under the same lock, so a
+// scanned value never overwrites a newer one.
 #ifndef SKEIN_NODE_SEARCH_BACKFILL_H_
 #define SKEIN_NODE_SEARCH_BACKFILL_H_
 
@@ -21,13 +22,13 @@ class Backfill {
  public:
   enum class Result : uint8_t { kProgress, kAwaitsWorkers, kPaused, kDone };
   struct Room {
-    uint64_t free_bytes = UINT64_MAX;  // what new indexes may take of maxmemory
-    uint64_t index_bytes = 0;          // what all indexes have
+    uint64_t free_bytes = UINT64_MAX;  // the part of maxmemory that new indexes may use
+    uint64_t index_bytes = 0;          // the memory that all indexes use now
     uint64_t reusable_bytes = 0;       // see HasAddressSpaceToIndex
     size_t queue_bytes = ChangeQueue::kMaxBytes;
   };
 
-  // A backfill that `rebuilds` restores indexes for which there has been room before, so it ignores maxmemory.
+  // If `rebuilds` is set, the backfill restores indexes that have fitted in memory before, so it ignores maxmemory.
   Backfill(const storage::Shard* shard, bool rebuilds) : shard_(shard), rebuilds_(rebuilds) {}
 
   // An index can join until the first step.

@@ -44,7 +44,7 @@ class BackfillState {
   void Begin(uint32_t shard, std::shared_ptr<const BackfillProgress> progress) {
     shards_[shard].progress = std::move(progress);
   }
-  // The scan has captured this many fields of every document.
+  // Records that the shard's scan has ended, having captured `fields` fields of every document.
   void End(uint32_t shard, size_t fields) {
     if (has_begun(shard)) shards_[shard].fields = fields;
     rebuilds_ = rebuilds_ && Summary().running;

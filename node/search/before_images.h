@@ -23,14 +23,15 @@ class BeforeImages {
  public:
   static constexpr size_t kMaxBytes = size_t{64} << 20;
 
-  // The key had this value before a change in `batch`. Batches must not decrease from one call to the next.
+  // Records the value that a key had before a change in `batch`. Batch numbers must not decrease between calls.
   void Add(uint64_t batch, const BeforeImage& image);
   // Returns the value of a document that existed after `batch`, or null if it has not changed since.
   BeforeImage Find(std::string_view key, uint64_t batch) const;
   bool full() const { return bytes_ >= kMaxBytes; }
 
   bool HasAnyUpTo(uint64_t batch) const { return !order_.empty() && order_.front().first->first.second <= batch; }
-  // Removes a limited number of those, and returns them so that the caller can free them without the lock.
+  // Removes a limited number of the images up to `batch`, and returns them so that the caller can free them without the
+  // lock.
   std::vector<BeforeImage> TakeSomeUpTo(uint64_t batch);
 
  private:

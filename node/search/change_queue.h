@@ -40,7 +40,7 @@ struct ChangeCounts {
 struct ChangeBatch {
   // Parses the captures, for which it needs no access to the index.
   void Prepare();
-  // Erases the captured documents instead. Returns whether there were any.
+  // Replaces each capture with a deletion of its document from the index. Returns whether there were any captures.
   bool EraseCaptured();
 
   uint64_t number = 0;
@@ -53,7 +53,7 @@ class ChangeQueue {
  public:
   static constexpr size_t kMaxChanges = 4096, kMaxBytes = size_t{16} << 20;
 
-  // Moves from the changes of one record, even if the queue is full.
+  // Moves the changes of one log record into the queue, even if the queue is full.
   void Push(const DefinitionPtr& definition, std::span<IndexChange> changes);
   // The next record begins a new batch.
   void EndBatch() { last_ended_ = last_pushed_; }

@@ -51,7 +51,7 @@ class GraphKeeper {
   storage::CondVar ticked_;
   IndexSetPtr offered_ ABSL_GUARDED_BY(mutex_);
 
-  // These belong to the thread while it runs, and otherwise to Open and Stop.
+  // The keeper's thread owns these members while it runs. At other times, Open and Stop use them.
   GraphFiles files_;
   PrimaryGraphsFactory primary_;
   IndexSetPtr adopted_;

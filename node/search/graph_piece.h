@@ -12,7 +12,7 @@
 
 namespace skein::node {
 
-// Restoring a piece keeps queries out, and saving one keeps changes out, so pieces are small.
+// Pieces are small, because restoring a piece blocks queries, and saving a piece blocks changes to the index.
 inline constexpr size_t kGraphPieceBytes = size_t{512} << 10;
 inline constexpr size_t kMaxGraphPieceBytes = 2 * kGraphPieceBytes;
 

@@ -9,7 +9,7 @@
 
 namespace skein::node {
 
-// A text of short words that all differ grows by about this factor.
+// The approximate ratio of index memory to text size in the worst case, a text of short words that are all distinct.
 inline constexpr uint64_t kLargestIndexGrowth = 24;
 
 // Includes the doubling of a table in the existing indexes.
@@ -17,8 +17,9 @@ inline uint64_t AddressSpaceToIndex(uint64_t changed_bytes, uint64_t index_bytes
   return kLargestIndexGrowth * changed_bytes + index_bytes / 8;
 }
 
-// Whether such changes may be queued. This leaves more room than a worker asks for before it applies them.
-// `reusable_bytes` are addresses that the workers have freed. They may be fragmented, so they replace only spare room.
+// Whether changes of `changed_bytes` may be queued. This check requires more free address space than the worker's check
+// before it applies them. `reusable_bytes` is address space that the workers have freed. It may be fragmented, so it
+// reduces only the safety margin.
 inline bool HasAddressSpaceToIndex(uint64_t changed_bytes, uint64_t index_bytes, uint64_t reusable_bytes) {
   constexpr uint64_t kLeastMargin = storage::kAddressSpaceMargin * 3 / 4, kMargin = 2 * storage::kAddressSpaceMargin;
   const uint64_t margin = kMargin - std::min(reusable_bytes, kMargin - kLeastMargin);

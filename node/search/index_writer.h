@@ -31,8 +31,9 @@ class IndexWriter {
   void Apply(ChangeBatch* batch);
   void Clear();
 
-  // Vectors are linked in rounds. Several threads each find the neighbours of one vector beside the queries, and then
-  // EndRound adds all the links. This returns the number of plans in the next round, which is 0 if freeing comes first.
+  // Vectors are linked in rounds. Several threads each find the neighbours of one vector while queries run, and then
+  // EndRound adds all the links. Returns the number of plans in the next round, which is 0 if deleted vectors must be
+  // freed first.
   size_t BeginRound(size_t most_plans);
   std::optional<search::VectorLinkPlan> Plan(size_t lane) const { return linking_->PlanLinks(lane); }
   void EndRound(std::span<const search::VectorLinkPlan> plans);

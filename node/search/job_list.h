@@ -19,14 +19,14 @@ class JobList {
   using Ticket = uint64_t;
   struct Listed {
     SearchJobPtr job;
-    uint64_t batch = 0;       // the last one that must be applied before the job reads the index
-    uint64_t read_batch = 0;  // the last one that had been applied when it did
+    uint64_t batch = 0;       // the last batch that must be applied before the job reads the index
+    uint64_t read_batch = 0;  // the last batch that had been applied when the job read the index
     bool loads_documents = false, reading = false, large = false;
     SearchClock::time_point arrived = SearchClock::now();
   };
 
   Ticket Add(SearchJobPtr job, uint64_t batch);
-  // The job will not run. It only waits to be interrupted, when the backfill or its time ends.
+  // Adds a job that will not run. It only waits to be interrupted when the backfill ends or the job times out.
   Ticket AddWaiter(SearchJobPtr job);
   // Does nothing if the job has been interrupted.
   void Remove(Ticket ticket);
@@ -37,7 +37,7 @@ class JobList {
   const std::pair<const Ticket, Listed>* Next() const;
   void BeginReading(Ticket ticket, uint64_t applied_batch);
   void EndStep(Ticket ticket, bool large);
-  // The last batch that may be applied before another job has begun to read.
+  // The last batch that may be applied until the oldest pinned job has begun to read.
   uint64_t batch_limit() const { return pinned_.empty() ? UINT64_MAX : jobs_.at(*pinned_.begin()).batch; }
   size_t large() const { return large_; }
 
@@ -55,7 +55,7 @@ class JobList {
  private:
   std::map<Ticket, Listed> jobs_;
   std::map<Ticket, SearchJobPtr> waiters_;
-  std::set<Ticket> pinned_;  // until they begin to read
+  std::set<Ticket> pinned_;  // the pinned jobs that have not begun to read
   Ticket last_ticket_ = 0, last_started_ = 0;
   size_t loading_ = 0, large_ = 0;
 };

@@ -40,7 +40,7 @@ class KeptGraph {
   const LiveIndexPtr index_;
   SearchWorkers& workers_;
   uint64_t seen_changes_ = 0;  // VectorStats::graph_changes, as last read
-  uint64_t unsaved_ = 0;       // the vectors in which the file differed from the graph at that time
+  uint64_t unsaved_ = 0;       // the number of vectors in which the file differed from the graph at that read
   SearchClock::time_point last_save_ = SearchClock::now();
   std::optional<SearchClock::time_point> waiting_since_;  // for the primary
 };

@@ -40,13 +40,14 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   LiveIndex(const Environment* environment, const DefinitionPtr& definition, uint32_t shards, bool rebuilds);
 
   // ---- Changes. The caller holds the lock of the storage shard that they come from.
-  // Moves from the changes of one record. While wants_images, each changed document needs its earlier value.
+  // Moves the changes of one log record into the queue. While wants_images() is true, `images` must hold the earlier
+  // value of each changed document.
   void Push(const DefinitionPtr& definition, std::span<IndexChange> changes, std::span<const BeforeImage> images = {});
   bool wants_images() const { return wants_images_.load(std::memory_order_relaxed); }
-  // Whether writes to its keys must wait.
+  // Whether writes to the keys that this index covers must wait.
   bool overloaded() const { return overloaded_.load(std::memory_order_relaxed); }
   ChangeCounts pending() const;
-  // These three restart all jobs. After the first two, the index is incomplete until a backfill has ended.
+  // These three restart all jobs. After Extend or EraseShard, the index is incomplete until a backfill has ended.
   void Extend(const DefinitionPtr& definition);
   void EraseShard(uint32_t shard, std::shared_ptr<const search::SlotMask> slots);
   void Close();
@@ -85,7 +86,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   // Interrupts the jobs that have timed out or have delayed writes for too long.
   void Tick(SearchClock::time_point now);
   void CountQuery(int dialect) { dialect_uses_[dialect - 1].fetch_add(1, std::memory_order_relaxed); }
-  // Does not wait, so its documents may lag behind the data.
+  // Does not wait for pending changes, so the document counts may lag behind the data.
   search::reply::IndexInfo Info() const;
 
  private:
@@ -124,7 +125,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   uint32_t readers_ ABSL_GUARDED_BY(mutex_) = 0;
   bool writing_ ABSL_GUARDED_BY(mutex_) = false, closed_ ABSL_GUARDED_BY(mutex_) = false;
   bool task_offered_ ABSL_GUARDED_BY(mutex_) = false, job_offered_ ABSL_GUARDED_BY(mutex_) = false;
-  // What the last write has left, and what has happened since.
+  // The state after the last write to the index, and the activity since then.
   struct Phase {
     SearchClock::time_point began = {};
     Ticket last_admitted = 0;

@@ -17,7 +17,7 @@ class LoopSearch {
   LoopSearch(EventLoop* loop, ShardLocks* locks, const HomeShards* home, SearchService* service)
       : loop_(*loop), locks_(*locks), home_(*home), service_(*service), next_turn_(loop, [] {}) {}
 
-  // The loop must hold no lock in these.
+  // The loop must not hold any lock when it calls these.
   void BeforeWait();
   void Tick();
 

@@ -23,7 +23,7 @@ struct GraphLoad {
 struct RestoreState {
   bool awaited = false;
   uint64_t attempt = 0;       // rises whenever the data is replaced, which ends the running attempt
-  uint64_t last_batch = 0;    // of the backfill; all vectors are present once it has been applied
+  uint64_t last_batch = 0;    // the backfill's last batch; all vectors are present once it has been applied
   GraphLoad* load = nullptr;  // the piece that waits for the next write
   uint64_t restored_vectors = 0;
 };

@@ -29,7 +29,7 @@ class DocumentSource {
  public:
   // Returns null if there is no such key. The entry is valid until the next call.
   virtual const storage::Entry* Find(std::string_view key, uint16_t slot) = 0;
-  // Whether the job may go on reading before other clients have had their turn.
+  // Whether the job may continue reading, or must first yield to other clients.
   virtual bool HasTime() = 0;
 
  protected:
@@ -83,7 +83,7 @@ class SearchJob {
   // Copies the content of a document, and charges it to `memory`. Returns nothing if it is gone or has expired.
   std::optional<search::aggregate::Content> LoadContent(const search::aggregate::ContentRequest& request,
                                                         const storage::Entry* entry, search::QueryMemory& memory);
-  // The same for a document that the job has matched. Its absence fails the job.
+  // Like LoadContent, for a document that the job has matched. The job fails if the document is missing.
   search::aggregate::Content LoadMatch(const search::aggregate::ContentRequest& request, const storage::Entry* entry,
                                        search::QueryMemory& memory);
 
@@ -92,7 +92,8 @@ class SearchJob {
   bool with_loop() const { return with_loop_.load(std::memory_order_acquire); }
   void PassToWorkers() { with_loop_.store(false, std::memory_order_release); }
   void PassToLoop();
-  // The first interruption counts. The loop then must not continue the job, because a worker may still be using it.
+  // Only the first interruption takes effect. The loop must not continue the job afterwards, because a worker may still
+  // be using it.
   void Interrupt(Interruption why);
   Interruption interruption() const { return interruption_.load(); }
 

@@ -54,7 +54,7 @@ class SearchService final : public ShardIndexes {
   GraphKeeper& graphs() { return graphs_; }
   SearchCursors& cursors() { return cursors_; }
   const Resume& resume() const { return resume_; }
-  // Whether an index has ever existed, or the workers have been started for an entry.
+  // Whether an index has ever existed, or the workers have been started to coordinate a cluster-wide query.
   bool used() const { return used_.load(std::memory_order_relaxed) || workers_.threads() != 0; }
 
   // ---- On a loop

@@ -25,7 +25,7 @@ class SearchWorkers {
 
   uint32_t parallel_queries() const { return parallel_queries_; }
   uint32_t threads() const { return started_.load(std::memory_order_relaxed); }
-  // Starts the threads that are missing. Fails only if there is none at all.
+  // Starts the threads that are not running yet. Fails only if no thread is running afterwards.
   absl::Status Start();
   // Waits for the running tasks, and discards the others.
   void Stop();

@@ -17,11 +17,11 @@ class ShardSet;
 
 class ServedSlots {
  public:
-  // A request that `writes` is not served in slots that move key by key, because a key may be on its way.
+  // If `writes` is set, slots that are migrating key by key are not served, because a key may be in transit.
   ServedSlots(const ShardSet& shards, const ShardRequest& request, bool writes);
 
   const storage::search::SlotMask& served() const { return served_; }
-  const storage::search::SlotMask& migrating() const { return migrating_; }  // a subset of those
+  const storage::search::SlotMask& migrating() const { return migrating_; }  // a subset of served()
   const std::vector<SlotRedirection>& redirections() const { return redirections_; }
   // Whether the node has had all keys of the served slots since this object was made.
   bool StillHolds(const ShardSet& shards, const ShardRequest& request) const;
@@ -39,7 +39,8 @@ class ServedSlots {
 
 // The ends of a primary's logs, or an empty string if it has none.
 std::string LogPositionOf(const ShardSet& shards);
-// Whether a replica has applied everything up to that position, and has the same history.
+// Whether this replica has applied everything up to `position`, a result of LogPositionOf on the primary, and has the
+// same history.
 bool HasReachedPosition(const ShardSet& shards, std::string_view position);
 // See ShardReply::term.
 std::string ServingTermOf(const ShardSet& shards);

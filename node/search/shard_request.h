@@ -1,4 +1,5 @@
-// What the entry of a cluster-wide query asks an owner, and what it gets back. CLUSTER.md describes the protocol.
+// The request that the entry node of a cluster-wide query sends to a slot owner, and the owner's reply. CLUSTER.md
+// describes the protocol.
 #ifndef SKEIN_NODE_SEARCH_SHARD_REQUEST_H_
 #define SKEIN_NODE_SEARCH_SHARD_REQUEST_H_
 
@@ -14,7 +15,7 @@
 
 namespace skein::node {
 
-// Each range is a first slot and the slot behind its last. The ranges ascend and do not overlap.
+// Half-open slot ranges [first, end). The ranges ascend and do not overlap.
 using SlotRuns = std::vector<std::pair<uint16_t, uint16_t>>;
 // The slots must not precede those that have been added before.
 void AppendSlotRun(uint16_t first, uint16_t end, SlotRuns* runs);
@@ -47,7 +48,8 @@ struct ShardRequest {
 struct SlotRedirection {
   bool operator==(const SlotRedirection&) const = default;
 
-  // If this is set, the node has answered for its own keys, and `node` has the others. Otherwise it has not answered.
+  // If set, the replying node has answered for the keys that it still holds in these slots, and `node` has the rest.
+  // Otherwise, the replying node has not answered for these slots at all.
   bool migrating = false;
   std::string node;  // empty if it is unknown
   SlotRuns slots = {};

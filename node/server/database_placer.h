@@ -1,5 +1,5 @@
-// Takes this node's part in changes of database placements (node/databases/README.md). It keeps no state: the bus
-// publishes a topology regularly, and each one leads to the steps that are still missing.
+// Performs this node's steps in changes of database placements (node/databases/README.md). It keeps no state: the bus
+// publishes a topology regularly, and the remaining steps are derived from each topology.
 #ifndef SKEIN_NODE_SERVER_DATABASE_PLACER_H_
 #define SKEIN_NODE_SERVER_DATABASE_PLACER_H_
 

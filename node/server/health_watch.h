@@ -20,7 +20,7 @@ class HealthWatch {
   HealthWatch(const Node* node, const ClientHealth* clients, const ReplicationService* replication)
       : node_(node), clients_(clients), replication_(replication) {}
 
-  // The main thread calls this every second. It asks the file system, which a loop must not wait for.
+  // The main thread calls this every second. It queries the file system, which may block, so no loop may call it.
   void Review();
 
   HealthFigures Figures() const;
@@ -37,7 +37,8 @@ class HealthWatch {
   const ReplicationService* const replication_;
   std::atomic<uint64_t> disk_free_{0}, disk_total_{0};
   // Only Review uses the rest.
-  std::map<std::string, std::string> recorded_;  // for each current trouble, the texts of its end and its beginning
+  // For each current problem, maps the timeline message for its end to the message for its beginning.
+  std::map<std::string, std::string> recorded_;
   int64_t recorded_backup_ = 0;
 };
 

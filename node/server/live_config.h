@@ -29,17 +29,17 @@ namespace skein::node {
 
 class LiveConfig final : public ConfigControl {
  public:
-  // These run on the thread that makes the change, and must not make another.
+  // The hooks run on the thread that changes the configuration, and must not change it themselves.
   struct Hooks {
-    // `next` has been published.
+    // Called after `next` has been published.
     std::function<void(const Config& before, const Config& next)> changed;
-    // CONFIG SET names requirepass, possibly with its current value.
+    // Called whenever CONFIG SET names requirepass, even if the value is unchanged.
     std::function<void(const std::string& password)> password_set;
-    // The listener must take the sockets of the endpoints again.
+    // Called when the listener must fetch the sockets from ClientEndpoints again.
     std::function<void()> rebound;
-    // The data set whose AOF is switched; null while it is being loaded.
+    // Returns the data set whose AOF is to be turned on or off, or null while the data is being loaded.
     std::function<storage::DataSet*()> data;
-    // The base files of a newly enabled AOF are complete.
+    // Called when the base files of a newly enabled AOF are complete.
     std::function<void()> aof_active;
   };
 

@@ -41,8 +41,9 @@ class LoopGroup final : public CommitSignals {
   // Runs `fn` on a loop, with the locks of its home shards.
   void Post(uint32_t index, std::function<void(LoopImpl&)> fn) const;
   void PostToAll(const std::function<void(LoopImpl&)>& fn) const;
-  // Pauses all loops. If `ready` returns true on each, and then `change` on the calling thread, each loop runs `adopt`,
-  // and none resumes before all have done so. Returns false if nothing was changed. Not on a loop's thread.
+  // Pauses all loops, and calls `ready` on each. If all return true, calls `change` on the calling thread. If that also
+  // returns true, each loop runs `adopt`, and no loop resumes before all have done so. Returns false if nothing was
+  // changed. Do not call it on a loop's thread.
   bool WhilePaused(const std::function<bool(LoopImpl&)>& ready, const std::function<bool()>& change,
                    const std::function<void(LoopImpl&)>& adopt);
   // Called by a loop that has drained.

@@ -1,8 +1,8 @@
 // DEBUG RELOAD and DEBUG LOADAOF, on a thread of their own while all loops are paused.
 //
-// The files are read into separate shards first, so an error leaves the data as it was. Loading bypasses the log, so it
-// may change the content only of a standalone node that has neither an AOF nor replicas. Elsewhere the files must have
-// the digest of the data, and replicas notice nothing.
+// The files are read into separate storage shards first, so an error leaves the data as it was. Loading bypasses the
+// log, so it may change the data only on a standalone node that has neither an AOF nor replicas. On any other node, the
+// files must have the same digest as the data in memory, so replicas are not affected.
 #ifndef SKEIN_NODE_SERVER_RELOADER_H_
 #define SKEIN_NODE_SERVER_RELOADER_H_
 
@@ -22,9 +22,10 @@ class Reloader {
  public:
   Reloader(ReplicationHost* node, LoopGroup* loops) : node_(node), loops_(loops) {}
 
-  // Any thread. One at a time. Waits for running saves and synchronizations, with a limit.
+  // Any thread may call this, but it fails if another reload is running. The reload waits a limited time for running
+  // saves and synchronizations.
   void Start(const ReloadRequest& request, std::function<void(const absl::Status&)> done);
-  // Waits for the thread; Start fails from then on. While the loops still run, and not on one of them.
+  // Waits for the thread; Start fails from then on. Call it while the loops still run, but not on a loop's thread.
   void Stop();
 
  private:

@@ -38,7 +38,7 @@ class Supervisor {
   void Stopping();
 
  private:
-  // "KEY=value" lines, in one datagram.
+  // Sends `state`, which consists of "KEY=value" lines, in one datagram.
   void Notify(const std::string& state);
   void ExtendStartTimeout();
   void EndLoading();

@@ -1,4 +1,4 @@
-// Active defragmentation of a loop's home shards. The loop's thread.
+// Active defragmentation of a loop's home shards. Only the loop's thread may use it.
 //
 // A pass visits all keys in slices, with a share of the CPU time that grows with the fragmentation. A slab is free only
 // when the last of its allocations has moved, so most memory returns late in a pass. When fragmentation takes resident
@@ -41,7 +41,7 @@ class ActiveDefrag {
  private:
   struct ShardPass {
     storage::Defragmenter defragmenter;
-    std::optional<uint64_t> allocated_bytes;  // by writes, as of the last check
+    std::optional<uint64_t> allocated_bytes;  // the bytes that writes had allocated at the last check
     bool done = false, held = false;
   };
   struct Pass {

@@ -30,20 +30,20 @@ class ConnectionProbe {
   // A forwarded client has no descriptor, but may have a link lease (see Relay::lease_expiry).
   explicit ConnectionProbe(int fd, std::shared_ptr<const std::atomic<int64_t>> lease_expiry = nullptr)
       : fd_(fd), lease_expiry_(std::move(lease_expiry)) {}
-  // Before the descriptor is closed.
+  // Call this before the descriptor is closed.
   void OnClose() { closed_.store(true); }
   // Asks the kernel, because the client's loop may not have noticed yet.
   bool Connected() const;
   // Whether the node that forwarded the command may have given it up.
   bool LeaseExpired() const { return lease_expiry_ != nullptr && ReadMonoMs() >= lease_expiry_->load(); }
 
-  // Before the command is run again. False: the wait has been cancelled.
+  // Call this before running the command again. Returns false if the wait has been cancelled.
   bool BeginServing() {
     State waiting = State::kWaiting;
     return state_.compare_exchange_strong(waiting, State::kServing);
   }
   void EndServing(bool served) { state_.store(served ? State::kServed : State::kWaiting); }
-  // The command will not run again. False: it has been served or cancelled already.
+  // Prevents the command from running again. Returns false if it has already been served or cancelled.
   bool Cancel();
 
  private:

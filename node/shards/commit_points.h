@@ -1,4 +1,4 @@
-// One loop's view of the commit points: chooses the policy in force, and applies it. The loop's thread.
+// One loop's view of the commit points. It selects and applies the commit policy. Only the loop's thread may use it.
 #ifndef SKEIN_NODE_SHARDS_COMMIT_POINTS_H_
 #define SKEIN_NODE_SHARDS_COMMIT_POINTS_H_
 
@@ -33,13 +33,14 @@ class CommitPoints {
     const storage::Lsn local = on_disk_ ? log.durable() : log.written();
     return awaits_replicas() ? Confirmed(shard, local) : local;
   }
-  // Why a write that is committed up to `lsn` must not be acknowledged.
+  // Returns the reason, if any, why a write that is committed up to `lsn` must still not be acknowledged.
   CommitFailure CheckWrite(uint32_t shard, storage::Lsn lsn);
 
   bool on_disk() const { return on_disk_; }
   // See CopyBoard.
   bool confirms_applied() const { return confirms_applied_; }
-  // This process has used write-commit quorum-memory, so its logs count without an AOF too.
+  // Whether this process has used write-commit quorum-memory. If so, commit points apply to its logs even without an
+  // AOF.
   bool uses_memory_logs() const { return uses_memory_logs_; }
   bool awaits_replicas() const { return policy_ != &local_; }
   // Whether a write that cannot be committed is answered with INDOUBT.

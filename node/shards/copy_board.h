@@ -17,10 +17,10 @@ namespace skein::node {
 // The confirmations of one copy of the data, in one term of this primary. They outlast a connection.
 struct CopyProgress {
   struct alignas(64) Shard {
-    std::atomic<storage::Lsn> durable{0};  // for a copy in memory, what it has applied
+    std::atomic<storage::Lsn> durable{0};  // For an in-memory copy, this is the applied LSN.
     std::atomic<bool> connected{false};
-    std::atomic<int64_t> owes_since_ms{-1};  // since when an answer is due and there is no progress; -1: none is due
-    std::atomic<int64_t> heard_ms{0};        // when anything has last arrived
+    std::atomic<int64_t> owes_since_ms{-1};  // since when an answer has been due without progress; -1: none is due
+    std::atomic<int64_t> heard_ms{0};        // when anything was last received from the copy
   };
 
   CopyProgress(uint64_t term, uint64_t copy, uint32_t shards) : term(term), copy(copy), shards(shards) {}
@@ -31,14 +31,15 @@ struct CopyProgress {
 
   const uint64_t term, copy;
   std::vector<Shard> shards;
-  std::atomic<uint64_t> probe{0};  // the highest that it has answered, on any flow or over the bus
-  std::atomic<bool> left{false};   // it has said that it is shutting down
+  std::atomic<uint64_t> probe{0};  // the highest probe that the copy has answered, on any flow or over the bus
+  std::atomic<bool> left{false};   // The replica has announced that it is shutting down.
 };
 
 // Any thread.
 class CopyBoard {
  public:
-  // The entry lasts for as long as somebody holds it. A flow passes the replica's `node_id`, and a loop "".
+  // The entry exists as long as a caller holds the pointer. A replication flow passes the replica's `node_id`; a loop
+  // passes an empty string.
   std::shared_ptr<CopyProgress> Find(uint64_t term, uint64_t copy, uint32_t shards, const std::string& node_id);
   std::vector<bus::ReplicaReport> Report(int64_t now_ms) const;
   void OnProbeAnswer(uint64_t term, uint64_t copy, uint64_t probe);
@@ -47,8 +48,8 @@ class CopyBoard {
   uint64_t last_probe() const { return last_probe_.load(); }
   uint64_t NextProbe() { return last_probe_.fetch_add(1) + 1; }
 
-  // Whether this node's own copy confirms what it has applied, instead of what it has synced. The loops take note of a
-  // change in CommitSignals::ReviewCommitPoint. The setter returns whether there was one.
+  // Whether this node's own copy confirms what it has applied, instead of what it has synced. The loops pick up a
+  // change in CommitSignals::ReviewCommitPoint. The setter returns whether the value has changed.
   bool confirms_applied() const { return confirms_applied_.load(); }
   bool SetConfirmsApplied(bool yes) { return confirms_applied_.exchange(yes) != yes; }
 

@@ -1,5 +1,5 @@
 // Runs all commands that access storage shards: makes the admission checks in order, and determines what the reply must
-// wait for. The caller holds the shards' locks. The loop's thread.
+// wait for. The caller must be on the loop's thread and hold the shards' locks.
 //
 // A single command uses Run. A unit (a transaction, a script, or a command on all shards) is admitted once, and then
 // runs its commands between BeginUnit and EndUnit, with one clock and one log record for each shard.
@@ -57,7 +57,7 @@ class Executor {
   // Whether pipelined reads can skip the per-command checks: the locked shards serve every slot that is open in the
   // loop's own gate, and nothing observes individual commands.
   bool AdmitsRun();
-  // Whether such a shard also takes a write now, if there is memory for it.
+  // Whether a shard that has passed AdmitsRun also accepts a write now, provided that there is memory for the write.
   bool TakesWrite(ShardHost& host) {
     return !locks_->shards().any_held_long() && HasLease() && (saver_ == nullptr || !saver_->refuses_writes()) &&
            host.HasRoomForRecords() &&
@@ -78,9 +78,9 @@ class Executor {
     std::vector<ShardHost*> hosts;
     int64_t now_ms = 0;
     bool may_write = false;
-    bool over_memory = false;     // at its start; keys cannot be evicted while a record is open
-    bool beyond_slot = false;     // it has accessed a slot other than that of its keys
-    bool uses_libraries = false;  // it has looked up a function
+    bool over_memory = false;     // as of the unit's start; keys cannot be evicted while a record is open
+    bool beyond_slot = false;     // The unit has accessed a slot other than that of its keys.
+    bool uses_libraries = false;  // The unit has looked up a function.
     // For slot statistics.
     struct Timed {
       uint64_t began;
@@ -89,13 +89,15 @@ class Executor {
     };
     std::optional<Timed> timed;
   };
-  // Admits the unit on all of `hosts`, and begins it if the result is kRan. A refusal may have to wait too.
+  // Admits the unit on all of `hosts`, and begins it if the result is kRan. The reply to a refused unit may also have
+  // to wait for a commit point.
   ShardDone BeginUnit(const ShardWork& work, std::span<ShardHost* const> hosts, ReplyWriter* reply);
   // Adds a shard that a script has reached. Nothing is checked.
   void Join(ShardHost& host);
   LogPoints EndUnit(const ShardWork& work);
   Unit& unit() { return unit_; }
-  // One command of the unit. A command of scope kShard needs call.shard; one of kAllShards, all shards in the unit.
+  // Runs one command of the unit. Scope kShard requires call.shard to be set. Scope kAllShards requires the unit to
+  // include all storage shards.
   void RunInside(Call& call, CommandInfo& info);
   // The same without statistics, for a command on all shards that is a unit by itself.
   void RunOnAllShards(Call& call);
@@ -105,7 +107,7 @@ class Executor {
   LogPoints TakeObserved() { return observed_.empty() ? LogPoints() : std::exchange(observed_, {}); }
 
   // ---- Checks
-  // Ownership and role.
+  // Checks that the node's slot ownership and role allow it to serve the command.
   RefusalKind CheckServes(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
   // Whether the shard has yet to learn of a topology or role that this loop has already shown to clients.
   bool Lags(ShardHost& host) const {
@@ -127,7 +129,8 @@ class Executor {
 
  private:
   bool CheckLease();
-  // PointOf in place: copying a structure whose fields have just been written stalls the processor.
+  // Like PointOf, but fills in `point` directly, because copying a structure whose fields have just been written stalls
+  // the processor.
   void FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end, bool write, LogPoint* point);
   // Outside of a sharded cluster, the keys of one command may be in any slots, as may those of SORT's patterns.
   bool SpansSlots(const CommandSpec& spec, bool multiple_keys) const {
@@ -165,7 +168,7 @@ inline void Executor::FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end
   point->fenced = state.gate.routing->governs();
   if (!gating_) return;
   point->need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
-  // A key can be older than a log in memory, and reading it must be confirmed all the same.
+  // A key can predate an in-memory log, and so have no LSN. A read of that key must still be confirmed.
   if (point->fenced && point->need == 0) point->need = 1;
 }
 

@@ -26,12 +26,12 @@ class LogWaits {
   struct Waiter {
     storage::Lsn lsn;
     uint64_t session_id;  // 0 in the disk queue: the shard's replication receiver
-    bool wait;            // WAITAOF: not a reply
+    bool wait;            // true for WAITAOF, as opposed to a held reply
     bool operator>(const Waiter& o) const { return lsn > o.lsn; }
   };
   using Queue = std::priority_queue<Waiter, std::vector<Waiter>, std::greater<>>;
   struct Queues {
-    Queue replies;  // for their commit point
+    Queue replies;  // replies that wait for their commit point
     Queue disk;
     bool empty() const { return replies.empty() && disk.empty(); }
   };
@@ -97,7 +97,9 @@ class LogWaits {
     if (announced_) WithdrawAll();
   }
 
-  // ---- Any thread: the log of this shard has been written, or is durable, up to `lsn`. True: the loop is to be woken.
+  // ---- Any thread
+  // These report that the shard's log has been written, or is durable, up to `lsn`. They return true if the caller must
+  // wake the loop.
   bool OnWritten(uint32_t shard, storage::Lsn lsn) { return Meets(&awaited_[shard].written, lsn); }
   bool OnDurable(uint32_t shard, storage::Lsn lsn) { return Meets(&awaited_[shard].durable, lsn); }
 

@@ -57,7 +57,7 @@ class ShardHost final : public storage::MutationObserver {
     // See MemoryLimit.
     storage::Lsn room_until_lsn = 0;
     uint64_t room_from = 0, room_until = 0, room_until_allocated = 0, evicted = 0, entry_bytes = 0, unpaid = 0;
-    std::optional<uint64_t> allocated_before_write;  // if the SmallWriteBudget pays for it
+    std::optional<uint64_t> allocated_before_write;  // set if the write is charged to the SmallWriteBudget
   };
 
   // The shard's part of maxmemory. Any thread.
@@ -66,7 +66,7 @@ class ShardHost final : public storage::MutationObserver {
     // The transient memory that writes may have to wait for.
     std::atomic<uint64_t> aof_buffer{0}, snapshot_retained{0}, lazy_free{0};
     std::atomic<uint64_t> unpaid{0};    // growth that eviction has yet to make up for
-    std::atomic<uint64_t> pinned{0};    // by replicas that lag; not part of `used`
+    std::atomic<uint64_t> pinned{0};    // memory retained for lagging replicas; not part of `used`
     std::atomic<bool> may_evict{true};  // false if the last attempt found no key to evict
     std::atomic<uint64_t> quota{0};     // bytes to evict in this round
     // For slot migration: by how much the backlog will still raise `used`, and whether evicted_keys is above 0.
@@ -82,7 +82,7 @@ class ShardHost final : public storage::MutationObserver {
             ShardIndexes* indexes);
 
   const uint32_t index;
-  const uint32_t home;  // the loop
+  const uint32_t home;  // the index of the home loop
 
   // ---- With the lock
   storage::Shard* shard() const {
@@ -94,14 +94,14 @@ class ShardHost final : public storage::MutationObserver {
     lock_.AssertHeld();
     return state_;
   }
-  // Whether the log, any snapshot and all search indexes take more changes.
+  // Whether the log, any running snapshot and all search indexes can accept more changes.
   bool HasRoomForRecords() const { return shard()->MayWrite().ok() && !indexes_.any_overloaded(); }
   ShardFigures Figures();
   void Configure(const Config& config, uint64_t version);
-  // Makes what the holder has done visible to threads without the lock. Returns whether the log has grown.
+  // Makes the lock holder's changes visible to threads without the lock. Returns whether the log has grown.
   bool Publish();
   void PublishFigures();
-  // Updates has_unserved_keys. `routing` has a topology.
+  // Updates has_unserved_keys. `routing` must have a topology.
   void PublishUnservedKeys(const Routing& routing);
   // Updates libraries_end. Do not call it between Shard::Begin and End.
   void PublishLibraries();
@@ -139,16 +139,17 @@ class ShardHost final : public storage::MutationObserver {
   storage::Log* current_log() const { return has_log_.load(std::memory_order_acquire) ? last_log() : nullptr; }
   storage::Log* last_log() const { return last_log_.load(std::memory_order_acquire); }
   storage::Lsn end() const { return end_.load(std::memory_order_relaxed); }
-  // Of storage::kLibraryShard: the function libraries are committed when this LSN is.
+  // On storage::kLibraryShard, the LSN that must be committed for the function libraries to count as committed.
   storage::Lsn libraries_end() const { return libraries_end_.load(std::memory_order_relaxed); }
   bool has_ready_clients() const { return ready_.load(std::memory_order_relaxed); }
   // Whether MaintainTracking may have work.
   bool has_tracked_keys() const { return tracks_.load(std::memory_order_relaxed); }
-  // Whether it has keys, other than those of an atomic migration, on a primary without slots. As of the last topology.
+  // Whether this storage shard holds keys although the node is a primary without slots, as of the last topology. Keys
+  // of an atomic slot migration are ignored.
   bool has_unserved_keys() const { return unserved_.load(std::memory_order_relaxed); }
   // As of the last PublishFigures.
   ShardFigures published_figures() const;
-  // Whether its home loop sends its log to anybody.
+  // Whether the home loop is streaming this shard's log to any receiver.
   bool followed() const { return followed_.load(std::memory_order_relaxed); }
   void set_followed(bool yes) { followed_.store(yes, std::memory_order_relaxed); }
 

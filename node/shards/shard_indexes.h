@@ -17,7 +17,7 @@ struct ShardWork;
 // Sums over all indexes, which any thread may read.
 struct IndexTotals {
   std::atomic<uint64_t> counted_bytes{0};           // count towards maxmemory
-  alignas(64) std::atomic<uint32_t> overloaded{0};  // the indexes that take no further changes
+  alignas(64) std::atomic<uint32_t> overloaded{0};  // the number of indexes that accept no further changes
 };
 
 class ShardIndexes {
@@ -29,9 +29,9 @@ class ShardIndexes {
   virtual void OnDefinitions(const storage::IndexDefinitions& definitions, bool loaded) = 0;
 
   uint64_t counted_bytes() const { return totals_.counted_bytes.load(std::memory_order_relaxed); }
-  // Whether some writes have to wait for an index. Loops::NotifyProgress follows when it has caught up.
+  // Whether some writes have to wait for an overloaded index. Loops::NotifyProgress is called when it has caught up.
   bool any_overloaded() const { return totals_.overloaded.load(std::memory_order_relaxed) != 0; }
-  // Whether this write is one of those.
+  // Whether this write has to wait for an overloaded index.
   virtual bool HoldsWrite(const ShardWork& work) = 0;
   // Fails if the system might refuse the memory to index this write. The message is the reply to the client.
   virtual absl::Status CheckAddressSpaceFor(const ShardWork& work) = 0;

@@ -59,7 +59,7 @@ class ShardSet {
   // The number of locks that are held_long.
   std::atomic<uint32_t>& long_holds() { return long_holds_; }
   bool any_held_long() const { return long_holds_.load(std::memory_order_relaxed) != 0; }
-  // The BUSY error of a shard, if any has one, or if all have.
+  // AnyBusy returns a BUSY error if any storage shard has one, and AllBusy only if all do. Otherwise they return null.
   const char* AnyBusy() const;
   const char* AllBusy() const;
 
@@ -73,7 +73,7 @@ class ShardSet {
   void set_short_of_memory(bool yes) {
     if (short_of_memory() != yes) short_of_memory_.store(yes, std::memory_order_relaxed);
   }
-  // Set while a loop divides the excess among the shards.
+  // Set while a loop divides the memory above maxmemory into eviction quotas for the shards.
   std::atomic<bool>& dividing_excess() { return dividing_excess_; }
   // The lowest score that a key must have to be evicted, as the last round has set it.
   std::atomic<uint64_t>& eviction_floor() { return eviction_floor_; }

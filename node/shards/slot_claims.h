@@ -15,8 +15,8 @@ class SlotClaims {
  public:
   struct Change {
     storage::SlotMark mark;
-    bus::SlotSet slots;   // those that the mark lists as changing
-    bus::SlotSet logged;  // those of them whose logs need the mark
+    bus::SlotSet slots;   // the slots that the mark lists as changing
+    bus::SlotSet logged;  // the subset of `slots` whose logs need the mark
   };
 
   // Without a topology, the node owns all slots.
@@ -30,7 +30,7 @@ class SlotClaims {
  private:
   using SlotsByLabel = std::map<std::string, bus::SlotSet>;
 
-  bus::SlotSet owned_;  // without those that it has given, whose keys it no longer changes
+  bus::SlotSet owned_;  // excludes slots at TransferStage::kGiven, whose keys this node no longer changes
   bus::SlotSet open_;
   SlotsByLabel giving_, taking_;  // by the ID of the transfer
   SlotsByLabel migrating_;        // by the ID of the target's shard

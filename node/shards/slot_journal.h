@@ -15,8 +15,8 @@
 
 namespace skein::node {
 
-// Whether another node of this shard has its slots. A former primary must log nothing from then on, because its
-// successor would lack the record, and a change feed that had read it could not continue there.
+// Whether another node of this shard now owns the shard's slots. A former primary must log nothing from then on: its
+// successor would lack the record, so a change feed that had read the record could not resume on the successor.
 bool HasSuccessorInShard(const bus::Topology* topology);
 
 class SlotJournal {
@@ -34,7 +34,7 @@ class SlotJournal {
   void Note(const WriteGate& gate, const std::vector<ShardHost*>& hosts, uint32_t storage_shards, bool frozen);
   void Clear();
 
-  // Oldest first. The first tells only what the slots were at its time; each later one is the moment of a change.
+  // Returns the entries, oldest first. The first only records the slots at its time; each later entry marks a change.
   const std::deque<Entry>& entries() const { return entries_; }
 
  private:

@@ -1,5 +1,5 @@
-// What the topology and the node's role allow. Every loop has one, and gives each of its home shards a copy. A command
-// must pass both that of its own loop and that of its shard.
+// Decides which commands the topology and the node's role allow. Every loop has a gate, and gives each of its home
+// shards a copy. A command must pass both the gate of its own loop and the gate of its storage shard.
 #ifndef SKEIN_NODE_SHARDS_WRITE_GATE_H_
 #define SKEIN_NODE_SHARDS_WRITE_GATE_H_
 
@@ -22,7 +22,7 @@ struct WriteGate {
   RoleGuard guard;
   StandbyGate standby;
   bool starting = true;  // the node is reading its data set
-  // Counts the topologies and guards that have been applied. All loops get the same ones.
+  // Counts the topologies and guards that have been applied. All loops receive the same updates.
   uint64_t changes = 0;
 
   // Whether commands for the slot need no further check.
@@ -41,10 +41,10 @@ struct WriteGate {
   // Does not check which keys exist, so a migrating slot passes.
   RefusalKind CheckRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
                            ReplyWriter* reply) const;
-  // `verdict` is not kServe.
+  // Writes the error for `verdict`, which must not be kServe.
   RefusalKind Refuse(Verdict verdict, uint16_t slot, const Caller& caller, const Config& config,
                      ReplyWriter* reply) const;
-  // If not, this writes an error of type kReroute.
+  // Whether this node serves the slot's shard channels. If it does not, this writes an error of type kReroute.
   bool ServesChannels(uint16_t slot, const Caller& caller, const Config& config, ReplyWriter* reply) const;
 
   // Whether a standalone or unsharded replica sends a command with these flags to its primary (CLIENT CAPA redirect).

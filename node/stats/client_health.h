@@ -21,7 +21,7 @@ class ClientHealth {
   static constexpr int64_t kSlowCommitMs = 500;
 
   void NoteFailures(const ClientError& error, uint64_t count, int64_t now_ms);
-  // A reply has waited for its commit for `wait_ms`, and still does.
+  // Reports that a reply has waited `wait_ms` for its commit, and is still waiting.
   void NoteCommitWait(int64_t wait_ms, bool own_disk, int64_t now_ms);
   void Reset();
 

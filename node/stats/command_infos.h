@@ -42,7 +42,7 @@ struct CommandInfo {
   bool answers_at_once = false;  // inside a transaction, it never defers its reply
   CommandLocks locks = CommandLocks::kNone;
   uint64_t errors = 0;     // rejected and failed calls, without redirections
-  uint64_t forwarded = 0;  // calls that proxy-port has accepted, which end a streak as successes do
+  uint64_t forwarded = 0;  // calls that proxy-port has accepted; like successes, they end a DenialStreak
   DenialStreak denials;
 };
 

@@ -27,7 +27,7 @@ namespace skein::node {
 
 class CommandMeter {
  public:
-  // Null if the client is gone, or is another loop's.
+  // Returns null if the client has disconnected, or belongs to another loop.
   using FindClient = std::function<const ClientState*(uint64_t id)>;
 
   CommandMeter(EventLoop* loop, MessageOutbox* outbox, CommandLogs* logs, HotKeys* hot_keys, ClientHealth* health,
@@ -67,7 +67,7 @@ class CommandMeter {
     info.cycles += cycles;
     if (tracks_latency_) info.latencies.Add(cycles);
   }
-  // For the slow log, for the latency monitor, or for both.
+  // Whether the duration reaches the threshold of the slow log or of the latency monitor.
   bool IsSlow(uint64_t cycles) const { return cycles >= slow_cycles_; }
   void LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles);
 
@@ -80,7 +80,7 @@ class CommandMeter {
     if (!blocked) CountCall(info);
     reply_bytes_ = blocked ? kBlocked : kDeferred;
   }
-  // False: the command was refused, and is not to be timed.
+  // Returns false if the command was refused, and therefore must not be timed.
   bool End(ClientState& client, const CommandInfo& info, Args argv, size_t request_bytes, uint64_t began) {
     if (request_bytes >= large_request_ || reply_bytes_ >= large_reply_ || began != 0 || info.script) [[unlikely]]
       return EndUnusual(client, info, argv, request_bytes, began);
@@ -128,7 +128,7 @@ class CommandMeter {
   bool tracks_latency_ = true;
   uint64_t script_client_ = 0, script_calls_ = 0;  // of the running script
   std::string script_error_;                       // the script's last command error; not counted twice if returned
-  // By client, the log entries of its blocked command. They are added when it is answered, as in Redis.
+  // The log entries of each client's blocked command. They are logged when the command is answered, as in Redis.
   std::unordered_map<uint64_t, std::vector<std::pair<CommandLogType, CommandLogEntry>>> held_entries_;
   CommandInfos commands_;
   ErrorStats errors_;

@@ -1,4 +1,5 @@
-// HOTKEYS: the keys that cost the most time and traffic during a tracking session. One for the node; any thread.
+// HOTKEYS: the keys that cost the most time and traffic during a tracking session. A node has one instance, which any
+// thread may use.
 //
 // Each loop counts in its own tables, whose lock is contended only while a report is made.
 #ifndef SKEIN_NODE_STATS_HOT_KEYS_H_
@@ -49,11 +50,11 @@ class HotKeys {
   // Ends a session whose duration is over.
   void Tick();
 
-  // Discards the previous results. False: a session is active.
+  // Starts a session, and discards the previous results. Returns false if a session is already active.
   bool Start(const Options& options);
-  // False: no session is active.
+  // Returns false if no session is active.
   bool Stop();
-  // Frees the results. False: a session is active.
+  // Frees the results. Returns false if a session is active.
   bool Reset();
   // Nothing if there has been no session since the last reset.
   std::optional<Report> Get();
@@ -78,7 +79,7 @@ class HotKeys {
 
   alignas(64) std::atomic<bool> active_{false};  // written under mutex_
   std::vector<Part> parts_;
-  alignas(64) storage::Mutex mutex_;  // taken before that of a part
+  alignas(64) storage::Mutex mutex_;  // must be locked before any Part::mutex
   std::optional<Options> options_ ABSL_GUARDED_BY(mutex_);
   Clocks started_ ABSL_GUARDED_BY(mutex_);
   Clocks stopped_ ABSL_GUARDED_BY(mutex_);

@@ -50,7 +50,7 @@ class ReplyMeter {
   Latencies commit_waits_;
   std::map<std::string, Batch, std::less<>> batches_;  // by code, since the last Flush
   int64_t flushed_ms_ = 0;
-  uint64_t refused_ = 0, disconnected_ = 0;  // the loop's counts of such clients at the last Flush
+  uint64_t refused_ = 0, disconnected_ = 0;  // the loop's refused and disconnected clients, as of the last Flush
   TrafficWindow window_;
 };
 

@@ -38,7 +38,8 @@ struct Traffic {
 
   // Adds the report of a loop or a node. Invalid numbers are ignored.
   void Add(const proto::Traffic& report);
-  // Keeps the `limit` most frequent error codes, and as many commands: the busiest, slowest and most failing ones.
+  // Keeps the `limit` most frequent error codes, and `limit` commands: those with the most calls, the highest latency
+  // and the most errors.
   proto::Traffic Report(size_t limit = kMaxReported) const;
 
   CommandTraffic all;

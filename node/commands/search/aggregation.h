@@ -34,10 +34,11 @@ class MatchFeed {
   search::QueryMemory memory_;
 };
 
-// The rows of one reply. Unless its job delivers them, it closes their cursor, which would now have a gap.
+// The rows of one reply. If the job does not deliver the rows, the destructor closes their cursor, because the client's
+// next read would otherwise skip them.
 class ResultPage {
  public:
-  // The page is a member of the job, and is charged to `budget`, which its errors fail.
+  // The page must be a member of `job`. It charges its memory to `budget`, and reports errors by failing `budget`.
   ResultPage(const SearchCall& context, const FoundIndex& index, const SearchJob* job, search::QueryBudget& budget);
   ~ResultPage() {
     if (page_.id != 0 && !job_.delivered()) CloseCursor(page_.id);

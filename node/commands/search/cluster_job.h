@@ -1,4 +1,5 @@
-// The entry's side of a command in a sharded cluster: it asks the owners of the slots, and merges their answers.
+// The part of a search command in a sharded cluster that runs on the entry node, to which the client is connected. It
+// queries the owners of the slots, and merges their answers.
 #ifndef SKEIN_NODE_COMMANDS_SEARCH_CLUSTER_JOB_H_
 #define SKEIN_NODE_COMMANDS_SEARCH_CLUSTER_JOB_H_
 
@@ -16,7 +17,7 @@
 
 namespace skein::node {
 
-// For such a job, the step kLoad means that the shards have to be asked its question.
+// For a ClusterJob, the step kLoad means that question() must be sent to the shards.
 class ClusterJob : public SearchJob {
  public:
   ClusterJob(const SearchCall& context, const search::Definition& definition, bool needs_statistics = false);

@@ -1,4 +1,4 @@
-// What FLUSHALL, and FLUSHDB in database 0, do to search indexes. They drop them, unless other shards keep their keys.
+// FLUSHALL, and FLUSHDB in database 0, drop the search indexes, unless other shards keep their keys.
 //
 // Shared indexes are dropped after the keys, so that a restore to the moment before the flush still finds them. The
 // command waits for the catalog with a continuation, and its last run waits for the commit point.

@@ -1,6 +1,6 @@
-// The steps that all FT.* commands share. A command has one of three roles. Outside a sharded cluster it runs
-// alone. Inside one, it runs as the entry for a client, and as an owner on each node that the entry asks. It holds the
-// locks of all storage shards, except as the entry.
+// The steps that all FT.* commands share. A command has one of three roles. Outside a sharded cluster, it runs on one
+// node only. In a sharded cluster, it runs as the "entry" on the client's node, and as an "owner" on each node that the
+// entry queries. The command holds the locks of all storage shards, except when it runs as the entry.
 #ifndef SKEIN_NODE_COMMANDS_SEARCH_SEARCH_CALL_H_
 #define SKEIN_NODE_COMMANDS_SEARCH_SEARCH_CALL_H_
 
@@ -19,7 +19,7 @@ namespace skein::node {
 struct ShardPart;  // shard_job.h
 
 struct FoundIndex : search::RegisteredIndex {
-  LiveIndexPtr live;  // null on an entry
+  LiveIndexPtr live;  // null when the command runs as the entry
 };
 
 // The message of every error here is the complete reply to the client.

@@ -1,4 +1,5 @@
-// The owner's side of a command in a sharded cluster: it answers for those slots of a request that it serves.
+// The part of a search command in a sharded cluster that runs on a slot owner. The owner answers for those of the
+// requested slots that it serves.
 #ifndef SKEIN_NODE_COMMANDS_SEARCH_SHARD_JOB_H_
 #define SKEIN_NODE_COMMANDS_SEARCH_SHARD_JOB_H_
 
@@ -30,7 +31,8 @@ class ShardJob : public SearchJob {
   bool pinned() const override { return pinned_; }
   bool IsOutdated() const override { return !pinned_ && !part_->slots.StillHolds(shards_, part_->request); }
 
-  // Completes the reply. Unless `content` is empty, it is then read from the documents. The answer must not be empty.
+  // Stores `answer`, which must not be empty, in the reply. If `content` requests any fields, the next step loads them
+  // from `documents`.
   Step Answer(absl::StatusOr<std::string> answer, const search::aggregate::ContentRequest& content = {},
               std::vector<search::aggregate::DocumentRef> documents = {});
 

@@ -1,5 +1,5 @@
-// Asks the owners of some slots one question, and follows their redirections until each slot has been answered for
-// exactly once. node/search/CLUSTER.md has the rules. Only the loop of the client may use it.
+// Sends one request to the owners of a set of slots, and follows their redirections until the answers cover each slot
+// exactly once. node/search/CLUSTER.md has the rules. Only the client's loop may use this class.
 #ifndef SKEIN_NODE_COMMANDS_SEARCH_SLOT_COVERAGE_H_
 #define SKEIN_NODE_COMMANDS_SEARCH_SLOT_COVERAGE_H_
 
@@ -48,7 +48,7 @@ class SlotCoverage {
   enum class Step : uint8_t { kAskOwner, kGetPosition, kAskReplica, kConfirm };
   struct Part {
     SlotRuns slots;
-    std::string node = {};  // empty: the owners, as this node knows them
+    std::string node = {};  // If empty, the part goes to the slots' owners in this node's topology.
     std::string source = {};
     std::shared_ptr<const std::vector<std::string>> excluded_keys = {};
     uint32_t attempts = 0;
@@ -73,7 +73,7 @@ class SlotCoverage {
   void GiveUp(const Part& part);
 
   ShardRequest question_;
-  const std::vector<std::string> keys_;  // of the question; each node gets those of its own slots
+  const std::vector<std::string> keys_;  // The request's keys. Each node is sent only the keys in its own slots.
   const Options options_;
   size_t free_bytes_;
   std::list<Part> parts_;

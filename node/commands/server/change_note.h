@@ -19,10 +19,10 @@ ChangeNote NoteSettings(const Call& call, ChangeScope scope, Args words);
 ChangeNote NoteUnsharedSettings(const Call& call, Args names);
 ChangeNote NoteStandbyRole(const Call& call, std::string_view role);
 
-// These two look at the current users, so they precede the change. Rules are not recorded.
+// Call these two before making the change, because they read the current users. ACL rules are not recorded.
 ChangeNote NoteSetUser(const Call& call, ChangeScope scope, std::string_view name);
 ChangeNote NoteDeletedUsers(const Call& call, ChangeScope scope, Args names);
-// `action`: "loaded the ACL file"
+// `action` describes the change, for example "loaded the ACL file".
 ChangeNote NoteUsers(const Call& call, ChangeScope scope, std::string action);
 
 }  // namespace skein::node

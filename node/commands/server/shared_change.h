@@ -17,10 +17,11 @@ bool SharesUser(const Call& call, std::string_view name);
 // them.
 bool MaySaveUsers(Call& call);
 
-// An error of an edit that reaches the client without the prefix ERR.
+// Makes an error for a catalog edit. The client receives `reply` unchanged, without the prefix ERR.
 absl::Status VerbatimRefusal(std::string_view reply);
 
-// Replies once the cluster has made the change: by `write`, on the client's loop, or with the error.
+// Submits the edit, and defers the reply. Once the cluster has made the change, `write` writes the reply on the
+// client's loop. If the change fails, the client receives the error.
 void ChangeSharedState(Call& call, CatalogEdit edit, std::function<void(ReplyWriter&)> write = &ReplyWriter::Ok,
                        ChangeNote note = nullptr);
 // The same without a reply. `done` runs once, on any thread. An error's message is the whole reply.

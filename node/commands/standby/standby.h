@@ -12,9 +12,10 @@ namespace skein::node {
 
 // Replies with an error and returns false unless the user's key and database rules allow every write.
 bool MayChangeStandby(Call& call);
-// The same, unless this cluster is a standby in the generation that the first argument names.
+// Replies with an error and returns false unless this cluster is a standby in the generation that the first argument
+// names.
 bool IsStandbyOfRequest(Call& call);
-// The same, unless the remaining arguments are index definitions.
+// Replies with an error and returns false unless the remaining arguments are index definitions.
 bool ParseStandbyIndexes(Call& call, storage::IndexDefinitions* indexes);
 
 // These run with the locks of all storage shards.

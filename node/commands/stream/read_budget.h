@@ -14,7 +14,7 @@ class ReadBudget {
  public:
   static constexpr uint64_t kUnlimited = UINT64_MAX;
 
-  // Both limits are above 0. An entry counts with the RESP encoding of its ID, fields and values.
+  // Both limits must be above 0. The size of an entry is that of the RESP encoding of its ID, fields and values.
   ReadBudget(uint64_t entries, uint64_t bytes) : entries_(entries), bytes_(bytes) {}
 
   bool spent() const { return entries_ == 0 || bytes_ == 0; }
