@@ -1,7 +1,7 @@
 """The targets of a folder of C++ sources and its subfolders, found by file name."""
 
-load("@rules_cc//cc:defs.bzl", "cc_binary", "cc_library", "cc_test")
 load("@sys//:detected.bzl", "LIBRARY_COPTS")
+load(":cc_rules.bzl", "cc_binary", "cc_library", "cc_test")
 load(":component.bzl", "component_package", "component_part", "if_components")
 load(":joined.bzl", "joined")
 load(":precompiled.bzl", "sanitizer_copts", "sanitizer_deps")

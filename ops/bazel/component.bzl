@@ -5,10 +5,11 @@ use a few large units. A folder's library then has only headers, and programs ge
 Other builds, such as --config=dev, compile each folder by itself, so that an edit recompiles little.
 """
 
-load("@rules_cc//cc:defs.bzl", "CcInfo", "cc_library", "cc_test")
+load("@rules_cc//cc:defs.bzl", "CcInfo")
 load("@sys//:detected.bzl", "LIBRARY_COPTS", "PYTHON")
 load("//bus:rooms.bzl", BUS_ROOMS = "ROOMS")
 load("//node:rooms.bzl", NODE_ROOMS = "ROOMS")
+load(":cc_rules.bzl", "cc_library", "cc_test")
 load(":joined.bzl", "joined")
 load(":precompiled.bzl", "sanitizer_copts", "sanitizer_deps")
 

@@ -38,6 +38,15 @@ def _if_supported(ctx, option):
     result = ctx.execute([_program(ctx, "CC", "gcc"), "-Werror", option, "-fsyntax-only", "-xc", "/dev/null"])
     return [option] if result.return_code == 0 else []
 
+def _strictness(ctx):
+    """Unless SKEIN_STRICT decides, warnings are errors only with the compiler and the libraries that CI uses."""
+    chosen = ctx.os.environ.get("SKEIN_STRICT", "")
+    if chosen not in ("", "yes", "no"):
+        fail("SKEIN_STRICT must be yes or no, not %r" % chosen)
+    debian_12 = ctx.path("/etc/debian_version").exists and ctx.read("/etc/debian_version").startswith("12.")
+    tested = debian_12 and "CC" not in ctx.os.environ and ctx.execute(["uname", "-m"]).stdout.strip() == "x86_64"
+    return chosen or ("with tested options" if tested else "no")
+
 def _system_libraries_impl(ctx):
     ctx.symlink(ctx.attr._build_file, "BUILD.bazel")
     detected = {
@@ -46,12 +55,13 @@ def _system_libraries_impl(ctx):
         "PROTOBUF_LINKOPTS": _linkopts(ctx, ["protobuf"]),
         "PROTOC": _program(ctx, "SKEIN_PROTOC", "protoc"),
         "PYTHON": _program(ctx, "SKEIN_PYTHON", "python3"),
+        "STRICT": _strictness(ctx),
     }
     ctx.file("detected.bzl", "".join(["%s = %r\n" % item for item in detected.items()]))
 
 system_libraries = repository_rule(
     implementation = _system_libraries_impl,
     attrs = {"_build_file": attr.label(default = "//ops/bazel:system.BUILD")},
-    environ = ["CC", "PKG_CONFIG_PATH", "SKEIN_PKG_CONFIG", "SKEIN_PROTOC", "SKEIN_PYTHON"],
+    environ = ["CC", "PKG_CONFIG_PATH", "SKEIN_PKG_CONFIG", "SKEIN_PROTOC", "SKEIN_PYTHON", "SKEIN_STRICT"],
     local = True,
 )

@@ -25,17 +25,16 @@ def is_debian_12() -> bool:
     return (release["ID"], release.get("VERSION_ID")) == ("debian", "12")
 
 
-def _strictness(root: pathlib.Path) -> list[str]:
-    """Bazel shares an object only between builds with equal options. So that ops/test need not repeat the work of
-    ops/up, -Werror also stays on where it cannot matter: with the compiler, libraries and options that CI uses."""
+def _linker(root: pathlib.Path) -> list[str]:
+    """Chooses mold, which is faster, on the platform that CI uses. Builds with different linkers share objects."""
     if chosen := os.environ.get("SKEIN_STRICT"):
         if chosen not in ("yes", "no"):
             sys.exit("SKEIN_STRICT must be yes or no, not %r" % chosen)
-        return ["--config=strict"] if chosen == "yes" else []
+        return ["--config=mold"] if chosen == "yes" else []
     customised = "CC" in os.environ or (root / "user.bazelrc").exists()
     if customised or not is_debian_12() or platform.machine() != "x86_64":
         return []
-    return ["--config=strict" if shutil.which("mold") else "--config=werror"]
+    return ["--config=mold"] if shutil.which("mold") else []
 
 
 def _versions_option(versions: str) -> str:
@@ -61,11 +60,11 @@ def conda(prefix: pathlib.Path) -> Toolchain:
 def arm64() -> Toolchain:
     """Cross-compiles with this machine's protoc, and leaves the bazel-bin link alone."""
     return Toolchain(["bazel"], ["--repo_env=CC=%s" % sysroot.COMPILER, "--config=bfd", "--platform_suffix=arm64",
-                                 "--symlink_prefix=/",
+                                 "--symlink_prefix=/", "--repo_env=SKEIN_STRICT=no",
                                  _versions_option((sysroot.DATABASE / "status").read_text(encoding="utf-8"))])
 
 
 def default(root: pathlib.Path) -> Toolchain:
     """conda-forge's if ops/lib/python has chosen its interpreter, otherwise the system's."""
     prefix = (root / ".conda").resolve()
-    return conda(prefix) if pathlib.Path(sys.prefix).resolve() == prefix else Toolchain(["bazel"], _strictness(root))
+    return conda(prefix) if pathlib.Path(sys.prefix).resolve() == prefix else Toolchain(["bazel"], _linker(root))

@@ -12,17 +12,18 @@ pytestmark = [pytest.mark.core, pytest.mark.unsanitized]
 
 
 @pytest.mark.parametrize("debian_12, machine, variables, options", [
-    (True, "x86_64", {}, ["--config=werror"]),
+    (True, "x86_64", {}, ["--config=mold"]),
     (True, "x86_64", {"SKEIN_STRICT": "no"}, []),
     (True, "x86_64", {"CC": "clang"}, []),
     (True, "aarch64", {}, []),
     (False, "x86_64", {}, []),
-    (False, "x86_64", {"SKEIN_STRICT": "yes"}, ["--config=strict"])])
-def test_warnings_stop_only_the_build_that_ci_checks(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch,
+    (False, "x86_64", {"SKEIN_STRICT": "yes"}, ["--config=mold"])])
+def test_mold_links_only_the_build_that_ci_also_uses(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch,
                                                      debian_12: bool, machine: str, variables: dict[str, str],
                                                      options: list[str]) -> None:
     monkeypatch.setattr(toolchains, "is_debian_12", lambda: debian_12)
     monkeypatch.setattr(platform, "machine", lambda: machine)
+    (tmp_path / "mold").touch(0o755)
     monkeypatch.delenv("CC", raising=False)
     for name, value in ({"SKEIN_STRICT": "", "PATH": str(tmp_path)} | variables).items():
         monkeypatch.setenv(name, value)
