@@ -20,5 +20,20 @@ TEST_F(Diagnosis, AdvisesMoreThreadsForWaitingHandshakesOnlyWithSpareCores) {
   EXPECT_NE(First().fix.find("would not help"), std::string::npos);
 }
 
+TEST_F(Diagnosis, ARejectedCertificateExplainsOnlyTheLinksOfBothEnds) {
+  Make(3, 6);
+  const auto lose_link = [this](size_t node) {
+    accounts_[node].set_members(6);
+    accounts_[node].set_linked(4);
+  };
+  topology_.nodes[0].bus_port = 17000;
+  accounts_[1].mutable_handshakes()->set_rejected("h:17000");
+  lose_link(0);
+  lose_link(1);
+  EXPECT_EQ(Codes(), Lines{"tls-rejected"});
+  lose_link(2);
+  EXPECT_EQ(Codes(), (Lines{"tls-rejected", "links-missing"}));
+}
+
 }  // namespace
 }  // namespace skein::bus

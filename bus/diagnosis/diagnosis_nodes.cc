@@ -262,18 +262,22 @@ void CheckDescriptors(const Cluster& cluster, NodeIndex node, Findings* out) {
       cluster.Command(node, absl::StrCat("CONFIG SET maxclients ", status.max_clients() - missing))};
 }
 
-// Links outlast a bad certificate by some seconds, so this precedes the failure of a node.
-void CheckRejectedHandshakes(const Cluster& cluster, Findings* out) {
+// Links outlast a bad certificate by some seconds, so this precedes the failure of a node. Returns the nodes at both
+// ends.
+std::set<NodeIndex> CheckRejectedHandshakes(const Cluster& cluster, Findings* out) {
   std::map<std::string, Nodes> diallers;  // by the address that they have dialled
   for (const NodeIndex node : cluster.members()) {
     const proto::NodeStatus* const account = cluster.account(node);
     if (account != nullptr && !account->handshakes().rejected().empty())
       diallers[account->handshakes().rejected()].push_back(node);
   }
-  if (diallers.empty()) return;
+  std::set<NodeIndex> affected;
+  if (diallers.empty()) return affected;
   for (const NodeIndex node : cluster.members()) {
     const auto found = diallers.find(absl::StrCat(cluster[node].ip(), ":", cluster[node].bus_port));
     if (found == diallers.end()) continue;
+    affected.insert(node);
+    affected.insert(found->second.begin(), found->second.end());
     out->push_back({kRisk,
                     "tls-rejected",
                     absl::StrCat("TLS handshakes with ", cluster.Name(node), " fail on ", cluster.Names(found->second)),
@@ -281,6 +285,7 @@ void CheckRejectedHandshakes(const Cluster& cluster, Findings* out) {
                     "tls-ca-cert-file on every node.",
                     {}});
   }
+  return affected;
 }
 
 // Returns whether waiting TLS handshakes explain the links that the node lacks.
@@ -321,7 +326,8 @@ void CheckBackfills(const Cluster& cluster, NodeIndex node, Findings* out) {
                   "ops/runbooks/backfill-paused.md"});
 }
 
-void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
+// `tls_rejected` says that a finding about certificates already explains the links that the node lacks.
+void CheckStatus(const Cluster& cluster, NodeIndex node, bool tls_rejected, Findings* out) {
   const proto::NodeStatus& account = *cluster.account(node);
   const auto add = [&](Finding::Severity severity, const char* code, const std::string& text, const char* fix,
                        const char* words) {
@@ -371,7 +377,8 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
         "CONFIG SET maxclients NEW_LIMIT");
   }
   CheckDescriptors(cluster, node, out);
-  if (!CheckHandshakes(cluster, node, out) && cluster.topology().ok && account.linked() + 1 < account.members()) {
+  if (CheckHandshakes(cluster, node, out) || tls_rejected) return;
+  if (cluster.topology().ok && account.linked() + 1 < account.members()) {
     add(kNote, "links-missing",
         absl::StrCat("has bus links to ", account.linked(), " of ", account.members() - 1, " other nodes"),
         "Check that it can reach the bus port of every node.", "CLUSTER NODES");
@@ -396,7 +403,7 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
   }
   Nodes silent;
   std::set<std::string> versions;
-  CheckRejectedHandshakes(cluster, out);
+  const std::set<NodeIndex> rejected = CheckRejectedHandshakes(cluster, out);
   for (const NodeIndex node : cluster.Up(cluster.members())) {
     if (cluster.account(node) == nullptr) {
       silent.push_back(node);
@@ -405,7 +412,7 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
     versions.insert(cluster.account(node)->version());
     CheckCertificate(cluster, node, unix_ms / 1000, out);
     CheckReplicaAuth(cluster, node, out);
-    CheckStatus(cluster, node, out);
+    CheckStatus(cluster, node, rejected.contains(node), out);
   }
   if (!silent.empty()) {
     out->push_back({kNote,
