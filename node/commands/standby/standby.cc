@@ -20,6 +20,7 @@
 #include "node/replication/replication.h"
 #include "node/shards/write_gate.h"
 #include "node/util/clock.h"
+#include "storage/shard/standby_steps.h"
 
 namespace skein::node {
 namespace {
@@ -48,17 +49,26 @@ std::vector<std::string> EncodedIndexes(Call& call) {
   return encoded;
 }
 
+uint64_t DigestOfPositions(const storage::StandbyPositions& positions) {
+  uint64_t digest = 0;
+  for (uint16_t slot = 0; slot < storage::kSlots && !positions.empty(); ++slot) {
+    if (positions.slots()[slot]) digest += storage::PositionDigest(slot, positions.at(slot).id);
+  }
+  return digest;
+}
+
 void StandbyStatus(Call& call) {
   if (!CanHaveStandbyRole(call)) return;
   const Config& config = *call.config;
   const bus::Topology& topology = *call.loop->topology();
   const StandbyRole role = call.node->catalog()->standby().status(ReadMonoMs()).role;
   bool in_effect = true;
-  uint64_t keys = 0, bytes = 0;
+  uint64_t keys = 0, bytes = 0, positions = 0;
   call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
     in_effect = in_effect && call.loop->GateOf(shard.index()).standby == role.gate();
     for (const uint32_t db : shard.database_ids()) keys += shard.KeyCount(db);
     bytes += shard.entry_bytes();
+    positions += DigestOfPositions(shard.standby_positions());
   });
   std::string text, whole;
   for (const bus::DatabasePlacement& placement : topology.databases.all()) {
@@ -74,6 +84,7 @@ void StandbyStatus(Call& call) {
   line("in_effect", in_effect ? 1 : 0);
   line("members", std::ranges::count(topology.nodes, false, &bus::TopologyNode::handshake));
   line("slots", topology.me().primary ? topology.me().slot_count : 0);
+  line("positions", positions);
   line("keys", keys);
   line("data_bytes", bytes);
   line("maxmemory", config.maxmemory);

@@ -1,4 +1,8 @@
 // skein-admin promote.
+#include <map>
+#include <string>
+#include <vector>
+
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
@@ -21,6 +25,32 @@ absl::StatusOr<ResumePoint> ReadFinalPoint(Site& standby, const Arguments& argum
   return absl::FailedPreconditionError(
       fmt::format("{} has no complete copy of {}. Let skein-admin standby finish, or add --accept-incomplete-slots",
                   standby.name(), Count(incomplete.count(), "slot")));
+}
+
+// Promotion removes the saved copies. Until the replicas have their slots, a failover could leave those partial.
+absl::Status CheckReplicasHaveSavedCopies(Site& standby) {
+  DeliveredCopies saved;
+  saved.AdoptFilesOf(standby.role().cluster);
+  if (saved.empty()) return absl::OkStatus();
+  const std::vector<Address> nodes = standby.LiveNodes();
+  const std::vector<absl::StatusOr<Reply>> replies = standby.CallAll(nodes, {"STANDBY", "STATUS"});
+  std::map<Address, std::string> positions;
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    positions[nodes[i]] = replies[i].ok() ? InfoField(replies[i]->text, "positions") : "";
+  }
+  const ClusterMap& map = standby.cluster().map();
+  for (const Node* const primary : map.Primaries()) {
+    for (const Node* const replica : map.ReplicasOf(primary->id)) {
+      const auto found = positions.find(replica->address);
+      if (found == positions.end() || (!found->second.empty() && found->second == positions[primary->address]))
+        continue;
+      return absl::UnavailableError(
+          fmt::format("the replica {} may lack a slot that has just been copied. Let it catch up, or add "
+                      "--accept-incomplete-slots",
+                      replica->address.Text()));
+    }
+  }
+  return absl::OkStatus();
 }
 
 // Prints a line for each shard of the source, and returns the same as JSON.
@@ -78,6 +108,7 @@ absl::Status RunPromote(const Arguments& arguments, Output& output) {
     LinkReporter turn(site);
     RETURN_IF_ERROR(turn.Start(/*displace=*/true));
     ASSIGN_OR_RETURN(point, ReadFinalPoint(site, arguments));
+    if (!arguments.Has("--accept-incomplete-slots")) RETURN_IF_ERROR(CheckReplicasHaveSavedCopies(site));
     return site.SetRole(site.role().Become(kPrimaryRole), point->Text());
   };
   RETURN_IF_ERROR(Patience(limit, &output).Retry([&] { return OutlastingFaults(attempt()); }));

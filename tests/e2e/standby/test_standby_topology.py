@@ -179,6 +179,28 @@ def test_a_saved_copy_stays_until_the_replicas_have_it(make_node: Factory, start
     await_that(lambda: not saved.exists())
 
 
+@pytest.mark.parametrize("options", [[], ["--accept-incomplete-slots"]], ids=["waits", "accepts"])
+def test_a_promotion_waits_until_the_replicas_have_a_saved_copy(
+        make_node: Factory, start_link: Factory, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch,
+        options: list[str]) -> None:
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    (source,), (primary, replica) = site(make_node), site(make_node, "P0")
+    source.call("SET", KEY, "old")
+    start_link(source, primary).stop()
+    write_a_large_slot_without_history(source)
+    replica.kill()  # It is not marked as failed within the node timeout.
+    start_link(source, primary).stop()
+    (saved,) = tmp_path.glob("skein-standby-*")
+    refusal = admin("promote", at(primary), "--accept-data-loss", "--retry-for", 1, code=1)
+    assert "the replica %s may lack a slot" % at(replica) in refusal
+    assert saved.exists() and not writable(primary)
+    if not options:
+        replica.start()
+    admin("promote", at(primary), "--accept-data-loss", *options)
+    assert not saved.exists()
+    assert (primary if options else replica).call("DBSIZE") == source.call("DBSIZE")
+
+
 @pytest.mark.parametrize("layout, finisher", [({}, "standby"), (UNSHARDED, "promote")])
 def test_a_large_slot_is_finished_without_its_source(make_node: Factory, start_link: Factory, tmp_path: pathlib.Path,
                                                      monkeypatch: pytest.MonkeyPatch, layout: dict[str, str],
