@@ -57,7 +57,7 @@ class IndexFeed final : private storage::KeyObserver {
     if (filter_.MayMatch(key.bytes)) Touch(key, entry, /*before=*/true);
   }
   void AfterKeyChange(const storage::Key& key, const storage::Entry& entry) override {
-    if (filter_.MayMatch(key.bytes)) Touch(key, entry, /*before=*/false);
+    if (filter_.MayMatch(entry.key())) Touch(key, entry, /*before=*/false);
   }
   void OnRecordEnd() override {
     if (!touched_.empty()) PushChanges(/*record_ended=*/true);

@@ -21,9 +21,10 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
       outbox_(&loop_, &shared->broker),
       locks_(&loop_, &shared->shards, &outbox_),
       home_(&loop_, &locks_, this,
-            {.catching_up = node->replication()->catching_up(), .replica = node->replication()->following()}),
+            {.catching_up = node->replication()->catching_up(), .replica = node->replication()->following()},
+            [this] { return executor_.HasLease(); }),
       memory_(&loop_, &locks_, &home_),
-      upkeep_(&loop_, &locks_, &home_, [this] { return executor_.HasLease(); }),
+      upkeep_(&loop_, &locks_, &home_),
       search_(&loop_, &locks_, &home_, &shared->search),
       meter_(&loop_, &outbox_, &shared->command_logs, &shared->hot_keys, &shared->client_health, FindCommand,
              [this](uint64_t id) -> const ClientState* {

@@ -45,10 +45,15 @@ void UpdateSealedSlots(ShardHost& host) {
 
 }  // namespace
 
-HomeShards::HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard)
-    : loop_(loop), locks_(locks), observer_(observer) {
+HomeShards::HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard,
+                       std::function<bool()> has_lease)
+    : loop_(loop), locks_(locks), observer_(observer), has_lease_(std::move(has_lease)) {
   gate_.guard = guard;
   Reset();
+}
+
+bool HomeShards::LeadsShard() const {
+  return routing().is_primary() && !gate_.starting && has_lease_() && !HasSuccessorInShard(topology());
 }
 
 void HomeShards::Reset() {

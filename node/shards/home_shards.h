@@ -34,7 +34,9 @@ class HomeShards {
     ~Observer() = default;
   };
 
-  HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard);
+  // `has_lease` tells whether the node holds its write lease.
+  HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard,
+             std::function<bool()> has_lease);
   // Call it after the data set has been replaced.
   void Reset();
 
@@ -46,6 +48,9 @@ class HomeShards {
   bool frozen() const { return frozen_until_ms_ != 0; }
   // Whether this node may add records of its own to the logs.
   bool writes_logs() const { return gate_.is_primary() && !frozen(); }
+  // Whether this node is a primary from which no replica can have taken over. Background work changes keys only then,
+  // because a record that the successor lacks would end the history of change feeds.
+  bool LeadsShard() const;
   // See FreezeSlots. Null: none.
   const storage::SlotSet* frozen_slots() const { return frozen_slots_.get(); }
 
@@ -90,6 +95,7 @@ class HomeShards {
   EventLoop* const loop_;
   ShardLocks* const locks_;
   Observer* const observer_;
+  const std::function<bool()> has_lease_;
   std::vector<ShardHost*> hosts_;
   WriteGate gate_;
   SlotJournal slot_journal_;

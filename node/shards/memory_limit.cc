@@ -176,6 +176,10 @@ void MemoryLimit::Tend(ShardHost& host) {
   if (!guard) return;
   // CLIENT PAUSE promises that the data does not change.
   if (loop_->paused()) return Publish(host);
+  if (home_->routing().is_primary() && !home_->LeadsShard()) {
+    Publish(host);
+    return shards_.set_short_of_memory(NearLimit());
+  }
   MakeRoom(host);
   if (InRound(&host) && UsedByAll() <= loop_->config().maxmemory) EvictQuota(host);
 }

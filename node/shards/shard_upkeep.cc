@@ -23,17 +23,12 @@ void DropStandbyPositions(ShardHost& host, int64_t now_ms) {
 
 }  // namespace
 
-bool ShardUpkeep::LeadsShard() const {
-  return home_->routing().is_primary() && !home_->gate().starting && has_lease_() &&
-         !HasSuccessorInShard(home_->topology());
-}
-
 void ShardUpkeep::Tick() {
   // Once a second, so that a log tells how long it was silent.
   const bool due =
       !loop_->draining() && !home_->frozen() && !loop_->paused() && loop_->now_mono_ms() - timed_ms_ >= 1000;
   if (due) timed_ms_ = loop_->now_mono_ms();
-  const bool timed = due && LeadsShard();
+  const bool timed = due && home_->LeadsShard();
   for (ShardHost* host : home_->hosts()) {
     const ShardGuard guard(locks_, host);
     if (!guard) continue;
@@ -56,7 +51,7 @@ bool ShardUpkeep::ExpireStep(size_t i) {
   }
   storage::Shard& shard = *host.shard();
   const bool swept = !shard.loading() && storage::SweepPendingEntries(shard.context());
-  if (!shard.expiration().enabled() || !shard.MayWrite().ok() || !LeadsShard()) return swept;
+  if (!shard.expiration().enabled() || !shard.MayWrite().ok() || !home_->LeadsShard()) return swept;
   host.BeginBackground(loop_->now_unix_ms());
   expiry_due_[i] = shard.expiration().ExpireSome(kExpireKeys).more_due || swept;
   host.EndBackground();

@@ -4,8 +4,6 @@
 #define SKEIN_NODE_SHARDS_SHARD_UPKEEP_H_
 
 #include <cstdint>
-#include <functional>
-#include <utility>
 #include <vector>
 
 #include "node/runtime/event_loop.h"
@@ -19,15 +17,10 @@ namespace skein::node {
 
 class ShardUpkeep {
  public:
-  // `has_lease` tells whether the node holds its write lease.
-  ShardUpkeep(EventLoop* loop, ShardLocks* locks, HomeShards* home, std::function<bool()> has_lease)
-      : loop_(loop),
-        locks_(locks),
-        home_(home),
-        has_lease_(std::move(has_lease)),
-        slicer_(loop, locks),
-        defrag_(loop, locks, home),
-        timer_(loop, [this] { ExpireSlice(); }) {}
+  ShardUpkeep(EventLoop* loop, ShardLocks* locks, HomeShards* home)
+      : loop_(loop), locks_(locks), home_(home), slicer_(loop, locks), defrag_(loop, locks, home), timer_(loop, [this] {
+          ExpireSlice();
+        }) {}
 
   void Tick();
   // `executed`: the loop has run commands in this turn.
@@ -40,16 +33,13 @@ class ShardUpkeep {
   void Stop() { slicer_.Close(); }
 
  private:
-  // Whether no replica can have taken over. A record that the successor lacks would end the history of change feeds.
-  bool LeadsShard() const;
   void ExpireSlice();
-  // One step on one shard. False: it has nothing to do, or cannot do it now.
+  // Expires some keys of home shard `i`. Returns false if the shard has nothing to do, or cannot do it now.
   bool ExpireStep(size_t i);
 
   EventLoop* const loop_;
   ShardLocks* const locks_;
   HomeShards* const home_;
-  const std::function<bool()> has_lease_;
   SnapshotSlicer slicer_;
   ActiveDefrag defrag_;
   Timer timer_;

@@ -11,6 +11,7 @@ import redis
 import launcher
 import peers
 from conftest import skein_only
+from support import clusters
 from support.waits import poll_until
 
 pytestmark = [skein_only, pytest.mark.slow]
@@ -106,3 +107,20 @@ def test_as_much_is_found_as_in_redis_server(make_node, tmp_path, policy):
         turns = list(zip(ratios(node.port, "used_memory_dataset"), ratios(peer.port, "used_memory"), strict=True))
     ours, theirs = map(statistics.mean, zip(*turns[300:]))
     assert ours > theirs - 0.01, (ours, theirs)
+
+
+def test_a_primary_without_its_lease_evicts_nothing(make_node):
+    """A replica may have taken over, and deletions that it lacks would end the history of change feeds."""
+    node, *others = clusters.form([make_node(cluster_node_timeout=1000, maxmemory_policy="allkeys-lru")
+                                   for _ in range(3)], "PPP")
+    poll_until(lambda: write(redis.Redis(port=node.port), ("{b}%d" % i for i in range(9000))) == [True] * 9000, 30)
+    for other in others:
+        other.kill()
+    node.await_state("fail")
+    node.call("CONFIG", "SET", "maxmemory", LIMIT // 2)
+    poll_until(lambda: node.call("DBSIZE") < 9000
+               or int(node.info("stats")["current_eviction_exceeded_time"]) > 500, 30)
+    assert node.call("DBSIZE") == 9000
+    for other in others:
+        other.start()
+    poll_until(lambda: node.call("DBSIZE") < 4500, 30)
