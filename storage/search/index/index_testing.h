@@ -14,7 +14,7 @@ namespace skein::storage::search {
 
 using TestHash = std::vector<std::pair<std::string_view, std::string_view>>;
 
-// The document gets the slot of its key, and version 0.
+// The document gets the slot of its key.
 void PutHash(Index& index, std::string_view key, const TestHash& hash, UnixMillis expire_at = kNoExpiry);
 void PutJson(Index& index, std::string_view key, std::string_view text, UnixMillis expire_at = kNoExpiry);
 
