@@ -75,6 +75,11 @@ def beside_release(marker: str, commit: str) -> bazel.Counts:
     return run(marker, marked_files(marker), marker, {"SKEIN_PREVIOUS_NODE": str(releases.build(commit))})
 
 
+def upgrade() -> bazel.Counts:
+    releases.build(releases.LATEST, PROGRAMS["SKEIN_ADMIN"])  # The tests look for it beside that release's node.
+    return beside_release("upgrade", releases.LATEST)
+
+
 def deploy() -> bazel.Counts:
     counts = run("deploy", ["tests/deploy"], "", workers=0)
     counts.add(run("deploy", FOLDERS, "deploy", workers=0))
