@@ -184,7 +184,7 @@ def test_a_promotion_waits_until_the_replicas_have_a_saved_copy(
         make_node: Factory, start_link: Factory, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch,
         options: list[str]) -> None:
     monkeypatch.setenv("TMPDIR", str(tmp_path))
-    (source,), (primary, replica) = site(make_node), site(make_node, "P0")
+    (source,), (primary, replica, _) = site(make_node), site(make_node, "P00")
     source.call("SET", KEY, "old")
     start_link(source, primary).stop()
     write_a_large_slot_without_history(source)
