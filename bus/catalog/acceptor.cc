@@ -8,6 +8,8 @@
 namespace skein::bus::catalog {
 namespace {
 constexpr size_t kMaxHistory = 32;
+// A single stall of the disk must not lengthen the waits without a limit.
+constexpr int64_t kLongestSaveMs = 2000;
 }  // namespace
 
 Acceptor::Acceptor(Saved saved, Host* host)
@@ -61,7 +63,9 @@ void Acceptor::OnMissed(Ballot version) {
 }
 
 void Acceptor::Save(const proto::CatalogRecord& record) {
+  const int64_t began_ms = host_->NowMs();
   durable_ = host_->Save(saved_, durable_.ok() ? &record : nullptr);
+  save_ms_ = std::min(host_->NowMs() - began_ms, kLongestSaveMs);
 }
 
 void Acceptor::RetrySave() {

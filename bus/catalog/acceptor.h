@@ -3,6 +3,7 @@
 #define SKEIN_BUS_CATALOG_ACCEPTOR_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 
 #include "absl/status/status.h"
@@ -38,6 +39,8 @@ class Acceptor {
   Ballot reviewed() const { return reviewed_; }  // the argument of the last OnMissed
   // Promises and votes count only while this is OK.
   const absl::Status& durable() const { return durable_; }
+  // How long the last promise or vote took to save.
+  int64_t save_ms() const { return save_ms_; }
 
  private:
   void Save(const proto::CatalogRecord& record);
@@ -45,6 +48,7 @@ class Acceptor {
   Saved saved_;
   Host* const host_;
   absl::Status durable_;
+  int64_t save_ms_ = 0;
   Ballot reviewed_;
   std::deque<proto::CatalogUpdate> history_;
 };

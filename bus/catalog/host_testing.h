@@ -2,6 +2,7 @@
 #ifndef SKEIN_BUS_CATALOG_HOST_TESTING_H_
 #define SKEIN_BUS_CATALOG_HOST_TESTING_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -22,10 +23,11 @@ inline std::shared_ptr<const std::string> ValueOf(std::string text) {
 
 class MemoryHost final : public Host {
  public:
-  int64_t NowMs() override { return clock(); }
+  int64_t NowMs() override { return std::max(clock ? clock() : 0, blocked_until_ms); }
   void Send(const std::string& node_id, std::string message) override { send(node_id, std::move(message)); }
   absl::Status Save(const Saved& saved, const proto::CatalogRecord* added) override {
     if (disk_full) return absl::ResourceExhaustedError("the disk is full");
+    blocked_until_ms = save_ms == 0 ? 0 : NowMs() + save_ms;
     if (added == nullptr) disk.clear();
     disk.push_back(added != nullptr ? *added : saved.Whole());
     return absl::OkStatus();
@@ -61,6 +63,7 @@ class MemoryHost final : public Host {
   std::set<std::string> late;
   std::vector<proto::CatalogRecord> disk;
   bool disk_full = false;
+  int64_t save_ms = 0, blocked_until_ms = 0;  // Each save blocks the protocol's thread for `save_ms`.
 };
 
 // The first node's view of a cluster in which all are reachable.

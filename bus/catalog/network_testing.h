@@ -79,6 +79,7 @@ class MemoryNetwork {
   int64_t now = 0;
   size_t messages = 0, bytes = 0;
   std::function<bool(int from, int to)> drops;
+  int64_t latency_ms = 0;
   bool unreliable = false;  // messages are lost, repeated, and delayed by up to several seconds
 
  private:
@@ -92,12 +93,12 @@ class MemoryNetwork {
     }
     for (uint64_t copies = unreliable && random.Below(10) == 0 ? random.Below(3) : 1; copies != 0; --copies) {
       const uint64_t delay = unreliable ? random.Below(random.Below(20) == 0 ? 4000 : 20) : 0;
-      at(to).inbox.emplace(now + 1 + static_cast<int64_t>(delay), std::pair(from, text));
+      at(to).inbox.emplace(at(from).host.NowMs() + 1 + latency_ms + static_cast<int64_t>(delay), std::pair(from, text));
     }
   }
 
   void Step(Member* member) {
-    if (member->frozen) return;
+    if (member->frozen || member->host.blocked_until_ms > now) return;
     while (!member->inbox.empty() && member->inbox.begin()->first <= now) {
       const auto message = member->inbox.extract(member->inbox.begin());
       member->protocol->Receive(Id(message.mapped().first), message.mapped().second);

@@ -54,22 +54,28 @@ void Proposer::Advance(bool tick) {
   Expire();
 }
 
+int64_t Proposer::RoundMs() const { return std::max(kSavesPerRound * turns_->SaveMs(), 2 * lost_round_ms_); }
+
 void Proposer::WatchAcceptor() {
   const Ballot promised = acceptor_->promised(), version = acceptor_->state().version;
   const bool new_promise = std::exchange(seen_promise_, promised) != promised;
   const bool new_version = std::exchange(seen_version_, version) != version;
   if (new_version) progress_ms_ = host_->NowMs();
   if (promised == ballot_ || !(new_promise || new_version)) return;
-  not_before_ms_ = host_->NowMs() + (version < promised ? kYieldMs : 0);
+  not_before_ms_ = host_->NowMs() + (version < promised ? kYieldMs + RoundMs() : 0);
 }
 
 void Proposer::Expire() {
-  const int64_t now = host_->NowMs();
-  if (phase_ != Phase::kIdle && !for_request_ && now - began_ms_ >= kRequestTimeoutMs) BackOff();
+  const int64_t now = host_->NowMs(), timeout_ms = kRequestTimeoutMs + 2 * RoundMs();
+  if (phase_ != Phase::kIdle && !for_request_ && now - began_ms_ >= timeout_ms) BackOff();
   while (!requests_.empty() && phase_ != Phase::kSpread) {
     const int64_t since = requests_.front().submitted_ms;
-    if (now < std::min(std::max(since, progress_ms_) + kRequestTimeoutMs, since + kLongestRequestMs)) return;
+    const auto within = [&](int64_t ms) {
+      return now < std::min(std::max(since, progress_ms_) + ms, since + kLongestRequestMs);
+    };
+    if (within(kRequestTimeoutMs)) return;
     const std::string obstacle = electorate_->Obstacle();
+    if (obstacle.empty() && within(timeout_ms)) return;
     Fail(obstacle.empty() ? "too few nodes have answered and saved the change" : obstacle);
   }
 }
@@ -107,7 +113,8 @@ bool Proposer::AwaitTurn() {
     patience_ms_ = kLeastTurnWaitMs + static_cast<int64_t>(random_->Below(kTurnWaitJitterMs));
     turns_->Ask();
   }
-  return turns_->turn() != 0 || host_->NowMs() >= std::max(requests_.front().submitted_ms, progress_ms_) + patience_ms_;
+  return turns_->turn() != 0 ||
+         host_->NowMs() >= std::max(requests_.front().submitted_ms, progress_ms_) + patience_ms_ + RoundMs();
 }
 
 void Proposer::SendPrepare(const Voters& promised) {
@@ -225,8 +232,9 @@ void Proposer::Spread() {
 }
 
 void Proposer::BackOff() {
+  if (for_request_) lost_round_ms_ = std::clamp(host_->NowMs() - began_ms_, lost_round_ms_, kLongestTurnMs);
   phase_ = Phase::kIdle;
-  const uint64_t window = kProposalBackoffMs.Delay(failures_);
+  const uint64_t window = kProposalBackoffMs.Delay(failures_) + static_cast<uint64_t>(RoundMs());
   failures_ = std::min<uint32_t>(failures_ + 1, 1000);
   not_before_ms_ = std::max(not_before_ms_, host_->NowMs() + 1 + static_cast<int64_t>(random_->Below(window)));
 }
@@ -239,6 +247,7 @@ void Proposer::Finish(const absl::Status& status) {
     turns_->Release();
   }
   if (for_request_) phase_ = Phase::kIdle;
+  lost_round_ms_ = 0;
   const Request request = std::move(requests_.front().request);
   requests_.pop_front();
   request.done(status);

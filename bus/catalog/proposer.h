@@ -65,6 +65,8 @@ class Proposer {
     Ballot version;
   };
 
+  // Estimates by how much slow disks or links lengthen a round.
+  int64_t RoundMs() const;
   void WatchAcceptor();
   void Expire();
   bool FindsMaintenance();
@@ -94,6 +96,7 @@ class Proposer {
   uint64_t ticket_covers_ = 0;  // the number of the last request that is older than the ticket
   int64_t patience_ms_ = 0;     // how long to wait for a turn while the catalog makes no progress
   uint32_t failures_ = 0;       // in a row
+  int64_t lost_round_ms_ = 0;   // the duration of the longest round that the current request has lost
   int64_t not_before_ms_ = 0, progress_ms_ = 0;
   Ballot seen_promise_, seen_version_;
   std::pair<uint64_t, Ballot> without_maintenance_;

@@ -88,7 +88,7 @@ class Protocol {
   Peers peers_{&acceptor_, host_};
   CatchUp catch_up_{&acceptor_, &peers_, host_, &random_};
   const Electorate electorate_{&acceptor_, &peers_};
-  Turns turns_{&peers_, host_, &random_};
+  Turns turns_{&acceptor_, &peers_, host_, &random_};
   Proposer proposer_{&acceptor_, &peers_, &electorate_, &turns_, host_, &random_};
   int64_t next_tick_ms_ = 0, next_save_ms_ = 0;
 };

@@ -153,6 +153,20 @@ TEST(CatalogTurnsTest, RequestsSucceedWheneverTheCoordinatorFails) {
   }
 }
 
+// A node that is saving answers nothing, which must not make the others give up their turns and compete.
+TEST(CatalogTurnsTest, SlowDisksDoNotMakeRoundsCollide) {
+  for (uint64_t seed = 1; seed <= 6; ++seed) {
+    const int64_t save_ms = seed % 3 == 2 ? 1000 : 700;
+    SCOPED_TRACE(seed);
+    QuietCatalog cluster(12, seed);
+    cluster.latency_ms = seed % 2 == 0 ? 100 : 0;
+    // One third, two thirds or all of the disks are slow.
+    for (int n = 0; n < 12; ++n) cluster.at(n).host.save_ms = cluster.random.Below(3) <= seed % 3 ? save_ms : 0;
+    cluster.PutOnAllFrom(0);
+    EXPECT_TRUE(cluster.AwaitReplies(4 * (4 * save_ms + 6 * cluster.latency_ms)));
+  }
+}
+
 TEST(CatalogTurnsTest, AMemberThatCannotUseItsTurnLosesIt) {
   for (const bool frozen : {false, true}) {
     QuietCatalog cluster(12);

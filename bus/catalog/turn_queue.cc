@@ -35,9 +35,9 @@ void TurnQueue::OnRelease(const std::string& from, const proto::CatalogTurn& rel
   }
 }
 
-void TurnQueue::Advance(int64_t now_ms) {
-  if (holder_.empty() || now_ms - granted_ms_ >= kLongestTurnMs ||
-      now_ms - waiters_.at(holder_).heard_ms >= kSilentWaiterMs) {
+void TurnQueue::Advance(int64_t now_ms, int64_t save_ms) {
+  if (holder_.empty() || now_ms - granted_ms_ >= kLongestTurnMs + kSavesPerRound * save_ms ||
+      now_ms - waiters_.at(holder_).heard_ms >= kSilentWaiterMs + 2 * save_ms) {
     GrantNext(now_ms);
   }
   if (holder_.empty() || now_ms < resend_ms_) return;

@@ -19,6 +19,8 @@ inline constexpr int64_t kResendMs = 200;
 inline constexpr int64_t kRenewTicketMs = 500;
 // After this time, the next member gets a turn even if the current one has not finished.
 inline constexpr int64_t kLongestTurnMs = 3000;
+// In each of a round's two phases, the proposer saves first and the other members afterwards.
+inline constexpr int64_t kSavesPerRound = 4;
 
 class TurnQueue {
  public:
@@ -30,8 +32,8 @@ class TurnQueue {
 
   void OnAsk(const std::string& from, uint64_t ticket, int64_t now_ms);
   void OnRelease(const std::string& from, const proto::CatalogTurn& release);
-  // Grants the next turn if the current one has ended.
-  void Advance(int64_t now_ms);
+  // Grants the next turn if the current one has ended. `save_ms` is Turns::SaveMs.
+  void Advance(int64_t now_ms, int64_t save_ms = 0);
 
  private:
   struct Waiter {

@@ -1,11 +1,14 @@
 #include "bus/catalog/turns.h"
 
+#include <algorithm>
+
 namespace skein::bus::catalog {
 namespace {
 
 // Messages are counted instead of time, so that a node does not blame the coordinator for a pause of its own.
 constexpr int kMaxUnansweredAsks = 3;
 constexpr int64_t kAvoidCoordinatorMs = 10'000;
+constexpr int64_t kRememberSlowMs = 60'000, kSlowSaveMs = 1000;
 
 proto::CatalogTurn TurnMessage(proto::CatalogTurn::Kind kind, uint64_t ticket) {
   proto::CatalogTurn message;
@@ -16,17 +19,22 @@ proto::CatalogTurn TurnMessage(proto::CatalogTurn::Kind kind, uint64_t ticket) {
 
 }  // namespace
 
-Turns::Turns(Peers* peers, Host* host, Random* random)
-    : peers_(peers),
+Turns::Turns(const Acceptor* acceptor, Peers* peers, Host* host, Random* random)
+    : acceptor_(acceptor),
+      peers_(peers),
       host_(host),
       random_(random),
       queue_([this](const std::string& to, const proto::CatalogTurn& answer) { Send(to, answer); }, random) {}
+
+int64_t Turns::SaveMs() const {
+  return std::max(acceptor_->save_ms(), host_->NowMs() < slow_until_ms_ ? kSlowSaveMs : 0);
+}
 
 void Turns::Ask() {
   ticket_ = random_->Next() | 1;
   ChooseCoordinator();
   RenewTicket();
-  queue_.Advance(host_->NowMs());
+  queue_.Advance(host_->NowMs(), SaveMs());
 }
 
 void Turns::Release(uint64_t turn, Ballot chosen) {
@@ -39,7 +47,7 @@ void Turns::Release(uint64_t turn, Ballot chosen) {
   turn_ = 0;
   chosen_ = {};
   Send(coordinator_, release);
-  queue_.Advance(host_->NowMs());
+  queue_.Advance(host_->NowMs(), SaveMs());
 }
 
 void Turns::Receive(const std::string& from, const proto::CatalogTurn& message) {
@@ -50,7 +58,11 @@ void Turns::Receive(const std::string& from, const proto::CatalogTurn& message) 
 }
 
 void Turns::OnAnswer(const std::string& from, const proto::CatalogTurn& answer) {
-  avoided_until_ms_.erase(from);
+  if (avoided_until_ms_.erase(from) != 0) {
+    slow_until_ms_ = host_->NowMs() + kRememberSlowMs;
+    // Other members may have stayed with it, and the turns of two coordinators would collide.
+    if (has_ticket() && from < coordinator_) return ChangeCoordinator();
+  }
   if (from != coordinator_ || answer.ticket() != ticket_) {
     // The node's own queue never gets here, because a release reaches it at once.
     if (answer.turn() != 0) Send(from, TurnMessage(proto::CatalogTurn::RELEASE, answer.ticket()));
@@ -63,15 +75,15 @@ void Turns::OnAnswer(const std::string& from, const proto::CatalogTurn& answer) 
 
 void Turns::Advance() {
   const int64_t now = host_->NowMs();
-  if (has_ticket() && now - asked_ms_ >= (unanswered_ == 0 ? kRenewTicketMs : kResendMs)) {
+  if (has_ticket() && now - asked_ms_ >= (unanswered_ == 0 ? kRenewTicketMs : kResendMs + SaveMs())) {
     if (unanswered_ >= kMaxUnansweredAsks) {
       avoided_until_ms_[coordinator_] = now + kAvoidCoordinatorMs;
-      Send(coordinator_, TurnMessage(proto::CatalogTurn::RELEASE, ticket_));
-      ChooseCoordinator();
+      ChangeCoordinator();
+    } else {
+      RenewTicket();
     }
-    RenewTicket();
   }
-  queue_.Advance(now);
+  queue_.Advance(now, SaveMs());
 }
 
 void Turns::ChooseCoordinator() {
@@ -83,6 +95,12 @@ void Turns::ChooseCoordinator() {
     if (id > coordinator_) return;
     if (peer.reachable && peer.takes_turns && !peer.off() && !avoided_until_ms_.contains(id)) coordinator_ = id;
   }
+}
+
+void Turns::ChangeCoordinator() {
+  Send(coordinator_, TurnMessage(proto::CatalogTurn::RELEASE, ticket_));
+  ChooseCoordinator();
+  RenewTicket();
 }
 
 void Turns::RenewTicket() {

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "bus/catalog/acceptor.h"
 #include "bus/catalog/host.h"
 #include "bus/catalog/peers.h"
 #include "bus/catalog/turn_queue.h"
@@ -18,7 +19,7 @@ namespace skein::bus::catalog {
 class Turns {
  public:
   // The pointers must outlive this object.
-  Turns(Peers* peers, Host* host, Random* random);
+  Turns(const Acceptor* acceptor, Peers* peers, Host* host, Random* random);
   Turns(const Turns&) = delete;
   Turns& operator=(const Turns&) = delete;
 
@@ -31,6 +32,9 @@ class Turns {
   // Repeats the ticket, replaces a coordinator that does not answer, and grants turns.
   void Advance();
 
+  // Estimates how long the members take to save, from this node's disk and from late answers of coordinators. A member
+  // answers nothing while it saves, so the waits for turns and rounds grow with this time.
+  int64_t SaveMs() const;
   bool has_ticket() const { return ticket_ != 0; }
   // The turn that this node holds, or 0.
   uint64_t turn() const { return turn_; }
@@ -39,10 +43,12 @@ class Turns {
 
  private:
   void ChooseCoordinator();
+  void ChangeCoordinator();
   void RenewTicket();
   void OnAnswer(const std::string& from, const proto::CatalogTurn& answer);
   void Send(const std::string& to, const proto::CatalogTurn& turn);
 
+  const Acceptor* const acceptor_;
   Peers* const peers_;
   Host* const host_;
   Random* const random_;
@@ -54,6 +60,7 @@ class Turns {
   Ballot chosen_;
   int unanswered_ = 0;
   int64_t asked_ms_ = 0;
+  int64_t slow_until_ms_ = 0;  // Members count as slow until then, because a coordinator has answered late.
 };
 
 }  // namespace skein::bus::catalog
