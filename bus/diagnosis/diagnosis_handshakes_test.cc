@@ -35,5 +35,14 @@ TEST_F(Diagnosis, ARejectedCertificateExplainsOnlyTheLinksOfBothEnds) {
   EXPECT_EQ(Codes(), (Lines{"tls-rejected", "links-missing"}));
 }
 
+TEST_F(Diagnosis, AReplicaThatItsCertificateIsolatesIsNotToldToChangeItsPassword) {
+  Make(3, 6);
+  topology_.nodes[0].bus_port = 17000;
+  accounts_[3].set_auth_refused(true);
+  ASSERT_EQ(Codes(), Lines{"replica-auth"});
+  accounts_[3].mutable_handshakes()->set_rejected("h:17000");
+  EXPECT_EQ(Codes(), Lines{"tls-rejected"});
+}
+
 }  // namespace
 }  // namespace skein::bus

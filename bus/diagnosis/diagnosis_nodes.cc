@@ -411,7 +411,8 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
     }
     versions.insert(cluster.account(node)->version());
     CheckCertificate(cluster, node, unix_ms / 1000, out);
-    CheckReplicaAuth(cluster, node, out);
+    // Without a bus link, a replica cannot log in as a member, and no password would help.
+    if (!rejected.contains(node) || cluster.account(node)->linked() != 0) CheckReplicaAuth(cluster, node, out);
     CheckStatus(cluster, node, rejected.contains(node), out);
   }
   if (!silent.empty()) {

@@ -184,7 +184,10 @@ void Links::End(Link* link, CloseReason reason, int error, const char* engine_re
   const int64_t now = MonotonicMs();
   // Who is stopping closes, and then does not listen any more.
   if (reason == CloseReason::kConnectFailed) alarms_.Over(place);
-  if (reason == CloseReason::kTlsFailed && link->outbound && !link->cut) alarms_.OnRejected(place, now);
+  // In TLS 1.3, the peer rejects this node's certificate only after this side's handshake has succeeded.
+  const bool tls_failed =
+      reason == CloseReason::kTlsFailed || (reason == CloseReason::kHandshakeEnded && error == EPROTO);
+  if (tls_failed && link->outbound && !link->cut) alarms_.OnRejected(place, now);
   const bool loud = alarms_.Due(place, reason, kind, now);
   if ((loud || VLOG_IS_ON(1)) && MayLog()) {
     const char* hint = kind == AlarmKind::kNone ? nullptr : CloseReasonHint(reason);

@@ -448,6 +448,7 @@ def test_the_doctor_names_a_certificate_that_other_nodes_reject(make_node, certi
     doctor.write_keys(nodes[0])
     nodes[0].call("CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key, "tls-ca-cert-file", str(both))
     doctor.apply(doctor.await_findings(nodes[1], "tls-rejected", saying="with 127.0.0.1:%d" % nodes[0].port)[0])
+    doctor.await_findings(nodes[0], "tls-rejected", saying="fail on 127.0.0.1:%d" % nodes[0].port)
     for node in nodes[1:]:
         node.call("CONFIG", "SET", "tls-ca-cert-file", str(both))
     poll_until(lambda: not doctor.findings(nodes[1], "tls-rejected"), 30)
