@@ -10,7 +10,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import clusters, harness
+from support import clusters, harness, standbys
 from support.admin_tool import Factory, admin, at
 from support.backups import start_admin
 from support.waits import await_that
@@ -22,7 +22,7 @@ TEMPORARY = {"ASK", "BUSY", "CLUSTERDOWN", "INDOUBT", "LOADING", "MASTERDOWN", "
              "READONLY", "TRYAGAIN", "UNBLOCKED", "ERR max number of clients"}
 FAULTS = {"MISCONF", "NOHISTORY", "OOM", "UNLISTED"}
 PERMANENT = {"DENIED", "NOAUTH", "NOPERM", "WRONGPASS", "ERR unknown command", "ERR unknown subcommand"}
-ERRORS = TEMPORARY | FAULTS | PERMANENT | {"ERR"}
+ERRORS = TEMPORARY | FAULTS | PERMANENT | {"ERR", "READONLY You can't write against a standby"}
 
 
 class Refuser(TcpProxy):
@@ -124,6 +124,13 @@ def test_import_target(refuser: Refuser, make_cluster: Factory) -> None:
 def test_import_source(refuser: Refuser, make_cluster: Factory) -> None:
     (target,) = make_cluster(1)
     assert refuser.retried("CHANGEFEED 2 NOW", "import", refuser.address, at(target)) == TEMPORARY | FAULTS
+
+
+def test_standby(make_node: Factory) -> None:
+    source, standby = standbys.single_nodes(make_node)
+    with Refuser(source) as proxy:
+        retried = proxy.retried("STANDBY STATUS", "standby", proxy.address, at(standby))
+    assert retried == TEMPORARY | (FAULTS - {"NOHISTORY"})
 
 
 def test_rebalance(refuser: Refuser, make_node: Factory) -> None:
