@@ -9,6 +9,7 @@ import pytest
 from conftest import skein_only
 from support import harness
 from support.browser import NEEDS_CHROMIUM, VIEWER, Page
+from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow, *NEEDS_CHROMIUM]
 Make = Callable[..., harness.Node]
@@ -117,7 +118,7 @@ def test_a_search_covers_all_shards_or_says_so(make_cluster: Callable[..., list[
 
 def test_a_whole_database_is_browsed(make_cluster: Callable[..., list[harness.Node]], chromium: Any) -> None:
     entry, owner = make_cluster(2, cluster_node_timeout=60_000)
-    entry.call("CLUSTER", "DATABASE", 1, "WHOLE")
+    await_that(lambda: entry.call("CLUSTER", "DATABASE", 1, "WHOLE"))  # It is refused until all links are up.
 
     def write() -> bool:
         with owner.client() as client:

@@ -38,6 +38,8 @@ def test_a_primary_refuses_a_password_that_the_entry_does_not_know_to_be_revoked
         owner, other, entry = clusters.form(nodes, "PSS")
         await_status(nodes, state="active", voters=3)
         owner.call("ACL", "SETUSER", "app", "on", ">revoked", ">valid", *EVERYTHING)
+        # The reply has not waited for a new member whose link was still being set up.
+        await_that(lambda: entry.call("ACL", "GETUSER", "app"))
         # The links of CLUSTER MEET bypass the proxies.
         entry.terminate()
         entry.start().await_state("ok")
