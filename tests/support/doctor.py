@@ -58,10 +58,10 @@ def await_findings(node: harness.Node, code: str, count: int = 1, saying: str = 
 def run(command: str) -> str:
     output = ""
 
-    def known() -> bool:  # CLUSTER MEET takes a moment
+    def known() -> bool:  # CLUSTER MEET takes a moment, and so does a restarted node's first report of its data.
         nonlocal output
         output = harness.run(command.split()).stdout.strip()
-        return not output.startswith("ERR Unknown node")
+        return not output.startswith(("ERR Unknown node", "ERR TAKEOVER needs appendonly"))
 
     poll_until(known, PATIENCE, lambda: command)
     return output

@@ -7,6 +7,7 @@ import resp
 from benchmarks import mixed_data
 from support import harness
 from support.admin_tool import admin, admin_json, at
+from support.waits import await_that
 
 WHOLE = 0x8000
 # Writes whose keys would be in different slots of a sharded database. They follow fill().
@@ -19,6 +20,7 @@ def slot_of(number: int) -> int:
 
 
 def make_whole(node: harness.Node, *numbers: int) -> None:
+    await_that(lambda: b"disconnected" not in node.call("CLUSTER", "NODES"))  # The change needs all links.
     for number in numbers:
         admin("database", at(node), number, "whole")
 

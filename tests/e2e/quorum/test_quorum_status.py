@@ -273,6 +273,7 @@ def test_the_console_shows_copies_and_why_a_shard_has_stopped(make_trio: Factory
     assert not page.is_too_wide()
     page.resize(1280)
     primary.call("CONFIG", "SET", "min-replicas-to-write", 0)
-    page.await_that(lambda: "not in sync" in page.row(replica))
+    page.await_that(lambda: "1 in-sync copy · 2 of 3 voters up" in page.text() and "stopped:" not in page.text())
+    assert "failed" in page.row(replica) and "in sync" not in page.row(replica)
     assert "in sync" in page.row(primary) and "not in sync" not in page.row(primary)
     assert not page.complaints()
