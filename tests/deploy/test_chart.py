@@ -188,11 +188,14 @@ def test_ordinary_values_are_accepted(helm: Helm, tmp_path: pathlib.Path, text: 
 
 
 def test_the_examples_of_the_readme(helm: Helm, tmp_path: pathlib.Path) -> None:
-    production, parent, role = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
+    production, parent, role, standby = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
     for example, expected in (production, "--http-plain-logins=no"), (role, "serviceAccountName"):
         (tmp_path / "values.yaml").write_text(example)
         done = helm("template", "kv", str(CHART), "--values", str(tmp_path / "values.yaml"))
         assert expected in done.stdout and "kind: CronJob" in done.stdout, done.stderr
+    (tmp_path / "values.yaml").write_text(standby)
+    done = helm("template", "kv", str(CHART), "--values", str(tmp_path / "values.yaml"))
+    assert "east.example:6379" in done.stdout and "east-link" in done.stdout, done.stderr
     done = helm("template", "shop", str(parent_chart(tmp_path / "app", yaml.safe_load(parent))))
     assert "name: shop-cache\n" in done.stdout and "name: shop-queue\n" in done.stdout, done.stderr
 
