@@ -18,12 +18,14 @@ import pytest
 
 import faulty_disk
 import resp
+import sanitizers
 from conftest import skein_only
 from support import clusters, doctor, graphs, harness, migrations, quorum, replicas, searches
 from support.admin_tool import admin, at
 from support.followers import follow, periods, restore  # noqa: F401
 from support.waits import await_that, poll_until
 from support.wire import Wire
+from toolchain import sysroot
 
 pytestmark = skein_only
 Factory = Callable[..., Any]
@@ -56,7 +58,8 @@ class Limit:
 @pytest.fixture(scope="module")
 def library(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
     path = tmp_path_factory.mktemp("threads") / "thread_limit.so"
-    harness.run(["gcc", "-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o", path,
+    compiler = sysroot.COMPILER if sanitizers.EMULATED else "gcc"
+    harness.run([compiler, "-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o", path,
                  pathlib.Path(__file__).with_name("thread_limit.c"), "-ldl"])
     return path
 
