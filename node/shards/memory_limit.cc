@@ -176,10 +176,6 @@ void MemoryLimit::Tend(ShardHost& host) {
   if (!guard) return;
   // CLIENT PAUSE promises that the data does not change.
   if (loop_->paused()) return Publish(host);
-  if (home_->routing().is_primary() && !home_->LeadsShard()) {
-    Publish(host);
-    return shards_.set_short_of_memory(NearLimit());
-  }
   MakeRoom(host);
   if (InRound(&host) && UsedByAll() <= loop_->config().maxmemory) EvictQuota(host);
 }
@@ -231,6 +227,11 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   const uint64_t before = state.entry_bytes;
   GrantRoom(host);
   const bool fits = used <= limit || limit == 0;
+  // A replica may have taken over, and would lack the deletions.
+  if (home_->routing().is_primary() && !home_->LeadsShard()) {
+    LeaveRound(host);
+    return fits;
+  }
   const uint32_t policy = PolicyCode(loop_->config());
   if (fits || policy == 0) {
     state.unpaid = 0;

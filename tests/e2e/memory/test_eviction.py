@@ -120,6 +120,8 @@ def test_a_primary_without_its_lease_evicts_nothing(make_node):
     node.call("CONFIG", "SET", "maxmemory", LIMIT // 2)
     poll_until(lambda: node.call("DBSIZE") < 9000
                or int(node.info("stats")["current_eviction_exceeded_time"]) > 500, 30)
+    with node.client() as client:  # Scripts also check for room before they run.
+        client.pipeline([("EVAL", "return 1", 0), ("EVAL", "#!lua\nreturn 1", 0)] * 9)
     assert node.call("DBSIZE") == 9000
     for other in others:
         other.start()
