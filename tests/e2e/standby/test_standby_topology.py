@@ -182,7 +182,7 @@ def test_a_saved_copy_stays_until_the_replicas_have_it(make_node: Factory, start
 @pytest.mark.parametrize("options", [[], ["--accept-incomplete-slots"]], ids=["waits", "accepts"])
 def test_a_promotion_waits_until_the_replicas_have_a_saved_copy(
         make_node: Factory, start_link: Factory, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch,
-        options: list[str]) -> None:
+        faulty_calls: pathlib.Path, options: list[str]) -> None:
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     (source,), (primary, replica, _) = site(make_node), site(make_node, "P00")
     source.call("SET", KEY, "old")
@@ -191,11 +191,18 @@ def test_a_promotion_waits_until_the_replicas_have_a_saved_copy(
     replica.kill()  # It is not marked as failed within the node timeout.
     start_link(source, primary).stop()
     (saved,) = tmp_path.glob("skein-standby-*")
+    disk = faulty_disk.Disk(faulty_calls, str(replica.folder / "appendonlydir"), tmp_path / "faults")
+    if not options:  # In this case the replica answers, but cannot catch up.
+        replica.environment.update(disk.environment())
+        primary.freeze()
+        replica.start()
+        disk.set("pwritev fail 28")
+        primary.process.send_signal(signal.SIGCONT)
+        await_that(lambda: replica.call("STANDBY", "STATUS"))
     refusal = admin("promote", at(primary), "--accept-data-loss", "--retry-for", 1, code=1)
     assert "the replica %s may lack a slot" % at(replica) in refusal
     assert saved.exists() and not writable(primary)
-    if not options:
-        replica.start()
+    disk.set()
     admin("promote", at(primary), "--accept-data-loss", *options)
     assert not saved.exists()
     assert (primary if options else replica).call("DBSIZE") == source.call("DBSIZE")
