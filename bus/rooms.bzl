@@ -18,7 +18,7 @@ ROOMS = [
     "placement",
     "elections",
     "quorum",
-    "quorum_mode",
+    "quorum_wiring",
     "restarts",
     "engine",
     "runtime",
@@ -26,7 +26,7 @@ ROOMS = [
 ]
 
 # The two ownership protocols meet only in the engine.
-_HIDDEN_FROM = {"elections": ["quorum", "quorum_mode"]}
+_HIDDEN_FROM = {"elections": ["quorum", "quorum_wiring"]}
 
 def later_rooms():
     """The visibility of the calling package's targets: the folders after it, and the users of the bus."""

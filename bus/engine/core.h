@@ -42,7 +42,7 @@
 #include "bus/placement/predecessor_cleanup.h"
 #include "bus/placement/scaling.h"
 #include "bus/placement/successors.h"
-#include "bus/quorum_mode/quorum_mode.h"
+#include "bus/quorum_wiring/quorum_mode.h"
 #include "bus/state/electorate.h"
 #include "bus/state/epochs.h"
 #include "bus/state/ids.h"

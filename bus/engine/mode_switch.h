@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "bus/ownership/ownership_protocol.h"
-#include "bus/quorum_mode/quorum_mode.h"
+#include "bus/quorum_wiring/quorum_mode.h"
 
 namespace skein::bus {
 

@@ -21,7 +21,7 @@
 #include "bus/ownership/set_slot_replies.h"
 #include "bus/ownership/voting_right.h"
 #include "bus/placement/formation.h"
-#include "bus/quorum_mode/quorum_mode.h"
+#include "bus/quorum_wiring/quorum_mode.h"
 #include "bus/state/component.h"
 #include "bus/state/electorate.h"
 #include "bus/state/epochs.h"

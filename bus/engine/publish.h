@@ -16,7 +16,7 @@
 #include "bus/placement/formation.h"
 #include "bus/placement/lost_shards.h"
 #include "bus/placement/successors.h"
-#include "bus/quorum_mode/quorum_mode.h"
+#include "bus/quorum_wiring/quorum_mode.h"
 #include "bus/state/component.h"
 #include "bus/state/electorate.h"
 #include "bus/state/epochs.h"

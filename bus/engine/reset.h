@@ -9,7 +9,7 @@
 #include "bus/gossip/links.h"
 #include "bus/gossip/pinger.h"
 #include "bus/ownership/held_commands.h"
-#include "bus/quorum_mode/quorum_mode.h"
+#include "bus/quorum_wiring/quorum_mode.h"
 #include "bus/state/component.h"
 
 namespace skein::bus {

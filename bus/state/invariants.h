@@ -31,7 +31,7 @@ inline const char* WhyNotSuccessor(const Configuration& base, const Configuratio
   };
   if (!next.IsSuccessorOf(base)) return "the configuration number does not follow";
   if (next.epoch < base.epoch) return "the epoch decreases";
-  const bool restarts = next.takeovers > base.takeovers;  // see quorum_mode/shard_restart.h
+  const bool restarts = next.takeovers > base.takeovers;  // see quorum_wiring/shard_restart.h
   if ((!restarts && !has_primary(base)) || (!next.ended && !has_primary(next))) return "the primary is not a member";
   if (next.primary != base.primary && next.term == base.term) return "a term has two primaries";
   return nullptr;

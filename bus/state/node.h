@@ -220,7 +220,7 @@ struct Node {
   int64_t unanswered_unix_ms = 0;
   // Known of this node, of the nodes of its shard that report them, and of any node with kStateFileFails.
   std::optional<DiskFaults> disk_faults;
-  // As its last heartbeat has said; see bus/quorum_mode/fitness.h.
+  // As its last heartbeat has said; see bus/quorum_wiring/fitness.h.
   Handicaps handicaps = 0;
   bool seeks_successor = false;
   std::optional<FailoverCause> stop_cause;  // see Heartbeat.stop_cause

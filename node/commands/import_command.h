@@ -1,5 +1,5 @@
 // Runs the commands of Redis's append-only files while a data folder is converted (storage/import/import.h), and
-// those of a Redis primary (node/psync).
+// those of a Redis primary (node/from_redis).
 #ifndef SKEIN_NODE_COMMANDS_IMPORT_COMMAND_H_
 #define SKEIN_NODE_COMMANDS_IMPORT_COMMAND_H_
 

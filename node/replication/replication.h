@@ -148,7 +148,7 @@ class Replication {
   // ---- A loop's thread ----------------------------------------------------------------------------------------------
   // LOGSYNC: answers, and takes the session's connection away from it.
   virtual void BeginFlow(Call& call) = 0;
-  // SYNC and PSYNC do the same; REPLCONF chooses what they send (node/sync/README.md).
+  // SYNC and PSYNC do the same; REPLCONF chooses what they send (node/to_redis/README.md).
   virtual void BeginSync(Call& call) = 0;
   virtual void Replconf(Call& call) = 0;
   // The flows of this loop, and an end of the one with this id: CLIENT LIST and KILL. A replica's end comes again.

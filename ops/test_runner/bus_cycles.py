@@ -7,7 +7,7 @@ The headers must be formatted by clang-format.
 import pathlib
 import re
 
-FOLDERS = ("state", "gossip", "ownership", "placement", "elections", "quorum", "quorum_mode", "engine")
+FOLDERS = ("state", "gossip", "ownership", "placement", "elections", "quorum", "quorum_wiring", "engine")
 MAX_CYCLE = 5
 # These interfaces end a dependency, so they are limited to a few notifications and read-only queries.
 CALLBACKS = ("MemberEvents", "OwnershipEvents", "OwnStatus")

@@ -40,13 +40,13 @@ MUTATIONS = {
         "rule 3: a primary proposes two", "quorum/leader.cc", "proposed_ || saved_->ended",
         "saved_->ended || (proposed_ && (!consensus_->proposer() || !consensus_->proposer()->offered()))"),
     "unsaved_configuration": Mutation(
-        "rule 4: a primary acts on", "quorum_mode/quorum_group.cc", "saved", "configuration",
+        "rule 4: a primary acts on", "quorum_wiring/quorum_group.cc", "saved", "configuration",
         after="leader_->OnSaved("),
     "unsaved_term": Mutation(
-        "rule 4: flows name", "quorum_mode/quorum_mode.cc", "saved->term",
+        "rule 4: flows name", "quorum_wiring/quorum_mode.cc", "saved->term",
         "group_.governed() ? group_.newest()->term : 0", after="in_force ? "),
     "replaced_leader": Mutation(
-        "rule 4: a replaced primary", "quorum_mode/quorum_group.cc", "leader_.reset()", "void()",
+        "rule 4: a replaced primary", "quorum_wiring/quorum_group.cc", "leader_.reset()", "void()",
         after="if (!candidate_.Won(*configuration)) {\n    "),
     "early_removal": Mutation(
         "rule 5: replies skip", "quorum/leader.cc", "removals_",
@@ -68,16 +68,17 @@ MUTATIONS = {
         "standing.self.copy != 0 && std::ranges::count(newest->members, standing.self.node, &Member::node) != 0",
         kind=3),
     "same_copy_id": Mutation(
-        "rule 7: a copy keeps its ID", "quorum_mode/quorum_group.cc", "Mix(parts_.options->seed) | 1", "0"),
+        "rule 7: a copy keeps its ID", "quorum_wiring/quorum_group.cc", "Mix(parts_.options->seed) | 1", "0"),
     "resumed_term": Mutation(
         "rule 8: a process leads", "quorum/candidate.cc", "now - gone_ms_ < turn.delay_ms",
         "stands && newest->primary == standing.self.node ? (term_ = newest->term) != 0"
         " : now < gone_ms_ + turn.delay_ms"),
     "old_primary_probe": Mutation(
-        "rule 9: a replica answers", "quorum_mode/read_probes.cc",
+        "rule 9: a replica answers", "quorum_wiring/read_probes.cc",
         "newest->primary != from.id() || newest->term != status.term", "false"),
     "earlier_probe": Mutation(
-        "rule 9: an answer confirms a later read", "quorum_mode/read_probes.cc", "answer.probe()", "answer.probe() + 1",
+        "rule 9: an answer confirms a later read", "quorum_wiring/read_probes.cc", "answer.probe()",
+        "answer.probe() + 1",
         after="answer.copy(), "),
     "serves_given": Mutation(
         "rule 10: the source gives", "quorum/slot_changes.cc", "given_", "std::vector<Transfer>()",
@@ -92,20 +93,20 @@ MUTATIONS = {
     "discards_in_doubt": Mutation(
         "rule 10: the target discards", "quorum/slot_changes.cc", "aborted || ended", "true"),
     "bump_epoch": Mutation(
-        "rule 11: BUMPEPOCH", "quorum_mode/quorum_commands.cc", "std::holds_alternative<BumpEpochCommand>(command)",
+        "rule 11: BUMPEPOCH", "quorum_wiring/quorum_commands.cc", "std::holds_alternative<BumpEpochCommand>(command)",
         "false"),
     "key_migration": Mutation(
-        "rule 11: key-by-key", "quorum_mode/quorum_commands.cc", "c.kind == SetSlotKind::kStable", "true"),
+        "rule 11: key-by-key", "quorum_wiring/quorum_commands.cc", "c.kind == SetSlotKind::kStable", "true"),
     "plain_takeover": Mutation(
-        "rule 11: TAKEOVER", "quorum_mode/quorum_mode.cc", "!c.accept_data_loss", "false"),
+        "rule 11: TAKEOVER", "quorum_wiring/quorum_mode.cc", "!c.accept_data_loss", "false"),
     "same_generation": Mutation(
-        "rule 11: a takeover", "quorum_mode/quorum_failover.cc", "first.epoch", "first.version.generation",
+        "rule 11: a takeover", "quorum_wiring/quorum_failover.cc", "first.epoch", "first.version.generation",
         after="first.version = {", kind=7),
     "unverified": Mutation(
         "rule 13: a copy is verified", "quorum/copy_check.cc",
         "!goal_.empty() && std::ranges::equal(logs_, goal_, Includes)", "true"),
     "shortened_stands": Mutation(
-        "rule 13: a candidate has less", "quorum_mode/quorum_group.cc", "check_.may_stand()", "true",
+        "rule 13: a candidate has less", "quorum_wiring/quorum_group.cc", "check_.may_stand()", "true",
         after="whole_ && ", kind=2),
     "restored_votes": Mutation(
         "rule 14: a restored voter", "quorum/acceptor.cc", "token_ != 0 && !group.admitted", "false", kind=2),

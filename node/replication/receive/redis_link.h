@@ -1,6 +1,6 @@
-// A standalone node's connection to a Redis or Valkey primary (node/psync/README.md). The flow's receiver dials, and
-// attaches the connection once the server turns out not to know LOGSYNC. The position in the primary's stream outlives
-// the connection and the receiver. Loop 0, unless stated otherwise.
+// A standalone node's connection to a Redis or Valkey primary (node/from_redis/README.md). The flow's receiver dials,
+// and attaches the connection once the server turns out not to know LOGSYNC. The position in the primary's stream
+// outlives the connection and the receiver. Loop 0, unless stated otherwise.
 #ifndef SKEIN_NODE_REPLICATION_RECEIVE_REDIS_LINK_H_
 #define SKEIN_NODE_REPLICATION_RECEIVE_REDIS_LINK_H_
 

@@ -15,7 +15,7 @@
 namespace skein::admin {
 
 // A DEL or FLUSHDB with this event stands for a change whose result is unknown, because it depends on keys that the
-// reader does not see (node/feed/README.md).
+// reader does not see (node/change_feed/README.md).
 inline constexpr std::string_view kChangedEvent = "changed";
 
 // An effect of the log (storage/FORMAT.md).

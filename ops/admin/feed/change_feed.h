@@ -1,4 +1,4 @@
-// The client's end of CHANGEFEED: the committed changes of one primary. node/feed/README.md has the protocol.
+// The client's end of CHANGEFEED: the committed changes of one primary. node/change_feed/README.md has the protocol.
 #ifndef SKEIN_OPS_ADMIN_FEED_CHANGE_FEED_H_
 #define SKEIN_OPS_ADMIN_FEED_CHANGE_FEED_H_
 

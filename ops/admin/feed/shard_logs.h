@@ -40,7 +40,7 @@ class ShardLogs {
   // Makes what has been appended readable. Every log must end with a whole record.
   void Seal();
   // The equivalents of Append and Seal for a READABLE feed, in which records can be missing or shortened
-  // (node/feed/README.md). Such a log cannot be rewound.
+  // (node/change_feed/README.md). Such a log cannot be rewound.
   absl::Status AppendSelected(uint32_t log, std::string_view bytes) { return logs_[log].bytes.Append(bytes); }
   void SealSelected(uint32_t log, storage::Lsn end);
   // Frees the records that have been read. Until they are freed, Rewind can return to them.

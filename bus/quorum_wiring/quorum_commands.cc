@@ -1,0 +1,243 @@
+#include "bus/quorum_wiring/quorum_commands.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+
+namespace skein::bus {
+namespace {
+
+constexpr int64_t kDecisionMs = 5000;
+constexpr int64_t kFoundWithinMs = 1000;  // the job repeats its request much sooner
+constexpr int64_t kVerdictsEveryMs = 250;
+
+// A primary that has stopped is suspected, but still votes.
+bool IsAnswering(const Node& node) { return node.reachable() || (node.link() != 0 && node.stalled_ms != 0); }
+
+// A running node of a shard with slots that has no majority without `voter`, or null.
+const Node* NeedsVoteOf(const NodeTable& table, const quorum::Acceptor& groups, const Node& voter) {
+  const auto in_force = [&](const Node& node) {
+    const quorum::ConfigurationPtr c = groups.Newest(node.record().shard_id);
+    return c != nullptr && !c->ended && !c->slots.empty() ? c : nullptr;
+  };
+  // A lost shard is given up by forgetting its nodes, and a node whose address has been reused does not return.
+  const auto survives = [&](const auto& n) {
+    return n->record().shard_id == voter.record().shard_id && IsAnswering(*n);
+  };
+  if (voter.no_address || (in_force(voter) != nullptr && std::ranges::none_of(table.all(), survives))) return nullptr;
+  for (const auto& node : table.all()) {
+    const quorum::ConfigurationPtr c = in_force(*node);
+    if (c == nullptr || !c->HasVoter(voter.id()) || !IsAnswering(*node)) continue;
+    const auto remains = [&](const NodeId& id) {
+      const Node* const other = table.Find(id);
+      return other != nullptr && other != &voter && IsAnswering(*other) && c->Admits(other->record().voter_token);
+    };
+    if (2 * std::ranges::count_if(c->voters, remains) <= std::ssize(c->voters)) return node.get();
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+bool QuorumCommands::GovernsOwnerOf(uint16_t slot) const {
+  const Node* const owner = slot < kSlots ? table_->At(slots_->owner[slot]) : nullptr;
+  return owner != nullptr && Governed(*groups_, owner->record().shard_id);
+}
+
+// A key-by-key migration that began before the mode can still be completed.
+std::string QuorumCommands::WhyRefused(const SetSlotCommand& c) const {
+  if (c.kind == SetSlotKind::kStable || c.slot >= kSlots) return "";
+  bool refused = census_->any_governed() || group_->governed();
+  if (c.kind == SetSlotKind::kNode) {
+    const Node* const node = table_->FindHex(c.id);
+    refused = node != nullptr && slots_->owner[c.slot] != node->index &&
+              (GovernsOwnerOf(c.slot) || !WhyNotAssign({{c.slot, c.slot}}).empty() ||
+               Governed(*groups_, node->record().shard_id));
+  }
+  return refused ? "ERR Key-by-key migration can lose writes, so write-commit quorum does not allow it. Use CLUSTER "
+                   "MIGRATESLOTS, or CLUSTER ADDSLOTS for a slot without an owner"
+                 : "";
+}
+
+std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
+  if (const auto* c = std::get_if<SetSlotCommand>(&command)) return WhyRefused(*c);
+  if (const auto* c = std::get_if<ForgetCommand>(&command)) return WhyNotForget(*c);
+  if (const auto* c = std::get_if<AddSlotsCommand>(&command)) {
+    if (std::string why = WhyNotAssign(c->ranges); !why.empty()) return why;
+  }
+  if (std::holds_alternative<BumpEpochCommand>(command) && (census_->any_governed() || group_->governed())) {
+    return "ERR BUMPEPOCH is not allowed with write-commit quorum: only a shard's voters can move its slots";
+  }
+  if (const auto* c = std::get_if<DelSlotsCommand>(&command)) {
+    for (const SlotRange range : c->ranges) {
+      for (uint32_t slot = range.first; slot <= range.last && slot < kSlots; ++slot) {
+        if (own_->slots().claimed()[slot] || !GovernsOwnerOf(static_cast<uint16_t>(slot))) continue;
+        return absl::StrCat("ERR With write-commit quorum, only its owner can delete slot ", slot,
+                            ". If that shard is lost, use CLUSTER FORGET on its nodes");
+      }
+    }
+  }
+  if (!group_->governed()) return "";
+  const quorum::ConfigurationPtr configuration = group_->newest();
+  const bool changes_slots = std::holds_alternative<AddSlotsCommand>(command) ||
+                             std::holds_alternative<DelSlotsCommand>(command) ||
+                             std::holds_alternative<FlushSlotsCommand>(command);
+  if (changes_slots && own_->record().primary_id().empty() &&
+      (group_->leader() == nullptr || group_->leader()->ending())) {
+    return "TRYAGAIN This node is not the elected primary of its shard at the moment";
+  }
+  return WhyNotLeave(command);
+}
+
+// Slots look unassigned when their primary is unknown, but its group may still hold their keys.
+std::string QuorumCommands::WhyNotAssign(const std::vector<SlotRange>& slots) const {
+  for (const auto& node : table_->all()) {
+    const quorum::ConfigurationPtr holder = groups_->Newest(node->record().shard_id);
+    if (holder == nullptr || holder->ended || holder->group == group_->id()) continue;
+    for (const SlotRange range : slots) {
+      if (range.first >= kSlots || slots_->owner[range.first] != kNobody || !Overlap(holder->slots, {range})) continue;
+      return absl::StrCat("ERR The slots belong to the shard of ", Name(*node),
+                          ". If that shard is lost, first use CLUSTER FORGET on all its nodes");
+    }
+  }
+  return "";
+}
+
+std::string QuorumCommands::WhyNotForget(const ForgetCommand& c) const {
+  const Node* const node = table_->FindHex(c.id);
+  if (node == nullptr || node->self) return "";
+  if (node->owner() && node->reachable() && Governed(*groups_, node->record().shard_id)) {
+    return "ERR This node is a running primary with slots. Move its slots or stop it first";
+  }
+  const Node* const dependent = NeedsVoteOf(*table_, *groups_, *node);
+  if (dependent == nullptr) return "";
+  return absl::StrCat(
+      "ERR The shard of ", Name(*dependent), " has no majority of voters without this node. ",
+      IsAnswering(*node) ? "Use CLUSTER DRAIN NODE on it first" : "Restart it, or see CLUSTER DOCTOR if it is lost");
+}
+
+std::string QuorumCommands::WhyNotLeave(const OperatorCommand& command) const {
+  const quorum::ConfigurationPtr configuration = group_->newest();
+  if (!configuration->HasMember(group_->self()) || (configuration->slots.empty() && configuration->transfers.empty())) {
+    return "";
+  }
+  const Node* const primary = table_->Find(configuration->primary);
+  const bool suspected = primary == nullptr || primary->pfail;
+  bool refused = false;
+  if (const auto* replicate = std::get_if<ReplicateCommand>(&command)) {
+    const Node* const to = replicate->id.has_value() ? table_->FindHex(*replicate->id) : nullptr;
+    refused = (suspected || (!primary->self && primary->link() == 0)) &&
+              (to == nullptr || to->record().shard_id != configuration->group);
+  } else if (std::holds_alternative<ResetCommand>(command)) {
+    // redis-cli resets a replica just after its primary has forgotten it and closed its links.
+    refused = suspected;
+  }
+  return refused ? "ERR This replica may hold the last in-sync copy of its shard. Wait until the shard has a primary"
+                 : "";
+}
+
+bool QuorumCommands::On(uint64_t request, const TransferCommand& c) {
+  const Node* const peer = table_->FindHex(c.peer_id);
+  const bool peer_governed = peer != nullptr && Governed(*groups_, peer->record().shard_id);
+  if (!group_->governed() && !peer_governed) return false;
+  std::string error = Step(c, peer);
+  error.empty() ? out_->Reply(request) : out_->Fail(request, std::move(error));
+  return true;
+}
+
+std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
+  constexpr char kChanged[] = "ERR the primary of this shard or its write-commit mode has changed during the migration";
+  const std::optional<NodeId> id = NodeId::FromHex(c.id);
+  if (!id.has_value()) return "ERR invalid migration name";
+  quorum::Leader* const leader = group_->governed() ? group_->leader() : nullptr;
+  if (c.step == TransferStep::kDoubt) {
+    if (leader != nullptr) leader->slots().Abandon(*id);
+    return "";
+  }
+  if (!own_->record().primary_id().empty()) return "ERR Slot migration can only be used on primary nodes.";
+  if (c.step == TransferStep::kExpect && (leader == nullptr || leader->ending())) {
+    if (FindTransfer(own_->transfers(), *id) != nullptr) return kChanged;
+    found_until_ms_ = clock_.now() + kFoundWithinMs;
+    return "TRYAGAIN write-commit quorum is not in force for the target";
+  }
+  if (leader == nullptr || leader->ending() || (c.step != TransferStep::kExpect && c.term != leader->saved().term)) {
+    return kChanged;
+  }
+  if (c.step == TransferStep::kSwept) {
+    leader->slots().Swept(leader->saved(), *id);
+    dirty_->publish = true;
+    return "";
+  }
+  const auto bad = [](SlotRange r) { return r.first > r.last || r.last >= kSlots; };
+  if (c.slots.empty() || std::ranges::any_of(c.slots, bad)) return "ERR Invalid or out of range slot";
+  if (peer == nullptr) return absl::StrCat("TRYAGAIN Unknown node ", c.peer_id);
+  if (!peer->record().primary() || peer->record().shard_id == group_->id()) {
+    return absl::StrCat("ERR ", Name(*peer), " is not the primary of another shard");
+  }
+  const SlotSet slots = ToSet(c.slots);
+  quorum::Transfer transfer;
+  transfer.id = *id;
+  transfer.peer_group = peer->record().shard_id;
+  transfer.slots = ToRanges(slots);
+  if (c.step == TransferStep::kExpect) return leader->slots().Expect(leader->saved(), std::move(transfer));
+  if ((slots & ~own_->slots().kept()).any()) return "TRYAGAIN the slots do not belong to this node";
+  if (c.step == TransferStep::kMayGive) return leader->slots().MayGive(leader->saved(), transfer);
+  dirty_->publish = true;
+  return leader->slots().Give(leader->saved(), std::move(transfer));
+}
+
+bool QuorumCommands::AddSlots(uint64_t request, const SlotSet& slots) {
+  if (!group_->governed() || group_->leader() == nullptr) return false;
+  if ((slots & ToSet(group_->newest()->slots)).any()) {
+    out_->Fail(request, "TRYAGAIN The voters of this shard have not yet accepted the deletion of these slots");
+    return true;
+  }
+  group_->leader()->slots().Add(slots);
+  waiting_.push_back({request, slots, /*add=*/true, clock_.now() + kDecisionMs});
+  return true;
+}
+
+std::vector<Waiting> QuorumCommands::DeleteSlots(uint64_t request, const SlotSet& slots) {
+  if (!group_->governed()) return {{request, "OK"}};
+  waiting_.push_back({request, slots, /*add=*/false, clock_.now() + kDecisionMs});
+  return {};
+}
+
+void QuorumCommands::Tend() {
+  std::erase_if(waiting_, [&](const SlotRequest& r) {
+    const quorum::ConfigurationPtr& saved = table_->self()->record().configuration;
+    if (saved != nullptr && !saved->ended && (r.slots & (r.add ? ~ToSet(saved->slots) : ToSet(saved->slots))).none()) {
+      out_->Reply(r.request);
+      return true;
+    }
+    if (clock_.now() < r.until_ms) return false;
+    out_->Fail(r.request, "INDOUBT The voters of this shard have not decided in time. See CLUSTER DOCTOR");
+    return true;
+  });
+  if (group_->governed() && group_->leader() != nullptr && clock_.now() >= next_verdicts_ms_) AbortUngovernedImports();
+}
+
+// This group may have got its first configuration while a migration from it ran under the other protocol. It had given
+// no slots then, and will give none by that protocol. There, the owner of the slots decides, even if the import names
+// a former owner.
+void QuorumCommands::AbortUngovernedImports() {
+  next_verdicts_ms_ = clock_.now() + kVerdictsEveryMs;
+  if (group_->leader()->in_sync().FailedForMs() >= 0) return;  // it may have been replaced
+  for (const auto& node : table_->all()) {
+    for (const Transfer& theirs : node->record().transfers) {
+      if (theirs.stage != TransferStage::kInDoubt ||
+          slots_->owner[theirs.slots.front().first] != table_->self()->index ||
+          AnyGiven(own_->transfers(), theirs.slots) || Governed(*groups_, node->record().shard_id)) {
+        continue;
+      }
+      auto message = std::make_shared<proto::BusMessage>();
+      message->mutable_transfer_verdict()->set_id(theirs.id.Bytes());
+      out_->SendTo(*node, std::move(message));
+    }
+  }
+}
+
+}  // namespace skein::bus

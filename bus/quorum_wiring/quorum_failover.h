@@ -1,0 +1,103 @@
+// Failover on request under write-commit quorum: CLUSTER FAILOVER, and the shutdown of a primary.
+//
+// In a planned failover the primary holds all commands and waits until every member has its writes and has confirmed
+// its reads. The member then stands for election as usual, so no client gets an error.
+#ifndef SKEIN_BUS_QUORUM_WIRING_QUORUM_FAILOVER_H_
+#define SKEIN_BUS_QUORUM_WIRING_QUORUM_FAILOVER_H_
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "bus/api/engine.h"
+#include "bus/quorum_wiring/quorum_group.h"
+#include "bus/state/clock.h"
+#include "bus/state/outbox.h"
+#include "bus/state/own_state.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class QuorumFailover {
+ public:
+  // The pointers must outlive this object.
+  QuorumFailover(const NodeTable* table, const OwnState* own, const SlotMap* slots, const Epochs* epochs,
+                 QuorumGroup* group, Liveness* liveness, Random* random, Clock clock, Outbox* out)
+      : table_(table),
+        own_(own),
+        slots_(slots),
+        epochs_(epochs),
+        group_(group),
+        liveness_(liveness),
+        random_(random),
+        clock_(clock),
+        out_(out) {}
+
+  // Each request gets one reply, possibly in a later step. `stopped`: this node is a primary that cannot serve.
+  void On(uint64_t request, const FailoverCommand& c, bool stopped);
+  void On(uint64_t request, const HandOverCommand& c);
+  void OnMessage(const Node& from, const proto::Resignation& message);
+  void OnDataPlane(const DataPlaneEvent& event);
+  void Tend();
+
+  bool freezing() const { return freeze_.until_ms != 0; }
+  bool handing_over() const { return shutdown_.request != 0; }
+
+ private:
+  struct Freeze {
+    NodeId successor;
+    uint64_t term = 0;
+    int64_t until_ms = 0;  // 0: none
+    int64_t next_grant_ms = 0;
+    std::vector<uint64_t> ends = {};  // empty until the data plane has answered
+    int64_t await_replies_until_ms = 0;
+    bool replies_wait = false;
+  };
+  // A CLUSTER FAILOVER that is answered once this copy may stand for election.
+  struct Unanswered {
+    uint64_t request;
+    FailoverCommand command;
+    int64_t until_ms;
+  };
+  // This replica's request that the primary of `term` resign.
+  struct Request {
+    uint64_t term = 0;
+    int64_t until_ms = 0, next_ms = 0;
+  };
+  struct Shutdown {
+    uint64_t request = 0;  // 0: none
+    int64_t until_ms = 0;
+    bool lingers = false;  // this node keeps running until it has been removed, because the removal needs its vote
+    FailoverCause cause = FailoverCause::kHandedOver;
+  };
+
+  size_t ReachableVoters() const;
+  void TakeOver(uint64_t request);
+  void BeginFreeze(const Node& successor);
+  void Send(const Node& to, uint64_t term, bool granted);
+  void TendUnanswered();
+  void RepeatRequest();
+  void TendFreeze();
+  void TendShutdown();
+
+  const NodeTable* table_;
+  const OwnState* own_;
+  const SlotMap* slots_;
+  const Epochs* epochs_;
+  QuorumGroup* group_;
+  Liveness* liveness_;
+  Random* random_;
+  const Clock clock_;
+  Outbox* out_;
+  std::optional<Unanswered> unanswered_;
+  Request request_;
+  Freeze freeze_;
+  Shutdown shutdown_;
+  // These fields come from the last resignation in favor of this node.
+  NodeId leaving_;               // the primary, if it shuts down as soon as it has been removed
+  std::vector<NodeId> stopped_;  // see InSyncSet::OnStopped
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_QUORUM_WIRING_QUORUM_FAILOVER_H_

@@ -1,0 +1,110 @@
+#include "bus/quorum_wiring/shard_restart.h"
+
+#include <algorithm>
+#include <memory>
+#include <tuple>
+#include <utility>
+
+namespace skein::bus {
+namespace {
+
+constexpr int64_t kAnnounceLossMs = 90;
+
+}  // namespace
+
+void ShardRestart::OnReport(const CopyReport& report) {
+  in_memory_ = report.in_memory;
+  emptied_ = report.emptied;
+  offset_ = epoch_ = 0;
+  for (const LogTip& log : report.logs) {
+    offset_ += log.end;
+    epoch_ = std::max(epoch_, log.epoch);
+  }
+}
+
+void ShardRestart::OnMessage(const Node& from, const proto::CopyState::Loss& loss) {
+  if (from.record().shard_id != parts_.group->id() || !parts_.group->governed()) return;
+  notices_[from.id()] = {loss, parts_.view->now_ms()};
+}
+
+bool ShardRestart::Tend() {
+  const quorum::ConfigurationPtr newest = parts_.group->newest();
+  const quorum::Member self = parts_.group->self();
+  const bool governed = parts_.group->governed();
+  const bool in_sync = governed && newest->HasMember(self) && !emptied_;
+  if (in_sync) last_in_sync_ = self;
+  // Of the two quorum modes, only quorum-memory accepts the directive.
+  if (!automatic_ || !parts_.options->quorum || !governed || in_sync || self.copy == 0) {
+    notices_.clear();
+    lost_ = nullptr;
+    return false;
+  }
+  const int64_t now = parts_.view->now_ms();
+  if (now < next_look_ms_) return lost_ == newest;
+  next_look_ms_ = now + kAnnounceLossMs;
+  const quorum::ConfigurationPtr before = std::exchange(lost_, nullptr);
+  std::erase_if(notices_, [&](const auto& entry) {
+    const Notice& notice = entry.second;
+    return notice.loss.term() != newest->term || notice.loss.number() != newest->version.number ||
+           now - notice.at_ms > parts_.view->timeout_ms();
+  });
+  // An older voter would go on demanding the committed offset of the lost data.
+  const auto upgraded = [](const auto& node) { return node->record().capabilities.Has(Capability::kMemoryCopies); };
+  if (!std::ranges::all_of(parts_.table->all(), upgraded)) return false;
+
+  const std::vector<NodeId> nodes = parts_.view->NodesOf(newest->group);
+  Announce(*newest, nodes);
+  const auto lost = [this](const quorum::Member& member) { return IsLost(member); };
+  if (!std::ranges::all_of(newest->members, lost) || ChooseHeir(*newest, nodes) != self.node) return false;
+  lost_ = newest;
+  if (before != newest) {
+    parts_.out->Note(EventKind::kQuorum,
+                     "every in-sync copy is lost: proposes to start the shard again without their writes");
+    parts_.out->Add(Fact{Fact::Type::kFailoverAsked, FailoverCause::kTakeover});
+  }
+  parts_.group->candidate().ProposeRestart(newest, self);
+  return true;
+}
+
+void ShardRestart::Announce(const quorum::Configuration& newest, const std::vector<NodeId>& nodes) {
+  const quorum::Member self = parts_.group->self();
+  auto message = std::make_shared<proto::BusMessage>();
+  proto::CopyState::Loss& loss = *message->mutable_copy_state()->mutable_loss();
+  loss.set_term(newest.term);
+  loss.set_number(newest.version.number);
+  loss.set_may_lead(parts_.group->has_copy() && (!parts_.options->no_failover || newest.primary == self.node));
+  loss.set_was_in_sync(last_in_sync_ == self);
+  loss.set_offset(offset_);
+  loss.set_epoch(epoch_);
+  notices_[self.node] = {loss, parts_.view->now_ms()};
+  for (const NodeId& id : nodes) {
+    const Node& node = *parts_.table->Find(id);
+    if (!node.self && node.link() != 0) parts_.out->SendTo(node, message);
+  }
+}
+
+// A node that has returned with an empty directory has a new ID, and cannot speak for its predecessor.
+bool ShardRestart::IsLost(const quorum::Member& member) const {
+  if (notices_.contains(member.node)) return true;
+  const Node* const node = parts_.table->Find(member.node);
+  return node != nullptr && node->pfail && parts_.successors->Of(*node) != nullptr;
+}
+
+NodeId ShardRestart::ChooseHeir(const quorum::Configuration& newest, const std::vector<NodeId>& nodes) const {
+  std::vector<NodeId> able;
+  for (const NodeId& id : nodes) {
+    const auto notice = notices_.find(id);
+    if (notice == notices_.end() && !parts_.view->Suspected(id)) return {};
+    if (notice != notices_.end() && notice->second.loss.may_lead()) able.push_back(id);
+  }
+  if (able.empty()) return {};
+  return std::ranges::max(able, {}, [&](const NodeId& id) {
+    const proto::CopyState::Loss& loss = notices_.at(id).loss;
+    // The data of a node that has never been a member may be another shard's.
+    const bool named = std::ranges::count(newest.members, id, &quorum::Member::node) != 0;
+    return std::tuple((named || loss.was_in_sync()) && loss.offset() != 0, loss.epoch(), loss.offset(),
+                      id == newest.primary, id);
+  });
+}
+
+}  // namespace skein::bus

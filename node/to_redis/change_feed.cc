@@ -1,0 +1,100 @@
+#include "node/to_redis/change_feed.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/util/clock.h"
+
+namespace skein::node {
+namespace {
+
+// Smaller pieces are joined.
+constexpr size_t kPieceBytes = size_t{64} << 10;
+// The limit where client-output-buffer-limit sets no hard one.
+constexpr uint64_t kMaxBytes = uint64_t{1} << 30;
+
+absl::Status TooSlow() {
+  return absl::ResourceExhaustedError("it does not keep up with the changes (client-output-buffer-limit replica)");
+}
+
+}  // namespace
+
+void ChangeFeed::set_limit(const OutputLimit& limit) {
+  const storage::MutexLock lock(&mutex_);
+  limit_ = limit;
+  max_bytes_ = limit.hard != 0 ? limit.hard : kMaxBytes;
+}
+
+void ChangeFeed::CheckRoom(uint64_t bytes) {
+  if (bytes_ + bytes > max_bytes_) End(TooSlow());
+}
+
+void ChangeFeed::Push(ChangeText& record) {
+  CheckRoom(record.size());
+  bool was_empty = false, too_much = false;
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (ended_) return;
+    was_empty = pieces_.empty();
+    std::string& piece = PieceFor(record.size());
+    const size_t before = piece.size();
+    record.MoveTo(&piece, &selected_db_);
+    Count(piece.size() - before);
+    highest_db_ = std::max(highest_db_.load(), record.highest_db());
+    too_much = PassesSoftLimit();
+  }
+  if (too_much) return End(TooSlow());
+  if (was_empty) changed_.Signal();
+}
+
+std::string& ChangeFeed::PieceFor(size_t size) {
+  const bool full = std::exchange(sealed_, false) || pieces_.empty() || pieces_.back().size() + size > kPieceBytes;
+  return full ? pieces_.emplace_back() : pieces_.back();
+}
+
+void ChangeFeed::Count(size_t added) {
+  bytes_ += added;
+  pushed_ += added;
+}
+
+bool ChangeFeed::PassesSoftLimit() {
+  if (limit_.soft == 0 || bytes_ <= limit_.soft) {
+    over_soft_since_ms_ = 0;
+    return false;
+  }
+  const int64_t now = ReadMonoMs();
+  if (over_soft_since_ms_ == 0) over_soft_since_ms_ = now;
+  return (now - over_soft_since_ms_) / 1000 > limit_.soft_seconds;
+}
+
+size_t ChangeFeed::Seal(std::chrono::milliseconds wait) {
+  const storage::MutexLock lock(&mutex_);
+  const auto deadline = std::chrono::steady_clock::now() + wait;
+  while (!ended_ && pieces_.empty()) {
+    if (!changed_.WaitUntil(&mutex_, deadline)) break;
+  }
+  sealed_ = true;
+  return pieces_.size();
+}
+
+absl::StatusOr<std::string> ChangeFeed::Take() {
+  std::deque<std::string> dropped;  // freed after the lock is released, so that no loop waits
+  const storage::MutexLock lock(&mutex_);
+  if (ended_) {
+    dropped.swap(pieces_);
+    return why_;
+  }
+  if (pieces_.empty()) return std::string();
+  std::string piece = std::move(pieces_.front());
+  pieces_.pop_front();
+  bytes_ -= piece.size();
+  return piece;
+}
+
+void ChangeFeed::End(absl::Status why) {
+  const storage::MutexLock lock(&mutex_);
+  if (!ended_.exchange(true)) why_ = std::move(why);
+  changed_.Signal();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,44 @@
+#include "node/to_redis/replica_notes.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+namespace skein::node {
+
+void ReplicaNotes::Put(const std::string& replica, Note note) {
+  // Forgetting a note costs one more attempt.
+  constexpr size_t kMaxNotes = 1024;
+  if (notes_.size() == kMaxNotes) notes_.clear();
+  notes_[replica] = std::move(note);
+}
+
+void ReplicaNotes::Refuse(const std::string& replica, const absl::Status& why, int64_t until_ms) {
+  const storage::MutexLock lock(&mutex_);
+  last_refusal_ = replica + ": " + std::string(why.message());
+  Put(replica, {.refusal = why, .until_ms = until_ms});
+}
+
+void ReplicaNotes::NoteNotLoaded(const std::string& replica, const Dialect& dialect) {
+  if (dialect.version <= storage::kRdbVersionOfTimedFields) return;
+  const storage::MutexLock lock(&mutex_);
+  Put(replica, {.refusal = absl::OkStatus(), .version = dialect.version - 1});
+}
+
+absl::Status ReplicaNotes::Admit(const std::string& replica, int64_t now_ms, Dialect* dialect) {
+  const storage::MutexLock lock(&mutex_);
+  const auto found = notes_.find(replica);
+  if (found == notes_.end()) return absl::OkStatus();
+  const Note& note = found->second;
+  if (now_ms < note.until_ms) return note.refusal;
+  if (note.version != 0) dialect->version = std::min(dialect->version, note.version);
+  notes_.erase(found);
+  return absl::OkStatus();
+}
+
+std::string ReplicaNotes::last_refusal() const {
+  const storage::MutexLock lock(&mutex_);
+  return last_refusal_;
+}
+
+}  // namespace skein::node
