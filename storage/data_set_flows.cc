@@ -81,11 +81,11 @@ void DataSetFlows::ListReigns(std::vector<Lsn> ends, Done done) {
   if (!begun.ok()) (*shared)(begun);
 }
 
-absl::StatusOr<std::unique_ptr<LogFeed>> DataSetFlows::OpenFeed(uint32_t shard, Lsn from) {
+absl::StatusOr<std::unique_ptr<LogCursor>> DataSetFlows::OpenCursor(uint32_t shard, Lsn from) {
   const std::shared_ptr<LogSet> logs = switch_->logs();
   if (logs == nullptr) return absl::NotFoundError("there are no files: appendonly is no");
   if (switching() && logs->aside()) return absl::NotFoundError("the AOF is still being created");
-  return LogFeed::Open(logs, shard, from);
+  return LogCursor::Open(logs, shard, from);
 }
 
 std::unique_ptr<SnapshotStream> DataSetFlows::StreamSnapshot(uint32_t shard, SnapshotStream::OnBegin on_begin) {

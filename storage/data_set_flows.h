@@ -33,7 +33,7 @@ class DataSetFlows final : public Flows {
   void StartMemoryLogs(bool follow, Done done) override;
   void KeepLogs() override { switch_->KeepLogs(); }
   void ListReigns(std::vector<Lsn> ends, Done done) override;
-  absl::StatusOr<std::unique_ptr<LogFeed>> OpenFeed(uint32_t shard, Lsn from) override;
+  absl::StatusOr<std::unique_ptr<LogCursor>> OpenCursor(uint32_t shard, Lsn from) override;
   std::unique_ptr<SnapshotStream> StreamSnapshot(uint32_t shard, SnapshotStream::OnBegin on_begin) override;
   void SetLostRecordsAside(uint32_t shard, Lsn from, Lsn to, LostDone done) override;
   bool Rewind(Shard* shard, Lsn lsn) override;

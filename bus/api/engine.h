@@ -127,7 +127,7 @@ struct PersistFailedEvent {
   std::string why;
 };
 // The data plane has applied topology `version` in every shard: slots lost in it are closed there, positions final.
-struct FencedEvent {
+struct TopologyAppliedEvent {
   uint64_t version;
 };
 // Positions of this node's shards (end LSN each), and whether all loops and log writers make progress.
@@ -167,7 +167,7 @@ struct PortCheckedEvent {
 
 using Event =
     std::variant<MessageEvent, TickEvent, LinkUpEvent, LinkDownEvent, OperatorEvent, PersistedEvent, PersistFailedEvent,
-                 FencedEvent, DataPlaneEvent, PromotedEvent, ResolvedEvent, DescribedEvent, PortCheckedEvent>;
+                 TopologyAppliedEvent, DataPlaneEvent, PromotedEvent, ResolvedEvent, DescribedEvent, PortCheckedEvent>;
 
 // ---- Effects -------------------------------------------------------------------------------------------------------
 struct SendEffect {

@@ -88,9 +88,9 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const OperatorEvent& v) { e->OnOperator(v); }
     void operator()(const PersistedEvent& v) { e->persistence_.OnPersisted(v.id); }
     void operator()(const PersistFailedEvent& v) { e->persistence_.OnPersistFailed(v.id, v.why); }
-    void operator()(const FencedEvent& v) {
-      if (e->ownership_.OnFenced(v.version)) e->RunHeldCommands();
-      e->quorum_.OnFenced(v.version);
+    void operator()(const TopologyAppliedEvent& v) {
+      if (e->ownership_.OnTopologyApplied(v.version)) e->RunHeldCommands();
+      e->quorum_.OnTopologyApplied(v.version);
     }
     void operator()(const PromotedEvent& v) {
       e->promotion_.OnPromoted(v.epoch, [this](auto record) { e->persistence_.TakeDurable(std::move(record)); });

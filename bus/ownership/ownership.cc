@@ -247,8 +247,8 @@ void SlotOwnership::Take(uint16_t slot) {
   SetOverride(slot, self()->id(), kAssignMs);
 }
 
-bool SlotOwnership::OnFenced(uint64_t version) {
-  if (!own_.OnFenced(version)) return false;
+bool SlotOwnership::OnTopologyApplied(uint64_t version) {
+  if (!own_.OnTopologyApplied(version)) return false;
   dirty_.owners = true;
   if (own_.standing_down() && own_.slots().claimed().none()) roles_.StandDown();
   return true;

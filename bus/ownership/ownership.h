@@ -45,7 +45,7 @@ class SlotOwnership : private SlotOwnershipParts {
   // Claims a slot as CLUSTER SETSLOT NODE does, and ends its import.
   void Take(uint16_t slot);
   // Returns whether a release of slots has completed.
-  bool OnFenced(uint64_t version);
+  bool OnTopologyApplied(uint64_t version);
   // Before `record` replaces that of `node`.
   void OnRecord(const Node& node, const Record& record);
 

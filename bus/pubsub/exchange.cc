@@ -43,9 +43,9 @@ void Exchange::Send(Batch batch, int64_t now_ms) {
   if (departures_.Push({.batch = std::move(batch), .at_ms = now_ms, .number = ++sent_})) WakeBus();
 }
 
-uint64_t Exchange::Fence() {
+uint64_t Exchange::Marker() {
   const uint64_t number = sent_.load();
-  if (fenced_.exchange(number) != number) WakeBus();
+  if (marked_.exchange(number) != number) WakeBus();
   return number;
 }
 

@@ -58,13 +58,13 @@ class Exchange {
   // ---- The loops
   // Call before the bus starts.
   void SetLoopHooks(LoopHooks hooks) { hooks_ = std::move(hooks); }
-  // Sends the batch to the nodes that may have a subscriber. Batches are sent in call order. Calls to Send and Fence
+  // Sends the batch to the nodes that may have a subscriber. Batches are sent in call order. Calls to Send and Marker
   // must not overlap.
   void Send(Batch batch);
   void Send(Batch batch, int64_t now_ms);
   // Asks other nodes to acknowledge the batches sent so far. They have received those batches when delivered() reaches
   // the returned number. Nodes that do not keep up are not waited for.
-  uint64_t Fence();
+  uint64_t Marker();
   uint64_t delivered() const { return delivered_.load(); }
   // Whether publishers should wait.
   bool congested() const { return peer_full_.load(std::memory_order_relaxed) || departures_.bytes() > kCongestedBytes; }
@@ -82,8 +82,8 @@ class Exchange {
   void WakeBus();
   std::optional<Parcel> TakeDeparture();
   bool has_departures() const { return departures_.bytes() != 0; }
-  // The result of the last Fence.
-  uint64_t fenced() const { return fenced_.load(); }
+  // The result of the last Marker.
+  uint64_t marked() const { return marked_.load(); }
   void ConfirmDelivery(uint64_t number);
   void SetPeerFull(bool full);
   void Deliver(Parcel parcel);
@@ -103,7 +103,7 @@ class Exchange {
   OwnInterest interest_;
   ParcelQueue departures_{kMaxQueuedBytes}, arrivals_{kMaxArrivedBytes};
   std::atomic<bool> peer_full_{false}, loops_behind_{false};
-  std::atomic<uint64_t> sent_{0}, fenced_{0}, delivered_{0};  // see Parcel::number
+  std::atomic<uint64_t> sent_{0}, marked_{0}, delivered_{0};  // see Parcel::number
   storage::Mutex wake_mutex_;
   std::function<void()> wake_ ABSL_GUARDED_BY(wake_mutex_);
 };

@@ -261,7 +261,7 @@ uint64_t OutboundStream::AwaitDelivery(uint64_t number, int64_t now_ms) {
                                                 : backlog_.front().parcel.number;
   if (oldest <= number) {
     awaited_ticks_ = std::max(awaited_ticks_, 1);
-    // A lease also serves the fences that follow.
+    // A lease also serves the markers that follow.
     if (state_ == State::kOpen && !deferred_.empty()) Request(Ask::kLease, now_ms);
     Poll(now_ms);
   }

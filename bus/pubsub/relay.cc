@@ -147,15 +147,15 @@ void Relay::Work(int64_t now_ms) {
   PumpReady(now_ms, &budget);
   full_ = full_ && std::ranges::any_of(peers_, [](const auto& one) { return one.second->out.holds_publishers(); });
   exchange.SetPeerFull(full_);
-  if (fence_waits()) ConfirmDelivery(now_ms);
+  if (marker_waits()) ConfirmDelivery(now_ms);
   if (!ready_.empty() || exchange.has_departures()) exchange.WakeBus();
 }
 
 void Relay::ConfirmDelivery(int64_t now_ms) {
-  const uint64_t fenced = parts_.exchange->fenced();
+  const uint64_t marked = parts_.exchange->marked();
   uint64_t delivered = taken_;
   for (const auto& [id, peer] : peers_) {
-    delivered = std::min(delivered, peer->out.AwaitDelivery(fenced, now_ms));
+    delivered = std::min(delivered, peer->out.AwaitDelivery(marked, now_ms));
     if (peer->out.needs_ticks()) ScheduleTick(peer.get());
   }
   parts_.exchange->ConfirmDelivery(delivered);
@@ -282,7 +282,7 @@ void Relay::OnFrame(LinkId link, const MessagePtr& frame, int64_t now_ms) {
     ++parts_.counters.refused;
     return Close(link, "publish-malformed", now_ms);
   }
-  if (reply && (peer->out.waiting() || fence_waits())) MakeReadyAndWake(peer);
+  if (reply && (peer->out.waiting() || marker_waits())) MakeReadyAndWake(peer);
   withholds_ |= peer->in.withholds();
   // One pass over the peers serves all the confirmations of a turn.
   if (frame->publishrequest().interest_version() != 0 && !std::exchange(recount_, true)) parts_.exchange->WakeBus();

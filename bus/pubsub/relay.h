@@ -72,7 +72,7 @@ class Relay {
   void MakeReady(Peer* peer);
   void MakeReadyAndWake(Peer* peer);
   void PumpReady(int64_t now_ms, int64_t* budget);
-  bool fence_waits() const { return parts_.exchange->fenced() > parts_.exchange->delivered(); }
+  bool marker_waits() const { return parts_.exchange->marked() > parts_.exchange->delivered(); }
   void ConfirmDelivery(int64_t now_ms);
   void Close(LinkId link, const char* reason, int64_t now_ms);
   Peer* AdoptInbound(LinkId link, int64_t now_ms);

@@ -379,15 +379,15 @@ TEST(Relay, TheShardIsToldOfSlotsThatItGainsBeforeTheirMessages) {
   EXPECT_EQ(other.heard, Texts());
 }
 
-TEST(Relay, AFenceWaitsForDeliveryButOnlyOnceForAFrozenNode) {
+TEST(Relay, AMarkerWaitsForDeliveryButOnlyOnceForAFrozenNode) {
   PubSubPair pair;
   ASSERT_TRUE(pair.b.Subscribe(kEverything));
   ASSERT_TRUE(pair.AwaitUptime());
   const auto passes_at_once = [&] {
     pair.a.Publish("c", "text");
-    const uint64_t fence = pair.a.exchange.Fence();
+    const uint64_t marker = pair.a.exchange.Marker();
     pair.a.relay->Work(MonotonicMs());
-    return pair.a.exchange.delivered() >= fence;
+    return pair.a.exchange.delivered() >= marker;
   };
   for (uint64_t count = 1; count <= 3; ++count) {
     EXPECT_FALSE(passes_at_once());

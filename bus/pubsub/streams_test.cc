@@ -190,12 +190,12 @@ TEST(VirtualStream, AWantedMessageNeitherOvertakesDeferredOnesNorWaitsForAReply)
 }
 
 TEST(VirtualStream, DeferredMessagesNeedNoTicksButAreSettledWhenItMatters) {
-  for (const std::string cause : {"fence", "shutdown", "idle", "failure"}) {
+  for (const std::string cause : {"marker", "shutdown", "idle", "failure"}) {
     SCOPED_TRACE(cause);
     VirtualStream stream;
     for (int i = 0; i < 2; ++i) stream.Publish({"news"});
     EXPECT_FALSE(stream.out.needs_ticks() || stream.out.settled());
-    if (cause == "fence") {
+    if (cause == "marker") {
       EXPECT_EQ(stream.out.AwaitDelivery(2, stream.now_ms), 1u);
     }
     if (cause == "shutdown") stream.out.Settle(stream.now_ms);

@@ -36,23 +36,23 @@ void GroupAssertions::OnReport(const DataPlaneEvent& event, const quorum::Leader
   for (const LogTip& log : report.logs) offset += log.end;
   if (!report.logs.empty()) reported_.offset = offset;
   if (leader == nullptr) return;
-  for (auto& [copy, fenced] : fenced_) {
-    std::vector<uint64_t>& goal = fenced.goal;
+  for (auto& [copy, progress] : awaited_copies_) {
+    std::vector<uint64_t>& goal = progress.goal;
     if (goal.empty()) goal = event.positions;
-    fenced.caught_up |= goal.size() != event.positions.size();  // such positions cannot be compared
-    if (fenced.caught_up) continue;
+    progress.caught_up |= goal.size() != event.positions.size();  // such positions cannot be compared
+    if (progress.caught_up) continue;
     for (size_t i = 0; i < goal.size(); ++i) goal[i] = std::min(goal[i], event.positions[i]);
     for (const ReplicaReport& replica : report.replicas) {
-      fenced.caught_up |= replica.copy == copy && replica.term == leader->saved().term &&
-                          std::ranges::equal(replica.durable, goal, std::greater_equal<>());
+      progress.caught_up |= replica.copy == copy && replica.term == leader->saved().term &&
+                            std::ranges::equal(replica.durable, goal, std::greater_equal<>());
     }
   }
 }
 
-void GroupAssertions::OnFenced(const quorum::Leader* leader) {
-  std::map<uint64_t, Fenced> before = std::exchange(fenced_, {});
+void GroupAssertions::OnTopologyApplied(const quorum::Leader* leader) {
+  std::map<uint64_t, AwaitedCopy> before = std::exchange(awaited_copies_, {});
   if (leader == nullptr) return;
-  for (const uint64_t copy : leader->in_sync().awaited()) fenced_[copy] = before[copy];
+  for (const uint64_t copy : leader->in_sync().awaited()) awaited_copies_[copy] = before[copy];
 }
 
 void GroupAssertions::OnCopyState(const proto::CopyState& state) {
@@ -125,8 +125,9 @@ void GroupAssertions::CheckMembers(const quorum::Configuration& base, const quor
       << "rule 5: a removal leaves fewer than min-replicas-to-write replicas";
   for (const quorum::Member& member : next.members) {
     if (base.HasMember(member)) continue;
-    CHECK(fenced_.contains(member.copy)) << "rule 6: a copy is proposed before every loop waits for it";
-    CHECK(fenced_.at(member.copy).caught_up) << "rule 6: a copy is proposed before it has synced all earlier records";
+    CHECK(awaited_copies_.contains(member.copy)) << "rule 6: a copy is proposed before every loop waits for it";
+    CHECK(awaited_copies_.at(member.copy).caught_up)
+        << "rule 6: a copy is proposed before it has synced all earlier records";
   }
 }
 

@@ -29,7 +29,7 @@ class GroupAssertions {
 
   // ---- Inputs.
   void OnReport(const DataPlaneEvent& event, const quorum::Leader* leader);
-  void OnFenced(const quorum::Leader* leader);
+  void OnTopologyApplied(const quorum::Leader* leader);
   void OnCopyState(const proto::CopyState& state);
 
   // ---- Call these in order at the end of each step. The node may propose only between OnObeyed and OnProposed.
@@ -51,7 +51,7 @@ class GroupAssertions {
 
  private:
   // A copy that was awaited when all loops had applied a topology.
-  struct Fenced {
+  struct AwaitedCopy {
     std::vector<uint64_t> goal;  // the lowest ends of the primary's logs since then
     bool caught_up = false;
   };
@@ -84,9 +84,9 @@ class GroupAssertions {
     bool knows_primary = false;  // this node is the primary of `term`, or has heard where that primary's logs end
     bool verified = false;
   } compared_;
-  uint64_t own_term_ = 0;              // the last term that this process has proposed or founded
-  quorum::Version saved_;              // the highest version on disk since this node became the leader
-  std::map<uint64_t, Fenced> fenced_;  // by copy ID
+  uint64_t own_term_ = 0;                           // the last term that this process has proposed or founded
+  quorum::Version saved_;                           // the highest version on disk since this node became the leader
+  std::map<uint64_t, AwaitedCopy> awaited_copies_;  // by copy ID
 };
 
 }  // namespace skein::bus

@@ -147,8 +147,8 @@ void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
   restart_.OnReport(event.copies);
 }
 
-void QuorumMode::OnFenced(uint64_t topology) {
-  group_.assertions().OnFenced(group_.leader());
+void QuorumMode::OnTopologyApplied(uint64_t topology) {
+  group_.assertions().OnTopologyApplied(group_.leader());
   quorum::Leader* const leader = group_.leader();
   if (leader != nullptr && leader->saved().term == published_.term && topology >= published_.topology) {
     leader->in_sync().OnApplied(published_.in_sync);

@@ -79,7 +79,7 @@ class QuorumMode final : public OwnershipProtocol {
   // The state that this process started with was not the last that the node had saved.
   void OnRestored();
   void OnDataPlane(const DataPlaneEvent& event);
-  void OnFenced(uint64_t topology);
+  void OnTopologyApplied(uint64_t topology);
   void OnPortChecked(const PortCheckedEvent& event) {
     liveness_.OnPortChecked(event);
     reachability_.SendAnswers();

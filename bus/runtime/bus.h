@@ -202,7 +202,7 @@ class Bus {
   // or too many commands wait, it runs at once on the calling thread, with an error reply.
   virtual void Submit(OperatorCommand command, std::function<void(OperatorReply)> done) = 0;
   // Any thread: every shard has applied topology `version`.
-  virtual void Fenced(uint64_t version) = 0;
+  virtual void TopologyApplied(uint64_t version) = 0;
   // Any thread: what BusCallbacks::promote asked for is done. Late ones are ignored.
   virtual void Promoted(uint64_t epoch) = 0;
   // Any thread: what BusCallbacks::freeze asked for is done.

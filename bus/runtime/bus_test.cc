@@ -44,7 +44,7 @@ class Node {
       std::lock_guard lock(mutex_);
       topology_ = std::move(topology);
       // As the shards do: at once it is applied.
-      if (bus_ != nullptr) bus_->Fenced(topology_->version);
+      if (bus_ != nullptr) bus_->TopologyApplied(topology_->version);
       changed_.notify_all();
     };
     callbacks.data_plane = [](DataPlane* now) { now->positions = {1, 2}; };
@@ -53,7 +53,7 @@ class Node {
     if (!started.ok()) return;
     std::lock_guard lock(mutex_);
     bus_ = *std::move(started);
-    bus_->Fenced(topology_->version);
+    bus_->TopologyApplied(topology_->version);
   }
   ~Node() {
     if (bus_ != nullptr) bus_->Stop().IgnoreError();

@@ -100,11 +100,11 @@ class BusThread : public Bus, private LinkHandler {
     }
   }
 
-  void Fenced(uint64_t version) override {
-    uint64_t seen = fenced_.load(std::memory_order_relaxed);
-    while (seen < version && !fenced_.compare_exchange_weak(seen, version, std::memory_order_release)) {
+  void TopologyApplied(uint64_t version) override {
+    uint64_t seen = applied_topology_.load(std::memory_order_relaxed);
+    while (seen < version && !applied_topology_.compare_exchange_weak(seen, version, std::memory_order_release)) {
     }
-    if (seen < version) mailbox_.PostAlways([this] { FeedFenced(); });
+    if (seen < version) mailbox_.PostAlways([this] { FeedAppliedTopology(); });
   }
 
   void Promoted(uint64_t epoch) override {
@@ -320,11 +320,11 @@ class BusThread : public Bus, private LinkHandler {
     Open(status);
   }
 
-  void FeedFenced() {
-    uint64_t version = fenced_.load(std::memory_order_acquire);
-    if (version <= fenced_fed_) return;
-    fenced_fed_ = version;
-    Feed(FencedEvent{version});
+  void FeedAppliedTopology() {
+    uint64_t version = applied_topology_.load(std::memory_order_acquire);
+    if (version <= applied_topology_fed_) return;
+    applied_topology_fed_ = version;
+    Feed(TopologyAppliedEvent{version});
   }
 
   void Command(OperatorCommand command, std::function<void(OperatorReply)> done) {
@@ -444,7 +444,7 @@ class BusThread : public Bus, private LinkHandler {
   Mailbox mailbox_;
   timeline::Service timeline_;
   uv_async_t wake_{};
-  std::atomic<uint64_t> fenced_{0};
+  std::atomic<uint64_t> applied_topology_{0};
   std::atomic<int64_t> writable_until_{0};
   Exchange unused_exchange_;
   Exchange& exchange_ = callbacks_.pubsub != nullptr ? *callbacks_.pubsub : unused_exchange_;
@@ -461,7 +461,7 @@ class BusThread : public Bus, private LinkHandler {
   std::vector<Event> deferred_;
   std::map<uint64_t, std::function<void(OperatorReply)>> requests_;
   uint64_t last_request_ = 0;
-  uint64_t fenced_fed_ = 0;
+  uint64_t applied_topology_fed_ = 0;
   uint64_t persists_wanted_ = 0;
   uint64_t persist_failures_ = 0;
   SharedStats stats_;

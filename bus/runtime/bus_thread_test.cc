@@ -299,38 +299,38 @@ TEST(BusThread, EveryCommandIsAnsweredOnceAlsoByAStop) {
   EXPECT_TRUE(node.bus->Stop().ok());
 }
 
-TEST(BusThread, L40_FencedVersionsOnlyGrow) {
+TEST(BusThread, L40_AppliedVersionsOnlyGrow) {
   TempDir dir;
   Node node(dir.path());
   ASSERT_TRUE(node.status.ok()) << node.status;
   std::vector<std::thread> shards;
   for (uint64_t shard = 0; shard < 4; ++shard) {
     shards.emplace_back([&node, shard] {
-      for (uint64_t version = 1 + shard; version <= 1000; version += 1 + shard) node.bus->Fenced(version);
+      for (uint64_t version = 1 + shard; version <= 1000; version += 1 + shard) node.bus->TopologyApplied(version);
     });
   }
   for (std::thread& shard : shards) shard.join();
-  node.bus->Fenced(1000);
+  node.bus->TopologyApplied(1000);
   ASSERT_TRUE(node.log->Await([](const std::vector<Event>& events) {
-    const auto* last = events.empty() ? nullptr : std::get_if<FencedEvent>(&events.back());
+    const auto* last = events.empty() ? nullptr : std::get_if<TopologyAppliedEvent>(&events.back());
     return last != nullptr && last->version == 1000;
   }));
   // A late word of an older one does not hide the newest.
   for (uint64_t newest = 2000; newest <= 50000; newest += 1000) {
-    for (uint64_t version = newest - 999; version < newest; version += 111) node.bus->Fenced(version);
-    node.bus->Fenced(newest);
-    node.bus->Fenced(newest - 500);
+    for (uint64_t version = newest - 999; version < newest; version += 111) node.bus->TopologyApplied(version);
+    node.bus->TopologyApplied(newest);
+    node.bus->TopologyApplied(newest - 500);
     ASSERT_TRUE(node.log->Await([newest](const std::vector<Event>& events) {
       return std::any_of(events.begin(), events.end(), [newest](const Event& event) {
-        const auto* fenced = std::get_if<FencedEvent>(&event);
-        return fenced != nullptr && fenced->version == newest;
+        const auto* applied = std::get_if<TopologyAppliedEvent>(&event);
+        return applied != nullptr && applied->version == newest;
       });
     })) << newest;
   }
   uint64_t before = 0;
-  for (const FencedEvent& fenced : node.log->All<FencedEvent>()) {
-    EXPECT_GT(fenced.version, before);
-    before = fenced.version;
+  for (const TopologyAppliedEvent& applied : node.log->All<TopologyAppliedEvent>()) {
+    EXPECT_GT(applied.version, before);
+    before = applied.version;
   }
 }
 

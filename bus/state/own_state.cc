@@ -163,8 +163,8 @@ void OwnState::ForgetLostShard() {
   record_.clear_replaced_unix_ms();
 }
 
-bool OwnState::OnFenced(uint64_t topology) {
-  if (!slots_.OnFenced(topology, &waiting_)) return false;
+bool OwnState::OnTopologyApplied(uint64_t topology) {
+  if (!slots_.OnTopologyApplied(topology, &waiting_)) return false;
   ScheduleWrite();
   return true;
 }

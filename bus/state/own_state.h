@@ -79,12 +79,12 @@ class OwnState {
   // Claims the slots of a shard whose data is lost, and records the loss until ForgetLostShard.
   void ReplaceLostShard(const Record& owner, const SlotSet& slots, int64_t unix_ms);
   void ForgetLostShard();
-  // The write is scheduled by OnFenced, and `waiting` is answered after it.
+  // The write is scheduled by OnTopologyApplied, and `waiting` is answered after it.
   void Release(const SlotSet& slots, std::vector<Waiting> waiting) { slots_.Release(slots, std::move(waiting)); }
   void CancelRelease(const SlotSet& slots) { slots_.CancelRelease(slots); }
   void OnPublished(uint64_t topology) { slots_.OnPublished(topology); }
   // Returns whether a release has completed.
-  bool OnFenced(uint64_t topology);
+  bool OnTopologyApplied(uint64_t topology);
 
   // ---- Key-by-key migrations. All lazy.
 
@@ -146,7 +146,7 @@ class OwnState {
   void WaitDurable(uint64_t request, std::string text = "OK");
   // Like WaitDurable, but also waits until the replicas have the record.
   void WaitReplicated(uint64_t request, const SetSlotCommand& command);
-  // The number of requests and releases that wait for BeginWrite or OnFenced.
+  // The number of requests and releases that wait for BeginWrite or OnTopologyApplied.
   size_t waiting() const { return waiting_.size() + slots_.waiting(); }
   void SkipVersions(uint64_t count) { Edit().set_version(record_.version() + count); }
   SlotSet ReleasedSinceLastWrite() const;

@@ -46,18 +46,18 @@ TEST_F(OwnStateTest, AClaimOpensWithTheWriteThatContainsIt) {
   EXPECT_TRUE(own_.dirty());
 }
 
-TEST_F(OwnStateTest, AReleaseClosesAtOnceAndEndsAfterItsFence) {
+TEST_F(OwnStateTest, AReleaseClosesAtOnceAndEndsWhenItsTopologyIsApplied) {
   own_.Release(Range(5, 9), {{7, "OK"}});
   EXPECT_EQ(own_.slots().open(), Range(0, 4));
-  EXPECT_FALSE(own_.OnFenced(1));
+  EXPECT_FALSE(own_.OnTopologyApplied(1));
   own_.OnPublished(2);
-  EXPECT_FALSE(own_.OnFenced(1));
+  EXPECT_FALSE(own_.OnTopologyApplied(1));
   EXPECT_TRUE(Save().empty());
   EXPECT_EQ(own_.slots().durable(), Range(0, 9));
 
   own_.Release(Range(0, 0), {{8, "OK"}});
   own_.OnPublished(3);
-  EXPECT_TRUE(own_.OnFenced(2));
+  EXPECT_TRUE(own_.OnTopologyApplied(2));
   EXPECT_TRUE(own_.dirty());
   EXPECT_EQ(own_.ReleasedSinceLastWrite(), Range(5, 9));
   EXPECT_EQ(Save(), std::vector<uint64_t>{7});
@@ -69,7 +69,7 @@ TEST_F(OwnStateTest, ACancelledReleaseKeepsTheSlotsAndIsStillAnswered) {
   own_.Release(Range(0, 9), {{7, "OK"}});
   own_.OnPublished(1);
   own_.CancelRelease(Range(0, 4));
-  EXPECT_TRUE(own_.OnFenced(1));
+  EXPECT_TRUE(own_.OnTopologyApplied(1));
   EXPECT_EQ(Save(), std::vector<uint64_t>{7});
   EXPECT_EQ(own_.slots().open(), Range(0, 4));
 }
@@ -78,7 +78,7 @@ TEST_F(OwnStateTest, SlotsThatAreClaimedAgainSurviveAnEarlierRelease) {
   own_.Release(Range(0, 9), {});
   own_.OnPublished(1);
   own_.Claim(Range(0, 4));
-  EXPECT_TRUE(own_.OnFenced(1));
+  EXPECT_TRUE(own_.OnTopologyApplied(1));
   Save();
   EXPECT_EQ(own_.slots().open(), Range(0, 4));
 }

@@ -28,7 +28,7 @@ void SlotClaims::OnPublished(uint64_t topology) {
   }
 }
 
-bool SlotClaims::OnFenced(uint64_t topology, std::vector<Waiting>* done) {
+bool SlotClaims::OnTopologyApplied(uint64_t topology, std::vector<Waiting>* done) {
   const size_t before = releases_.size();
   while (!releases_.empty() && releases_.front().topology != 0 && releases_.front().topology <= topology) {
     claimed_ &= ~releases_.front().slots;

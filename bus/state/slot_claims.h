@@ -1,7 +1,8 @@
 // The slots that this node claims. Only OwnState changes them.
 //
 // A claimed slot is served once the claim is on disk. A release takes three steps: the slot is marked as closing, a
-// topology without it is published, and the claim ends when the data plane has confirmed that topology (FencedEvent).
+// topology without it is published, and the claim ends when the data plane has confirmed that topology
+// (TopologyAppliedEvent).
 #ifndef SKEIN_BUS_STATE_SLOT_CLAIMS_H_
 #define SKEIN_BUS_STATE_SLOT_CLAIMS_H_
 
@@ -49,7 +50,7 @@ class SlotClaims {
   void OnPublished(uint64_t topology);
   // Completes the releases that `topology` shows, and appends their requests to `done`. Returns false if there are
   // none.
-  bool OnFenced(uint64_t topology, std::vector<Waiting>* done);
+  bool OnTopologyApplied(uint64_t topology, std::vector<Waiting>* done);
   // Drops all claims at once, and appends the waiting requests to `done`.
   void Clear(std::vector<Waiting>* done);
 

@@ -210,13 +210,13 @@ TEST(Candidate, SlotsOnTheirWayOutDoNotExtendTheLease) {
   a.Claim(0, 16383, 9);
   rig.SendRecord(b, a);
   EXPECT_LE(rig.Last<WritableUntilEffect>()->mono_ms, rig.now.mono_ms) << "the data plane still has the slots";
-  rig.Fence();
+  rig.ApplyTopology();
   rig.PersistAll();
   EXPECT_GT(rig.Last<WritableUntilEffect>()->mono_ms, rig.now.mono_ms);
 }
 
 // A reset answers when the data plane has let go of the slots, not before.
-TEST(Candidate, AResetWaitsForTheFence) {
+TEST(Candidate, AResetWaitsForTheDataPlane) {
   Rig rig(WithTimeout(kTimeout));
   rig.Tick();
   rig.PersistAll();
@@ -226,7 +226,7 @@ TEST(Candidate, AResetWaitsForTheFence) {
   rig.PersistAll();
   EXPECT_EQ(rig.ReplyTo(request), nullptr);
   EXPECT_EQ(rig.topology().me().id(), id);
-  rig.Fence();
+  rig.ApplyTopology();
   rig.PersistAll();
   ASSERT_NE(rig.ReplyTo(request), nullptr);
   EXPECT_NE(rig.topology().me().id(), id);

@@ -262,7 +262,7 @@ TEST(Election, AMovedSlotIsNotLostToTheGiversNewEpoch) {
   a.Claim(0, 16383, 9);  // BUMPEPOCH
   rig.SendRecord(a, a);
   rig.PersistAll();
-  rig.Fence();
+  rig.ApplyTopology();
   rig.PersistAll();
   EXPECT_TRUE(rig.topology().Owns(7));
   EXPECT_EQ(rig.topology().me().config_epoch, 10u);

@@ -336,7 +336,7 @@ class Fuzz {
       if (const auto* persist = std::get_if<PersistEffect>(&rig_.effects[i])) rig_.Step(PersistedEvent{persist->id});
       CHECK_LT(i, 20000u) << "every answer makes the engine persist again";
     }
-    rig_.Fence();
+    rig_.ApplyTopology();
   }
 
   LinkId Link() { return links_[in_.Byte() % links_.size()]; }

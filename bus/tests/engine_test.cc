@@ -83,7 +83,7 @@ TEST(Engine, AFailedPersistIsAnsweredAndTriedAgain) {
   EXPECT_GT(rig.Last<PersistEffect>()->id, id);
 }
 
-TEST(Engine, ASlotIsClosedAndFencedBeforeItIsGivenUp) {
+TEST(Engine, ASlotIsClosedInTheDataPlaneBeforeItIsGivenUp) {
   Rig rig = Started();
   Peer a(1, "10.1.0.2");
   rig.Join(&a);
@@ -95,11 +95,11 @@ TEST(Engine, ASlotIsClosedAndFencedBeforeItIsGivenUp) {
   uint64_t closed_in = rig.topology().version;
   rig.Run(300);
   rig.PersistAll();
-  rig.Step(FencedEvent{closed_in - 1});
+  rig.Step(TopologyAppliedEvent{closed_in - 1});
   rig.PersistAll();
-  EXPECT_TRUE(rig.Sent(BusMessage::kRecords, before).empty());  // not yet fenced
+  EXPECT_TRUE(rig.Sent(BusMessage::kRecords, before).empty());  // not yet applied
   EXPECT_EQ(rig.ReplyTo(request), nullptr);
-  rig.Step(FencedEvent{closed_in});
+  rig.Step(TopologyAppliedEvent{closed_in});
   EXPECT_TRUE(rig.Sent(BusMessage::kRecords, before).empty());  // not yet durable
   EXPECT_FALSE(rig.topology().Owns(5));
   rig.PersistAll();
@@ -119,7 +119,7 @@ TEST(Engine, NoNewEpochForASlotThatIsBeingGivenUp) {
   uint64_t request = rig.Command(BumpEpochCommand{});
   rig.PersistAll();
   EXPECT_EQ(rig.ReplyTo(request), nullptr);
-  rig.Fence();
+  rig.ApplyTopology();
   rig.PersistAll();
   ASSERT_NE(rig.ReplyTo(request), nullptr);
   EXPECT_EQ(rig.ReplyTo(request)->text, "BUMPED 6");
@@ -155,7 +155,7 @@ TEST(Engine, AHigherEpochTakesSlotsAway) {
   rig.SendRecord(a, a);
   EXPECT_FALSE(rig.topology().Owns(10));
   EXPECT_EQ(rig.topology().nodes[rig.topology().owner[15]].id(), a.hex());
-  rig.Fence();
+  rig.ApplyTopology();
   rig.PersistAll();
   EXPECT_EQ(rig.topology().me().slot_count, 16384u - 11);
   // What was lost stays lost, also after a restart with the newest state.

@@ -294,7 +294,7 @@ TEST(Promise, AWinIsOpenUntilTheDiskKnowsThatItIsLost) {
     k.r.Claim(0, 4999, epoch + 10);
     k.rig.SendRecord(k.b, k.r);
     if (written) k.rig.PersistAll();
-    k.rig.Fence();
+    k.rig.ApplyTopology();
     k.rig.Tick();
     EXPECT_LT(k.Decided(), epoch) << "it would be promoted";
     k.rig.PersistAll();

@@ -38,7 +38,7 @@ void Rig::Clear() {
   persisted_ = 0;
 }
 
-void Rig::Fence() { Step(FencedEvent{engine->topology()->version}); }
+void Rig::ApplyTopology() { Step(TopologyAppliedEvent{engine->topology()->version}); }
 
 uint64_t Rig::Command(OperatorCommand command) {
   Step(OperatorEvent{next_request_, std::move(command)});
@@ -56,7 +56,7 @@ const OperatorReply* Rig::ReplyTo(uint64_t request) const {
 std::string Rig::Do(OperatorCommand command) {
   uint64_t request = Command(std::move(command));
   PersistAll();
-  Fence();
+  ApplyTopology();
   PersistAll();
   const OperatorReply* reply = ReplyTo(request);
   if (reply == nullptr) return "(no reply)";

@@ -57,8 +57,8 @@ class Rig {
   void Run(int64_t ms);
   // Answers all Persist effects so far.
   void PersistAll();
-  // Answers Fenced for the newest topology.
-  void Fence();
+  // Sends TopologyAppliedEvent for the newest topology.
+  void ApplyTopology();
   // Forgets the effects so far, answered or not.
   void Clear();
   uint64_t Command(OperatorCommand command);

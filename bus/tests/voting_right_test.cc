@@ -63,7 +63,7 @@ struct Replaced {
     replica->record.clear_primary_id();
     replica->Claim(10000, 16383, epoch);
     rig.SendRecord(b, *replica);
-    rig.Fence();
+    rig.ApplyTopology();
   }
   void Decided(const Peer& peer, uint64_t epoch) {
     BusMessage view;
@@ -296,7 +296,7 @@ TEST(VotingRight, IsYieldedByWhoHasItAlone) {
     k.rig.Join(&s);
     s.Claim(0, 4999, 60);
     k.rig.SendRecord(k.b, s);
-    k.rig.Fence();
+    k.rig.ApplyTopology();
     for (int i = 0; i < 2; ++i) {
       k.rig.PersistAll();
       BusMessage ping;

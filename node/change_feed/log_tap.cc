@@ -35,8 +35,8 @@ absl::StatusOr<std::unique_ptr<LogTap>> LogTap::Open(ReplicationHost* node, uint
   std::unique_ptr<LogTap> tap(new LogTap(node, shard));
   const auto attach = [&](LoopReplication& loop) { return tap->Attach(loop, from); };
   if (absl::Status status = node->OnLoop(node->LoopOf(shard), attach); !status.ok()) return status;
-  absl::StatusOr<std::unique_ptr<storage::LogFeed>> files = absl::NotFoundError("");
-  if (node->config()->appendonly && node->data().logged()) files = node->data().flows()->OpenFeed(shard, tap->lsn_);
+  absl::StatusOr<std::unique_ptr<storage::LogCursor>> files = absl::NotFoundError("");
+  if (node->config()->appendonly && node->data().logged()) files = node->data().flows()->OpenCursor(shard, tap->lsn_);
   if (files.ok()) {
     tap->files_ = *std::move(files);
     tap->Unpin();
@@ -128,7 +128,7 @@ bool LogTap::CrowdsDisk() const {
     return false;
   // The other storage shards are as far behind.
   if (unread * node_->shard_count() <= uint64_t{disk.f_bavail} * disk.f_frsize) return false;
-  return absl::IsNotFound(node_->data().flows()->OpenFeed(shard_, lsn_).status());
+  return absl::IsNotFound(node_->data().flows()->OpenCursor(shard_, lsn_).status());
 }
 
 uint64_t LogTap::pinned_bytes() const { return files_ != nullptr ? 0 : std::max(node_->ShardEnd(shard_), lsn_) - lsn_; }

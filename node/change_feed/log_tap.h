@@ -14,7 +14,7 @@
 #include "absl/status/statusor.h"
 #include "node/change_feed/feed_request.h"
 #include "node/replication/loop_replication.h"
-#include "storage/follow/log_feed.h"
+#include "storage/follow/log_cursor.h"
 #include "storage/log/backlog.h"
 
 namespace skein::node {
@@ -65,7 +65,7 @@ class LogTap {
   storage::Lsn lsn_ = 0;
   FeedPosition goal_;
   uint64_t replacements_ = 0, data_bytes_ = 0;
-  std::unique_ptr<storage::LogFeed> files_;
+  std::unique_ptr<storage::LogCursor> files_;
   std::unique_ptr<storage::Backlog::Cursor> cursor_;  // instead of files_; used only on the home loop
   std::string copied_;
   uint64_t last_slot_entry_ = 0;

@@ -29,11 +29,12 @@ void Agenda::OnTimer() {
 
 void Agenda::Remove(Link* link) {
   std::erase(links_, link);
-  std::erase_if(fences_, [link](const Fence& fence) { return fence.link == link; });
+  std::erase_if(markers_, [link](const Marker& marker) { return marker.link == link; });
 }
 
 void Agenda::Run() {
-  for (; fence_passed(); fences_.pop_front()) fences_.front().link->Put(LinkFrameType::kClose, fences_.front().channel);
+  for (; marker_passed(); markers_.pop_front())
+    markers_.front().link->Put(LinkFrameType::kClose, markers_.front().channel);
   for (size_t left = due_.size(); left > 0; --left) {
     ClientSession* const s = connections_->Find(due_.front());
     due_.Pop();

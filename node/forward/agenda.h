@@ -39,28 +39,28 @@ class Agenda {
   // The link has frames to send.
   void Add(Link* link) { links_.push_back(link); }
   // Closes the channel when the messages that this node has published so far have been delivered.
-  void AddFence(Link* link, uint64_t channel) { fences_.push_back({broker_->Fence(), link, channel}); }
-  size_t fences() const { return fences_.size(); }
+  void AddMarker(Link* link, uint64_t channel) { markers_.push_back({broker_->Marker(), link, channel}); }
+  size_t markers() const { return markers_.size(); }
   void Remove(Link* link);
 
-  bool has_work() const { return !due_.empty() || !links_.empty() || fence_passed(); }
+  bool has_work() const { return !due_.empty() || !links_.empty() || marker_passed(); }
   // Runs the relays that are due, and then lets the links transmit.
   void Run();
 
  private:
-  struct Fence {
+  struct Marker {
     uint64_t number;
     Link* link;
     uint64_t channel;
   };
 
-  bool fence_passed() const { return !fences_.empty() && fences_.front().number <= broker_->exchange().delivered(); }
+  bool marker_passed() const { return !markers_.empty() && markers_.front().number <= broker_->exchange().delivered(); }
   void OnTimer();
 
   EventLoop* const loop_;
   Connections* const connections_;
   Broker* const broker_;
-  std::deque<Fence> fences_;
+  std::deque<Marker> markers_;
   Fifo<uint64_t> due_;
   std::map<uint64_t, int64_t> sleepers_;  // wake-up time by session ID
   std::vector<Link*> links_;

@@ -109,7 +109,7 @@ void Forwarder::OnTopology() {
     }
   }
   agenda_.WakeSleepers();
-  ForEachClient([](ProxyClient& client) { client.ReviewFeeds(); });
+  ForEachClient([](ProxyClient& client) { client.ReviewRemoteSubscribers(); });
 }
 
 void Forwarder::NoteAlive() { context_.stalls.NoteAlive(ReadMonoMs(), context_.tick_ms()); }

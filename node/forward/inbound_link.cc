@@ -73,9 +73,9 @@ bool InboundLink::OnFrame(const LinkFrame& frame) {
     case LinkFrameType::kScript:
       context_->scripts->AddSupplied(frame.payload);
       return true;
-    case LinkFrameType::kFence:
-      context_->agenda->AddFence(this, frame.channel);
-      return local() || context_->agenda->fences() <= kMaxChannels;
+    case LinkFrameType::kMarker:
+      context_->agenda->AddMarker(this, frame.channel);
+      return local() || context_->agenda->markers() <= kMaxChannels;
     case LinkFrameType::kOpen:
       return Open(frame);
     case LinkFrameType::kLoan:

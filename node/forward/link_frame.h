@@ -24,7 +24,7 @@ enum class LinkFrameType : uint8_t {
   kClose = 9,
   kAbort = 10,
   kGoodbye = 11,
-  kFence = 12,
+  kMarker = 12,
   kTrack = 32,
   kLease = 20,  // its channel field holds the length of the lease
   kRestate = 21,

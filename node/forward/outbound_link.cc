@@ -172,9 +172,9 @@ ForwardChannel* OutboundLink::Open(const ChannelIdentity& identity, ChannelUser*
   return channel;
 }
 
-ForwardChannel* OutboundLink::Fence(ChannelUser* user) {
+ForwardChannel* OutboundLink::Marker(ChannelUser* user) {
   ForwardChannel* const channel = AddChannel(user);
-  Put(LinkFrameType::kFence, channel->id_);
+  Put(LinkFrameType::kMarker, channel->id_);
   return channel;
 }
 

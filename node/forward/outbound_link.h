@@ -113,7 +113,7 @@ class OutboundLink final : public Link {
   ForwardChannel* Open(const ChannelIdentity& identity, ChannelUser* user);
   // Requires ready(). The remote node closes this channel when all messages that it has published so far have reached
   // the other nodes.
-  ForwardChannel* Fence(ChannelUser* user);
+  ForwardChannel* Marker(ChannelUser* user);
   // Makes sure that the node has the script before it runs what is sent next.
   void Supply(const std::shared_ptr<Script>& script);
   // Makes Supply send scripts again, because the remote node may have evicted them.

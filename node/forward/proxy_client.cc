@@ -131,8 +131,8 @@ std::optional<Outcome> ProxyClient::RunLocally(const Command& c) {
   }
   const bool resets = IsCommand(c.spec, "reset");
   if (resets) Discard();
-  if (feeds_ != nullptr && (resets || c.policy.route == Route::kUnsubscribe)) {
-    prunes_feeds_ = true;
+  if (remotes_ != nullptr && (resets || c.policy.route == Route::kUnsubscribe)) {
+    prunes_remotes_ = true;
     context_->agenda->Schedule(s_);
   }
   return std::nullopt;
@@ -142,14 +142,17 @@ std::optional<Outcome> ProxyClient::Subscribe(const Command& c) {
   if (!queue_.empty()) return Await(/*until_empty=*/true);
   const SubscriptionKind kind = *c.p.info->subscribes;
   const Args names = c.argv.subspan(1);
-  const auto needs_feeds = [&](auto name) { return Feeds::AreNeeded(kind, name, context_->loop->config()); };
-  if ((feeds_ == nullptr || !feeds_->subscribing()) && std::ranges::none_of(names, needs_feeds)) return std::nullopt;
-  if (feeds_ == nullptr) feeds_ = std::make_unique<Feeds>(context_, &s_);
+  const auto needs_remotes = [&](auto name) {
+    return RemoteSubscribers::AreNeeded(kind, name, context_->loop->config());
+  };
+  if ((remotes_ == nullptr || !remotes_->subscribing()) && std::ranges::none_of(names, needs_remotes))
+    return std::nullopt;
+  if (remotes_ == nullptr) remotes_ = std::make_unique<RemoteSubscribers>(context_, &s_);
   std::string error;
-  if (!feeds_->Subscribe(kind, names, &error)) return Await(/*until_empty=*/true);
+  if (!remotes_->Subscribe(kind, names, &error)) return Await(/*until_empty=*/true);
   if (error.empty()) {
-    feeds_->OnSubscribed();
-    if (prunes_feeds_) context_->agenda->Schedule(s_);
+    remotes_->OnSubscribed();
+    if (prunes_remotes_) context_->agenda->Schedule(s_);
     return std::nullopt;
   }
   queue_.Answer(error);
@@ -158,8 +161,8 @@ std::optional<Outcome> ProxyClient::Subscribe(const Command& c) {
 
 void ProxyClient::ReviewPatterns() {
   if (s_.st.patterns == 0) return;
-  if (feeds_ == nullptr) feeds_ = std::make_unique<Feeds>(context_, &s_);
-  feeds_->ReviewPatterns();
+  if (remotes_ == nullptr) remotes_ = std::make_unique<RemoteSubscribers>(context_, &s_);
+  remotes_->ReviewPatterns();
 }
 
 // ---- On other nodes
@@ -274,18 +277,19 @@ Outcome ProxyClient::SendWait(const Command& c) {
 
 bool ProxyClient::movable() const {
   return queue_.empty() && transaction_ == nullptr && !watching() && !watch_refused_ && inquiry_ == nullptr &&
-         feeds_ == nullptr && queue_.tracking() == nullptr;
+         remotes_ == nullptr && queue_.tracking() == nullptr;
 }
 
 size_t ProxyClient::memory() const {
   return queue_.memory() + queued_memory() + (inquiry_ != nullptr ? inquiry_->memory() : 0) +
-         (feeds_ != nullptr ? feeds_->memory() : 0) + (queue_.tracking() != nullptr ? queue_.tracking()->memory() : 0);
+         (remotes_ != nullptr ? remotes_->memory() : 0) +
+         (queue_.tracking() != nullptr ? queue_.tracking()->memory() : 0);
 }
 
 void ProxyClient::OnClose() {
   inquiry_.reset();
   queue_.CloseChannels();
-  if (feeds_ != nullptr) feeds_->Close();
+  if (remotes_ != nullptr) remotes_->Close();
 }
 
 bool ProxyClient::Unblock(bool with_error) {
@@ -295,9 +299,9 @@ bool ProxyClient::Unblock(bool with_error) {
 
 void ProxyClient::Run() {
   if (s_.executing) return;
-  if (prunes_feeds_ && !feeds_->subscribing()) {
-    feeds_->Prune();
-    prunes_feeds_ = false;
+  if (prunes_remotes_ && !remotes_->subscribing()) {
+    remotes_->Prune();
+    prunes_remotes_ = false;
   }
   queue_.Run();
 }

@@ -9,9 +9,9 @@
 
 #include "node/dispatch/prepared.h"
 #include "node/forward/command_policy.h"
-#include "node/forward/feeds.h"
 #include "node/forward/inquiry.h"
 #include "node/forward/proxy_transaction.h"
+#include "node/forward/remote_subscribers.h"
 #include "node/forward/request_queue.h"
 
 namespace skein::node {
@@ -25,8 +25,8 @@ class ProxyClient final : public ScheduledRelay {
   std::optional<Outcome> Forward(const Prepared& p, Args argv, std::string_view input);
   RequestQueue& queue() { return queue_; }
   // Call after slot owners or this node's primary have changed.
-  void ReviewFeeds() {
-    if (feeds_ != nullptr) feeds_->Review();
+  void ReviewRemoteSubscribers() {
+    if (remotes_ != nullptr) remotes_->Review();
     ReviewTracking();
   }
   void ReviewTracking() {
@@ -104,8 +104,8 @@ class ProxyClient final : public ScheduledRelay {
   uint16_t watched_slot_ = storage::kNoSlot;
   // WATCH was refused. The next EXEC fails, because the client may not have read the error.
   bool watch_refused_ = false;
-  std::unique_ptr<Feeds> feeds_;  // null until the client first needs a feed
-  bool prunes_feeds_ = false;
+  std::unique_ptr<RemoteSubscribers> remotes_;  // null until the client first needs one
+  bool prunes_remotes_ = false;
 };
 
 }  // namespace skein::node

@@ -22,7 +22,7 @@ bool PublishOrder::AskForConfirmation(std::string_view node_id) {
   const bus::NodeIndex node = node_id.empty() ? bus::NodeIndex{0} : peers.Find(node_id);
   if (node == bus::kNobody) return false;
   if (OutboundLink* const link = peers.LinkTo(node)) {
-    fence_ = link->Fence(this);
+    marker_ = link->Marker(this);
     return true;
   }
   const int64_t now = context_->loop->now_mono_ms();
@@ -33,13 +33,13 @@ bool PublishOrder::AskForConfirmation(std::string_view node_id) {
 }
 
 void PublishOrder::OnEnd(ChannelEnd end) {
-  fence_ = nullptr;
+  marker_ = nullptr;
   if (end == ChannelEnd::kClosed) node_id_.reset();
   context_->agenda->Schedule(s_);
 }
 
 void PublishOrder::Close() {
-  if (confirming()) std::exchange(fence_, nullptr)->Close();
+  if (confirming()) std::exchange(marker_, nullptr)->Close();
 }
 
 }  // namespace skein::node

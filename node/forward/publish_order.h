@@ -23,7 +23,7 @@ class PublishOrder final : public ChannelUser {
   // and then whenever the session is scheduled.
   bool MoveTo(std::string_view node_id);
   // The session will be scheduled when the confirmation arrives.
-  bool confirming() const { return fence_ != nullptr; }
+  bool confirming() const { return marker_ != nullptr; }
 
   // These count the commands in flight that may publish. MoveTo must have allowed them.
   void OnSent() { ++in_flight_; }
@@ -46,7 +46,7 @@ class PublishOrder final : public ChannelUser {
   const ClientSession& s_;
   std::optional<std::string> node_id_;  // the node whose messages may still be in flight
   uint32_t in_flight_ = 0;
-  ForwardChannel* fence_ = nullptr;
+  ForwardChannel* marker_ = nullptr;
   int64_t link_deadline_ms_ = 0;  // 0 unless the client is waiting for a link
 };
 

@@ -14,7 +14,7 @@ namespace skein::node {
 class Receipts {
  public:
   // Keeps `hold` until the owner has processed all frames so far, or until the link is lost and its lease has ended.
-  void Await(OutboundLink* link, const Loop::ReplyHold& hold) { link->Fence(&receipts_.emplace_back(link, 0, hold)); }
+  void Await(OutboundLink* link, const Loop::ReplyHold& hold) { link->Marker(&receipts_.emplace_back(link, 0, hold)); }
   // The same for a link that is already lost.
   void AwaitExpiry(int64_t expiry, const Loop::ReplyHold& hold) { receipts_.emplace_back(nullptr, expiry, hold); }
   void Tick(int64_t now) {
@@ -40,12 +40,12 @@ class Receipts {
       link = nullptr;
     }
 
-    const OutboundLink* link;  // null once the fence has ended
+    const OutboundLink* link;  // null once the marker has ended
     int64_t expiry;
     Loop::ReplyHold hold;
   };
 
-  // The list is bounded, because an owner limits its open fences and a silent link is closed.
+  // The list is bounded, because an owner limits its open markers and a silent link is closed.
   std::list<Receipt> receipts_;
 };
 

@@ -223,10 +223,10 @@ uint64_t Broker::dropped(uint32_t loop) const {
   return audiences_[loop].dropped;
 }
 
-uint64_t Broker::Fence() {
+uint64_t Broker::Marker() {
   SendToPeers();
   const MutexLock lock(&mutex_);
-  return exchange_.Fence();
+  return exchange_.Marker();
 }
 
 void Broker::SendToPeers() {

@@ -92,8 +92,8 @@ class Broker {
 
   // Passes the messages for other nodes to the bus, without waiting for a full batch.
   void SendToPeers();
-  // Exchange::Fence, for all messages that have been committed.
-  uint64_t Fence();
+  // Exchange::Marker, for all messages that have been committed.
+  uint64_t Marker();
 
  private:
   struct Audience {

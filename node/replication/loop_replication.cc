@@ -344,13 +344,13 @@ void LoopReplication::Reap() {
   for (const auto& s : senders_) reap_ = reap_ || s->closed();
 }
 
-void LoopReplication::StopFeeds() {
+void LoopReplication::StopStreamers() {
   if (drain_until_ms_ == 0) drain_until_ms_ = -1;  // stopping
   if (index() == 0) events_->OnStopping();
   for (const auto& r : receivers_) r->SayGoodbye();
   receivers_.clear();
   inquiries_.clear();
-  for (const auto& s : senders_) s->EndFeed();
+  for (const auto& s : senders_) s->EndStreamer();
 }
 
 void LoopReplication::Leave(std::string_view why) {
@@ -359,14 +359,14 @@ void LoopReplication::Leave(std::string_view why) {
   again_.clear();
   for (const auto& s : senders_) {
     s->Close(why);
-    s->EndFeed();
+    s->EndStreamer();
   }
   senders_.clear();
   told_.clear();
 }
 
 void LoopReplication::Stop() {
-  StopFeeds();
+  StopStreamers();
   for (const auto& s : senders_) s->Close("this node is shutting down");
   senders_.clear();
   names_.Stop();

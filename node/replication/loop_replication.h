@@ -102,7 +102,7 @@ class LoopReplication final : public LogFollowers {
   void ReapLater() { reap_ = true; }
   // Nothing uses the data set but its logs when this returns: the replica's ends are gone, the primary's send out of
   // memory alone.
-  void StopFeeds();
+  void StopStreamers();
   // Ends all flows, of both ends, and waits for what has been lent. Others may be begun after.
   void Leave(std::string_view why);
   // Nothing of it is left when this returns: waits for what has been lent.

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "gtest/gtest.h"
-#include "node/search/index_feed.h"
+#include "node/search/index_updater.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/hash_effects.h"
@@ -46,7 +46,7 @@ class LiveIndexTest : public testing::Test {
   LiveIndexTest() {
     storage::IndexDefinitions definitions;
     PutIndexDefinition({{"i", "PREFIX", "1", "d:", "SCHEMA", "t", "TAG"}, {}}, &definitions);
-    feed_.Adopt(IndexSet().Update(definitions, [this](const DefinitionPtr& definition) {
+    updater_.Adopt(IndexSet().Update(definitions, [this](const DefinitionPtr& definition) {
       return index_ = std::make_shared<LiveIndex>(&environment_, definition, 1, false);
     }));
     FinishBackfill();
@@ -54,7 +54,7 @@ class LiveIndexTest : public testing::Test {
   ~LiveIndexTest() override { workers_.Stop(); }
 
   void FinishBackfill() {
-    while (feed_.StepBackfills({}) != Backfill::Result::kDone) workers_.RunIndexingStep();
+    while (updater_.StepBackfills({}) != Backfill::Result::kDone) workers_.RunIndexingStep();
   }
   void Set(const std::string& key, std::string_view value, std::string_view field = "t") {
     const std::string_view pair[] = {field, value};
@@ -85,7 +85,7 @@ class LiveIndexTest : public testing::Test {
   SearchWorkers workers_{2};
   const LiveIndex::Environment environment_{&workers_, &totals_, [this] { ++rooms_; }};
   storage::Shard shard_{{}, nullptr};
-  IndexFeed feed_{&shard_};
+  IndexUpdater updater_{&shard_};
   LiveIndexPtr index_;
 };
 

@@ -27,11 +27,13 @@ SearchService::SearchService(const Loops* loops, const ShardSet* shards, Resume 
 void SearchService::Stop() {
   graphs_.Stop(LoadsDefinitions() ? nullptr : indexes());
   workers_.Stop();
-  feeds_.clear();
+  updaters_.clear();
 }
 
 // Loop 0 is the home of that storage shard, so it needs no lock.
-bool SearchService::LoadsDefinitions() const { return feeds_.empty() || shards_.at(storage::kLibraryShard).loading(); }
+bool SearchService::LoadsDefinitions() const {
+  return updaters_.empty() || shards_.at(storage::kLibraryShard).loading();
+}
 
 IndexSetPtr SearchService::indexes() const {
   const storage::MutexLock lock(&mutex_);
@@ -39,9 +41,9 @@ IndexSetPtr SearchService::indexes() const {
 }
 
 void SearchService::Attach(std::span<storage::Shard* const> shards) {
-  feeds_.clear();
+  updaters_.clear();
   OnDefinitions({}, /*loaded=*/true);
-  for (storage::Shard* shard : shards) feeds_.push_back(std::make_unique<IndexFeed>(shard));
+  for (storage::Shard* shard : shards) updaters_.push_back(std::make_unique<IndexUpdater>(shard));
   OnDefinitions(shards[storage::kLibraryShard]->index_store().all(), /*loaded=*/true);
 }
 
@@ -49,7 +51,7 @@ void SearchService::OnDefinitions(const storage::IndexDefinitions& definitions, 
   const IndexSetPtr before = indexes();
   const IndexSetPtr after = before->Update(definitions, [&](const DefinitionPtr& definition) {
     used_ = true;
-    return std::make_shared<LiveIndex>(&environment_, definition, feeds_.size(), loaded);
+    return std::make_shared<LiveIndex>(&environment_, definition, updaters_.size(), loaded);
   });
   for (const auto& index : before->live()) {
     if (!after->live().contains(index.first))
@@ -57,7 +59,7 @@ void SearchService::OnDefinitions(const storage::IndexDefinitions& definitions, 
   }
   const storage::MutexLock lock(&mutex_);
   indexes_ = after;
-  for (const auto& feed : feeds_) feed->MarkOutdated();
+  for (const auto& updater : updaters_) updater->MarkOutdated();
 }
 
 void SearchService::ForEachIndexOf(const ShardWork& work, absl::FunctionRef<void(const LiveIndex&)> visit) const {
@@ -110,24 +112,24 @@ void SearchService::LimitQueues(const Config& config) {
   environment_.queue_bytes = std::clamp<uint64_t>(room / kLargestIndexGrowth, kShortestQueue, ChangeQueue::kMaxBytes);
 }
 
-IndexFeed& SearchService::CurrentFeed(uint32_t shard) {
-  IndexFeed& feed = *feeds_[shard];
-  if (feed.TakeOutdated()) feed.Adopt(indexes());
-  return feed;
+IndexUpdater& SearchService::CurrentUpdater(uint32_t shard) {
+  IndexUpdater& updater = *updaters_[shard];
+  if (updater.TakeOutdated()) updater.Adopt(indexes());
+  return updater;
 }
 
 Backfill::Result SearchService::StepBackfills(ShardHost& host, const Config& config) {
   LimitQueues(config);
   // A replica does not evict, and must have the indexes of its primary.
   const uint64_t free_bytes = host.state().gate.is_primary() ? FreeBytes(config) : UINT64_MAX;
-  return CurrentFeed(host.index)
+  return CurrentUpdater(host.index)
       .StepBackfills({free_bytes, counted_bytes(), ReusableBytes(), environment_.queue_bytes});
 }
 
 void SearchService::CatchUp(const Config& config) {
   constexpr uint64_t kSmallDatabase = 1000;
   for (ShardHost* host : shards_.hosts()) {
-    CurrentFeed(host->index).PushOpenRecord();
+    CurrentUpdater(host->index).PushOpenRecord();
     if (!HasBackfillWork(host->index)) continue;
     const bool small = host->shard()->KeyCount(0) * shards_.count() <= kSmallDatabase;
     while (small && StepBackfills(*host, config) == Backfill::Result::kProgress) {
@@ -147,8 +149,8 @@ void SearchService::Tick() {
   refillable_bytes_ = short_of_addresses ? counted_bytes() + ReadUnusedInSharedArena() / 2 : 0;
   for (const auto& [id, index] : set->live()) {
     index->Tick(now);
-    for (uint32_t shard = 0; shard < feeds_.size() && index->backfill().running; ++shard) {
-      if (index->NeedsBackfill(shard)) feeds_[shard]->MarkOutdated();
+    for (uint32_t shard = 0; shard < updaters_.size() && index->backfill().running; ++shard) {
+      if (index->NeedsBackfill(shard)) updaters_[shard]->MarkOutdated();
     }
   }
   if (!LoadsDefinitions()) graphs_.Tick(set);

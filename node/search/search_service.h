@@ -12,8 +12,8 @@
 #include "node/config/config.h"
 #include "node/search/cursors.h"
 #include "node/search/graph_keeper.h"
-#include "node/search/index_feed.h"
 #include "node/search/index_set.h"
+#include "node/search/index_updater.h"
 #include "node/search/search_workers.h"
 #include "node/shards/shard_indexes.h"
 #include "storage/base/mutex.h"
@@ -58,7 +58,7 @@ class SearchService final : public ShardIndexes {
   bool used() const { return used_.load(std::memory_order_relaxed) || workers_.threads() != 0; }
 
   // ---- On a loop
-  bool HasBackfillWork(uint32_t shard) const { return feeds_[shard]->has_work(); }
+  bool HasBackfillWork(uint32_t shard) const { return updaters_[shard]->has_work(); }
   // The caller holds the shard's lock.
   Backfill::Result StepBackfills(ShardHost& host, const Config& config);
   // The caller holds the locks of all storage shards. Pushes the changes of the running transaction or script, and does
@@ -84,7 +84,7 @@ class SearchService final : public ShardIndexes {
   void ForEachIndexOf(const ShardWork& work, absl::FunctionRef<void(const LiveIndex&)> visit) const;
   uint64_t ReusableBytes() const;
   void LimitQueues(const Config& config);
-  IndexFeed& CurrentFeed(uint32_t shard);
+  IndexUpdater& CurrentUpdater(uint32_t shard);
 
   const Loops& loops_;
   const ShardSet& shards_;
@@ -93,8 +93,8 @@ class SearchService final : public ShardIndexes {
   SearchWorkers workers_;
   LiveIndex::Environment environment_;
   GraphKeeper graphs_{&loops_, &workers_};
-  std::vector<std::unique_ptr<IndexFeed>> feeds_;  // one for each storage shard; only Attach changes the list
-  SearchClock::time_point next_thread_start_;      // belongs to the loop that calls Tick
+  std::vector<std::unique_ptr<IndexUpdater>> updaters_;  // one for each storage shard; only Attach changes the list
+  SearchClock::time_point next_thread_start_;            // belongs to the loop that calls Tick
   std::atomic<bool> used_{false};
   std::atomic<uint64_t> refillable_bytes_{0};  // up to this size, the indexes reuse addresses that they have freed
   std::atomic<uint64_t> queries_{0}, timeouts_{0};

@@ -32,7 +32,7 @@ void DistributeTopology(const BusReceivers& node, const bus::TopologyPtr& topolo
     loop.home().ApplyTopology(topology);
     if (loop.index() == 0 && !loop.home().gate().starting) node.replication->OnTopology(topology);
     if (left->fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-    node.bus->get()->Fenced(topology->version);
+    node.bus->get()->TopologyApplied(topology->version);
     ReviewPlacements(topology, node.shared->shards, node.loops, node.bus);
   });
   node.migrations->OnTopology(topology);

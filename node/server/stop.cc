@@ -34,7 +34,7 @@ absl::Status NodeImpl::Stop() {
   migrations_->Stop();
   if (replication_ != nullptr) replication_->BeginStop();  // waits for an exchange of the data set
   // What replication has open in the data set ends before it does.
-  if (ran) OnAllLoops([](LoopReplication& flows) { flows.StopFeeds(); });
+  if (ran) OnAllLoops([](LoopReplication& flows) { flows.StopStreamers(); });
   if (ran) sync_clients().EndAll("this node is shutting down");
   if (data_.get() != nullptr) data().EndServing();
   if (ran) {

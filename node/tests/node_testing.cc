@@ -94,9 +94,9 @@ std::vector<uint16_t> StepLog::slots() const {
 
 // ---- HandBus -------------------------------------------------------------------------------------------------------
 
-void HandBus::Fenced(uint64_t version) {
+void HandBus::TopologyApplied(uint64_t version) {
   std::lock_guard<std::mutex> lock(mutex_);
-  fenced_ = std::max(fenced_, version);
+  applied_topology_ = std::max(applied_topology_, version);
   changed_.notify_all();
 }
 
@@ -105,7 +105,7 @@ void HandBus::Change(const std::function<void(bus::Topology*)>& change) {
   ++newest_.version;
   callbacks_.publish(std::make_shared<const bus::Topology>(newest_));
   std::unique_lock<std::mutex> lock(mutex_);
-  if (newest_.version > 1) changed_.wait(lock, [&] { return fenced_ >= newest_.version; });
+  if (newest_.version > 1) changed_.wait(lock, [&] { return applied_topology_ >= newest_.version; });
 }
 
 void AloneWithAllSlots(bus::Topology* topology) {

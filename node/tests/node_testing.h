@@ -90,7 +90,7 @@ class HandBus final : public bus::Bus {
  public:
   explicit HandBus(bus::BusCallbacks callbacks) : callbacks_(std::move(callbacks)) {}
   void Submit(bus::OperatorCommand, std::function<void(bus::OperatorReply)> done) override { done({}); }
-  void Fenced(uint64_t version) override;
+  void TopologyApplied(uint64_t version) override;
   void Promoted(uint64_t) override {}
   void Frozen(std::vector<uint64_t>) override {}
   int64_t writable_until_ms() const override { return writable_until_.load(); }
@@ -124,7 +124,7 @@ class HandBus final : public bus::Bus {
   std::atomic<int64_t> writable_until_{INT64_MAX};
   std::mutex mutex_;
   std::condition_variable changed_;
-  uint64_t fenced_ = 0;
+  uint64_t applied_topology_ = 0;
 };
 
 class TestNode {

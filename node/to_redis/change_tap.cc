@@ -23,32 +23,32 @@ bool IsWholeValue(storage::Verb verb, std::string_view event, ChangeText::Words 
 }  // namespace
 
 ChangeTap::~ChangeTap() {
-  feed_->End(absl::AbortedError(kDataReplaced));
+  queue_->End(absl::AbortedError(kDataReplaced));
   record_.Clear();
 }
 
 void ChangeTap::OnEffect(uint32_t db, storage::Verb verb, std::string_view event, storage::LoggedEffect::Words words,
                          storage::LoggedEffect::Words rest) {
-  if (feed_->ended()) return;
+  if (queue_->ended()) return;
   // The flush that begins a full synchronization of this node must not empty the client.
-  if (shard_.loading()) return feed_->End(absl::AbortedError(kDataReplaced));
+  if (shard_.loading()) return queue_->End(absl::AbortedError(kDataReplaced));
   words_.assign(words.begin(), words.end());
   words_.insert(words_.end(), rest.begin(), rest.end());
   if (storage::IsAddressSpaceLimited()) {
     // The write itself has yet to allocate its memory, and must not fail.
     const size_t bytes = 2 * MemoryToWrite(words_);
-    if (!FitsAddressSpace(bytes)) return feed_->End(storage::AllocationRefusal(bytes));
+    if (!FitsAddressSpace(bytes)) return queue_->End(storage::AllocationRefusal(bytes));
   }
   const absl::Status status =
       storage::RowOf(verb).shape.has_key() ? AddKeyEffect(db, verb, event) : AddNodeEffect(db, verb);
-  if (!status.ok()) return feed_->End(status);
+  if (!status.ok()) return queue_->End(status);
   joiner_->OnEffect(shard_.index());
 }
 
 bool ChangeTap::OnRecordEnd() {
-  if (const absl::Status status = AddOutdatedKey(); !status.ok()) feed_->End(status);
-  if (!feed_->ended()) joiner_->OnRecordEnd(shard_);
-  return !feed_->ended();
+  if (const absl::Status status = AddOutdatedKey(); !status.ok()) queue_->End(status);
+  if (!queue_->ended()) joiner_->OnRecordEnd(shard_);
+  return !queue_->ended();
 }
 
 absl::Status ChangeTap::AddKeyEffect(uint32_t db, storage::Verb verb, std::string_view event) {

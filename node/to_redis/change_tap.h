@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "node/to_redis/change_feed.h"
 #include "node/to_redis/change_text.h"
 #include "node/to_redis/dialect.h"
+#include "node/to_redis/sync_queue.h"
 #include "node/to_redis/unit_joiner.h"
 #include "storage/rdb/writer.h"
 #include "storage/shard/effect_listener.h"
@@ -24,7 +24,7 @@ namespace skein::node {
 
 class ChangeTap final : public storage::EffectListener {
  public:
-  // If one of several storage shards flushes more keys than this, the feed ends, because a new RDB is cheaper than a
+  // If one of several storage shards flushes more keys than this, the queue ends, because a new RDB is cheaper than a
   // list of the keys.
   static constexpr uint64_t kMaxFlushedKeys = 65536;
 
@@ -32,10 +32,10 @@ class ChangeTap final : public storage::EffectListener {
   ChangeTap(std::shared_ptr<UnitJoiner> joiner, const Dialect& dialect, const storage::Shard* shard)
       : shard_(*shard),
         joiner_(std::move(joiner)),
-        feed_(&joiner_->feed()),
+        queue_(&joiner_->queue()),
         dialect_(dialect),
         record_(joiner_->record(shard->index())) {}
-  // Ends the feed.
+  // Ends the queue.
   ~ChangeTap() override;
   ChangeTap(const ChangeTap&) = delete;
   ChangeTap& operator=(const ChangeTap&) = delete;
@@ -62,7 +62,7 @@ class ChangeTap final : public storage::EffectListener {
 
   const storage::Shard& shard_;  // owns this
   const std::shared_ptr<UnitJoiner> joiner_;
-  ChangeFeed* const feed_;
+  SyncQueue* const queue_;
   const Dialect dialect_;
   ChangeText& record_;
   std::vector<std::string_view> words_;  // of the current effect

@@ -17,7 +17,7 @@ namespace {
 class Tap : public testing::Test {
  protected:
   void Listen(int version, bool only_shard = true) {
-    const auto joiner = std::make_shared<UnitJoiner>(feed_, only_shard ? 1 : 2, [] { return UnitJoiner::Hosts(); });
+    const auto joiner = std::make_shared<UnitJoiner>(queue_, only_shard ? 1 : 2, [] { return UnitJoiner::Hosts(); });
     shard_.effect_log().AddListener(
         std::make_unique<ChangeTap>(joiner, Dialect{.replica = true, .version = version}, &shard_));
   }
@@ -29,7 +29,7 @@ class Tap : public testing::Test {
       storage::AppendResp({words.begin(), words.end()}, &body);
     }
     EXPECT_TRUE(shard_.ApplyRecord(0, 1000, body).ok());
-    const absl::StatusOr<std::string> sent = feed_->Take();
+    const absl::StatusOr<std::string> sent = queue_->Take();
     if (!sent.ok()) return std::string(sent.status().message());
     std::string text;
     std::vector<std::string_view> words;
@@ -40,7 +40,7 @@ class Tap : public testing::Test {
     return text;
   }
 
-  const std::shared_ptr<ChangeFeed> feed_ = std::make_shared<ChangeFeed>(OutputLimit());
+  const std::shared_ptr<SyncQueue> queue_ = std::make_shared<SyncQueue>(OutputLimit());
   storage::Shard shard_{{}, nullptr};
 };
 
@@ -56,8 +56,8 @@ TEST_F(Tap, AnInsertNamesAPivotThatComesFirstOrSendsTheList) {
 TEST_F(Tap, ALaterRecordDoesNotJoinSealedOnes) {
   ChangeText record;
   record.Add(0, {"DEL", "a"});
-  feed_->Push(record);
-  EXPECT_EQ(feed_->Seal({}), 1u);
+  queue_->Push(record);
+  EXPECT_EQ(queue_->Seal({}), 1u);
   Listen(10);
   EXPECT_EQ(Apply("SET b 1"), "SELECT 0; DEL a");
 }
@@ -95,16 +95,16 @@ TEST_F(Tap, AWholeDatabaseIsSentWithItsNumber) {
   EXPECT_EQ(Apply("SELECT 32769; COPY a b DB 32769 REPLACE; DEL a"), "MULTI; COPY a b DB 1 REPLACE; DEL a; EXEC");
   EXPECT_EQ(Apply("SELECT 32769; FLUSHDB; SET c 1"), "MULTI; UNLINK b; SET c 1; EXEC");
   EXPECT_EQ(Apply("FLUSHALL"), "MULTI; UNLINK c; SELECT 2; UNLINK other; EXEC");
-  EXPECT_EQ(feed_->highest_db(), 2u);
+  EXPECT_EQ(queue_->highest_db(), 2u);
 }
 
 TEST_F(Tap, NothingOfARecordIsSentIfTheReplicaLacksAFeature) {
   Listen(10);
   EXPECT_TRUE(Apply("HSET h\n a 1; HPEXPIREAT h\n 5000 a").starts_with("the replica cannot hold key 'h\\n': hash"));
-  EXPECT_EQ(feed_->pushed(), 0u);
+  EXPECT_EQ(queue_->pushed(), 0u);
 }
 
-TEST_F(Tap, KeysThatAreLoadedWithoutEffectsEndTheFeed) {
+TEST_F(Tap, KeysThatAreLoadedWithoutEffectsEndTheQueue) {
   Listen(14);
   shard_.LoadItem({.key = "k", .string = "v"});
   EXPECT_EQ(Apply("SET a 1"), "this node has replaced its data");

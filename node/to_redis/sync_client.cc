@@ -41,12 +41,12 @@ SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest re
       request_(std::move(request)),
       saving_(saving),
       notes_(notes),
-      feed_(std::make_shared<ChangeFeed>(node->config()->output_replica)),
-      rdb_(node, request_.dialect, request_.options.without_keys, request_.options.rdb_only ? nullptr : feed_),
+      queue_(std::make_shared<SyncQueue>(node->config()->output_replica)),
+      rdb_(node, request_.dialect, request_.options.without_keys, request_.options.rdb_only ? nullptr : queue_),
       heard_ms_(ReadMonoMs()) {}
 
 void SyncClient::End(std::string_view why) {
-  feed_->End(absl::AbortedError(std::string(why)));
+  queue_->End(absl::AbortedError(std::string(why)));
   rdb_.Interrupt();
 }
 
@@ -58,7 +58,7 @@ std::optional<ReplicationInfo::SyncReplica> SyncClient::DescribeReplica() const 
                                       .port = request_.options.port.value_or(0),
                                       .state = kStates.at(static_cast<size_t>(stage_.load())),
                                       .offset = rdb_.offset() + acknowledged,
-                                      .pending_bytes = feed_->pushed() - acknowledged,
+                                      .pending_bytes = queue_->pushed() - acknowledged,
                                       .lag_ms = ReadMonoMs() - heard_ms_.load()};
 }
 
@@ -66,8 +66,8 @@ void SyncClient::ServeAndLogEnd() {
   const int64_t began_ms = ReadMonoMs();
   const absl::Status status = Serve();
   CountTraffic();
-  feed_->End(status.ok() ? absl::AbortedError("the RDB transfer is complete") : status);
-  const absl::Status why = feed_->Take().status();
+  queue_->End(status.ok() ? absl::AbortedError("the RDB transfer is complete") : status);
+  const absl::Status why = queue_->Take().status();
   if (request_.dialect.replica && absl::IsFailedPrecondition(why)) {
     const int64_t now = ReadMonoMs();
     const int64_t cost_ms = stage_ == Stage::kWritingRdb ? now - began_ms : 0;
@@ -106,7 +106,7 @@ absl::Status SyncClient::WriteRdb() {
     absl::Status status = ReadInput();
     if (status.ok()) status = Send("\n");
     if (status.ok()) continue;
-    feed_->End(status);
+    queue_->End(status);
     rdb_.Interrupt();
   }
   const absl::Status status = written.get();
@@ -116,7 +116,7 @@ absl::Status SyncClient::WriteRdb() {
 absl::Status SyncClient::WriteCommittedRdb() {
   if (absl::Status status = rdb_.Write(saving_); !status.ok()) return status;
   return AwaitCommit([this, began_ms = ReadMonoMs()] {
-    if (feed_->ended()) return feed_->Take().status();
+    if (queue_->ended()) return queue_->Take().status();
     if ((ReadMonoMs() - began_ms) / 1000 < node_->config()->repl_timeout) return absl::OkStatus();
     return absl::DeadlineExceededError(
         "its data was not committed within repl-timeout; BGSAVE saves uncommitted data too");
@@ -137,7 +137,7 @@ absl::Status SyncClient::AwaitCommit(absl::FunctionRef<absl::Status()> keep_wait
     storage::Lsn& end = ends[host.index];
     if (commit.committed(host.index) >= end) return absl::OkStatus();
     if (end == ExportGate::kAll && loop.exports().Limit(host) != ExportGate::kAll) {
-      // A change reaches the feed just before its record gets an LSN, under the same lock.
+      // A change reaches the queue just before its record gets an LSN, under the same lock.
       const ShardGuard guard(loop.locks(), &host);
       if (guard && host.log() != nullptr) end = host.log()->end();
     }
@@ -171,14 +171,14 @@ absl::Status SyncClient::SendChanges() {
   const uint32_t databases = request_.dialect.replica ? std::max(kUsualDatabases, rdb_.highest_db() + 1) : UINT32_MAX;
   absl::Status status;
   while (status.ok()) {
-    size_t pieces = feed_->Seal(kLook);
+    size_t pieces = queue_->Seal(kLook);
     if (pieces == 0) CountTraffic();
     status = pieces == 0 ? KeepAlive() : AwaitCommit([this] { return KeepAlive(); });
     for (; status.ok() && pieces != 0; --pieces) {
-      const absl::StatusOr<std::string> commands = feed_->Take();
+      const absl::StatusOr<std::string> commands = queue_->Take();
       if (!commands.ok()) return commands.status();
-      if (feed_->highest_db() >= databases) {
-        return absl::AbortedError(fmt::format("database {} needs a full synchronization", feed_->highest_db()));
+      if (queue_->highest_db() >= databases) {
+        return absl::AbortedError(fmt::format("database {} needs a full synchronization", queue_->highest_db()));
       }
       status = Send(*commands);
       if (status.ok()) status = KeepAlive();
@@ -188,12 +188,12 @@ absl::Status SyncClient::SendChanges() {
 }
 
 absl::Status SyncClient::KeepAlive() {
-  if (feed_->ended()) return feed_->Take().status();
+  if (queue_->ended()) return queue_->Take().status();
   const ConfigPtr config = node_->config();
-  feed_->set_limit(config->output_replica);
+  queue_->set_limit(config->output_replica);
   if ((ReadMonoMs() - sent_ms_) / 1000 >= config->repl_ping_replica_period) {
     constexpr std::string_view kPingCommand = "*1\r\n$4\r\nPING\r\n";
-    feed_->CountBypass(kPingCommand.size());
+    queue_->CountBypass(kPingCommand.size());
     if (absl::Status status = Send(kPingCommand); !status.ok()) return status;
   }
   return ReadInput();
@@ -213,7 +213,7 @@ void SyncClient::CountTraffic() {
 absl::Status SyncClient::Send(std::string_view bytes) {
   if (ReadMonoMs() - counted_ms_ >= kLook.count()) CountTraffic();
   sent_ms_.store(ReadMonoMs());
-  return connection_.channel->WriteAll(bytes, int64_t{node_->config()->repl_timeout} * 1000, feed_->ended());
+  return connection_.channel->WriteAll(bytes, int64_t{node_->config()->repl_timeout} * 1000, queue_->ended());
 }
 
 absl::Status SyncClient::ReadInput() {
@@ -242,7 +242,7 @@ void SyncClient::TakeAcknowledgements() {
     int64_t offset = 0;
     if (words.size() < 3 || !IsWord(words[1], "ack") || !ParseInt64(words[2], &offset)) continue;
     const uint64_t bytes = static_cast<uint64_t>(offset) - rdb_.offset();
-    if (bytes > feed_->pushed()) continue;
+    if (bytes > queue_->pushed()) continue;
     acknowledged_ = bytes;
     stage_ = Stage::kOnline;
   }

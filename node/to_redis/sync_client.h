@@ -12,9 +12,9 @@
 #include "absl/status/status.h"
 #include "node/api/replconf_options.h"
 #include "node/change_feed/export_client.h"
-#include "node/to_redis/change_feed.h"
 #include "node/to_redis/dialect.h"
 #include "node/to_redis/replica_notes.h"
+#include "node/to_redis/sync_queue.h"
 #include "node/to_redis/sync_rdb.h"
 #include "storage/base/mutex.h"
 
@@ -43,7 +43,7 @@ class SyncClient final : public ExportClient {
   enum class Stage : uint8_t { kWritingRdb, kSendingRdb, kLoadingRdb, kOnline };
 
   void ServeAndLogEnd() override;
-  uint64_t unsent_bytes() const override { return feed_->bytes(); }
+  uint64_t unsent_bytes() const override { return queue_->bytes(); }
   absl::Status Serve();
   absl::Status WriteRdb();
   absl::Status WriteCommittedRdb();
@@ -65,14 +65,14 @@ class SyncClient final : public ExportClient {
   const SyncRequest request_;
   storage::Mutex* const saving_;
   ReplicaNotes* const notes_;
-  const std::shared_ptr<ChangeFeed> feed_;
+  const std::shared_ptr<SyncQueue> queue_;
   SyncRdb rdb_;
   const uint64_t replacements_ = CountReplacements();  // before the snapshot begins
   uint64_t uncounted_input_ = 0;
   int64_t counted_ms_ = 0;
   std::string input_;  // an incomplete acknowledgement
   std::atomic<Stage> stage_{Stage::kWritingRdb};
-  std::atomic<uint64_t> acknowledged_{0};  // bytes of the feed
+  std::atomic<uint64_t> acknowledged_{0};  // bytes of the queue
   std::atomic<int64_t> heard_ms_;
 };
 

@@ -42,7 +42,7 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
     node->Post(node->LoopOf(shard),
                [shard, fn = std::move(fn)](LoopReplication& loop) { fn(*loop.node().shards().at(shard).shard()); });
   };
-  const auto joiner = std::make_shared<UnitJoiner>(feed_, env.shards, [node = node_]() -> UnitJoiner::Hosts {
+  const auto joiner = std::make_shared<UnitJoiner>(sync_queue_, env.shards, [node = node_]() -> UnitJoiner::Hosts {
     const EventLoop* const loop = EventLoop::Current();
     if (loop == nullptr) return {};
     return node->flows_of(loop->index()).locks()->held();
@@ -51,7 +51,7 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
   // place: it will not lie beside these logs.
   env.place_of = [this, joiner](const storage::Shard& shard) {
     if (shard.log() != nullptr) offset_ += shard.log()->end();
-    if (feed_ != nullptr) {
+    if (sync_queue_ != nullptr) {
       const uint32_t index = shard.index();
       node_->shards().at(index).shard()->effect_log().AddListener(
           std::make_unique<ChangeTap>(joiner, dialect_, &shard));

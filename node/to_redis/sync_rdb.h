@@ -12,8 +12,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "node/to_redis/change_feed.h"
 #include "node/to_redis/dialect.h"
+#include "node/to_redis/sync_queue.h"
 #include "storage/base/mutex.h"
 #include "storage/save/save_run.h"
 
@@ -24,9 +24,9 @@ class ReplicationHost;
 // One thread at a time, except for Interrupt.
 class SyncRdb {
  public:
-  // `feed`, which may be null, gets the changes that follow each storage shard's snapshot.
-  SyncRdb(ReplicationHost* node, const Dialect& dialect, bool without_keys, std::shared_ptr<ChangeFeed> feed)
-      : node_(node), dialect_(dialect), without_keys_(without_keys), feed_(std::move(feed)) {}
+  // `sync_queue`, which may be null, gets the changes that follow each storage shard's snapshot.
+  SyncRdb(ReplicationHost* node, const Dialect& dialect, bool without_keys, std::shared_ptr<SyncQueue> sync_queue)
+      : node_(node), dialect_(dialect), without_keys_(without_keys), sync_queue_(std::move(sync_queue)) {}
 
   // Writes the file with `saving` locked. Fails, and sets refusal(), at a key that the client could not load.
   absl::Status Write(storage::Mutex* saving);
@@ -47,7 +47,7 @@ class SyncRdb {
   ReplicationHost* const node_;
   const Dialect dialect_;
   const bool without_keys_;
-  const std::shared_ptr<ChangeFeed> feed_;
+  const std::shared_ptr<SyncQueue> sync_queue_;
   const std::shared_ptr<storage::SaveQueue> queue_ = std::make_shared<storage::SaveQueue>();
   std::atomic<uint64_t> offset_{0};
   absl::Status refusal_;

@@ -18,7 +18,7 @@ void UnitJoiner::OnEffect(uint32_t shard) {
       if (host->index != shard) bytes += record(host->index).size();
     }
   }
-  feed_->CheckRoom(bytes);
+  queue_->CheckRoom(bytes);
 }
 
 void UnitJoiner::OnRecordEnd(const storage::Shard& shard) {
@@ -48,11 +48,11 @@ void UnitJoiner::Push(Part& last, Hosts held) {
     const ShardHost* const awaited = std::exchange(part.awaited, nullptr);
     if (awaited == nullptr) continue;
     if (std::ranges::find(held, awaited) == held.end()) {
-      return feed_->End(absl::AbortedError("this node has applied only part of a transaction"));
+      return queue_->End(absl::AbortedError("this node has applied only part of a transaction"));
     }
     if (&part != &last) last.text.TakeFrom(part.text);
   }
-  if (last.text.size() != 0) feed_->Push(last.text);
+  if (last.text.size() != 0) queue_->Push(last.text);
   last.text.Clear();
 }
 

@@ -1,5 +1,6 @@
 // Collects the commands of each storage shard's record for one client of SYNC, and passes all parts of a unit
-// (storage/log/unit.h) to the feed as one transaction. Thread: the holder of the lock of the storage shard in question.
+// (storage/log/unit.h) to the queue as one transaction. Thread: the holder of the lock of the storage shard in
+// question.
 //
 // One loop writes or applies all parts of a unit, and holds all their locks until the last has ended. The earlier
 // parts can therefore wait here without being overtaken.
@@ -14,8 +15,8 @@
 #include <vector>
 
 #include "node/shards/shard_host.h"
-#include "node/to_redis/change_feed.h"
 #include "node/to_redis/change_text.h"
+#include "node/to_redis/sync_queue.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {
@@ -25,14 +26,14 @@ class UnitJoiner {
   using Hosts = std::span<ShardHost* const>;
 
   // `held` returns the storage shards that the calling thread has locked for its current work.
-  UnitJoiner(std::shared_ptr<ChangeFeed> feed, uint32_t shards, std::function<Hosts()> held)
-      : feed_(std::move(feed)), held_(std::move(held)), parts_(shards) {}
+  UnitJoiner(std::shared_ptr<SyncQueue> queue, uint32_t shards, std::function<Hosts()> held)
+      : queue_(std::move(queue)), held_(std::move(held)), parts_(shards) {}
 
-  ChangeFeed& feed() const { return *feed_; }
+  SyncQueue& queue() const { return *queue_; }
   bool only_shard() const { return parts_.size() == 1; }
   ChangeText& record(uint32_t shard) { return parts_[shard].text; }
 
-  // After each effect. Ends the feed if the unit has become too large for it.
+  // After each effect. Ends the queue if the unit has become too large for it.
   void OnEffect(uint32_t shard);
   void OnRecordEnd(const storage::Shard& shard);
 
@@ -48,7 +49,7 @@ class UnitJoiner {
   void OpenLaterParts(const storage::Shard& shard, Hosts held);
   void Push(Part& last, Hosts held);
 
-  const std::shared_ptr<ChangeFeed> feed_;
+  const std::shared_ptr<SyncQueue> queue_;
   const std::function<Hosts()> held_;
   std::vector<Part> parts_;  // by storage shard
 };

@@ -37,8 +37,8 @@ class CountingSink : public RecordSink {
 void BM_AppendEffect(benchmark::State& state) {
   AofOptions options;
   options.fsync = AppendFsync::kNo;
-  UnitFence fence(1, &options);
-  AofLog log(options, &fence);
+  UnitWatermark watermark(1, &options);
+  AofLog log(options, &watermark);
   AofFile file;
   file.file = std::make_unique<NullFile>();
   CHECK(log.ReserveThreads().ok());
@@ -65,8 +65,8 @@ BENCHMARK(BM_AppendEffect)->Arg(16)->Arg(100)->Arg(1000);
 
 void BM_MayWrite(benchmark::State& state) {
   AofOptions options;
-  UnitFence fence(1, &options);
-  AofLog log(options, &fence);
+  UnitWatermark watermark(1, &options);
+  AofLog log(options, &watermark);
   AofFile file;
   file.file = std::make_unique<NullFile>();
   CHECK(log.ReserveThreads().ok());

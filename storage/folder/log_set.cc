@@ -72,10 +72,10 @@ void LogSet::MakeLogs(uint32_t count, const AofOptions& tuning) {
     if (aside()) return;
     options_.on_fatal ? options_.on_fatal(why) : DieOfFailedSync(why);
   };
-  fence_ = std::make_unique<UnitFence>(count, &log_options);
+  watermark_ = std::make_unique<UnitWatermark>(count, &log_options);
   for (uint32_t shard = 0; shard < count; ++shard) {
     log_options.shard = shard;
-    logs_.push_back(std::make_unique<AofLog>(log_options, fence_.get()));
+    logs_.push_back(std::make_unique<AofLog>(log_options, watermark_.get()));
   }
 }
 

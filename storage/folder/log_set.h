@@ -266,7 +266,7 @@ class LogSet {
   std::shared_ptr<FileLock> lock_;
   std::unique_ptr<ManifestStore> store_;
   RecoveryReport report_;
-  std::unique_ptr<UnitFence> fence_;
+  std::unique_ptr<UnitWatermark> watermark_;
   std::vector<std::unique_ptr<AofLog>> logs_;
   bool open_ = false;
   uint64_t remove_step_ = 32u << 20;

@@ -183,7 +183,7 @@ absl::Status LogSet::InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, L
   uint64_t size = 0;
   absl::Status status = WaitDurable(shard, lsn, base.life);
   // Recovery cannot remove a unit from a base.
-  if (status.ok()) status = fence_->Sync(shard, lsn);
+  if (status.ok()) status = watermark_->Sync(shard, lsn);
   const std::lock_guard<std::mutex> one_at_a_time(changes_[shard]->mutex);
   // What the base holds may be something else's state than the log's by now.
   if (changes_[shard]->replacing.load() || logs_[shard]->writer().life() != base.life) status = BeingReplaced(shard);

@@ -74,7 +74,7 @@ absl::Status LogSet::Revive(const std::vector<Revival>& logs) {
   for (const Revival& log : logs) saved[log.shard] = log.lsn;
   absl::Status status;
   // Recovery cannot remove a unit from a base.
-  for (const Revival& log : logs) status.Update(fence_->Sync(log.shard, log.lsn, saved));
+  for (const Revival& log : logs) status.Update(watermark_->Sync(log.shard, log.lsn, saved));
   std::vector<NewFiles> files(count);
   for (size_t i = 0; i < count; ++i) {
     const auto& [shard, base, lsn] = logs[i];

@@ -92,7 +92,7 @@ absl::Status LogSet::TakePlace() {
   for (uint32_t shard = 0; shard < shard_count(); ++shard) {
     const Lsn end = logs_[shard]->end();
     if (absl::Status status = WaitDurable(shard, end); !status.ok()) return status;
-    if (absl::Status status = fence_->Sync(shard, end); !status.ok()) return status;
+    if (absl::Status status = watermark_->Sync(shard, end); !status.ok()) return status;
   }
   const std::string place = AppendDir(options_);
   const absl::StatusOr<std::vector<Move>> moves = MovesFor(options_);

@@ -120,7 +120,7 @@ TEST_F(UnitLogsTest, APowerLossDuringRecoveryChangesNothing) {
 TEST_F(UnitLogsTest, ASyncCoversTheLogsThatItDependsOn) {
   Open(AppendFsync::kNo, kLogs);
   Write(0b110);
-  for (size_t i = 0; i < UnitFence::kMaxUnits + 5; ++i) Write(0b011);
+  for (size_t i = 0; i < UnitWatermark::kMaxUnits + 5; ++i) Write(0b011);
   for (uint32_t i = 0; i < kLogs; ++i) Flush(i);
   log(0).AskSync(log(0).end());
   ASSERT_TRUE(AwaitDurable(log(0).end()));

@@ -14,7 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "storage/base/types.h"
-#include "storage/follow/log_feed.h"
+#include "storage/follow/log_cursor.h"
 #include "storage/follow/lost_records.h"
 #include "storage/follow/snapshot_stream.h"
 #include "storage/follow/staged_load.h"
@@ -39,7 +39,7 @@ class Flows {
 
   // ---- The primary's end; threads that may wait
   // Reads records from `from` on out of the incr files. NotFound if they do not reach back so far, or there are none.
-  virtual absl::StatusOr<std::unique_ptr<LogFeed>> OpenFeed(uint32_t shard, Lsn from) = 0;
+  virtual absl::StatusOr<std::unique_ptr<LogCursor>> OpenCursor(uint32_t shard, Lsn from) = 0;
   // Begins a snapshot of a shard, or queues up for one. See SnapshotStream. Any thread.
   virtual std::unique_ptr<SnapshotStream> StreamSnapshot(uint32_t shard, SnapshotStream::OnBegin on_begin) = 0;
 

@@ -18,15 +18,15 @@ TEST(Feed, OutlivesRewritesThatRemoveItsFiles) {
   const Lsn from = PlaceOf(a).end;
   for (int i = 0; i < 200; ++i) a.Set(0, Name(i), "1");
   const Lsn middle = PlaceOf(a).end;
-  absl::StatusOr<std::unique_ptr<LogFeed>> feed = a.data().flows()->OpenFeed(0, from);
-  ASSERT_TRUE(feed.ok());
-  std::string bytes(*(*feed)->Next(middle, 1));
+  absl::StatusOr<std::unique_ptr<LogCursor>> cursor = a.data().flows()->OpenCursor(0, from);
+  ASSERT_TRUE(cursor.ok());
+  std::string bytes(*(*cursor)->Next(middle, 1));
   ASSERT_TRUE(a.Rewrite().ok());
   for (int i = 0; i < 200; ++i) a.Set(0, Name(i), "2");
   const Lsn end = PlaceOf(a).end;
   EXPECT_NE(disk.Tree().find("incr.1.aof"), std::string::npos) << "held";
   while (true) {
-    const absl::StatusOr<std::string_view> more = (*feed)->Next(end, 4096);
+    const absl::StatusOr<std::string_view> more = (*cursor)->Next(end, 4096);
     ASSERT_TRUE(more.ok()) << more.status();
     if (more->empty()) break;
     bytes += *more;
@@ -34,9 +34,9 @@ TEST(Feed, OutlivesRewritesThatRemoveItsFiles) {
   EXPECT_EQ(bytes.size(), end - from);
   std::vector<RecordView> records;
   EXPECT_TRUE(TakeRecords(bytes, from, &records, nullptr).ok());
-  feed->reset();
+  cursor->reset();
   EXPECT_EQ(disk.Tree().find("incr.1.aof"), std::string::npos) << "removed once nobody reads it";
-  EXPECT_EQ(a.data().flows()->OpenFeed(0, from).status().code(), absl::StatusCode::kNotFound);
+  EXPECT_EQ(a.data().flows()->OpenCursor(0, from).status().code(), absl::StatusCode::kNotFound);
 }
 
 TEST(Feed, UnverifiedRecordsAreTheSameAcrossMarksAndFiles) {
@@ -44,8 +44,8 @@ TEST(Feed, UnverifiedRecordsAreTheSameAcrossMarksAndFiles) {
     FaultFileSystem disk;
     ServedData a(Primary(&disk));
     a.Set(0, "skipped", "1");
-    const auto verified = a.data().flows()->OpenFeed(0, PlaceOf(a).end);
-    const auto unverified = a.data().flows()->OpenFeed(0, PlaceOf(a).end);
+    const auto verified = a.data().flows()->OpenCursor(0, PlaceOf(a).end);
+    const auto unverified = a.data().flows()->OpenCursor(0, PlaceOf(a).end);
     ASSERT_TRUE(verified.ok() && unverified.ok());
     for (int round = 0; round < 3; ++round) {
       for (int i = 0; i < 20; ++i) {
@@ -64,7 +64,7 @@ TEST(Feed, UnverifiedRecordsAreTheSameAcrossMarksAndFiles) {
         bytes += *more;
       }
       EXPECT_EQ(bytes, *(*verified)->Next(end, 1 << 20));
-      EXPECT_EQ(calls < 12, max_bytes > bytes.size()) << calls;
+      EXPECT_EQ(calls<12, max_bytes> bytes.size()) << calls;
     }
   }
 }
@@ -74,14 +74,14 @@ TEST(Feed, StartsAtRecordsOnly) {
   ServedData a(Primary(&disk));
   for (int i = 0; i < 10; ++i) a.Set(0, Name(i), "1");
   const Lsn end = PlaceOf(a).end;
-  absl::StatusOr<std::unique_ptr<LogFeed>> feed = a.data().flows()->OpenFeed(0, end - 1);
-  ASSERT_TRUE(feed.ok());
-  EXPECT_EQ((*feed)->Next(end, 100).status().code(), absl::StatusCode::kInvalidArgument);
-  feed = a.data().flows()->OpenFeed(0, end);
-  ASSERT_TRUE(feed.ok());
-  EXPECT_EQ(*(*feed)->Next(end, 100), "");
+  absl::StatusOr<std::unique_ptr<LogCursor>> cursor = a.data().flows()->OpenCursor(0, end - 1);
+  ASSERT_TRUE(cursor.ok());
+  EXPECT_EQ((*cursor)->Next(end, 100).status().code(), absl::StatusCode::kInvalidArgument);
+  cursor = a.data().flows()->OpenCursor(0, end);
+  ASSERT_TRUE(cursor.ok());
+  EXPECT_EQ(*(*cursor)->Next(end, 100), "");
   a.Set(0, "more", "x");
-  EXPECT_FALSE((*feed)->Next(PlaceOf(a).end, 100)->empty());
+  EXPECT_FALSE((*cursor)->Next(PlaceOf(a).end, 100)->empty());
 }
 
 TEST(Feed, ADamagedFileIsNotSent) {
@@ -108,9 +108,9 @@ TEST(Feed, StartsNearWhatIsAskedFor) {
     if (i % 20 == 0) a.AwaitDurable();
   }
   const auto opened_at = [&](Lsn from) {
-    const auto feed = a.data().flows()->OpenFeed(0, from);
-    EXPECT_TRUE(feed.ok()) << feed.status();
-    return feed.ok() ? (*feed)->opened_at() : 0;
+    const auto cursor = a.data().flows()->OpenCursor(0, from);
+    EXPECT_TRUE(cursor.ok()) << cursor.status();
+    return cursor.ok() ? (*cursor)->opened_at() : 0;
   };
   const std::string all = *FromFiles(a, 0, ends.back());
   for (const size_t i : {0, 150, 299, 450, 598}) {
@@ -120,12 +120,12 @@ TEST(Feed, StartsNearWhatIsAskedFor) {
     ASSERT_TRUE(bytes.ok()) << bytes.status();
     EXPECT_TRUE(*bytes == all.substr(from)) << i;
   }
-  const auto between = a.data().flows()->OpenFeed(0, ends[598] - 1);
+  const auto between = a.data().flows()->OpenCursor(0, ends[598] - 1);
   ASSERT_TRUE(between.ok());
   EXPECT_EQ((*between)->Next(ends.back(), 100).status().code(), absl::StatusCode::kInvalidArgument);
   // Across a rotation, and after a start, which knows of no places.
   const Lsn from = ends[598];
-  absl::StatusOr<std::unique_ptr<LogFeed>> held = a.data().flows()->OpenFeed(0, from);
+  absl::StatusOr<std::unique_ptr<LogCursor>> held = a.data().flows()->OpenCursor(0, from);
   ASSERT_TRUE(held.ok());
   ASSERT_TRUE(a.Rewrite().ok());
   EXPECT_EQ(std::string(*(*held)->Next(ends.back(), 1 << 20)), all.substr(from));
@@ -142,22 +142,22 @@ TEST(Feed, IsCancelledWhileItWaitsForTheDisk) {
   const Lsn end = PlaceOf(a).end;
   // Before the reader waits, while it begins to, and after.
   for (int round = 0; round < 50; ++round) {
-    absl::StatusOr<std::unique_ptr<LogFeed>> feed = a.data().flows()->OpenFeed(0, 0);
-    ASSERT_TRUE(feed.ok());
-    ASSERT_FALSE((*feed)->Next(end, 1 << 20)->empty());
+    absl::StatusOr<std::unique_ptr<LogCursor>> cursor = a.data().flows()->OpenCursor(0, 0);
+    ASSERT_TRUE(cursor.ok());
+    ASSERT_FALSE((*cursor)->Next(end, 1 << 20)->empty());
     // Nothing is appended there: it would wait for ever.
     std::promise<void> begun;
     std::promise<absl::Status> ended;
     std::thread reader([&] {
       begun.set_value();
-      ended.set_value((*feed)->Next(end + 1000, 1 << 20).status());
+      ended.set_value((*cursor)->Next(end + 1000, 1 << 20).status());
     });
     begun.get_future().wait();
     for (int i = 0; i < round * 10; ++i) std::this_thread::yield();
-    (*feed)->Cancel();
+    (*cursor)->Cancel();
     EXPECT_TRUE(absl::IsCancelled(ended.get_future().get()));
     reader.join();
-    EXPECT_TRUE(absl::IsCancelled((*feed)->Next(end, 1).status())) << "for good";
+    EXPECT_TRUE(absl::IsCancelled((*cursor)->Next(end, 1).status())) << "for good";
   }
 }
 

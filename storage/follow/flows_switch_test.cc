@@ -171,14 +171,14 @@ TEST_P(FlowSwitch, WhoReadsALogThatWasSwitchedOffTakesNothingFromTheNextOne) {
     ServedData a(Primary(&theirs_, shards_));
     Fill(a, "first");
     a.AwaitDurable();
-    absl::StatusOr<std::unique_ptr<LogFeed>> feed = a.data().flows()->OpenFeed(last_, 0);
-    ASSERT_TRUE(feed.ok()) << feed.status();
+    absl::StatusOr<std::unique_ptr<LogCursor>> cursor = a.data().flows()->OpenCursor(last_, 0);
+    ASSERT_TRUE(cursor.ok()) << cursor.status();
     // What it reads is in no list any more.
     ASSERT_TRUE(a.Rewrite().ok());
     ASSERT_TRUE(TurnOff(a).ok());
     ASSERT_TRUE(TurnOn(a).ok());
     Fill(a, "second");
-    feed->reset();
+    cursor->reset();
     want = a.Read();
     ASSERT_TRUE(a.Close().ok());
   }

@@ -128,7 +128,7 @@ TEST(Flows, WithoutFilesALogInMemoryIssuesAndFollows) {
   ASSERT_TRUE(Follow(b, FromBacklog(a, *lsn)).ok());
   EXPECT_EQ(PlaceOf(b), PlaceOf(a));
   EXPECT_EQ(b.Read(), a.Read());
-  EXPECT_EQ(a.data().flows()->OpenFeed(0, 0).status().code(), absl::StatusCode::kNotFound);
+  EXPECT_EQ(a.data().flows()->OpenCursor(0, 0).status().code(), absl::StatusCode::kNotFound);
 }
 
 TEST(Flows, L09_MemoryAndFilesGiveTheSameRecords) {

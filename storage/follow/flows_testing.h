@@ -67,11 +67,11 @@ inline std::string FromBacklog(ServedData& data, Lsn from, uint32_t shard = 0) {
 }
 
 inline absl::StatusOr<std::string> FromFiles(ServedData& data, Lsn from, Lsn to, uint32_t shard = 0) {
-  absl::StatusOr<std::unique_ptr<LogFeed>> feed = data.data().flows()->OpenFeed(shard, from);
-  if (!feed.ok()) return feed.status();
+  absl::StatusOr<std::unique_ptr<LogCursor>> cursor = data.data().flows()->OpenCursor(shard, from);
+  if (!cursor.ok()) return cursor.status();
   std::string bytes;
   while (true) {
-    const absl::StatusOr<std::string_view> more = (*feed)->Next(to, 1000);
+    const absl::StatusOr<std::string_view> more = (*cursor)->Next(to, 1000);
     if (!more.ok()) return more.status();
     if (more->empty()) return bytes;
     EXPECT_EQ(WholeRecords(*more), more->size());

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "glog/logging.h"
-#include "storage/follow/log_feed.h"
+#include "storage/follow/log_cursor.h"
 
 namespace skein::storage {
 namespace {
@@ -24,9 +24,9 @@ absl::StatusOr<LostRecords> SetLostRecordsAside(std::shared_ptr<LogSet> logs, co
                           .shard_count = logs->shard_count(),
                           .start_lsn = start,
                           .history = logs->HistoryUpTo(shard, start)};
-  absl::StatusOr<std::unique_ptr<LogFeed>> feed = LogFeed::Open(std::move(logs), shard, start);
-  if (!feed.ok()) return feed.status();
-  const absl::StatusOr<LostFile> file = WriteLostFile(fs, dir, header, [&] { return (*feed)->Next(to, kLostPiece); });
+  absl::StatusOr<std::unique_ptr<LogCursor>> cursor = LogCursor::Open(std::move(logs), shard, start);
+  if (!cursor.ok()) return cursor.status();
+  const absl::StatusOr<LostFile> file = WriteLostFile(fs, dir, header, [&] { return (*cursor)->Next(to, kLostPiece); });
   if (!file.ok()) return file.status();
   if (file->records == 0) return lost;
   lost.records = file->records;

@@ -18,12 +18,12 @@ void AofLog::Start(AofFile file) {
   set_latest(file.latest);
   SetPosition(end, std::move(file.history));
   writer_ = std::make_unique<AofWriter>(options_, std::move(file), &tail_, std::move(reserved_threads_));
-  fence_->Attach(options_.shard, writer_.get());
+  watermark_->Attach(options_.shard, writer_.get());
 }
 
 absl::Status AofLog::Restart(Lsn lsn, std::vector<Reign> history, UnixMillis latest, FileChange change) {
   CHECK(header_ == nullptr && backlog_ == nullptr);
-  fence_->Forget(options_.shard);
+  watermark_->Forget(options_.shard);
   if (absl::Status status = writer_->Restart(lsn, std::move(change)); !status.ok()) return status;
   kicked_ = lsn;
   set_latest(latest);
@@ -51,7 +51,7 @@ void AofLog::Continue(LogContinuation from, uint64_t offset) {
 
 absl::Status AofLog::MayWrite() const {
   if (writer_->state() == AofWriter::State::kOk && pending_bytes() < options_.buffer_limit && !writer_->SyncIsSlow() &&
-      fence_->Blocker(options_.shard) == nullptr) {
+      watermark_->Blocker(options_.shard) == nullptr) {
     return absl::OkStatus();
   }
   return WhyNot();
@@ -61,7 +61,7 @@ absl::Status AofLog::WhyNot() const {
   // Asked for before looking again, so that room made in between is either seen here or reported.
   writer_->AskForRoom();
   const AofWriter* const failed =
-      writer_->state() != AofWriter::State::kOk ? writer_.get() : fence_->Blocker(options_.shard);
+      writer_->state() != AofWriter::State::kOk ? writer_.get() : watermark_->Blocker(options_.shard);
   if (failed != nullptr) {
     if (provisional_.load(std::memory_order_relaxed)) return absl::OkStatus();
     std::string reason = failed->Reason();

@@ -17,14 +17,14 @@
 #include "storage/log/log_tail.h"
 #include "storage/log/position.h"
 #include "storage/log/record_log.h"
-#include "storage/log/unit_fence.h"
+#include "storage/log/unit_watermark.h"
 
 namespace skein::storage {
 
 class AofLog final : public RecordLog {
  public:
-  // A log that is not open yet: nothing but ReserveThreads and Start may be called. `fence` outlives it.
-  AofLog(const AofOptions& options, UnitFence* fence) : options_(options), fence_(fence) {}
+  // A log that is not open yet: nothing but ReserveThreads and Start may be called. `watermark` outlives it.
+  AofLog(const AofOptions& options, UnitWatermark* watermark) : options_(options), watermark_(watermark) {}
   ~AofLog() override = default;
 
   // Must succeed before Start.
@@ -56,8 +56,12 @@ class AofLog final : public RecordLog {
   void Publish() override;
   void Recycle() override;
   void Write(BlockingSection blocking) override;
-  Lsn durable() const override { return fence_->Limit(UnitFence::kDurable, options_.shard, writer_->durable()); }
-  Lsn written() const override { return fence_->Limit(UnitFence::kWritten, options_.shard, writer_->written()); }
+  Lsn durable() const override {
+    return watermark_->Limit(UnitWatermark::kDurable, options_.shard, writer_->durable());
+  }
+  Lsn written() const override {
+    return watermark_->Limit(UnitWatermark::kWritten, options_.shard, writer_->written());
+  }
   int64_t DiskBusyMs() const override { return writer_->DiskBusyMs(); }
   uint64_t pending_bytes() const override {
     // The end is read last: it is never behind what is written, unless the log is being restarted.
@@ -67,7 +71,7 @@ class AofLog final : public RecordLog {
   }
   void AskSync(Lsn lsn) override {
     writer_->AskSync(lsn);
-    fence_->AskSync(options_.shard, lsn);
+    watermark_->AskSync(options_.shard, lsn);
   }
   void set_fsync(AppendFsync policy) override { writer_->set_fsync(policy); }
 
@@ -82,7 +86,7 @@ class AofLog final : public RecordLog {
   absl::Status WhyNot() const;
   void Store(RecordKind kind, std::string_view record, bool disposable) override;
   bool has_open_record() const override { return header_ != nullptr; }
-  UnitFence* fence() const override { return fence_; }
+  UnitWatermark* watermark() const override { return watermark_; }
   void CopyToBacklog();
   // Call at the end of a record. The backlog shares a large body with the tail instead of copying it.
   void ShareLargeRecord(Lsn start) {
@@ -95,7 +99,7 @@ class AofLog final : public RecordLog {
   static constexpr uint64_t kLeastShared = uint64_t{4} << 20;
 
   const AofOptions options_;
-  UnitFence* const fence_;
+  UnitWatermark* const watermark_;
   std::atomic<bool> provisional_{false};
   // Guarded by the shard's lock.
   Lsn kicked_ = 0;

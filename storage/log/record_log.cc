@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "storage/log/unit_fence.h"
+#include "storage/log/unit_watermark.h"
 
 namespace skein::storage {
 
@@ -68,18 +68,18 @@ void RecordLog::MarkUnit(std::span<RecordLog* const> logs) {
 }
 
 void RecordLog::LinkUnit(std::span<RecordLog* const> logs, const UnitParts& parts) {
-  UnitFence* fence = nullptr;
-  UnitParts fenced;  // all or none, except while the AOF is being enabled
+  UnitWatermark* watermark = nullptr;
+  UnitParts tracked;  // all or none, except while the AOF is being enabled
   for (const UnitPart& part : parts) {
     RecordLog& log = *logs[part.shard];
     for (const UnitPart& other : parts) {
       if (other != part) log.AddDependency(other);
     }
-    if (log.fence() == nullptr) continue;
-    fence = log.fence();
-    fenced.push_back(part);
+    if (log.watermark() == nullptr) continue;
+    watermark = log.watermark();
+    tracked.push_back(part);
   }
-  if (fence != nullptr) fence->Add(fenced);
+  if (watermark != nullptr) watermark->Add(tracked);
 }
 
 PartState RecordLog::StateOf(const UnitPart& part) const {

@@ -23,7 +23,7 @@
 
 namespace skein::storage {
 
-class UnitFence;
+class UnitWatermark;
 
 class RecordLog : public Log {
  public:
@@ -86,7 +86,7 @@ class RecordLog : public Log {
   // Stores a whole record, which starts at end().
   virtual void Store(RecordKind kind, std::string_view record, bool disposable) = 0;
   virtual bool has_open_record() const = 0;
-  virtual UnitFence* fence() const { return nullptr; }
+  virtual UnitWatermark* watermark() const { return nullptr; }
 
   void Put(RecordKind kind, UnixMillis time, std::string_view record, bool disposable = false);
   Lsn Advance(UnixMillis time, uint64_t size) {

@@ -264,7 +264,7 @@ TEST_P(KeyMigration, AReplacedTargetAcceptsNothingWhileItStepsDown) {
   Open();
   Isolate(kTarget);
   AwaitRole(kTargetReplica, true);
-  world_.faults.fence_min = world_.faults.fence_max = 200;
+  world_.faults.apply_min = world_.faults.apply_max = 200;
   world_.Heal();
   EXPECT_FALSE(world_.RunUntil(5000, [&] {
     return !world_.applied(kTarget)->importing.empty() && world_.clock(kTarget) < world_.writable_until(kTarget);

@@ -91,7 +91,7 @@ class MigratingLife {
     constexpr int64_t kLongestPauseMs = 45;
     const bool timed = Below(2) == 0;
     Begin(1, 5, Below(3));
-    if (timed) world_.faults.delay_max = world_.faults.persist_max = world_.faults.fence_max = 1;
+    if (timed) world_.faults.delay_max = world_.faults.persist_max = world_.faults.apply_max = 1;
     world_.always_ok = true;
     const bool leaps = Below(2) == 0;
     for (const int owners : {2, 3, 6, 3, 2, 1}) {
@@ -229,7 +229,7 @@ class MigratingLife {
     Faults& f = world_.faults;
     f.delay_max = OneOf({3, 3, 20, 60});
     f.persist_max = OneOf({5, 5, 40, 150});
-    f.fence_max = f.promote_max = OneOf({3, 3, 30, 200});
+    f.apply_max = f.promote_max = OneOf({3, 3, 30, 200});
     f.loss = OneOf({0, 0, 0, 10, 50});
     for (int* level : {&f.reorder, &f.duplicate, &f.persist_fail, &f.delay_tail}) *level = Below(8) == 0 ? 30 : 0;
     for (int rounds = 3 + Below(5); rounds > 0; --rounds) {

@@ -116,9 +116,9 @@ void World::Follow(int n) {
 void World::Publish(int n, bus::TopologyPtr topology) {
   CheckPublish(n, *topology);
   SimNode& node = *nodes_[n];
-  int64_t at = std::max(node.applied_at, now_ + Between(faults.fence_min, faults.fence_max));
+  int64_t at = std::max(node.applied_at, now_ + Between(faults.apply_min, faults.apply_max));
   node.applied_at = at;
-  if (plant == Plant::kNoFence) Feed(n, node.life, bus::FencedEvent{topology->version});
+  if (plant == Plant::kNoFence) Feed(n, node.life, bus::TopologyAppliedEvent{topology->version});
   Happening h{};
   h.kind = Happening::kApply;
   h.node = n;
@@ -150,7 +150,7 @@ void World::Apply(int n, const bus::TopologyPtr& topology) {
   }
   if (plane != nullptr) plane->Apply(n, topology);
   if (!same || plane != nullptr) CheckAccepts(n);
-  Feed(n, node.life, bus::FencedEvent{t.version});
+  Feed(n, node.life, bus::TopologyAppliedEvent{t.version});
 }
 
 void World::Promote(int n, const bus::PromoteEffect& effect) {
@@ -186,7 +186,7 @@ void World::Opened(int n, uint64_t epoch) {
 void World::FreezeWrites(int n, int64_t until) {
   // In the order in which it is told: a loop has one mailbox.
   int64_t& at = nodes_[n]->applied_at;
-  at = std::max(at, now_ + Between(faults.fence_min, faults.fence_max));
+  at = std::max(at, now_ + Between(faults.apply_min, faults.apply_max));
   Later(n, at - now_, [this, n, until] {
     SimNode& node = *nodes_[n];
     node.frozen_until = until;

@@ -179,7 +179,7 @@ class QuorumRun {
     Faults& f = world_.faults;
     f.delay_max = OneOf({3, 3, 20, 60});
     f.persist_max = OneOf({5, 5, 40, 150});
-    f.fence_max = f.promote_max = OneOf({3, 3, 30, 200});
+    f.apply_max = f.promote_max = OneOf({3, 3, 30, 200});
     f.sync_ms = OneOf({20, 100, 600});
     f.loss = OneOf({0, 0, 0, 10, 50});
     for (int* level : {&f.reorder, &f.duplicate, &f.persist_fail, &f.delay_tail}) *level = Below(8) == 0 ? 30 : 0;

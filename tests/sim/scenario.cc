@@ -103,7 +103,7 @@ class Life {
         f.persist_max = std::max(5, level);
         break;
       case What::kSlowPlane:
-        f.fence_max = f.promote_max = std::max(10, level);
+        f.apply_max = f.promote_max = std::max(10, level);
         f.resolve_fail = f.resolve_stale = 200;
         break;
       default:

@@ -33,7 +33,7 @@ struct Faults {
   int64_t delay_min = 1, delay_max = 3;
   int delay_tail = 0;  // of messages that take up to 20 times delay_max
   int64_t persist_min = 1, persist_max = 5;
-  int64_t fence_min = 0, fence_max = 3;  // of the data plane: topologies, freezes
+  int64_t apply_min = 0, apply_max = 3;  // of the data plane: topologies, freezes
   int64_t promote_min = 1, promote_max = 10;
   int64_t sync_ms = 100;  // a full synchronisation of a replica
   int resolve_fail = 0, resolve_stale = 0;
@@ -50,7 +50,7 @@ struct Ailments {
 enum class Plant : uint8_t {
   kNone,
   kNoLease,          // the data plane writes however old its permission is
-  kNoFence,          // "fenced" is said before the data plane has let go of anything
+  kNoFence,          // a topology is reported as applied while the former owner still writes
   kEarlyPersisted,   // "persisted" is said before anything is on disk
   kForgottenVotes,   // a restart does not find the votes that were given
   kForgottenClaims,  // a restart finds the state before the newest

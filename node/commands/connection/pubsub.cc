@@ -38,7 +38,7 @@ void Unsubscribe(Call& call) {
 // Whether shard channels of these names are this node's to serve; else the error has been written.
 bool MayUse(Call& call, Args channels) {
   if (!Sharded(*call.config) || channels.empty()) return true;
-  if (call.session != nullptr && call.session->state().proxied) return true;  // see node/forward/feeds.h
+  if (call.session != nullptr && call.session->state().proxied) return true;  // see node/forward/remote_subscribers.h
   const uint16_t slot = storage::KeySlot(channels[0]);
   for (const std::string_view channel : channels.subspan(1)) {
     if (storage::KeySlot(channel) != slot) {

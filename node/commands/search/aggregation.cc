@@ -8,7 +8,7 @@
 
 namespace skein::node {
 
-void MatchFeed::Load(SearchJob& job, DocumentSource& documents) {
+void MatchSource::Load(SearchJob& job, DocumentSource& documents) {
   constexpr size_t kRowsPerBatch = 256;
   while (batch_.size() < std::min(kRowsPerBatch, scan_.unloaded()) && !job.failed() && documents.HasTime()) {
     const auto& [key, slot] = scan_.document(batch_.size());
@@ -16,7 +16,7 @@ void MatchFeed::Load(SearchJob& job, DocumentSource& documents) {
   }
 }
 
-bool MatchFeed::Supply() {
+bool MatchSource::Supply() {
   memory_.Set(0);
   scan_.Supply(batch_);
   batch_.clear();

@@ -16,10 +16,10 @@ namespace skein::node {
 namespace aggregate = storage::search::aggregate;
 
 // Feeds this node's matches to a pipeline, with the fields that the pipeline needs from their keys.
-class MatchFeed {
+class MatchSource {
  public:
-  // The request and the budget of the context must outlive the feed.
-  MatchFeed(const aggregate::Request& request, const search::QueryContext& context)
+  // The request and the budget of the context must outlive this object.
+  MatchSource(const aggregate::Request& request, const search::QueryContext& context)
       : pipeline_(request, context.budget), scan_(pipeline_, context), memory_(context.budget) {}
 
   // The loop and a worker call these in turn. Supply returns whether all matches have entered the pipeline.

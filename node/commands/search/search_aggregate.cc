@@ -53,23 +53,23 @@ class AggregateJob final : public PageJob {
 
  private:
   Step OnRead(const search::Index& index) override {
-    feed_.emplace(request_, search::QueryContext{search::IndexReader(index, options_.now), budget_});
+    match_source_.emplace(request_, search::QueryContext{search::IndexReader(index, options_.now), budget_});
     return Step::kCompute;
   }
   Step OnLoad(DocumentSource& documents) override {
-    if (!feed_.has_value()) return PageJob::OnLoad(documents);
-    feed_->Load(*this, documents);
+    if (!match_source_.has_value()) return PageJob::OnLoad(documents);
+    match_source_->Load(*this, documents);
     return Step::kCompute;
   }
   Step OnCompute() override {
-    if (!feed_->Supply()) return Step::kLoad;
-    page.Open(std::move(feed_->pipeline()).Finish(), request_.cursor);
-    feed_.reset();
+    if (!match_source_->Supply()) return Step::kLoad;
+    page.Open(std::move(match_source_->pipeline()).Finish(), request_.cursor);
+    match_source_.reset();
     return page.NextUnloaded() != nullptr ? Step::kLoad : Step::kReply;
   }
 
   const aggregate::Request request_;
-  std::optional<MatchFeed> feed_;
+  std::optional<MatchSource> match_source_;
 };
 
 // ---- As an owner
@@ -84,27 +84,27 @@ class ShardAggregateJob final : public ShardJob {
  private:
   Step Evaluate(const search::Index& /*index*/, const search::QueryContext& context) override {
     if (wants_statistics()) return AnswerWithStatistics(request_.query, context);
-    feed_.emplace(request_, context);
+    match_source_.emplace(request_, context);
     return Step::kCompute;
   }
   Step OnLoad(DocumentSource& documents) override {
-    if (!feed_.has_value()) return ShardJob::OnLoad(documents);
-    feed_->Load(*this, documents);
+    if (!match_source_.has_value()) return ShardJob::OnLoad(documents);
+    match_source_->Load(*this, documents);
     return Step::kCompute;
   }
   Step OnCompute() override {
-    if (!feed_->Supply()) return Step::kLoad;
+    if (!match_source_->Supply()) return Step::kLoad;
     const aggregate::ContentRequest& wanted = request_.plan.output->content;
-    absl::StatusOr<std::string> part = feed_->pipeline().EncodePart();
+    absl::StatusOr<std::string> part = match_source_->pipeline().EncodePart();
     std::vector<aggregate::DocumentRef> documents;
     // The entry asks for the content of a cursor page by page.
-    if (!wanted.empty() && !request_.cursor.has_value()) documents = feed_->pipeline().DocumentsOfPart();
-    feed_.reset();
+    if (!wanted.empty() && !request_.cursor.has_value()) documents = match_source_->pipeline().DocumentsOfPart();
+    match_source_.reset();
     return Answer(std::move(part), wanted, std::move(documents));
   }
 
   const aggregate::Request request_;
-  std::optional<MatchFeed> feed_;
+  std::optional<MatchSource> match_source_;
 };
 
 // ---- As the entry

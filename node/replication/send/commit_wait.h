@@ -1,5 +1,5 @@
-// Where the thread of a FlowFeed, SyncClient or FeedClient waits until the changes that it wants to send are committed.
-// Loops report the commit points, which they get from their ExportGate.
+// Where the thread of a FlowStreamer, SyncClient or FeedClient waits until the changes that it wants to send are
+// committed. Loops report the commit points, which they get from their ExportGate.
 #ifndef SKEIN_NODE_REPLICATION_SEND_COMMIT_WAIT_H_
 #define SKEIN_NODE_REPLICATION_SEND_COMMIT_WAIT_H_
 

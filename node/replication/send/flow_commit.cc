@@ -23,7 +23,7 @@ void FlowSender::UpdateSendLimit() {
       send_limit_ = loop_->exports().Limit(*host_, host_->end());
     }
   }
-  if (feed_ != nullptr) feed_->SetLimit(send_limit_);
+  if (streamer_ != nullptr) streamer_->SetLimit(send_limit_);
 }
 
 uint64_t FlowSender::Sendable() const {

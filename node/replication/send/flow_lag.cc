@@ -65,12 +65,12 @@ bool FlowSender::OverSyncLimit(bool has_aof) const {
 }
 
 void FlowSender::LeaveToAof() {
-  if (!rerun_ && (!lent_ || !feed_->extended())) {
+  if (!rerun_ && (!lent_ || !streamer_->extended())) {
     LOG(INFO) << Name() << ": " << cursor_->lag() << " bytes are pending; continuing from the AOF";
   }
   if (online_ && !rerun_) BeginRerun();
   cursor_ = backlog()->Pin(backlog()->end());
-  if (lent_) feed_->Extend(cursor_->lsn());
+  if (lent_) streamer_->Extend(cursor_->lsn());
 }
 
 void FlowSender::BeginSpill() {

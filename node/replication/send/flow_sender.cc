@@ -209,7 +209,7 @@ void FlowSender::Continue(storage::Lsn from) {
   }
   cursor_ = backlog()->Pin(backlog()->end());
   seat_.SetStage(AckBoard::Stage::kSending);
-  Feed(/*records=*/true, from, cursor_->lsn(), std::move(answer_));
+  StartStreamer(/*records=*/true, from, cursor_->lsn(), std::move(answer_));
 }
 
 void FlowSender::FullSync() {
@@ -223,11 +223,11 @@ void FlowSender::FullSync() {
   cursor_.reset();
   spill_.reset();
   seat_.SetStage(AckBoard::Stage::kWaits);
-  Feed(
+  StartStreamer(
       /*records=*/false, 0, 0, Head(LogsyncAnswer::Kind::kFull));
 }
 
-void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::string head) {
+void FlowSender::StartStreamer(bool records, storage::Lsn from, storage::Lsn to, std::string head) {
   storage::Thread thread;
   if (const absl::Status reserved = thread.Reserve("flow-feed"); !reserved.ok()) {
     if (head.empty()) return Close(TextOf(reserved));
@@ -239,7 +239,7 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
   lent_ = true;
   if (quorum_.has_value()) quorum_->SetConnected(false);
   from_ = from;
-  FlowFeed::Job job;
+  FlowStreamer::Job job;
   job.shard = host_->index;
   job.records = records;
   job.from = from;
@@ -257,8 +257,8 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
       if (FlowSender* const sender = loop.FindSender(id)) sender->OnFed(reached);
     });
   };
-  feed_ =
-      std::make_unique<FlowFeed>(flow_.channel.get(), loop_->node().data().flows(), std::move(job), std::move(thread));
+  streamer_ = std::make_unique<FlowStreamer>(flow_.channel.get(), loop_->node().data().flows(), std::move(job),
+                                             std::move(thread));
   UpdateSendLimit();
 }
 
@@ -276,7 +276,7 @@ void FlowSender::OnSnapshotBegun(storage::Lsn lsn) {
 }
 
 void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
-  feed_.reset();
+  streamer_.reset();
   lent_ = false;
   CountOutput();
   heard_ms_ = loop_->now_mono_ms();
@@ -297,7 +297,7 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
   if (backlog() == nullptr) return Close("the backlog has been released");
   if (spill_ != nullptr && !spill_->exhausted()) {
     rerun_ = true;
-    return Feed(/*records=*/true, rerun_from_, 0, {});
+    return StartStreamer(/*records=*/true, rerun_from_, 0, {});
   }
   spill_.reset();
   if (cursor_ == nullptr || cursor_->detached() || cursor_->lsn() != *reached) cursor_ = backlog()->Pin(*reached);
@@ -307,7 +307,7 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
     rerun_from_ = *reached;
     host_->log()->Kick();
     cursor_ = backlog()->Pin(backlog()->end());
-    return Feed(/*records=*/true, rerun_from_, cursor_->lsn(), {});
+    return StartStreamer(/*records=*/true, rerun_from_, cursor_->lsn(), {});
   }
   GoOnline();
 }
@@ -403,7 +403,7 @@ void FlowSender::Send() {
     // From disk, up to what is pinned.
     online_ = false;
     if (spill_ == nullptr) cursor_ = backlog()->Pin(backlog()->end());
-    return Feed(/*records=*/true, rerun_from_, cursor_->lsn(), {});
+    return StartStreamer(/*records=*/true, rerun_from_, cursor_->lsn(), {});
   }
   Watch();
 }
@@ -418,10 +418,10 @@ void FlowSender::Watch() {
 
 // ---- Its end --------------------------------------------------------------------------------------------------------
 
-void FlowSender::EndFeed() {
+void FlowSender::EndStreamer() {
   if (!lent_) return;
   Close("this node is shutting down");
-  feed_.reset();
+  streamer_.reset();
   lent_ = false;
 }
 
@@ -481,7 +481,7 @@ void FlowSender::Close(std::string_view why) {
   cursor_.reset();
   online_ = false;
   watch_.Close();
-  if (feed_ != nullptr) feed_->Cancel();
+  if (streamer_ != nullptr) streamer_->Cancel();
   if (spill_ != nullptr) spill_->Cancel();
   // Ends what waits for it; the descriptor closes with this object.
   if (lent_) {

@@ -16,8 +16,8 @@
 #include "node/api/session.h"
 #include "node/net/admission.h"
 #include "node/replication/replication.h"
-#include "node/replication/send/flow_feed.h"
 #include "node/replication/send/flow_spill.h"
+#include "node/replication/send/flow_streamer.h"
 #include "node/replication/send/hint_queue.h"
 #include "node/replication/send/quorum_flow.h"
 #include "node/replication/wire/flow_channel.h"
@@ -88,8 +88,8 @@ class FlowSender {
   // Says why, if that can be said at once, and closes. The loop removes it once it may be: see idle.
   void Close(std::string_view why);
 
-  // Closes if a feed is under way, and waits for it.
-  void EndFeed();
+  // Closes if a streamer is under way, and waits for it.
+  void EndStreamer();
 
   FlowClient Client() const;
   uint64_t id() const { return id_; }
@@ -107,7 +107,7 @@ class FlowSender {
   // Nothing is left to be sent, as far as this node knows.
   bool drained() const;
 
-  // From a feed, on the loop.
+  // From a streamer, on the loop.
   void OnSnapshotBegun(storage::Lsn lsn);
   void OnFed(absl::StatusOr<storage::Lsn> reached);
 
@@ -122,7 +122,7 @@ class FlowSender {
   // Where the replica's log and this one part; by that, what is sent.
   void Continue(storage::Lsn from);
   void FullSync();
-  void Feed(bool records, storage::Lsn from, storage::Lsn to, std::string head);
+  void StartStreamer(bool records, storage::Lsn from, storage::Lsn to, std::string head);
   void GoOnline();
   void Watch();
   void OnReady(int events);
@@ -132,7 +132,7 @@ class FlowSender {
   void GiveUpSeat();
   // What the log calls the replica.
   std::string Name() const;
-  // Adds what has been sent, also by a feed, to the loop's statistics.
+  // Adds what has been sent, also by a streamer, to the loop's statistics.
   void CountOutput();
   // ---- flow_commit.cc
   void NoteMembership();
@@ -162,8 +162,8 @@ class FlowSender {
   std::string answer_;                // the line to LOGSYNC, until it has been handed over
   storage::Lsn from_ = 0;             // of the records that are being fed
   std::unique_ptr<FlowSpill> spill_;  // the records from rerun_from_ up to the cursor
-  std::unique_ptr<FlowFeed> feed_;
-  bool lent_ = false;    // the connection, to feed_
+  std::unique_ptr<FlowStreamer> streamer_;
+  bool lent_ = false;    // the connection, to streamer_
   bool online_ = false;  // sends from memory
   bool closed_ = false;
   // Its pin was given up: it goes on from disk, at rerun_from_, once what is under way has been sent.

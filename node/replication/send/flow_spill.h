@@ -1,7 +1,7 @@
 // Queues records in a SpillFile while a replica synchronizes with a primary that has no AOF.
 //
-// The loop adds the records, a dedicated thread writes the file, and a FlowFeed reads it. If disk writes fail or fall
-// behind, the records stay in the backlog, within the backlog's limits.
+// The loop adds the records, a dedicated thread writes the file, and a FlowStreamer reads it. If disk writes fail or
+// fall behind, the records stay in the backlog, within the backlog's limits.
 #ifndef SKEIN_NODE_REPLICATION_SEND_FLOW_SPILL_H_
 #define SKEIN_NODE_REPLICATION_SEND_FLOW_SPILL_H_
 

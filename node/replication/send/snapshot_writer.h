@@ -1,4 +1,4 @@
-// Sends the frames of a snapshot to a replica, at the replica's pace. The thread of a FlowFeed.
+// Sends the frames of a snapshot to a replica, at the replica's pace. The thread of a FlowStreamer.
 //
 // A snapshot that is not read holds up the shard's writes and its other snapshots. So while the socket is full and the
 // snapshot must go on, frames wait in a SpillFile.

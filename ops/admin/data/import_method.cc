@@ -7,7 +7,7 @@
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/command_table.h"
-#include "ops/admin/data/notification_feed.h"
+#include "ops/admin/data/notification_stream.h"
 
 namespace skein::admin {
 namespace {
@@ -74,7 +74,7 @@ absl::StatusOr<std::string> PauseRefusal(Primaries& source) {
 absl::StatusOr<bool> MaySubscribe(Primaries& source, std::vector<std::string>* warnings) {
   const std::string consequence = "; the cutover will take longer, because it must copy the keys that have changed";
   for (const Primary& primary : source.all()) {
-    absl::Status status = NotificationFeed::Open(primary.address, source.links().access()).status();
+    absl::Status status = NotificationStream::Open(primary.address, source.links().access()).status();
     if (status.ok()) continue;
     if (!absl::IsAborted(status)) return status;
     warnings->push_back(Message(status) + consequence);

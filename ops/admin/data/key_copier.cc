@@ -30,17 +30,18 @@ void KeyCopier::MarkChanged(Key key) {
   if (changed_.insert(std::move(key)).second) changed_bytes_ += bytes;
 }
 
-void KeyCopier::MarkChanged(std::vector<Key> keys, const std::string& name, const Words& words, const WriteFeed& feed) {
+void KeyCopier::MarkChanged(std::vector<Key> keys, const std::string& name, const Words& words,
+                            const WriteStream& stream) {
   const std::optional<ListMove> move = AsListMove(name, words);
   if (move && keys.size() == 2) {
-    keys = large_.FollowMove(keys[0], keys[1], *move, words, feed);
+    keys = large_.FollowMove(keys[0], keys[1], *move, words, stream);
   } else if (move && keys.size() == 1 && keys[0].name != words[2]) {  // the destination is not selected
-    if (large_.Follow(keys[0], Lowercase(move->pop), {move->pop, words[1]}, feed)) return;
+    if (large_.Follow(keys[0], Lowercase(move->pop), {move->pop, words[1]}, stream)) return;
   } else if ((name == "rename" || name == "renamenx") && keys.size() == 2 &&
-             large_.FollowRename(keys[0], keys[1], feed)) {
+             large_.FollowRename(keys[0], keys[1], stream)) {
     keys.pop_back();
   } else {
-    std::erase_if(keys, [&](const Key& key) { return large_.Follow(key, name, words, feed); });
+    std::erase_if(keys, [&](const Key& key) { return large_.Follow(key, name, words, stream); });
   }
   for (Key& key : keys) MarkChanged(std::move(key));
 }

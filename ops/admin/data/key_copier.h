@@ -27,8 +27,8 @@ class KeyCopier {
         large_(source, &target->primaries()) {}
 
   void MarkChanged(Key key);
-  // Marks the selected keys of the command that the feed has just read.
-  void MarkChanged(std::vector<Key> keys, const std::string& name, const Words& words, const WriteFeed& feed);
+  // Marks the selected keys of the command that the stream has just read.
+  void MarkChanged(std::vector<Key> keys, const std::string& name, const Words& words, const WriteStream& stream);
   // Whether Flush is due, to keep memory bounded.
   bool full() const;
   // Brings the changed keys up to date. Large ones may be deferred to spare the source, unless `everything`.

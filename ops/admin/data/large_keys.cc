@@ -49,9 +49,9 @@ std::vector<Key> LargeKeys::WithPartners(const Key& key) {
   return {key};
 }
 
-LargeKeys::Copy* LargeKeys::Find(const Key& key, const WriteFeed& feed) {
+LargeKeys::Copy* LargeKeys::Find(const Key& key, const WriteStream& stream) {
   const auto found = tracked_.find(key);
-  return found != tracked_.end() && found->second.replication_id == feed.replication_id() ? &found->second : nullptr;
+  return found != tracked_.end() && found->second.replication_id == stream.replication_id() ? &found->second : nullptr;
 }
 
 void LargeKeys::Enlist(const Key& key, const Copy& copy, const Words& words) {
@@ -60,10 +60,10 @@ void LargeKeys::Enlist(const Key& key, const Copy& copy, const Words& words) {
   for (const std::string_view word : words) batch_.bytes += sizeof(std::string) + word.size();
 }
 
-bool LargeKeys::Follow(const Key& key, const std::string& name, const Words& words, const WriteFeed& feed) {
-  Copy* const copy = Find(key, feed);
+bool LargeKeys::Follow(const Key& key, const std::string& name, const Words& words, const WriteStream& stream) {
+  Copy* const copy = Find(key, stream);
   if (copy == nullptr) return false;
-  if (feed.offset() <= copy->offset) return true;
+  if (stream.offset() <= copy->offset) return true;
   // Valkey's JSON commands differ from those of Redis and Skein.
   if (name.starts_with("json.") && !InfoField(source_->all()[0].info, "valkey_version").empty()) {
     return false;
@@ -85,14 +85,14 @@ bool LargeKeys::Follow(const Key& key, const std::string& name, const Words& wor
 }
 
 std::vector<Key> LargeKeys::FollowMove(const Key& from, const Key& to, const ListMove& move, const Words& words,
-                                       const WriteFeed& feed) {
+                                       const WriteStream& stream) {
   for (const Key* key : {&from, &to}) {
-    if (const Copy* copy = Find(*key, feed); copy != nullptr && copy->timed_fields) Forget(*key);  // it was a hash
+    if (const Copy* copy = Find(*key, stream); copy != nullptr && copy->timed_fields) Forget(*key);  // it was a hash
   }
-  const Copy* const giver = Find(from, feed);
-  const Copy* const taker = Find(to, feed);
-  const bool pops = giver != nullptr && feed.offset() > giver->offset;
-  const bool pushes = taker != nullptr && feed.offset() > taker->offset;
+  const Copy* const giver = Find(from, stream);
+  const Copy* const taker = Find(to, stream);
+  const bool pops = giver != nullptr && stream.offset() > giver->offset;
+  const bool pushes = taker != nullptr && stream.offset() > taker->offset;
   if (pops) {
     Enlist(from, *giver, words);
     batch_.commands.Add(from, from == to ? words : Words{move.pop, from.name}, /*needs_result=*/true);
@@ -114,11 +114,11 @@ std::vector<Key> LargeKeys::FollowMove(const Key& from, const Key& to, const Lis
   return changed;
 }
 
-bool LargeKeys::FollowRename(const Key& from, const Key& to, const WriteFeed& feed) {
-  const Copy* const found = Find(from, feed);
+bool LargeKeys::FollowRename(const Key& from, const Key& to, const WriteStream& stream) {
+  const Copy* const found = Find(from, stream);
   // Fields that were read from the source may belong to a later key of the same name.
-  if (found == nullptr || feed.offset() <= found->offset || found->timed_fields) return false;
-  if (const Copy* const replaced = Find(to, feed); replaced != nullptr && feed.offset() <= replaced->offset)
+  if (found == nullptr || stream.offset() <= found->offset || found->timed_fields) return false;
+  if (const Copy* const replaced = Find(to, stream); replaced != nullptr && stream.offset() <= replaced->offset)
     return false;
   const bool crosses_slots = target_->sharded() && !target_->links().IsWhole(from.db) && from.slot() != to.slot();
   if (to.name.size() > kMaxTrackedName || crosses_slots) return false;

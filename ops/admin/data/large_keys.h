@@ -12,7 +12,7 @@
 #include "ops/admin/data/key_reader.h"
 #include "ops/admin/data/replay_queue.h"
 #include "ops/admin/data/replay_rules.h"
-#include "ops/admin/data/write_feed.h"
+#include "ops/admin/data/write_stream.h"
 
 namespace skein::admin {
 
@@ -34,13 +34,13 @@ class LargeKeys {
   std::vector<Key> WithPartners(const Key& key);
   bool HasPartners(const Key& key) const { return partners_.contains(key); }
 
-  // These take the command that the feed has just read. Follow is called for each key that it changes, and returns
+  // These take the command that the stream has just read. Follow is called for each key that it changes, and returns
   // false if the key must be copied. FollowMove returns the keys that must be copied.
-  bool Follow(const Key& key, const std::string& name, const Words& words, const WriteFeed& feed);
+  bool Follow(const Key& key, const std::string& name, const Words& words, const WriteStream& stream);
   std::vector<Key> FollowMove(const Key& from, const Key& to, const ListMove& move, const Words& words,
-                              const WriteFeed& feed);
+                              const WriteStream& stream);
   // False if `to` must be copied. `from` must always be copied.
-  bool FollowRename(const Key& from, const Key& to, const WriteFeed& feed);
+  bool FollowRename(const Key& from, const Key& to, const WriteStream& stream);
   // Sends the queued commands. Adds the keys that must be copied to *changed.
   absl::Status Flush(KeySet* changed);
   // The same without sending, so that no command waits through an outage.
@@ -68,7 +68,7 @@ class LargeKeys {
     size_t bytes = 0;
   };
 
-  Copy* Find(const Key& key, const WriteFeed& feed);
+  Copy* Find(const Key& key, const WriteStream& stream);
   void Enlist(const Key& key, const Copy& copy, const Words& words);
   absl::Status Send(KeySet* failed);
   absl::Status CopyExpiries(KeySet* failed);

@@ -125,29 +125,30 @@ absl::Status Mirror::CheckTargetUnused() {
 }
 
 void Mirror::Disconnect() {
-  for (auto& [address, feed] : feeds_) feed.Disconnect();
-  for (auto& [address, feed] : key_feeds_) feed.Disconnect();
+  for (auto& [address, stream] : streams_) stream.Disconnect();
+  for (auto& [address, stream] : key_feeds_) stream.Disconnect();
   subscriptions_.clear();
 }
 
-absl::Status Mirror::ConnectFeeds() {
+absl::Status Mirror::ConnectStreams() {
   const auto is_gone = [this](const auto& entry) {
     return std::ranges::count(source_->all(), entry.first, &Primary::address) == 0;
   };
-  std::erase_if(feeds_, is_gone);
+  std::erase_if(streams_, is_gone);
   std::erase_if(key_feeds_, is_gone);
   std::erase_if(subscriptions_, is_gone);
   if (!method_.replicates || source_->is_skein()) return absl::OkStatus();
   absl::Status status;
-  std::vector<std::pair<const Primary*, WriteFeed*>> requested;
+  std::vector<std::pair<const Primary*, WriteStream*>> requested;
   for (const Primary& primary : source_->all()) {
-    WriteFeed& feed = feeds_.try_emplace(primary.address, primary.address, source_->links().access()).first->second;
-    if (feed.connected()) continue;
-    status.Update(feed.Request());
-    if (feed.connected()) requested.emplace_back(&primary, &feed);
+    WriteStream& stream =
+        streams_.try_emplace(primary.address, primary.address, source_->links().access()).first->second;
+    if (stream.connected()) continue;
+    status.Update(stream.Request());
+    if (stream.connected()) requested.emplace_back(&primary, &stream);
   }
-  for (const auto& [primary, feed] : requested) {
-    const absl::StatusOr<bool> continued = feed->Await();
+  for (const auto& [primary, stream] : requested) {
+    const absl::StatusOr<bool> continued = stream->Await();
     status.Update(continued.status());
     if (!continued.ok() || *continued) continue;
     Invalidate(primary->claim.owned);
@@ -157,7 +158,7 @@ absl::Status Mirror::ConnectFeeds() {
   return status.ok() && !requested.empty() ? Survey() : status;
 }
 
-bool Mirror::NoteCommand(const Words& words, const WriteFeed& feed) {
+bool Mirror::NoteCommand(const Words& words, const WriteStream& stream) {
   const std::string name = Lowercase(words[0]);
   if (ChangesNothing(name, words)) return true;
   if (name == "function") {
@@ -178,10 +179,10 @@ bool Mirror::NoteCommand(const Words& words, const WriteFeed& feed) {
     if (db) verifier_.OnChanged(keys.emplace_back(Key{*db, std::string(key_name)}));
   };
   for (const std::string_view key_name : names) {
-    add(feed.db(), key_name);
+    add(stream.db(), key_name);
     if (other_db) add(*other_db, key_name);
   }
-  copier_.MarkChanged(std::move(keys), name, words, feed);
+  copier_.MarkChanged(std::move(keys), name, words, stream);
   return !names.empty();
 }
 
@@ -193,13 +194,13 @@ absl::Status Mirror::MakeRoom() {
 
 absl::Status Mirror::ReadNotifications(const Primary& primary) {
   if (!subscriptions_.contains(primary.address)) {
-    ASSIGN_OR_RETURN(NotificationFeed feed, NotificationFeed::Open(primary.address, source_->links().access()));
-    subscriptions_.emplace(primary.address, std::move(feed));
+    ASSIGN_OR_RETURN(NotificationStream stream, NotificationStream::Open(primary.address, source_->links().access()));
+    subscriptions_.emplace(primary.address, std::move(stream));
     Invalidate(primary.claim.owned);
   }
-  for (NotificationFeed& feed = subscriptions_.at(primary.address);;) {
+  for (NotificationStream& stream = subscriptions_.at(primary.address);;) {
     RETURN_IF_ERROR(MakeRoom());
-    const absl::StatusOr<std::optional<Key>> next = feed.Next();
+    const absl::StatusOr<std::optional<Key>> next = stream.Next();
     if (!next.ok()) subscriptions_.erase(primary.address);
     if (!next.ok() || !next->has_value()) return next.status();
     if (const std::optional<uint32_t> db = source_->selection().Place((*next)->db, (*next)->name)) {
@@ -211,7 +212,7 @@ absl::Status Mirror::ReadNotifications(const Primary& primary) {
 }
 
 absl::Status Mirror::ReadKeyFeed(const Primary& primary) {
-  KeyFeed& feed = key_feeds_.try_emplace(primary.address, primary.address, source_->links().access()).first->second;
+  KeyFeed& stream = key_feeds_.try_emplace(primary.address, primary.address, source_->links().access()).first->second;
   const auto on_key = [this](uint32_t id, std::string_view name) {
     const std::optional<uint32_t> db = source_->selection().Place(storage::DatabaseNumber(id), name);
     if (!db) return;
@@ -219,13 +220,13 @@ absl::Status Mirror::ReadKeyFeed(const Primary& primary) {
     verifier_.OnChanged(key);
     copier_.MarkChanged(std::move(key));
   };
-  return feed.CatchUp({.on_key = on_key,
-                       .on_definitions = [this] { definitions_changed_ = true; },
-                       .on_all_keys = [this, slots = primary.claim.owned] { Invalidate(slots); },
-                       .between_messages = [this] { return MakeRoom(); }});
+  return stream.CatchUp({.on_key = on_key,
+                         .on_definitions = [this] { definitions_changed_ = true; },
+                         .on_all_keys = [this, slots = primary.claim.owned] { Invalidate(slots); },
+                         .between_messages = [this] { return MakeRoom(); }});
 }
 
-absl::Status Mirror::ReadFeeds() {
+absl::Status Mirror::ReadStreams() {
   if (method_.subscribes) {
     for (const Primary& primary : source_->all()) RETURN_IF_ERROR(ReadNotifications(primary));
   }
@@ -238,24 +239,24 @@ absl::Status Mirror::ReadFeeds() {
   Words words;
   for (size_t i = 0; i < infos.size(); ++i) {
     const Primary& primary = source_->all()[i];
-    const auto found = feeds_.find(primary.address);
+    const auto found = streams_.find(primary.address);
     const std::string& info = infos[i].text;
-    if (found == feeds_.end() || InfoField(info, "role") != "master" ||
+    if (found == streams_.end() || InfoField(info, "role") != "master" ||
         InfoField(info, "master_replid") != found->second.replication_id()) {
-      if (found != feeds_.end()) found->second.Disconnect();
+      if (found != streams_.end()) found->second.Disconnect();
       return absl::UnavailableError(primary.address.Text() + " has restarted or changed its role");
     }
-    WriteFeed& feed = found->second;
-    RETURN_IF_ERROR(feed.KeepAlive());
-    for (const int64_t end = InfoNumber(info, "master_repl_offset"); feed.offset() < end;) {
+    WriteStream& stream = found->second;
+    RETURN_IF_ERROR(stream.KeepAlive());
+    for (const int64_t end = InfoNumber(info, "master_repl_offset"); stream.offset() < end;) {
       RETURN_IF_ERROR(MakeRoom());
-      RETURN_IF_ERROR(feed.Next(&words));
+      RETURN_IF_ERROR(stream.Next(&words));
       if (source_->before_7() && Lowercase(words[0]).starts_with("eval")) {
         return absl::FailedPreconditionError(primary.address.Text() +
                                              " replicates scripts instead of their effects; pass --method scan");
       }
       // Such as FLUSHALL and SWAPDB.
-      if (!NoteCommand(words, feed)) Invalidate(primary.claim.owned);
+      if (!NoteCommand(words, stream)) Invalidate(primary.claim.owned);
     }
   }
   return absl::OkStatus();
@@ -267,7 +268,7 @@ absl::Status Mirror::CopyDefinitions() {
   RETURN_IF_ERROR(target_->LoadLibraries(libraries, source_->selection().everything() ? "FLUSH" : "REPLACE"));
   if (includes_indexes_ && !source_->is_skein()) {
     const auto keep_alive = [this] {
-      for (auto& [address, feed] : feeds_) RETURN_IF_ERROR(feed.KeepAlive());
+      for (auto& [address, stream] : streams_) RETURN_IF_ERROR(stream.KeepAlive());
       return absl::OkStatus();
     };
     RETURN_IF_ERROR(redis_indexes_.Copy(keep_alive));
@@ -284,9 +285,9 @@ absl::Status Mirror::CatchUp(bool everything) {
     RETURN_IF_ERROR(source_->RefreshIfDue());
     RETURN_IF_ERROR(target_->primaries().RefreshIfDue());
     RETURN_IF_ERROR(NoteChanges());
-    RETURN_IF_ERROR(ConnectFeeds());
+    RETURN_IF_ERROR(ConnectStreams());
     const Clock::time_point start = Clock::now();
-    RETURN_IF_ERROR(ReadFeeds());
+    RETURN_IF_ERROR(ReadStreams());
     RETURN_IF_ERROR(copier_.Flush(everything));
     if (definitions_changed_) RETURN_IF_ERROR(CopyDefinitions());
     caught_up_ = start;

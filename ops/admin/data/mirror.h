@@ -8,7 +8,7 @@
 
 #include "ops/admin/data/command_table.h"
 #include "ops/admin/data/import_method.h"
-#include "ops/admin/data/notification_feed.h"
+#include "ops/admin/data/notification_stream.h"
 #include "ops/admin/data/redis_index_copier.h"
 #include "ops/admin/data/slot_passes.h"
 #include "ops/admin/data/target_watch.h"
@@ -51,13 +51,13 @@ class Mirror {
  private:
   absl::Status NoteChanges();
   void Invalidate(const Slots& slots);
-  absl::Status ConnectFeeds();
-  absl::Status ReadFeeds();
+  absl::Status ConnectStreams();
+  absl::Status ReadStreams();
   absl::Status ReadNotifications(const Primary& primary);
   absl::Status ReadKeyFeed(const Primary& primary);
   absl::Status MakeRoom();
   // False if the command's keys are unknown.
-  bool NoteCommand(const Words& words, const WriteFeed& feed);
+  bool NoteCommand(const Words& words, const WriteStream& stream);
   absl::Status CopyDefinitions();
 
   Primaries* const source_;
@@ -69,9 +69,9 @@ class Mirror {
   SlotPasses passes_;
   TargetWatch target_watch_;
   RedisIndexCopier redis_indexes_;
-  std::map<Address, WriteFeed> feeds_;
-  std::map<Address, KeyFeed> key_feeds_;  // instead of feeds_, for a source that is Skein
-  std::map<Address, NotificationFeed> subscriptions_;
+  std::map<Address, WriteStream> streams_;
+  std::map<Address, KeyFeed> key_feeds_;  // instead of streams_, for a source that is Skein
+  std::map<Address, NotificationStream> subscriptions_;
   bool definitions_changed_ = true;
   bool includes_indexes_ = false;
   size_t setbacks_ = 0;  // failovers and broken connections since the copy was last complete

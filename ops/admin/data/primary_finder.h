@@ -25,7 +25,7 @@ absl::StatusOr<Cluster> OpenFollowed(std::string_view operand, const Arguments& 
 // thread.
 class PrimaryFinder {
  public:
-  // Returns the shard whose feed is being read at an address, or "". Such a primary is not asked again.
+  // Returns the shard whose stream is being read at an address, or "". Such a primary is not asked again.
   using ShardAt = std::function<std::string(const Address&)>;
 
   explicit PrimaryFinder(Cluster cluster);

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <random>
 
-#include "ops/admin/data/notification_feed.h"
+#include "ops/admin/data/notification_stream.h"
 
 namespace skein::admin {
 namespace {

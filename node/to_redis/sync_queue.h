@@ -1,6 +1,6 @@
 // The output queue of one SYNC client: commands for the changes of all storage shards since their snapshots.
-#ifndef SKEIN_NODE_TO_REDIS_CHANGE_FEED_H_
-#define SKEIN_NODE_TO_REDIS_CHANGE_FEED_H_
+#ifndef SKEIN_NODE_TO_REDIS_SYNC_QUEUE_H_
+#define SKEIN_NODE_TO_REDIS_SYNC_QUEUE_H_
 
 #include <atomic>
 #include <chrono>
@@ -17,22 +17,22 @@
 namespace skein::node {
 
 // Loops push, and the client's thread takes.
-class ChangeFeed {
+class SyncQueue {
  public:
-  explicit ChangeFeed(const OutputLimit& limit) { set_limit(limit); }
+  explicit SyncQueue(const OutputLimit& limit) { set_limit(limit); }
   void set_limit(const OutputLimit& limit);
 
-  // Adds a record with ChangeText::MoveTo. Past the limit the feed ends instead.
+  // Adds a record with ChangeText::MoveTo. Past the limit the queue ends instead.
   void Push(ChangeText& record);
-  // Ends the feed if a record of this size would pass the hard limit.
+  // Ends the queue if a record of this size would pass the hard limit.
   void CheckRoom(uint64_t bytes);
   // For bytes that are sent between records without being queued.
   void CountBypass(size_t bytes) { pushed_ += bytes; }
   // Waits for records, and returns how many calls of Take get exactly those that have been pushed so far.
   size_t Seal(std::chrono::milliseconds wait);
-  // Returns complete records, or an empty string. Once the feed has ended, returns the reason.
+  // Returns complete records, or an empty string. Once the queue has ended, returns the reason.
   absl::StatusOr<std::string> Take();
-  // Ends the feed. `why` must be an error; only the first is kept.
+  // Ends the queue. `why` must be an error; only the first is kept.
   void End(absl::Status why);
 
   const std::atomic<bool>& ended() const { return ended_; }
@@ -63,4 +63,4 @@ class ChangeFeed {
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_TO_REDIS_CHANGE_FEED_H_
+#endif  // SKEIN_NODE_TO_REDIS_SYNC_QUEUE_H_

@@ -1,4 +1,4 @@
-#include "node/replication/send/flow_feed.h"
+#include "node/replication/send/flow_streamer.h"
 
 #include <utility>
 #include <vector>
@@ -20,17 +20,17 @@ absl::Status AfterSending(const absl::Status& status) {
 
 }  // namespace
 
-FlowFeed::FlowFeed(FlowChannel* channel, storage::Flows* flows, Job job, storage::Thread thread)
+FlowStreamer::FlowStreamer(FlowChannel* channel, storage::Flows* flows, Job job, storage::Thread thread)
     : channel_(channel), flows_(flows), job_(std::move(job)), to_(job_.to), thread_(std::move(thread)) {
   thread_.Run([this] { Run(); });
 }
 
-FlowFeed::~FlowFeed() {
+FlowStreamer::~FlowStreamer() {
   Cancel();
   thread_.Join();
 }
 
-void FlowFeed::Cancel() {
+void FlowStreamer::Cancel() {
   const std::lock_guard lock(mutex_);
   cancelled_.store(true, std::memory_order_release);
   if (stream_ != nullptr) stream_->Cancel();
@@ -39,17 +39,17 @@ void FlowFeed::Cancel() {
   commit_.Cancel();
 }
 
-absl::Status FlowFeed::AwaitLimit(storage::Lsn lsn) {
+absl::Status FlowStreamer::AwaitLimit(storage::Lsn lsn) {
   return commit_.Await({&lsn, 1}, [deadline_ms = ReadMonoMs() + job_.timeout_ms] {
     if (ReadMonoMs() < deadline_ms) return absl::OkStatus();
     return absl::UnavailableError("its data was not committed within repl-timeout");
   });
 }
 
-void FlowFeed::Run() {
+void FlowStreamer::Run() {
   absl::StatusOr<storage::Lsn> reached =
       !job_.records ? SendSnapshot() : (job_.spill != nullptr ? SendFromSpill() : SendRecords());
-  std::unique_ptr<storage::LogFeed> records;
+  std::unique_ptr<storage::LogCursor> records;
   {
     const std::lock_guard lock(mutex_);
     records.swap(records_);
@@ -58,9 +58,9 @@ void FlowFeed::Run() {
   job_.done(std::move(reached));
 }
 
-absl::Status FlowFeed::WriteHead() { return job_.head.empty() ? absl::OkStatus() : Write(job_.head); }
+absl::Status FlowStreamer::WriteHead() { return job_.head.empty() ? absl::OkStatus() : Write(job_.head); }
 
-absl::Status FlowFeed::WriteRecords(storage::Lsn lsn, std::string_view bytes) {
+absl::Status FlowStreamer::WriteRecords(storage::Lsn lsn, std::string_view bytes) {
   if (absl::Status status = AwaitLimit(lsn + bytes.size()); !status.ok()) return status;
   std::string frame;
   // A large record is more than a frame may hold; the replica puts it together.
@@ -74,22 +74,22 @@ absl::Status FlowFeed::WriteRecords(storage::Lsn lsn, std::string_view bytes) {
   return absl::OkStatus();
 }
 
-absl::Status FlowFeed::OpenFiles(storage::Lsn from) {
+absl::Status FlowStreamer::OpenFiles(storage::Lsn from) {
   if (records_ != nullptr) return absl::OkStatus();
-  absl::StatusOr<std::unique_ptr<storage::LogFeed>> feed = flows_->OpenFeed(job_.shard, from);
-  if (!feed.ok()) return feed.status();
+  absl::StatusOr<std::unique_ptr<storage::LogCursor>> cursor = flows_->OpenCursor(job_.shard, from);
+  if (!cursor.ok()) return cursor.status();
   const std::lock_guard lock(mutex_);
-  records_ = *std::move(feed);
+  records_ = *std::move(cursor);
   return cancelled_.load(std::memory_order_relaxed) ? absl::CancelledError("cancelled") : absl::OkStatus();
 }
 
-absl::StatusOr<storage::Lsn> FlowFeed::SendRecords() {
+absl::StatusOr<storage::Lsn> FlowStreamer::SendRecords() {
   if (absl::Status status = OpenFiles(job_.from); !status.ok()) return status;
   if (absl::Status status = WriteHead(); !status.ok()) return status;
   return SendFromFiles();
 }
 
-absl::StatusOr<storage::Lsn> FlowFeed::SendFromFiles() {
+absl::StatusOr<storage::Lsn> FlowStreamer::SendFromFiles() {
   while (true) {
     const storage::Lsn at = records_->lsn();
     const absl::StatusOr<std::string_view> bytes = records_->Next(to_.load(), kPiece);
@@ -99,7 +99,7 @@ absl::StatusOr<storage::Lsn> FlowFeed::SendFromFiles() {
   }
 }
 
-absl::StatusOr<storage::Lsn> FlowFeed::SendFromSpill() {
+absl::StatusOr<storage::Lsn> FlowStreamer::SendFromSpill() {
   std::vector<char> bytes;
   for (storage::Lsn at = job_.from;; at += bytes.size()) {
     if (absl::Status status = job_.spill->Read(&bytes); !status.ok()) return AfterSending(status);
@@ -108,7 +108,7 @@ absl::StatusOr<storage::Lsn> FlowFeed::SendFromSpill() {
   }
 }
 
-absl::Status FlowFeed::WriteSnapshot(storage::SnapshotStream& stream, const std::atomic<storage::Lsn>& begun) {
+absl::Status FlowStreamer::WriteSnapshot(storage::SnapshotStream& stream, const std::atomic<storage::Lsn>& begun) {
   // If there is an AOF, rewrites must not remove the records that follow the snapshot.
   bool first = true;
   const auto hold_files = [&] {
@@ -130,7 +130,7 @@ absl::Status FlowFeed::WriteSnapshot(storage::SnapshotStream& stream, const std:
   return status.ok() ? writer.Flush() : status;
 }
 
-absl::StatusOr<storage::Lsn> FlowFeed::SendSnapshot() {
+absl::StatusOr<storage::Lsn> FlowStreamer::SendSnapshot() {
   if (absl::Status status = WriteHead(); !status.ok()) return status;
   auto begun = std::make_shared<std::atomic<storage::Lsn>>(0);
   std::unique_ptr<storage::SnapshotStream> stream = flows_->StreamSnapshot(

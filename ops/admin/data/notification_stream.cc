@@ -1,4 +1,4 @@
-#include "ops/admin/data/notification_feed.h"
+#include "ops/admin/data/notification_stream.h"
 
 #include <string>
 
@@ -21,17 +21,17 @@ std::optional<Key> NotifiedKey(std::string_view channel, std::string_view messag
   return Key{static_cast<uint32_t>(*db), std::string(by_key ? rest : message)};
 }
 
-absl::StatusOr<NotificationFeed> NotificationFeed::Open(const Address& primary, const Access& access) {
-  NotificationFeed feed;
-  ASSIGN_OR_RETURN(feed.connection_, Connection::Open(primary, access));
+absl::StatusOr<NotificationStream> NotificationStream::Open(const Address& primary, const Access& access) {
+  NotificationStream stream;
+  ASSIGN_OR_RETURN(stream.connection_, Connection::Open(primary, access));
   for (const Words& words : {Words{"PING"}, Words{"PSUBSCRIBE", "__key*__:*"}}) {
-    ASSIGN_OR_RETURN(const Reply reply, feed.connection_->Try(words));
+    ASSIGN_OR_RETURN(const Reply reply, stream.connection_->Try(words));
     RETURN_IF_ERROR(StatusOf(primary, reply));
   }
-  return feed;
+  return stream;
 }
 
-absl::StatusOr<std::optional<Key>> NotificationFeed::Next() {
+absl::StatusOr<std::optional<Key>> NotificationStream::Next() {
   if (!pinged_) {
     connection_->Queue({"PING"});
     RETURN_IF_ERROR(connection_->Flush());

@@ -1,8 +1,8 @@
-#include "storage/log/unit_fence.h"
+#include "storage/log/unit_watermark.h"
 
 namespace skein::storage {
 
-UnitFence::UnitFence(uint32_t shards, AofOptions* options) : callbacks_(*options), logs_(shards) {
+UnitWatermark::UnitWatermark(uint32_t shards, AofOptions* options) : callbacks_(*options), logs_(shards) {
   for (Queue& queue : queues_) queue.spans.resize(shards);
   options->on_written = [this](uint32_t shard, Lsn written) {
     Advance(kWritten);
@@ -20,7 +20,7 @@ UnitFence::UnitFence(uint32_t shards, AofOptions* options) : callbacks_(*options
   };
 }
 
-void UnitFence::Add(const UnitParts& parts) {
+void UnitWatermark::Add(const UnitParts& parts) {
   const MutexLock lock(&mutex_);
   for (const Stage stage : {kWritten, kDurable}) {
     Queue& queue = queues_[stage];
@@ -37,7 +37,7 @@ void UnitFence::Add(const UnitParts& parts) {
   FindFailed();
 }
 
-void UnitFence::Forget(uint32_t shard) {
+void UnitWatermark::Forget(uint32_t shard) {
   for (const Stage stage : {kWritten, kDurable}) {
     {
       const MutexLock lock(&mutex_);
@@ -48,11 +48,11 @@ void UnitFence::Forget(uint32_t shard) {
   }
 }
 
-Lsn UnitFence::Reached(Stage stage, uint32_t shard) const {
+Lsn UnitWatermark::Reached(Stage stage, uint32_t shard) const {
   return stage == kWritten ? logs_[shard].writer->written() : logs_[shard].writer->durable();
 }
 
-void UnitFence::Advance(Stage stage) {
+void UnitWatermark::Advance(Stage stage) {
   if (!waiting_[stage].load()) return;
   std::vector<uint32_t> advanced;
   {
@@ -69,7 +69,7 @@ void UnitFence::Advance(Stage stage) {
   for (const uint32_t shard : advanced) Report(stage, shard, Reached(stage, shard));
 }
 
-bool UnitFence::ReleaseFront(Stage stage) {
+bool UnitWatermark::ReleaseFront(Stage stage) {
   Queue& queue = queues_[stage];
   const auto involved = [&queue](const std::deque<Span>& spans) {
     return !spans.empty() && spans.front().entry == queue.front;
@@ -84,7 +84,7 @@ bool UnitFence::ReleaseFront(Stage stage) {
   return true;
 }
 
-void UnitFence::FindFailed() {
+void UnitWatermark::FindFailed() {
   const AofWriter* failed = nullptr;
   for (uint32_t shard = 0; shard < logs_.size(); ++shard) {
     const std::deque<Span>& spans = queues_[kDurable].spans[shard];
@@ -94,13 +94,13 @@ void UnitFence::FindFailed() {
   if (failed_.load() != failed) failed_.store(failed);
 }
 
-void UnitFence::Report(Stage stage, uint32_t shard, Lsn reached) const {
+void UnitWatermark::Report(Stage stage, uint32_t shard, Lsn reached) const {
   const auto& callback = stage == kWritten ? callbacks_.on_written : callbacks_.on_durable;
   if (callback) return callback(shard, Limit(stage, shard, reached));
   if (stage == kDurable && callbacks_.on_progress) callbacks_.on_progress(shard);
 }
 
-std::vector<UnitFence::SyncGoal> UnitFence::GoalsFor(uint32_t shard, Lsn lsn) {
+std::vector<UnitWatermark::SyncGoal> UnitWatermark::GoalsFor(uint32_t shard, Lsn lsn) {
   std::vector<SyncGoal> goals;
   if (Limit(kDurable, shard, lsn) == lsn) return goals;
   const MutexLock lock(&mutex_);
@@ -113,11 +113,11 @@ std::vector<UnitFence::SyncGoal> UnitFence::GoalsFor(uint32_t shard, Lsn lsn) {
   return goals;
 }
 
-void UnitFence::AskSync(uint32_t shard, Lsn lsn) {
+void UnitWatermark::AskSync(uint32_t shard, Lsn lsn) {
   for (const SyncGoal& goal : GoalsFor(shard, lsn)) goal.writer->AskSync(goal.lsn);
 }
 
-absl::Status UnitFence::Sync(uint32_t shard, Lsn lsn, const std::map<uint32_t, Lsn>& saved) {
+absl::Status UnitWatermark::Sync(uint32_t shard, Lsn lsn, const std::map<uint32_t, Lsn>& saved) {
   AskSync(shard, lsn);
   absl::Status status;
   for (const SyncGoal& goal : GoalsFor(shard, lsn)) {

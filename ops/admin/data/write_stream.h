@@ -1,6 +1,6 @@
 // The replication stream of one source primary, without its snapshot.
-#ifndef SKEIN_OPS_ADMIN_DATA_WRITE_FEED_H_
-#define SKEIN_OPS_ADMIN_DATA_WRITE_FEED_H_
+#ifndef SKEIN_OPS_ADMIN_DATA_WRITE_STREAM_H_
+#define SKEIN_OPS_ADMIN_DATA_WRITE_STREAM_H_
 
 #include <cstdint>
 #include <memory>
@@ -12,12 +12,12 @@
 
 namespace skein::admin {
 
-// The feed always acknowledges offset 0, so that it never counts for WAIT and is never chosen by FAILOVER.
-class WriteFeed {
+// The stream always acknowledges offset 0, so that it never counts for WAIT and is never chosen by FAILOVER.
+class WriteStream {
  public:
-  WriteFeed(Address primary, Access access) : primary_(std::move(primary)), access_(std::move(access)) {}
+  WriteStream(Address primary, Access access) : primary_(std::move(primary)), access_(std::move(access)) {}
 
-  // Sends PSYNC. Several feeds can wait for their primaries at once, between Request and Await.
+  // Sends PSYNC. Several streams can wait for their primaries at once, between Request and Await.
   absl::Status Request();
   // True if the stream continues where it had stopped. False if it starts anew, so that writes may have been missed.
   absl::StatusOr<bool> Await();
@@ -54,4 +54,4 @@ class WriteFeed {
 
 }  // namespace skein::admin
 
-#endif  // SKEIN_OPS_ADMIN_DATA_WRITE_FEED_H_
+#endif  // SKEIN_OPS_ADMIN_DATA_WRITE_STREAM_H_

@@ -1,7 +1,7 @@
 // Passes the documents of one storage shard to the indexes: changed ones at the end of each record, and existing ones
 // through backfills. The shard's lock guards it.
-#ifndef SKEIN_NODE_SEARCH_INDEX_FEED_H_
-#define SKEIN_NODE_SEARCH_INDEX_FEED_H_
+#ifndef SKEIN_NODE_SEARCH_INDEX_UPDATER_H_
+#define SKEIN_NODE_SEARCH_INDEX_UPDATER_H_
 
 #include <atomic>
 #include <cstdint>
@@ -20,16 +20,16 @@
 
 namespace skein::node {
 
-class IndexFeed final : private storage::KeyObserver {
+class IndexUpdater final : private storage::KeyObserver {
  public:
-  // The shard must outlive the feed.
-  explicit IndexFeed(storage::Shard* shard);
-  ~IndexFeed() { shard_.ObserveKeys(nullptr); }
-  IndexFeed(const IndexFeed&) = delete;
-  IndexFeed& operator=(const IndexFeed&) = delete;
+  // The shard must outlive the updater.
+  explicit IndexUpdater(storage::Shard* shard);
+  ~IndexUpdater() { shard_.ObserveKeys(nullptr); }
+  IndexUpdater(const IndexUpdater&) = delete;
+  IndexUpdater& operator=(const IndexUpdater&) = delete;
 
-  // Starts backfills for the indexes that are new, extended or incomplete. The feed observes no keys while there is no
-  // index.
+  // Starts backfills for the indexes that are new, extended or incomplete. The updater observes no keys while there is
+  // no index.
   void Adopt(const IndexSetPtr& indexes);
   // Pushes what the running transaction or script has changed so far, so that its own query can see that.
   void PushOpenRecord() { PushChanges(/*record_ended=*/false); }
@@ -81,4 +81,4 @@ class IndexFeed final : private storage::KeyObserver {
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_SEARCH_INDEX_FEED_H_
+#endif  // SKEIN_NODE_SEARCH_INDEX_UPDATER_H_

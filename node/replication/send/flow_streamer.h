@@ -1,7 +1,7 @@
 // What a flow's primary sends out of its files, or as a snapshot: a thread that waits for the disk, the shard and the
 // socket, so that no loop does. The connection is lent to it as long as it runs.
-#ifndef SKEIN_NODE_REPLICATION_SEND_FLOW_FEED_H_
-#define SKEIN_NODE_REPLICATION_SEND_FLOW_FEED_H_
+#ifndef SKEIN_NODE_REPLICATION_SEND_FLOW_STREAMER_H_
+#define SKEIN_NODE_REPLICATION_SEND_FLOW_STREAMER_H_
 
 #include <atomic>
 #include <cstdint>
@@ -22,19 +22,19 @@
 
 namespace skein::node {
 
-class FlowFeed {
+class FlowStreamer {
  public:
   struct Job {
     uint32_t shard = 0;
     // Records from `from` up to `to`, where one ends and which the log has reached; else a snapshot.
     bool records = false;
     storage::Lsn from = 0, to = 0;
-    FlowSpill* spill = nullptr;  // if set, the records are all that it has or gets; it outlives the feed
+    FlowSpill* spill = nullptr;  // if set, the records are all that it has or gets; it outlives the streamer
     std::string head;            // is sent first
     int64_t timeout_ms = 60'000;
     // Of a snapshot: where it waits for a slow replica, and what the log calls that replica.
     std::string dir, name;
-    // Where the snapshot has begun (the shard's thread). Not called once the feed is gone.
+    // Where the snapshot has begun (the shard's thread). Not called once the streamer is gone.
     std::function<void(storage::Lsn)> on_begin;
     // From the thread, as the last thing it does but for ending: up to where the replica has been told everything. An
     // error: nothing more can be sent, except NotFound: the files do not reach back, and nothing has been sent.
@@ -42,11 +42,11 @@ class FlowFeed {
   };
 
   // `thread` has been reserved.
-  FlowFeed(FlowChannel* channel, storage::Flows* flows, Job job, storage::Thread thread);
+  FlowStreamer(FlowChannel* channel, storage::Flows* flows, Job job, storage::Thread thread);
   // Cancels, and waits for the thread, which ends with the read that it is in.
-  ~FlowFeed();
-  FlowFeed(const FlowFeed&) = delete;
-  FlowFeed& operator=(const FlowFeed&) = delete;
+  ~FlowStreamer();
+  FlowStreamer(const FlowStreamer&) = delete;
+  FlowStreamer& operator=(const FlowStreamer&) = delete;
   // The thread ends soon, and says so by `done`. Any thread.
   void Cancel();
   // Goes on with records from the files up to `to`, unless it has just ended. Not with a spill. Any thread.
@@ -78,10 +78,10 @@ class FlowFeed {
   std::mutex mutex_;
   // Changed by the thread, with the mutex.
   storage::SnapshotStream* stream_ = nullptr;  // while it is read
-  std::unique_ptr<storage::LogFeed> records_;
+  std::unique_ptr<storage::LogCursor> records_;
   storage::Thread thread_;
 };
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_REPLICATION_SEND_FLOW_FEED_H_
+#endif  // SKEIN_NODE_REPLICATION_SEND_FLOW_STREAMER_H_

@@ -1,8 +1,8 @@
 // Keeps each AOF of a data set from reporting progress past a part of a unit (unit.h) until all parts have come as far.
 // Recovery removes an incomplete unit and the records after it, so these must not count as written or durable. Every
 // commit point, WAITAOF and a replica's acknowledgements follow from those two positions. Any thread.
-#ifndef SKEIN_STORAGE_LOG_UNIT_FENCE_H_
-#define SKEIN_STORAGE_LOG_UNIT_FENCE_H_
+#ifndef SKEIN_STORAGE_LOG_UNIT_WATERMARK_H_
+#define SKEIN_STORAGE_LOG_UNIT_WATERMARK_H_
 
 #include <algorithm>
 #include <array>
@@ -20,14 +20,14 @@
 
 namespace skein::storage {
 
-class UnitFence {
+class UnitWatermark {
  public:
   enum Stage : uint8_t { kWritten, kDurable };
   // Beyond this many waiting units, the newest are released together.
   static constexpr size_t kMaxUnits = 1024;
 
   // Takes over the progress callbacks of `options`, which the writers are then created with.
-  UnitFence(uint32_t shards, AofOptions* options);
+  UnitWatermark(uint32_t shards, AofOptions* options);
   // Before the log has any part.
   void Attach(uint32_t shard, AofWriter* writer) { logs_[shard].writer = writer; }
 
@@ -94,4 +94,4 @@ class UnitFence {
 
 }  // namespace skein::storage
 
-#endif  // SKEIN_STORAGE_LOG_UNIT_FENCE_H_
+#endif  // SKEIN_STORAGE_LOG_UNIT_WATERMARK_H_

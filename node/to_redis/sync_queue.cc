@@ -1,4 +1,4 @@
-#include "node/to_redis/change_feed.h"
+#include "node/to_redis/sync_queue.h"
 
 #include <algorithm>
 #include <utility>
@@ -19,17 +19,17 @@ absl::Status TooSlow() {
 
 }  // namespace
 
-void ChangeFeed::set_limit(const OutputLimit& limit) {
+void SyncQueue::set_limit(const OutputLimit& limit) {
   const storage::MutexLock lock(&mutex_);
   limit_ = limit;
   max_bytes_ = limit.hard != 0 ? limit.hard : kMaxBytes;
 }
 
-void ChangeFeed::CheckRoom(uint64_t bytes) {
+void SyncQueue::CheckRoom(uint64_t bytes) {
   if (bytes_ + bytes > max_bytes_) End(TooSlow());
 }
 
-void ChangeFeed::Push(ChangeText& record) {
+void SyncQueue::Push(ChangeText& record) {
   CheckRoom(record.size());
   bool was_empty = false, too_much = false;
   {
@@ -47,17 +47,17 @@ void ChangeFeed::Push(ChangeText& record) {
   if (was_empty) changed_.Signal();
 }
 
-std::string& ChangeFeed::PieceFor(size_t size) {
+std::string& SyncQueue::PieceFor(size_t size) {
   const bool full = std::exchange(sealed_, false) || pieces_.empty() || pieces_.back().size() + size > kPieceBytes;
   return full ? pieces_.emplace_back() : pieces_.back();
 }
 
-void ChangeFeed::Count(size_t added) {
+void SyncQueue::Count(size_t added) {
   bytes_ += added;
   pushed_ += added;
 }
 
-bool ChangeFeed::PassesSoftLimit() {
+bool SyncQueue::PassesSoftLimit() {
   if (limit_.soft == 0 || bytes_ <= limit_.soft) {
     over_soft_since_ms_ = 0;
     return false;
@@ -67,7 +67,7 @@ bool ChangeFeed::PassesSoftLimit() {
   return (now - over_soft_since_ms_) / 1000 > limit_.soft_seconds;
 }
 
-size_t ChangeFeed::Seal(std::chrono::milliseconds wait) {
+size_t SyncQueue::Seal(std::chrono::milliseconds wait) {
   const storage::MutexLock lock(&mutex_);
   const auto deadline = std::chrono::steady_clock::now() + wait;
   while (!ended_ && pieces_.empty()) {
@@ -77,7 +77,7 @@ size_t ChangeFeed::Seal(std::chrono::milliseconds wait) {
   return pieces_.size();
 }
 
-absl::StatusOr<std::string> ChangeFeed::Take() {
+absl::StatusOr<std::string> SyncQueue::Take() {
   std::deque<std::string> dropped;  // freed after the lock is released, so that no loop waits
   const storage::MutexLock lock(&mutex_);
   if (ended_) {
@@ -91,7 +91,7 @@ absl::StatusOr<std::string> ChangeFeed::Take() {
   return piece;
 }
 
-void ChangeFeed::End(absl::Status why) {
+void SyncQueue::End(absl::Status why) {
   const storage::MutexLock lock(&mutex_);
   if (!ended_.exchange(true)) why_ = std::move(why);
   changed_.Signal();

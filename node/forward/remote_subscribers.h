@@ -1,10 +1,10 @@
 // The subscriptions of a client of proxy-port whose messages do not reach every node: keyspace notifications, and the
 // shard channels of other shards. Loop thread only.
 //
-// The client subscribes on its own node as usual. Before that, a feed subscribes on its behalf on each other node that
-// produces such messages. If a message may have been missed, the client is disconnected.
-#ifndef SKEIN_NODE_FORWARD_FEEDS_H_
-#define SKEIN_NODE_FORWARD_FEEDS_H_
+// The client subscribes on its own node as usual. Before that, a remote subscriber subscribes on its behalf on each
+// other node that produces such messages. If a message may have been missed, the client is disconnected.
+#ifndef SKEIN_NODE_FORWARD_REMOTE_SUBSCRIBERS_H_
+#define SKEIN_NODE_FORWARD_REMOTE_SUBSCRIBERS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -23,14 +23,14 @@
 
 namespace skein::node {
 
-class Feeds {
+class RemoteSubscribers {
  public:
   static bool AreNeeded(SubscriptionKind kind, std::string_view name, const Config& config);
 
-  Feeds(const ForwardContext* context, ClientSession* session) : context_(context), s_(*session) {}
+  RemoteSubscribers(const ForwardContext* context, ClientSession* session) : context_(context), s_(*session) {}
 
-  // Returns true when the feeds for these names are ready, or have failed with the reply in `error`. Otherwise the
-  // session will be scheduled, and must call again.
+  // Returns true when the remote subscribers for these names are ready, or have failed with the reply in `error`.
+  // Otherwise the session will be scheduled, and must call again.
   bool Subscribe(SubscriptionKind kind, Args names, std::string* error);
   bool subscribing() const { return deadline_ms_ != 0; }
   // Call when the client's subscribe command has run, or is the next thing that its session does.
@@ -48,8 +48,9 @@ class Feeds {
  private:
   using Name = std::pair<SubscriptionKind, std::string>;
 
-  struct Feed final : ChannelUser {
-    Feed(Feeds* its_owner, std::string its_node_id) : owner(its_owner), node_id(std::move(its_node_id)) {}
+  struct RemoteSubscriber final : ChannelUser {
+    RemoteSubscriber(RemoteSubscribers* its_owner, std::string its_node_id)
+        : owner(its_owner), node_id(std::move(its_node_id)) {}
     void OnReplyBytes(std::string_view bytes, bool last) override { owner->OnReplyBytes(*this, bytes, last); }
     void OnBacklog() override { channel->GiveCredit(); }
     void OnEnd(ChannelEnd) override { owner->OnEnd(*this); }
@@ -58,7 +59,7 @@ class Feeds {
       Name name;
       bool subscribes;
     };
-    Feeds* const owner;
+    RemoteSubscribers* const owner;
     const std::string node_id;
     ForwardChannel* channel = nullptr;
     std::map<Name, bool> names;  // the value is true once the node has confirmed the subscription
@@ -72,17 +73,17 @@ class Feeds {
   bool IsHeld(const Name& name) const;
   // Subscribes on the node. Returns whether it has confirmed the subscription.
   bool SubscribeOn(bus::NodeIndex node, const Name& name);
-  void Request(Feed& feed, const Name& name, bool subscribes);
-  void OnReplyBytes(Feed& feed, std::string_view bytes, bool last);
-  void OnReply(Feed& feed, std::string_view reply);
-  void OnAnswer(Feed& feed, std::string_view reply);
-  void OnEnd(Feed& feed);
+  void Request(RemoteSubscriber& remote, const Name& name, bool subscribes);
+  void OnReplyBytes(RemoteSubscriber& remote, std::string_view bytes, bool last);
+  void OnReply(RemoteSubscriber& remote, std::string_view reply);
+  void OnAnswer(RemoteSubscriber& remote, std::string_view reply);
+  void OnEnd(RemoteSubscriber& remote);
   void Disconnect(std::string_view why = "a primary has changed or slots have moved");
 
   const ForwardContext* const context_;
   ClientSession& s_;
   std::map<Name, bool> wanted_;  // the value is true if this node was among the subscription's sources
-  std::map<std::string, Feed, std::less<>> feeds_;
+  std::map<std::string, RemoteSubscriber, std::less<>> remotes_;
   size_t memory_ = 0;  // the bytes that the names use
   // The state of the subscription in progress.
   int64_t deadline_ms_ = 0;
@@ -92,4 +93,4 @@ class Feeds {
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_FORWARD_FEEDS_H_
+#endif  // SKEIN_NODE_FORWARD_REMOTE_SUBSCRIBERS_H_

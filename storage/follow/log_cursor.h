@@ -2,8 +2,8 @@
 //
 // A thread that may wait for the disk. Holds the files it will read, so that a rewrite leaves them until it is done;
 // Next checks every byte as recovery does.
-#ifndef SKEIN_STORAGE_FOLLOW_LOG_FEED_H_
-#define SKEIN_STORAGE_FOLLOW_LOG_FEED_H_
+#ifndef SKEIN_STORAGE_FOLLOW_LOG_CURSOR_H_
+#define SKEIN_STORAGE_FOLLOW_LOG_CURSOR_H_
 
 #include <atomic>
 #include <cstdint>
@@ -20,14 +20,14 @@
 
 namespace skein::storage {
 
-class LogFeed {
+class LogCursor {
  public:
   // From `from`, where a record starts or the log ends. NotFound if the files do not reach back so far; DataLoss if
   // they are damaged; InvalidArgument if no record starts there.
-  static absl::StatusOr<std::unique_ptr<LogFeed>> Open(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from);
-  ~LogFeed();
-  LogFeed(const LogFeed&) = delete;
-  LogFeed& operator=(const LogFeed&) = delete;
+  static absl::StatusOr<std::unique_ptr<LogCursor>> Open(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from);
+  ~LogCursor();
+  LogCursor(const LogCursor&) = delete;
+  LogCursor& operator=(const LogCursor&) = delete;
 
   // The next records that end at or before `to`, where one ends: whole ones, with their checksums, about `max_bytes`
   // (at least one). Waits until they have been written. Empty once lsn() is `to`. The view lives until the next call.
@@ -46,7 +46,7 @@ class LogFeed {
   uint64_t opened_at() const { return opened_at_; }
 
  private:
-  LogFeed(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from);
+  LogCursor(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from);
   // Holds what is listed behind the newest file that is held; at first, the file with lsn_ and what follows.
   void HoldFrom(const Manifest::Shard& listed);
   absl::Status OpenFirst();
@@ -70,4 +70,4 @@ class LogFeed {
 
 }  // namespace skein::storage
 
-#endif  // SKEIN_STORAGE_FOLLOW_LOG_FEED_H_
+#endif  // SKEIN_STORAGE_FOLLOW_LOG_CURSOR_H_

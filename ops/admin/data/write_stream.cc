@@ -1,4 +1,4 @@
-#include "ops/admin/data/write_feed.h"
+#include "ops/admin/data/write_stream.h"
 
 #include <optional>
 
@@ -20,12 +20,12 @@ constexpr std::chrono::milliseconds kAckInterval(100);
 
 }  // namespace
 
-absl::Status WriteFeed::Checked(absl::Status status) {
+absl::Status WriteStream::Checked(absl::Status status) {
   if (!status.ok()) Disconnect();
   return status;
 }
 
-absl::Status WriteFeed::Request() {
+absl::Status WriteStream::Request() {
   ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(primary_, access_));
   // If these are refused, the primary sends a whole snapshot, which is skipped as well.
   RETURN_IF_ERROR(connection->Try({"REPLCONF", "capa", "eof", "capa", "psync2"}).status());
@@ -36,13 +36,13 @@ absl::Status WriteFeed::Request() {
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> WriteFeed::Await() {
+absl::StatusOr<bool> WriteStream::Await() {
   absl::StatusOr<bool> continued = ReadAnswer();
   if (!continued.ok()) Disconnect();
   return continued;
 }
 
-absl::StatusOr<std::string> WriteFeed::ReadNonEmptyLine() {
+absl::StatusOr<std::string> WriteStream::ReadNonEmptyLine() {
   while (true) {
     // The primary sends an empty line every second while it prepares the snapshot.
     RETURN_IF_ERROR(CheckInterrupt());
@@ -51,7 +51,7 @@ absl::StatusOr<std::string> WriteFeed::ReadNonEmptyLine() {
   }
 }
 
-absl::StatusOr<bool> WriteFeed::ReadAnswer() {
+absl::StatusOr<bool> WriteStream::ReadAnswer() {
   ASSIGN_OR_RETURN(const std::string line, ReadNonEmptyLine());
   const std::optional<node::PsyncReply> reply = node::ParsePsyncHeader(line, {replication_id_, offset_});
   if (reply.has_value() && !reply->full) {
@@ -74,7 +74,7 @@ absl::StatusOr<bool> WriteFeed::ReadAnswer() {
   return false;
 }
 
-absl::Status WriteFeed::SkipSnapshot() {
+absl::Status WriteStream::SkipSnapshot() {
   ASSIGN_OR_RETURN(const std::string line, ReadNonEmptyLine());
   std::optional<node::RdbTransfer> transfer = node::RdbTransfer::Begin(line);
   if (!transfer.has_value()) {
@@ -88,7 +88,7 @@ absl::Status WriteFeed::SkipSnapshot() {
   return absl::OkStatus();
 }
 
-absl::Status WriteFeed::KeepAlive() {
+absl::Status WriteStream::KeepAlive() {
   const Clock::time_point now = Clock::now();
   if (now < next_ack_) return absl::OkStatus();
   next_ack_ = now + kAckInterval;
@@ -96,9 +96,9 @@ absl::Status WriteFeed::KeepAlive() {
   return Checked(connection_->Flush());
 }
 
-absl::Status WriteFeed::Next(Words* words) { return Checked(ReadCommand(words)); }
+absl::Status WriteStream::Next(Words* words) { return Checked(ReadCommand(words)); }
 
-absl::Status WriteFeed::ReadCommand(Words* words) {
+absl::Status WriteStream::ReadCommand(Words* words) {
   for (const Clock::time_point start = Clock::now(); connection_->buffered() == 0;) {
     RETURN_IF_ERROR(KeepAlive());
     ASSIGN_OR_RETURN(const bool readable, connection_->Readable(kAckInterval));

@@ -1,4 +1,4 @@
-#include "storage/follow/log_feed.h"
+#include "storage/follow/log_cursor.h"
 
 #include <optional>
 #include <utility>
@@ -10,45 +10,45 @@
 namespace skein::storage {
 namespace {
 
-// A feed can live for months, so it frees the buffers that a larger record has needed.
-constexpr size_t kMostKeptByFeed = size_t{2} << 20;
+// A cursor can live for months, so it frees the buffers that a larger record has needed.
+constexpr size_t kMostKeptByCursor = size_t{2} << 20;
 
 }  // namespace
 
-LogFeed::LogFeed(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from)
+LogCursor::LogCursor(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from)
     : logs_(std::move(logs)), shard_(shard), life_(logs_->log(shard).writer().life()), lsn_(from) {}
 
-LogFeed::~LogFeed() = default;
+LogCursor::~LogCursor() = default;
 
-absl::StatusOr<std::unique_ptr<LogFeed>> LogFeed::Open(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from) {
-  std::unique_ptr<LogFeed> feed(new LogFeed(std::move(logs), shard, from));
+absl::StatusOr<std::unique_ptr<LogCursor>> LogCursor::Open(std::shared_ptr<LogSet> logs, uint32_t shard, Lsn from) {
+  std::unique_ptr<LogCursor> cursor(new LogCursor(std::move(logs), shard, from));
   // A rewrite may remove a file between two looks; the next look shows what it has left.
   constexpr int kTries = 3;
-  for (int i = 0; i < kTries && feed->held_.empty(); ++i) {
-    const Manifest::Shard listed = feed->logs_->Readable(shard);
+  for (int i = 0; i < kTries && cursor->held_.empty(); ++i) {
+    const Manifest::Shard listed = cursor->logs_->Readable(shard);
     if (from < listed.incrs.front().lsn) {
       return absl::NotFoundError("the files of shard " + std::to_string(shard) + " begin at LSN " +
                                  std::to_string(listed.incrs.front().lsn) + ", not at " + std::to_string(from));
     }
-    feed->HoldFrom(listed);
+    cursor->HoldFrom(listed);
   }
-  if (feed->held_.empty()) return absl::NotFoundError("an AOF rewrite has removed the required files");
-  if (absl::Status status = feed->OpenFirst(); !status.ok()) return status;
-  AofReader& reader = *feed->reader_;
-  const PlaceIndex& places = feed->logs_->log(shard).writer().places();
+  if (cursor->held_.empty()) return absl::NotFoundError("an AOF rewrite has removed the required files");
+  if (absl::Status status = cursor->OpenFirst(); !status.ok()) return status;
+  AofReader& reader = *cursor->reader_;
+  const PlaceIndex& places = cursor->logs_->log(shard).writer().places();
   if (const std::optional<PlaceIndex::Place> place = places.Find(reader.header().salt, from)) {
     reader.Seek(place->offset, place->lsn);
   }
-  feed->opened_at_ = reader.offset();
-  return feed;
+  cursor->opened_at_ = reader.offset();
+  return cursor;
 }
 
-void LogFeed::Cancel() {
+void LogCursor::Cancel() {
   cancelled_.store(true, std::memory_order_release);
   logs_->log(shard_).writer().WakeWaiters();
 }
 
-void LogFeed::HoldFrom(const Manifest::Shard& listed) {
+void LogCursor::HoldFrom(const Manifest::Shard& listed) {
   for (size_t i = 0; i < listed.incrs.size(); ++i) {
     const Manifest::FileRef& incr = listed.incrs[i];
     if (!held_.empty() ? incr.sequence <= held_.back().hold->sequence()
@@ -61,7 +61,7 @@ void LogFeed::HoldFrom(const Manifest::Shard& listed) {
   }
 }
 
-absl::Status LogFeed::OpenFirst() {
+absl::Status LogCursor::OpenFirst() {
   const std::string path = logs_->IncrPath(shard_, held_.front().hold->sequence());
   absl::StatusOr<std::unique_ptr<File>> file = logs_->fs()->Open(path, FileSystem::Mode::kRead);
   if (!file.ok()) return file.status();
@@ -77,7 +77,7 @@ absl::Status LogFeed::OpenFirst() {
 }
 
 // What has been written before this call and stands before the end of what is asked for is there to be read.
-absl::Status LogFeed::ReadOne() {
+absl::Status LogCursor::ReadOne() {
   for (bool grown = false;;) {
     absl::StatusOr<AofReader::Found> found = reader_->Next();
     if (!found.ok()) return found.status();
@@ -99,8 +99,8 @@ absl::Status LogFeed::ReadOne() {
   }
 }
 
-absl::StatusOr<std::string_view> LogFeed::Next(Lsn to, size_t max_bytes) {
-  if (bytes_.capacity() > kMostKeptByFeed) std::string().swap(bytes_);
+absl::StatusOr<std::string_view> LogCursor::Next(Lsn to, size_t max_bytes) {
+  if (bytes_.capacity() > kMostKeptByCursor) std::string().swap(bytes_);
   bytes_.clear();
   if (cancelled_.load(std::memory_order_acquire)) return absl::CancelledError("cancelled");
   if (lsn_ >= to) return std::string_view();
@@ -123,7 +123,7 @@ absl::StatusOr<std::string_view> LogFeed::Next(Lsn to, size_t max_bytes) {
     bytes_.append(header, sizeof(header));
     lsn_ = record.end();
     const std::string_view body = reader_->body();
-    if (body.size() <= kMostKeptByFeed) {
+    if (body.size() <= kMostKeptByCursor) {
       bytes_.append(body);
       continue;
     }
@@ -135,12 +135,12 @@ absl::StatusOr<std::string_view> LogFeed::Next(Lsn to, size_t max_bytes) {
   return std::string_view(bytes_);
 }
 
-absl::StatusOr<std::string_view> LogFeed::NextUnverified(Lsn to, size_t max_bytes) {
+absl::StatusOr<std::string_view> LogCursor::NextUnverified(Lsn to, size_t max_bytes) {
   if (lsn_ < to && reader_->lsn() == lsn_ && !cancelled_.load(std::memory_order_acquire)) {
     AofWriter& writer = logs_->log(shard_).writer();
     if (absl::Status status = writer.WaitWritten(to, life_, &cancelled_); !status.ok()) return status;
     HoldNewFiles();
-    if (bytes_.capacity() > kMostKeptByFeed) std::string().swap(bytes_);
+    if (bytes_.capacity() > kMostKeptByCursor) std::string().swap(bytes_);
     absl::StatusOr<std::string_view> records = reader_->NextUnverified(to, max_bytes, &bytes_);
     lsn_ = reader_->lsn();
     if (!records.ok() || !records->empty()) return records;

@@ -1,6 +1,6 @@
 // The keyspace notifications of one source primary.
-#ifndef SKEIN_OPS_ADMIN_DATA_NOTIFICATION_FEED_H_
-#define SKEIN_OPS_ADMIN_DATA_NOTIFICATION_FEED_H_
+#ifndef SKEIN_OPS_ADMIN_DATA_NOTIFICATION_STREAM_H_
+#define SKEIN_OPS_ADMIN_DATA_NOTIFICATION_STREAM_H_
 
 #include <cstdint>
 #include <memory>
@@ -16,17 +16,17 @@ namespace skein::admin {
 std::optional<Key> NotifiedKey(std::string_view channel, std::string_view message);
 
 // Notifications can be disabled, and some writes cause none. They only shorten the comparison at the cutover.
-class NotificationFeed {
+class NotificationStream {
  public:
   // Subscribes. Aborted if the server refuses that.
-  static absl::StatusOr<NotificationFeed> Open(const Address& primary, const Access& access);
+  static absl::StatusOr<NotificationStream> Open(const Address& primary, const Access& access);
 
   // The next changed key. Call it until it returns nothing, to get all keys that changed before the first call.
-  // After a failure, the feed must be replaced.
+  // After a failure, the stream must be replaced.
   absl::StatusOr<std::optional<Key>> Next();
 
  private:
-  NotificationFeed() = default;
+  NotificationStream() = default;
 
   std::unique_ptr<Connection> connection_;
   bool pinged_ = false;
@@ -34,4 +34,4 @@ class NotificationFeed {
 
 }  // namespace skein::admin
 
-#endif  // SKEIN_OPS_ADMIN_DATA_NOTIFICATION_FEED_H_
+#endif  // SKEIN_OPS_ADMIN_DATA_NOTIFICATION_STREAM_H_

@@ -1,4 +1,4 @@
-#include "node/search/index_feed.h"
+#include "node/search/index_updater.h"
 
 #include <map>
 #include <utility>
@@ -8,11 +8,11 @@
 
 namespace skein::node {
 
-IndexFeed::IndexFeed(storage::Shard* shard) : shard_(*shard) {
+IndexUpdater::IndexUpdater(storage::Shard* shard) : shard_(*shard) {
   for (size_t slot = shard->index(); slot < storage::kSlots; slot += shard->keyspace().shard_count()) slots_->set(slot);
 }
 
-void IndexFeed::Adopt(const IndexSetPtr& indexes) {
+void IndexUpdater::Adopt(const IndexSetPtr& indexes) {
   const IndexSetPtr before = std::exchange(indexes_, indexes);
   const auto is_unchanged_in = [](const IndexSet& set, const search::RegisteredIndex& index) {
     const auto other = set.registry().Find(index.definition->name);
@@ -33,7 +33,7 @@ void IndexFeed::Adopt(const IndexSetPtr& indexes) {
   shard_.ObserveKeys(indexes_->live().empty() ? nullptr : this);
 }
 
-void IndexFeed::BeginBackfill(const search::RegisteredIndex& index) {
+void IndexUpdater::BeginBackfill(const search::RegisteredIndex& index) {
   LiveIndex& live = *indexes_->live().at(index.id);
   for (Backfill& earlier : backfills_) earlier.Remove(index.id);
   const bool rebuilds = live.backfill().rebuilds;
@@ -42,7 +42,7 @@ void IndexFeed::BeginBackfill(const search::RegisteredIndex& index) {
   backfilling_.store(true, std::memory_order_relaxed);
 }
 
-Backfill::Result IndexFeed::StepBackfills(const Backfill::Room& room) {
+Backfill::Result IndexUpdater::StepBackfills(const Backfill::Room& room) {
   using enum Backfill::Result;
   if (backfills_.empty()) return kDone;
   Backfill::Result obstacle = kPaused;
@@ -58,7 +58,7 @@ Backfill::Result IndexFeed::StepBackfills(const Backfill::Room& room) {
   return obstacle;
 }
 
-void IndexFeed::OnDatabaseReplaced() {
+void IndexUpdater::OnDatabaseReplaced() {
   if (std::exchange(erased_, true)) return;
   touched_.clear();
   backfills_.clear();
@@ -68,7 +68,7 @@ void IndexFeed::OnDatabaseReplaced() {
   }
 }
 
-void IndexFeed::Touch(const storage::Key& key, const storage::Entry& entry, bool before) {
+void IndexUpdater::Touch(const storage::Key& key, const storage::Entry& entry, bool before) {
   const std::optional<search::KeyType> type = DocumentTypeOf(entry);
   if (!type.has_value() || erased_) return;
   bool covered = false, wants_image = false;
@@ -84,7 +84,7 @@ void IndexFeed::Touch(const storage::Key& key, const storage::Entry& entry, bool
   if (wants_image) touched->second.image = storage::EntryPtr(storage::EntryOps::CopyAs(&entry, entry.key()));
 }
 
-void IndexFeed::PushChanges(bool record_ended) {
+void IndexUpdater::PushChanges(bool record_ended) {
   std::map<uint64_t, Outgoing> outgoing;
   for (const auto& pair : touched_) {
     const std::string& key = pair.first;
