@@ -9,7 +9,7 @@
 #include "bus/state/slots.h"
 #include "glog/logging.h"
 #include "node/balance/drain.h"
-#include "node/balance/drain_forecast.h"
+#include "node/balance/drain_admission.h"
 #include "node/balance/planner.h"
 #include "node/migration/messages.h"
 #include "storage/base/backoff.h"
@@ -225,11 +225,11 @@ std::optional<WeightedPlan::DatabaseMove> Balancer::NextDatabaseMove(const bus::
 
 bool Balancer::DrainFits(const View& view, const WeightedPlan& weighted, SlotMigrations& migrations) {
   if (drain_fits_) return true;
-  DrainForecast forecast = ForecastDrain(view.cluster, weighted, migrations);
-  drain_fits_ = forecast.ready && forecast.refusal.empty();
-  if (!forecast.refusal.empty()) {
-    last_target_id_ = forecast.fullest_id;
-    Failed(view.now_ms, std::move(forecast.refusal));
+  DrainAdmission admission = AdmitDrain(view.cluster, weighted, migrations);
+  drain_fits_ = admission.ready && admission.refusal.empty();
+  if (!admission.refusal.empty()) {
+    last_target_id_ = admission.fullest_id;
+    Failed(view.now_ms, std::move(admission.refusal));
   }
   return drain_fits_;
 }

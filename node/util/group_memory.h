@@ -32,6 +32,10 @@ struct GroupMemory {
     const uint64_t usable = limit() / 100 * kUsablePercent;
     return limit() == 0 ? kUnlimited : usable - std::min(usable, used);
   }
+  // Room(), less 1% of the limit for errors in the estimates that skein-admin plans with.
+  uint64_t RoomWithMargin() const {
+    return Room() == kUnlimited ? kUnlimited : Room() - std::min(Room(), limit() / 100);
+  }
 
   // Whether it evicts keys already, and uses at least that much of maxmemory.
   bool IsCache(uint64_t percent) const {

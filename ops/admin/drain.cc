@@ -9,7 +9,7 @@
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
-#include "ops/admin/drain_forecast.h"
+#include "ops/admin/drain_preflight.h"
 #include "ops/admin/lost_keys.h"
 
 namespace skein::admin {
@@ -147,7 +147,7 @@ absl::StatusOr<std::string> Drain(Cluster& cluster, const Node& node, const Argu
   } else {
     ASSIGN_OR_RETURN(const std::string description, DescribeDrain(cluster.map(), node, whole_node));
     output.Say(description);
-    if (!whole_node) RETURN_IF_ERROR(ForecastDrain(cluster, node, before.text, output));
+    if (!whole_node) RETURN_IF_ERROR(PreflightDrain(cluster, node, before.text, output));
   }
   if (arguments.dry_run()) return InfoField(before.text, "state");
   if (!started) {

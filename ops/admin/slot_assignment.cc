@@ -25,7 +25,7 @@ std::vector<double> LoadsOf(const Owners& owners, const Weights& weights, size_t
 
 double PlannedRoom(const node::GroupMemory& memory) {
   if (memory.Room() == node::GroupMemory::kUnlimited) return std::numeric_limits<double>::infinity();
-  return static_cast<double>(memory.Room() - std::min(memory.Room(), memory.limit() / 100));
+  return static_cast<double>(memory.RoomWithMargin());
 }
 
 SlotAssignment::SlotAssignment(const PlanInput* input) : input_(input), owners_(input->owners) {

@@ -1,10 +1,13 @@
-#include "ops/admin/drain_forecast.h"
+#include "ops/admin/drain_preflight.h"
 
 #include <algorithm>
+#include <cmath>
+#include <cstdint>
 #include <numeric>
 #include <string>
 
 #include "fmt/format.h"
+#include "node/util/drain_forecast.h"
 #include "ops/admin/memory_survey.h"
 
 namespace skein::admin {
@@ -59,14 +62,14 @@ std::optional<int> FindSlotAtRisk(const std::vector<Slots>& sources, const Weigh
   return std::nullopt;
 }
 
-absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_view drain_status, Output& output) {
+absl::Status PreflightDrain(Cluster& cluster, const Node& primary, std::string_view drain_status, Output& output) {
   const DrainParties parties = PartiesOf(cluster.map(), primary, drain_status);
   const auto unchecked = [&output](const absl::Status& why) {
     output.Warn("Cannot predict whether the keys fit: " + Message(why));
     return absl::OkStatus();
   };
   std::vector<double> rooms;
-  double free = 0;
+  std::vector<node::GroupMemory> memories;
   bool eviction_allowed = true;
   for (const Node* target : parties.targets) {
     const absl::StatusOr<node::GroupMemory> memory = ReadGroupMemory(cluster, *target);
@@ -74,7 +77,7 @@ absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_vi
     if (memory->limit() == 0) return absl::OkStatus();
     eviction_allowed &= memory->allows_eviction;
     rooms.push_back(PlannedRoom(*memory));
-    free += static_cast<double>(memory->limit() - std::min(memory->limit(), memory->used));
+    memories.push_back(*memory);
   }
   if (rooms.empty()) return absl::OkStatus();
   Weights bytes(kSlots);
@@ -83,9 +86,13 @@ absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_vi
     if (const absl::Status read = ReadSlotBytes(cluster, *source, &bytes); !read.ok()) return unchecked(read);
     sources.push_back(source->slots);
   }
-  const double total = std::accumulate(bytes.begin(), bytes.end(), 0.0),
-               room = std::accumulate(rooms.begin(), rooms.end(), 0.0);
-  if (total > room) return absl::FailedPreconditionError(NoRoomText(cluster, total, room, eviction_allowed));
+  const double total = std::accumulate(bytes.begin(), bytes.end(), 0.0);
+  const node::DrainForecast forecast =
+      node::ForecastDrain(static_cast<uint64_t>(std::ceil(total)), memories, /*with_margin=*/true);
+  if (!forecast.fits) {
+    return absl::FailedPreconditionError(
+        NoRoomText(cluster, total, static_cast<double>(forecast.room), eviction_allowed));
+  }
   const absl::StatusOr<Slots> whole = ReadWholeSlots(cluster);
   if (!whole.ok()) return unchecked(whole.status());
   if (const std::optional<int> slot = FindSlotAtRisk(sources, bytes, rooms, *whole)) {
@@ -94,9 +101,9 @@ absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_vi
         "or move the largest slots first with:\n  skein-admin rebalance {} --empty {}",
         *slot, BytesText(bytes[*slot]), cluster.entry().Text(), primary.address.Text()));
   }
-  if (total > free) {
+  if (forecast.evicted != 0) {
     output.Say(fmt::format("At least {} of keys will be evicted, as cluster-slot-migration-allow-eviction permits.",
-                           BytesText(total - free)));
+                           BytesText(static_cast<double>(forecast.evicted))));
   }
   return absl::OkStatus();
 }

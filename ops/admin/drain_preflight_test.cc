@@ -1,4 +1,4 @@
-#include "ops/admin/drain_forecast.h"
+#include "ops/admin/drain_preflight.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 namespace skein::admin {
 namespace {
 
-TEST(DrainForecast, ALargeSlotMustFitAfterTheHigherOnesHaveMoved) {
+TEST(DrainPreflight, ALargeSlotMustFitAfterTheHigherOnesHaveMoved) {
   Weights bytes(kSlots);
   bytes[1] = bytes[2] = 15;
   bytes[0] = 30;
@@ -19,7 +19,7 @@ TEST(DrainForecast, ALargeSlotMustFitAfterTheHigherOnesHaveMoved) {
   EXPECT_EQ(FindSlotAtRisk({Slots(7)}, bytes, {40, 40}), std::nullopt);
 }
 
-TEST(DrainForecast, AnAcceptedDrainEndsInAnyOrderOfSourcesAndTargets) {
+TEST(DrainPreflight, AnAcceptedDrainEndsInAnyOrderOfSourcesAndTargets) {
   constexpr int kEach = 20;
   int accepted = 0;
   for (uint32_t seed = 0; seed < 200; ++seed) {

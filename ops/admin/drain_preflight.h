@@ -1,6 +1,7 @@
-// Whether the other primaries have memory for the keys of a drain.
-#ifndef SKEIN_OPS_ADMIN_DRAIN_FORECAST_H_
-#define SKEIN_OPS_ADMIN_DRAIN_FORECAST_H_
+// The checks before `skein-admin drain`: the node's own forecast (node/util/drain_forecast.h) with a margin, and a
+// search for single slots that are too large.
+#ifndef SKEIN_OPS_ADMIN_DRAIN_PREFLIGHT_H_
+#define SKEIN_OPS_ADMIN_DRAIN_PREFLIGHT_H_
 
 #include <optional>
 #include <string_view>
@@ -21,8 +22,8 @@ std::optional<int> FindSlotAtRisk(const std::vector<Slots>& sources, const Weigh
 
 // FailedPrecondition if a drain of `primary` may never finish. Prints a notice if it will evict keys. `drain_status` is
 // the reply to CLUSTER DRAIN STATUS.
-absl::Status ForecastDrain(Cluster& cluster, const Node& primary, std::string_view drain_status, Output& output);
+absl::Status PreflightDrain(Cluster& cluster, const Node& primary, std::string_view drain_status, Output& output);
 
 }  // namespace skein::admin
 
-#endif  // SKEIN_OPS_ADMIN_DRAIN_FORECAST_H_
+#endif  // SKEIN_OPS_ADMIN_DRAIN_PREFLIGHT_H_
