@@ -17,7 +17,6 @@ void KeyMigrations::FollowFailovers() {
   successors.merge(FindSuccessors(own_.importing()));
   if (!successors.empty()) {
     own_.RetargetMigrations(successors);
-    own_.ScheduleWrite();
     dirty_.urgent = true;
   }
   FinishImportsOfPredecessor();

@@ -175,12 +175,23 @@ void OwnState::StopMigrationsWith(const NodeId& peer) {
   }
 }
 
+void OwnState::StartMigrating(uint16_t slot, const NodeId& target) {
+  migrating_[slot] = target;
+  ScheduleWrite();
+}
+
+void OwnState::StartImporting(uint16_t slot, const NodeId& source) {
+  importing_[slot] = source;
+  ScheduleWrite();
+}
+
 void OwnState::RetargetMigrations(const std::map<NodeId, NodeId>& successors) {
   for (PeersBySlot* peers : {&migrating_, &importing_}) {
     for (auto& [slot, peer] : *peers) {
       if (const auto found = successors.find(peer); found != successors.end()) peer = found->second;
     }
   }
+  ScheduleWrite();
 }
 
 void OwnState::AddTransfer(Transfer transfer) {

@@ -86,12 +86,12 @@ class OwnState {
   // Returns whether a release has completed.
   bool OnTopologyApplied(uint64_t topology);
 
-  // ---- Key-by-key migrations. All lazy.
+  // ---- Key-by-key migrations. The operations that stop one are lazy.
 
   const PeersBySlot& migrating() const { return migrating_; }
   const PeersBySlot& importing() const { return importing_; }
-  void StartMigrating(uint16_t slot, const NodeId& target) { migrating_[slot] = target; }
-  void StartImporting(uint16_t slot, const NodeId& source) { importing_[slot] = source; }
+  void StartMigrating(uint16_t slot, const NodeId& target);
+  void StartImporting(uint16_t slot, const NodeId& source);
   void StopMigrating(uint16_t slot) { migrating_.erase(slot); }
   // Returns whether the slot was being imported.
   bool StopImporting(uint16_t slot) { return importing_.erase(slot) != 0; }
