@@ -30,6 +30,15 @@ _FOLDERS = {
 _SOURCES_PER_UNIT = 90
 _TESTS_PER_UNIT = 110
 
+# The paths at which the second and later units of a component begin, in alphabetical order. They are fixed so that a
+# new source recompiles only one unit. Adjust them when a unit has grown far beyond _SOURCES_PER_UNIT.
+_UNIT_STARTS = {
+    "bus": ["bus/quorum"],
+    "node": ["node/commands/hash", "node/config", "node/http", "node/replication", "node/sentinel"],
+    "ops/admin": ["ops/admin/data/m"],
+    "storage": ["storage/rdb"],
+}
+
 # Code for unwinding takes long to optimise. A folder that throws or catches is `separate`, and lets no exception from
 # other folders reach its handlers.
 _NO_EXCEPTIONS = select({"//ops/bazel:optimised": ["-fno-exceptions"], "//conditions:default": []})
@@ -94,9 +103,10 @@ def cc_component(deps = [], shard_count = 8):
     """
     libraries = ["//%s:library_part" % folder for folder in _FOLDERS[native.package_name()]]
     tests = ["//%s:test_part" % folder for folder in _FOLDERS[native.package_name()]]
+    starts = _UNIT_STARTS.get(native.package_name(), [])
     cc_library(
         name = "component",
-        srcs = if_components(joined("component", libraries, _SOURCES_PER_UNIT), []),
+        srcs = if_components(joined("component", libraries, _SOURCES_PER_UNIT, starts), []),
         copts = sanitizer_copts() + LIBRARY_COPTS + _NO_EXCEPTIONS,
         visibility = ["//visibility:public"],
         deps = if_components(libraries + deps, []) + sanitizer_deps(),

@@ -1,17 +1,21 @@
 """Concatenates C++ sources into a few translation units (a unity build).
 
-    join_sources.py SOURCE... --limit N [--headers HEADER...] --to OUTPUT...
+    join_sources.py SOURCE... (--limit N | --starts PATH...) [--headers HEADER...] --to OUTPUT...
 
 Most of the time needed to compile a source goes into headers that it shares with its neighbours. Sources that define
 the same file-local name go to different units, so they need no renaming. Outputs that are not needed stay empty.
+
+With --limit, units are filled in alphabetical order, so a new source can move others. With --starts, a new unit begins
+at each of the given paths, and a new source changes only its own unit, unless it repeats a file-local name.
 """
 
 import argparse
+import bisect
 import dataclasses
 import pathlib
 import re
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 # These patterns rely on the layout that clang-format gives. A definition that they miss can cause a compiler error,
 # which is fixed by renaming it.
@@ -63,15 +67,17 @@ def isolate(source: str, text: str) -> str:
     return UNNAMED_NAMESPACE.sub(lambda body: "namespace %s { %s}" % (name, body[0].removesuffix("// namespace")), text)
 
 
-def join(sources: list[str], limit: int, root: pathlib.Path = pathlib.Path()) -> list[Unit]:
-    units: list[Unit] = []
+def join(sources: list[str], limit: int, root: pathlib.Path = pathlib.Path(), starts: Sequence[str] = ()) -> list[Unit]:
+    units = [Unit() for _ in range(len(starts) + 1)] if sources else []
     for source in sorted(sources):
         text = (root / source).read_text(encoding="utf-8")
         if source.endswith("_test.cc"):
             text = isolate(source, text)
         meanings = dict.fromkeys(local_names(text), source)
         meanings.update(ALIAS.findall("\n".join(UNNAMED_NAMESPACE.findall(text))))
-        unit = next((one for one in units if len(one.sources) < limit and one.agrees_with(meanings)), None)
+        home = bisect.bisect(sorted(starts), source)
+        candidates = units[home:] + units[:home]
+        unit = next((one for one in candidates if len(one.sources) < limit and one.agrees_with(meanings)), None)
         if unit is None:
             unit = Unit()
             units.append(unit)
@@ -84,13 +90,15 @@ def join(sources: list[str], limit: int, root: pathlib.Path = pathlib.Path()) ->
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("sources", nargs="*")
-    parser.add_argument("--limit", required=True, type=int, help="sources per unit")
+    division = parser.add_mutually_exclusive_group(required=True)
+    division.add_argument("--limit", type=int, default=sys.maxsize, help="sources per unit")
+    division.add_argument("--starts", nargs="+", default=[], help="the path at which each unit after the first begins")
     parser.add_argument("--headers", nargs="*", default=[])
     parser.add_argument("--to", nargs="+", required=True, type=pathlib.Path)
     options = parser.parse_args()
     if errors := conflicts(options.sources, options.headers):
         sys.exit("\n".join(errors))
-    units = join(options.sources, options.limit)
+    units = join(options.sources, options.limit, starts=options.starts)
     if len(units) > len(options.to):
         parser.error("too many sources define the same file-local names as %s: share or rename those definitions"
                      % units[-1].sources[0])

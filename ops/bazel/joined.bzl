@@ -8,9 +8,14 @@ _SPARE_OUTPUTS = 4
 def _joined_sources_impl(ctx):
     sources = [file for file in ctx.files.srcs if file.extension == "cc"]
     headers = [file for file in ctx.files.srcs if file.extension == "h"]
-    count = max(1, min(len(sources), len(sources) * 3 // (2 * ctx.attr.limit) + _SPARE_OUTPUTS))
+    arguments = ctx.actions.args().add(ctx.file._tool).add_all(sources)
+    if ctx.attr.starts:
+        count = len(ctx.attr.starts) + 1 + _SPARE_OUTPUTS
+        arguments.add_all("--starts", ctx.attr.starts)
+    else:
+        count = max(1, min(len(sources), len(sources) * 3 // (2 * ctx.attr.limit) + _SPARE_OUTPUTS))
+        arguments.add("--limit", ctx.attr.limit)
     outputs = [ctx.actions.declare_file("%s_%d.cc" % (ctx.label.name, index)) for index in range(count)]
-    arguments = ctx.actions.args().add(ctx.file._tool).add_all(sources).add("--limit", ctx.attr.limit)
     ctx.actions.run(
         executable = PYTHON,
         arguments = [arguments.add_all("--headers", headers).add_all("--to", outputs)],
@@ -25,13 +30,14 @@ _joined_sources = rule(
     attrs = {
         "srcs": attr.label_list(allow_files = True),
         "limit": attr.int(),
+        "starts": attr.string_list(),
         "_tool": attr.label(default = "//ops/bazel:join_sources.py", allow_single_file = True),
     },
 )
 
-def joined(name, sources, limit = 28, testonly = False):
-    """The `srcs` of the target `name`: units of at most `limit` sources."""
+def joined(name, sources, limit = 28, starts = [], testonly = False):
+    """The `srcs` of the target `name`: units divided at the paths in `starts`, or else of at most `limit` sources."""
     if len(sources) < 2:
         return sources
-    _joined_sources(name = name + "_joined", srcs = sources, limit = limit, testonly = testonly)
+    _joined_sources(name = name + "_joined", srcs = sources, limit = limit, starts = starts, testonly = testonly)
     return [name + "_joined"]

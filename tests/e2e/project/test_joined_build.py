@@ -23,6 +23,18 @@ def test_sources_with_the_same_local_name_get_different_units(tmp_path: pathlib.
     assert units == [["a.cc", "c.cc"], ["b.cc"], []]
 
 
+def test_a_new_source_changes_one_unit(tmp_path: pathlib.Path) -> None:
+    def units(names: str) -> list[str]:
+        for name in names:
+            (tmp_path / name).write_text(LOCAL % ("node", "Parse" if name in "fg" else name))
+        assert run(tmp_path, "join_sources.py", *names, "--starts", "d", "f", "--to", "0", "1", "2").returncode == 0
+        return ["".join(name for name in names if '"%s"' % name in (tmp_path / unit).read_text()) for unit in "012"]
+
+    # The source g repeats a name of f, so it joins another unit.
+    assert units("bcdefg") == ["bcg", "de", "f"]
+    assert units("abcdefg") == ["abcg", "de", "f"]
+
+
 def test_only_identical_aliases_share_a_unit(tmp_path: pathlib.Path) -> None:
     sources = {"a.cc": "using Role = int;", "b.cc": "using Role = long;", "c.cc": "using Role = int;",
                "d.cc": "void Role() {}"}
