@@ -4,14 +4,9 @@
 #include <malloc.h>
 #include <unistd.h>
 
-#ifdef __SSE2__
-#include <emmintrin.h>
-#endif
-
 #include <atomic>
 #include <cerrno>
 #include <cstdlib>
-#include <cstring>
 #include <mutex>
 #include <string>
 
@@ -99,26 +94,6 @@ void* AllocateLines(size_t size) {
   allocating_small = false;
   if (__builtin_expect(p == nullptr, 0)) LOG(FATAL) << "out of memory: " << size << " bytes";
   return p;
-}
-
-void CopyToColdMemory(char* to, const char* from, size_t size) {
-  size_t done = 0;
-#ifdef __SSE2__
-  // An ordinary store first reads the line that it overwrites.
-  constexpr size_t kMinStreamed = size_t{8} << 10, kLine = 64;
-  if (size >= kMinStreamed) {
-    done = -reinterpret_cast<uintptr_t>(to) % kLine;
-    std::memcpy(to, from, done);
-    for (; size - done >= kLine; done += kLine) {
-      for (size_t at = done; at < done + kLine; at += sizeof(__m128i)) {
-        _mm_stream_si128(reinterpret_cast<__m128i*>(to + at),
-                         _mm_loadu_si128(reinterpret_cast<const __m128i*>(from + at)));
-      }
-    }
-    _mm_sfence();
-  }
-#endif
-  std::memcpy(to + done, from + done, size - done);
 }
 
 // ---- Memory from the reserve

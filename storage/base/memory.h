@@ -39,9 +39,6 @@ void* Reallocate(void* old, size_t size);
 // As Allocate, aligned to a cache line; `size` is a multiple of 64.
 void* AllocateLines(size_t size);
 
-// As std::memcpy, to memory that will not be read soon: a large copy bypasses the processor's caches.
-void CopyToColdMemory(char* to, const char* from, size_t size);
-
 // From now on the calling thread allocates apart from other threads, from pages that a thread of the reserve has made
 // present before (storage/base/page_reserve.h), and gives none back to the system itself. Threads with the same index
 // share one such part of the memory; it lasts as long as the process, so indexes are few: at most kMaxReservedParts,

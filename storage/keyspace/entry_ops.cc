@@ -7,6 +7,7 @@
 #include <string>
 
 #include "glog/logging.h"
+#include "storage/base/cold_copy.h"
 #include "storage/base/memory.h"
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/entry_blob.h"
